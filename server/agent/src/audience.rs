@@ -1,7 +1,8 @@
-//! The readers of a stream of changes. A change wakes only those that it concerns.
+//! Publishes a stream of changes to subscribers by path prefix. A change wakes only the readers that it concerns.
 //!
-//! A reader that has read everything is idle, and items about other paths pass it by. From the first item that concerns it, it reads
-//! all items until it is idle again. The readers share one buffer, and nothing waits for a slow one (L1).
+//! A reader that has read everything is idle, and skips items about other paths. From the first item that concerns the
+//! reader, it reads all items until it is idle again. The readers share one buffer, and nothing waits for a slow reader
+//! (L1).
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
@@ -18,30 +19,30 @@ use tokio::task::coop::cooperative;
 
 use crate::lock;
 
-/// What is published.
+/// An item that can be published.
 pub trait Item: Clone {
-    /// A place in the stream.
+    /// A position in the stream.
     type Head: Copy + Debug;
 
-    /// The place after this item.
+    /// Returns the position after this item.
     fn head(&self) -> Self::Head;
 
-    /// What it is about, when it follows the place `before`.
+    /// Returns the topics of this item, when it follows the position `before`.
     fn topics(&self, before: Self::Head) -> impl Iterator<Item = Topic<'_>>;
 }
 
-/// What an item is about.
+/// The topic of an item.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Topic<'a> {
     /// This path.
     Path(&'a Path),
     /// A session or a grant, which have no path.
     Sessions,
-    /// It concerns every reader.
+    /// The item concerns every reader.
     All,
 }
 
-/// What concerns a reader.
+/// The topics that a reader subscribes to.
 #[derive(Clone, Debug)]
 pub struct Interest {
     prefix: Arc<str>,
@@ -49,13 +50,13 @@ pub struct Interest {
 }
 
 impl Interest {
-    /// The paths that begin with `prefix`.
+    /// Creates an interest in the paths that begin with `prefix`.
     #[must_use]
     pub fn paths(prefix: &str) -> Self {
         Self { prefix: prefix.into(), sessions: false }
     }
 
-    /// The same, and [`Topic::Sessions`].
+    /// Adds [`Topic::Sessions`] to the interest.
     #[must_use]
     pub fn and_sessions(self) -> Self {
         Self { sessions: true, ..self }
@@ -65,13 +66,13 @@ impl Interest {
 /// Why a reader gets no further item.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Missed {
-    /// It was too slow, and the next one is no longer in the buffer.
+    /// The reader was too slow, and its next item is no longer in the buffer.
     Lagged,
     /// Nothing more is published.
     Closed,
 }
 
-/// All readers.
+/// The publisher's side of a stream, with all its readers.
 #[derive(Debug)]
 pub struct Audience<T: Item>(Arc<Mutex<Shared<T>>>);
 
@@ -100,13 +101,13 @@ struct Shared<T: Item> {
 
 #[derive(Debug)]
 struct Place<H> {
-    /// The number of the item that it reads next, and the place before that item; none while it is idle.
+    /// The number of the reader's next item, and the position before that item; none while the reader is idle.
     next: Option<(u64, H)>,
     waker: Option<Waker>,
 }
 
 impl<T: Item> Audience<T> {
-    /// One whose readers may lag by so many items, and whose stream is at `head`.
+    /// Creates a stream at `head` whose readers may lag by `capacity` items.
     #[must_use]
     pub fn new(capacity: usize, head: T::Head) -> Self {
         Self(Arc::new(Mutex::new(Shared {
@@ -122,7 +123,7 @@ impl<T: Item> Audience<T> {
         })))
     }
 
-    /// A reader of what is published from now on.
+    /// Adds a reader of the items that are published from now on.
     #[must_use]
     pub fn join(&self, interest: Interest) -> Reader<T> {
         let mut shared = lock(&self.0);
@@ -134,7 +135,7 @@ impl<T: Item> Audience<T> {
         Reader { shared: Arc::clone(&self.0), key, interest }
     }
 
-    /// Whether it has no reader.
+    /// Whether there are no readers.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         lock(&self.0).places.is_empty()
@@ -215,7 +216,7 @@ impl<T: Item> Shared<T> {
 }
 
 impl<T: Item> Reader<T> {
-    /// The next item. It may be of no concern. Nothing is lost when the call is given up.
+    /// Returns the next item, which may be outside the reader's interest. Cancel-safe.
     ///
     /// # Errors
     /// [`Missed`].
@@ -223,7 +224,7 @@ impl<T: Item> Reader<T> {
         cooperative(poll_fn(|cx| lock(&self.shared).read(self.key, cx.waker()))).await
     }
 
-    /// The place up to which it has read all that concerns it.
+    /// Returns the position up to which the reader has read all items that concern it.
     #[must_use]
     pub fn passed(&self) -> T::Head {
         let shared = lock(&self.shared);
@@ -242,7 +243,8 @@ impl<T: Item> Drop for Reader<T> {
     }
 }
 
-/// The entries whose key is a prefix of `path`. Each look-up finds one, or shortens the part of the path that can still match.
+/// Returns the entries whose key is a prefix of `path`. Each look-up finds one, or shortens the part of the path that
+/// can still match.
 fn prefixes_of<'a, T>(map: &'a BTreeMap<Vec<u8>, T>, path: &'a [u8]) -> impl Iterator<Item = (&'a Vec<u8>, &'a T)> {
     let mut rest = Some(path);
     std::iter::from_fn(move || {
@@ -288,7 +290,7 @@ mod tests {
         audience.join(Interest::paths(prefix))
     }
 
-    /// The revisions that it can read now.
+    /// Returns the revisions that the reader can read without waiting.
     fn read(reader: &mut Reader<Update>) -> Vec<u64> {
         std::iter::from_fn(|| reader.next().now_or_never()).map(|update| update.unwrap().revision.0).collect()
     }

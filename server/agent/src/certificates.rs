@@ -1,5 +1,5 @@
-//! Certificates while the agent runs: new files are read soon after they are there, and whoever has to renew them is told weeks
-//! before they expire.
+//! Monitors certificate files while the agent runs: reloads new files soon after they appear, and warns weeks before a
+//! certificate expires.
 
 use std::{path::PathBuf, time::Duration};
 
@@ -14,26 +14,26 @@ use crate::{
     tls::{ApiTls, Expiry, Known, Own, PeerTls},
 };
 
-/// How often the files are looked at.
+/// Time between two checks of the files.
 const EVERY: Duration = Duration::from_secs(5);
 
-/// Looks after the certificates of an agent.
+/// Task that monitors the certificates of an agent.
 #[derive(Clone, Debug)]
 pub struct Caretaker {
     /// For nodes.
     pub peer: Option<PeerTls>,
     /// For clients.
     pub api: Option<ApiTls>,
-    /// What is known of other nodes' certificates, and the data folder that keeps it.
+    /// The known certificates of other nodes, and the data folder that stores them.
     pub known: (Known, PathBuf),
-    /// Where the time of expiry is told.
+    /// Metrics that report the time of expiry.
     pub metrics: Metrics,
-    /// Where it is told that something must be done.
+    /// List of problems, for warnings that need action.
     pub problems: Problems,
 }
 
 impl Caretaker {
-    /// Works until it is cancelled.
+    /// Runs until it is cancelled.
     pub async fn run(self, cancel: CancellationToken) {
         if self.peer.is_none() && self.api.is_none() {
             return;
@@ -56,7 +56,8 @@ impl Caretaker {
         if let Some((own, fault)) = self.api.as_ref().and_then(ApiTls::look) {
             self.tell(&own, fault, "api", "clients refuse it");
         }
-        // Without it a restart after they expired would be refused; it is tried again.
+        // Without this file, a restart after the certificates have expired would be refused. The next check retries a
+        // failed save.
         let _ = self.known.0.save(&self.known.1);
     }
 

@@ -1,7 +1,7 @@
-//! The node's clocks: the monotonic one that decides, the wall clock that is written down.
+//! The node's clocks: a monotonic clock for decisions, and the wall clock for records.
 //!
-//! The monotonic one is CLOCK_BOOTTIME, which goes on while the machine is suspended: whoever wakes up knows that time has
-//! passed, and that leases may have run out (Q1).
+//! The monotonic clock is CLOCK_BOOTTIME, which keeps running while the machine is suspended. After a resume, the node
+//! knows that time has passed, and that leases may have run out (Q1).
 
 use std::{
     fmt,
@@ -31,13 +31,14 @@ impl Clock {
         })
     }
 
-    /// Clocks that somebody else moves, as in seeded runs. The runtime's timers must go with the monotonic one.
+    /// Creates clocks that the caller controls, as in seeded runs. The runtime's timers must advance with the monotonic
+    /// clock.
     #[must_use]
     pub fn from_fn(read: impl Fn() -> Now + Send + Sync + 'static) -> Self {
         Self(Box::new(read))
     }
 
-    /// Both clocks at this moment.
+    /// Reads both clocks.
     #[must_use]
     pub fn now(&self) -> Now {
         (self.0)()
@@ -57,7 +58,7 @@ fn since_boot() -> Duration {
     Duration::new(now.tv_sec.unsigned_abs(), u32::try_from(now.tv_nsec).unwrap_or_default())
 }
 
-/// The wall clock.
+/// Reads the wall clock.
 #[must_use]
 pub fn wall() -> WallTime {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();

@@ -1,6 +1,6 @@
-//! The standard health service. The agent as a whole (the empty name) serves while the node is ready, as with `/readyz` (C5).
-//! The services that report on the node itself serve from the start. The others do not while a formed cluster has left the node
-//! behind (C3). Nothing serves once the node leaves.
+//! The standard gRPC health service. The agent as a whole (the empty name) is serving while the node is ready, as with
+//! `/readyz` (C5). The services that report on the node itself are serving from the start. The other services are not
+//! serving while the node lags behind a formed cluster (C3). No service is serving once the node leaves.
 
 use std::sync::Arc;
 
@@ -27,10 +27,10 @@ use crate::{
     problems::{Problems, Subject},
 };
 
-/// The services that are of use without quorum.
+/// The services that are useful without quorum.
 const LOCAL: [&str; 3] =
     [admin_service_server::SERVICE_NAME, membership_service_server::SERVICE_NAME, quorum_service_server::SERVICE_NAME];
-/// Time between two looks at the problems of the agent, whose changes wake nobody.
+/// Polling interval for the agent's problems, which send no change notifications.
 const POLL: Duration = Duration::from_secs(1);
 
 /// Checks that the node is ready.
@@ -48,8 +48,8 @@ pub fn readiness(handle: &Handle, problems: &Problems) -> Result<(), String> {
     }
 }
 
-/// The library's service, but that watching an unknown name is no error: the protocol wants SERVICE_UNKNOWN, and a stream
-/// that goes on.
+/// Wraps the library's health service, so that watching an unknown name is no error. The protocol requires
+/// SERVICE_UNKNOWN, and a stream that stays open.
 pub(super) struct Checks(HealthService);
 
 #[tonic::async_trait]
@@ -65,7 +65,7 @@ impl Health for Checks {
             Ok(known) => known.into_inner().boxed(),
             Err(status) if status.code() == Code::NotFound => {
                 let status = health_check_response::ServingStatus::ServiceUnknown.into();
-                // All names are there from the start, so that one never becomes known.
+                // All names are registered at the start, so an unknown name never becomes known.
                 once(async move { Ok(HealthCheckResponse { status }) }).chain(pending()).boxed()
             }
             Err(status) => return Err(status),
@@ -74,7 +74,7 @@ impl Health for Checks {
     }
 }
 
-/// The service with all its names, and what keeps them up to date.
+/// Returns the health service with all names registered, and the reporter that updates them.
 pub(super) async fn service() -> (HealthServer<Checks>, HealthReporter) {
     let reporter = HealthReporter::new();
     reporter.set_service_status("", ServingStatus::NotServing).await;
@@ -93,7 +93,7 @@ pub(super) async fn report(reporter: HealthReporter, context: Arc<Context>) {
     };
     let (mut changes, mut departure) = (context.handle.watch_readiness(), context.handle.watch_departure());
     let follow = async {
-        // Watchers get every status that is set, so only changes are.
+        // Watchers get every status that is set, so set only the changes.
         let (mut was_ready, mut had_data) = (false, true);
         loop {
             let is_stale = changes.borrow_and_update().stale.is_some();

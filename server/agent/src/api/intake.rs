@@ -1,8 +1,8 @@
-//! What a request may cost until it has been read: its size, its time, and its share of the room that all requests have.
+//! Limits the cost of reading a request: its size, its time, and its share of a memory budget for all requests.
 //!
-//! This layer is in front of all services. Without it, every stream of every connection could hold the largest request
-//! without its last byte, for ever. The layer also ends the probation of a connection, and refuses connections for which
-//! there was no room.
+//! This layer is in front of all services. Without it, every stream of every connection could send the largest request
+//! except for its last byte, and hold that memory forever. The layer also ends the probation of a connection, and
+//! refuses connections over the limit.
 
 use std::{
     convert::Infallible,
@@ -31,11 +31,11 @@ use tower::{Layer, Service};
 use super::{services::MAX_REQUEST, shared::error::ApiError};
 use crate::{config::memory::memory_limit, metrics::Metrics, transport::SocketInfo};
 
-/// Most bytes that all requests hold while they are read, unless the memory limit is low.
+/// Maximum bytes of all requests that are being read, unless the memory limit is low.
 const ROOM: usize = 64 * 1024 * 1024;
-/// What a header costs beside its text.
+/// Overhead of a header in bytes, beyond its text.
 const HEADER_COST: usize = 64;
-/// The services and methods whose request is a stream, which may be as slow as it likes.
+/// The services and methods whose request is a stream, and has no time limit.
 const STREAMED: [&str; 5] = [
     "/grpc.reflection.",
     "/quorate.v1.AdminService/Restore",
@@ -43,12 +43,12 @@ const STREAMED: [&str; 5] = [
     "/quorate.v1.SessionService/KeepAlive",
     "/quorate.v1.RecoveryService/Participate",
 ];
-/// The service whose requests may have more bytes than others.
+/// The service whose requests may be larger than others.
 const VALUES: &str = "/quorate.v1.ValueService/";
 /// The bytes before a message: whether it is compressed, and its length.
 const PREFIX: usize = 5;
 
-/// Puts the intake in front of a service.
+/// Tower layer that applies the intake limits to a service.
 #[derive(Clone, Debug)]
 pub struct IntakeLayer {
     room: Room,
@@ -56,7 +56,7 @@ pub struct IntakeLayer {
 }
 
 impl IntakeLayer {
-    /// One that lets a request take `patience` until it has been read.
+    /// Creates the layer. `patience` is the timeout for reading a request.
     pub fn new(metrics: &Metrics, patience: Duration) -> Self {
         let limit = (memory_limit() / 8).clamp(2 * MAX_CHANGE_BYTES, ROOM);
         Self { room: Room { limit, held: Arc::default(), metrics: metrics.clone() }, patience }
@@ -71,7 +71,7 @@ impl<S> Layer<S> for IntakeLayer {
     }
 }
 
-/// A service behind the intake.
+/// A service wrapped by the intake limits.
 #[derive(Clone, Debug)]
 pub struct Intake<S> {
     inner: S,
@@ -120,13 +120,14 @@ fn with_reason(response: Response<Body>) -> Response<Body> {
     Status::from_header_map(response.headers()).as_ref().and_then(unreadable).map_or(response, Status::into_http)
 }
 
-/// The typed error for a request that is no message of the schema. The library reports that without a reason, as a fault of the agent.
+/// Returns the typed error for a request that cannot be decoded. The library reports this case as an internal error
+/// without a reason.
 pub(super) fn unreadable(status: &Status) -> Option<Status> {
     (status.code() == Code::Internal && status.details().is_empty())
         .then(|| ApiError::bad_request("request", format!("cannot be read: {}", status.message())).into())
 }
 
-/// The room that all requests share.
+/// The memory budget that all requests share.
 #[derive(Clone, Debug)]
 struct Room {
     limit: usize,
@@ -146,7 +147,7 @@ impl Room {
     }
 }
 
-/// What one request holds of it, until this is dropped.
+/// One request's share of the budget, released on drop.
 #[derive(Debug)]
 struct Share {
     room: Room,
@@ -176,17 +177,17 @@ impl Drop for Share {
     }
 }
 
-/// The body of a request, measured while it is read: as a whole, or message by message when it is a stream, which has as
-/// many as it likes.
+/// The body of a request, measured while it is read. A stream may have any number of messages, so each of them is
+/// measured separately.
 #[derive(Debug)]
 struct Measured {
     body: Body,
     share: Share,
-    /// Most bytes.
+    /// Maximum size in bytes.
     most: usize,
-    /// When it must have been read; none for a stream.
+    /// Deadline for reading the body; none for a stream.
     end: Option<Pin<Box<Sleep>>>,
-    /// The first bytes, which say how long the message is.
+    /// The first bytes, which hold the length of the message.
     prefix: Vec<u8>,
     read: usize,
 }
@@ -214,7 +215,7 @@ impl Measured {
         Ok(())
     }
 
-    /// How long the message is, once that is known.
+    /// Returns the announced length of the message, once it is known.
     fn announced(&self) -> Option<usize> {
         match *self.prefix {
             [_, a, b, c, d] => Some(u32::from_be_bytes([a, b, c, d]) as usize),

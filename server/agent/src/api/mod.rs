@@ -64,29 +64,29 @@ use crate::{
 
 /// The standard health service.
 const HEALTH: &str = "grpc.health.v1.Health";
-/// Most calls at once on one connection.
+/// Maximum number of concurrent calls on one connection.
 const MAX_STREAMS: u32 = 10_000;
-/// Most bytes of a request's headers.
+/// Maximum bytes of a request's headers.
 const MAX_HEADERS: u32 = 32 * 1024;
-/// Most time a client may take to answer whether it is still there, as gRPC has it by default: an agent with thousands of
-/// clients on a busy machine may be late itself to hear it.
+/// Timeout for a client's answer to a keepalive ping, as in gRPC's default. An agent with thousands of clients on a
+/// busy machine may itself be slow to read the answer.
 const KEEPALIVE_ANSWER: Duration = Duration::from_secs(20);
-/// How long calls under way may take when the agent stops.
+/// Grace period for open calls when the agent stops.
 const GRACE: Duration = Duration::from_secs(3);
 
-/// What each call passes on its way to a service.
+/// The layers that each call passes before it reaches a service.
 #[derive(Clone, Debug)]
 pub struct Passage {
-    /// The host names by which browsers may come.
+    /// The host names that browsers may use.
     pub allowed: AllowedHosts,
-    /// What a request may cost.
+    /// The limits for reading a request.
     pub intake: IntakeLayer,
-    /// Where calls for other levels go.
+    /// The routing of calls for other levels.
     pub at: AtLayer,
 }
 
-/// Serves until `context.stopping`, then lets calls under way end, for a bounded time. A client that says nothing for
-/// `keepalive` is asked whether it is still there. With `tls`, only callers on this machine may speak plain text.
+/// Serves until `context.stopping`, then gives open calls a bounded time to end. A client that is silent for
+/// `keepalive` gets a ping. With `tls`, only callers on this machine may use plain text.
 ///
 /// # Errors
 /// A text for the log, when the services cannot be built.
@@ -111,12 +111,12 @@ pub async fn serve(
     let routes = Server::builder()
         .accept_http1(true)
         .max_concurrent_streams(MAX_STREAMS)
-        // A client may give up all its calls at once, and keep its connection.
+        // A client may cancel all its calls at once, and keep its connection.
         .http2_max_pending_accept_reset_streams(Some(MAX_STREAMS as usize))
         .http2_max_header_list_size(MAX_HEADERS)
         .http2_keepalive_interval(Some(keepalive))
         .http2_keepalive_timeout(Some(keepalive.min(KEEPALIVE_ANSWER)))
-        // First, for gRPC-Web looks like native gRPC afterwards.
+        // This layer comes first, because gRPC-Web looks like native gRPC after the next one.
         .layer(passage.allowed)
         .layer(GrpcWebLayer::new())
         .layer(passage.intake)

@@ -25,11 +25,11 @@ use crate::{
     transport::SocketInfo,
 };
 
-/// Checks the calls of one level.
+/// Tower layer that checks the access of one level's calls.
 #[derive(Clone, Debug)]
 pub struct PermitLayer(pub Arc<Context>);
 
-/// The services behind it.
+/// The services wrapped by the permit layer.
 #[derive(Clone, Debug)]
 pub struct Permits<S> {
     inner: S,
@@ -76,7 +76,8 @@ where
             };
             let goes_up = request.headers().get(AT).is_some_and(|level| *level != context.about.cluster);
             if method.name == STREAM_CALLS {
-                // Its service checks each call. A higher level would not check them by the rules of this one.
+                // The service of StreamCalls checks each call. A higher level would not apply this level's rules to
+                // them.
                 if goes_up {
                     let problem = "must not name a higher level with StreamCalls: call the methods themselves";
                     return Ok(Status::from(ApiError::bad_request(AT, problem)).into_http());
@@ -109,7 +110,8 @@ where
     }
 }
 
-/// A stream of a higher level, which ends when the rules of this level stop allowing it. The seat does not know them.
+/// Wraps a stream from a higher level, so that it ends when this level's rules stop allowing it. The seat does not know
+/// these rules.
 fn while_allowed(mut body: Body, permit: Permit) -> Body {
     if hyper::body::Body::is_end_stream(&body) {
         return body;

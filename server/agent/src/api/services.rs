@@ -29,7 +29,7 @@ use super::{
     quorum::Quorum, recovery::Recoveries, session::Sessions, shared::context::Context, value::Values,
 };
 
-/// Most bytes of a request: more than any cursor, and nothing a client sends is longer.
+/// Maximum bytes of a request. This exceeds any cursor, which is the longest thing that a client sends.
 pub const MAX_REQUEST: usize = 1024 * 1024;
 /// The names of the services.
 pub const SERVICES: [&str; 16] = [
@@ -37,7 +37,7 @@ pub const SERVICES: [&str; 16] = [
     ACCESS, ADMIN, ADMISSION, CALLS,
 ];
 
-/// The services.
+/// Builds the routes of all services.
 pub fn services(context: &Arc<Context>) -> Routes {
     let context = || Arc::clone(context);
     Routes::new(MembershipServiceServer::new(Membership(context())).max_decoding_message_size(MAX_REQUEST))

@@ -68,7 +68,7 @@ pub struct RequiresQuorum;
 #[derive(Clone, Copy, Debug)]
 pub struct LocalRead;
 
-/// Checks the calls of one level.
+/// Tower layer that checks one level's calls for stale data.
 #[derive(Clone, Debug)]
 pub struct StalenessLayer(pub Arc<Context>);
 
@@ -178,7 +178,7 @@ fn is_confirmed(method: &Method, response: &Response<Body>) -> bool {
         && response.extensions().get::<LocalRead>().is_none()
 }
 
-/// A function that tells why the data of a method is stale.
+/// A function that returns why the data of a method is stale.
 type Criterion = fn(&Readiness) -> Option<StaleReason>;
 
 fn criterion(method: &Method) -> Criterion {

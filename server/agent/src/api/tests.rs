@@ -1,4 +1,4 @@
-//! The services over a real connection, answered by a driver in the hands of the test.
+//! Tests of the API services over a real connection, with a fake driver that the test controls.
 
 #![allow(clippy::unwrap_used)]
 
@@ -49,7 +49,7 @@ struct Api {
     served: JoinHandle<Result<(), String>>,
 }
 
-/// An API with room for `watchers` watch streams, each of which may lag `buffer` events behind.
+/// Starts an API that allows `watchers` watch streams, each of which may lag `buffer` events behind.
 async fn api_with(watchers: usize, buffer: usize) -> Api {
     let fake = Fake::new(buffer);
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -114,7 +114,7 @@ fn reason(status: &Status) -> (Code, String) {
     (status.code(), status.get_details_error_info().map(|info| info.reason).unwrap_or_default())
 }
 
-/// A message of an event stream in few words.
+/// Summarises a message of an event stream in a few words.
 fn said(response: &WatchEventsResponse) -> String {
     assert!(!response.cursor.is_empty() && response.header.is_some());
     match response.message.as_ref().unwrap() {
@@ -149,7 +149,7 @@ fn happened(kind: &event::Kind) -> String {
     }
 }
 
-/// The next messages that are no bookmarks, each with its cursor.
+/// Returns the next messages other than bookmarks, each with its cursor.
 async fn take(stream: &mut Streaming<WatchEventsResponse>, count: usize) -> Vec<(String, String)> {
     let mut taken = Vec::new();
     while taken.len() < count {
@@ -199,8 +199,8 @@ async fn a_watch_begins_with_a_snapshot_and_goes_on_with_what_happens() {
     assert_eq!(told(&mut api.watch("").await, 1).await, ["START 3 STABLE"]);
 }
 
-/// Wherever a stream was cut, what follows with the cursor is exactly what would have followed without the cut; only
-/// what is in force now (stable, or in transition) may be told again in place of the steps that led there.
+/// A stream resumed from any cursor delivers exactly what the uncut stream would have. Only the current state (stable,
+/// or in transition) may be sent again, in place of the steps that led to it.
 #[tokio::test]
 async fn e1_a_stream_resumed_at_any_point_has_no_gap_and_no_duplicate() {
     let api = api().await;
@@ -210,7 +210,7 @@ async fn e1_a_stream_resumed_at_any_point_has_no_gap_and_no_duplicate() {
     api.fake.stable(1);
     api.fake.transition(1);
     api.fake.learn(2, &["n2"], &[]);
-    // n1 was to be in this one, and went on before it was committed to it.
+    // n1 was proposed for this view, but moved on before it committed to the view.
     api.fake.learn(3, &["n1", "n3"], &[]);
     api.fake.install(4, &["n1", "n2", "n3"], &[1, 2, 3]);
     api.fake.stable(4);
@@ -226,7 +226,7 @@ async fn e1_a_stream_resumed_at_any_point_has_no_gap_and_no_duplicate() {
             rest.push("stable 4");
         }
         assert_eq!(told(&mut resumed, rest.len()).await, rest, "after {words}");
-        // Nothing more is left of the past: the next is new.
+        // No past events remain: the next event is new.
         api.fake.transition(4);
         assert_eq!(told(&mut resumed, 1).await, ["left 4"], "after {words}");
         api.fake.stable(4);

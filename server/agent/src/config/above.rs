@@ -1,5 +1,5 @@
-//! `[above]`: how this cluster takes part in a cluster of clusters. The agent that leads here runs one more node for that, which is
-//! configured like any other: by the same keys below `above`, with slower times as defaults.
+//! The `[above]` section: this cluster's membership in a cluster of clusters. The leading agent runs one more node for
+//! it. That node has the usual keys below `above`, with longer times as defaults.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -39,7 +39,7 @@ pub(super) struct AboveDraft {
     pub(super) above: Option<Box<AboveDraft>>,
 }
 
-/// Whether a number is left out.
+/// Whether a number is zero, and so left out of the file.
 fn is_zero(number: &u32) -> bool {
     *number == 0
 }
@@ -65,8 +65,8 @@ pub(super) struct AboveLimitsDraft {
     pub(super) max_nodes: Slot<usize>,
 }
 
-/// The core's defaults for a cluster of clusters, as far as they differ: between sites a silence is longer. On each further
-/// level it must outlast the loss of a member on the level below, which another one of them replaces.
+/// Returns the core's defaults for a cluster of clusters: timeouts between sites are longer. On each further level,
+/// they must outlast the failover from a lost member to another on the level below.
 pub(super) fn slower(own: Settings, level: u32) -> Settings {
     let (ms, s) = (Duration::from_millis, Duration::from_secs);
     let times = 3_u32.pow(level.saturating_sub(1).min(2));
@@ -88,12 +88,12 @@ pub(super) fn slower(own: Settings, level: u32) -> Settings {
 }
 
 impl AboveDraft {
-    /// The whole configuration of that node: what only an agent has is that of this one.
+    /// Completes the configuration of the seat's node. Settings that only an agent has come from `below`.
     pub(super) fn complete(self, below: &Config, origins: &Origins) -> Result<Draft, ConfigError> {
         if self.cluster.is_none() {
             return Err(origins.error("cluster", "not set", "it must name the cluster of clusters"));
         }
-        // A site is known by the name that its cluster has.
+        // The site's name defaults to the name of its cluster.
         let name = self.site_name.or_else(|| NodeName::new(&below.cluster).ok().map(Text));
         let AboveLimitsDraft { history, max_nodes } = self.limits;
         let mut discovery = self.discovery;

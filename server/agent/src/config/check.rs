@@ -1,4 +1,4 @@
-//! Fills in the defaults and checks every value, by itself and beside the others.
+//! Fills in the defaults and validates each value, alone and against the other values.
 
 use std::{
     collections::BTreeSet,
@@ -34,15 +34,15 @@ const PEER_LISTEN: &str = "127.0.0.1:7501";
 const HTTP_LISTEN: &str = "127.0.0.1:7601";
 const SITE_LISTEN: &str = "127.0.0.1:7701";
 const NETWORK: &str = "default";
-/// More seeds than this are no seeds but a list of everything.
+/// Maximum number of seeds. Seeds are not meant to list every node.
 const MAX_SEEDS: usize = 64;
 
-/// Most bytes of the path of a Unix socket, in Linux.
+/// Maximum bytes of the path of a Unix socket on Linux.
 const MAX_SOCKET: usize = 107;
-/// Each request of an unknown name is compared with all of them.
+/// Maximum number of allowed hosts. Each request for an unknown name is compared with all of them.
 const MAX_ALLOWED_HOSTS: usize = 64;
 
-/// Makes a configuration of what was written.
+/// Turns a draft into a valid configuration.
 pub(super) fn resolve(draft: Draft, origins: &Origins) -> Result<Config, ConfigError> {
     let config = resolve_level(draft, 0, origins)?;
     listeners_apart(&config, origins)?;
@@ -100,7 +100,7 @@ fn resolve_level(draft: Draft, level: u32, origins: &Origins) -> Result<Config, 
     Ok(config)
 }
 
-/// What is allowed but looks like a mistake.
+/// Returns warnings about settings that are allowed but look like mistakes.
 pub(super) fn warnings(config: &Config) -> Vec<String> {
     let mut found = Vec::new();
     let DiscoveryConfig { seeds, srv, multicast, .. } = &config.discovery;
@@ -180,7 +180,7 @@ fn http_listen(slot: Slot<Option<SocketAddr>>, origins: &Origins) -> Result<Opti
     }
 }
 
-/// The address for clients. A wildcard listener needs none: clients bring their own address of it.
+/// Resolves the address advertised to clients. A wildcard listener needs none: clients already have an address for it.
 fn api_advertise(slot: Slot<String>, listen: SocketAddr, origins: &Origins) -> Result<Option<String>, ConfigError> {
     let Some(Text(text)) = slot else { return Ok(None) };
     hosts::advertised(&text, listen.port()).map(Some).map_err(|why| origins.error("api.advertise", text, why))
@@ -353,7 +353,7 @@ fn log(draft: LogDraft, origins: &Origins) -> Result<LogConfig, ConfigError> {
     Ok(LogConfig { level, format: draft.format.map_or(LogFormat::Text, |Text(format)| format) })
 }
 
-/// Has the core check its times and limits, so that the ranges are written in one place only.
+/// Lets the core check its times and limits, so that the ranges are defined in one place only.
 fn settings_allowed(config: &Config, origins: &Origins) -> Result<(), ConfigError> {
     let identity = Identity { name: config.node_name.clone(), id: NodeId::default(), boot: Boot::default() };
     config.settings(identity).check().map_err(|why| {

@@ -1,4 +1,4 @@
-//! The configuration as it is written: every key optional, no value checked beyond its own form.
+//! The raw configuration: every key is optional, and only the syntax of each value is checked.
 
 use std::{
     collections::BTreeMap,
@@ -25,7 +25,7 @@ use super::{
     value::{Slot, Text},
 };
 
-/// Most bytes of a file.
+/// Maximum bytes of a file.
 const MAX_FILE: usize = 1024 * 1024;
 
 /// The whole file.
@@ -53,7 +53,7 @@ pub(super) struct Draft {
     pub(super) log: LogDraft,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) above: Option<Box<AboveDraft>>,
-    /// Of a higher level alone.
+    /// Used only for a higher level.
     #[serde(skip)]
     pub(super) rejoin: u32,
 }
@@ -96,7 +96,7 @@ pub(super) struct DiscoveryDraft {
     pub(super) multicast: Option<MulticastDraft>,
 }
 
-/// `[discovery.multicast]`: on when it is there.
+/// `[discovery.multicast]`: enabled if the section exists.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub(super) struct MulticastDraft {

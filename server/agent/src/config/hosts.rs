@@ -1,4 +1,4 @@
-//! `host:port` texts: seeds and advertised addresses.
+//! Parses `host:port` texts: seeds and advertised addresses.
 
 use std::net::{IpAddr, SocketAddr};
 
@@ -34,7 +34,7 @@ fn port_allowed(port: u16) -> Result<u16, String> {
     if port == 0 { Err("its port must be 1 to 65535".into()) } else { Ok(port) }
 }
 
-/// Takes DNS names, also those with underscores that are common inside clusters.
+/// Checks a DNS name. Allows underscores, which are common inside clusters.
 pub(super) fn host_allowed(host: &str) -> Result<(), String> {
     let label = |label: &str| {
         (1..=63).contains(&label.len()) && label.bytes().all(|c| c.is_ascii_alphanumeric() || c == b'-' || c == b'_')

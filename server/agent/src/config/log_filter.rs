@@ -1,15 +1,15 @@
-//! Which messages the log has.
+//! Parses the log filter.
 
 use tracing_subscriber::filter::{LevelFilter, Targets};
 
-/// The library that tells of every vote and every lost message; it does only when it is asked for by name.
+/// The consensus library, which logs every vote and every lost message. Its log is off unless the filter names it.
 const CONSENSUS: &str = "openraft";
 
-/// What is logged: a level, levels of modules, or both, with commas between, as in `info,quorate_agent=debug`.
+/// Parses a log filter: a level, levels of modules, or both, separated by commas, as in `info,quorate_agent=debug`.
 ///
 /// # Errors
-/// What cannot be read, in words. A word that is neither is an error too: it would be taken for a module, and all else
-/// would be silent.
+/// A text that names the invalid part. A bare word that is not a level is an error too: it would be read as a module,
+/// and silence all other messages.
 pub fn filter(text: &str) -> Result<Targets, String> {
     let parts: Vec<&str> = text.split(',').map(str::trim).collect();
     for part in &parts {
@@ -19,6 +19,6 @@ pub fn filter(text: &str) -> Result<Targets, String> {
     }
     let asked: Targets = parts.join(",").parse().map_err(|why| format!("{why}"))?;
     let named = parts.iter().any(|part| part.starts_with(CONSENSUS));
-    // What the agent makes of it, it says itself.
+    // The agent logs the results of consensus itself.
     Ok(if named { asked } else { asked.with_target(CONSENSUS, LevelFilter::OFF) })
 }

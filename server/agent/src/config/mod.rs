@@ -43,7 +43,7 @@ pub use self::{
 use self::{draft::Draft, origin::Origins};
 
 impl Config {
-    /// The names of the cluster and of the clusters above it, the next one first.
+    /// Returns the names of the cluster and of the clusters above it, nearest first.
     #[must_use]
     pub fn levels(&self) -> Vec<String> {
         let all = std::iter::successors(Some(self), |config| config.above.as_deref());
@@ -58,7 +58,7 @@ impl Config {
         Self::load_over(given.get_one::<PathBuf>("config").map(PathBuf::as_path), given)
     }
 
-    /// The same with this file, whatever was given as one.
+    /// Loads the configuration with this file, in place of any file named in `given`.
     ///
     /// # Errors
     /// [`ConfigError`] for the first value that is wrong.
@@ -89,13 +89,14 @@ impl Config {
         check::resolve(draft, &origins)
     }
 
-    /// The configuration in force as TOML, with all defaults filled in. Reading it gives the same configuration.
+    /// Returns the effective configuration as TOML, with all defaults filled in. Parsing it gives the same
+    /// configuration.
     #[must_use]
     pub fn to_toml(&self) -> String {
         draft::write(self)
     }
 
-    /// What is allowed but looks like a mistake, one sentence each.
+    /// Returns warnings about settings that are allowed but look like mistakes, one sentence each.
     #[must_use]
     pub fn warnings(&self) -> Vec<String> {
         // No error: the name may be that of a later release, from which this agent was downgraded.

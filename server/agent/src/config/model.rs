@@ -1,4 +1,4 @@
-//! The configuration in force, as the rest of the agent reads it.
+//! The validated configuration, as the rest of the agent reads it.
 
 use std::{
     collections::BTreeMap,
@@ -17,10 +17,10 @@ use serde::{Deserialize, Serialize};
 
 use super::bounds::defaults;
 
-/// The group when multicast is on and none is named.
+/// Default multicast group.
 pub(super) const MULTICAST_GROUP: &str = "239.255.74.1:7400";
 
-/// The configuration in force.
+/// The effective configuration.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Config {
     /// Name of the cluster; agents of other clusters are refused.
@@ -40,35 +40,37 @@ pub struct Config {
     pub api_allowed_hosts: Vec<String>,
     /// A Unix socket at which all users of this machine reach the API.
     pub api_socket: Option<PathBuf>,
-    /// What this node decides about access by itself.
+    /// This node's local access settings.
     pub access: super::access::AccessConfig,
     /// Where metrics, health and the page are served over HTTP; none when switched off.
     pub http_listen: Option<SocketAddr>,
-    /// Whether the page is served there, which shows the cluster to whoever reaches it. On, unless the API speaks TLS.
+    /// Whether the browser page is served over HTTP. It shows the cluster to any client that reaches it. Defaults to
+    /// on, unless the API uses TLS.
     pub http_page: bool,
     /// The networks over which peers are reached, in order of preference; 1 to 8.
     pub networks: Vec<NetworkConfig>,
-    /// Where to look for peers.
+    /// Settings for the discovery of peers.
     pub discovery: DiscoveryConfig,
-    /// Who is trusted, and how this node shows who it is.
+    /// TLS settings: this node's certificates, and the trusted CAs.
     pub tls: TlsConfig,
-    /// Who votes, and when the cluster is formed.
+    /// Settings for voting, and for forming the cluster.
     pub quorum: QuorumConfig,
-    /// What an operator says of this node, as `key = "value"`.
+    /// The operator's labels for this node, as `key = "value"`.
     pub labels: BTreeMap<String, String>,
     /// Times of the core.
     pub timing: TimingConfig,
-    /// What keeps memory bounded.
+    /// Limits that keep memory bounded.
     pub limits: LimitsConfig,
-    /// How much clients may have of sessions, names and barriers, while this node leads them.
+    /// Limits on the sessions, names and barriers of clients, while this node leads coordination.
     pub coordination: Limits,
-    /// What is logged, and how.
+    /// Level and format of the log.
     pub log: LogConfig,
-    /// How this cluster takes part in a cluster of clusters, if it does.
+    /// Configuration of this cluster as a site of a cluster of clusters, if it is one.
     pub above: Option<Box<Config>>,
-    /// Of a higher level: as which of its members the site takes part. With another number it joins as a new one.
+    /// For a higher level only: the number of the site's membership. With another number, the site joins as a new
+    /// member.
     pub rejoin: u32,
-    /// How many clusters of clusters are between this one and that of the agent.
+    /// Level of this cluster in the hierarchy; 0 for the agent's own cluster.
     pub level: u32,
 }
 
@@ -79,14 +81,14 @@ pub struct NetworkConfig {
     pub name: Network,
     /// Where this node listens for peers.
     pub listen: SocketAddr,
-    /// Where peers reach it.
+    /// The address at which peers reach this node.
     pub advertise: Address,
 }
 
-/// Where to look for peers.
+/// Settings for the discovery of peers.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct DiscoveryConfig {
-    /// Peers as `host:port`; host names are looked up again and again.
+    /// Peers as `host:port`; host names are resolved periodically.
     pub seeds: Vec<String>,
     /// SRV names such as `_quorate._tcp.example.org`.
     pub srv: Vec<String>,
@@ -109,14 +111,14 @@ pub struct MulticastConfig {
     pub interval: Duration,
 }
 
-/// TLS; where a part is missing, plain text is spoken there.
+/// TLS settings. Connections for which no TLS is configured use plain text.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct TlsConfig {
     /// Between nodes, with certificates from files.
     pub peer: Option<PeerTlsConfig>,
     /// Between nodes, with certificates from the cluster's own CA; never together with `peer`.
     pub own_authority: bool,
-    /// Whether a node with either of them still speaks plain text.
+    /// Whether a node with TLS for peers still uses plain text.
     pub peer_mode: PeerMode,
     /// For clients of the API, with certificates from files.
     pub api: Option<ApiTlsConfig>,
@@ -139,7 +141,7 @@ pub enum PeerMode {
 /// TLS between nodes, with certificates at both ends. The files are read when the agent starts, and when they change.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct PeerTlsConfig {
-    /// PEM file of this node's certificate, which names the node, with what is between it and the authority.
+    /// PEM file of this node's certificate, which names the node, with any intermediate certificates.
     pub certificate: PathBuf,
     /// PEM file of its private key.
     pub key: PathBuf,
@@ -150,7 +152,7 @@ pub struct PeerTlsConfig {
 /// TLS for clients of the API. The files are read when the agent starts, and when they change.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ApiTlsConfig {
-    /// PEM file of the certificate that clients see, with what is between it and the authority.
+    /// PEM file of the certificate that clients see, with any intermediate certificates.
     pub certificate: PathBuf,
     /// PEM file of its private key.
     pub key: PathBuf,
@@ -160,14 +162,14 @@ pub struct ApiTlsConfig {
     pub require_certificate: bool,
 }
 
-/// Who votes, and for how long a right to act lasts.
+/// Settings for voters and leases.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct QuorumConfig {
     /// How many nodes that may vote must be in one view to form the cluster for the first time; 0 never forms it.
     pub bootstrap_expect: usize,
     /// Whether this node may be made a voter.
     pub vote: Candidacy,
-    /// How long a right to act lasts that is not renewed.
+    /// Duration of a lease that is not renewed.
     pub lease: Duration,
     /// How long a voter may be missing before another takes its place.
     pub voter_grace: Duration,
@@ -196,13 +198,13 @@ pub struct TimingConfig {
     pub damping_max: Duration,
     /// Longest pause between two attempts to reach an address.
     pub redial_max: Duration,
-    /// Whether the threads for heartbeats and consensus go before other programs, where the system lets them.
+    /// Whether the threads for heartbeats and consensus run at a higher priority, where the system allows it.
     pub priority: bool,
     /// Whether the driver polls instead of sleeping while events follow each other closely.
     pub busy_poll: bool,
 }
 
-/// What keeps memory bounded.
+/// Limits that keep memory bounded.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct LimitsConfig {
     /// How many views are kept as history.
@@ -217,13 +219,13 @@ pub struct LimitsConfig {
     pub max_connections: usize,
     /// How long a new connection may take until its first request, or first frame, has come.
     pub handshake_timeout: Duration,
-    /// Silence of a client after which it is asked whether it is still there.
+    /// Idle time of a client after which it gets a keepalive ping.
     pub keepalive: Duration,
     /// How many events a watch stream may lag behind before it is resynchronised with a snapshot.
     pub event_buffer: usize,
 }
 
-/// What is logged, and how.
+/// Level and format of the log.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct LogConfig {
     /// A level, or a filter such as `info,quorate_agent=debug`.
@@ -238,7 +240,7 @@ pub enum LogFormat {
     /// Text lines.
     #[default]
     Text,
-    /// One JSON object a line.
+    /// One JSON object per line.
     Json,
 }
 
@@ -252,7 +254,7 @@ impl Config {
             .fold(Features::known(), Features::without)
     }
 
-    /// What the core is told.
+    /// Returns the settings of the core.
     #[must_use]
     pub fn settings(&self, identity: Identity) -> Settings {
         let endpoints = self.networks.iter().map(|one| (one.name.clone(), one.advertise.clone())).collect();
@@ -281,7 +283,7 @@ impl Config {
     }
 }
 
-/// What the node says of itself.
+/// Returns the profile that the node announces.
 fn profile(quorum: &QuorumConfig, labels: &BTreeMap<String, String>, features: Features) -> Profile {
     Profile {
         features,

@@ -1,4 +1,4 @@
-//! Where a value came from, so that an error can name the place, and the errors themselves.
+//! Configuration errors, and the origin of each value, so that an error can name its file line, variable or flag.
 
 use std::{collections::BTreeMap, path::PathBuf};
 
@@ -12,7 +12,7 @@ pub enum ConfigError {
     Read {
         /// The file.
         path: PathBuf,
-        /// Why not.
+        /// The cause.
         source: std::io::Error,
     },
     /// The file is longer than any configuration.
@@ -20,18 +20,18 @@ pub enum ConfigError {
     TooLong {
         /// The file.
         path: PathBuf,
-        /// Most bytes of a file.
+        /// Maximum bytes of a file.
         limit: usize,
     },
-    /// The file is no text.
+    /// The file is not text.
     #[error("{}:{line}: the file is not UTF-8", path.display())]
     NotText {
         /// The file.
         path: PathBuf,
-        /// The first line that is not, counted from 1.
+        /// The first line that is not text, counted from 1.
         line: usize,
     },
-    /// The file is no TOML, or has an unknown key or a value of the wrong form.
+    /// The file is not TOML, or has an unknown key or a value of the wrong form.
     #[error("{file}: {message}")]
     Syntax {
         /// The file.
@@ -39,7 +39,7 @@ pub enum ConfigError {
         /// Line, column and what is wrong.
         message: String,
     },
-    /// A value is wrong by itself or beside another.
+    /// A value is invalid, or conflicts with another.
     #[error("{place}: {key} is {value}; {rule}")]
     Value {
         /// File and line, variable or flag.
@@ -48,7 +48,7 @@ pub enum ConfigError {
         key: String,
         /// The value.
         value: String,
-        /// What is allowed.
+        /// The rule that the value breaks.
         rule: String,
     },
 }
@@ -56,19 +56,19 @@ pub enum ConfigError {
 /// Remembers where values came from.
 #[derive(Clone, Default, Debug)]
 pub(super) struct Origins {
-    /// How the keys begin that are asked for.
+    /// Prefix for the keys that are looked up.
     prefix: String,
     file: Option<(String, String)>,
     overrides: BTreeMap<String, String>,
 }
 
 impl Origins {
-    /// Values of a file with this name and text.
+    /// Creates the origins for a file with this name and text.
     pub(super) fn file(name: &str, text: &str) -> Self {
         Self { file: Some((name.into(), text.into())), ..Self::default() }
     }
 
-    /// The same for keys below this one.
+    /// Returns the origins for the keys below `key`.
     pub(super) fn below(&self, key: &str) -> Self {
         Self { prefix: format!("{}{key}.", self.prefix), ..self.clone() }
     }
@@ -88,7 +88,7 @@ impl Origins {
         }
     }
 
-    /// The flag, the variable, or the line of the file that says what `key` is.
+    /// Returns the flag, the variable, or the line of the file that sets `key`.
     pub(super) fn place(&self, key: &str) -> String {
         let key = &format!("{}{key}", self.prefix);
         if let Some(place) = self.overrides.get(key) {
@@ -101,7 +101,7 @@ impl Origins {
     }
 }
 
-/// Quotes what would be lost in the sentence.
+/// Returns a value for an error text. An empty value is shown as "empty".
 fn shown(value: &str) -> String {
     if value.is_empty() { "empty".into() } else { value.into() }
 }

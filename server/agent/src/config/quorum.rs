@@ -1,4 +1,4 @@
-//! `[quorum]` and `[labels]`: who votes, when the cluster is formed, and what an operator says of this node.
+//! The `[quorum]` and `[labels]` sections: voting, the forming of the cluster, and the operator's labels for this node.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -12,9 +12,9 @@ use super::{
     value::{Slot, Text, Value},
 };
 
-/// Most bytes of a label's key.
+/// Maximum bytes of a label's key.
 const MAX_KEY: usize = 63;
-/// Most bytes of a label's value.
+/// Maximum bytes of a label's value.
 const MAX_VALUE: usize = 128;
 
 /// `[quorum]`

@@ -1,4 +1,4 @@
-//! The four sources of a configuration, and everything that can be wrong with it.
+//! Tests of the four sources of a configuration, and of its errors.
 
 use std::{fs, path::Path, time::Duration};
 
@@ -11,7 +11,7 @@ use super::{
     origin::ConfigError,
 };
 
-/// What the agent would make of these flags.
+/// Loads a configuration from these flags, as the agent would.
 fn flags(flags: &[&str]) -> Result<Config, ConfigError> {
     let command = SettingsArgs::augment_args(Command::new("quorated"));
     Config::load(&command.get_matches_from([&["quorated", "--node-name", "n1"], flags].concat()))
@@ -21,7 +21,7 @@ fn text(text: &str) -> Result<Config, ConfigError> {
     Config::parse(&format!("node_name = \"n1\"\n{text}"))
 }
 
-/// What is said of a configuration that is refused.
+/// Returns the error text for an invalid configuration.
 fn refusal(config: &str) -> String {
     text(config).expect_err(config).to_string()
 }

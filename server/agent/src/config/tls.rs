@@ -1,4 +1,4 @@
-//! Which files belong together. Whether they can be used is seen when the agent starts.
+//! Checks that the TLS settings name complete sets of files. The files themselves are checked when the agent starts.
 
 use std::path::PathBuf;
 
@@ -9,7 +9,7 @@ use super::{
     value::{Slot, Text, Value},
 };
 
-/// The file of a key, when it was given.
+/// The path that a configuration key gives, if it is set.
 type Given = Option<PathBuf>;
 
 /// Where the certificates of nodes come from.
@@ -44,7 +44,7 @@ impl Value for PeerMode {
     }
 }
 
-/// Makes the configuration of what was written.
+/// Turns the draft into a valid TLS configuration.
 pub(super) fn resolve(draft: TlsDraft, level: u32, origins: &Origins) -> Result<TlsConfig, ConfigError> {
     let PeerTlsDraft { certificate, key, ca, authority, mode } = draft.peer.clone();
     let has_files = certificate.is_some() || key.is_some() || ca.is_some();
@@ -134,7 +134,7 @@ fn file(key: &str, slot: Slot<PathBuf>, origins: &Origins) -> Result<Given, Conf
     }
 }
 
-/// Says at the first key that is there which ones are missing.
+/// Returns an error at the first key that is set, which names the missing keys.
 fn incomplete(keys: &[(&str, Given)], origins: &Origins) -> ConfigError {
     let missing: Vec<_> = keys.iter().filter(|(_, given)| given.is_none()).map(|&(key, _)| key).collect();
     let present = keys.iter().find_map(|(key, given)| given.as_ref().map(|path| (*key, path.display().to_string())));

@@ -1,4 +1,4 @@
-//! How single values are written, the same in the file, in a variable and behind a flag.
+//! Parses and formats single configuration values. The syntax is the same in the file, in a variable and in a flag.
 
 use std::{
     fmt,
@@ -20,18 +20,18 @@ pub(super) trait Value: Sized {
     /// Whether the file holds it as a number rather than as a string.
     const NUMBER: bool = false;
 
-    /// Reads it.
+    /// Parses the value.
     fn read(text: &str) -> Result<Self, String>;
 
-    /// Writes it so that `read` gives it back.
+    /// Formats the value so that `read` returns it again.
     fn show(&self) -> String;
 }
 
-/// A value as the file has it.
+/// A value in its file representation.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct Text<T>(pub(super) T);
 
-/// A key that may be there.
+/// An optional key.
 pub(super) type Slot<T> = Option<Text<T>>;
 
 impl<T: Value> Serialize for Text<T> {

@@ -1,7 +1,7 @@
-//! Backups: the whole cluster database as a file, and the way back.
+//! Encodes the cluster database as a backup file, and restores it.
 //!
-//! A backup goes into the log in pieces, for an entry is small; the last piece puts it into force, everywhere in the same
-//! place of the log.
+//! A backup goes into the log in pieces, because entries are small. The last piece activates the backup, at the same
+//! log position on all nodes.
 
 use quorate_backup::Error as BackupError;
 use quorate_core::{
@@ -15,7 +15,7 @@ use super::{Proposal, records};
 
 /// The number of a piece that discards the staged values.
 pub const DISCARD: u64 = u64::MAX;
-/// Bytes of a backup that one entry of the log has.
+/// Bytes of a backup in one log entry.
 const PIECE: usize = 128 * 1024;
 
 /// A backup.
@@ -23,13 +23,13 @@ const PIECE: usize = 128 * 1024;
 pub struct Backup {
     /// Name of the cluster.
     pub cluster: String,
-    /// Which cluster of that name.
+    /// Uid of the cluster, which distinguishes clusters of the same name.
     pub uid: ClusterUid,
     /// When it was made.
     pub made: WallTime,
     /// The program that made it.
     pub program: String,
-    /// What it has.
+    /// The saved database.
     pub database: Database,
 }
 
@@ -52,7 +52,7 @@ pub fn write(backup: &Backup, values: pb::BackupValues, stale: bool) -> Vec<u8> 
 /// Decodes the head of a backup file.
 ///
 /// # Errors
-/// [`BackupError`] for whatever does not fit.
+/// [`BackupError`] for any invalid part.
 pub fn read(bytes: &[u8]) -> Result<Backup, BackupError> {
     let message = quorate_backup::decode_head(bytes)?;
     let uid = <[u8; 16]>::try_from(message.cluster_uid.as_slice());
@@ -79,8 +79,8 @@ pub fn without_accounts(head: &[u8]) -> Result<Vec<u8>, BackupError> {
     Ok(quorate_backup::encode_head(&pb::Backup { database: Some(records::database_out(&backup.database)), ..message }))
 }
 
-/// The entries of the log that restore a backup file, each to be proposed after the one before. `own`: it is a backup of
-/// this very cluster; `values`: values were staged for it.
+/// Returns the log entries that restore a backup file, to be proposed in order. `own`: the backup is of this same
+/// cluster; `values`: values were staged for it.
 pub fn restoring(file: &[u8], id: u64, (own, values): (bool, bool)) -> impl Iterator<Item = Proposal> {
     let count = file.len().div_ceil(PIECE);
     file.chunks(PIECE).zip(0_u32..).map(move |(bytes, number)| {
@@ -134,11 +134,11 @@ mod tests {
         let mut keeper = Keeper::default();
         for entry in &entries[..entries.len() - 1] {
             assert_eq!(propose(&mut keeper, entry), Applied::Done);
-            // The same again, as after an answer that was lost.
+            // Repeat the entry, as after a lost response.
             assert_eq!(propose(&mut keeper, entry), Applied::Done);
         }
         assert_eq!(keeper.database(), &Database::default());
-        // It survives as a snapshot, too.
+        // The state also survives a snapshot.
         let mut other = Keeper::default();
         other.restore(&keeper.snapshot()).unwrap();
         for keeper in [&mut keeper, &mut other] {

@@ -47,7 +47,7 @@ fn faulty(field: &'static str, faults: &str) -> ApiError {
     }
 }
 
-/// Reads a duration between 1 s and the given number of days.
+/// Reads a duration between 1 s and `days` days.
 fn time(
     field: &'static str,
     given: Option<prost_types::Duration>,

@@ -1,4 +1,4 @@
-//! Services and their recovery in a stream of events: the present state, then each change.
+//! The recovery part of an event stream: a snapshot of the services and their recovery, then each change.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -13,40 +13,40 @@ use crate::api::shared::{
     follower::{Follower, Heard, Standing},
 };
 
-/// The changes for one reader.
+/// Feed of recovery changes for one reader.
 #[derive(Debug)]
 pub struct RecoveryFeed {
     heard: watch::Receiver<Heard>,
-    /// What the reader knows.
+    /// The state last sent to the reader.
     told: Told,
 }
 
-/// What a reader knows.
+/// The state last sent to a reader.
 #[derive(Debug)]
 enum Told {
     Nothing,
-    /// There is no primary; the state before, if it was known.
+    /// There is no primary. Holds the previous state, if it was known.
     Nobody(Option<Arc<Standing>>),
     Standing(Arc<Standing>),
 }
 
-/// What a reader is told next.
+/// The next update for a reader.
 #[derive(Debug, PartialEq)]
 pub enum News {
-    /// The present state of everything.
+    /// The complete current state.
     Snapshot(Box<RecoverySnapshot>),
-    /// What changed.
+    /// The changes since the last update.
     Changes(Vec<RecoveryChange>),
 }
 
 impl RecoveryFeed {
-    /// What is known already, and what is heard from now on.
+    /// Creates a feed of the known state and all later updates.
     #[must_use]
     pub fn new(follower: &Follower) -> Self {
         Self { heard: follower.watch(), told: Told::Nothing }
     }
 
-    /// What the reader is told next. Nothing is lost when the call is given up.
+    /// Returns the next update. Cancel-safe.
     ///
     /// # Errors
     /// [`ApiError::Stopping`] ends the stream.
@@ -65,7 +65,7 @@ impl RecoveryFeed {
     }
 }
 
-/// What a reader is told, and what it knows then.
+/// Returns the update for a reader, and the reader's state after it.
 fn tell(told: Told, now: Option<Arc<Standing>>) -> (News, Told) {
     let news = match (&told, &now) {
         (Told::Nothing, now) => {
@@ -89,7 +89,7 @@ fn tell(told: Told, now: Option<Arc<Standing>>) -> (News, Told) {
     (news, knows)
 }
 
-/// The differences; with `first` they include the stage in any case.
+/// Returns the differences between two states. With `first`, they always include the stage.
 fn changes(before: &Recovery, now: &Recovery, first: bool) -> Vec<RecoveryChange> {
     let mut changes = Vec::new();
     let (was, is) = (instances(before), instances(now));
@@ -107,7 +107,7 @@ fn changes(before: &Recovery, now: &Recovery, first: bool) -> Vec<RecoveryChange
     let known: BTreeMap<_, _> = before.fencing.iter().map(|node| (&node.node_name, summary(node))).collect();
     let fencing = now.fencing.iter().filter(|node| known.get(&node.node_name) != Some(&summary(node)));
     changes.extend(fencing.cloned().map(Change::Fencing));
-    // What it comes from is told first.
+    // The step comes last, after the changes that caused it.
     let step = |of: &Recovery| (of.epoch, of.stage, of.level, of.leader.clone());
     if first || step(before) != step(now) {
         let Recovery { stage, level, since, .. } = *now;
@@ -119,7 +119,7 @@ fn changes(before: &Recovery, now: &Recovery, first: bool) -> Vec<RecoveryChange
 /// Service, index and node.
 type Key<'a> = (&'a str, u32, &'a str);
 
-/// The instances by what they are known by.
+/// Indexes the instances by service, index and node.
 fn instances(recovery: &Recovery) -> BTreeMap<Key<'_>, &ServiceInstance> {
     recovery.instances.iter().map(|one| ((one.service.as_str(), one.instance, one.node_name.as_str()), one)).collect()
 }

@@ -1,6 +1,6 @@
-//! One stream of `WatchEvents`: a snapshot, then the events of three independent sources. These are views and quorum as this
-//! node sees them, the log of sessions, names and barriers, and recovery as its primary reports it. The cursor has the places
-//! in the first two.
+//! One stream of `WatchEvents`: a snapshot, then the events of three independent sources. These are views and quorum as
+//! this node sees them, the log of sessions, names and barriers, and recovery as its primary reports it. The cursor
+//! holds the positions in the first two.
 
 use std::{sync::Arc, time::SystemTime};
 
@@ -46,8 +46,8 @@ pub struct EventWatch {
 }
 
 impl EventWatch {
-    /// Opens a stream after `cursor` with these kinds of events, all when there are none; of names and barriers those that
-    /// begin with `prefix`.
+    /// Opens a stream after `cursor` with these kinds of events. An empty list selects all kinds. Names and barriers
+    /// are limited to the paths that begin with `prefix`.
     ///
     /// # Errors
     /// Those of [`Feed::open`].
@@ -148,7 +148,7 @@ impl EventWatch {
         }
     }
 
-    /// An event that has no place of its own in the cursor.
+    /// Builds an event that has no position of its own in the cursor.
     fn local_event(&self, kind: event::Kind) -> WatchEventsResponse {
         let (cursor, observed_time) = (self.cursor(self.point()), Some(SystemTime::now().into()));
         self.say(Message::Event(Event { cursor, observed_time, kind: Some(kind) }))
@@ -160,7 +160,7 @@ impl EventWatch {
     }
 }
 
-/// What is told next of sessions, names and barriers; nothing, ever, when they are not wanted.
+/// Returns the next update of sessions, names and barriers. Never completes if they are filtered out.
 async fn told(standing: &mut Option<StandingFeed>, context: &Context) -> Result<Told, ApiError> {
     match standing {
         Some(standing) => standing.next(context).await,
@@ -168,7 +168,7 @@ async fn told(standing: &mut Option<StandingFeed>, context: &Context) -> Result<
     }
 }
 
-/// What is told next of recovery; nothing, ever, when it is not wanted.
+/// Returns the next update of recovery. Never completes if recovery is filtered out.
 async fn news(recovery: &mut Option<RecoveryFeed>) -> Result<News, ApiError> {
     match recovery {
         Some(recovery) => recovery.next().await,
@@ -176,7 +176,7 @@ async fn news(recovery: &mut Option<RecoveryFeed>) -> Result<News, ApiError> {
     }
 }
 
-/// The next refusal; none, ever, when they are not wanted. A reader that is minutes behind misses some.
+/// Returns the next refusal. Never completes if refusals are filtered out. A reader that is minutes behind misses some.
 async fn refusal(refusals: &mut Option<broadcast::Receiver<Refusal>>) -> Refusal {
     while let Some(open) = refusals.as_mut().filter(|open| !open.is_closed()) {
         if let Ok(refusal) = open.recv().await {

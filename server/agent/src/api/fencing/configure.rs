@@ -1,4 +1,4 @@
-//! Changes of the fence devices: checked as a whole, shown as a plan, applied as a whole.
+//! Changes the fence devices: checks the whole configuration, returns a plan, and applies it atomically.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -22,7 +22,7 @@ use crate::{
     services::{fence_agent, metadata},
 };
 
-/// Time for the metadata of all fence agents. The plan must arrive within the default timeout of clients.
+/// Time to fetch the metadata of all fence agents. The plan must arrive within the default timeout of clients.
 const METADATA_TIME: Duration = Duration::from_secs(2);
 const OUTDATED: ApiError = ApiError::Conflict("the definitions have changed meanwhile");
 
@@ -79,7 +79,7 @@ fn changes(before: &Catalog, after: &Catalog) -> Vec<String> {
     changes
 }
 
-/// Returns warnings about unknown nodes, and about the fence agents as this node has them.
+/// Returns warnings about unknown nodes, and about the fence agents as installed on this node.
 async fn warnings(context: &Context, config: &FenceConfig) -> Vec<String> {
     let view = context.handle.view().view;
     let strangers =

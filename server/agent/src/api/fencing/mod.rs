@@ -32,7 +32,7 @@ use crate::definition::device;
 /// The state and the text of the refusal of a second power-off test.
 const OTHER_TEST: (&str, &str) = ("testing", "another test is under way");
 
-/// The service.
+/// Implements `FencingService`.
 #[derive(Clone, Debug)]
 pub struct Fencing(pub Arc<Context>);
 

@@ -18,14 +18,14 @@ use super::{
     shared::{context::Context, error::ApiError, map, watch::stream},
 };
 
-/// The names in a cluster of clusters under which sites report.
+/// Prefix of the names under which sites report in a cluster of clusters.
 pub const REPORTS: &str = "_quorate/sites/";
 
-/// The service.
+/// Implements `HierarchyService`.
 #[derive(Clone, Debug)]
 pub struct Hierarchy(pub Arc<Context>);
 
-/// All sites, sorted by name.
+/// Returns all sites, sorted by name.
 async fn sites(context: &Context) -> Result<Vec<Site>, ApiError> {
     let about = &context.about;
     if about.level == 0 {

@@ -16,7 +16,7 @@ use crate::api::shared::{
 #[derive(Debug)]
 pub struct SiteWatch {
     context: Arc<Context>,
-    /// The sites as they are now, until they are sent.
+    /// The initial list of sites, until it is sent.
     first: Option<Vec<Site>>,
     told: Vec<Site>,
     _watcher: Watcher,

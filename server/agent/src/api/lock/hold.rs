@@ -1,7 +1,8 @@
-//! A lock that is held for as long as a call lasts.
+//! `HoldLock`: a lock that is held for as long as the call lasts.
 //!
-//! The caller is told that it has to wait, then until when it may act, and that the lock is lost before anybody else can have
-//! it: its time is that of the last sign of life that was answered, by a clock that counts suspensions.
+//! The stream first reports that the caller must wait, then how long the caller may act. It reports the loss of the
+//! lock before anybody else can acquire it. The caller's time counts from the last answered renewal, on a clock that
+//! includes suspend time.
 
 use std::{sync::Arc, time::Duration};
 
@@ -29,11 +30,11 @@ use crate::{
     driver::{Access, Call},
 };
 
-/// Whoever waits for longer is told so; looked for as often.
+/// Wait after which the caller learns that it is queued. Also the interval for checking the queue.
 const SOON: Duration = Duration::from_millis(100);
 /// Longest silence of the stream. Proxies end a call that is silent for a minute or less.
 const REPEAT: Duration = Duration::from_secs(5);
-/// Most holders that are told.
+/// Maximum number of holders in a response.
 const TOLD: usize = 100;
 
 /// A lock that a caller holds, or waits for.
@@ -43,9 +44,9 @@ pub struct Hold {
     permit: Permit,
     claim: Claim,
     proof: Proof,
-    /// The session that the call is; its time, as it is extended.
+    /// The implicit session of the call, and its remaining lifetime.
     own: Option<(Implicit, Until)>,
-    /// What was asked for, and not answered.
+    /// The pending request to acquire the lock.
     asked: Option<Call>,
     told_of_queue: bool,
     requires_quorum: bool,
@@ -61,7 +62,7 @@ struct Held {
 }
 
 impl Hold {
-    /// Of a session of the caller, which the caller keeps alive.
+    /// Creates a hold under a session of the caller, which the caller keeps alive.
     pub fn of(context: &Arc<Context>, claim: Claim, proof: Proof) -> Self {
         let (context, told_of_queue) = (Arc::clone(context), false);
         Self {
@@ -78,10 +79,10 @@ impl Hold {
         }
     }
 
-    /// Of the call itself.
+    /// Creates a hold under an implicit session, which lasts as long as the call.
     ///
     /// # Errors
-    /// What says that there can be none.
+    /// The error from opening the session.
     pub async fn implicit(
         context: &Arc<Context>,
         claim: Claim,
@@ -94,12 +95,12 @@ impl Hold {
         Ok(Self { own: Some((own, until)), ..Self::of(context, claim, proof) })
     }
 
-    /// Has the stream end when the agent turns stale, unless that would free a lock on which the client still relies.
+    /// Makes the stream end when the agent turns stale, unless that would free a lock on which the client still relies.
     pub fn requiring_quorum(self, requires_quorum: bool) -> Self {
         Self { requires_quorum, ..self }
     }
 
-    /// Waits until the lock is granted. Nothing is lost when the call is given up and made again.
+    /// Waits until the lock is granted. Cancel-safe.
     async fn acquire(&mut self) -> Result<Held, ApiError> {
         loop {
             let call = match self.asked.take() {
@@ -128,7 +129,7 @@ impl Hold {
                     }
                     return Ok(Held { call, token: granted(&done)?, at });
                 }
-                // This agent missed what became of it: it may be held by now.
+                // This agent missed the outcome: the lock may be held by now.
                 ((Ok(_) | Err(Denial::Uncertain), _), _) => {}
                 ((Err(Denial::Outdated(revision)), _), _) => self.permit.review(revision).await?,
                 ((Err(denial), _), _) => return Err(ApiError::Denied(denial)),
@@ -136,7 +137,7 @@ impl Hold {
         }
     }
 
-    /// What the caller is told next; none after the last.
+    /// Returns the next response; none after the last.
     async fn next(&mut self) -> Result<Option<HoldLockResponse>, ApiError> {
         if self.over {
             return Ok(None);
@@ -183,13 +184,13 @@ impl Hold {
             };
             match reply {
                 Some(Reply::Lost(end)) => return Ok(Some(self.end(at, end, lost(end)))),
-                // It was told before that it is held.
+                // The grant was already reported.
                 Some(Reply::Answer(answer)) if answer.outcome.is_ok() => {}
                 Some(Reply::Answer(_)) => break,
                 None => return Err(ApiError::Stopping),
             }
         }
-        // This agent has missed what became of it.
+        // This agent has missed the outcome for the lock.
         let (before, again) = (held.token, self.acquire().await?);
         if again.token != before {
             return Ok(Some(self.end(at, End::Expired, lost(End::Expired))));
@@ -215,7 +216,8 @@ impl Hold {
     }
 }
 
-/// Waits for `pause`, and until it is known here that a session queues for a lock. Returns who has that, and who comes before.
+/// Waits for `pause`, and until this agent sees the session in the lock's queue. Returns the holders, and the session's
+/// position in the queue.
 async fn queued(context: Arc<Context>, path: Path, session: SessionId, mut pause: Duration) -> (LockQueued, At) {
     loop {
         sleep(std::mem::replace(&mut pause, SOON)).await;
@@ -235,7 +237,7 @@ async fn queued(context: Arc<Context>, path: Path, session: SessionId, mut pause
     }
 }
 
-/// What the caller is told.
+/// Returns the stream of responses for a hold.
 pub fn stream(hold: Hold) -> impl Stream<Item = Result<HoldLockResponse, Status>> + Send {
     try_unfold(hold, async |mut hold| {
         let next = hold.next().await;
@@ -247,8 +249,8 @@ pub fn stream(hold: Hold) -> impl Stream<Item = Result<HoldLockResponse, Status>
     })
 }
 
-/// Waits until the time is extended, and says by how much; none when it runs out. Never comes for a session of the caller:
-/// only the caller knows how long that lasts.
+/// Waits until the implicit session is extended, and returns its remaining time; none if it runs out. Never completes
+/// for a session of the caller, since only the caller knows how long that session lasts.
 async fn extended(own: &mut Option<(Implicit, Until)>) -> Option<Duration> {
     match own {
         Some((_, until)) => until.extended().await,

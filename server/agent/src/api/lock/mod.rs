@@ -1,4 +1,4 @@
-//! `LockService`: locks, on names.
+//! `LockService`: locks, built on names.
 
 mod hold;
 
@@ -28,16 +28,16 @@ use super::shared::{
 use super::staleness::RequiresQuorum;
 use crate::{access::Permit, driver::Access};
 
-/// How long a lock outlives an agent that dies with the call that holds it, when the client says nothing.
+/// Default time for which a lock outlives an agent that dies while its call holds the lock.
 const TTL: Duration = Duration::from_secs(5);
-/// Most sessions of a queue that are told.
+/// Maximum number of queued sessions in a response.
 const WAITING: usize = 100;
 
-/// The service.
+/// Implements `LockService`.
 #[derive(Clone, Debug)]
 pub struct Locks(pub Arc<Context>);
 
-/// What is claimed.
+/// Parses the claim of a request.
 fn claimed(claim: Option<LockClaim>) -> Result<Claim, ApiError> {
     let claim = claim.ok_or_else(|| ApiError::bad_request("claim", "is missing"))?;
     let mode = match claim.mode() {

@@ -1,4 +1,5 @@
-//! Which nodes a watch stream must tell of, gathered so that one that changes quickly is fetched at most every 50 ms.
+//! Collects the changed nodes that a watch stream must report, so that a rapidly changing node is fetched at most every
+//! 50 ms.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -7,10 +8,10 @@ use tokio::time::{Instant, sleep_until};
 
 use crate::{api::shared::error::ApiError, driver::Handle};
 
-/// Least time between two fetches.
+/// Minimum time between two fetches.
 pub const PAUSE: Duration = Duration::from_millis(50);
 
-/// What is to be told of nodes.
+/// The node changes that a stream has yet to report.
 #[derive(Debug)]
 pub struct Changes {
     known: BTreeSet<NodeName>,
@@ -19,23 +20,23 @@ pub struct Changes {
     free_at: Instant,
 }
 
-/// What became of the nodes that changed.
+/// Update about the nodes that changed.
 #[derive(Debug, Default)]
 pub struct News {
-    /// How they are now.
+    /// The current status of the changed nodes.
     pub nodes: Vec<NodeStatus>,
-    /// Those that are no longer known.
+    /// The nodes that are no longer known.
     pub forgotten: Vec<NodeName>,
 }
 
 impl Changes {
-    /// Nothing changed, and no node was told of.
+    /// Creates an empty set, with no changed and no reported nodes.
     #[must_use]
     pub fn new() -> Self {
         Self { known: BTreeSet::new(), dirty: BTreeSet::new(), all: false, free_at: Instant::now() }
     }
 
-    /// The reader was just told of exactly these nodes.
+    /// Records that the reader was just sent exactly these nodes.
     pub fn told_all(&mut self, nodes: &[NodeStatus]) {
         self.known = nodes.iter().map(|node| node.name.clone()).collect();
         self.dirty.clear();
@@ -43,17 +44,17 @@ impl Changes {
         self.free_at = Instant::now() + PAUSE;
     }
 
-    /// A node changed.
+    /// Marks a node as changed.
     pub fn changed(&mut self, name: NodeName) {
         self.dirty.insert(name);
     }
 
-    /// Any node may have changed.
+    /// Marks all nodes as possibly changed.
     pub fn all_changed(&mut self) {
         self.all = true;
     }
 
-    /// Waits until there is something to fetch and it may be fetched.
+    /// Waits until there are changes, and the pause since the last fetch is over.
     pub async fn due(&self) {
         if self.all || !self.dirty.is_empty() {
             sleep_until(self.free_at).await;
@@ -62,7 +63,7 @@ impl Changes {
         }
     }
 
-    /// Fetches what changed.
+    /// Fetches the changed nodes.
     ///
     /// # Errors
     /// [`ApiError::Stopping`].

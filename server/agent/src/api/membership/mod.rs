@@ -1,4 +1,4 @@
-//! `MembershipService`: who is in the cluster, and how this node sees the others.
+//! `MembershipService`: the members of the cluster, and this node's view of the other nodes.
 
 pub mod changes;
 mod watch;
@@ -30,15 +30,15 @@ use super::shared::{
     watch::stream,
 };
 
-/// Most bytes of the reason of an eviction.
+/// Maximum bytes of an eviction's reason.
 const MAX_REASON: usize = 256;
-/// Nodes of a page unless told.
+/// Default number of nodes in a page.
 const PAGE: usize = 1000;
 
 /// How long a departure waits for its record in the history. The agent cannot write it afterwards.
 const LAST_RECORD: Duration = Duration::from_millis(500);
 
-/// The service.
+/// Implements `MembershipService`.
 #[derive(Clone, Debug)]
 pub struct Membership(pub Arc<Context>);
 
@@ -108,7 +108,7 @@ impl Membership {
     }
 }
 
-/// Members come first, then the others, each group by name.
+/// Returns the sort key of a node: members first, then the other nodes, each group by name.
 fn place(node: &NodeStatus) -> (bool, &NodeName) {
     (node.standing != Standing::Member, &node.name)
 }

@@ -72,7 +72,7 @@ impl MembershipWatch {
         Ok(Self { context, feed, changes: Changes::new(), figures, seen: Seen::default(), head: None })
     }
 
-    /// The snapshot, and the nodes for which it has no room.
+    /// Returns the snapshot, followed by the nodes that do not fit into it.
     async fn begin(&mut self, beginning: Beginning, reason: SnapshotReason) -> Result<Vec<Message>, ApiError> {
         let nodes = self.context.handle.nodes().await?;
         self.changes.told_all(&nodes);

@@ -29,10 +29,10 @@ use super::shared::{
 };
 use crate::{access::Permit, driver::Access};
 
-/// How many bindings a page has when the client says nothing.
+/// Default number of bindings in a page.
 const PAGE: usize = 100;
 
-/// The service.
+/// Implements `NameService`.
 #[derive(Clone, Debug)]
 pub struct Names(pub Arc<Context>);
 
@@ -93,7 +93,7 @@ impl Names {
     }
 }
 
-/// Where a page ended: a path, and a session there.
+/// Parses the position at which a page ended: a path, and a session at that path.
 fn place(text: &str) -> Option<(String, quorate_core::types::SessionId)> {
     let (session, path) = text.split_once(' ')?;
     Some((path.to_owned(), session_id("page_token", session).ok()?))

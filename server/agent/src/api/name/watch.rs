@@ -33,7 +33,7 @@ pub struct NameWatch {
 }
 
 impl NameWatch {
-    /// A stream of what begins with `prefix`, after `cursor` or from now on.
+    /// Opens a stream of the names that begin with `prefix`, after `cursor` or from now on.
     ///
     /// # Errors
     /// [`ApiError::BadCursor`], [`ApiError::LimitReached`], [`ApiError::NotServed`].

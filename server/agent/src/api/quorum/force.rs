@@ -1,4 +1,4 @@
-//! After a disaster: a new cluster is formed from the data of one node.
+//! `ForceNewCluster`: forms a new cluster from the data of one node, after a disaster.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -19,10 +19,10 @@ use crate::{
     values::read_blocking,
 };
 
-/// How long the new cluster may take until it has quorum.
+/// Timeout for the new cluster to get quorum.
 const PATIENCE: Duration = Duration::from_secs(10);
 
-/// Forms the new cluster, or only says what that would mean.
+/// Forms the new cluster, or only reports the consequences.
 ///
 /// # Errors
 /// [`ApiError::BadRequest`] without the right confirmation, [`ApiError::ClusterState`], [`ApiError::Behind`],
@@ -111,7 +111,7 @@ async fn formed(context: &Context, cluster: ClusterUid) -> Result<(), ApiError> 
     }
 }
 
-/// The consequences of forming a new cluster.
+/// Describes the consequences of forming a new cluster.
 fn consequences(lost: &BTreeSet<String>, uses_proofs: bool, has_sites: bool) -> Vec<String> {
     let lost: Vec<&str> = lost.iter().map(String::as_str).collect();
     let mut lines = vec![

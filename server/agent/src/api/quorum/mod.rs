@@ -30,18 +30,18 @@ use super::shared::{
 };
 use crate::driver::QuorumNews;
 
-/// How long an answer waits at most while quorum goes on from one epoch to the next.
+/// Maximum time that a response waits while quorum passes from one epoch to the next.
 const RENEWAL: Duration = Duration::from_millis(900);
 
-/// Most names in a dry run.
+/// Maximum number of names in a dry run.
 const MAX_NAMED: usize = 100;
 
-/// The service.
+/// Implements `QuorumService`.
 #[derive(Clone, Debug)]
 pub struct Quorum(pub Arc<Context>);
 
 impl Quorum {
-    /// The state of quorum. Between two epochs, the call waits for the next one.
+    /// Returns the state of quorum. Between two epochs, waits for the next epoch.
     async fn status(&self) -> Result<QuorumStatus, ApiError> {
         let handle = &self.0.handle;
         let mut news = handle.watch_quorum();

@@ -1,4 +1,4 @@
-//! Defining services: checked as a whole, shown as a plan, applied as a whole.
+//! `ApplyServices`: checks service definitions as a whole, returns a plan, and applies them atomically.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -31,7 +31,7 @@ use super::{
 use crate::{consensus, definition, services::metadata};
 
 impl Recoveries {
-    /// Applies definitions, or says what that would do.
+    /// Applies definitions, or only returns the plan in a dry run.
     pub(super) async fn apply(&self, mut request: ApplyServicesRequest) -> Result<ApplyServicesResponse, ApiError> {
         self.restore_redacted(&mut request.services).await?;
         let services = read(&request.services)?;
@@ -175,7 +175,7 @@ fn new_failover_times(before: &Catalog, after: &Catalog) -> Vec<v1::FailoverTime
     times.map(|(name, time)| v1::FailoverTime { service: name.to_string(), time: time.try_into().ok() }).collect()
 }
 
-/// Reads the definitions; all that is wrong with them is told at once.
+/// Reads the definitions, and reports all their faults at once.
 fn read(services: &[v1::Service]) -> Result<BTreeMap<ServiceName, Service>, ApiError> {
     if services.len() > MAX_SERVICES {
         return Err(ApiError::bad_request("services", format!("at most {MAX_SERVICES} are allowed")));
@@ -194,7 +194,8 @@ fn read(services: &[v1::Service]) -> Result<BTreeMap<ServiceName, Service>, ApiE
     if faults.is_empty() { Ok(read) } else { Err(ApiError::ServiceInvalid(faults.join("; "))) }
 }
 
-/// A cluster of clusters runs groups, and any other cluster everything else.
+/// Checks that services suit the level: a cluster of clusters runs only site groups, and other clusters run everything
+/// else.
 fn suit_level<'a>(services: impl Iterator<Item = &'a Service>, level: u32) -> Result<(), ApiError> {
     for service in services {
         let is_group = matches!(definition::message(service).kind, Some(Kind::SiteGroup(_)));
@@ -210,7 +211,7 @@ fn suit_level<'a>(services: impl Iterator<Item = &'a Service>, level: u32) -> Re
     Ok(())
 }
 
-/// What changes.
+/// Computes the edits to the catalog, and their description for the caller.
 fn plan(catalog: &Catalog, services: &BTreeMap<ServiceName, Service>, prune: bool) -> (Vec<Edit>, Vec<ServiceChange>) {
     let (mut edits, mut changes) = (Vec::new(), Vec::new());
     let mut note = |name: &ServiceName, kind: v1::ChangeKind, fields, goes_on| {
@@ -244,7 +245,7 @@ fn plan(catalog: &Catalog, services: &BTreeMap<ServiceName, Service>, prune: boo
     (edits, changes)
 }
 
-/// Returns the catalog with the changes, if it is sound.
+/// Returns the catalog with the changes, if it is valid.
 fn check(catalog: &Catalog, edits: &[Edit], most: Duration) -> Result<Catalog, ApiError> {
     let mut changed = catalog.clone();
     changed.apply(edits.iter().cloned());
@@ -293,7 +294,7 @@ async fn doubts(edits: &[Edit], described: &mut BTreeMap<String, Option<v1::Serv
     doubts
 }
 
-/// Services that are one unit of systemd: each would stop what the other has started.
+/// Returns faults for services that share a systemd unit: each would stop what the other has started.
 fn shared_units(catalog: &Catalog) -> Vec<String> {
     let (mut users, mut faults) = (BTreeMap::new(), Vec::new());
     for service in catalog.services.values() {
@@ -305,7 +306,7 @@ fn shared_units(catalog: &Catalog) -> Vec<String> {
     faults
 }
 
-/// The fields in which two definitions differ.
+/// Returns the fields in which two definitions differ.
 fn fields(a: &Service, b: &Service) -> Vec<String> {
     let (a, b) = (definition::message(a), definition::message(b));
     let (none, other) = (v1::Placement::default(), v1::Placement::default());

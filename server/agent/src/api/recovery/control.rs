@@ -1,4 +1,4 @@
-//! What operators ask for: services started, stopped, moved, nodes drained.
+//! `ControlService`: operator actions that start, stop and move services, and drain nodes.
 
 use quorate_core::{
     database::catalog::{Catalog, Edit, Intent, Scope},
@@ -12,11 +12,11 @@ use quorate_proto::{
 use super::{ApiError, Recoveries, rights};
 use crate::api::shared::request::node_name;
 
-/// Most bytes of a reason.
+/// Maximum bytes of a reason.
 const MAX_REASON: usize = 256;
 
 impl Recoveries {
-    /// Does what is asked for; returns the revision of definitions and decisions after that.
+    /// Executes an action, and returns the catalog's revision after it.
     pub(super) async fn control(&self, request: ControlServiceRequest) -> Result<u64, ApiError> {
         let action = request.action.ok_or_else(|| ApiError::bad_request("action", "is missing"))?;
         rights::check_action(&action)?;
@@ -30,7 +30,7 @@ impl Recoveries {
             }
             Action::Restart(name) => {
                 let name = service("action.restart", &name)?;
-                // A task that has done its work does it again only by another version.
+                // A completed task runs again only as a new version.
                 let task = self.catalog().await?.services.get(&name).is_some_and(|service| service.task);
                 if task {
                     return self.edit(|catalog| Ok(again(catalog, &name))).await;
@@ -158,7 +158,7 @@ impl Recoveries {
         if is_voter || self.0.database().await?.known_nodes().contains(node) { Ok(()) } else { Err(unknown) }
     }
 
-    /// What is to be in maintenance, if there is such a thing.
+    /// Returns the scope of a maintenance, after checking that its target exists.
     async fn scope(&self, asked: &Maintenance) -> Result<Scope, ApiError> {
         let scope = scope(asked)?;
         match &scope {
@@ -182,7 +182,8 @@ impl Recoveries {
         self.edit(decide).await
     }
 
-    /// Only of a node that is away: of one that is here its agent knows.
+    /// Records an operator's confirmation that the instances kept on an absent node have stopped. Refuses a member,
+    /// since its agent knows what runs there.
     async fn confirm(&self, name: &str) -> Result<u64, ApiError> {
         let node = node_name("action.confirm_stopped", name)?;
         let view = self.0.handle.view().view;
@@ -198,7 +199,7 @@ impl Recoveries {
         self.edit(decide).await
     }
 
-    /// Has the primary do something at once.
+    /// Asks the primary to execute an action at once.
     async fn direct(&self, asked: Asked, service: &str, node: &str) -> Result<u64, ApiError> {
         match self.0.ask_leader(asked).await? {
             Answered::Done(_) => {
@@ -228,12 +229,12 @@ fn scope(asked: &Maintenance) -> Result<Scope, ApiError> {
     }
 }
 
-/// The same definition as a new version.
+/// Returns the edit that stores the same definition as a new version.
 fn again(catalog: &Catalog, name: &ServiceName) -> Vec<Edit> {
     catalog.services.get(name).cloned().map(Edit::Put).into_iter().collect()
 }
 
-/// What is to become of a service.
+/// The requested state of a service.
 enum Wish {
     Start,
     Stop,

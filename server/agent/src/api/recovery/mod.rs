@@ -45,17 +45,17 @@ use super::shared::{
 };
 use crate::services::metadata;
 
-/// How often a change is tried when other clients make changes at the same time.
+/// Maximum number of attempts when other clients make concurrent changes.
 const TRIES: usize = 5;
-/// Most names in a question.
+/// Maximum number of names in a request.
 const MAX_NAMED: usize = 100;
 
-/// The service.
+/// Implements `RecoveryService`.
 #[derive(Clone, Debug)]
 pub struct Recoveries(pub Arc<Context>);
 
 impl Recoveries {
-    /// The catalog from which a change is derived.
+    /// Returns the latest catalog, from which a change is derived.
     async fn catalog(&self) -> Result<Arc<Catalog>, ApiError> {
         Ok(self.0.latest_database().await?.rules.catalog)
     }
@@ -111,7 +111,7 @@ impl Recoveries {
         let last = page::cut(&mut services, size).and_then(|last| last.service.as_ref());
         let next_page_token = last.map(|last| listing.after_text(&last.name)).unwrap_or_default();
         if request.page_size == 0 && services.len() < all {
-            // Who does not ask for pages would take the first for all.
+            // A client that does not use paging would mistake the first page for the whole list.
             return Err(ApiError::LimitReached { what: "bytes of one answer: ask for pages of services", limit: None });
         }
         Ok(ListServicesResponse {
@@ -124,7 +124,7 @@ impl Recoveries {
         })
     }
 
-    /// The state of recovery.
+    /// Returns the state of recovery.
     async fn status(&self) -> Result<v1::Recovery, ApiError> {
         match self.0.ask_leader(Asked::StatusAfter(0)).await? {
             Answered::Status(status) => follower::read(&status.recovery)
@@ -154,7 +154,7 @@ impl Recoveries {
         }
     }
 
-    /// The resource agents of this node, or what one of them says of itself.
+    /// Lists the resource agents of this node, or returns the metadata of one of them.
     async fn agents(&self, request: ListServiceAgentsRequest) -> Result<ListServiceAgentsResponse, ApiError> {
         let named = |name| v1::ServiceAgent { name, ..v1::ServiceAgent::default() };
         let agents = if request.agent.is_empty() {

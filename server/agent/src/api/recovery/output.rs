@@ -1,4 +1,4 @@
-//! `ReadServiceOutput`: what a service has printed, gathered from all nodes.
+//! `ReadServiceOutput`: collects the output of a service from all nodes.
 
 use std::time::Duration;
 
@@ -16,13 +16,13 @@ use tokio::time::{Instant, sleep};
 use super::Recoveries;
 use crate::{api::shared::error::ApiError, services::output::LINES};
 
-/// Time between two looks for more.
+/// Polling interval for new lines.
 const PAUSE: Duration = Duration::from_millis(250);
-/// Most lines that can be asked for.
+/// Maximum number of lines in a request.
 const MOST: u32 = 10_000;
-/// Most bytes of the lines of an answer: clients take 4 MiB as a rule.
+/// Maximum bytes of the lines in a response: clients usually accept 4 MiB.
 const MOST_BYTES: usize = 2 * 1024 * 1024;
-/// How long an answer may wait for a line.
+/// Maximum time that a response waits for a line.
 const PATIENCE: Duration = Duration::from_secs(30);
 
 impl Recoveries {
@@ -46,7 +46,7 @@ impl Recoveries {
         Ok(answer)
     }
 
-    /// Returns how long to wait.
+    /// Checks a request, and returns how long to wait.
     fn check(&self, request: &ReadServiceOutputRequest) -> Result<Duration, ApiError> {
         ServiceName::new(&request.service).map_err(|why| ApiError::bad_request("service", why.to_string()))?;
         if request.lines.is_some_and(|lines| lines > MOST) {
@@ -63,7 +63,7 @@ impl Recoveries {
         wait.ok_or_else(|| ApiError::bad_request("wait", format!("0 s to {} s are allowed", PATIENCE.as_secs())))
     }
 
-    /// Asks all members.
+    /// Collects the output from all members.
     async fn gather(&self, request: &ReadServiceOutputRequest) -> Result<ReadServiceOutputResponse, ApiError> {
         let view = self.0.handle.view().view;
         let members = view.iter().flat_map(|view| &view.members).map(|member| &member.identity.name);
@@ -84,7 +84,7 @@ impl Recoveries {
         Ok(ReadServiceOutputResponse { header: self.0.header(), ..merge(answers, request) })
     }
 
-    /// A service that has never run anywhere is one at least that is defined, as far as that is known.
+    /// Checks that a service without any output is at least defined. Succeeds if the database cannot be read.
     async fn must_know(&self, name: &str) -> Result<(), ApiError> {
         match self.0.database().await {
             Ok(database) if !database.rules.catalog.services.keys().any(|service| service.as_str() == name) => {
@@ -95,7 +95,7 @@ impl Recoveries {
     }
 }
 
-/// One answer of those of all nodes, as far as a message has room.
+/// Merges the responses of all nodes into one, up to the size limit of a message.
 fn merge(
     mut answers: Vec<(NodeName, Option<ReadServiceOutputResponse>)>,
     request: &ReadServiceOutputRequest,
@@ -103,7 +103,7 @@ fn merge(
     let goes_on = !request.after.is_empty();
     let bytes: usize = answers.iter().flat_map(|(_, answer)| answer).map(prost::Message::encoded_len).sum();
     if goes_on && bytes > MOST_BYTES {
-        // It is not always the same nodes that wait.
+        // Shuffle, so that the same nodes are not always deferred.
         fastrand::shuffle(&mut answers);
     }
     let mut places = OutputPlaces::decode(request.after.as_slice()).unwrap_or_default().places;
@@ -115,7 +115,7 @@ fn merge(
         };
         let more = answer.encoded_len();
         if goes_on && size > 0 && size + more > MOST_BYTES {
-            // Its place stays as it was, so a later answer has its lines.
+            // The node's position stays unchanged, so a later response has its lines.
             continue;
         }
         size += more;
@@ -133,7 +133,7 @@ fn merge(
     merged
 }
 
-/// How many of the last lines one message has room for, `most` at most.
+/// Returns how many of the last lines fit into one message, up to `most`.
 fn last_that_fit(lines: &[OutputLine], most: usize) -> usize {
     let mut size = 0;
     let fits = |line: &&OutputLine| {
@@ -159,7 +159,7 @@ mod tests {
 
     const NODES: usize = 30;
 
-    /// What a node answers: 250 lines of 1 KiB, or none when the reader has them.
+    /// Returns a node's response: 250 lines of 1 KiB, or no lines if the reader already has them.
     fn printed(number: usize, after: &[u8]) -> (NodeName, Option<ReadServiceOutputResponse>) {
         let node = format!("n{number}");
         let known =
@@ -186,7 +186,7 @@ mod tests {
     fn output_of_many_nodes_comes_in_answers_that_clients_accept() {
         let last = ask(&ReadServiceOutputRequest { lines: Some(MOST), ..Default::default() });
         assert!(last.lines.len() > 1000 && last.lines.iter().all(|line| line.time.unwrap().seconds > 100));
-        // Who reads on gets every line once.
+        // A reader that continues gets every line once.
         let begun = OutputPlace { node: "n0".to_owned(), ..OutputPlace::default() };
         let mut after = OutputPlaces { places: vec![begun] }.encode_to_vec();
         let mut lines = 0;

@@ -1,4 +1,4 @@
-//! A program that takes part in recovery, for as long as its stream lasts.
+//! `Participate`: lets a program take part in recovery for as long as its stream lasts.
 
 use std::{ops::RangeInclusive, sync::Arc, time::Duration};
 
@@ -31,12 +31,12 @@ use crate::{
     recovery_status::phase_out,
 };
 
-/// How long a program has for each phase when it does not say.
+/// Default deadline of a participant for each phase.
 const DEADLINE: Duration = Duration::from_secs(30);
-/// Most bytes of its name.
+/// Allowed length of a participant's name, in bytes.
 const NAME: RangeInclusive<usize> = 1..=128;
 
-/// A program that takes part.
+/// A program that takes part in recovery.
 #[derive(Debug)]
 pub(super) struct Program {
     context: Arc<Context>,
@@ -46,7 +46,7 @@ pub(super) struct Program {
 }
 
 impl Program {
-    /// Reads what it is, and has it take part.
+    /// Reads the program's description from the stream, and registers it as a participant.
     pub async fn join(context: Arc<Context>, mut said: Streaming<ParticipateRequest>) -> Result<Self, Status> {
         let first = tokio::select! {
             () = context.stopping.cancelled() => return Err(ApiError::Stopping.into()),
@@ -68,7 +68,7 @@ impl Program {
         Ok(Self { context, said, part, permit: Permit::current() })
     }
 
-    /// What it is told.
+    /// Returns the stream of responses for the program.
     pub fn stream(self) -> impl Stream<Item = Result<ParticipateResponse, Status>> + Send {
         try_unfold(self, async |mut program| {
             let told = program.next().await?;
@@ -78,7 +78,7 @@ impl Program {
         })
     }
 
-    /// What it is told next; none when it has gone.
+    /// Returns the next message for the program; none when the program has gone.
     async fn next(&mut self) -> Result<Option<Told>, Status> {
         loop {
             tokio::select! {
@@ -119,7 +119,7 @@ fn phase(from: i32) -> Result<Phase, ApiError> {
     }
 }
 
-/// What a program says of itself.
+/// Parses a participant's description.
 fn about(from: v1::Participant) -> Result<About, ApiError> {
     if !NAME.contains(&from.name.len()) {
         return Err(ApiError::bad_request("participant.name", "1 to 128 bytes are allowed"));

@@ -37,7 +37,7 @@ fn is_redacted(service: &mut v1::Service) -> bool {
 }
 
 impl Recoveries {
-    /// Puts the present definitions in place of their redacted copies. A client that removes one service sends all others back.
+    /// Replaces redacted copies with the present definitions. A client that removes one service sends all others back.
     pub(super) async fn restore_redacted(&self, services: &mut [v1::Service]) -> Result<(), ApiError> {
         let mut redacted: Vec<_> = services.iter_mut().filter_map(|one| is_redacted(one).then_some(one)).collect();
         if redacted.is_empty() {

@@ -1,4 +1,4 @@
-//! The rights that changes of services need.
+//! Checks the access rights for changes of services.
 
 use std::collections::BTreeSet;
 
@@ -37,7 +37,8 @@ pub(super) fn check_edits(catalog: &Catalog, edits: &[Edit]) -> Result<(), ApiEr
     neighbours.try_for_each(|other| require(Need::Service(other.name.to_string())))
 }
 
-/// Checks the services of others that a definition can move, stop or delay (A15): those that it names, and those of its ticket.
+/// Checks other authors' services that a definition can move, stop or delay (A15): the services that it names, and
+/// those of its ticket.
 fn check_influence(catalog: &Catalog, service: &Service) -> Result<(), ApiError> {
     // The rules decide, not the mode, so that the report of the mode `open` is complete.
     let is_author = |other: &Service| definition_needs(other).iter().all(|need| Permit::current().has(need));
@@ -59,7 +60,7 @@ fn definition_needs(service: &Service) -> [Need; 2] {
 
 fn to_define(service: &Service) -> Right {
     let message = definition::message(service);
-    // Fencing has machines switched off, and its times hold for the whole node.
+    // Fencing switches machines off, and its times apply to the whole node.
     definition::program::plain_user(&message)
         .filter(|_| !service.is_storage() && !service.safeguards.fence_on_stop_failure)
         .and_then(|user| format!("define:{user}").parse().ok())

@@ -1,4 +1,4 @@
-//! The return to the previous definition of a service (U8).
+//! Rolls a service back to its previous definition (U8).
 
 use std::collections::BTreeSet;
 
@@ -77,7 +77,7 @@ fn ends_service(catalog: &Catalog, shift: &Shift) -> bool {
     !shift.from_node.is_empty() && shift.to_node.is_empty() && service.is_some_and(|service| service.is_single())
 }
 
-/// Makes the return to the previous definition keep the instances that still have it (U8).
+/// Makes a rollback keep the instances that still run the previous definition (U8).
 fn reuse_version(catalog: &Catalog, edit: &mut Edit) {
     let keeps_version = matches!(edit, Edit::Refine(_));
     if let Edit::Put(service) | Edit::Refine(service) = edit

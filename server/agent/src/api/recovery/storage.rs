@@ -52,7 +52,8 @@ impl Recoveries {
         Ok(warnings)
     }
 
-    /// Returns the storage of definitions on all members, and those without an answer. A witness may lack the disks, and so their links.
+    /// Returns the storage that the definitions use on all members, and the members that did not answer. A witness may
+    /// lack the disks, and so their links.
     async fn storage_on_members(&self, definitions: Vec<Vec<u8>>) -> Result<(Vec<StorageUse>, String), ApiError> {
         let request = |for_node| Request::Storage(StorageRequest { for_node, definitions: definitions.clone() });
         let answers = ask_members(&self.0.handle, request, TIMEOUT).await;
@@ -62,7 +63,7 @@ impl Recoveries {
         for (node, answer) in answers {
             match answer {
                 Some(Response::Storage(list)) if list.uses == own => {}
-                // The kernels may have other names for one disk, and one name for two.
+                // Different kernels may have different names for one disk, or the same name for two disks.
                 Some(Response::Storage(list)) => others.extend(
                     list.uses
                         .into_iter()
@@ -150,7 +151,8 @@ fn unit_warning(catalog: &Catalog, service: &Service) -> Option<String> {
 /// Returns warnings about changed services whose mount may meet another one on the same or an enclosing folder.
 ///
 /// # Errors
-/// [`ApiError::ServiceInvalid`] for the same folder with fencing. The second resource agent would take the first mount for its own.
+/// [`ApiError::ServiceInvalid`] for the same folder with fencing. The second resource agent would mistake the first
+/// mount for its own.
 fn check_mount_points(catalog: &Catalog, is_changed: impl Fn(&Service) -> bool) -> Result<Vec<String>, ApiError> {
     let mut mounts: BTreeMap<_, Vec<&Service>> = BTreeMap::new();
     for (path, service) in catalog.services.values().filter_map(|one| Some((definition::mount_point(one)?, one))) {

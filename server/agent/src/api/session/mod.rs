@@ -32,12 +32,12 @@ use crate::{
     driver::{Access, Call},
 };
 
-/// The time of a session when the client says nothing.
+/// Default TTL of a session.
 const TTL: Duration = Duration::from_secs(10);
-/// How many sessions a page has when the client says nothing.
+/// Default number of sessions in a page.
 const PAGE: usize = 100;
 
-/// The service.
+/// Implements `SessionService`.
 #[derive(Clone, Debug)]
 pub struct Sessions(pub Arc<Context>);
 
@@ -63,7 +63,7 @@ impl Sessions {
         })
     }
 
-    /// Restarts the time of the session. The returned call reports the end of the session.
+    /// Renews a session. The returned call reports the end of the session.
     async fn renew(&self, proof: Proof) -> Result<(Call, KeepAliveResponse), ApiError> {
         loop {
             let mut call = self.0.begin_call(Some(proof), None, Act::Renew).await?;
@@ -78,7 +78,7 @@ impl Sessions {
                     let session_id = proof.0.to_string();
                     return Ok((call, KeepAliveResponse { header, ttl: duration(ttl), session_id }));
                 }
-                // This agent has missed whether it was: once more does no harm.
+                // This agent has missed the outcome. A repeated renewal is harmless.
                 (Err(Denial::Uncertain), _) => {}
                 (Err(denial), _) => return Err(ApiError::Denied(denial)),
                 (Ok(_), _) => return Err(ApiError::Internal("unexpected response to KeepAlive")),
@@ -86,7 +86,8 @@ impl Sessions {
         }
     }
 
-    /// Waits until this agent is in a minority, or in no cluster. The client then needs the time of its session to reach another agent.
+    /// Waits until this agent is in a minority, or in no cluster. The client then needs the rest of its TTL to reach
+    /// another agent.
     async fn until_cut_off(&self) {
         if self.0.handle.watch_readiness().wait_for(|now| now.is_cut_off).await.is_err() {
             // The call itself reports the end of the driver.
@@ -94,8 +95,8 @@ impl Sessions {
         }
     }
 
-    /// The answer to the next sign of life; none when the client sends no more. Ends, too, when the session does that it
-    /// sent one of before, whoever ended it.
+    /// Returns the response to the next keepalive request; none when the client sends no more. Fails if the last
+    /// renewed session ends, for any reason.
     async fn next_answer(
         &self,
         signs: &mut Streaming<KeepAliveRequest>,
@@ -106,7 +107,7 @@ impl Sessions {
                 sign = signs.message() => break sign?,
                 over = over(last) => match over {
                     Some(Reply::Lost(_)) => return Err(ApiError::Denied(Denial::SessionEnded).into()),
-                    // This agent has missed what became of it: the next sign of life will tell.
+                    // This agent has missed the session's fate. The next keepalive will show it.
                     _ => *last = None,
                 },
                 () = self.0.stopping.cancelled() => return Err(ApiError::Stopping.into()),
@@ -119,7 +120,7 @@ impl Sessions {
     }
 }
 
-/// Waits for more on a call; for ever without one.
+/// Waits for the next reply of a call. Never completes without a call.
 async fn over(call: &mut Option<Call>) -> Option<Reply> {
     match call {
         Some(call) => call.next().await,
@@ -127,7 +128,7 @@ async fn over(call: &mut Option<Call>) -> Option<Reply> {
     }
 }
 
-/// Why there is no such session.
+/// Returns the error that explains why a session does not exist.
 fn absent(state: Option<&state::State>, id: SessionId) -> ApiError {
     let nobody = Secret([0; 16]);
     match state.map(|state| state.check(id, nobody)) {

@@ -1,7 +1,7 @@
-//! A session tied to a process of this machine: when that dies, the session is closed, without waiting for its time.
+//! Ties a session to a local process: when the process dies, the session is closed without waiting for its TTL.
 //!
-//! A process is watched by a file descriptor of the kernel's (pidfd_open(2)), which also tells it from a later one of the same
-//! number. The tie lasts as long as this agent and the session; nothing of it is known elsewhere.
+//! A process is watched through a pidfd (pidfd_open(2)), which also distinguishes it from a later process with the same
+//! pid. The tie lasts as long as this agent and the session. Other agents do not know it.
 
 use std::{sync::Arc, time::Duration};
 
@@ -22,21 +22,21 @@ use crate::{
 /// The field that names the process.
 const FIELD: &str = "process_id";
 
-/// A process that is watched. The runtime waits for its descriptor as it waits for the end of a pipe that is read from, which is
-/// all that is asked of it here: it has no other safe way to wait for one of this kind.
+/// A watched process. The pidfd is wrapped as the read end of a pipe, and only awaited for readability: the runtime has
+/// no other safe way to wait for such a descriptor.
 #[derive(Debug)]
 pub enum Process {
-    /// By its descriptor.
+    /// Watched through its pidfd.
     Held(Receiver),
-    /// By looking for it now and then: Linux before 5.3 has no such descriptors.
+    /// Watched by polling: Linux before 5.3 has no pidfd.
     Sought(ProcessId),
 }
 
-/// Time between two looks.
+/// Polling interval.
 const PAUSE: Duration = Duration::from_millis(200);
 
 impl Process {
-    /// The process of that number, as a client of this machine names it; none when it names none.
+    /// Starts to watch the process with this pid, as given by a local client. Returns none for the pid 0.
     ///
     /// # Errors
     /// [`ApiError::BadRequest`] when there is no such process, or the client is not on this machine;
@@ -74,7 +74,7 @@ impl Process {
     /// Waits until the process has ended.
     async fn end(&self) {
         match self {
-            // It can be read from then.
+            // A pidfd becomes readable when its process ends.
             Self::Held(process) => drop(process.readable().await),
             Self::Sought(process) => {
                 while process.is_alive() {
@@ -91,7 +91,7 @@ impl Process {
             () = ended(&context, proof) => return,
             () = context.stopping.cancelled() => return,
         }
-        // When nobody can be reached, its time runs out.
+        // If no leader can be reached, the session expires.
         let _ = context.coordinate(Some(proof), None, Act::Close).await;
     }
 }
@@ -102,7 +102,7 @@ async fn ended(context: &Context, proof: Proof) {
         loop {
             match call.next().await {
                 Some(Reply::Answer(answer)) if answer.outcome.is_ok() => {}
-                // This agent has missed what became of it: once more.
+                // This agent has missed the session's fate: renew again.
                 Some(Reply::Answer(answer)) if answer.outcome == Err(quorate_core::wire::Denial::Uncertain) => break,
                 Some(_) | None => return,
             }

@@ -1,4 +1,5 @@
-//! The possible effect of the present call. A call may have several steps, and the error of a later one must not deny an earlier one (C1).
+//! Tracks whether the current call may have had an effect. A call may have several steps, and the error of a later step
+//! must not deny the effect of an earlier one (C1).
 
 use std::cell::Cell;
 
@@ -9,7 +10,7 @@ tokio::task_local! {
     static EFFECT: Cell<Certainty>;
 }
 
-/// A call with its record.
+/// A call with the record of its effect.
 pub type Scope<F> = TaskLocalFuture<Cell<Certainty>, F>;
 
 /// Runs a call that has had no effect so far.

@@ -1,4 +1,4 @@
-//! One request for all who ask the same at the same time.
+//! Coalesces identical concurrent requests into one.
 
 use std::sync::{Mutex, PoisonError};
 
@@ -9,7 +9,7 @@ use futures_util::{
 
 type Asking<A> = Shared<BoxFuture<'static, A>>;
 
-/// The last question that was asked, while somebody waits for its answer.
+/// The last request, for as long as a caller waits for its response.
 #[derive(Debug)]
 pub struct Coalesced<Q, A: Clone>(Mutex<Option<(Q, WeakShared<BoxFuture<'static, A>>)>>);
 
@@ -20,7 +20,7 @@ impl<Q, A: Clone> Default for Coalesced<Q, A> {
 }
 
 impl<Q: PartialEq, A: Clone> Coalesced<Q, A> {
-    /// The answer to a question. It is asked with `ask`, unless others wait for the answer already.
+    /// Returns the response to `question`. Calls `ask` unless other callers already wait for the same response.
     pub async fn ask(&self, question: Q, ask: impl FnOnce() -> BoxFuture<'static, A>) -> A {
         self.asking(question, ask).await
     }
@@ -28,7 +28,7 @@ impl<Q: PartialEq, A: Clone> Coalesced<Q, A> {
     fn asking(&self, question: Q, ask: impl FnOnce() -> BoxFuture<'static, A>) -> Asking<A> {
         let mut last = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let same = last.as_ref().filter(|(known, _)| *known == question);
-        // Who has the answer and asks again wants a newer one.
+        // A caller that has the response and asks again wants a newer one.
         let open = same.and_then(|(_, asking)| asking.upgrade()).filter(|asking| asking.peek().is_none());
         open.unwrap_or_else(|| {
             let asking = ask().shared();
@@ -61,12 +61,12 @@ mod tests {
         let (answer, coming) = oneshot::channel();
         let (first, second) = (ask(1, coming), ask(1, oneshot::channel().1));
         assert_eq!(asked.get(), 1);
-        // Whoever asked may give up.
+        // The first caller may give up.
         drop(first);
         let third = ask(1, oneshot::channel().1);
         answer.send(7).unwrap();
         assert_eq!((second.await, asked.get()), (7, 1));
-        // The third has not seen its answer yet, and is no reason to give an old one to others.
+        // The third caller has not read its response yet. Later callers must still get a new one.
         let (answer, coming) = oneshot::channel();
         let later = ask(1, coming);
         answer.send(8).unwrap();

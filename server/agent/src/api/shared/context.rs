@@ -1,4 +1,4 @@
-//! What all services share: the way to the driver, who answers, and the limits.
+//! The context that all services share: the driver's handle, facts about the agent, and the limits.
 
 use std::{
     net::SocketAddr,
@@ -28,20 +28,20 @@ use crate::{
     problems::{Problems, Subject},
 };
 
-/// What the agent says of itself.
+/// Static facts about the agent, for responses.
 #[derive(Clone, Debug)]
 pub struct About {
     /// Version of the program.
     pub version: &'static str,
     /// Name of the cluster.
     pub cluster: String,
-    /// Its name and those of the clusters above it, the next one first.
+    /// The names of the cluster and of the clusters above it, nearest first.
     pub levels: Vec<String>,
-    /// Its name as a site of the cluster above; empty without one.
+    /// The cluster's name as a site of the cluster above; empty if there is none.
     pub site: String,
-    /// How many clusters of clusters are between it and that of the agent.
+    /// Level of this cluster in the hierarchy; 0 for the agent's own cluster.
     pub level: u32,
-    /// Who the node is.
+    /// Identity of the node.
     pub identity: Identity,
     /// How often an agent was started on the data folder.
     pub starts: u64,
@@ -51,24 +51,24 @@ pub struct About {
     pub http_address: Option<SocketAddr>,
     /// Where the agent listens for peers.
     pub listens: Vec<(Network, Address)>,
-    /// Where it tells peers to reach it.
+    /// The addresses that the agent advertises to peers.
     pub advertises: Vec<(Network, Address)>,
     /// The configuration in force.
     pub config_toml: String,
-    /// When it started, by the wall clock.
+    /// Start time of the agent, by the wall clock.
     pub started: WallTime,
-    /// When it started.
+    /// Start time of the agent, by the monotonic clock.
     pub began: Instant,
 }
 
-/// What all services share.
+/// State that all services share.
 #[derive(Debug)]
 pub struct Context {
-    /// The way to the driver.
+    /// Handle of the driver.
     pub handle: Handle,
     /// Access control.
     pub gate: Arc<Gate>,
-    /// The agent.
+    /// Facts about the agent.
     pub about: About,
     /// Cursors of this cluster.
     pub cursors: Cursors,
@@ -76,15 +76,17 @@ pub struct Context {
     pub recovery: Follower,
     /// Cancelled when the agent stops: streams end with STOPPING.
     pub stopping: CancellationToken,
-    /// What is wrong with the agent.
+    /// The agent's current problems.
     pub problems: Problems,
-    /// What changed of the values after a revision, as the leader tells it. All streams that show changes wait for the same answer.
+    /// Requests to the leader for the changes of values after a revision. All streams that show changes wait for the
+    /// same response.
     pub value_news: Coalesced<u64, Result<Since, ApiError>>,
     /// Follows the changes of values for the streams that show them.
     pub value_relay: Relay,
     metrics: Metrics,
     watchers: Arc<Semaphore>,
-    /// Anybody may watch quorum, so these streams must not take the places of others.
+    /// Slots for quorum watchers. Anybody may watch quorum, so these streams must not use up the slots of other
+    /// streams.
     quorum_watchers: Arc<Semaphore>,
     max_watchers: usize,
     /// The memory for large changes of values.
@@ -93,7 +95,7 @@ pub struct Context {
     pub(super) features: AtomicU64,
 }
 
-/// One open watch stream; its place is free again when this is dropped.
+/// Slot of one open watch stream, released on drop.
 #[derive(Debug)]
 pub struct Watcher {
     permit: Option<OwnedSemaphorePermit>,
@@ -102,7 +104,7 @@ pub struct Watcher {
 }
 
 impl Context {
-    /// What services share that answer by `handle`.
+    /// Creates the context for services that answer through `handle`.
     #[must_use]
     pub fn new(
         handle: Handle,
@@ -136,19 +138,19 @@ impl Context {
         }
     }
 
-    /// The same with what tells of problems.
+    /// Sets the list of problems that the context reports.
     #[must_use]
     pub fn with(self, problems: Problems) -> Self {
         Self { problems, ..self }
     }
 
-    /// The figures of the agent.
+    /// Returns the agent's metrics.
     #[must_use]
     pub fn metrics(&self) -> &Metrics {
         &self.metrics
     }
 
-    /// What an answer was true at, when `head` was the view installed last.
+    /// Returns the response header for `head` as the last installed view.
     #[must_use]
     pub fn header_at(&self, head: Option<&ViewId>) -> Option<ResponseHeader> {
         Some(ResponseHeader {
@@ -169,7 +171,7 @@ impl Context {
         self.header().map(|header| ResponseHeader { revision, stale, ..header })
     }
 
-    /// What an answer is true at now.
+    /// Returns the response header for the current view.
     #[must_use]
     pub fn header(&self) -> Option<ResponseHeader> {
         self.header_at(self.handle.view().view.as_ref().map(|view| &view.id))
@@ -180,12 +182,12 @@ impl Context {
         self.problems.first(Subject::Database).is_some()
     }
 
-    /// Records in the history what the caller did. Changes of the cluster database need no such call.
+    /// Records the caller's action in the history. Changes of the cluster database need no such call.
     pub fn audit(&self, text: impl Into<String>) {
         Permit::current().audit(text.into());
     }
 
-    /// Takes a place among the watch streams.
+    /// Takes a slot for a watch stream.
     ///
     /// # Errors
     /// [`ApiError::LimitReached`].
@@ -193,7 +195,7 @@ impl Context {
         self.watcher_among(&self.watchers)
     }
 
-    /// Takes a place among the streams that watch quorum.
+    /// Takes a slot for a stream that watches quorum.
     ///
     /// # Errors
     /// [`ApiError::LimitReached`].
@@ -216,7 +218,8 @@ impl Context {
     }
 }
 
-/// The header of a list or a watch of the paths that begin with `prefix`.
+/// Returns the header for a list or a watch of the paths that begin with `prefix`. It shows whether the rules hide some
+/// of them.
 #[must_use]
 pub fn filtered(header: Option<ResponseHeader>, sight: &Sight, prefix: &str) -> Option<ResponseHeader> {
     header.map(|header| ResponseHeader { filtered: sight.hides_some(prefix), ..header })

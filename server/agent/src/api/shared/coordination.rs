@@ -1,4 +1,4 @@
-//! Sessions, names, locks, elections and barriers as values of the public API.
+//! Converts sessions, names, locks, elections and barriers to messages of the public API.
 
 use std::time::Duration;
 
@@ -16,13 +16,13 @@ use quorate_proto::v1::{self, BarrierPlan, DeparturePolicy, EndReason, GroupPart
 use super::{map, page::first_texts, reasons::why_broken};
 use crate::driver::Access;
 
-/// A token, as the API tells it.
+/// Converts a fencing token to its API message.
 #[must_use]
 pub fn token(token: Token) -> v1::Token {
     v1::Token { epoch: token.epoch.0, counter: token.counter }
 }
 
-/// A binding, as far as the caller may see it.
+/// Converts a binding, without the parts that the caller may not see.
 #[must_use]
 pub fn binding(binding: &Binding, sight: &Sight) -> v1::Binding {
     v1::Binding {
@@ -37,7 +37,7 @@ pub fn binding(binding: &Binding, sight: &Sight) -> v1::Binding {
     }
 }
 
-/// About how many bytes a binding takes in an answer.
+/// Estimates the bytes of a binding in a response.
 #[must_use]
 pub fn weight(binding: &v1::Binding) -> usize {
     128 + binding.path.len() + binding.value.len() + binding.session_label.len()
@@ -59,13 +59,13 @@ fn mode(mode: Mode) -> v1::NameMode {
     }
 }
 
-/// A span, as the API tells it.
+/// Converts a duration to its API message.
 #[must_use]
 pub fn duration(span: Duration) -> Option<prost_types::Duration> {
     Some(map::duration(span))
 }
 
-/// The visible bindings of all paths that begin with `prefix`, from one on.
+/// Returns the visible bindings of all paths that begin with `prefix`, from a given path on.
 pub fn bindings<'a>(
     state: &'a State,
     sight: &'a Sight,
@@ -78,7 +78,7 @@ pub fn bindings<'a>(
         .flat_map(|(path, name)| name.holders.keys().filter_map(move |session| name.binding(path, *session)))
 }
 
-/// Why something ended, as the API tells it.
+/// Converts the reason for an end to its API value.
 #[must_use]
 pub fn reason(end: End) -> EndReason {
     match end {
@@ -93,13 +93,14 @@ fn count(items: usize) -> u32 {
     u32::try_from(items).unwrap_or(u32::MAX)
 }
 
-/// A text such as the label of a session. It may name a path, so callers from whom paths are hidden do not get it (A2).
+/// Returns a free text, such as the label of a session. The text may name a path, so it is empty for callers from whom
+/// paths are hidden (A2).
 #[must_use]
 pub fn free_text(text: &str, sight: &Sight) -> String {
     if sight.is_full() { text.to_owned() } else { String::new() }
 }
 
-/// A session, as far as the caller may see it.
+/// Converts a session, without the parts that the caller may not see.
 #[must_use]
 pub fn session(known: &state::Session, access: Access<'_>, sight: &Sight) -> v1::Session {
     let [names, barriers] =
@@ -119,7 +120,7 @@ pub fn session(known: &state::Session, access: Access<'_>, sight: &Sight) -> v1:
     }
 }
 
-/// The visible barriers whose paths begin with `prefix`, from one on.
+/// Returns the visible barriers whose paths begin with `prefix`, from a given path on.
 pub fn barriers<'a>(
     state: &'a State,
     sight: &'a Sight,

@@ -1,14 +1,14 @@
-//! Cursors as text: opaque to clients, the same on every agent of a cluster.
+//! Text encoding of cursors: opaque to clients, and the same on every agent of a cluster.
 //!
 //! ```text
 //!   base64url( version | hash of the cluster's name, 8 bytes | flags | uid, 16 bytes | number of views, 2 bytes | views )
 //!   view = incarnation, 8 bytes | length of the controller's name | its name
 //! ```
 //!
-//! One with a place in the log of sessions, names and barriers as well has that after a dot.
+//! A cursor may also have a position in the log of sessions, names and barriers. This position follows after a dot.
 //!
-//! The uid exists once the cluster was formed. A cluster that was formed again by force has another uid, and earlier cursors
-//! are no points in its history.
+//! The uid exists once the cluster was formed. A cluster that was formed again by force has another uid, and earlier
+//! cursors are not positions in its history.
 
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use quorate_core::types::{ClusterUid, Epoch, Incarnation, NodeName, Revision, ViewId};
@@ -20,12 +20,12 @@ use crate::driver::Seen;
 const VERSION: u8 = 1;
 /// The first byte of a point in the log of sessions, names and barriers.
 const REVISION: u8 = 2;
-/// Separates the places in two histories.
+/// Separates the positions in the two histories.
 const BOTH: char = '.';
 const HAS_BASE: u8 = 1;
 const STABLE: u8 = 2;
 const HAS_UID: u8 = 4;
-/// More text than any cursor has: 4,096 views with the longest names.
+/// Maximum length of a cursor's text. Exceeds 4,096 views with the longest names.
 const MAX_TEXT: usize = 512 * 1024;
 
 /// A point in the log of sessions, names and barriers.
@@ -35,11 +35,11 @@ pub struct Point {
     pub origin: Epoch,
     /// A revision.
     pub revision: Revision,
-    /// How much of what it changed was told; all of it with [`WHOLE`].
+    /// Number of the revision's changes that were sent; [`WHOLE`] for all of them.
     pub told: u32,
 }
 
-/// All that a revision changed.
+/// Stands for all changes of a revision.
 pub const WHOLE: u32 = u32::MAX;
 
 /// Writes and reads the cursors of one cluster.
@@ -50,13 +50,13 @@ pub struct Cursors {
 }
 
 impl Cursors {
-    /// Those of the cluster of that name and uid.
+    /// Creates the codec for the cluster with this name and uid.
     #[must_use]
     pub fn of(cluster: &str, uid: watch::Receiver<Option<ClusterUid>>) -> Self {
         Self { cluster: fnv(cluster.as_bytes()).to_be_bytes(), uid }
     }
 
-    /// The cursor of a point in history.
+    /// Encodes a position in the history of views.
     #[must_use]
     pub fn write(&self, seen: &Seen) -> String {
         let views: Vec<_> = seen.base.iter().chain(&seen.others).take(usize::from(u16::MAX)).collect();
@@ -73,7 +73,8 @@ impl Cursors {
         URL_SAFE_NO_PAD.encode(bytes)
     }
 
-    /// Reads a cursor; none when the text is empty. Of one with places in both histories, that in the history of views.
+    /// Reads the position in the history of views from a cursor, which may have both positions. Returns none if the
+    /// text is empty.
     ///
     /// # Errors
     /// [`ApiError::BadCursor`].
@@ -105,7 +106,7 @@ impl Cursors {
 }
 
 impl Cursors {
-    /// The cursor of a point in history and, if there is one, a point in the log of sessions, names and barriers.
+    /// Encodes a position in the history of views and, optionally, a point in the log of sessions, names and barriers.
     #[must_use]
     pub fn write_both(&self, seen: &Seen, point: Option<Point>) -> String {
         let views = self.write(seen);
@@ -115,7 +116,7 @@ impl Cursors {
         }
     }
 
-    /// Reads such a cursor, or one of a point in history alone.
+    /// Reads a cursor with both positions, or with only the position in the history of views.
     ///
     /// # Errors
     /// [`ApiError::BadCursor`].
@@ -124,7 +125,7 @@ impl Cursors {
         Ok((self.read_views(views)?, self.read_point(point)?))
     }
 
-    /// The cursor of a point in the log of sessions, names and barriers.
+    /// Encodes a point in the log of sessions, names and barriers.
     #[must_use]
     pub fn write_point(&self, Point { origin, revision, told }: Point) -> String {
         let mut bytes = vec![REVISION];
@@ -136,7 +137,7 @@ impl Cursors {
         URL_SAFE_NO_PAD.encode(bytes)
     }
 
-    /// Reads such a cursor; none when the text is empty.
+    /// Reads a point in the log of sessions, names and barriers; none if the text is empty.
     ///
     /// # Errors
     /// [`ApiError::BadCursor`].

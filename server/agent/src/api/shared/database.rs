@@ -1,4 +1,4 @@
-//! Access of all services to the cluster database: its content, and changes, which its leader makes.
+//! Reads and changes the cluster database for the API services. Changes go through the leader.
 
 use quorate_core::{
     StaleReason,
@@ -23,7 +23,7 @@ impl Context {
         self.ask_leader(Proposal::from(&Change { wall: wall(), kind })).await
     }
 
-    /// What the cluster database has: as this node has it when it votes, otherwise as the node has it that leads.
+    /// Returns the cluster database: this node's copy if the node votes, otherwise the leader's.
     ///
     /// # Errors
     /// [`ApiError::ClusterState`] when the cluster was never formed, [`ApiError::QuorumLost`], [`ApiError::Stopping`].
@@ -39,8 +39,8 @@ impl Context {
         .await
     }
 
-    /// The same, as new as the copy of the node that leads. A change must be derived from this one: the copy of a voter lags
-    /// after a restart, and while its disk fails.
+    /// Returns the cluster database, at least as new as the leader's copy. A change must be derived from this result:
+    /// the copy of a voter lags after a restart, and while its disk fails.
     ///
     /// # Errors
     /// Those of [`Self::database`].
@@ -82,7 +82,7 @@ impl Context {
     }
 
     /// Checks that this node belongs to a cluster, for a call that another agent may serve without quorum.
-    /// The error has the caller try again instead of giving up.
+    /// The error makes the caller retry instead of giving up.
     ///
     /// # Errors
     /// [`ApiError::Stale`].
@@ -110,7 +110,7 @@ impl Context {
         Ok(database)
     }
 
-    /// What an answer out of the database was true at.
+    /// Returns the response header with the revision of this database.
     #[must_use]
     pub fn header_of(&self, database: &Database) -> Option<ResponseHeader> {
         self.header().map(|header| ResponseHeader { revision: database.revision, ..header })

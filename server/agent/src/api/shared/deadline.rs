@@ -1,4 +1,5 @@
-//! How long a client waits for an answer. A call that waits for other nodes ends before that, and says what it waited for.
+//! Tracks the client's deadline for each call. A call that waits for other nodes ends before the deadline, and reports
+//! what it waited for.
 
 use std::{
     task::{Context, Poll},
@@ -15,21 +16,21 @@ use tower::{Layer, Service};
 
 use super::certainty;
 
-/// How a gRPC client says how long it waits.
+/// The header with a gRPC client's timeout.
 const TIMEOUT: &str = "grpc-timeout";
-/// Time that an answer may need to reach the client; half of the client's time when that is less.
+/// Time reserved for a response to reach the client. At most half of the client's timeout is reserved.
 const ON_ITS_WAY: Duration = Duration::from_millis(300);
 
 tokio::task_local! {
-    /// When the answer to the present call has to be sent.
+    /// Time by which the response to the current call must be sent.
     static UNTIL: Option<Instant>;
 }
 
-/// Notes the deadline of each call.
+/// Tower layer that records the deadline of each call.
 #[derive(Clone, Copy, Debug)]
 pub struct DeadlineLayer;
 
-/// The service behind it.
+/// The service wrapped by the deadline layer.
 #[derive(Clone, Debug)]
 pub struct Deadline<S>(S);
 
@@ -66,24 +67,24 @@ pub async fn within<T>(limit: Option<Duration>, call: impl Future<Output = Resul
     timeout(limit, UNTIL.scope(until(limit), call)).await.unwrap_or_else(late)
 }
 
-/// When to answer a client that waits so long from now on.
+/// Returns the time by which to answer a client whose timeout `limit` starts now.
 fn until(limit: Duration) -> Option<Instant> {
     Instant::now().checked_add(limit - ON_ITS_WAY.min(limit / 2))
 }
 
-/// How long the client of the present call can be kept waiting, and `most` at most.
+/// Returns the time left until the current call's deadline, up to `most`.
 #[must_use]
 pub fn patience(most: Duration) -> Duration {
     let until = UNTIL.try_with(|until| *until).ok().flatten();
     until.map_or(most, |until| most.min(until.saturating_duration_since(Instant::now())))
 }
 
-/// What this comes to within the [`patience`] of the client; none when that is over.
+/// Runs `work` within the client's [`patience`]; returns none on timeout.
 pub async fn in_time<T>(most: Duration, work: impl Future<Output = T>) -> Option<T> {
     timeout(patience(most), work).await.ok()
 }
 
-/// Up to eight digits and a unit.
+/// Parses the timeout header: up to eight digits and a unit.
 fn limit(headers: &HeaderMap) -> Option<Duration> {
     let text = headers.get(TIMEOUT)?.to_str().ok()?;
     let (count, unit) = text.split_at_checked(text.len().checked_sub(1)?)?;

@@ -1,8 +1,9 @@
-//! The guard of quorum against Leave, EvictNode and RestartAgent (Q7).
+//! Guards quorum against planned departures: Leave, EvictNode and RestartAgent (Q7).
 //!
-//! Callers at all agents form one queue. The place of a caller is a session of its agent, and the oldest such session has the turn.
-//! It keeps the turn until its node is gone, so the next caller is judged without that node. The session ends with the agent, too.
-//! A lock would not do: no lock is granted for a while after a restart of all agents.
+//! Callers at all agents form one queue. Each caller is represented by a session of its agent, and the oldest such
+//! session has the turn. The session keeps the turn until its node is gone, so the next caller is judged without that
+//! node. The session also ends with the agent. A lock would not work: no lock is granted for a while after a restart of
+//! all agents.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -33,12 +34,12 @@ use crate::{driver::Access, members::can_vote};
 const LABEL: &str = "a planned departure of a node";
 /// Longest wait for the turn, and longest turn.
 const LIMIT: Duration = Duration::from_secs(60);
-/// Time between two looks at the queue.
+/// Polling interval for the queue.
 const POLL: Duration = Duration::from_millis(20);
 /// User agents of the releases whose CLI checks quorum itself, and cannot say that the user accepts its end.
 const WITHOUT_END_QUORUM: [&str; 3] = ["quorate-rust/0.1.", "quorate-rust/0.2.", "quorate-rust/0.3."];
 
-/// The permission for one node to go. Dropping it lets the next caller have its turn.
+/// The permission for one node to depart. Dropping it passes the turn to the next caller.
 #[derive(Debug, Default)]
 pub struct Turn(Option<DropGuard>);
 
@@ -50,7 +51,7 @@ pub fn accepts_end(end_quorum: bool, metadata: &MetadataMap) -> bool {
 }
 
 impl Context {
-    /// Waits until this member may go. With `accepts_end` it may at once.
+    /// Waits until this member may depart. With `accepts_end`, it may depart at once.
     ///
     /// # Errors
     /// [`ApiError::EndsQuorum`], [`ApiError::EvictionWithoutQuorum`], [`ApiError::DepartureUndecided`], [`ApiError::Stopping`].
@@ -134,14 +135,14 @@ impl Context {
     }
 }
 
-/// Whether no other caller comes before the one with this place.
+/// Whether the caller with the session `place` is first in the queue.
 fn is_first(access: Access<'_>, place: Option<SessionId>) -> bool {
     let (Some(state), Some(place)) = (access.state(), place) else { return place.is_none() };
     !state.sessions().any(|session| session.id < place && session.member.is_some() && &*session.label == LABEL)
 }
 
 impl Turn {
-    /// Keeps the turn until the present start of this member has left the view.
+    /// Keeps the turn until the current boot of this member has left the view.
     pub fn keep_until_gone(self, context: &Context, name: &NodeName) {
         let mut views = context.handle.watch_view();
         let member = views.borrow().view.as_ref().and_then(|view| Some(view.member(name)?.identity.clone()));

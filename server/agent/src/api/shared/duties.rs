@@ -1,4 +1,5 @@
-//! Proofs that do not come from the primary: the word of an operator, and that of a runner whose agent was killed.
+//! Ends duties with proofs that do not come from the primary: an operator's confirmation, or the report of a runner
+//! whose agent was killed.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -20,7 +21,7 @@ use crate::members::ask_members;
 
 /// The error when the grant has changed, so that the node may have returned.
 const CHANGED: ApiError = ApiError::Conflict("the members of the cluster have changed: check the node again");
-/// Attempts to record the word of a runner.
+/// Number of attempts to record a runner's report.
 const TRIES: usize = 3;
 /// Longest wait for the connections of a member.
 const TIMEOUT: Duration = Duration::from_secs(2);
@@ -38,7 +39,7 @@ impl Context {
         }
     }
 
-    /// Fails if a node that is no member answers any member. It is not off then, and will soon report what it runs (F1).
+    /// Fails if a non-member answers any member. Such a node is not off, and will soon report what it runs (F1).
     ///
     /// # Errors
     /// [`ApiError::ClusterState`].
@@ -55,7 +56,7 @@ impl Context {
         Ok(())
     }
 
-    /// Ends the selected duties of lost nodes on an operator's word, and returns their instances.
+    /// Ends the selected duties of lost nodes on an operator's confirmation, and returns their instances.
     ///
     /// # Errors
     /// Those of [`Self::change_fencing`].

@@ -1,4 +1,4 @@
-//! The one place that turns errors into gRPC: a canonical code and one `google.rpc.ErrorInfo`.
+//! API errors, and their only conversion to gRPC: a canonical code and one `google.rpc.ErrorInfo`.
 
 use std::collections::HashMap;
 
@@ -19,7 +19,7 @@ use super::{
 };
 use crate::{access::AccessError, driver::HandleError};
 
-/// How an operator allows a host name.
+/// Hint that tells an operator how to allow a host name.
 const ALLOW: &str = "to allow a host name, add it to api.allowed_hosts (--api-allowed-host, QUORATE_API_ALLOWED_HOST)";
 
 /// Why a call failed.
@@ -30,7 +30,7 @@ pub enum ApiError {
     BadRequest {
         /// The field.
         field: &'static str,
-        /// What is wrong and what is allowed.
+        /// The fault, and the allowed values.
         problem: String,
     },
     /// No such node is known here.
@@ -48,7 +48,7 @@ pub enum ApiError {
     /// The node has had no view since its start.
     #[error("this node has not joined a view since it started: retry, or ask another agent")]
     NoView,
-    /// The agent is on its way out.
+    /// The agent is stopping.
     #[error("the agent is stopping")]
     Stopping,
     /// The cursor cannot be read.
@@ -60,9 +60,9 @@ pub enum ApiError {
     /// A limit of the agent was reached. Nothing was changed.
     #[error("limit reached: {what}{}", limit.map(|limit| format!(" (at most {limit})")).unwrap_or_default())]
     LimitReached {
-        /// What there is too much of.
+        /// The limited resource.
         what: &'static str,
-        /// How much is allowed, when that is known here.
+        /// The limit, if this agent knows it.
         limit: Option<usize>,
     },
     /// The node is evicted already, or is not evicted. Nothing was changed.
@@ -92,18 +92,18 @@ pub enum ApiError {
         "this node has no quorum, and cannot open its own copy while its disk is full or fails: see `quorate status`"
     )]
     NoReadableCopy,
-    /// The state of the cluster does not allow it. Nothing was changed.
+    /// The state of the cluster does not allow the call. Nothing was changed.
     #[error("{text}")]
     ClusterState {
         /// The state, in one word.
         state: &'static str,
-        /// What it is, and what would help.
+        /// Description of the state, and the remedy.
         text: &'static str,
     },
-    /// It cannot be restored. Nothing was changed.
+    /// The backup cannot be restored. Nothing was changed.
     #[error("the backup cannot be restored: {0}")]
     BadBackup(String),
-    /// Somebody else did the same. Nothing was changed.
+    /// The call conflicts with a concurrent change. Nothing was changed.
     #[error("{0}: nothing was changed")]
     Conflict(&'static str),
     /// Coordination has no leader, or this agent has no copy of its state yet. Nothing was changed.
@@ -120,7 +120,7 @@ pub enum ApiError {
     ValueChanged {
         /// The path of the value.
         path: String,
-        /// When it was last changed; 0 when there is none.
+        /// Revision of the value's last change; 0 if there is no value.
         modified: u64,
     },
     /// The history of values no longer has a revision.
@@ -137,10 +137,10 @@ pub enum ApiError {
     /// A retry came too late to learn the outcome of the first attempt.
     #[error("the retry came after more than a minute: the change may have been made; read the values to find out")]
     RequestForgotten,
-    /// A request between agents met a fault.
+    /// A request between agents failed.
     #[error("{0}")]
     Peer(String),
-    /// Services cannot be defined so. Nothing was changed.
+    /// The service definitions are invalid. Nothing was changed.
     #[error("{0}")]
     ServiceInvalid(String),
     /// There is no such service or instance. Nothing was changed.
@@ -172,7 +172,7 @@ pub enum ApiError {
     TooOld {
         /// The member.
         name: String,
-        /// What it lacks.
+        /// The features that the member lacks.
         features: Features,
     },
     /// A member cannot restart with its installed program. Nothing was changed.
@@ -194,7 +194,7 @@ pub enum ApiError {
     /// A new cluster of this node would discard changes that the named member has. Nothing was changed.
     #[error("{0} has later changes than this node: form the new cluster at {0}, or stop {0} to discard them")]
     Behind(String),
-    /// The named member did not tell whether it has later changes. Nothing was changed.
+    /// The named member did not report whether it has later changes. Nothing was changed.
     #[error("{0} does not answer, and may have later changes than this node: retry, or stop {0} to discard them")]
     SilentMember(String),
     /// The departure of a member would end the quorum of the others. Nothing was changed.
@@ -220,7 +220,7 @@ pub enum ApiError {
     Internal(&'static str),
 }
 
-/// Why the request was denied.
+/// Returns the error text for a denial.
 fn denied(denial: &Denial) -> String {
     match denial {
         Denial::NoSession => "this call needs a session: open one first".into(),
@@ -330,7 +330,7 @@ impl ApiError {
     #[must_use]
     pub fn after(self, effect: Certainty) -> Self {
         let code = self.kind().0;
-        // The cluster gives these refusals only after it has looked for an earlier attempt.
+        // The cluster gives these refusals only after it has checked for an earlier attempt.
         let is_verdict = matches!(
             self,
             Self::ValueChanged { .. } | Self::LeaseNotFound(_) | Self::RequestForgotten | Self::Denied(_)
@@ -344,12 +344,12 @@ impl ApiError {
         }
     }
 
-    /// A field of the request is wrong.
+    /// Returns the error for an invalid field of the request.
     pub fn bad_request(field: &'static str, problem: impl Into<String>) -> Self {
         Self::BadRequest { field, problem: problem.into() }
     }
 
-    /// The cluster was never formed, so it has no database.
+    /// Returns the error for a cluster that was never formed, and so has no database.
     #[must_use]
     pub fn unformed() -> Self {
         Self::ClusterState { state: "unformed", text: "the cluster was never formed, as far as this node knows" }

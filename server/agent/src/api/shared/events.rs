@@ -1,4 +1,4 @@
-//! Events of membership and quorum as values of the public API.
+//! Converts events of membership and quorum to messages of the public API.
 
 use quorate_core::types::NodeName;
 use quorate_proto::v1::{Event, EventKind, TransitionStarted, ViewStable, event};
@@ -6,7 +6,7 @@ use quorate_proto::v1::{Event, EventKind, TransitionStarted, ViewStable, event};
 use super::{map, quorum};
 use crate::driver::{ClusterEvent, What};
 
-/// What happened, as both watch services tell it.
+/// Converts an event to the form that both watch services send.
 pub fn happened(what: &What) -> event::Kind {
     match what {
         What::View { view, missed } => event::Kind::View(map::view(view, *missed)),

@@ -17,8 +17,8 @@ impl Context {
         Features(self.features.load(Ordering::Relaxed)).contains(features)
     }
 
-    /// Starts the history of values. Unless it is required, that waits until all voters are members, and no known node lacks it:
-    /// a node that is away with an earlier release could not return.
+    /// Starts the history of values. Unless required, it starts only when all voters are members and no known node
+    /// lacks the feature: an absent node with an earlier release could not return.
     ///
     /// # Errors
     /// Those of [`Self::use_features`].
@@ -26,7 +26,7 @@ impl Context {
         self.start_feature(Features::VALUE_HISTORY, is_required).await
     }
 
-    /// Starts any feature under the same conditions.
+    /// Starts any feature, under the same conditions as the history of values.
     ///
     /// # Errors
     /// Those of [`Self::use_features`].
@@ -65,7 +65,7 @@ impl Context {
         }
     }
 
-    /// Has the cluster use these features. From then on, it refuses agents that lack one.
+    /// Makes the cluster use these features. From then on, it refuses agents that lack one.
     ///
     /// # Errors
     /// Those of [`Self::check_features`] and [`Self::change`].

@@ -1,5 +1,6 @@
-//! The state of recovery as its primary reports it. This agent asks once for all streams that show it, and only while there is
-//! such a stream. So neither an idle cluster nor the number of streams costs the primary anything.
+//! Follows the state of recovery as its primary reports it. This agent makes one request for all streams that show the
+//! state, and only while such a stream exists. So neither an idle cluster nor the number of streams costs the primary
+//! anything.
 
 use std::{
     sync::{Arc, Mutex, PoisonError},
@@ -21,43 +22,43 @@ use tokio_util::sync::CancellationToken;
 use super::page::{PART_BYTES, first_part};
 use crate::driver::Handle;
 
-/// Least time between two questions.
+/// Minimum time between two requests.
 const PAUSE: Duration = Duration::from_millis(50);
 
-/// What was heard last.
+/// The last response of the primary.
 #[derive(Clone, Debug)]
 pub enum Heard {
-    /// Nothing yet.
+    /// No response yet.
     Nothing,
     /// Recovery has no primary.
     Nobody,
-    /// The state.
+    /// The state of recovery.
     Standing(Arc<Standing>),
 }
 
 /// The state of recovery at one moment.
 #[derive(Debug)]
 pub struct Standing {
-    /// Another number for each other state.
+    /// Number that differs for each state.
     revision: u64,
     recovery: Recovery,
     at: Instant,
 }
 
 impl Standing {
-    /// Of a revision, heard just now.
+    /// Creates the state of a revision that was just received.
     #[must_use]
     pub fn new(revision: u64, recovery: Recovery) -> Self {
         Self { revision, recovery, at: Instant::now() }
     }
 
-    /// The state at that moment.
+    /// Returns the state as it was received.
     #[must_use]
     pub fn then(&self) -> &Recovery {
         &self.recovery
     }
 
-    /// The state now, if nothing has changed since.
+    /// Returns the state with its elapsed time brought up to date.
     #[must_use]
     pub fn recovery(&self) -> Recovery {
         let mut recovery = self.recovery.clone();
@@ -67,7 +68,7 @@ impl Standing {
     }
 }
 
-/// Reads a state of recovery. Details are left out that would make it too large for one message.
+/// Decodes a state of recovery. Leaves out details that would make it too large for one message.
 ///
 /// # Errors
 /// Those of the decoder.
@@ -91,7 +92,7 @@ impl Heard {
     }
 }
 
-/// What all who watch recovery at this agent follow.
+/// The shared source of all streams that watch recovery at this agent.
 #[derive(Clone, Debug)]
 pub struct Follower {
     handle: Handle,
@@ -100,13 +101,13 @@ pub struct Follower {
 }
 
 impl Follower {
-    /// Follows the primary while a stream needs it.
+    /// Creates a follower, which follows the primary while a stream needs it.
     #[must_use]
     pub fn new(handle: Handle, stopping: CancellationToken) -> Self {
         Self { handle, stopping, following: Arc::default() }
     }
 
-    /// What is known already, and what is heard from now on.
+    /// Subscribes to the known state and all later updates.
     #[must_use]
     pub fn watch(&self) -> watch::Receiver<Heard> {
         let mut following = self.following.lock().unwrap_or_else(PoisonError::into_inner);

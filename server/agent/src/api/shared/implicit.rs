@@ -1,5 +1,6 @@
-//! Calls without a session: the call is the session. The agent opens one, keeps it alive for as long as the call lasts and
-//! the client answers pings, and closes it when the call ends. A session on which the client may still rely expires instead.
+//! Implicit sessions, for calls without a session. The agent opens a session, keeps it alive while the call lasts and
+//! the client answers pings, and closes it when the call ends. A session on which the client may still rely expires
+//! instead.
 
 use std::{sync::Arc, time::Duration};
 
@@ -22,16 +23,16 @@ use crate::{
     transport::{Pinger, SocketInfo},
 };
 
-/// A session that lasts as long as this.
+/// A session that is renewed until this value is dropped.
 #[derive(Debug)]
 pub struct Implicit {
     proof: Proof,
     until: Until,
-    /// Its drop ends the renewals.
+    /// Dropping this sender ends the renewals.
     at_end: watch::Sender<AtEnd>,
 }
 
-/// The fate of the session when its call ends.
+/// The action on the session when its call ends.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum AtEnd {
     /// The session is closed.
@@ -42,7 +43,7 @@ pub enum AtEnd {
     Expire,
 }
 
-/// Until when a session surely lives, by a clock that counts suspensions, as that is extended.
+/// The time until which a session is certain to live, on a clock that includes suspend time. Renewals extend it.
 #[derive(Clone, Debug)]
 pub struct Until {
     clock: Arc<Clock>,
@@ -50,13 +51,13 @@ pub struct Until {
 }
 
 impl Until {
-    /// How long that still is.
+    /// Returns the remaining time.
     #[must_use]
     pub fn left(&self) -> Duration {
         self.end.borrow().since(self.clock.now().at)
     }
 
-    /// Waits until it is extended, and says how long it is then; none when it runs out before.
+    /// Waits for the next extension, and returns the remaining time; none if the time runs out first.
     pub async fn extended(&mut self) -> Option<Duration> {
         loop {
             let left = self.left();
@@ -66,7 +67,7 @@ impl Until {
             tokio::select! {
                 changed = self.end.changed() => match changed {
                     Ok(()) => return Some(self.left()).filter(|left| !left.is_zero()),
-                    // It is not extended any more.
+                    // No further extension will come.
                     Err(_) => sleep(left).await,
                 },
                 () = sleep(left) => {}
@@ -101,18 +102,18 @@ impl Implicit {
         Ok(Self { proof: (session, secret), until, at_end })
     }
 
-    /// Sets the fate of the session when the call ends.
+    /// Sets the action on the session when the call ends.
     pub fn set_at_end(&self, at_end: AtEnd) {
         self.at_end.send_replace(at_end);
     }
 
-    /// The session, and its proof.
+    /// Returns the session's id and secret.
     #[must_use]
     pub fn proof(&self) -> Proof {
         self.proof
     }
 
-    /// Until when it surely lives.
+    /// Returns the time until which the session is certain to live.
     #[must_use]
     pub fn until(&self) -> Until {
         self.until.clone()
@@ -147,7 +148,7 @@ impl Lease {
                 () = ended(&mut at_end) => break,
                 renewed = context.coordinate(Some(proof), None, Act::Renew) => match renewed {
                     Ok(_) => drop(extend.send(sent + ttl)),
-                    // Whoever waits sees that the time is not extended.
+                    // The caller notices that the time is not extended.
                     Err(ApiError::Denied(_)) => return,
                     Err(_) => {}
                 },
@@ -155,7 +156,7 @@ impl Lease {
         }
         let at_end = *at_end.borrow();
         if at_end == AtEnd::Close || at_end == AtEnd::CloseForClient && !client.is_silent() {
-            // When nobody can be reached, its time runs out.
+            // If no leader can be reached, the session expires.
             let _ = context.coordinate(Some(proof), None, Act::Close).await;
         }
     }

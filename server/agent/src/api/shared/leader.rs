@@ -19,7 +19,7 @@ use crate::{
     driver::{Access, Call, Committed},
 };
 
-/// The limit of a call that does not wait for other clients. It covers a change of the leader.
+/// Timeout of a call that does not wait for other clients. It covers a change of the leader.
 pub const PATIENCE: Duration = Duration::from_secs(10);
 
 /// The revision that an answer reflects.
@@ -49,7 +49,7 @@ impl Context {
             Some(answered) => answered,
             // There was no leader since the request was made, so no leader has it.
             None if !served && !committed.has_changed().unwrap_or(false) => Err(ApiError::NotServed),
-            // A client that cannot wait for so long asks another agent, which may know more.
+            // A client with a shorter deadline asks another agent, which may know more.
             None => timeout_at(latest, answer).await.unwrap_or(Err(ApiError::OutcomeUnknown)),
         }
     }
@@ -70,7 +70,8 @@ impl Context {
         }
     }
 
-    /// Asks; again when this agent has missed what became of it, which the same id makes safe.
+    /// Sends a request and waits for the answer. Retries if this agent has missed the outcome; the request id makes
+    /// that safe.
     async fn await_answer(&self, mut request: Request, patience: Patience) -> Result<Answered, ApiError> {
         let permit = Permit::current();
         self.authorize(&permit, &request).await?;
@@ -92,7 +93,7 @@ impl Context {
         }
     }
 
-    /// The caller has lost its place in a queue. Fails if new access rules are the cause.
+    /// Handles the loss of the caller's place in a queue. Fails if new access rules are the cause.
     ///
     /// # Errors
     /// [`ApiError::Access`], [`ApiError::Stopping`].
@@ -101,7 +102,7 @@ impl Context {
         Ok(Permit::current().review(revision).await?)
     }
 
-    /// Checks the path of a request.
+    /// Checks the caller's access to the path of a request.
     async fn authorize(&self, permit: &Permit, request: &Request) -> Result<(), ApiError> {
         let need = match (&request.act, request.session) {
             // Only a holder may release a hidden path. The answer would tell others whether it is in use (A2).
@@ -115,7 +116,7 @@ impl Context {
         Ok(need.map_or(Ok(()), |need| permit.require(need))?)
     }
 
-    /// Whether a session exists, and has no place at this path.
+    /// Whether a session exists, and has no name or barrier at this path.
     async fn is_stranger(&self, (session, secret): Proof, path: Path) -> Result<bool, ApiError> {
         // The renewal brings this agent's state up to date. A made-up session adds nothing to the log.
         let (renewed, _) = answer(&mut self.begin_call(Some((session, secret)), None, Act::Renew).await?).await?;
@@ -127,7 +128,7 @@ impl Context {
         Ok(look.await?)
     }
 
-    /// A request whose answer and end are told one after the other. Access rules do not apply to it.
+    /// Starts a request whose call reports first the answer, then the end. Access rules do not apply to it.
     ///
     /// # Errors
     /// [`ApiError::Stopping`].
@@ -135,7 +136,8 @@ impl Context {
         Ok(self.handle.coordinate(Request { session, id, act, permission: None }, Patience::Lost).await?)
     }
 
-    /// Looks at the state of this agent. With `latest`, it first asks the leader for the end of the log, and waits for that revision.
+    /// Reads this agent's coordination state. With `latest`, first asks the leader for the end of the log, and waits
+    /// for that revision.
     ///
     /// # Errors
     /// [`ApiError::NotServed`] when this agent has no state yet, or there is no leader.
@@ -167,7 +169,7 @@ impl Context {
         if reached.origin == origin { Ok((value, At(revision))) } else { Err(ApiError::NotServed) }
     }
 
-    /// Waits, for a bounded time, until so much is committed here.
+    /// Waits, for a bounded time, until the committed position at this agent satisfies `reached`.
     ///
     /// # Errors
     /// [`ApiError::NotServed`] when it does not come, and [`ApiError::Stopping`].
@@ -179,34 +181,34 @@ impl Context {
         }
     }
 
-    /// The revision that an answer reflects.
+    /// Returns the response header with the revision that an answer reflects.
     #[must_use]
     pub fn header_when(&self, At(revision): At) -> Option<ResponseHeader> {
         self.header().map(|header| ResponseHeader { revision: revision.0, ..header })
     }
 }
 
-/// A request that is done once, however often this agent asks: with an id of its own when the client gives none.
+/// Builds a request that is safe to retry. Generates an id if the client gives none.
 fn request(session: Option<Proof>, id: Option<Arc<str>>, act: Act) -> Request {
     let repeats = matches!(act, Act::Renew | Act::Close | Act::Sync);
     let id = id.or_else(|| (!repeats).then(|| Uuid::new_v4().simple().to_string().into()));
     Request { session, id, act, permission: None }
 }
 
-/// The answer to a call.
+/// Waits for the answer to a call.
 ///
 /// # Errors
 /// [`ApiError::Stopping`] when the agent stops.
 pub async fn answer(call: &mut Call) -> Result<(Result<Done, Denial>, At), ApiError> {
     match call.next().await {
         Some(Reply::Answer(answer)) => Ok((answer.outcome, At(answer.revision))),
-        // The session, or what was asked for, was over before it was told.
+        // The session, or the requested item, ended before the answer was delivered.
         Some(Reply::Lost(_)) => Ok((Err(Denial::SessionEnded), At(Revision::default()))),
         None => Err(ApiError::Stopping),
     }
 }
 
-/// What a session that is opened through this agent is to be.
+/// Returns the parameters of a session that is opened through this agent.
 #[must_use]
 pub fn opening(context: &Context, ttl: Duration, text: Arc<str>, group: Arc<str>, client: Arc<str>) -> Opening {
     let (secret, node) =
@@ -214,7 +216,7 @@ pub fn opening(context: &Context, ttl: Duration, text: Arc<str>, group: Arc<str>
     Opening { ttl, secret, label: text, group, client, node, member: None }
 }
 
-/// The token of what was granted.
+/// Returns the fencing token of a grant.
 ///
 /// # Errors
 /// [`ApiError::Denied`] when the place in the queue was given up by another call.

@@ -1,4 +1,4 @@
-//! The core's values as those of the public API.
+//! Converts the core's types to messages of the public API.
 
 use quorate_core::{
     status::{ChannelState, ChannelStatus, LinkState, LinkStatus, NodeStatus, Standing, ViewState},
@@ -10,10 +10,10 @@ use quorate_core::{
 use quorate_proto::v1;
 use uuid::Uuid;
 
-/// Most causes that a summary names.
+/// Maximum number of causes in a summary.
 const SUMMARISED: usize = 8;
 
-/// A span of time.
+/// Converts a duration.
 #[must_use]
 pub fn duration(span: Duration) -> prost_types::Duration {
     prost_types::Duration {
@@ -22,7 +22,7 @@ pub fn duration(span: Duration) -> prost_types::Duration {
     }
 }
 
-/// A moment of the wall clock.
+/// Converts a time of the wall clock.
 #[must_use]
 pub fn timestamp(at: WallTime) -> prost_types::Timestamp {
     prost_types::Timestamp {
@@ -31,13 +31,13 @@ pub fn timestamp(at: WallTime) -> prost_types::Timestamp {
     }
 }
 
-/// The identity of a view.
+/// Converts a view id.
 #[must_use]
 pub fn view_id(id: &ViewId) -> v1::ViewId {
     v1::ViewId { incarnation: id.incarnation.0, controller: id.controller.to_string() }
 }
 
-/// How far the node has come with its view.
+/// Converts the state of the node's view.
 #[must_use]
 pub fn view_state(state: ViewState) -> v1::ViewState {
     match state {
@@ -48,7 +48,7 @@ pub fn view_state(state: ViewState) -> v1::ViewState {
     }
 }
 
-/// A view; `missed` when the answering node was not in it.
+/// Converts a view. `missed` means that the answering node was not in it.
 #[must_use]
 pub fn view(view: &ViewRecord, missed: bool) -> v1::View {
     v1::View {
@@ -67,7 +67,7 @@ pub fn view(view: &ViewRecord, missed: bool) -> v1::View {
     }
 }
 
-/// One sentence that sums up the causes.
+/// Summarises the causes in one sentence.
 fn summary(causes: &[Cause]) -> String {
     if causes.is_empty() {
         return "no node came or went".to_owned();
@@ -88,13 +88,13 @@ fn member(member: &Member) -> v1::Member {
     }
 }
 
-/// The identity of a data folder as a UUID.
+/// Formats the identity of a data folder as a UUID.
 #[must_use]
 pub fn node_id(id: NodeId) -> String {
     Uuid::from_bytes(id.0).to_string()
 }
 
-/// The identity of a boot as a UUID.
+/// Formats the identity of a boot as a UUID.
 #[must_use]
 pub fn boot_id(boot: Boot) -> String {
     Uuid::from_bytes(boot.id).to_string()
@@ -127,7 +127,7 @@ fn observation(sighting: &Sighting) -> v1::Observation {
     }
 }
 
-/// Addresses, one a network.
+/// Converts addresses, one for each network.
 #[must_use]
 pub fn addresses(endpoints: &[(Network, Address)]) -> Vec<v1::NetworkAddress> {
     let address = |(network, address): &(Network, Address)| v1::NetworkAddress {
@@ -137,7 +137,7 @@ pub fn addresses(endpoints: &[(Network, Address)]) -> Vec<v1::NetworkAddress> {
     endpoints.iter().map(address).collect()
 }
 
-/// What is known of a node; `me` is the answering one.
+/// Converts the status of a node. `me` is the answering node.
 #[must_use]
 pub fn node(node: &NodeStatus, me: &NodeName) -> v1::Node {
     let state = match node.standing {

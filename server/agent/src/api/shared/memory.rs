@@ -11,7 +11,7 @@ use super::error::ApiError;
 
 /// A smaller change takes no more memory than any other call.
 const SMALL_BYTES: usize = 16 * 1024;
-/// Bytes of the memory limit for each page under way.
+/// Bytes of the memory limit for each concurrent page.
 const LIMIT_PER_PAGE: usize = 32 * 1024 * 1024;
 /// Longest wait for a page. Clients that do not read their pages must not stop the others.
 const PAGE_WAIT: Duration = Duration::from_secs(2);
@@ -19,10 +19,10 @@ const PAGE_WAIT: Duration = Duration::from_secs(2);
 /// The memory that calls may hold.
 #[derive(Debug)]
 pub struct MemoryBudget {
-    /// For all accepted changes.
+    /// Budget for all accepted changes.
     accepted: Semaphore,
     accepted_limit: usize,
-    /// For those on their way through the log, which makes several copies of each.
+    /// Budget for the changes that are passing through the log, which makes several copies of each.
     active: Semaphore,
     pages: Arc<Semaphore>,
 }
@@ -41,12 +41,12 @@ impl MemoryBudget {
         }
     }
 
-    /// Waits for the turn of a page of a list or snapshot, which lasts until the result is dropped.
+    /// Waits for a permit for one page of a list or snapshot. The permit lasts until the result is dropped.
     pub async fn admit_page(&self) -> Option<OwnedSemaphorePermit> {
         timeout(PAGE_WAIT, self.pages.clone().acquire_owned()).await.ok()?.ok()
     }
 
-    /// Waits for the turn of a change of so many bytes, which lasts until the result is dropped.
+    /// Waits for permits for a change of `bytes`. They last until the result is dropped.
     ///
     /// # Errors
     /// [`ApiError::LimitReached`] if too many bytes wait already.

@@ -1,4 +1,4 @@
-//! What the services share.
+//! Code that the API services share.
 
 pub mod certainty;
 pub mod coalesced;

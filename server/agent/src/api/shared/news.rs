@@ -1,8 +1,9 @@
-//! Changes of sessions, names and barriers for one reader: a beginning, then each change, and a sign while nothing changes.
+//! Feed of changes of sessions, names and barriers for one reader: a snapshot, then each change, and bookmarks while
+//! nothing changes.
 //!
-//! The beginning and the place in the stream of changes are taken in one step of the driver, so nothing is missed or told
-//! twice in between (E1). When a reader is too slow, or its agent got a new copy, the stream starts over and says so.
-//! So it does when the access rules change which paths the reader may see.
+//! The snapshot and the position in the stream of changes are taken in one step of the driver, so no change is missed
+//! or sent twice (E1). The stream starts over, and says so, when the reader is too slow, when its agent gets a new
+//! copy, or when the access rules change which paths the reader may see.
 
 use std::{fmt, sync::Arc};
 
@@ -25,30 +26,30 @@ use crate::{
     driver::Access,
 };
 
-/// The next thing a reader has to deal with.
+/// The next output of the feed.
 #[derive(Debug)]
 pub enum Step<T> {
     /// The stream begins, or starts over.
     Begin(Point, SnapshotReason, T),
-    /// This changed, each with the point after it.
+    /// Changes, each with the point after it.
     News(Vec<(Point, News)>),
-    /// Nothing did for a while.
+    /// Nothing has changed for a while.
     Quiet(Point),
 }
 
-/// Makes what a stream begins with.
+/// Function that builds the snapshot with which a stream begins.
 type Snapshot<T> = Arc<dyn Fn(Access<'_>, &Sight) -> T + Send + Sync>;
 
-/// The changes for one reader; `T` is what it begins with.
+/// Feed of changes for one reader. `T` is the type of its snapshot.
 pub struct NewsFeed<T> {
     snapshot: Snapshot<T>,
     interest: Interest,
     live: Reader<Update>,
     /// The next step, while the access rules for it are checked.
     pending: Option<Step<T>>,
-    /// What the reader could see when the stream began, or started over.
+    /// The paths that the reader could see when the stream began, or started over.
     sight: Sight,
-    /// Why it has to start over, if it has to.
+    /// The reason to start over, if there is one.
     stale: Option<SnapshotReason>,
     at: Point,
     lull: Lull,
@@ -61,7 +62,8 @@ impl<T> fmt::Debug for NewsFeed<T> {
 }
 
 impl<T: Send + 'static> NewsFeed<T> {
-    /// The changes after `cursor`, or from now on, after a `snapshot`. Those that are of no `interest` may be left out.
+    /// Opens a feed of the changes after `cursor`, or of a `snapshot` and the changes from now on. Changes outside
+    /// `interest` may be left out.
     ///
     /// # Errors
     /// [`ApiError::NotServed`] when this agent has no copy.
@@ -73,7 +75,7 @@ impl<T: Send + 'static> NewsFeed<T> {
     ) -> Result<Self, ApiError> {
         let snapshot: Snapshot<T> = Arc::new(snapshot);
         if let Some(cursor) = cursor {
-            // Another agent may be ahead of this one: what it told is here before long.
+            // The cursor may come from an agent that is ahead. This agent soon catches up.
             context
                 .await_committed(|committed| committed.origin != cursor.origin || committed.revision >= cursor.revision)
                 .await?;
@@ -97,12 +99,12 @@ impl<T: Send + 'static> NewsFeed<T> {
         &self.sight
     }
 
-    /// Puts the next sign off: something was sent.
+    /// Postpones the next bookmark after a message was sent.
     pub fn sent(&mut self) {
         self.lull.sent();
     }
 
-    /// The next thing to deal with. Nothing is lost when the call is given up.
+    /// Returns the next step. Cancel-safe.
     ///
     /// # Errors
     /// [`ApiError::Stopping`] and [`ApiError::NotServed`] end the stream.
@@ -166,7 +168,7 @@ impl<T: Send + 'static> NewsFeed<T> {
 
 type Beginning<T> = (Reader<Update>, Step<T>, Point);
 
-/// A place in the stream of changes, and what comes before it.
+/// Subscribes to the changes, and returns the first step: a snapshot, or the missed changes.
 async fn begin<T: Send + 'static>(
     context: &Context,
     interest: &Interest,
@@ -179,17 +181,17 @@ async fn begin<T: Send + 'static>(
         let live = access.watch(interest);
         let here = access.state().map(|state| (state.origin(), state.revision())).unwrap_or_default();
         let here = Point { origin: here.0, revision: here.1, told: WHOLE };
-        // Of the last revision some may be told already.
+        // Some changes of the last revision may have been sent already.
         let from = |cursor: Point| if cursor.told == WHOLE { cursor.revision } else { before(cursor.revision) };
         let missed = cursor.filter(|cursor| cursor.revision <= here.revision);
         let missed = missed.and_then(|cursor| access.news_after(cursor.origin, from(cursor)));
         match (missed, cursor) {
             (Some(missed), Some(cursor)) => {
-                // What is not committed yet comes live.
+                // Changes that are not committed yet arrive through the live stream.
                 let last = missed.last().map(|last| Point { revision: last.revision, told: WHOLE, ..cursor });
                 let missed = after(cursor, &missed);
                 match newest_rules(&missed) {
-                    // Nobody knows any more which paths the reader could see before.
+                    // It is no longer known which paths the reader could see before.
                     Some(_) => (live, Step::Begin(here, SnapshotReason::AccessChanged, snapshot(access, &sight)), here),
                     None => (live, Step::News(missed), last.unwrap_or(cursor)),
                 }
@@ -200,7 +202,7 @@ async fn begin<T: Send + 'static>(
     Ok(context.look(false, look).await?.0)
 }
 
-/// The revision of the access rules after these changes, if they changed it.
+/// Returns the revision of the access rules after these changes, if they changed it.
 fn newest_rules(news: &[(Point, News)]) -> Option<u64> {
     news.iter().rev().find_map(|(_, one)| if let What::Rules(revision) = one.what { Some(revision) } else { None })
 }
@@ -217,7 +219,7 @@ fn before(revision: Revision) -> Revision {
     Revision(revision.0.saturating_sub(1))
 }
 
-/// What comes after a point, each with the point after it.
+/// Returns the changes after `point`, each with the point after it.
 fn after(point: Point, all: &[News]) -> Vec<(Point, News)> {
     let mut fresh = Vec::with_capacity(all.len());
     let mut place = (Revision::default(), 0);

@@ -1,7 +1,6 @@
-//! Pages of listings: how long one is, and the token that continues it.
+//! Pagination of listings: page sizes and page tokens.
 //!
-//! A token names the last entry of the page before it and the listing it belongs to, so it stays good while the list
-//! changes.
+//! A token names its listing and the last entry of the previous page, so it stays valid while the list changes.
 
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use prost::Message;
@@ -13,12 +12,12 @@ use super::{
 };
 
 const VERSION: u8 = 1;
-/// Most entries of a page.
+/// Maximum number of entries in a page.
 const MOST: u32 = 1000;
-/// More text than any token has.
+/// Maximum length of a token's text. No valid token is that long.
 const MAX_TEXT: usize = 2048;
 
-/// The number of entries asked for, or the default when none was.
+/// Returns the requested page size, or the default if none was requested.
 ///
 /// # Errors
 /// [`ApiError::BadRequest`] when it is too large.
@@ -32,8 +31,8 @@ pub fn size(requested: u32, default: usize) -> Result<usize, ApiError> {
     }
 }
 
-/// Cuts what was found to a page, of which one more was looked for: clients take no more than 4 MiB as a rule. The last entry of it, when
-/// more follow.
+/// Truncates `found` to one page, by count and by bytes: clients usually accept 4 MiB. `found` should have one entry
+/// more than a page. Returns the page's last entry if more follow.
 pub fn cut<T: Message>(found: &mut Vec<T>, size: usize) -> Option<&T> {
     let (all, mut bytes) = (found.len(), 0);
     let fits = |one: &&T| {
@@ -45,13 +44,13 @@ pub fn cut<T: Message>(found: &mut Vec<T>, size: usize) -> Option<&T> {
     found.last().filter(|_| kept < all)
 }
 
-/// Most bytes of a page, unless one entry alone has more.
+/// Maximum bytes of a page, unless one entry alone is larger.
 const PAGE_BYTES: usize = 2 * 1024 * 1024;
 
-/// Most bytes of one message of several, about: clients take 4 MiB as a rule.
+/// Approximate maximum bytes of each message of a split response: clients usually accept 4 MiB.
 pub const PART_BYTES: usize = 1024 * 1024;
 
-/// What is too much for one message, in parts that are not; `weight` says about how many bytes an item takes.
+/// Splits items into parts that each fit into one message. `weight` estimates the bytes of an item.
 pub fn pack<T>(items: impl IntoIterator<Item = T>, weight: impl Fn(&T) -> usize) -> Vec<Vec<T>> {
     let (mut parts, mut size) = (Vec::<Vec<T>>::new(), 0);
     for item in items {
@@ -70,7 +69,7 @@ pub fn pack<T>(items: impl IntoIterator<Item = T>, weight: impl Fn(&T) -> usize)
     parts
 }
 
-/// The first of these that one message has room for: one at least.
+/// Returns the first items that fit into one message: at least one.
 pub fn first_part<T>(items: impl IntoIterator<Item = T>, weight: impl Fn(&T) -> usize) -> Vec<T> {
     let (mut part, mut size) = (Vec::new(), 0);
     for item in items {
@@ -83,12 +82,12 @@ pub fn first_part<T>(items: impl IntoIterator<Item = T>, weight: impl Fn(&T) -> 
     part
 }
 
-/// The first of these that one message has room for, as texts.
+/// Returns the first items that fit into one message, as texts.
 pub fn first_texts<T: ToString>(items: impl IntoIterator<Item = T>) -> Vec<String> {
     first_part(items.into_iter().map(|item| item.to_string()), |text| text.len() + FIELD)
 }
 
-/// Bytes before a text in a list of texts, at most.
+/// Maximum encoding overhead of a text in a list of texts, in bytes.
 const FIELD: usize = 4;
 
 /// One kind of listing: the parameters that must stay the same from page to page.

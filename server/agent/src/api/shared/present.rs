@@ -1,5 +1,5 @@
-//! The state of one thing for one reader: the present state first, then the state after each change. A reader that lags may
-//! miss states in between, but never the present one.
+//! Watches one object for one reader: its current state first, then the state after each change. A reader that lags may
+//! miss intermediate states, but never the current one.
 
 use std::{fmt, sync::Arc};
 
@@ -11,16 +11,16 @@ use crate::{
     driver::Access,
 };
 
-/// What a reader sees next.
+/// The next update for a reader.
 #[derive(Debug)]
 pub enum Seen<T> {
     /// The new state.
     Changed(At, T),
-    /// It did not change for a while.
+    /// The state has not changed for a while.
     Quiet(At),
 }
 
-/// The state of one thing.
+/// Watch of the state of one object.
 pub struct Present<T> {
     look: Arc<dyn Fn(Access<'_>) -> T + Send + Sync>,
     concerns: Box<dyn Fn(&News) -> bool + Send + Sync>,
@@ -37,7 +37,8 @@ impl<T> fmt::Debug for Present<T> {
 }
 
 impl<T: Clone + PartialEq + Send + Sync + 'static> Present<T> {
-    /// What `look` sees, as it changes with news that concern it. `interest` must cover such news.
+    /// Creates a watch of the state that `look` reads. The state is read again after each change that `concerns`
+    /// accepts. `interest` must cover these changes.
     pub fn new(
         context: &Context,
         interest: Interest,
@@ -54,7 +55,7 @@ impl<T: Clone + PartialEq + Send + Sync + 'static> Present<T> {
         }
     }
 
-    /// What is to be told next.
+    /// Returns the next update.
     ///
     /// # Errors
     /// [`ApiError::Stopping`] and [`ApiError::NotServed`] end the stream.

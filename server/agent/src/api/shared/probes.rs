@@ -1,4 +1,4 @@
-//! The guard that keeps a definition for as long as a probe needs it.
+//! Keeps a service definition from changing for as long as a probe needs it.
 
 use std::sync::Arc;
 

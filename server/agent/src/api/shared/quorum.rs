@@ -1,4 +1,4 @@
-//! Quorum as a value of the public API.
+//! Converts the state of quorum to messages of the public API.
 
 use quorate_core::{
     quorum::{Lack, QuorumStatus},
@@ -9,7 +9,7 @@ use quorate_proto::v1::{self, QuorumReason};
 use super::map;
 use crate::driver::QuorumNews;
 
-/// The state of quorum.
+/// Converts the full status of quorum.
 #[must_use]
 pub fn quorum(status: &QuorumStatus) -> v1::Quorum {
     let grant = status.grant.as_ref();
@@ -24,7 +24,7 @@ pub fn quorum(status: &QuorumStatus) -> v1::Quorum {
     }
 }
 
-/// The state of quorum that events carry.
+/// Converts the state of quorum that events carry.
 #[must_use]
 pub fn news(news: &QuorumNews) -> v1::Quorum {
     v1::Quorum {
@@ -35,7 +35,7 @@ pub fn news(news: &QuorumNews) -> v1::Quorum {
     }
 }
 
-/// Why there is no quorum; nothing when there is.
+/// Converts the reason for a lack of quorum; empty if there is quorum.
 fn without(why: Option<&Lack>) -> v1::Quorum {
     let Some(why) = why else { return v1::Quorum::default() };
     let (reason, text) = lack(why);

@@ -5,7 +5,7 @@ use quorate_core::{
     wire::{LimitKind, RangeKind},
 };
 
-/// The thing that a limit is on.
+/// Returns the name of the limited resource.
 #[must_use]
 pub fn limit_of(kind: LimitKind) -> &'static str {
     match kind {
@@ -24,7 +24,7 @@ pub fn limit_of(kind: LimitKind) -> &'static str {
     }
 }
 
-/// A value out of its range: the field, and what is allowed.
+/// Returns the field and the allowed range for a value that is out of range.
 #[must_use]
 pub fn range_of(kind: RangeKind) -> (&'static str, &'static str) {
     match kind {
@@ -36,7 +36,7 @@ pub fn range_of(kind: RangeKind) -> (&'static str, &'static str) {
     }
 }
 
-/// Why a generation was broken.
+/// Describes why a generation of a barrier was broken.
 #[must_use]
 pub fn why_broken(why: &AbortReason) -> String {
     match why {
@@ -47,7 +47,7 @@ pub fn why_broken(why: &AbortReason) -> String {
     }
 }
 
-/// Why something was lost.
+/// Describes why something was lost.
 #[must_use]
 pub fn lost(end: End) -> &'static str {
     match end {

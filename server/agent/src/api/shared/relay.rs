@@ -1,4 +1,5 @@
-//! One task follows the changes of values for all streams that have caught up, and wakes only those that a change concerns.
+//! Fans out changes of values to watch streams. One task follows the changes for all streams that have caught up, and
+//! wakes only the affected streams.
 //!
 //! The task runs while there is such a stream. A stream that is behind reads the changes itself.
 
@@ -19,11 +20,11 @@ use crate::{
 /// Batches by which a stream may lag before it reads the changes itself. A batch may have megabytes.
 const BATCHES: usize = 16;
 
-/// The streams of the task, while it runs.
+/// The subscribers of the task, while it runs.
 #[derive(Debug, Default)]
 pub struct Relay(Mutex<Weak<Audience<Batch>>>);
 
-/// The changes up to a revision, or why there are none.
+/// The changes up to a revision, or the error from reading them.
 #[derive(Clone, Debug)]
 struct Batch(u64, Result<Vec<Arc<Changed>>, ApiError>);
 
@@ -48,18 +49,19 @@ pub struct Changes {
 }
 
 impl Changes {
-    /// The changes of the paths that begin with `prefix`.
+    /// Creates a reader for the changes of the paths that begin with `prefix`.
     #[must_use]
     pub fn under(prefix: &str) -> Self {
         Self { interest: Interest::paths(prefix), reader: None }
     }
 
-    /// The stream starts over, possibly at an earlier revision.
+    /// Resets the reader when the stream starts over, possibly at an earlier revision.
     pub fn reset(&mut self) {
         self.reader = None;
     }
 
-    /// What changed after `at`; waits about `quiet` for it. Changes of other paths may be left out: `at` moves past them then.
+    /// Returns the changes after `at`, waiting about `quiet` for them. Changes of other paths may be left out; `at`
+    /// then moves past them.
     ///
     /// # Errors
     /// Those of [`Context::values_after`].
@@ -85,7 +87,7 @@ impl Changes {
     }
 }
 
-/// A reader of all changes after a revision; none if the task has passed that revision.
+/// Subscribes to all changes after a revision; none if the task has passed that revision.
 fn join(context: &Arc<Context>, interest: Interest, revision: u64) -> Option<Reader<Batch>> {
     let mut running = lock(&context.value_relay.0);
     if let Some(audience) = running.upgrade() {
@@ -98,7 +100,7 @@ fn join(context: &Arc<Context>, interest: Interest, revision: u64) -> Option<Rea
     Some(reader)
 }
 
-/// When this ends, its readers read the changes themselves.
+/// Publishes changes to the subscribers. After this task ends, they read the changes themselves.
 async fn follow(context: Arc<Context>, audience: Arc<Audience<Batch>>, mut at: u64) {
     while !audience.is_empty() {
         match context.values_after(at, QUIET).await {

@@ -1,4 +1,4 @@
-//! Reads and checks the parts of requests that several services have.
+//! Parses and checks request fields that several services share.
 
 use std::{sync::Arc, time::Duration};
 
@@ -13,19 +13,19 @@ use tonic::Extensions;
 use super::error::ApiError;
 use crate::{access::Permit, transport::SocketInfo};
 
-/// The first segment of names that are the cluster's own: those of the instances of services are there.
+/// First segment of the names reserved for the cluster, such as those of service instances.
 const OWN: &str = "_quorate";
 
-/// Who asks, as every request tells.
+/// A session's id and secret, with which each request proves its caller.
 pub type Proof = (SessionId, Secret);
 
-/// The text that proves that a session is one's own: `7-42.` and 32 hexadecimal digits.
+/// Returns the token that proves ownership of a session: `7-42.` and 32 hexadecimal digits.
 #[must_use]
 pub fn session_token(session: SessionId, secret: Secret) -> String {
     format!("{session}.{:032x}", u128::from_be_bytes(secret.0))
 }
 
-/// Reads that text, and checks that the session belongs to the caller's account.
+/// Reads a session token, and checks that the session belongs to the caller's account.
 ///
 /// # Errors
 /// [`ApiError::BadRequest`], [`ApiError::Access`], or [`ApiError::Denied`] when there is none.
@@ -66,7 +66,7 @@ pub fn path(field: &'static str, text: &str) -> Result<Path, ApiError> {
     Path::new(text).map_err(|error| ApiError::bad_request(field, error.to_string()))
 }
 
-/// Checks something that the current call needs.
+/// Checks one need of the current call.
 ///
 /// # Errors
 /// [`ApiError::Access`].
@@ -74,7 +74,7 @@ pub fn require(need: Need) -> Result<(), ApiError> {
     Ok(Permit::current().require(need)?)
 }
 
-/// Reads the path of something that a client wants to read, and checks that it may.
+/// Parses a path, and checks that the caller may read it.
 ///
 /// # Errors
 /// [`ApiError::BadRequest`], [`ApiError::Access`].
@@ -84,10 +84,10 @@ pub fn readable(field: &'static str, text: &str) -> Result<Path, ApiError> {
     Ok(path)
 }
 
-/// Reads the path of something that a client wants to have.
+/// Parses a path that a client wants to claim.
 ///
 /// # Errors
-/// [`ApiError::BadRequest`], also for what is the cluster's own.
+/// [`ApiError::BadRequest`], also for a path reserved for the cluster.
 pub fn claimable(field: &'static str, text: &str) -> Result<Path, ApiError> {
     if text.split('/').next() == Some(OWN) {
         return Err(ApiError::bad_request(field, format!("paths that begin with {OWN}/ are reserved for the cluster")));
@@ -115,15 +115,15 @@ pub fn request_id(text: &str) -> Result<Option<Arc<str>>, ApiError> {
     Ok((!text.is_empty()).then_some(label("request_id", text)?))
 }
 
-/// Reads a span.
+/// Reads a duration.
 ///
 /// # Errors
-/// [`ApiError::BadRequest`] when it is negative or out of all measure.
+/// [`ApiError::BadRequest`] when it is negative or out of range.
 pub fn span(field: &'static str, span: prost_types::Duration) -> Result<Duration, ApiError> {
     Duration::try_from(span).map_err(|_| ApiError::bad_request(field, "must not be negative"))
 }
 
-/// Reads what paths begin with. An empty list must not suggest that a forbidden path is free.
+/// Reads a path prefix. Fails for a hidden prefix, since an empty list would suggest that a forbidden path is free.
 ///
 /// # Errors
 /// [`ApiError::BadRequest`]; [`ApiError::Access`] when all these paths are hidden.
@@ -136,7 +136,7 @@ pub fn prefix(field: &'static str, text: String) -> Result<String, ApiError> {
     Ok(text)
 }
 
-/// Whether an answer must be as new as any other.
+/// Whether a request asks for the latest state.
 #[must_use]
 pub fn is_latest(consistency: i32) -> bool {
     consistency == Consistency::Latest as i32
@@ -150,7 +150,7 @@ pub fn node_name(field: &'static str, text: &str) -> Result<NodeName, ApiError> 
     NodeName::new(text).map_err(|error| ApiError::bad_request(field, error.to_string()))
 }
 
-/// Checks a time asked for, which is taken to the millisecond.
+/// Reads an optional timestamp, truncated to milliseconds.
 pub fn wall_time(field: &'static str, asked: Option<prost_types::Timestamp>) -> Result<Option<WallTime>, ApiError> {
     let Some(asked) = asked else { return Ok(None) };
     if !(0..1_000_000_000).contains(&asked.nanos) {
@@ -161,11 +161,11 @@ pub fn wall_time(field: &'static str, asked: Option<prost_types::Timestamp>) -> 
     Ok(Some(WallTime(millis)))
 }
 
-/// Who asks, when another agent has passed the request on.
+/// The client of a request that another agent has forwarded.
 #[derive(Clone, Debug)]
 pub struct Passed(pub Arc<str>);
 
-/// Who asks, as sessions are counted: the name in its certificate, or its address.
+/// Returns the client name under which sessions are counted: the name in the client's certificate, or its address.
 #[must_use]
 pub fn client_of(extensions: &Extensions) -> Arc<str> {
     let Some(socket) = extensions.get::<SocketInfo>() else {

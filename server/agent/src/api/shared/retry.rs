@@ -40,7 +40,7 @@ impl Context {
         let result = loop {
             let author = permit.signature();
             let known_rules = author.as_ref().map_or(0, |author| author.rules_revision);
-            // Giving up early would not tell the caller of a change more than its own deadline does.
+            // For a change, an early timeout would give the caller no more information than its own deadline does.
             let limit = if request.is_change() { Duration::MAX } else { patience(Duration::MAX) };
             let reply = timeout(limit, self.handle.request_as(author, None, request.clone())).await;
             let last = match reply.unwrap_or(Err(RequestError::OutcomeUnknown)) {
@@ -67,7 +67,7 @@ impl Context {
     }
 }
 
-/// Fails if a retry cannot cure a failure.
+/// Prepares a retry. Fails if a retry cannot fix the failure.
 async fn prepare_retry(failure: RequestError, permit: &Permit, known_rules: u64) -> Result<(), ApiError> {
     match failure {
         RequestError::Refused(revision) => Ok(permit.review(revision.max(known_rules + 1)).await?),

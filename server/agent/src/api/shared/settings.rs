@@ -1,4 +1,4 @@
-//! The settings that hold for the whole cluster.
+//! Lists and changes the cluster-wide settings.
 
 use std::{ops::RangeInclusive, time::Duration};
 
@@ -7,18 +7,18 @@ use quorate_proto::v1::Setting;
 
 use super::error::ApiError;
 
-/// Name of the setting that says how long voters that are missing keep their place.
+/// Name of the setting for how long missing voters keep their place.
 pub const VOTER_GRACE: &str = "voter_grace";
-/// Its range, as in the configuration file.
+/// Allowed range of that setting, as in the configuration file.
 const VOTER_GRACE_RANGE: RangeInclusive<Duration> = quorate_core::settings::VOTER_GRACE;
 
-/// A duration as settings have it.
+/// Formats a duration as the value of a setting.
 #[must_use]
 pub fn show(duration: Duration) -> String {
     humantime::format_duration(duration).to_string()
 }
 
-/// All settings there are, by name.
+/// Returns all settings, by name.
 #[must_use]
 pub fn list(rules: &Rules) -> Vec<Setting> {
     vec![Setting {
@@ -33,7 +33,7 @@ fn allowed() -> String {
     format!("{} to {}", show(*VOTER_GRACE_RANGE.start()), show(*VOTER_GRACE_RANGE.end()))
 }
 
-/// The change that gives a setting this value, or removes it.
+/// Returns the change that gives a setting this value, or removes it.
 ///
 /// # Errors
 /// [`ApiError::BadRequest`] for an unknown name or a value that is not allowed.

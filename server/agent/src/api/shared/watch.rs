@@ -1,4 +1,4 @@
-//! What all watch streams have in common: a beginning, then each event, and a sign while nothing happens.
+//! Common code of all watch streams: a snapshot, then each event, and bookmarks while nothing happens.
 //!
 //! The reader pulls the stream. For a reader that is too slow, events are dropped. Its stream then starts over with a
 //! snapshot that says so. Nothing waits for a slow reader.
@@ -31,11 +31,11 @@ use crate::{
     driver::{Beginning, ClusterEvent, Reason, Seen, Subscription},
 };
 
-/// Time between two bookmarks while all is quiet.
+/// Time between two bookmarks while there are no events.
 pub const QUIET: Duration = Duration::from_secs(2);
 
-/// What a watch stream waits for beside its events. Both waits stay registered from one message to the next: a change may wake up
-/// thousands of streams.
+/// The bookmark timer and the stop signal of a watch stream. Both stay registered from one message to the next, since a
+/// change may wake up thousands of streams.
 #[derive(Debug)]
 pub struct Lull {
     quiet: Pin<Box<Sleep>>,
@@ -43,18 +43,18 @@ pub struct Lull {
 }
 
 impl Lull {
-    /// That of a stream that begins now.
+    /// Creates the waits for a stream that begins now.
     #[must_use]
     pub fn new(context: &Context) -> Self {
         Self { quiet: Box::pin(sleep(QUIET)), stopping: Box::pin(context.stopping.clone().cancelled_owned()) }
     }
 
-    /// Puts the next bookmark off: something was sent.
+    /// Postpones the next bookmark after a message was sent.
     pub fn sent(&mut self) {
         self.quiet.as_mut().reset(Instant::now() + QUIET);
     }
 
-    /// The next event; none when it is time for a bookmark.
+    /// Waits for `event`. Returns none when it is time for a bookmark.
     ///
     /// # Errors
     /// [`ApiError::Stopping`].
@@ -71,12 +71,12 @@ impl Lull {
     }
 }
 
-/// The next thing a watch stream has to deal with.
+/// The next input of a watch stream.
 #[derive(Debug)]
 pub enum Step {
     /// The stream begins, or starts over.
     Begin(Beginning, SnapshotReason),
-    /// Something happened.
+    /// An event of the cluster.
     Event(Arc<ClusterEvent>),
     /// A node changed.
     Changed(NodeName),
@@ -86,7 +86,7 @@ pub enum Step {
     Quiet,
 }
 
-/// The common part of a watch stream. It keeps one of the agent's places for watchers.
+/// The common part of a watch stream. It holds one of the agent's watcher slots.
 #[derive(Debug)]
 pub struct Feed {
     context: Arc<Context>,
@@ -100,8 +100,8 @@ pub struct Feed {
 }
 
 impl Feed {
-    /// A stream that begins after `cursor`, or now when it is empty. Without `with_nodes` it tells nothing of nodes.
-    /// With a cursor that is not known here while the node is between two views, it begins after that.
+    /// Opens a stream after `cursor`, or from now on if the cursor is empty. Node changes are included only
+    /// `with_nodes`. If the cursor is unknown here while the node is between two views, waits for the next view.
     ///
     /// # Errors
     /// [`ApiError::BadCursor`], [`ApiError::LimitReached`], [`ApiError::Stopping`], and [`ApiError::NoView`] while the node
@@ -130,12 +130,12 @@ impl Feed {
         })
     }
 
-    /// Puts the next bookmark off: something was sent.
+    /// Postpones the next bookmark after a message was sent.
     pub fn sent(&mut self) {
         self.lull.sent();
     }
 
-    /// The next thing to deal with. Nothing is lost when the call is given up.
+    /// Returns the next step. Cancel-safe.
     ///
     /// # Errors
     /// [`ApiError::Stopping`] ends the stream.
@@ -180,8 +180,8 @@ impl Feed {
     }
 }
 
-/// A place in the stream after `cursor`. While the node is between two views, others may have the next one already, and
-/// cursors with it: one that is not known here waits until there is a view again.
+/// Subscribes to the events after `cursor`. While the node is between two views, other agents may already issue cursors
+/// of the next view. So an unknown cursor waits until this node has a view again.
 ///
 /// # Errors
 /// [`ApiError::Stopping`], and [`ApiError::NoView`] for a cursor while the node is forming.
@@ -195,7 +195,7 @@ pub async fn subscribe(context: &Context, cursor: Option<Seen>) -> Result<Subscr
         }
         tokio::select! {
             () = context.stopping.cancelled() => return Err(ApiError::Stopping),
-            // Whatever has happened, and also when some of it was missed: see what is known now.
+            // Check again after any event, even if some events were missed.
             _ = subscription.live.recv() => {}
         }
     }
@@ -208,19 +208,19 @@ async fn changed(changes: &mut Option<broadcast::Receiver<NodeName>>) -> Result<
     }
 }
 
-/// Something that makes the messages of one watch stream.
+/// Source of the messages of one watch stream.
 pub trait Watch: Send + 'static {
     /// The messages.
     type Message: Send;
 
-    /// The next messages to send; none is no end.
+    /// Returns the next messages to send. An empty list does not end the stream.
     ///
     /// # Errors
-    /// What ends the stream.
+    /// The error that ends the stream.
     fn next(&mut self) -> impl Future<Output = Result<Vec<Self::Message>, ApiError>> + Send;
 }
 
-/// The messages of `watch` as a stream that ends with its error, or when the access rules stop allowing it.
+/// Turns `watch` into a stream that ends with its error, or when the access rules stop allowing it.
 pub fn stream<W: Watch>(mut watch: W) -> impl Stream<Item = Result<W::Message, Status>> + Send {
     let permit = Permit::current();
     let mut batches = Box::pin(async_stream::try_stream! {

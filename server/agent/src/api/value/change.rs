@@ -1,4 +1,4 @@
-//! The way of every change of values to the leader, and its outcome for the caller.
+//! Sends each change of values to the leader, and converts the outcome for the caller.
 
 use quorate_core::{
     access::{Need, Reach},
@@ -44,7 +44,7 @@ impl Context {
         change.edits.iter().try_for_each(|edit| require(Need::Path(edit.path.clone(), Reach::Use)))?;
         let mut write = Change { change, held: Vec::new() };
         add_conditions(&mut write, conditions)?;
-        // A change without an id is made once as well, however often this agent asks.
+        // A change without an id gets one, so that this agent's retries apply it only once.
         write.change.id = request_id(id)?.or_else(|| Some(uuid::Uuid::new_v4().simple().to_string().into()));
         if write.change.bytes() > MAX_CHANGE_BYTES {
             let problem = format!("has {} bytes in all; at most {MAX_CHANGE_BYTES} are allowed", write.change.bytes());

@@ -1,4 +1,4 @@
-//! Values and leases as messages of the API.
+//! Converts values and leases to messages of the API.
 
 use quorate_core::{
     types::Path,

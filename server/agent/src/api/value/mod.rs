@@ -32,12 +32,12 @@ use super::shared::{
 use super::staleness::LocalRead;
 use crate::access::Permit;
 
-/// How many values a page has when the client says nothing.
+/// Default number of values in a page.
 const PAGE: usize = 100;
 
 type Reply<T> = Result<Response<T>, Status>;
 
-/// The service.
+/// Implements `ValueService`.
 #[derive(Clone, Debug)]
 pub struct Values(pub Arc<Context>);
 

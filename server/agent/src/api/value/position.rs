@@ -1,6 +1,6 @@
 //! The position in a page token of `ListValues`: the last path, the revision and the cluster, with zero bytes between them.
 //!
-//! An agent of 0.3.0 writes only the path. It takes all of a newer position for a path, and continues at the same place.
+//! An agent of 0.3.0 writes only the path. It reads a whole newer position as a path, and continues at the same place.
 
 use quorate_consensus::ClusterUid;
 

@@ -19,7 +19,7 @@ use crate::{
 
 const LONGEST_TTL: Duration = Duration::from_secs(365 * 24 * 3600);
 
-/// The cluster's own values hold the whole state of the cluster above, including its secrets.
+/// Requires `root` for the cluster's own values. They hold the whole state of the cluster above, including its secrets.
 pub fn check_own(path: &str) -> Result<(), ApiError> {
     if path.starts_with(OWN) { require(Need::Right(Right::Root)) } else { Ok(()) }
 }

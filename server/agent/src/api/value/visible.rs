@@ -1,4 +1,4 @@
-//! Reads the values that a caller may see. Not even the place where a page ends names a hidden path (A2).
+//! Reads the values that a caller may see. Not even the position at the end of a page names a hidden path (A2).
 
 use quorate_core::{
     access::Sight,

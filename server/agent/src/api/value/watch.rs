@@ -44,7 +44,7 @@ pub struct ValueWatch {
     _watcher: Watcher,
 }
 
-/// A cursor resumes a stream only for a reader that sees the same paths.
+/// Returns the mark of `sight` in a cursor. A cursor resumes a stream only for a reader that sees the same paths.
 fn mark(sight: &Sight) -> u32 {
     if sight.is_full() { WHOLE } else { sight.fingerprint() }
 }
