@@ -1,4 +1,4 @@
-//! A cluster of agents on this machine, and the questions tests ask of all of them.
+//! Test cluster: starts agents on this machine, and waits for their views and quorum.
 
 use std::{collections::BTreeMap, ops::Range};
 
@@ -15,7 +15,7 @@ use crate::{
     wait::{LIMIT, wait_for},
 };
 
-/// How a cluster is to be started.
+/// Start parameters of a cluster.
 #[derive(Debug)]
 pub struct Plan {
     specs: Vec<Spec>,
@@ -24,13 +24,13 @@ pub struct Plan {
 }
 
 impl Plan {
-    /// So many agents, `n1`, `n2`, ..., with the first three as seeds, on one network.
+    /// Plans `size` agents, `n1`, `n2`, ..., on one network, with the first three as seeds.
     #[must_use]
     pub fn new(size: usize) -> Self {
         Self::on(size, &[("default", "127.0.0.1")])
     }
 
-    /// The same on these networks, each with the address of this machine that stands for it.
+    /// Like `new`, on these networks. Each network has a name and a local address.
     #[must_use]
     pub fn on(size: usize, networks: &[(&str, &str)]) -> Self {
         let folder = tempfile::tempdir().expect("a temporary folder");
@@ -58,14 +58,14 @@ impl Plan {
         Self { specs, lab: None, folder }.seeded()
     }
 
-    /// The same, each agent in a network namespace of the laboratory, with an address on each of its networks.
+    /// Like `new`, with each agent in a network namespace of `lab`, and with an address on each of its networks.
     #[must_use]
     pub fn inside(lab: Lab) -> Self {
         let plan = Self::on_nodes(&lab, 1..lab.size() + 1);
         Self { lab: Some(lab), ..plan }
     }
 
-    /// The same on these nodes of a laboratory that others use, too.
+    /// Like `inside`, on these nodes of a shared `Lab`.
     #[must_use]
     pub fn on_nodes(lab: &Lab, nodes: Range<usize>) -> Self {
         let mut plan = Self::on(nodes.len(), &[]);
@@ -93,12 +93,12 @@ impl Plan {
         self
     }
 
-    /// How the agents will be started, to be changed.
+    /// Returns the agents' start parameters, for changes.
     pub fn specs(&mut self) -> &mut Vec<Spec> {
         &mut self.specs
     }
 
-    /// The same, and all that may vote are expected before the cluster is formed: quorum is to be had.
+    /// Makes the cluster wait for all possible voters before it forms, so that it gets quorum.
     #[must_use]
     pub fn quorate(self) -> Self {
         let expect = self.specs.len().min(7).to_string();
@@ -127,7 +127,8 @@ impl Plan {
         cluster
     }
 
-    /// The same, and the first two agents have the first two ranks, also on a busy machine: each joins before the next ones.
+    /// Like `form`, but the first two agents get the first two ranks, also on a busy machine: each joins before the
+    /// next agents start.
     pub async fn form_around_first(self) -> Cluster {
         let names: Vec<String> = self.specs.iter().map(|spec| spec.name.clone()).collect();
         let names: Vec<&str> = names.iter().map(String::as_str).collect();
@@ -151,7 +152,7 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// So many agents that agree on one view, and keep it when the machine is busy.
+    /// Starts `size` agents that agree on one view, and keep it when the machine is busy.
     pub async fn form(size: usize) -> Self {
         Plan::new(size).flags(&PATIENT).form().await
     }
@@ -173,8 +174,8 @@ impl Cluster {
         self.agents.iter_mut().find(|agent| agent.name() == name).unwrap_or_else(|| panic!("there is no {name}"))
     }
 
-    /// Starts one more agent, made after the first one with its own name, folder and ports and changed by `change`.
-    /// It is known by the name of its log, which `label` is.
+    /// Starts one more agent. Its spec is the first agent's with its own name, folder and ports, modified by `change`.
+    /// `label` names the agent and its log.
     pub fn add(&mut self, label: &str, change: impl FnOnce(&mut Spec)) -> Agent {
         let folder = self.folder.as_ref().expect("the folder is there").path();
         let mut spec = self.agents[0].spec().clone();
@@ -191,7 +192,7 @@ impl Cluster {
         Agent::start(spec)
     }
 
-    /// The networks the agents are on, when they are in a laboratory.
+    /// Returns the `Lab` that the agents run in.
     #[must_use]
     pub fn lab(&self) -> &Lab {
         self.lab.as_ref().expect("the agents are in a laboratory")
@@ -216,7 +217,7 @@ impl Cluster {
         self.agree(&self.running()).await
     }
 
-    /// The names of those that run.
+    /// Returns the names of the running agents.
     pub(crate) fn running(&self) -> Vec<&str> {
         self.agents.iter().filter(|agent| agent.is_running()).map(Agent::name).collect()
     }
@@ -226,7 +227,7 @@ impl Cluster {
         wait_for(format!("one stable view of {names:?}"), LIMIT, async || self.agreed(names).await).await
     }
 
-    /// The one stable view of exactly these, when they have it now.
+    /// Returns the stable view of exactly these agents, if they currently agree on one.
     pub(crate) async fn agreed(&self, names: &[&str]) -> Result<v1::View, String> {
         let mut sorted = names.to_vec();
         sorted.sort_unstable();
@@ -260,7 +261,7 @@ impl Cluster {
     /// Waits until the agents of these names have quorum for one stable view of exactly themselves; returns its epoch.
     pub async fn quorum_of(&self, names: &[&str]) -> u64 {
         wait_for(format!("quorum of {names:?}"), LIMIT, async || {
-            // What they agreed on a moment ago may be over: a fault that is mended may not have been noticed yet.
+            // Check the view again: an earlier agreement may be stale, because agents may notice a repaired fault late.
             let view = self.agreed(names).await?;
             let mut epoch = None;
             for name in names {
@@ -277,20 +278,20 @@ impl Cluster {
         .await
     }
 
-    /// How quorum stands at an agent, as soon as that answers.
+    /// Returns an agent's quorum status, as soon as the agent responds.
     pub async fn quorum(&self, name: &str) -> v1::Quorum {
         let client = self.agent(name).client();
         let answer = wait_for(format!("{name} to say how quorum stands"), LIMIT, async || client.quorum().await).await;
         answer.quorum.expect("an answer says how quorum stands")
     }
 
-    /// Who hands out the right to act, as the first agent that runs knows it.
+    /// Returns the primary, according to the first running agent.
     pub async fn holder(&self) -> String {
         let asked = self.agents.iter().find(|agent| agent.is_running()).expect("an agent that runs");
         self.quorum(asked.name()).await.holder
     }
 
-    /// Waits until somebody else than this agent hands out the right to act, as `asked` knows it.
+    /// Waits until the primary is a node other than `than`, according to the agent `asked`.
     pub async fn held_by_another(&self, asked: &str, than: &str) {
         wait_for(format!("another than {than} to hold quorum"), LIMIT, async || {
             let quorum = self.quorum(asked).await;
@@ -305,7 +306,7 @@ impl Cluster {
         self.agents.iter().map(Agent::name).filter(|other| *other != name).collect()
     }
 
-    /// Waits until an agent says that it is in a minority, and returns the voters that it misses.
+    /// Waits until an agent reports that it is in a minority, and returns the voters that it misses.
     pub async fn minority(&self, name: &str) -> Vec<String> {
         wait_for(format!("{name} to say that it is in a minority"), LIMIT, async || {
             let quorum = self.quorum(name).await;
@@ -316,14 +317,14 @@ impl Cluster {
         .await
     }
 
-    /// The voters' names, as an agent knows them, as soon as that answers.
+    /// Returns the voters' names according to an agent, as soon as the agent responds.
     pub async fn voters(&self, name: &str) -> Vec<String> {
         let client = self.agent(name).client();
         let answer = wait_for(format!("{name} to name the voters"), LIMIT, async || client.voters().await).await;
         answer.voters.into_iter().map(|voter| voter.node_name).collect()
     }
 
-    /// The same once there are so many: an agent that has quorum may not know all of them yet.
+    /// Like `voters`, but waits for `count` voters: an agent with quorum may not know all of them yet.
     pub async fn so_many_voters(&self, name: &str, count: usize) -> Vec<String> {
         wait_for(format!("{name} to know {count} voters"), LIMIT, async || {
             let voters = self.voters(name).await;
@@ -332,7 +333,7 @@ impl Cluster {
         .await
     }
 
-    /// What each running agent keeps as history.
+    /// Returns the view history of each running agent.
     pub async fn histories(&self) -> BTreeMap<String, History> {
         let mut all = BTreeMap::new();
         for agent in self.agents.iter().filter(|agent| agent.is_running()) {
@@ -348,10 +349,10 @@ impl Cluster {
         all
     }
 
-    /// The one history that all running agents, which agree on a view, keep (V1, V4).
+    /// Waits until all running agents agree on a view, and returns their common history (V1, V4).
     ///
     /// # Panics
-    /// When they differ in a view or in its members.
+    /// When the histories differ in a view or in its members.
     pub async fn history(&self) -> History {
         loop {
             let view = self.agree_all().await;
@@ -359,12 +360,12 @@ impl Cluster {
                 Ok(history) => return history,
                 Err(why) => assert_ne!(self.agree_all().await.id, view.id, "{why}"),
             }
-            // Some were asked before the view changed, and others later.
+            // The view changed between the queries, so try again.
         }
     }
 }
 
-/// All views that agents know, when each of them knows all.
+/// Merges the histories. Fails unless every agent knows every view.
 fn whole(histories: &BTreeMap<String, History>) -> Result<History, String> {
     let mut whole = History::new();
     for (id, view) in histories.values().flatten() {

@@ -1,4 +1,4 @@
-//! The cluster database in the data folder of an agent that has ended.
+//! Reads the cluster database from the data folder of an agent that has ended.
 
 use quorate_agent::{consensus::Council, problems::Problems, store::Store};
 use quorate_core::{database::Database, types::NodeName};
@@ -6,10 +6,10 @@ use quorate_core::{database::Database, types::NodeName};
 use crate::agent::Agent;
 
 impl Agent {
-    /// What its data folder has of the cluster database.
+    /// Reads the cluster database from the agent's data folder.
     ///
     /// # Panics
-    /// When the folder is not good, or the agent still runs on it.
+    /// When the folder is invalid, or the agent still runs on it.
     pub async fn database(&self) -> Database {
         let name = NodeName::new(self.name()).expect("the name of a node");
         let spec = self.spec();

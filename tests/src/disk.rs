@@ -1,5 +1,5 @@
-//! Disks that fail: one that is small and can be filled, one that does not take what it is told to keep, and one that is slow.
-//! And a clock that is wrong.
+//! Fault injection for disks and clocks: a small disk that can be filled, a disk whose `fsync` fails, a slow disk, and
+//! a wrong clock.
 //!
 //! All work for root on any Linux, without modules of the kernel: no device mapper, no loop devices.
 
@@ -13,8 +13,8 @@ use std::{
 
 use crate::agent::Spec;
 
-/// A small disk (a tmpfs) in the place of an agent's data folder. It outlives the agent, and nobody else sees it: it is
-/// mounted in a namespace of its own, which a process holds that ends with the test.
+/// A small disk (a tmpfs) in place of an agent's data folder. The disk outlives the agent, and is invisible to other
+/// processes: it is mounted in a private namespace, held by a process that ends with the test.
 #[derive(Debug)]
 pub struct SmallDisk {
     holder: Child,
@@ -25,11 +25,11 @@ impl SmallDisk {
     /// Gives the agent that is to be started a disk of this size, such as `4m`.
     ///
     /// # Panics
-    /// When it cannot be mounted.
+    /// When the disk cannot be mounted.
     #[must_use]
     pub fn under(spec: &mut Spec, size: &str) -> Self {
         fs::create_dir(&spec.data).expect("a new folder");
-        // It ends when its input does: with this process at the latest.
+        // The holder ends when its input is closed, at the latest with this process.
         let script =
             format!("mount -t tmpfs -o size={size} tmpfs '{}' && echo mounted && read end", spec.data.display());
         let mut command = Command::new("unshare");
@@ -43,7 +43,7 @@ impl SmallDisk {
         Self { holder, data: spec.data.clone() }
     }
 
-    /// Where its content can be reached from outside.
+    /// Returns the path of the disk's content from outside the namespace.
     ///
     /// # Panics
     /// If the data folder has a relative path.
@@ -53,10 +53,10 @@ impl SmallDisk {
         root.join(self.data.strip_prefix("/").expect("an absolute path"))
     }
 
-    /// Takes all the room there is.
+    /// Fills the disk.
     ///
     /// # Panics
-    /// When it cannot be written for another reason.
+    /// When a write fails for another reason.
     pub fn fill(&self) {
         let mut ballast = OpenOptions::new().create(true).append(true).open(self.ballast()).expect("a file on it");
         let full = loop {
@@ -67,10 +67,10 @@ impl SmallDisk {
         assert_eq!(full.kind(), ErrorKind::StorageFull, "{full}");
     }
 
-    /// Gives the room back.
+    /// Frees the space that `fill` took.
     ///
     /// # Panics
-    /// When it was not full.
+    /// When the disk was not filled.
     pub fn free(&self) {
         fs::remove_file(self.ballast()).expect("it was filled");
     }
@@ -87,9 +87,8 @@ impl Drop for SmallDisk {
     }
 }
 
-/// What stands between an agent and the C library: making something durable takes as long as on a slow disk, and is refused
-/// as by a broken one while there is a file that says so. Writing works as ever, so only who looks at what `fsync` says
-/// notices.
+/// Shim between an agent and the C library. It delays syncs like a slow disk, and fails them like a broken disk while a
+/// marker file exists. Writes work as usual, so only code that checks the result of `fsync` notices.
 const SHIM: &str = r#"
 #define _GNU_SOURCE
 #include <dlfcn.h>
@@ -122,15 +121,15 @@ int fdatasync(int file) {
 }
 "#;
 
-/// A disk under an agent that can be broken: then nothing can be made durable on it any more. It is a library that is put
-/// before the C library (`LD_PRELOAD`), built here with the C compiler that Rust links with.
+/// An agent's disk that can be broken, so that all syncs fail. It is a preloaded library (`LD_PRELOAD`), built here
+/// with the C compiler that Rust links with.
 #[derive(Debug)]
 pub struct BrokenDisk {
     mark: PathBuf,
 }
 
 impl BrokenDisk {
-    /// Puts it under the agent that is to be started; it works until it is [broken](Self::break_down).
+    /// Installs the disk for the agent that is to be started. The disk works until it is [broken](Self::break_down).
     ///
     /// # Panics
     /// When there is no C compiler.
@@ -141,24 +140,24 @@ impl BrokenDisk {
         Self { mark }
     }
 
-    /// From now on nothing can be made durable.
+    /// Makes all further syncs fail.
     ///
     /// # Panics
-    /// When that cannot be noted.
+    /// When the marker file cannot be written.
     pub fn break_down(&self) {
         fs::write(&self.mark, "").expect("a file beside the data folder");
     }
 
-    /// It works again.
+    /// Repairs the disk.
     ///
     /// # Panics
-    /// When it was not broken.
+    /// When the disk was not broken.
     pub fn mend(&self) {
         fs::remove_file(&self.mark).expect("it was broken");
     }
 }
 
-/// Puts a disk under the agent that is to be started which needs so long to make something durable.
+/// Gives the agent that is to be started a disk whose syncs take `sync`.
 ///
 /// # Panics
 /// When there is no C compiler.
@@ -166,7 +165,7 @@ pub fn slow_disk(spec: &mut Spec, sync: Duration) {
     put_under(spec, &format!("SLOW_DISK={}", sync.as_millis()));
 }
 
-/// Has the agent that is to be started take the time for so many seconds later, or earlier, than it is.
+/// Shifts the wall clock of the agent that is to be started by `seconds`, forward or back.
 ///
 /// # Panics
 /// When there is no C compiler.

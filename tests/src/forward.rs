@@ -1,4 +1,4 @@
-//! A way from the host into a network namespace: connections to a port here go on to an address there.
+//! TCP forwarder from a port of the host to an address in a network namespace.
 //!
 //! A socket belongs to the namespace of the thread that made it. The listener is made on the host's side; then the
 //! forwarder's own thread enters the namespace for good and makes the onward connections there.
@@ -45,7 +45,7 @@ impl Forwarder {
         Self { address, stop: Some(stop), thread: Some(thread) }
     }
 
-    /// Where to connect to.
+    /// Returns the address on the host that clients connect to.
     pub(crate) fn address(&self) -> &str {
         &self.address
     }
@@ -63,9 +63,9 @@ async fn serve(listener: TcpListener, target: String, mut stopped: Receiver<()>)
         };
         let target = target.clone();
         tokio::spawn(async move {
-            // When nobody listens there, the connection here is closed: that is all a client needs to know.
+            // If the target does not listen, the client's connection is closed. The client needs no more detail.
             if let Ok(mut there) = TcpStream::connect(target).await {
-                // What is small is passed on at once, or each answer would be late by an acknowledgement: 40 ms.
+                // Send small writes at once. Otherwise each response would wait 40 ms for an acknowledgement.
                 let _ = (here.set_nodelay(true), there.set_nodelay(true));
                 let _ = copy_bidirectional(&mut here, &mut there).await;
             }

@@ -1,4 +1,4 @@
-//! What the whole-system tests stand on: agents as real processes, over real sockets and disks.
+//! Harness of the whole-system tests: agents as real processes, with real sockets and disks.
 //!
 //! [`Cluster`] starts and ends `quorated` processes and asks them what they agree on, [`Agent`] is one of them,
 //! [`Probe`] asks all of them for quorum all the time, [`StreamChecker`] writes down every event stream and checks it against

@@ -1,4 +1,4 @@
-//! What agents say of their links, and waiting for it.
+//! Predicates on the links that agents report, and functions that wait for them.
 
 use quorate::v1::{Channel, ChannelState, Link, LinkState};
 
@@ -7,7 +7,7 @@ use crate::{
     wait::{LIMIT, wait_for},
 };
 
-/// Waits until the link from one agent to another is as it should be.
+/// Waits until `holds` is true of the link from one agent to another.
 pub async fn link(cluster: &Cluster, what: &str, from: &str, to: &str, holds: impl Fn(&Link) -> bool) {
     wait_for(format!("the link from {from} to {to}: {what}"), LIMIT, async || {
         let answer = cluster.agent(from).client().node(to).await.map_err(|why| why.to_string())?;
@@ -17,13 +17,13 @@ pub async fn link(cluster: &Cluster, what: &str, from: &str, to: &str, holds: im
     .await;
 }
 
-/// The same both ways.
+/// Like `link`, in both directions.
 pub async fn both_ways(cluster: &Cluster, what: &str, pair: [&str; 2], holds: impl Fn(&Link) -> bool) {
     link(cluster, what, pair[0], pair[1], &holds).await;
     link(cluster, what, pair[1], pair[0], &holds).await;
 }
 
-/// The same for every pair of these nodes, both ways.
+/// Like `link`, for every pair of these nodes, in both directions.
 pub async fn every_pair(cluster: &Cluster, what: &str, names: &[&str], holds: impl Fn(&Link) -> bool) {
     for from in names {
         for to in names.iter().filter(|to| *to != from) {
@@ -51,7 +51,7 @@ pub fn is_dead(link: &Link, network: &str) -> bool {
     !link.channels.iter().any(|channel| channel.network == network && is_up(channel))
 }
 
-/// Whether so many direct channels are up and trusted.
+/// Whether at least `count` direct channels are up and trusted.
 #[must_use]
 pub fn has_trusted(link: &Link, count: usize) -> bool {
     let good = |channel: &&Channel| is_up(channel) && channel.trusted && channel.relayed_by.is_empty();

@@ -1,8 +1,7 @@
-//! Free ports, found before anybody is told of them.
+//! Allocates free ports for tests, before the agents that use them start.
 //!
-//! They come from below the range from which the kernel takes ports for outgoing connections, so that the port of an
-//! agent that is down stays free until it is started again. Each test program takes whole blocks of them, so that
-//! programs that run at the same time never choose the same port.
+//! The ports lie below the kernel's range for outgoing connections, so the port of a stopped agent stays free until its
+//! restart. Each test program claims whole blocks of ports, so concurrent programs never choose the same port.
 
 use std::{
     net::TcpListener,
@@ -14,7 +13,7 @@ use std::{
     sync::{Mutex, PoisonError},
 };
 
-/// Ports of a block.
+/// Number of ports in a block.
 const BLOCK: u16 = 250;
 /// The blocks: ports 10,000 to 31,749.
 const BLOCKS: Range<u16> = 40..127;
@@ -22,9 +21,9 @@ const BLOCKS: Range<u16> = 40..127;
 /// Ports that belong to this process until it ends.
 #[derive(Debug)]
 struct Block {
-    /// Those that nobody was given yet.
+    /// Ports that are not allocated yet.
     left: Range<u16>,
-    /// Its name is the claim: there is one of each name on a machine, and none is left when the process has ended.
+    /// Socket whose name claims the block. A name is unique on a machine, and is released when the process ends.
     _claim: UnixListener,
 }
 
@@ -68,7 +67,7 @@ pub fn free_block() -> u16 {
         let mut block = Block::take();
         let mut ports = std::mem::take(&mut block.left);
         let first = ports.start;
-        // Single ports come from the last one.
+        // Insert at the front, because single ports come from the last block.
         taken.insert(0, block);
         if ports.all(|port| TcpListener::bind(("127.0.0.1", port)).is_ok()) {
             return first;

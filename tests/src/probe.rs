@@ -1,9 +1,9 @@
-//! A probe that asks agents for quorum all the time, and checks that no two answers contradict each other.
+//! A probe that polls agents for quorum, and checks that no two responses contradict each other.
 //!
-//! An answer was true at some moment between the question and its arrival. So a yes is *surely before* another one when it
-//! arrived before the other was asked for. Whoever has quorum has it under an epoch, and what is checked is that never a
-//! yes under a lower epoch comes surely after one under a higher one: then the answers of two views can be told apart in
-//! time, and epochs rise (Q1, Q2).
+//! A response was true at some moment between the request and its arrival. A "yes" is a response that reports quorum,
+//! always under an epoch; a "no" reports none. A yes is *surely before* another yes when it arrived before the other
+//! was requested. The probe checks that no yes under a lower epoch comes surely after a yes under a higher epoch. Then
+//! the responses of two views are separate in time, and epochs rise (Q1, Q2).
 
 use std::{
     collections::BTreeMap,
@@ -24,19 +24,19 @@ use tonic::transport::Endpoint;
 
 use crate::{cluster::Cluster, views::Id};
 
-/// Time between two questions to one agent.
+/// Pause between two requests to one agent.
 const PAUSE: Duration = Duration::from_millis(1);
-/// How long an answer may take: a stopped agent is asked again, not waited for.
+/// Timeout of a request, after which a stopped agent is asked again.
 const PATIENCE: Duration = Duration::from_secs(30);
 
-/// A probe at work. It ends when this is dropped.
+/// A running probe. It ends when this value is dropped.
 #[derive(Debug)]
 pub struct Probe {
     notes: Arc<Mutex<Notes>>,
     tasks: JoinSet<()>,
 }
 
-/// What was answered.
+/// Record of all responses.
 #[derive(Debug, Default)]
 struct Notes {
     epochs: BTreeMap<u64, Epoch>,
@@ -46,52 +46,52 @@ struct Notes {
     wrong: Vec<String>,
 }
 
-/// Yes under one epoch.
+/// Record of the yes responses under one epoch.
 #[derive(Debug)]
 struct Epoch {
     view: Id,
-    /// The first one that arrived, and the last one asked for.
+    /// Earliest arrival of a yes, and latest request for a yes.
     arrived: Instant,
     asked: Instant,
     count: u64,
 }
 
-/// What one agent said since the probe began or was last checked. An answer counts from when it comes.
+/// Responses of one agent since the probe began or was last checked. A response counts from its arrival.
 #[derive(Debug, Clone, Default)]
 pub struct Told {
-    /// How often it said no, and what it said first.
+    /// Number of no responses.
     pub refusals: u64,
     /// The first no.
     pub refusal: Option<String>,
-    /// How often it gave no answer, and why the first time.
+    /// Number of failed requests.
     pub failures: u64,
     /// The first error.
     pub failure: Option<String>,
-    /// The longest time that an answer took, that of a question which is still open included.
+    /// Longest response time, including that of a pending request.
     pub waited: Duration,
-    /// The longest time that it said no without a break.
+    /// Longest uninterrupted time of no responses.
     pub no: Duration,
-    /// The longest time between two yeses: of a program that asks all the time, without a right to act.
+    /// Longest time between two yes responses: how long a polling program had no right to act.
     pub between: Duration,
-    /// The highest epoch under which it ever said yes, and when it first did.
+    /// Highest epoch of any yes, and the time of the first yes under it.
     pub risen: Option<(u64, Instant)>,
-    /// When it said yes last, and since when it says no.
+    /// Time of the last yes, and start of the current series of no responses.
     yes: Option<Instant>,
     without: Option<Instant>,
-    /// When the question was asked that is open.
+    /// Start of the pending request.
     asked: Option<Instant>,
 }
 
-/// What a probe has seen.
+/// Summary of a probe's observations.
 #[derive(Debug)]
 pub struct Seen {
-    /// Answers in all.
+    /// Total number of responses.
     pub answers: u64,
-    /// Those that said yes.
+    /// Number of yes responses.
     pub yes: u64,
-    /// Epochs under which somebody said yes.
+    /// Epochs under which any agent said yes.
     pub epochs: Vec<u64>,
-    /// The longest time that an agent said no without a break, since the probe began or was last asked.
+    /// Longest uninterrupted time for which an agent said no, since the probe began or was last checked.
     pub longest_lack: Duration,
 }
 
@@ -103,14 +103,14 @@ impl fmt::Display for Seen {
 }
 
 impl Probe {
-    /// Asks all agents of a cluster from now on.
+    /// Starts polling all agents of a cluster.
     #[must_use]
     pub fn start(cluster: &Cluster) -> Self {
         Self::every(PAUSE, cluster)
     }
 
-    /// Asks seldom, and follows the stream of each agent, which tells of each loss: in a debug build a question costs a
-    /// millisecond of a processor.
+    /// Polls seldom, and follows each agent's stream, which reports every loss of quorum. In a debug build, a request
+    /// costs a millisecond of processor time.
     #[must_use]
     pub fn with_streams(pause: Duration, cluster: &Cluster) -> Self {
         let mut probe = Self::every(pause, cluster);
@@ -132,10 +132,10 @@ impl Probe {
         Self { notes, tasks }
     }
 
-    /// What was seen so far.
+    /// Checks the responses so far, and returns a summary.
     ///
     /// # Panics
-    /// When two answers contradict each other.
+    /// When two responses contradict each other.
     pub fn check(&self) -> Seen {
         let mut notes = self.notes.lock().unwrap_or_else(PoisonError::into_inner);
         assert!(notes.wrong.is_empty(), "{}", notes.wrong.join("\n"));
@@ -145,11 +145,11 @@ impl Probe {
         Seen { answers: notes.answers, yes: notes.yes, epochs, longest_lack }
     }
 
-    /// Each of these agents has said no, and not yes since, before anybody said yes under an epoch above that one (Q3).
-    /// Returns how long before, at least.
+    /// Checks that each of `losers` has said no, and not yes since, before any agent said yes under an epoch above
+    /// `epoch` (Q3). Returns the smallest lead.
     ///
     /// # Panics
-    /// When it has not, or nobody has such an epoch.
+    /// When a loser did not say no in time, or no agent has such an epoch.
     pub fn told_first(&self, losers: &[&str], epoch: u64) -> Duration {
         let notes = self.notes.lock().unwrap_or_else(PoisonError::into_inner);
         let above = notes.epochs.range(epoch + 1..).map(|(_, epoch)| epoch.arrived).min();
@@ -162,12 +162,12 @@ impl Probe {
         ahead.min().unwrap_or_default()
     }
 
-    /// Checks the answers, and that none of these agents ever said no (Q4).
+    /// Checks the responses, and that none of these agents ever said no (Q4).
     ///
     /// # Panics
-    /// When one did.
+    /// When one of the agents said no.
     pub fn without_a_gap(&self, names: &[&str]) {
-        // Checking begins anew.
+        // Read the records first, because `check` resets them.
         let told: Vec<_> = names.iter().map(|name| (name, self.told(name))).collect();
         println!("{}", self.check());
         for (name, told) in told {
@@ -175,7 +175,7 @@ impl Probe {
         }
     }
 
-    /// What an agent said since the probe began or was last checked.
+    /// Returns the responses of an agent since the probe began or was last checked.
     #[must_use]
     pub fn told(&self, name: &str) -> Told {
         let notes = self.notes.lock().unwrap_or_else(PoisonError::into_inner);
@@ -197,7 +197,7 @@ async fn ask(name: String, client: Client, pause: Duration, notes: Arc<Mutex<Not
     }
 }
 
-/// Notes each no that the stream of an agent tells, and opens it again whenever it ends.
+/// Records each no on an agent's stream, and reopens the stream whenever it ends.
 async fn follow(name: String, endpoint: Endpoint, notes: Arc<Mutex<Notes>>) {
     let mut client = QuorumServiceClient::new(endpoint.connect_lazy());
     loop {

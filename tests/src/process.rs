@@ -1,4 +1,4 @@
-//! A process under test: started with its output in a file, signalled, waited for, never left behind.
+//! A process under test, with its output in a file. It can be signalled and awaited, and never outlives the test.
 
 use std::{
     fs::OpenOptions,
@@ -17,7 +17,7 @@ pub(crate) struct Process {
 }
 
 impl Process {
-    /// Starts it; what it says is appended to `log`.
+    /// Starts the process, and appends its output to `log`.
     pub(crate) fn start(command: &mut Command, log: &Path) -> Self {
         let file = || OpenOptions::new().create(true).append(true).open(log).expect("the log can be written");
         command.stdin(Stdio::null()).stdout(file()).stderr(file());
@@ -41,13 +41,13 @@ impl Process {
         self.child.try_wait().expect("the process can be waited for")
     }
 
-    /// Waits until it has ended.
+    /// Waits until the process has ended.
     pub(crate) async fn exit(&mut self, name: &str) -> ExitStatus {
         let what = format!("the end of {name} (process {})", self.pid());
         wait_for(what, LIMIT, async || self.ended().ok_or("it still runs")).await
     }
 
-    /// Ends it at once, whatever it does.
+    /// Kills the process at once.
     pub(crate) fn kill(&mut self) {
         let _ = self.child.kill();
         let _ = self.child.wait();

@@ -1,11 +1,11 @@
-//! What tests leave to chance, so that it can be repeated.
+//! Reproducible random seeds for tests.
 
 use fastrand::Rng;
 
-/// Names the seed to repeat.
+/// Environment variable with the seed to repeat.
 const GIVEN: &str = "QUORATE_TEST_SEED";
 
-/// A seed, printed, and the generator that begins with it: the one that `QUORATE_TEST_SEED` names, else a new one.
+/// Prints a seed, and returns it with its generator. The seed comes from `QUORATE_TEST_SEED`, or is random.
 ///
 /// # Panics
 /// When that variable is no number.

@@ -1,4 +1,4 @@
-//! Services for tests: shell scripts that write down when they start and end, and notice when another one of them runs.
+//! Services for tests: shell scripts that log their start and end, and detect a second running instance.
 
 use std::{
     collections::BTreeMap,
@@ -19,11 +19,11 @@ use tonic::{
 
 use crate::{agent::Agent, cluster::Cluster, wait::LIMIT, wait::wait_for};
 
-/// Flags for agents that keep their view and quorum on a machine that has so much else to do that a lease of 0.4 s, or a
-/// silence of a second, would run out. A session of a few seconds may be over before they have quorum again after a crash.
+/// Flags with long timeouts, so that agents keep their view and quorum on a machine so busy that a lease of 0.4 s or a
+/// silence limit of 1 s would expire. After a crash, a session of a few seconds may expire before quorum returns.
 pub const PATIENT: [&str; 4] = ["--heartbeat=200ms", "--detect-timeout=3s", "--lease=2s", "--leave-timeout=30s"];
 
-/// A folder in which services write down what they do.
+/// A folder in which test services log what they do.
 #[derive(Debug)]
 pub struct Stage {
     folder: TempDir,
@@ -36,11 +36,11 @@ impl Default for Stage {
 }
 
 impl Stage {
-    /// A service that runs until it is ended, and of which one instance alone may run at a time.
+    /// Returns a service that runs until it is ended, with at most one instance at a time.
     #[must_use]
     pub fn single(&self, name: &str) -> v1::Service {
         let (lock, log) = (self.file(&format!("{name}.lock")), self.file("log"));
-        // The lock is held by the process itself, so it is free as soon as that is gone.
+        // The process itself holds the lock, so the lock is free as soon as the process is gone.
         let script = format!(
             "exec 9>{lock}; flock -n 9 || echo TWICE {name} $QUORATE_NODE >> {log}
              echo start {name} $QUORATE_NODE $QUORATE_TOKEN >> {log}
@@ -71,7 +71,7 @@ impl Stage {
         v1::Service { name: name.to_owned(), kind: Some(Kind::Program(program)), ..v1::Service::default() }
     }
 
-    /// The same service, ready as soon as it has written down that it started: on a busy machine that takes a while.
+    /// Makes a service ready only once it has logged its start, which takes a while on a busy machine.
     #[must_use]
     pub fn ready_when_written(&self, service: v1::Service) -> v1::Service {
         let look = format!("grep -qE '^start {}( |$)' {}", service.name, self.file("log"));
@@ -126,13 +126,13 @@ impl Stage {
         self.folder.path().display().to_string()
     }
 
-    /// What the services have written down.
+    /// Returns the lines that the services have logged.
     #[must_use]
     pub fn lines(&self) -> Vec<String> {
         fs::read_to_string(self.log()).unwrap_or_default().lines().map(str::to_owned).collect()
     }
 
-    /// Waits until services have written down that many lines. One that is ready may not have come to it yet.
+    /// Waits until the services have logged `count` lines. A ready service may not have logged its start yet.
     pub async fn wrote(&self, count: usize) -> Vec<String> {
         wait_for("services to write down what they do", LIMIT, async || match self.lines() {
             lines if lines.len() >= count => Ok(lines),
@@ -141,18 +141,18 @@ impl Stage {
         .await
     }
 
-    /// Forgets what was written down so far.
+    /// Clears the log.
     pub fn forget(&self) {
         fs::write(self.log(), "").expect("the log can be written");
     }
 
-    /// How many processes run that any of these services has started.
+    /// Returns the number of running processes that these services have started.
     #[must_use]
     pub fn processes(&self) -> usize {
         self.count(&[format!("QUORATE_TEST={}", self.mark())], true)
     }
 
-    /// Waits until no such process is left.
+    /// Waits until no process of these services is left.
     pub async fn empty(&self) {
         let left = async || match self.processes() {
             0 => Ok(()),
@@ -162,14 +162,14 @@ impl Stage {
     }
 }
 
-/// What is in maintenance outlives its agents.
+/// Kills leftover processes: services in maintenance outlive their agents.
 impl Drop for Stage {
     fn drop(&mut self) {
         self.kill();
     }
 }
 
-/// Makes a service require others, with which it is placed as well when `with` is one of them.
+/// Makes a service require other services.
 #[must_use]
 pub fn requiring(service: v1::Service, requires: &[&str]) -> v1::Service {
     v1::Service { requires: requires.iter().map(|&name| name.to_owned()).collect(), ..service }
@@ -193,19 +193,19 @@ pub async fn apply(agent: &Agent, services: Vec<v1::Service>) -> Result<v1::Appl
     Ok(recovery_of(agent).await.apply_services(request).await?.into_inner())
 }
 
-/// Has something done.
+/// Sends a control action for a service.
 pub async fn control(agent: &Agent, action: v1::control_service_request::Action) -> Result<(), Status> {
     let request = v1::ControlServiceRequest { action: Some(action) };
     recovery_of(agent).await.control_service(request).await.map(drop)
 }
 
-/// How recovery stands.
+/// Returns the recovery status.
 pub async fn recovery(agent: &Agent) -> Result<Recovery, Status> {
     let answer = recovery_of(agent).await.get_recovery(GetRecoveryRequest {}).await?.into_inner();
     answer.recovery.ok_or_else(|| Status::internal("no recovery"))
 }
 
-/// Where the ready instances of each service are.
+/// Returns the nodes with ready instances, by service.
 #[must_use]
 pub fn ready(recovery: &Recovery) -> BTreeMap<String, Vec<String>> {
     let mut ready: BTreeMap<String, Vec<String>> = BTreeMap::new();
@@ -216,10 +216,10 @@ pub fn ready(recovery: &Recovery) -> BTreeMap<String, Vec<String>> {
 }
 
 impl Cluster {
-    /// Waits until recovery is complete at these nodes, of which the first is asked, with something more.
+    /// Waits until recovery is complete at these nodes and `also` holds. Queries the first node.
     pub async fn recovered(&self, names: &[&str], also: impl Fn(&Recovery) -> Result<(), String>) -> Recovery {
         let first = self.agent(names[0]);
-        // Many services take their time where many things run.
+        // Many services take long on a busy machine.
         wait_for("recovery to be complete", 2 * LIMIT, async || {
             let now = recovery(first).await.map_err(|why| why.to_string())?;
             let nodes: Vec<&str> = now.nodes.iter().map(|node| node.node_name.as_str()).collect();
@@ -232,10 +232,10 @@ impl Cluster {
     }
 }
 
-/// How instances that failed on each of these nodes ended there last, by service and node, once each of these services has.
+/// Returns the reason of the last failure by service and node, once each of `services` has failed on each of `nodes`.
 ///
 /// # Errors
-/// Which have not.
+/// The pairs of service and node that have not failed yet.
 pub fn failed_everywhere(
     now: &Recovery,
     services: &[&str],

@@ -1,4 +1,4 @@
-//! A service that runs in one site at a time, under the ticket `shop`, and writes down where.
+//! Test service that runs in one site at a time, under the ticket `shop`, and logs its site.
 
 use std::{collections::BTreeSet, fs, path::PathBuf};
 
@@ -13,7 +13,7 @@ use crate::{
 /// On a busy machine, the first change in a new cluster can take longer than the CLI waits by default.
 const PATIENT: &str = "--timeout=30s";
 
-/// Where the service writes down in which site it runs.
+/// The service, and the folder with its log.
 #[derive(Debug, Default)]
 pub struct Shop {
     stage: Stage,
@@ -26,13 +26,13 @@ impl Shop {
         self.stage.file(name).into()
     }
 
-    /// Where the service writes.
+    /// Returns the path of the log.
     #[must_use]
     pub fn log(&self) -> PathBuf {
         self.file("log")
     }
 
-    /// What it has written: its site and its process, again and again.
+    /// Returns the log's lines, each with a site and a process.
     #[must_use]
     pub fn lines(&self) -> Vec<(String, String)> {
         let text = fs::read_to_string(self.log()).unwrap_or_default();
@@ -40,7 +40,7 @@ impl Shop {
         whole.map(|(site, process)| (site.to_owned(), process.to_owned())).collect()
     }
 
-    /// The sites in which it has run, in order.
+    /// Returns the sites in which the service has run, in order.
     #[must_use]
     pub fn sites(&self) -> Vec<String> {
         let mut order: Vec<String> = self.lines().into_iter().map(|(site, _)| site).collect();
@@ -48,7 +48,7 @@ impl Shop {
         order
     }
 
-    /// Waits until it runs in a site. Returns its process.
+    /// Waits until the service runs in a site. Returns its process.
     pub async fn runs_in(&self, site: &str) -> String {
         let known = self.lines().len();
         wait_for(format!("the service to run in {site}"), LIMIT, async || match self.lines().split_off(known).pop() {
@@ -58,7 +58,7 @@ impl Shop {
         .await
     }
 
-    /// Waits until it runs. Returns its site.
+    /// Waits until the service runs. Returns its site.
     pub async fn runs(&self) -> String {
         let known = self.lines().len();
         wait_for("the service to run", LIMIT, async || {
@@ -67,10 +67,10 @@ impl Shop {
         .await
     }
 
-    /// No process of it has run at the same time as another.
+    /// Checks that no two processes of the service have run at the same time.
     ///
     /// # Panics
-    /// When one has.
+    /// When two processes have overlapped.
     pub fn ran_one_at_a_time(&self) {
         let mut runs = self.lines();
         runs.dedup();
@@ -78,7 +78,7 @@ impl Shop {
         assert_eq!(runs.len(), different.len(), "no process ran at the same time as another: {runs:?}");
     }
 
-    /// Defines it in a site, so that it runs a script there. `keys` are further lines of the definition.
+    /// Defines the service in a site, to run `script` there. `keys` are further lines of the definition.
     pub async fn define(&self, sites: &Sites, site: &str, script: &str, keys: &str) {
         let file = self.write(
             site,
@@ -88,7 +88,7 @@ impl Shop {
         sites.site(site).cli(&names).stdout(&[PATIENT, "service", "apply", "--yes", &file]).await;
     }
 
-    /// The same in all these sites with a script that does nothing but write.
+    /// Defines the service in all these sites, with a script that only logs.
     pub async fn open(&self, sites: &Sites, names: &[&str]) {
         for site in names {
             self.define(sites, site, &self.script(site), "").await;

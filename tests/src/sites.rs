@@ -1,4 +1,4 @@
-//! Several clusters on this machine that form a cluster of clusters, `eu`.
+//! Test harness for sites: several clusters on this machine that form the cluster of clusters `eu`.
 
 use std::fs;
 
@@ -20,7 +20,7 @@ pub const LEVEL: &str = "eu";
 
 /// Name of the site that only votes.
 pub const ARBITRATOR: &str = "arbitrator";
-/// The network between sites, in a laboratory whose first one is for the agents of each site.
+/// Index of the network between sites. The first network of the `Lab` connects the agents within each site.
 const BETWEEN: usize = 1;
 
 /// The sites.
@@ -28,11 +28,11 @@ const BETWEEN: usize = 1;
 pub struct Sites {
     names: Vec<String>,
     clusters: Vec<Cluster>,
-    /// The networks, when sites have some of their own; the agents of all sites are on the nodes from 1 on.
+    /// The `Lab`, if the sites have private networks. The agents of all sites occupy its nodes from 1 on.
     lab: Option<Lab>,
 }
 
-/// How clusters are members of a cluster of clusters.
+/// Settings for the membership of clusters in a cluster of clusters.
 #[derive(Debug, Clone, Copy)]
 pub struct Above<'a> {
     /// The table of the configuration: `above`, or `above.above`.
@@ -44,7 +44,7 @@ pub struct Above<'a> {
 }
 
 impl Above<'_> {
-    /// The configuration of an agent whose cluster has this name there. `seeds` are addresses of other members.
+    /// Returns the configuration of an agent whose site is called `name`. `seeds` are addresses of other members.
     #[must_use]
     pub fn toml(&self, name: &str, door: &str, seeds: &[String], vote: &str) -> String {
         let Self { table, cluster, expected } = self;
@@ -57,8 +57,8 @@ impl Above<'_> {
 }
 
 impl Plan {
-    /// Makes the cluster a site of the cluster of clusters, which forms when there are so many. `seeds` are addresses of
-    /// other sites. Returns those of this one.
+    /// Makes the cluster a site of the cluster of clusters, which forms with `expected` sites. `seeds` are addresses of
+    /// other sites. Returns the addresses of this site.
     pub fn is_site(&mut self, name: &str, seeds: &[String], expected: usize) -> Vec<String> {
         let above = Above { table: "above", cluster: LEVEL, expected };
         let vote = if name == ARBITRATOR { "witness" } else { "auto" };
@@ -98,24 +98,24 @@ impl Sites {
         Self::start(sites, sites.iter().map(|(_, size)| Plan::new(*size)).collect(), None, None, "").await
     }
 
-    /// The same with agents that have this program installed.
+    /// Like `form`, with this program installed for the agents.
     pub async fn form_with_program(sites: &[(&str, usize)], program: &std::path::Path, flags: &[&str]) -> Self {
         let mut plans: Vec<_> = sites.iter().map(|(_, size)| Plan::new(*size).flags(flags)).collect();
         plans.iter_mut().flat_map(Plan::specs).for_each(|spec| spec.install(program));
         Self::start(sites, plans, None, None, "").await
     }
 
-    /// The same with TLS between sites.
+    /// Like `form`, with TLS between sites.
     pub async fn form_with_tls(sites: &[(&str, usize)], authority: &Certificates) -> Self {
         Self::start(sites, sites.iter().map(|(_, size)| Plan::new(*size)).collect(), None, Some(authority), "").await
     }
 
-    /// The same in network namespaces: all agents are on one network for their own site, and on another one between sites.
+    /// Like `form`, in network namespaces: each agent is on one network for its own site, and on another between sites.
     pub async fn form_apart(sites: &[(&str, usize)]) -> Self {
         Self::form_apart_with_timing(sites, "").await
     }
 
-    /// The same with these lines in the table `above.timing`.
+    /// Like `form_apart`, with these lines in the table `above.timing`.
     pub async fn form_apart_with_timing(sites: &[(&str, usize)], timing: &str) -> Self {
         let lab = Lab::new(sites.iter().map(|(_, size)| size).sum(), BETWEEN + 1);
         let mut first = 1;
@@ -156,7 +156,7 @@ impl Sites {
         &self.clusters[self.index(name)]
     }
 
-    /// The same, to kill and start its agents.
+    /// Like `site`, to kill and start its agents.
     pub fn site_mut(&mut self, name: &str) -> &mut Cluster {
         let index = self.index(name);
         &mut self.clusters[index]
@@ -171,7 +171,7 @@ impl Sites {
         }
     }
 
-    /// Does something to the network between sites at each agent of a site.
+    /// Calls `act` for each agent of a site, on the network between sites.
     ///
     /// # Panics
     /// When the sites have no networks of their own.
@@ -185,7 +185,7 @@ impl Sites {
         self.names.iter().position(|known| known == name).unwrap_or_else(|| panic!("there is no site {name}"))
     }
 
-    /// A client of the cluster of clusters, by way of the agents of a site.
+    /// Returns a client of the cluster of clusters, through the agents of a site.
     #[must_use]
     pub fn client(&self, site: &str) -> Client {
         let endpoints = self.site(site).agents().iter().map(|agent| agent.api().to_owned());
@@ -193,7 +193,8 @@ impl Sites {
         Client::new(options).expect("there are endpoints")
     }
 
-    /// Waits until every site has quorum above, for one stable view of exactly those that run. Returns it.
+    /// Waits until every site has quorum in the cluster of clusters, for one stable view of exactly the running sites.
+    /// Returns the view's id.
     pub async fn quorum(&self) -> Id {
         let is_up = |cluster: &Cluster| cluster.agents().iter().any(|agent| agent.is_running());
         let up: Vec<&str> = self

@@ -1,4 +1,4 @@
-//! A system bus with systemd behind it, as far as agents use them. Its units are real processes.
+//! Mock of systemd and its system bus, as far as agents use them. The units are real processes.
 
 use std::{
     collections::{BTreeMap, HashMap},
@@ -30,7 +30,7 @@ use zbus::{
 const MANAGER: (&str, &str) = ("/org/freedesktop/systemd1", "org.freedesktop.systemd1.Manager");
 const UNITS: &str = "/org/freedesktop/systemd1/unit/";
 
-/// A machine's systemd.
+/// Mock systemd of one machine.
 #[derive(Debug)]
 pub struct Systemd {
     folder: TempDir,
@@ -45,7 +45,7 @@ struct Inner {
     jobs: AtomicU32,
 }
 
-/// A unit's file: what it runs, and what is to be known of it.
+/// A unit file: the unit's program and its properties.
 #[derive(Debug, Clone)]
 pub struct UnitFile {
     program: v1::Program,
@@ -69,41 +69,41 @@ struct Unit {
 }
 
 impl UnitFile {
-    /// Runs the program of this service.
+    /// Creates a unit that runs the program of this service.
     ///
     /// # Panics
-    /// When it is no program.
+    /// When the service is not a program.
     #[must_use]
     pub fn running(service: &v1::Service) -> Self {
         let Some(Kind::Program(program)) = &service.kind else { panic!("{} is no program", service.name) };
         Self { program: program.clone(), load: "loaded", enabled: false, ready: None, queued: None, unmet: None }
     }
 
-    /// Says that it is enabled.
+    /// Marks the unit as enabled.
     #[must_use]
     pub fn enabled(self) -> Self {
         Self { enabled: true, ..self }
     }
 
-    /// Says that it is masked.
+    /// Marks the unit as masked.
     #[must_use]
     pub fn masked(self) -> Self {
         Self { load: "masked", ..self }
     }
 
-    /// Waits for another unit when it is to be started, until this file is there.
+    /// Keeps the unit's start queued, as if behind another unit, until this file exists.
     #[must_use]
     pub fn queued_until(self, file: String) -> Self {
         Self { queued: Some(file.into()), ..self }
     }
 
-    /// Is not started, for this path would have to exist.
+    /// Gives the unit an unmet condition on this path, so that the unit does not start.
     #[must_use]
     pub fn needing_path(self, path: &'static str) -> Self {
         Self { unmet: Some(path), ..self }
     }
 
-    /// Is active as soon as this file is there.
+    /// Makes the unit active as soon as this file exists.
     #[must_use]
     pub fn ready_with(self, file: String) -> Self {
         Self { ready: Some(file.into()), ..self }
@@ -118,7 +118,7 @@ pub fn unit_service(name: &str, unit: &str) -> v1::Service {
 }
 
 impl Systemd {
-    /// Starts the one of this node.
+    /// Starts the mock for this node.
     ///
     /// # Panics
     /// When no socket can be made.
@@ -138,7 +138,7 @@ impl Systemd {
         Self { folder, inner }
     }
 
-    /// What has an agent find this bus.
+    /// Returns the launcher that points an agent to this bus.
     #[must_use]
     pub fn launcher(&self) -> Vec<String> {
         vec!["env".to_owned(), self.variable()]
@@ -148,7 +148,7 @@ impl Systemd {
         format!("DBUS_SYSTEM_BUS_ADDRESS=unix:path={}", self.folder.path().join("bus").display())
     }
 
-    /// Kills all who were told of this bus: without it, runners would try to reach it for ever.
+    /// Kills all processes that were pointed to this bus. Otherwise runners would try to reach it forever.
     fn kill_clients(&self) {
         let wanted = self.variable();
         for entry in fs::read_dir("/proc").into_iter().flatten().flatten() {
@@ -156,13 +156,13 @@ impl Systemd {
             let pid = entry.file_name().to_str().and_then(|name| Pid::from_raw(name.parse().ok()?));
             if let Some(pid) = pid.filter(|_| environment.split(|byte| *byte == 0).any(|one| one == wanted.as_bytes()))
             {
-                // It may have ended.
+                // The process may have ended.
                 let _ = kill_process(pid, Signal::KILL);
             }
         }
     }
 
-    /// Makes it know a unit.
+    /// Adds a unit.
     #[must_use]
     pub fn with(self, name: &str, file: UnitFile) -> Self {
         let unit = Unit {
@@ -179,13 +179,13 @@ impl Systemd {
         self
     }
 
-    /// How a unit stands.
+    /// Returns the active state of a unit.
     #[must_use]
     pub fn active(&self, name: &str) -> &'static str {
         self.inner.units().get(name).map_or("", |unit| unit.active)
     }
 
-    /// Whether something is to be done with a unit.
+    /// Whether a unit has a pending job.
     #[must_use]
     pub fn has_job(&self, name: &str) -> bool {
         self.inner.units().get(name).is_some_and(|unit| unit.job.is_some())
@@ -212,12 +212,12 @@ impl Inner {
 
     fn signal(&self, name: &str, signal: Signal) {
         if let Some(group) = self.units().get(name).and_then(|unit| unit.group) {
-            // It may have ended.
+            // The process group may have ended.
             let _ = kill_process_group(group, signal);
         }
     }
 
-    /// Answers one client, who takes this for a bus.
+    /// Serves one client, acting as the bus.
     async fn serve(self: Arc<Self>, stream: std::os::unix::net::UnixStream) {
         let client = Builder::unix_stream(stream).server(Guid::generate()).p2p().build_message_stream().await;
         let Ok(mut calls) = client else { return };
@@ -323,7 +323,7 @@ impl Inner {
     }
 
     async fn stop(self: &Arc<Self>, name: &str, job: (u32, OwnedObjectPath)) {
-        // A job that waits is given up for this one.
+        // This job cancels a waiting job.
         self.finish(name, "canceled").await;
         let group = {
             let mut units = self.units();
@@ -343,7 +343,7 @@ impl Inner {
         }
     }
 
-    /// Until it has ended.
+    /// Updates a unit's state and job until its process has ended.
     async fn attend(self: Arc<Self>, name: String, mut child: Child, ready: Option<PathBuf>) {
         let is_ready = async {
             while ready.as_ref().is_some_and(|file| !file.exists()) {
@@ -375,7 +375,7 @@ impl Inner {
         self.tell(&path_of(name), "org.freedesktop.DBus.Properties", "PropertiesChanged", &body).await;
     }
 
-    /// The job of a unit, if there is one, is over.
+    /// Completes the job of a unit, if there is one.
     async fn finish(&self, name: &str, result: &str) {
         let job = self.units().get_mut(name).and_then(|unit| unit.job.take());
         if let Some((id, job)) = job {
@@ -389,7 +389,7 @@ impl Inner {
     {
         let clients = self.clients.lock().unwrap_or_else(PoisonError::into_inner).clone();
         for client in clients {
-            // Most of them are gone.
+            // Errors are ignored, because most clients are gone.
             let _ = client.emit_signal(None::<&str>, path, interface, member, body).await;
         }
     }
@@ -401,7 +401,7 @@ impl Unit {
         let [name, arguments @ ..] = &program.command[..] else { panic!("a unit runs nothing") };
         let mut command = Command::new(name);
         command.args(arguments).envs(&program.environment).env("QUORATE_NODE", node).process_group(0);
-        // The journal of this machine.
+        // Discard the output, which would go to the machine's journal.
         command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
         let child = command.kill_on_drop(true).spawn().expect("a program");
         self.group = child.id().and_then(|id| Pid::from_raw(id.try_into().ok()?));
@@ -409,7 +409,7 @@ impl Unit {
         child
     }
 
-    /// Whether that was asked for.
+    /// Records the end of the unit's process. Returns whether a stop was requested.
     fn ended(&mut self, end: ExitStatus) -> bool {
         self.group = None;
         let asked = self.active == "deactivating";

@@ -1,4 +1,4 @@
-//! Certificates for agents and clients under test, in a folder that goes with them.
+//! TLS certificates for agents and clients under test, in a temporary folder.
 
 use std::{
     fs,
@@ -12,7 +12,7 @@ use tempfile::TempDir;
 
 use crate::agent::Spec;
 
-/// An authority, and everything it has signed.
+/// A certificate authority, and all certificates that it has signed.
 #[derive(Debug)]
 pub struct Certificates {
     folder: TempDir,
@@ -20,7 +20,7 @@ pub struct Certificates {
 }
 
 impl Certificates {
-    /// A new authority of this name.
+    /// Creates an authority with this name.
     ///
     /// # Panics
     /// When there is no room for its files.
@@ -32,34 +32,34 @@ impl Certificates {
         Self { folder, authority }
     }
 
-    /// Its own certificate.
+    /// Returns the path of the authority's own certificate.
     #[must_use]
     pub fn ca(&self) -> PathBuf {
         self.folder.path().join("ca.pem")
     }
 
-    /// Signs for a subject; the files are named after it.
+    /// Issues a certificate for a subject. The files are named after the subject.
     #[must_use]
     pub fn issue(&self, subject: &Subject) -> Pair {
         self.issue_in(self.folder.path(), subject)
     }
 
-    /// Signs for a subject and puts the files where others are.
+    /// Issues a certificate for a subject, and writes the files to `folder`.
     ///
     /// # Panics
-    /// When they cannot be written.
+    /// When the files cannot be written.
     pub fn issue_in(&self, folder: &Path, subject: &Subject) -> Pair {
         let issued = self.authority.issue(subject).expect("a certificate");
         issued.write(folder, &subject.name).expect("the folder can be written")
     }
 
-    /// A node on this machine.
+    /// Issues a certificate for a node on this machine.
     #[must_use]
     pub fn node(&self, name: &str) -> Pair {
         self.issue(&node(name))
     }
 
-    /// A client.
+    /// Issues a client certificate, and returns the client's TLS options.
     #[must_use]
     pub fn client(&self, name: &str) -> TlsOptions {
         let pair = self.issue(&Subject::client(name));
@@ -80,7 +80,7 @@ impl Certificates {
         spec.flags.extend(self.peer_flags(&pair));
     }
 
-    /// Has an agent speak TLS on its API and demand certificates of clients; tests show one.
+    /// Has an agent speak TLS on its API and demand certificates of clients. The tests present a certificate.
     pub fn secure_api(&self, spec: &mut Spec) {
         let pair = self.node(&spec.name);
         spec.flags.extend([
@@ -102,13 +102,13 @@ impl Certificates {
     }
 }
 
-/// A node on this machine, for some days.
+/// Returns the subject of a node on this machine, valid for some days.
 #[must_use]
 pub fn node(name: &str) -> Subject {
     Subject::node(name, &["127.0.0.1", "localhost"])
 }
 
-/// The same subject for a time that was over a minute ago.
+/// Returns the same subject with a validity period that has already ended.
 #[must_use]
 pub fn expired(subject: Subject) -> Subject {
     let until = subject.from + Duration::from_secs(60);

@@ -1,4 +1,4 @@
-//! Time as agents count it: by the frames that they receive from each other.
+//! Measures time as agents experience it: by the number of frames that they receive from each other.
 
 use std::collections::BTreeMap;
 
@@ -13,12 +13,12 @@ use crate::{
     wait::{LIMIT, wait_for},
 };
 
-/// Waits until each of these agents has received so many frames more for each of the others. While nothing changes nearly
-/// all frames are heartbeats, of which a channel brings ten a second by default. So on two networks sixty of them are about
-/// three times the silence after which a channel counts as down.
+/// Waits until each of these agents has received `frames` more frames for each of the others. In an idle cluster nearly
+/// all frames are heartbeats, by default ten per second and channel. So on two networks, sixty frames take about three
+/// times the silence after which a channel counts as down.
 ///
 /// # Panics
-/// When the frames do not come within the limit of all waiting: then the agents have lost each other.
+/// When the frames do not arrive within the general timeout: then the agents have lost each other.
 pub async fn exchange(cluster: &Cluster, names: &[&str], frames: u64) {
     let mut aims = BTreeMap::new();
     for name in names {
@@ -43,10 +43,10 @@ async fn received(agent: &Agent) -> Result<u64, String> {
     line.and_then(|count| count.trim().parse().ok()).ok_or(text)
 }
 
-/// What the agent tells Prometheus.
+/// Returns the agent's Prometheus metrics.
 ///
 /// # Errors
-/// When it cannot be reached.
+/// When the agent cannot be reached.
 pub async fn metrics(agent: &Agent) -> std::io::Result<String> {
     get(agent, "/metrics").await
 }

@@ -1,4 +1,5 @@
-//! One scenario: agents in a laboratory with streams of every kind, from before the first fault to after the last.
+//! Harness of a network fault scenario: agents in a `Lab`, with event streams of every kind from before the first fault
+//! to after the last.
 
 use std::time::Instant;
 
@@ -16,31 +17,33 @@ use crate::{
 /// How many networks each node is on.
 const NETWORKS: usize = 2;
 
-/// A cluster to which faults happen, and what its streams tell.
+/// A cluster under faults, with the record of its streams.
 #[derive(Debug)]
 pub struct Trial {
     /// The agents, each on two networks.
     pub cluster: Cluster,
-    /// For each agent a stream of the SDK and a pinned one, and one that roams among those named at the start.
+    /// An SDK stream and a pinned stream for each agent, and a stream that roams among the agents in `together`.
     pub checker: StreamChecker,
     /// The view before the first fault.
     pub first: v1::View,
     began: Instant,
 }
 
-/// In clusters of up to this size everybody has a link to everybody.
+/// Largest cluster in which every pair of nodes has a link.
 const EVERYBODY: usize = 9;
 
 impl Trial {
-    /// So many agents on two networks with these flags, each of which reaches all others on both, in one view, which n1 leads.
-    /// The roaming stream goes among those `together`, who must reach each other all the time; none: there is no such stream.
+    /// Starts `size` agents on two networks with these flags. Waits until each reaches all others on both networks, in
+    /// one view that n1 leads. The roaming stream moves among the agents in `together`, which must reach each other all
+    /// the time. If `together` is empty, there is no such stream.
     pub async fn of(size: usize, flags: &[&str], together: &[&str]) -> Self {
         let cluster = Plan::inside(Lab::new(size, NETWORKS)).flags(flags).form_around_first().await;
         let names: Vec<_> = cluster.agents().iter().map(Agent::name).collect();
         if size <= EVERYBODY {
             every_pair(&cluster, "both networks up", &names, |link| has_trusted(link, NETWORKS)).await;
         } else {
-            // In a larger cluster not every pair has a link, but all have one to the best-ranked, of whom n2 is one.
+            // In a larger cluster not every pair has a link, but every node has a link to the best-ranked nodes, which
+            // include n2.
             for other in names.iter().filter(|name| **name != "n2") {
                 both_ways(&cluster, "both networks up", ["n2", other], |link| has_trusted(link, NETWORKS)).await;
             }
@@ -75,10 +78,10 @@ impl Trial {
         told.into_iter().filter(|view| !view.missed).collect()
     }
 
-    /// The view is that of the beginning, and no stream has told of another.
+    /// Checks that the view is still the first view, and that no stream has reported another.
     ///
     /// # Panics
-    /// With what the stream told.
+    /// When the view has changed, with the stream's messages.
     pub async fn nothing_changed(&self, names: &[&str]) {
         for name in names {
             let stream = format!("pinned {name}");
@@ -89,10 +92,10 @@ impl Trial {
         }
     }
 
-    /// Each of these agents has installed so many views at most.
+    /// Checks that each of these agents has installed at most `most` views.
     ///
     /// # Panics
-    /// With what the stream of the agent told.
+    /// When an agent has installed more, with its stream's messages.
     pub fn installed_at_most(&self, names: &[&str], most: usize) {
         for name in names {
             let views: Vec<_> = self.installed(name).iter().map(id_of).collect();
@@ -101,11 +104,11 @@ impl Trial {
         }
     }
 
-    /// After the first of them, no view that these agents installed was smaller than the one before: nobody had to go
-    /// while others came.
+    /// Checks that, after the first view that these agents installed, no view was smaller than its predecessor: no node
+    /// had to leave while others joined.
     ///
     /// # Panics
-    /// With what the stream of the agent told.
+    /// When a view shrank, with the stream's messages.
     pub fn only_grew(&self, names: &[&str]) {
         for name in names {
             let sizes: Vec<_> = self.installed(name).iter().map(|view| view.members.len()).collect();
@@ -114,7 +117,7 @@ impl Trial {
         }
     }
 
-    /// Prints what happened, with the number of views that each agent installed and the sizes of those.
+    /// Prints `what`, with the number and the sizes of the views that each agent installed.
     pub fn report(&self, what: &str) {
         let seen = self.names().into_iter().map(|name| {
             let views = self.installed(name);
@@ -128,8 +131,8 @@ impl Trial {
         );
     }
 
-    /// Waits until all agents agree on one view of all, prints what happened, and checks all streams (V1 to V4, E1).
-    /// These streams may say that history was dropped. Returns the view.
+    /// Waits until all agents agree on one view of all, prints the report, and checks all streams (V1 to V4, E1). The
+    /// streams in `dropped` may report dropped history. Returns the view's id.
     pub async fn end(self, what: &str, dropped: &[&str]) -> Id {
         let view = self.cluster.agree_all().await;
         self.checker.verify(&self.cluster, dropped).await;

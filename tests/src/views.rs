@@ -1,4 +1,4 @@
-//! Short words for what the schema says of views.
+//! Helpers that read the API's view messages.
 
 use std::{collections::BTreeMap, fmt};
 
@@ -26,13 +26,13 @@ pub type History = BTreeMap<Id, v1::View>;
 /// The identity of a view.
 ///
 /// # Panics
-/// When it has none, which breaks the contract of the API.
+/// When the view has no identity, which breaks the contract of the API.
 #[must_use]
 pub fn id_of(view: &v1::View) -> Id {
     view.id.as_ref().map(Id::from).expect("every view has an identity")
 }
 
-/// The names of its members, sorted.
+/// Returns the names of a view's members, sorted.
 #[must_use]
 pub fn names_of(view: &v1::View) -> Vec<&str> {
     let mut names: Vec<_> = view.members.iter().map(|member| member.node_name.as_str()).collect();
@@ -40,14 +40,14 @@ pub fn names_of(view: &v1::View) -> Vec<&str> {
     names
 }
 
-/// Why this node came or went with this view.
+/// Returns the causes for which this node joined or left with this view.
 #[must_use]
 pub fn causes_of<'a>(view: &'a v1::View, node: &str) -> Vec<&'a v1::Cause> {
     let transition = view.transition.iter();
     transition.flat_map(|transition| &transition.causes).filter(|cause| cause.node_name == node).collect()
 }
 
-/// The members of a view with their boots: what must be the same wherever the view was installed (V1).
+/// Returns the members of a view with their boots. They must be the same wherever the view was installed (V1).
 pub(crate) fn members_of(view: &v1::View) -> Vec<(&str, &str, &str, u64)> {
     view.members
         .iter()

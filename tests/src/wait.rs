@@ -1,19 +1,19 @@
-//! Waiting for a condition, within a generous limit, with words for what was seen instead.
+//! Polls a condition with a generous timeout, and reports the last observed state on failure.
 
 use std::{
     fmt::Display,
     time::{Duration, Instant},
 };
 
-/// How long tests wait for anything: far more than a busy machine needs.
+/// Timeout of all waits in tests: far more than a busy machine needs.
 pub const LIMIT: Duration = Duration::from_secs(60);
-/// Time between two looks.
+/// Polling interval.
 const PAUSE: Duration = Duration::from_millis(10);
 
-/// Asks again and again until `condition` has a value, and returns it.
+/// Polls until `condition` yields a value, and returns that value.
 ///
 /// # Panics
-/// After `limit`, with what the condition said last.
+/// After `limit`, with the condition's last error.
 pub async fn wait_for<T, E: Display>(
     what: impl Display,
     limit: Duration,
@@ -29,7 +29,7 @@ pub async fn wait_for<T, E: Display>(
     }
 }
 
-/// Asks again and again until `condition` holds.
+/// Polls until `condition` holds.
 ///
 /// # Panics
 /// After [`LIMIT`].

@@ -1,4 +1,4 @@
-//! Requests as browsers send them, byte by byte: HTTP/1.1 and gRPC-Web, with any host name.
+//! Raw HTTP/1.1 and gRPC-Web requests as browsers send them, with any host name.
 
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
@@ -38,7 +38,7 @@ pub async fn http(address: &str, line: &str, headers: &[(&str, &str)]) -> String
 /// Makes one call over gRPC-Web and HTTP/1.1 with these headers beside its own.
 ///
 /// # Panics
-/// When the answer is no HTTP.
+/// When the response is not HTTP.
 pub async fn grpc_web(address: &str, method: &str, headers: &[(&str, &str)], message: &[u8]) -> WebAnswer {
     let mut request = format!(
         "POST /{method} HTTP/1.1\r\n{}connection: close\r\nx-grpc-web: 1\r\n\
@@ -84,7 +84,7 @@ fn frames(mut body: &[u8]) -> Vec<(u8, Vec<u8>)> {
 }
 
 impl WebAnswer {
-    /// The code of gRPC, from the headers or the trailers.
+    /// Returns the gRPC status code, from the headers or the trailers.
     #[must_use]
     pub fn status(&self) -> Option<u32> {
         let trailers = self.frames.iter().filter(|(flag, _)| flag & 0x80 != 0);

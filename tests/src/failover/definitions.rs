@@ -1,4 +1,4 @@
-//! What `services.toml` of the example says, for the API.
+//! The services in `services.toml` of the example `ip-failover`, as API messages.
 
 use std::path::Path;
 
@@ -7,7 +7,7 @@ use quorate::v1::{self, check, placement::Count, readiness, service::Kind};
 use super::{ADDRESS, PORT};
 use crate::services::millis;
 
-/// The services, on interfaces of this name; the address goes elsewhere after so many tries on a node.
+/// Returns the services for this network interface. The address moves after `tries` attempts on a node.
 #[must_use]
 pub fn definitions(interface: &str, tries: u32) -> Vec<v1::Service> {
     let (address, port) = (ADDRESS.to_string(), PORT.to_string());

@@ -1,4 +1,5 @@
-//! A virtual address that moves between nodes of a laboratory, under the eyes of a client: the example `ip-failover`.
+//! Test harness for the example `ip-failover`: a virtual address moves between the nodes of a `Lab`, while a client
+//! observes it.
 //!
 //! ```text
 //!   nodes 1..3: agents, which run the programs of tests/examples/ip-failover     Residence: on which node is the address?
@@ -17,7 +18,7 @@ pub use sightings::{Overlap, Sightings, Span};
 pub use site::{Fault, Site, number};
 pub use visitor::Visitor;
 
-/// The virtual address: on the first network of every laboratory, where no node is.
+/// The virtual address: an unused address on the first network of every `Lab`.
 pub const ADDRESS: std::net::Ipv4Addr = std::net::Ipv4Addr::new(10, 90, 0, 100);
-/// Where the web server listens there.
+/// Port of the web server at that address.
 pub const PORT: u16 = 80;

@@ -1,4 +1,4 @@
-//! Looks all the time on which node the address is, as the kernel there sees it: also on a node that nobody can reach.
+//! Polls each node's kernel for the virtual address, also on nodes that are unreachable.
 
 use std::{
     net::{Ipv4Addr, UdpSocket},
@@ -13,21 +13,21 @@ use std::{
 use super::sightings::Sightings;
 use crate::{lab::Lab, wait::wait_until};
 
-/// Time between two looks.
+/// Polling interval.
 const PAUSE: Duration = Duration::from_millis(2);
 
-/// A thread in each namespace. They end when this is dropped.
+/// A polling thread in each namespace. The threads end when this value is dropped.
 #[derive(Debug)]
 pub struct Residence {
     seen: Sightings,
-    /// How often each node was looked at.
+    /// Number of polls of each node.
     looks: Vec<Arc<AtomicU64>>,
     stop: Arc<AtomicBool>,
     threads: Vec<JoinHandle<()>>,
 }
 
 impl Residence {
-    /// Looks at nodes 1 to `nodes` from now on.
+    /// Starts polling the nodes 1 to `nodes`.
     #[must_use]
     pub fn start(lab: &Lab, nodes: usize, address: Ipv4Addr) -> Self {
         let (seen, stop) = (Sightings::default(), Arc::new(AtomicBool::new(false)));
@@ -47,7 +47,7 @@ impl Residence {
         Self { seen, looks, stop, threads }
     }
 
-    /// Waits until every node was looked at so many times more.
+    /// Waits until every node was polled `more` more times.
     pub async fn looks(&self, more: u64) {
         let count = |looks: &Arc<AtomicU64>| looks.load(Ordering::Relaxed);
         let before: Vec<u64> = self.looks.iter().map(count).collect();
@@ -55,14 +55,14 @@ impl Residence {
         wait_until("more looks at all nodes", all).await;
     }
 
-    /// What was seen.
+    /// Returns the observations.
     #[must_use]
     pub fn seen(&self) -> &Sightings {
         &self.seen
     }
 }
 
-/// Only an address of this machine can be bound to.
+/// Checks whether the node has the address: a socket can bind only to a local address.
 fn look(name: &str, address: Ipv4Addr, seen: &Sightings) {
     let asked = Instant::now();
     if UdpSocket::bind((address, 0)).is_ok() {

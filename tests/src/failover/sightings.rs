@@ -1,8 +1,9 @@
-//! Who was seen to have the address, and when; and whether two had it at once.
+//! Records which node had the virtual address and when, and detects two owners at once.
 //!
-//! What was seen was true at some moment between the question and the arrival of the answer. So a node is seen *surely
-//! after* another one when it was asked for after the other had arrived. Each node has the address once here, and never
-//! again when another one has it: it is wrong if a node that had it first is seen surely after its successor.
+//! An observation was true at some moment between the request and the arrival of the response. So a node is seen
+//! *surely after* another node when its request was sent after the other's response had arrived. In these tests each
+//! node has the address once, and never again after another node. So it is an error if an earlier owner is seen surely
+//! after its successor.
 
 use std::{
     collections::BTreeMap,
@@ -11,38 +12,38 @@ use std::{
     time::{Duration, Instant},
 };
 
-/// What was seen, shared by those who see and those who ask.
+/// Observations, shared by the observers and the tests.
 #[derive(Debug, Clone, Default)]
 pub struct Sightings {
     spans: Arc<Mutex<BTreeMap<String, Span>>>,
 }
 
-/// When a node was seen to have the address.
+/// Period in which a node was seen to have the address.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Span {
-    /// When it first was for sure.
+    /// Arrival of the first positive response.
     pub first: Instant,
-    /// When the last question was asked by which it was.
+    /// Start of the last request with a positive response.
     pub asked: Instant,
-    /// When it last was.
+    /// Arrival of the last positive response.
     pub last: Instant,
-    /// How often.
+    /// Number of positive responses.
     pub count: u64,
 }
 
 /// Two nodes had the address at once.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Overlap {
-    /// Who had it first.
+    /// The earlier owner.
     pub old: String,
-    /// Who had it then.
+    /// The later owner.
     pub new: String,
-    /// For how long both had it, at least.
+    /// Minimum duration of the overlap.
     pub time: Duration,
 }
 
 impl Sightings {
-    /// Takes note that a node had the address at some moment between these.
+    /// Records that a node had the address at some moment between `asked` and `arrived`.
     pub fn see(&self, node: &str, asked: Instant, arrived: Instant) {
         let mut spans = self.spans.lock().unwrap_or_else(PoisonError::into_inner);
         let new = || Span { first: arrived, asked, last: arrived, count: 0 };
@@ -53,7 +54,7 @@ impl Sightings {
         span.count += 1;
     }
 
-    /// All nodes that had it, in the order in which they first did.
+    /// Returns all nodes that had the address, in the order of their first observation.
     #[must_use]
     pub fn spans(&self) -> Vec<(String, Span)> {
         let spans = self.spans.lock().unwrap_or_else(PoisonError::into_inner);
@@ -62,13 +63,13 @@ impl Sightings {
         all
     }
 
-    /// When a node had it.
+    /// Returns the period in which a node had the address.
     #[must_use]
     pub fn of(&self, node: &str) -> Option<Span> {
         self.spans.lock().unwrap_or_else(PoisonError::into_inner).get(node).copied()
     }
 
-    /// The worst case of two that had it at once.
+    /// Returns the longest overlap of two owners.
     #[must_use]
     pub fn overlap(&self) -> Option<Overlap> {
         let all = self.spans();
@@ -91,7 +92,7 @@ impl fmt::Display for Overlap {
 mod tests {
     use super::*;
 
-    /// Sightings by node, moment of the question and moment of the answer, in milliseconds.
+    /// Builds sightings from node, time of the request and time of the response, in milliseconds.
     fn seen(all: &[(&str, u64, u64)]) -> Sightings {
         let (sightings, zero) = (Sightings::default(), Instant::now());
         let at = |millis| zero + Duration::from_millis(millis);

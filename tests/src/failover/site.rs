@@ -1,4 +1,5 @@
-//! Three nodes that hold the address, a client on a fourth, and what can happen to whoever has it.
+//! Test setup for address failover: three nodes that can own the address, a client on a fourth node, and faults of the
+//! owner.
 
 use std::{fmt, time::Instant};
 
@@ -13,32 +14,32 @@ use crate::{
     wait::{LIMIT, wait_for},
 };
 
-/// Nodes that can have the address.
+/// Number of nodes that can own the address.
 const NODES: usize = 3;
-/// A node that was lost may come back soon: damping is not what is looked at here.
+/// Flags that let a lost node return soon; damping is not under test here.
 const QUICK_RETURN: [&str; 4] = ["--damping-min", "1s", "--redial-max", "1s"];
 
-/// A cluster that holds the address, and those who watch it.
+/// A cluster that holds the address, and its observers.
 #[derive(Debug)]
 pub struct Site {
-    // Those who are in the namespaces leave before these are removed.
+    // Field order: the observers leave the namespaces before the namespaces are removed.
     visitor: Visitor,
     residence: Residence,
     cluster: Cluster,
 }
 
-/// What happens to the node that has the address.
+/// Fault of the node that has the address.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Fault {
     /// Its agent is killed.
     AgentKilled,
     /// All its processes are killed, as if it had lost power; but its kernel is still there, with the address.
     AllKilled,
-    /// It is cut off the network.
+    /// The node is cut off the network.
     Cut,
     /// Its agent is frozen.
     AgentFrozen,
-    /// All its processes are frozen; its kernel still answers who asks for the address.
+    /// All its processes are frozen; its kernel still answers requests for the address.
     AllFrozen,
     /// The program that holds the address is killed.
     HolderKilled,
@@ -47,13 +48,13 @@ pub enum Fault {
 }
 
 impl Site {
-    /// Starts agents that run the services, which are given so many tries on a node, and waits for the first answer.
-    /// The agents are patient: they do not lose quorum because the machine is busy.
+    /// Starts agents that run the services, with `tries` attempts on a node, and waits for the first response. The
+    /// agents have long timeouts, so they do not lose quorum on a busy machine.
     pub async fn start(tries: u32) -> Self {
         Self::on(definitions("eth0", tries), &PATIENT).await
     }
 
-    /// The same with other definitions of these services, and agents as they are by default.
+    /// Like `start`, with other definitions of the services, and with the agents' default settings.
     pub async fn with(services: Vec<Service>) -> Self {
         Self::on(services, &[]).await
     }
@@ -85,13 +86,13 @@ impl Site {
         &self.visitor
     }
 
-    /// Where the address is.
+    /// Returns the observer of the address's location.
     #[must_use]
     pub fn residence(&self) -> &Residence {
         &self.residence
     }
 
-    /// Who answers the client, when that is another one than this one.
+    /// Waits until a node other than `but` responds to the client, and returns its name.
     pub async fn first_owner(&self, but: Option<&str>) -> String {
         let other = async || {
             let spans = self.visitor.seen().spans();
@@ -110,7 +111,7 @@ impl Site {
         wait_for(format!("a fresh answer of {node}"), LIMIT, answered).await;
     }
 
-    /// Waits until exactly these nodes take part, and all is recovered.
+    /// Waits until exactly these nodes take part, and recovery is complete.
     pub async fn recovered(&self, names: &[&str]) {
         // The address, the web server, and a watcher on each node.
         let all = |now: &Recovery| match ready(now).values().map(Vec::len).sum::<usize>() {
@@ -120,7 +121,7 @@ impl Site {
         self.cluster.recovered(names, all).await;
     }
 
-    /// Has it happen to this node.
+    /// Injects a fault at this node.
     pub fn strike(&mut self, fault: Fault, node: &str) {
         let number = number(node);
         let lab = self.cluster.lab();
@@ -138,7 +139,7 @@ impl Site {
         }
     }
 
-    /// Mends it again, and waits until the node is back.
+    /// Undoes a fault, and waits until the node is back.
     pub async fn mend(&mut self, fault: Fault, node: &str) {
         let number = number(node);
         match fault {
@@ -153,7 +154,7 @@ impl Site {
     }
 }
 
-/// The number of the node of this name.
+/// Returns the number in a node's name.
 ///
 /// # Panics
 /// When nodes are not called n1, n2, and so on.
@@ -163,7 +164,7 @@ pub fn number(node: &str) -> usize {
 }
 
 impl Fault {
-    /// All of them.
+    /// All faults.
     pub const ALL: [Self; 7] = [
         Self::AgentKilled,
         Self::AllKilled,

@@ -1,4 +1,4 @@
-//! A client on another machine: it asks for the page at the address all the time, and takes note of who answers.
+//! HTTP client on another node: continuously requests the page at the virtual address, and records which node responds.
 
 use std::{
     io,
@@ -19,10 +19,10 @@ use crate::lab::Lab;
 
 /// Time between two requests. The next one is made whether or not the last one was answered.
 const EVERY: Duration = Duration::from_millis(5);
-/// How long a request may take.
+/// Timeout of a request.
 const PATIENCE: Duration = Duration::from_millis(300);
 
-/// A client at work, in a thread of its own. It ends when this is dropped.
+/// A running client, in its own thread. It ends when this value is dropped.
 #[derive(Debug)]
 pub struct Visitor {
     seen: Sightings,
@@ -31,7 +31,7 @@ pub struct Visitor {
 }
 
 impl Visitor {
-    /// Asks from that node from now on.
+    /// Starts sending requests from `node`.
     #[must_use]
     pub fn start(lab: &Lab, node: usize, address: Ipv4Addr, port: u16) -> Self {
         let (seen, (stop, stopped)) = (Sightings::default(), channel());
@@ -43,7 +43,7 @@ impl Visitor {
         Self { seen, stop: Some(stop), thread: Some(thread) }
     }
 
-    /// Who answered.
+    /// Returns the record of the nodes that responded.
     #[must_use]
     pub fn seen(&self) -> &Sightings {
         &self.seen
@@ -68,7 +68,7 @@ async fn visit(address: Ipv4Addr, port: u16, seen: Sightings, mut stopped: Recei
     }
 }
 
-/// The name of the node that answers.
+/// Sends a request, and returns the name of the node that responds.
 async fn ask(address: Ipv4Addr, port: u16) -> io::Result<String> {
     let mut stream = TcpStream::connect((address, port)).await?;
     stream.write_all(b"GET / HTTP/1.1\r\nHost: service\r\nConnection: close\r\n\r\n").await?;

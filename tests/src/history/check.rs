@@ -1,10 +1,10 @@
-//! Whether calls that overlapped can have been carried out one after the other, each at some moment between its beginning and
-//! its answer: linearizability.
+//! Linearizability checker: whether overlapping calls can have taken effect in sequence, each at some moment between
+//! its start and its response.
 //!
-//! The search is that of Wing and Gong (Testing and verifying concurrent objects, 1993), which tries every call that could be
-//! the next; it remembers what it has tried, as Lowe has it (Testing for linearizability, 2017). Each name is checked by
-//! itself, which is enough (Herlihy and Wing, 1990). A call without an answer may come at any time after its beginning, or
-//! never.
+//! The search is that of Wing and Gong (Testing and verifying concurrent objects, 1993), which tries every call that
+//! could be next. It caches the states that it has tried, following Lowe (Testing for linearizability, 2017). Each name
+//! is checked separately, which is enough (Herlihy and Wing, 1990). A call without a response may take effect at any
+//! time after its start, or never.
 
 use std::collections::HashSet;
 
@@ -13,10 +13,10 @@ use super::{model::Register, record::Call};
 /// The calls that were carried out so far, as bits.
 type Done = Vec<u64>;
 
-/// Looks for an order. On failure the longest that fits, and the calls one of which should have been the next.
+/// Searches for a valid order of the calls.
 ///
 /// # Errors
-/// What cannot be explained.
+/// When there is none. The message describes the longest valid order, and the calls that could have been next.
 pub fn linearize(calls: &[Call]) -> Result<(), String> {
     let mut calls: Vec<&Call> = calls.iter().collect();
     calls.sort_by_key(|call| call.began);
@@ -34,7 +34,7 @@ pub fn linearize(calls: &[Call]) -> Result<(), String> {
         if state.answered > best.answered {
             best = state.clone();
         }
-        // The last one pushed is tried first: what began first.
+        // Push in reverse, so that the call that began first is tried first.
         for (number, call) in state.next(&calls).into_iter().rev() {
             let answer = call.ended.as_ref().map(|(_, answer)| answer);
             if let Some(register) = state.register.after(&call.ask, answer) {
@@ -52,13 +52,13 @@ pub fn linearize(calls: &[Call]) -> Result<(), String> {
 #[derive(Clone)]
 struct State {
     done: Done,
-    /// How many of them had an answer.
+    /// Number of the done calls that had a response.
     answered: usize,
     register: Register,
 }
 
 impl State {
-    /// The calls that may come next: nothing may come before what ended before it began.
+    /// Returns the calls that may come next. A call may not precede another call that ended before it began.
     fn next<'a>(&self, calls: &[&'a Call]) -> Vec<(usize, &'a Call)> {
         let rest = || calls.iter().copied().enumerate().filter(|(number, _)| !self.has(*number));
         let limit = rest().filter_map(|(_, call)| call.ended.as_ref().map(|(end, _)| *end)).min();

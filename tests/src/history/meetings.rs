@@ -1,24 +1,25 @@
-//! Generations of a barrier: all pass or none, nobody before the last has come, and nobody twice (B1).
+//! Checker of barrier generations: all participants pass or none, none before the last has arrived, and none twice
+//! (B1).
 
 use std::{collections::BTreeMap, time::Duration};
 
-/// Somebody came to a barrier of so many, and passed, or was not told.
+/// One arrival of a participant at a counted barrier. The participant passed, or got no response.
 #[derive(Debug, Clone)]
 pub struct Meeting {
-    /// Which barrier.
+    /// Path of the barrier.
     pub path: String,
-    /// Who.
+    /// Session of the participant.
     pub session: String,
-    /// When it came.
+    /// Time of the arrival.
     pub came: Duration,
-    /// When it was told that it passed, and with which generation.
+    /// Time of the response that the participant passed, and the generation.
     pub passed: Option<(Duration, u64)>,
 }
 
-/// Looks at all meetings at barriers for `size` participants; how many generations passed.
+/// Checks all arrivals at barriers for `size` participants. Returns the number of generations that passed.
 ///
 /// # Errors
-/// What cannot be.
+/// A description of the violation.
 pub fn judge(meetings: &[Meeting], size: usize) -> Result<usize, String> {
     let mut generations: BTreeMap<(&str, u64), Vec<&Meeting>> = BTreeMap::new();
     for meeting in meetings {
@@ -37,7 +38,7 @@ pub fn judge(meetings: &[Meeting], size: usize) -> Result<usize, String> {
         if let Some(late) = passed.iter().find(|one| one.came > first) {
             return Err(format!("{which:?}: somebody passed before {late:?} came: {passed:#?}"));
         }
-        // Those who were not told may have passed.
+        // Participants without a response may have passed.
         let untold = meetings.iter().filter(|one| one.path == which.0 && one.passed.is_none() && one.came <= first);
         let untold = untold.filter(|one| !sessions.contains(&one.session.as_str())).count();
         if passed.len() > size || passed.len() + untold < size {

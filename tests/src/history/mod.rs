@@ -1,4 +1,4 @@
-//! Histories: what clients asked for and were told, and whether that can have come about one after the other.
+//! Records the requests and responses of clients, and checks these histories for linearizability.
 //!
 //! ```text
 //!   clients --calls--> agents      record: each call with when it began and ended

@@ -1,92 +1,92 @@
-//! What one name may answer: a register that one session holds at a time, with a value and a token that only rises. And what a durable
-//! value may answer, which belongs to nobody.
+//! Sequential model for the linearizability checker. A name is a register that one session holds at a time, with a
+//! value and a token that only rises. A durable value belongs to no session.
 
-/// What is asked for.
+/// A request.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum Ask {
-    /// To have it, with this value; only when it was last changed so by the session itself.
+    /// Acquires the name with this value, optionally only if the session's own binding has the expected revision.
     Take {
-        /// Who.
+        /// The requesting session.
         session: String,
-        /// What others see.
+        /// The value that other clients see.
         value: Vec<u8>,
-        /// Of which revision the session believes its binding to be; 0 for none.
+        /// Expected revision of the session's binding; 0 for no binding.
         expected: Option<u64>,
     },
-    /// To give it up.
+    /// Releases the name.
     Leave {
-        /// Who.
+        /// The requesting session.
         session: String,
     },
-    /// To set a durable value, or to delete it (none).
+    /// Sets a durable value, or deletes it (`None`).
     Set {
         /// The value.
         value: Option<Vec<u8>>,
-        /// At which revision it must have been changed last; 0: there must be none.
+        /// Required revision of the last change; 0: the value must not exist.
         expected: Option<u64>,
     },
-    /// Who has it now, or which value it has.
+    /// Reads the current holder or value.
     Read,
-    /// The session may be over from when this began; it was never told when.
+    /// The session may end at any time after the start of this call. The exact time is never reported.
     End {
-        /// Which.
+        /// The session that ends.
         session: String,
     },
 }
 
-/// What was answered.
+/// A response.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum Answer {
-    /// It is the session's, by this token; for names with the revision of the change.
+    /// The session holds the name, with this token. For names, the response has the revision of the change.
     Taken {
         /// The fencing token: epoch, then counter.
         token: (u64, u64),
-        /// 0 where none is told.
+        /// 0 when the response has no revision.
         revision: u64,
     },
-    /// Another session has it.
+    /// Another session holds the name.
     Busy,
     /// The session's binding was last changed at another revision, or there is none.
     Changed,
-    /// It was given up.
+    /// The name was released.
     Left,
-    /// The session did not have it.
+    /// The session did not hold the name.
     NotHeld,
-    /// This is how it was.
+    /// Result of a read: the holder and its value, if any.
     Seen(Option<(String, Vec<u8>)>),
     /// The durable value was set, at this revision.
     Set(u64),
     /// The durable value is deleted; whether there was one.
     Deleted(bool),
-    /// This was the durable value, last changed at this revision.
+    /// Result of a read: the durable value, and the revision of its last change.
     Value(Option<(Vec<u8>, u64)>),
 }
 
-/// Who has it.
+/// The holder of a name.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Held {
     session: String,
     value: Vec<u8>,
-    /// Unknown when the answer was lost that told it.
+    /// Unknown when the response with the token was lost.
     token: Option<(u64, u64)>,
-    /// Unknown likewise.
+    /// Unknown when the response with the revision was lost.
     revision: Option<u64>,
 }
 
-/// A name.
+/// State of a name or of a durable value.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Default)]
 pub struct Register {
     held: Option<Held>,
-    /// The greatest token that was told.
+    /// The greatest token in any response.
     token: (u64, u64),
-    /// The durable value, and the revision of its last change, if that was told.
+    /// The durable value, and the revision of its last change if a response reported it.
     value: Option<(Vec<u8>, Option<u64>)>,
-    /// The greatest revision of the durable value that was told.
+    /// The greatest revision of the durable value in any response.
     revision: u64,
 }
 
 impl Register {
-    /// How it is after this was asked and answered; none when it cannot have been answered so.
+    /// Returns the state after this request and response; `None` when the response is impossible.
     #[must_use]
     pub fn after(&self, ask: &Ask, answer: Option<&Answer>) -> Option<Self> {
         match (ask, answer) {
@@ -131,7 +131,7 @@ impl Register {
         }
     }
 
-    /// How it is when this was seen: the revision is known from then on.
+    /// Returns the state after a read that saw `seen`. The revision is known from then on.
     fn shows(&self, seen: Option<&(Vec<u8>, u64)>) -> Option<Self> {
         match (&self.value, seen) {
             (None, None) => Some(self.clone()),
@@ -170,7 +170,7 @@ impl Register {
                 };
                 (fits && (free || again)).then_some(Self { held: Some(held), token: *token, ..self.clone() })
             }
-            // It was carried out, but nobody was told how.
+            // The request took effect, but the response was lost.
             None => {
                 let token = own.and_then(|held| held.token);
                 let held = Held { session: session.to_owned(), value: value.to_vec(), token, revision: None };

@@ -1,4 +1,4 @@
-//! What clients asked for and were told, with when.
+//! Records the requests and responses of clients, with their times.
 
 use std::{
     collections::BTreeMap,
@@ -9,19 +9,19 @@ use std::{
 
 use super::model::{Answer, Ask};
 
-/// A call, from when it began until its answer was there.
+/// A call, from its start to its response.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Call {
-    /// What was asked for.
+    /// The request.
     pub ask: Ask,
-    /// Since the recorder began.
+    /// Start time, since the creation of the recorder.
     pub began: Duration,
-    /// When the answer was there, and which; none when there was none: it may have been carried out at any time since,
-    /// or never.
+    /// Time and content of the response. `None` without a response: the call may have taken effect at any time after
+    /// its start, or never.
     pub ended: Option<(Duration, Answer)>,
 }
 
-/// The calls of all clients, by what they concern.
+/// The calls of all clients, by path.
 #[derive(Debug)]
 pub struct Recorder {
     origin: Instant,
@@ -35,19 +35,19 @@ impl Default for Recorder {
 }
 
 impl Recorder {
-    /// Now, as calls have it.
+    /// Returns the current time on the clock of the calls.
     #[must_use]
     pub fn now(&self) -> Duration {
         self.origin.elapsed()
     }
 
-    /// Takes down a call that has just ended.
+    /// Records a call that has just ended.
     pub fn note(&self, path: &str, ask: Ask, began: Duration, answer: Option<Answer>) {
         let ended = answer.map(|answer| (self.now(), answer));
         self.lock().entry(path.to_owned()).or_default().push(Call { ask, began, ended });
     }
 
-    /// The calls on all paths that are past, taken out.
+    /// Removes and returns the calls of all paths for which `is_past` holds.
     pub fn take(&self, is_past: impl Fn(&str) -> bool) -> BTreeMap<String, Vec<Call>> {
         let mut calls = self.lock();
         let (past, rest) = mem::take(&mut *calls).into_iter().partition(|(path, _)| is_past(path));
@@ -55,7 +55,7 @@ impl Recorder {
         past
     }
 
-    /// A panic elsewhere leaves the list whole.
+    /// Ignores poisoning: a panic elsewhere leaves the list intact.
     fn lock(&self) -> MutexGuard<'_, BTreeMap<String, Vec<Call>>> {
         self.calls.lock().unwrap_or_else(PoisonError::into_inner)
     }

@@ -1,4 +1,4 @@
-//! What can be done to the networks of a laboratory, and undone.
+//! Network faults of a `Lab`, and their repair: unplugged nodes, partitions and impaired wires.
 
 use std::sync::PoisonError;
 
@@ -11,12 +11,12 @@ use super::{
 };
 
 impl Lab {
-    /// Unplugs a node from a network: what it sends is lost in silence, and so is what is sent to it.
+    /// Unplugs a node from a network: all frames from and to the node are silently lost.
     pub fn unplug(&self, network: usize, node: usize) {
         ip(&["-n", &self.bridges(), "link", "set", &port(network, node), "down"]);
     }
 
-    /// Plugs it in again.
+    /// Plugs a node into a network again.
     pub fn plug_in(&self, network: usize, node: usize) {
         ip(&["-n", &self.bridges(), "link", "set", &port(network, node), "up"]);
     }
@@ -26,12 +26,12 @@ impl Lab {
         self.isolate(network, pair, "on");
     }
 
-    /// Lets them reach each other again.
+    /// Lets two nodes reach each other again on a network.
     pub fn join(&self, network: usize, pair: [usize; 2]) {
         self.isolate(network, pair, "off");
     }
 
-    /// Isolated ports of a bridge do not reach each other, only those that are not isolated.
+    /// Switches the isolation of two bridge ports. Isolated ports reach only the ports that are not isolated.
     fn isolate(&self, network: usize, pair: [usize; 2], switch: &str) {
         let isolate = |node| format!("link set dev {} type bridge_slave isolated {switch}", port(network, node));
         ip_at_once(&self.bridges(), pair.map(isolate));
@@ -43,7 +43,7 @@ impl Lab {
         ip_at_once(&self.bridges(), (0..self.networks).map(unplug));
     }
 
-    /// Plugs it in again.
+    /// Plugs a node into every network again.
     pub fn reconnect(&self, node: usize) {
         let plug_in = |network| format!("link set {} up", port(network, node));
         ip_at_once(&self.bridges(), (0..self.networks).map(plug_in));
@@ -54,7 +54,7 @@ impl Lab {
         (0..self.networks).for_each(|network| self.part(network, pair));
     }
 
-    /// Lets them reach each other again.
+    /// Lets two nodes reach each other again on every network.
     pub fn join_everywhere(&self, pair: [usize; 2]) {
         (0..self.networks).for_each(|network| self.join(network, pair));
     }
@@ -72,7 +72,7 @@ impl Lab {
         ip_at_once(&self.bridges(), moves);
     }
 
-    /// Makes every network whole again that was split into so many groups.
+    /// Rejoins every network after a split into `groups` groups.
     pub fn mend(&self, groups: usize) {
         let networks = 0..self.networks;
         let back = |network| (1..=self.size).map(move |node| attached(&port(network, node), &bridge(network)));
@@ -80,7 +80,8 @@ impl Lab {
         networks.for_each(|network| (1..groups).for_each(|index| self.remove_device(&side(network, index))));
     }
 
-    /// Gives a node bad weather on a network: the first for what it sends, the second for what it receives.
+    /// Impairs a node's traffic on a network. The first `Weather` applies to sent frames, the second to received
+    /// frames.
     pub fn spoil(&self, network: usize, node: usize, weather: [Weather; 2]) {
         self.clear(network, node);
         let [inner, near, far] = ["w", "near", "far"].map(|what| format!("{what}{network}-{node}"));
@@ -92,12 +93,12 @@ impl Lab {
         self.wires.lock().unwrap_or_else(PoisonError::into_inner).insert((network, node), wire);
     }
 
-    /// The same on every network.
+    /// Like `spoil`, on every network.
     pub fn spoil_everywhere(&self, node: usize, weather: [Weather; 2]) {
         (0..self.networks).for_each(|network| self.spoil(network, node, weather));
     }
 
-    /// Lets the weather be good again.
+    /// Removes the impairments of a node on a network.
     pub fn clear(&self, network: usize, node: usize) {
         let wire = self.wires.lock().unwrap_or_else(PoisonError::into_inner).remove(&(network, node));
         if wire.is_some() {
@@ -106,7 +107,7 @@ impl Lab {
         }
     }
 
-    /// The same on every network.
+    /// Like `clear`, on every network.
     pub fn clear_everywhere(&self, node: usize) {
         (0..self.networks).for_each(|network| self.clear(network, node));
     }
@@ -120,12 +121,12 @@ impl Lab {
     }
 }
 
-/// What attaches a device to a bridge.
+/// Returns the `ip` command that attaches a device to a bridge.
 fn attached(device: &str, bridge: &str) -> String {
     format!("link set {device} master {bridge} up")
 }
 
-/// The bridge for one side of a split network; the first side stays on the network's own.
+/// Returns the bridge for one side of a split network. The first side stays on the network's own bridge.
 fn side(network: usize, index: usize) -> String {
     format!("br{network}-{index}")
 }

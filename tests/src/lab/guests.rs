@@ -1,4 +1,4 @@
-//! Other programs on the networks of a laboratory.
+//! Runs, finds and signals programs in the network namespaces of a `Lab`.
 
 use std::{
     fs::{self, File},
@@ -17,13 +17,14 @@ use super::{API, Lab, host};
 use crate::agent::in_namespace;
 
 impl Lab {
-    /// A program, to be run on the networks of this node, counted from 1. Its process id is that of the command.
+    /// Returns a command that runs a program in the namespace of this node, counted from 1. The program has the
+    /// command's process id.
     #[must_use]
     pub fn command(&self, node: usize, program: impl AsRef<Path>) -> Command {
         in_namespace(&self.namespace(node), program.as_ref())
     }
 
-    /// Runs this in a thread of its own on the networks of this node.
+    /// Runs `work` in a new thread in the namespace of this node.
     ///
     /// # Panics
     /// When the namespace cannot be entered.
@@ -43,7 +44,8 @@ impl Lab {
         host(network, node)
     }
 
-    /// Where a program on this node may serve clients, and the address outside that leads there.
+    /// Returns the address at which a program on this node may serve clients, and the outside address that forwards to
+    /// it.
     #[must_use]
     pub fn api(&self, node: usize) -> (&'static str, &str) {
         (API, self.forwarders[node - 1][0].address())
@@ -57,7 +59,8 @@ impl Lab {
         String::from_utf8_lossy(&listed).lines().filter_map(|line| line.trim().parse().ok()).collect()
     }
 
-    /// Sends a signal to all of them, again until there are no others: a process may have started one meanwhile.
+    /// Sends a signal to all processes of a node. Repeats until no new process appears, because a process may fork
+    /// meanwhile.
     pub fn signal_all(&self, node: usize, signal: Signal) {
         let mut told = Vec::new();
         loop {
@@ -70,13 +73,13 @@ impl Lab {
         }
     }
 
-    /// Kills all of them at one moment: none sees another one end, and says so to other nodes.
+    /// Kills all processes of a node at once, so that none sees another end and reports that to other nodes.
     pub fn kill_all(&self, node: usize) {
         self.signal_all(node, Signal::STOP);
         self.signal_all(node, Signal::KILL);
     }
 
-    /// Those of them that have this in their command line.
+    /// Returns the processes of a node whose command line contains `words`.
     #[must_use]
     pub fn programs(&self, node: usize, words: &str) -> Vec<u32> {
         let has = |pid: &u32| {
@@ -86,19 +89,19 @@ impl Lab {
         self.processes(node).into_iter().filter(has).collect()
     }
 
-    /// Kills those of them at one moment that have this in their command line.
+    /// Kills, at once, the processes of a node whose command line contains `words`.
     pub fn kill_program(&self, node: usize, words: &str) {
         self.signal_program(node, words, Signal::STOP);
         self.signal_program(node, words, Signal::KILL);
     }
 
-    /// Sends a signal to those of them that have this in their command line.
+    /// Sends a signal to the processes of a node whose command line contains `words`.
     pub fn signal_program(&self, node: usize, words: &str, signal: Signal) {
         self.programs(node, words).into_iter().for_each(|pid| send(pid, signal));
     }
 }
 
-/// One that has ended meanwhile needs no signal.
+/// Sends a signal. Ignores a process that has ended meanwhile.
 fn send(pid: u32, signal: Signal) {
     let _ = i32::try_from(pid).ok().and_then(Pid::from_raw).map(|pid| kill_process(pid, signal));
 }

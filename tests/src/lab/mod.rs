@@ -1,4 +1,5 @@
-//! Networks of their own: each node in a network namespace, one bridge a network, all in a namespace of the bridges.
+//! Private test networks: a network namespace for each node, and a bridge for each network. All bridges share one more
+//! namespace.
 //!
 //! ```text
 //!   namespace of node 1      namespace of the bridges
@@ -39,20 +40,20 @@ const API: &str = "127.0.0.1:7401";
 const HTTP: &str = "127.0.0.1:7601";
 const PEER_PORT: u16 = 7501;
 
-/// Nodes on networks that can be cut. Everything is removed when it is dropped.
+/// Nodes on networks that can be cut. Everything is removed when this value is dropped.
 #[derive(Debug)]
 pub struct Lab {
     name: String,
     size: usize,
     networks: usize,
-    /// For each node, the ways to its API and to its HTTP.
+    /// For each node, the forwarders to its API and to its HTTP.
     forwarders: Vec<[Forwarder; 2]>,
-    /// Wires with weather, by network and node.
+    /// Impaired wires, by network and node.
     wires: Mutex<BTreeMap<(usize, usize), Wire>>,
 }
 
 impl Lab {
-    /// Namespaces for so many nodes, each on so many networks.
+    /// Creates namespaces for `size` nodes, each on `networks` networks.
     ///
     /// # Panics
     /// When this is not run as root, or `ip netns` is missing or refused.
@@ -100,13 +101,13 @@ impl Lab {
         ip(&["-n", &namespace, "link", "set", &eth, "up"]);
     }
 
-    /// How many nodes there is room for.
+    /// Returns the number of nodes.
     #[must_use]
     pub fn size(&self) -> usize {
         self.size
     }
 
-    /// Has the agent run in the namespace of this node, counted from 1.
+    /// Configures an agent to run in the namespace of this node, counted from 1.
     pub(crate) fn place(&self, node: usize, spec: &mut Spec) {
         let peer = |network| (format!("net{network}"), format!("{}:{PEER_PORT}", host(network, node)));
         spec.peers = (0..self.networks).map(peer).collect();

@@ -1,4 +1,4 @@
-//! Network namespaces, through the command `ip`: made, removed, and what a killed run has left.
+//! Creates and removes network namespaces with the command `ip`, and cleans up after killed test runs.
 
 use std::{
     io::Write,
@@ -7,7 +7,7 @@ use std::{
     sync::Once,
 };
 
-/// What the names of all namespaces of this suite begin with; the id of the process that made it follows.
+/// Prefix of the names of this suite's namespaces. The id of the creating process follows it.
 pub(super) const PREFIX: &str = "qrt";
 
 /// Fails when namespaces cannot be made here, and says what is missing.
@@ -19,13 +19,14 @@ pub(super) fn check_rights() {
     assert!(works, "these tests need the command `ip` with `ip netns` (Debian package iproute2): {found:?}");
 }
 
-/// Removes what a test run that was killed has left, the first time it is called.
+/// Removes the namespaces of killed test runs, at the first call only.
 pub(super) fn remove_stale() {
     static ONCE: Once = Once::new();
     ONCE.call_once(remove_all_stale);
 }
 
-/// A process that has the id of this one, and made namespaces before this one has, is gone too.
+/// Removes the namespaces of ended processes. Namespaces with this process's id are stale too: they are from an earlier
+/// process with the same id.
 fn remove_all_stale() {
     let own = std::process::id().to_string();
     let listed = Command::new("ip").args(["netns", "list"]).output().map(|output| output.stdout).unwrap_or_default();
@@ -37,7 +38,7 @@ fn remove_all_stale() {
     }
 }
 
-/// Removes a namespace, which may not have come to be, or not be there any more.
+/// Removes a namespace, if it exists.
 pub(super) fn remove(name: &str) {
     let _ = Command::new("ip").args(["netns", "del", name]).output();
 }
@@ -49,8 +50,8 @@ pub(super) fn ip(args: &[&str]) {
     assert!(output.status.success(), "`ip {}` failed: {said} (namespaces need root and CAP_SYS_ADMIN)", args.join(" "));
 }
 
-/// Has `ip` carry out several commands in a namespace, one right after the other: what fails at once on a machine must not
-/// fail bit by bit while that is busy.
+/// Runs several `ip` commands in a namespace as one batch. A fault that is instant on a real machine must not happen
+/// piecemeal on a busy host.
 pub(super) fn ip_at_once(namespace: &str, commands: impl IntoIterator<Item = String>) {
     let commands: String = commands.into_iter().map(|command| command + "\n").collect();
     let mut ip = Command::new("ip");

@@ -1,53 +1,53 @@
-//! What can happen to the frames of a wire in one direction.
+//! Network impairments for one direction of a wire: loss, delay, jitter, duplication and reordering.
 
 use std::time::Duration;
 
 use fastrand::Rng;
 
-/// Bad weather for frames in one direction. The default is good weather: nothing happens to them.
+/// Impairments of the frames in one direction. The default impairs nothing.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Weather {
-    /// The share that is lost, 0 to 1.
+    /// Share of the frames that is lost, 0 to 1.
     pub loss: f64,
-    /// How long each is under way.
+    /// Delay of each frame.
     pub delay: Duration,
-    /// How much longer each may be under way: any time up to this, without overtaking.
+    /// Maximum extra delay of each frame. Jitter does not reorder frames.
     pub jitter: Duration,
-    /// The share that comes twice, 0 to 1.
+    /// Share of the frames that arrives twice, 0 to 1.
     pub duplicate: f64,
-    /// The share that is not delayed and so overtakes the others, 0 to 1.
+    /// Share of the frames that is not delayed and so overtakes the others, 0 to 1.
     pub overtake: f64,
-    /// The longest that gets through, in bytes; none: all do.
+    /// Maximum length of a frame that gets through, in bytes; `None` for no limit.
     pub longest: Option<usize>,
-    /// Harms only what goes to or comes from this node; none: everything.
+    /// Impairs only the frames to or from this node; `None` impairs all.
     pub peer: Option<usize>,
 }
 
-/// What happens to one frame.
+/// Treatment of one frame.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Fate {
-    /// How many of it arrive: 0, 1 or 2.
+    /// Number of copies that arrive: 0, 1 or 2.
     pub(super) copies: usize,
-    /// How long it is under way.
+    /// Delay of the frame.
     pub(super) delay: Duration,
-    /// Whether it may arrive before those sent before.
+    /// Whether the frame may overtake earlier frames.
     pub(super) overtakes: bool,
 }
 
 impl Weather {
-    /// This share is lost, 0 to 1.
+    /// Loses this share of the frames, 0 to 1.
     #[must_use]
     pub fn losing(loss: f64) -> Self {
         Self { loss, ..Self::default() }
     }
 
-    /// The same for what goes to or comes from this node only, counted from 1.
+    /// Restricts the impairments to the frames to or from this node, counted from 1.
     #[must_use]
     pub fn for_peer(self, node: usize) -> Self {
         Self { peer: Some(node), ..self }
     }
 
-    /// What happens to this Ethernet frame.
+    /// Decides the treatment of an Ethernet frame.
     pub(super) fn fate(&self, frame: &[u8], random: &mut Rng) -> Fate {
         let spared = Fate { copies: 1, delay: Duration::ZERO, overtakes: false };
         if self.peer.is_some_and(|peer| !concerns(frame, peer)) {

@@ -1,11 +1,12 @@
-//! A wire with weather: between a node's port and the bridge, in the place of the bare plug.
+//! An impaired wire: carries frames between a node's port and the bridge, in place of the direct connection.
 //!
 //! ```text
 //!   node --- v0-3 -- w0-3 (bridge) -- near0-3 (tap) ==[this process]== (tap) far0-3 -- br0
 //! ```
 //!
-//! Frames go through this process, which loses, delays, doubles and reorders them. The kernel can do the same
-//! (`tc netem`), but many kernels are built without; all have tap devices, and a wire knows of single peers too.
+//! Frames go through this process, which loses, delays, duplicates and reorders them. The kernel can do the same
+//! (`tc netem`), but many kernels are built without it. All kernels have tap devices, and a wire can also single out
+//! one peer.
 
 use std::{
     collections::BTreeMap,
@@ -27,12 +28,12 @@ use tappers::{Interface, Tap};
 
 use super::weather::Weather;
 
-/// The longest frame.
+/// Maximum length of a frame.
 const FRAME: usize = 1600;
-/// How many frames may be under way in one direction; more are lost.
+/// Maximum number of frames in flight in one direction; further frames are lost.
 const UNDER_WAY: usize = 10_000;
 
-/// A running wire; its devices go when it is dropped.
+/// A running wire. Its devices are removed when it is dropped.
 #[derive(Debug)]
 pub(super) struct Wire {
     names: [String; 2],
@@ -40,7 +41,7 @@ pub(super) struct Wire {
     thread: Option<JoinHandle<[Tally; 2]>>,
 }
 
-/// What happened to the frames of one direction.
+/// Frame counters of one direction.
 #[derive(Debug, Default)]
 struct Tally {
     came: u64,
@@ -50,8 +51,8 @@ struct Tally {
 }
 
 impl Wire {
-    /// Makes tap devices of these names in the namespace, and carries frames from the first to the second in the first
-    /// weather, and back in the second.
+    /// Creates tap devices with these names in the namespace. Carries frames from the first to the second under the
+    /// first `Weather`, and back under the second.
     pub(super) fn start(namespace: &str, names: [String; 2], weather: [Weather; 2]) -> Self {
         let path = Path::new("/var/run/netns").join(namespace);
         let file = File::open(&path).unwrap_or_else(|why| panic!("{}: {why}", path.display()));
@@ -97,7 +98,7 @@ fn carry([near, far]: &[Tap; 2], [out, back]: [Weather; 2], stopped: &PipeReader
             PollFd::from_borrowed_fd(near.as_fd(), PollFlags::IN),
             PollFd::from_borrowed_fd(far.as_fd(), PollFlags::IN),
         ];
-        // A signal may end it early: then it is called again.
+        // A signal may end the poll early; the loop then polls again.
         let _ = poll(&mut ready, pause.as_ref());
         if !ready[0].revents().is_empty() {
             return ways.map(|way| way.tally);
@@ -106,7 +107,7 @@ fn carry([near, far]: &[Tap; 2], [out, back]: [Weather; 2], stopped: &PipeReader
     }
 }
 
-/// One direction, with the frames under way by the time at which they arrive, the order in which they came and the copy.
+/// One direction of a wire. Frames in flight are keyed by arrival time, order of receipt and copy number.
 struct Way<'a> {
     from: &'a Tap,
     to: &'a Tap,
@@ -114,7 +115,7 @@ struct Way<'a> {
     random: Rng,
     frames: BTreeMap<(Instant, u64, usize), Vec<u8>>,
     tally: Tally,
-    /// When the last of those that do not overtake arrives.
+    /// Arrival time of the last frame that does not overtake.
     last: Option<Instant>,
 }
 
@@ -128,14 +129,14 @@ impl<'a> Way<'a> {
         self.frames.first_key_value().map(|((due, ..), _)| *due)
     }
 
-    /// Takes in what has come, and hands on what has arrived.
+    /// Receives new frames, and delivers the frames that are due.
     fn go_on(&mut self) {
         let mut frame = [0; FRAME];
         while let Ok(length) = self.from.recv(&mut frame) {
             self.enter(&frame[..length]);
         }
         while let Some(first) = self.frames.first_entry().filter(|first| first.key().0 <= Instant::now()) {
-            // A device that is down takes nothing: then it is lost.
+            // If the device is down, the frame is lost.
             let _ = self.to.send(&first.remove());
         }
     }

@@ -1,4 +1,4 @@
-//! The rules for what one stream says.
+//! Checks the messages of one event stream against the rules.
 
 use std::collections::BTreeSet;
 
@@ -7,7 +7,7 @@ use quorate::v1::{self, SnapshotReason, ViewState};
 use super::tape::{Entry, Said, Tape};
 use crate::views::{History, Id, id_of, members_of, names_of};
 
-/// What is wrong with a tape, given everything that all agents know at its end.
+/// Returns the rule violations of a tape, given the history that all agents know at its end.
 pub(super) fn check(tape: &Tape, history: &History, may_drop: bool) -> Vec<String> {
     let mut reader = Reader::new(history);
     for entry in &tape.entries {
@@ -24,7 +24,7 @@ pub(super) fn check(tape: &Tape, history: &History, may_drop: bool) -> Vec<Strin
     problems
 }
 
-/// All views that lead to these, and they themselves.
+/// Returns the views `tips` and all their ancestors.
 pub(super) fn closure<'a>(history: &History, tips: impl IntoIterator<Item = &'a Id>) -> BTreeSet<Id> {
     let mut open: Vec<Id> = tips.into_iter().cloned().collect();
     let mut known = BTreeSet::new();
@@ -37,17 +37,17 @@ pub(super) fn closure<'a>(history: &History, tips: impl IntoIterator<Item = &'a 
     known
 }
 
-/// A reader of a stream who believes what it says, and finds out when that does not fit.
+/// Model of a stream's reader: applies each message, and records inconsistencies.
 #[derive(Debug)]
 struct Reader<'a> {
     history: &'a History,
-    /// What was told, or lies before the snapshot the reader began with.
+    /// Views that the stream reported, or that precede the reader's first snapshot.
     seen: BTreeSet<Id>,
-    /// The view the answering agent is in; none when that is not known.
+    /// Current view of the responding agent; `None` when unknown.
     installed: Option<Id>,
     /// Whether the agent has said that it left that view.
     left: bool,
-    /// Whether all that was missed while not connected has been told.
+    /// Whether the stream has replayed everything that the reader missed while disconnected.
     live: bool,
     drops: usize,
     problems: Vec<String>,
@@ -91,7 +91,7 @@ impl<'a> Reader<'a> {
         self.left = matches!(state, ViewState::Transition | ViewState::Forming);
     }
 
-    /// The snapshot repeats where the reader was.
+    /// Handles the snapshot of a resumed stream, which must repeat a view that the reader has seen.
     fn resumed(&mut self, view: Option<&v1::View>) {
         if let Some(id) = view.map(id_of).filter(|id| !self.seen.contains(id)) {
             self.problems.push(format!("E1: it resumes at {id:?}, of which it never told"));

@@ -1,4 +1,5 @@
-//! Every cursor of a tape leads on, on every running agent, with exactly what the tape had not told by then (E1).
+//! Checks that every cursor of a tape resumes on every running agent, with exactly the events that the tape lacked at
+//! that point (E1).
 
 use std::collections::BTreeSet;
 
@@ -14,7 +15,8 @@ use crate::{
     views::{History, Id, id_of},
 };
 
-/// What is wrong with the cursors of a tape. Those before history was dropped may lead nowhere, and are left out.
+/// Returns the problems with the cursors of a tape. Skips the cursors from before history was dropped, which may not
+/// resume.
 pub(super) async fn check(name: &str, tape: &Tape, history: &History, cluster: &Cluster) -> Vec<String> {
     let mut problems = Vec::new();
     for (cursor, seen) in points(tape, history) {
@@ -28,7 +30,7 @@ pub(super) async fn check(name: &str, tape: &Tape, history: &History, cluster: &
     problems
 }
 
-/// Each different cursor of the tape with what had been seen by then.
+/// Returns each distinct cursor of the tape, with the views seen up to it.
 fn points(tape: &Tape, history: &History) -> Vec<(String, BTreeSet<Id>)> {
     let mut points: Vec<(String, BTreeSet<Id>)> = Vec::new();
     let mut seen = BTreeSet::new();

@@ -1,4 +1,4 @@
-//! Event streams, written down across everything that happens, and checked at the end (E1, V2, V3, V4).
+//! Records event streams throughout a test, and checks them at the end (E1, V2, V3, V4).
 //!
 //! [`tape`] is what one stream said, [`check`] the rules for one tape, [`cursors`] resumes from every cursor on every
 //! agent. Streams by the SDK fail over to other agents; a pinned one comes back to its own agent each time; a roaming one
@@ -49,13 +49,14 @@ struct Reader {
 }
 
 impl StreamChecker {
-    /// A stream of the SDK for each agent, which begins at that agent, named after it; all have begun.
+    /// Opens an SDK stream for each agent, which starts at that agent and is named after it. Waits until all streams
+    /// have begun.
     pub async fn follow(cluster: &Cluster) -> Self {
         let names: Vec<_> = cluster.agents().iter().map(Agent::name).collect();
         Self::follow_some(cluster, &names).await
     }
 
-    /// The same for these agents.
+    /// Like `follow`, for these agents only.
     pub async fn follow_some(cluster: &Cluster, names: &[&str]) -> Self {
         let mut checker = Self::default();
         for agent in cluster.agents().iter().filter(|agent| names.contains(&agent.name())) {
@@ -66,22 +67,23 @@ impl StreamChecker {
         checker
     }
 
-    /// Checks only what the streams told. For long runs: to resume from every cursor takes the square of their length.
+    /// Skips the check of the cursors. For long runs, because resuming from every cursor takes quadratic time.
     #[must_use]
     pub fn without_cursors(mut self) -> Self {
         self.skips_cursors = true;
         self
     }
 
-    /// One more, over a raw stub, of one agent alone: named "pinned " and its name. It has begun.
+    /// Adds a stream that stays with one agent, over a raw stub, and waits until it has begun. Its name is "pinned "
+    /// plus the agent's name.
     pub async fn pin(&mut self, agent: &Agent) {
         let api = format!("http://{}", agent.api());
         self.read(format!("pinned {}", agent.name()), |tape| pinned(api, tape));
         self.begun().await;
     }
 
-    /// One that goes from one of these agents to the next with its cursor, after every event: named "roaming". It has
-    /// begun.
+    /// Adds the stream "roaming", and waits until it has begun. After every event, it resumes with its cursor at the
+    /// next of these agents.
     pub async fn roam(&mut self, agents: impl IntoIterator<Item = &Agent>) {
         let apis = agents.into_iter().map(|agent| format!("http://{}", agent.api())).collect();
         self.read("roaming".to_owned(), |tape| roaming::read(apis, tape));
@@ -101,12 +103,12 @@ impl StreamChecker {
         }
     }
 
-    /// Waits until every stream has told that this view is stable.
+    /// Waits until every stream has reported this view as stable.
     pub async fn all_told(&self, view: &v1::View) {
         self.all_told_but(view, &[]).await;
     }
 
-    /// The same without these streams.
+    /// Like `all_told`, except for the streams in `without`.
     pub async fn all_told_but(&self, view: &v1::View, without: &[&str]) {
         let id = id_of(view);
         for (name, reader) in self.readers.iter().filter(|(name, _)| !without.contains(&name.as_str())) {
@@ -118,7 +120,7 @@ impl StreamChecker {
         }
     }
 
-    /// When each stream told of a view after `since` for which this holds, counted from then.
+    /// Returns, for each stream, the time from `since` until it reported a view for which `holds` is true.
     pub fn told_after(&self, since: Instant, holds: impl Fn(&v1::View) -> bool) -> BTreeMap<&str, Duration> {
         let readers = self.readers.iter();
         let found = readers.filter_map(|(name, reader)| {
@@ -128,21 +130,21 @@ impl StreamChecker {
         found.collect()
     }
 
-    /// The views this stream told of as events, in order.
+    /// Returns the views that this stream reported as events, in order.
     #[must_use]
     pub fn views_told(&self, name: &str) -> Vec<v1::View> {
         lock(&self.readers[name].tape).views().cloned().collect()
     }
 
-    /// All that this stream told so far, for people.
+    /// Formats the messages of this stream so far, for people.
     #[must_use]
     pub fn tape(&self, name: &str) -> String {
         lock(&self.readers[name].tape).to_string()
     }
 
-    /// Checks every stream: when all running agents are in one view, each must have told every view that any of them
-    /// knows, once, in order, and every cursor must lead on from there on every agent. Streams may say that history was
-    /// dropped only when `dropped` names them.
+    /// Checks every stream. When all running agents are in one view, each stream must have reported every view that any
+    /// agent knows, once and in order. Every cursor must resume on every agent. Only the streams in `dropped` may
+    /// report dropped history.
     ///
     /// # Panics
     /// With the stream that breaks a rule.
@@ -156,11 +158,11 @@ impl StreamChecker {
             }
             let now = cluster.agree_all().await;
             assert_ne!(now.id, view.id, "{}\nhistory: {:?}", problems.join("\n"), history.keys());
-            // The view changed meanwhile, so they were not compared at one moment.
+            // The view changed during the comparison, so try again.
         }
     }
 
-    /// Waits until every stream has told everything up to the view in which all running agents are.
+    /// Waits until every stream has reported everything up to the common view of all running agents.
     async fn up_to_date(&self, cluster: &Cluster) -> v1::View {
         wait_for("all streams to tell of the view of all agents", 2 * LIMIT, async || {
             let view = cluster.agreed(&cluster.running()).await?;
@@ -203,7 +205,7 @@ fn lock(tape: &Shared) -> MutexGuard<'_, Tape> {
     tape.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Reads a watch of the SDK, which goes on by itself.
+/// Reads a watch of the SDK, which reconnects by itself.
 async fn watch(client: Client, tape: Shared) {
     let mut watch = client.watch_events(EventWatchOptions::new()).expect("good options");
     while let Some(message) = watch.next().await {
@@ -214,7 +216,7 @@ async fn watch(client: Client, tape: Shared) {
     }
 }
 
-/// Reads the stream of one agent again and again, each time after what came last.
+/// Reads the stream of one agent, and reopens it after the last cursor whenever it ends.
 async fn pinned(api: String, tape: Shared) {
     loop {
         let why = one_stream(&api, &tape).await.err().map_or_else(|| "it was ended".to_owned(), |why| why.to_string());

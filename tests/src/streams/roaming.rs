@@ -1,4 +1,4 @@
-//! A reader that stays with no agent: after every event that is new it goes on at the next one with its cursor.
+//! A roaming stream reader: after every new event, it resumes with its cursor at the next agent.
 
 use quorate::v1::{WatchEventsRequest, event::Kind, watch_events_response::Message};
 use quorate_proto::v1::event_service_client::EventServiceClient;
@@ -6,7 +6,7 @@ use tokio::time::sleep;
 
 use super::{AGAIN, Shared, lock};
 
-/// Reads for ever, one event here and the next there. Agents that do not answer are passed over.
+/// Reads forever, each event at another agent. Skips agents that do not respond.
 pub(super) async fn read(apis: Vec<String>, tape: Shared) {
     for api in apis.iter().cycle() {
         if let Err(why) = until_event(api, &tape).await {
@@ -16,7 +16,7 @@ pub(super) async fn read(apis: Vec<String>, tape: Shared) {
     }
 }
 
-/// Reads on until something new is told: a view, or what happens after the agent has told of all that is in force.
+/// Reads until a new event arrives: a view, or any event after the first bookmark.
 async fn until_event(api: &str, tape: &Shared) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
     let mut client = EventServiceClient::connect(api.to_owned()).await?;
     let cursor = lock(tape).cursor().to_owned();

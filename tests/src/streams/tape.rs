@@ -1,4 +1,4 @@
-//! What one stream said, in order, with the time each message came and the agent it came from.
+//! Recording of one event stream: its messages in order, each with its arrival time and its agent.
 
 use std::{fmt, time::Instant};
 
@@ -6,7 +6,7 @@ use quorate::v1::{self, SnapshotReason, ViewState, event::Kind, watch_events_res
 
 use crate::views::{Id, id_of, names_of};
 
-/// What one stream said.
+/// Recording of one stream.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Tape {
     pub(super) entries: Vec<Entry>,
@@ -15,13 +15,13 @@ pub(super) struct Tape {
 /// One message, or the end of a connection.
 #[derive(Debug, Clone)]
 pub(super) struct Entry {
-    /// When it came.
+    /// Arrival time.
     pub(super) at: Instant,
     /// The agent it came from; empty for the end of a connection.
     pub(super) from: String,
-    /// Resumes after it; empty for the end of a connection.
+    /// Cursor that resumes after this entry; empty for the end of a connection.
     pub(super) cursor: String,
-    /// What it said.
+    /// Content of the entry.
     pub(super) said: Said,
 }
 
@@ -36,7 +36,7 @@ pub(super) enum Said {
 }
 
 impl Tape {
-    /// Takes note of a message.
+    /// Records a message.
     pub(super) fn message(&mut self, message: v1::WatchEventsResponse) {
         let from = message.header.map(|header| header.node_name).unwrap_or_default();
         let said = match message.message {
@@ -60,7 +60,7 @@ impl Tape {
         self.entries.push(Entry { at: Instant::now(), from, cursor: message.cursor, said });
     }
 
-    /// Takes note of the end of a connection; of several in a row only the first.
+    /// Records the end of a connection, unless the previous entry is also an end.
     pub(super) fn ended(&mut self, why: String) {
         if !matches!(self.entries.last(), None | Some(Entry { said: Said::Ended(_), .. })) {
             let (from, cursor) = (String::new(), String::new());
@@ -68,18 +68,18 @@ impl Tape {
         }
     }
 
-    /// Whether anything came.
+    /// Whether any message has arrived.
     pub(super) fn has_begun(&self) -> bool {
         !self.entries.is_empty()
     }
 
-    /// The cursor to go on after; empty at first.
+    /// Returns the cursor to resume from; empty at first.
     pub(super) fn cursor(&self) -> &str {
         let cursors = self.entries.iter().rev().map(|entry| entry.cursor.as_str());
         cursors.into_iter().find(|cursor| !cursor.is_empty()).unwrap_or_default()
     }
 
-    /// The views told as events.
+    /// Returns the views that were reported as events.
     pub(super) fn views(&self) -> impl Iterator<Item = &v1::View> {
         self.entries.iter().filter_map(|entry| match &entry.said {
             Said::View(view) => Some(view),
@@ -87,18 +87,18 @@ impl Tape {
         })
     }
 
-    /// Whether this view was told to be stable.
+    /// Whether this view was reported as stable.
     pub(super) fn has_stable(&self, id: &Id) -> bool {
         self.entries.iter().any(|entry| entry.said.is_stable(id))
     }
 
-    /// Whether the last view told is this one, and told to be stable.
+    /// Whether the last reported view is this view, and was reported as stable.
     pub(super) fn ends_stable_with(&self, id: &Id) -> bool {
         let last = self.entries.iter().rev().find(|entry| !matches!(entry.said, Said::Bookmark));
         last.is_some_and(|entry| entry.said.is_stable(id))
     }
 
-    /// When the first view after `since` was told for which this holds.
+    /// Returns the arrival time of the first view after `since` for which `holds` is true.
     pub(super) fn told_at(&self, since: Instant, holds: impl Fn(&v1::View) -> bool) -> Option<Instant> {
         let later = self.entries.iter().filter(|entry| entry.at >= since);
         later.into_iter().find(|entry| matches!(&entry.said, Said::View(view) if holds(view))).map(|entry| entry.at)

@@ -1,4 +1,4 @@
-//! The rules bite: each test makes one change to a tape that is good, and says what is found.
+//! Tests of the stream rules: each test makes one change to a valid tape, and checks the reported problem.
 
 use quorate::v1::{self, SnapshotReason, ViewState};
 
@@ -52,7 +52,7 @@ fn left(view: &v1::View) -> Said {
     Said::Started { left: Some(id_of(view)) }
 }
 
-/// What a reader of n1 is to be told.
+/// The valid messages for a reader of n1.
 fn good() -> Vec<Said> {
     vec![
         start(),

@@ -1,4 +1,4 @@
-//! The history says who did what, and who was refused.
+//! Tests of the audit history: it records each account's actions and refusals.
 
 use quorate::{EventWatchOptions, v1};
 use quorate_tests::{Cli, wait_until, web::http};

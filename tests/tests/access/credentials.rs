@@ -1,4 +1,4 @@
-//! The life of access keys (A16), and what no restore or flood takes away (A15).
+//! Tests of the lifecycle of access keys (A16), and of the access that survives any restore or flood (A15).
 
 use std::{fs, os::unix::fs::MetadataExt, time::Duration};
 
@@ -21,7 +21,7 @@ async fn a16_expiry_of_a_key_in_use_is_in_status_log_and_metrics() {
     let n1 = cluster.agent("n1");
     let secret = root(n1).create_access_key("bob", Duration::from_secs(40)).await.unwrap().secret;
     let (bob, words) = (with_key(n1, &secret), format!("the access key {} of account bob expires", key_id(&secret)));
-    // The account has a later key, and only the renewals of a session use this one.
+    // The account gets a newer key. Only the renewals of a session use the expiring key.
     key(n1, "bob").await;
     let _session = bob.open_session(SessionOptions::new().ttl(Duration::from_secs(6))).await.unwrap();
     wait_for("the announcement", LIMIT, async || {

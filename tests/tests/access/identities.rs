@@ -1,4 +1,4 @@
-//! One client of each kind is allowed and refused.
+//! Tests of client identities: for each kind of client, an allowed call and a refused call.
 
 use std::{process::Command, time::Duration};
 

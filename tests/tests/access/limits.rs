@@ -1,4 +1,4 @@
-//! One account cannot exhaust the cluster.
+//! Tests that one account cannot exhaust the cluster.
 
 use quorate::{Attempt, Client, Error, Reason::LimitReached, Safety, SessionOptions, v1};
 use quorate_tests::{Cli, wait_until};

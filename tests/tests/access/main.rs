@@ -1,4 +1,4 @@
-//! Access control with real agents.
+//! System tests of access control, with real agents.
 
 #![allow(clippy::unwrap_used)]
 

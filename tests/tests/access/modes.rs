@@ -1,4 +1,4 @@
-//! From `open` to `enforced`, and back.
+//! Tests of the access modes: from `open` to `enforced`, and back.
 
 use std::{collections::BTreeSet, time::Duration};
 

@@ -1,4 +1,4 @@
-//! Who may define and control services, and what services may do.
+//! Tests of the rights to define and control services, and of the rights of services.
 
 use std::{fs, os::unix::fs::MetadataExt};
 

@@ -1,4 +1,4 @@
-//! A call between sites must pass the rules of its site and those of the cluster of clusters.
+//! Tests that a call between sites must pass the rules of both its site and the cluster of clusters.
 
 use quorate::{Client, NameWatchOptions, Reason, v1};
 use quorate_tests::{
@@ -13,7 +13,7 @@ use crate::support::*;
 async fn both_levels_decide() {
     let sites = Sites::form(&[("berlin", 2), ("paris", 1)]).await;
     let berlin = sites.site("berlin");
-    // This agent passes calls on to the one that represents the site.
+    // This agent forwards calls to the agent that represents the site.
     let agent = berlin.agent(berlin.others(&berlin.holder().await)[0]);
     apply(agent, RULES).await;
     enforce(&root(agent)).await;

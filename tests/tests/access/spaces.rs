@@ -1,4 +1,4 @@
-//! Spaces hide and protect their paths, whatever happens to rules, owners and agents.
+//! Tests that spaces hide and protect their paths, across changes of rules, owners and agents.
 
 use std::{
     fs,
@@ -15,7 +15,7 @@ use quorate_tests::{Plan, services::millis, wait_until, web::grpc_web};
 
 use crate::support::*;
 
-/// A session with a name, a lock, a barrier and values at paths that begin so.
+/// Opens a session, and creates a name, a lock, a barrier and values under `prefix`.
 async fn fill(client: &Client, prefix: &str) -> quorate::Session {
     let session = client.open_session(SessionOptions::new().label(prefix).ttl(Duration::from_secs(60))).await.unwrap();
     let plan = v1::BarrierPlan { parties: Some(v1::barrier_plan::Parties::Count(1)), ..<_>::default() };
@@ -215,7 +215,7 @@ async fn a7_a_holder_keeps_its_lock_until_it_releases_it_or_its_time_is_over() {
     let (promised, begun) = (Duration::try_from(extended.valid_for.unwrap()).unwrap(), Instant::now());
     apply(n1, "").await;
     wait_until("the session of the removed account runs out", async || next.acquire(claim("db/b")).await.is_ok()).await;
-    // The message may have waited for a part of the time between two renewals.
+    // The message may have been delayed by part of the interval between two renewals.
     assert!(begun.elapsed() > promised / 2, "free after {:?} of {promised:?}", begun.elapsed());
 }
 

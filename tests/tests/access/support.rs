@@ -1,4 +1,4 @@
-//! Clusters with rules, and clients of their accounts.
+//! Helpers of the access tests: clusters with rules, and clients of their accounts.
 
 use std::{fmt::Debug, fs, os::unix::fs::PermissionsExt, time::Duration};
 
@@ -22,7 +22,7 @@ pub async fn form(mut plan: Plan) -> Cluster {
     cluster
 }
 
-/// A cluster of so many agents that enforces these rules. Only `n1` to `n3` vote.
+/// Starts a cluster of `size` agents that enforces these rules. Only `n1` to `n3` vote.
 pub async fn enforced(size: usize, rules: &str) -> Cluster {
     let mut plan = Plan::new(size).flags(&[&format!("--bootstrap-expect={}", size.min(3))]);
     plan.specs().iter_mut().skip(3).for_each(|spec| spec.flags.push("--vote=never".into()));
@@ -53,7 +53,7 @@ pub fn options(endpoint: &str) -> ClientOptions {
     ClientOptions::new([endpoint]).call_timeout(LIMIT).rounds(20)
 }
 
-/// Root on the agent's socket.
+/// Returns a client that calls as root on the agent's socket.
 pub fn root(agent: &Agent) -> Client {
     Client::new(options(&agent.socket())).unwrap()
 }
@@ -91,7 +91,7 @@ pub fn denied<T: Debug>(result: Result<T, Error>) -> String {
     fails(result, Reason::AccessDenied)
 }
 
-/// The messages of a watch as text, up to the first one that contains `word`; or the error that ends the watch before.
+/// Returns the messages of a watch as text, up to the first that contains `word`. Fails if the watch ends earlier.
 pub async fn until<T: Debug>(watch: &mut Watch<T>, word: &str) -> Result<String, Error> {
     let mut all = String::new();
     let read = async {

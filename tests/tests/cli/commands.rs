@@ -1,4 +1,4 @@
-//! The command line client against a real cluster: every command, its JSON and its exit codes.
+//! Tests of the command line client against a real cluster: every command, its JSON and its exit codes.
 
 use std::collections::BTreeSet;
 
@@ -48,7 +48,7 @@ async fn every_question_has_an_answer() {
         assert_eq!(node["link"].is_null(), node["node_name"] == "n1");
     }
 
-    // Two who were let in by the third one may not have met yet.
+    // Two nodes that the third admitted may have no link to each other yet.
     wait_for("good links of n2 to both", LIMIT, async || {
         let links = cluster.cli(&["n2"]).json(&["links"]).await;
         let all = links["links"].as_array().unwrap();
@@ -64,7 +64,7 @@ async fn every_question_has_an_answer() {
 
 #[tokio::test]
 async fn an_agent_describes_itself() {
-    // As it is by default.
+    // Default settings.
     let cluster = Plan::new(1).form().await;
     let (agent, cli) = (cluster.agent("n1"), cluster.cli(&["n1"]));
     // On a busy machine its timers may have been late.
@@ -114,7 +114,7 @@ async fn events_are_followed_over_a_crash_and_a_return() {
     }
     assert_eq!(told, history, "following begins with the history");
 
-    // The agent that is followed dies: it goes on at another, and tells of the death.
+    // The followed agent dies: the command continues at another agent, and reports the death.
     cluster.agent_mut("n1").kill_dash_nine();
     let without = cluster.agree_all().await;
     told.push(follow.next().await);
@@ -129,8 +129,8 @@ async fn events_are_followed_over_a_crash_and_a_return() {
     assert_eq!(follow.interrupt().await, Some(0));
     assert!(told.iter().all(|event| event["kind"] == "view"), "E1, without a gap: {told:?}");
 
-    // The same as what is listed now, and from any cursor on. (Views of two sides that met have no order among each
-    // other, so it is compared as sets, after looking for duplicates.)
+    // The followed events equal the current list, also from any cursor on. (Views of two merged sides have no order
+    // among each other, so the events are compared as sets, after a check for duplicates.)
     let listed = cluster.cli(&["n2"]).json_lines(&["events"]).await;
     assert_eq!(told.len(), listed.len(), "{told:?}");
     assert_eq!(ids(&told), ids(&listed));
@@ -189,7 +189,7 @@ async fn exit_codes_are_as_documented() {
         assert_eq!(output.code, code, "{args:?}: {output:?}");
         assert!(output.stdout.is_empty() && !output.stderr.is_empty(), "{args:?}: {output:?}");
     }
-    // One endpoint that answers is enough, and the one that does not is named.
+    // One responding endpoint is enough, and the output names the dead endpoint.
     let dead = format!("127.0.0.1:{}", free_port("127.0.0.1"));
     let both = Cli::new([dead.as_str(), cluster.agent("n1").api()]);
     let status = both.json(&["status"]).await;

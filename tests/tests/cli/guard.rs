@@ -1,4 +1,4 @@
-//! A command does not outlast its grant when `quorate` or its guard is paused or killed.
+//! Tests that a command does not outlast its grant when `quorate` or its guard is paused or killed.
 
 use std::{fs, process::Command};
 

@@ -1,4 +1,4 @@
-//! What scripts hold by the command line client: locks, elections, names and places at barriers.
+//! Tests of the CLI commands with which scripts hold locks, elections, names and places at barriers.
 
 use std::{
     fs,
@@ -19,7 +19,7 @@ async fn cluster() -> Cluster {
     cluster
 }
 
-/// Runs a command beside the test.
+/// Runs a command in the background.
 pub fn start(cli: &Cli, args: &[&str]) -> JoinHandle<Output> {
     let (cli, args) = (cli.clone(), args.iter().map(ToString::to_string).collect::<Vec<_>>());
     tokio::spawn(async move { cli.run(&args.iter().map(String::as_str).collect::<Vec<_>>()).await })
@@ -75,12 +75,12 @@ async fn s1_a_command_is_stopped_before_anybody_else_has_its_lock() {
     let folder = tempfile::tempdir().unwrap();
     let file = |name: &str| folder.path().join(name).display().to_string();
     let (ready, asked) = (file("ready"), file("asked"));
-    // It lets itself be asked, and does not go.
+    // The command records SIGTERM, but does not exit.
     let script = format!("trap 'echo >{asked}' TERM; echo >{ready}; while :; do sleep 0.1; done");
     let running = start(&cli, &["lock", "a", "--ttl", "8s", "--", "sh", "-c", &script]);
     wait_until("it runs", async || Path::new(&ready).exists()).await;
 
-    // One agent less does no harm.
+    // The loss of one agent does no harm.
     cluster.agent_mut("n1").kill_dash_nine();
     let killed = Instant::now();
     let others = cluster.cli(&["n2", "n3"]);
@@ -91,7 +91,7 @@ async fn s1_a_command_is_stopped_before_anybody_else_has_its_lock() {
     .await;
     assert!(!Path::new(&asked).exists() && !running.is_finished());
 
-    // With none there is nobody to keep the session alive.
+    // Without a responding agent, the session cannot be kept alive.
     for name in ["n2", "n3"] {
         cluster.agent(name).sigstop();
     }
@@ -102,13 +102,13 @@ async fn s1_a_command_is_stopped_before_anybody_else_has_its_lock() {
     cluster.agents().iter().filter(|agent| agent.is_running()).for_each(Agent::sigcont);
 }
 
-/// Whatever ends it, nothing that its command has started goes on beside the next holder.
+/// Whichever signal ends `quorate`, no process of its command runs beside the next holder.
 #[tokio::test]
 async fn s1_a_lock_leaves_no_process_behind() {
     let cluster = cluster().await;
     let cli = cluster.cli(&ALL);
     let folder = tempfile::tempdir().unwrap();
-    // The shell waits for a child of its own, which does not hear of what the shell is told.
+    // The shell waits for its own child, which does not get the shell's signals.
     let left = |number: usize| folder.path().join(number.to_string());
     for (number, signal) in ["TERM", "QUIT", "USR1", "KILL"].into_iter().enumerate() {
         let file = left(number).display().to_string();
@@ -120,7 +120,7 @@ async fn s1_a_lock_leaves_no_process_behind() {
         let of = sessions["sessions"].as_array().unwrap().iter().find(|one| one["session_id"] == *session).unwrap();
         let pid = of["label"].as_str().unwrap().trim_start_matches("quorate ").to_owned();
         assert!(Command::new("sh").args(["-c", &format!("kill -{signal} {pid}")]).status().unwrap().success());
-        // Killed by the signal, or not.
+        // `quorate` may or may not have been killed by the signal.
         let _ = running.await;
         let child = fs::read_to_string(left(number)).unwrap();
         let stat = format!("/proc/{}/stat", child.trim());
@@ -162,7 +162,7 @@ async fn waiting_covers_everything_that_takes_time() {
     let next = start(&cli, &["bind", "web", "2", "--wait", "1m", "--", "echo", "bound"]);
     assert_eq!(web.interrupt().await, Some(0));
     assert_eq!(next.await.unwrap().stdout, "bound\n");
-    // No agent is there yet.
+    // No agent runs yet.
     cluster.agent_mut("n1").kill_dash_nine();
     let early = start(&cli, &["lock", "early", "--wait", "1m", "--", "echo", "held"]);
     cluster.agent_mut("n1").restart();
@@ -282,7 +282,7 @@ async fn b1_scripts_meet_at_a_barrier() {
     let missing = ["barrier", "enter", "ready", "--count", "2", "--stays-open", "--wait", "300ms"];
     assert_eq!(cli.run(&missing).await.code, 8, "it waits again");
 
-    // A worker dies without a word and comes again: it is one of two, not both.
+    // A worker dies silently and returns: it counts as one of the two participants, not as both.
     let worker = ["barrier", "enter", "round", "--count", "2", "--participant", "w1"];
     let mut died = cli.start(&worker);
     wait_until("it is there", async || cli.run(&["barrier", "show", "round"]).await.code == 0).await;

@@ -1,4 +1,4 @@
-//! `quorate service logs`, and what `service why` shows of it.
+//! Tests of `quorate service logs`, and of the output that `service why` shows.
 
 use std::{fs, os::unix::fs::PermissionsExt};
 
@@ -39,7 +39,7 @@ placement = { preferred = ["n1"] }
     let seen = cluster.agent("n3").client().service_output(request("talk", Vec::new())).await.unwrap();
 
     cli.stdout(&["service", "move", "talk", "n2", "--wait=60s"]).await;
-    // A reader goes on from there at another agent, and gets what another node prints.
+    // A reader resumes at another agent, and gets the output of another node.
     let mut after = seen.next;
     let mut more = Vec::new();
     while more.len() < 2 {
@@ -67,7 +67,7 @@ fn request(service: &str, after: Vec<u8>) -> ReadServiceOutputRequest {
     ReadServiceOutputRequest { service: service.to_owned(), after, wait, ..Default::default() }
 }
 
-/// Without quorum nothing is known of services, but what they have printed is: then it is needed most.
+/// Without quorum the status of services is unknown, but their output stays available. It is needed most at that time.
 #[tokio::test]
 async fn output_needs_no_quorum() {
     let mut cluster = Plan::new(3).quorate().flags(&PATIENT).form().await;
@@ -83,7 +83,7 @@ async fn output_needs_no_quorum() {
     assert!(cli.stdout(&["service", "logs", "talk"]).await.contains("here"));
 }
 
-/// `why` has what an operator looks for next: which check fails and how, and what the service printed.
+/// `why` shows what an operator needs next: which check fails and how, and the service's output.
 #[tokio::test]
 async fn why_shows_the_failing_check_and_the_last_lines() {
     let cluster = Plan::new(1).quorate().form().await;
@@ -103,7 +103,7 @@ async fn why_shows_the_failing_check_and_the_last_lines() {
     assert!(why.stdout.contains("It printed last:") && why.stdout.contains("no such file: deaf.conf"), "{why:?}");
 }
 
-/// Of units the journal is asked, by the tool that comes with it.
+/// The output of units comes from the journal, through `journalctl`.
 #[tokio::test]
 async fn what_units_print_comes_from_the_journal() {
     let folder = tempfile::tempdir().unwrap();

@@ -1,4 +1,4 @@
-//! The command line client against real clusters.
+//! System tests of the command line client, against real clusters.
 
 #![allow(clippy::unwrap_used)]
 

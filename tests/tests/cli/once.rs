@@ -1,4 +1,4 @@
-//! `quorate once`.
+//! Tests of `quorate once`.
 
 use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
@@ -91,7 +91,7 @@ async fn success_is_recorded_after_the_marker_was_rewritten() {
     let script = format!("touch {}; until [ -e {} ]; do sleep 0.1; done", began.display(), done.display());
     let first = start(&cli, &job(&script));
     wait_until("the job runs", async || began.exists()).await;
-    // A machine that takes over does the same.
+    // Rewrite the marker, as a machine that takes over does.
     let due = cli.stdout(&["value", "get", "once/job/.pending"]).await;
     cli.stdout(&["value", "put", "once/job/.pending", due.trim_end()]).await;
     std::fs::write(done, "").unwrap();
@@ -201,7 +201,7 @@ async fn success_is_recorded_after_an_outage_that_ends_the_session() {
     let (mut cluster, cli) = single().await;
     let first = start(&cli, &job(&format!("kill -9 {}", cluster.agent("n1").pid())));
     cluster.agent_mut("n1").exit().await;
-    // The length of the outage is the fault.
+    // This sleep is the outage under test.
     tokio::time::sleep(Duration::from_secs(8)).await;
     cluster.agent_mut("n1").restart();
     assert_eq!(first.await.unwrap().code, 0);
@@ -296,7 +296,7 @@ async fn job_runs_although_the_first_response_is_lost() {
     let ((cluster, _), release) = (single().await, Arc::new(Notify::new()));
     let args = [&["--timeout", "1s"], &job("echo ran")[..]].concat();
     let job = start(&lossy_proxy(cluster.agent("n1").api(), release.clone()).await, &args);
-    // The length of the outage is the fault.
+    // This sleep is the outage under test.
     tokio::time::sleep(Duration::from_secs(3)).await;
     release.notify_one();
     assert_eq!(job.await.unwrap().stdout, "ran\n");

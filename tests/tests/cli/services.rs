@@ -1,4 +1,4 @@
-//! `quorate service`, `recovery` and `drain` against a real cluster that runs real processes.
+//! Tests of `quorate service`, `recovery` and `drain` against a real cluster that runs real processes.
 
 use std::fs;
 
@@ -41,7 +41,7 @@ async fn cluster() -> Cluster {
     cluster
 }
 
-/// Applies TOML, and waits until all runs.
+/// Applies TOML, and waits until all services run.
 async fn apply(cli: &Cli, toml: &str) -> Value {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("services.toml");
@@ -78,7 +78,7 @@ async fn services_are_applied_run_and_are_exported_as_they_are() {
     let tree = cli.stdout(&["recovery"]).await;
     assert!(tree.contains("recovered") && tree.contains("level 1") && tree.contains("    web/1"), "{tree}");
 
-    // What is exported changes nothing when it is applied.
+    // Applying the exported definitions changes nothing.
     let folder = tempfile::tempdir().unwrap();
     for name in ["seed", "db", "web", "beacon"] {
         let toml = cli.stdout(&["service", "show", name, "--toml"]).await;
@@ -87,7 +87,7 @@ async fn services_are_applied_run_and_are_exported_as_they_are() {
     let again = cli.json(&["service", "apply", folder.path().to_str().unwrap(), "--prune", "--yes"]).await;
     assert_eq!((&again["applied"], &again["changes"]), (&false.into(), &Value::Array(Vec::new())), "{again}");
 
-    // A change is shown with its values, and faults are all told.
+    // A change is shown with its values, and all errors are reported.
     let web = folder.path().join("web.toml");
     fs::write(&web, fs::read_to_string(&web).unwrap().replace("instances = 2", "instances = 1")).unwrap();
     let plan = cli.stdout(&["service", "apply", web.to_str().unwrap(), "--dry-run"]).await;
@@ -193,7 +193,8 @@ async fn recovery_is_watched_over_a_crash() {
     assert_eq!(watch.interrupt().await, Some(0));
 }
 
-/// As much as the API takes at once, and more than standard clients take in one answer.
+/// The definitions are as large as the API accepts in one request, and larger than standard clients accept in one
+/// response.
 #[tokio::test]
 async fn many_large_definitions_are_applied_at_once_and_listed() {
     let cluster = cluster().await;

@@ -1,4 +1,4 @@
-//! `quorate status` about clusters that are not as they should be.
+//! Tests of `quorate status` on unhealthy clusters.
 
 use quorate_tests::{Cli, LIMIT, Plan, free_port, services::PATIENT, wait_for};
 use serde_json::Value;

@@ -1,4 +1,4 @@
-//! What operators do when a lock is stuck.
+//! Tests of the operator commands for a stuck lock.
 
 use serde_json::Value;
 
@@ -18,12 +18,12 @@ async fn an_operator_frees_a_lock_whose_program_is_stuck() {
     assert_eq!(unasked.code, 2, "there is nobody to ask");
     let freed = cli.json(&["free", "job", "--yes"]).await;
     assert_eq!(freed["ended_session_ids"].as_array().map(Vec::len), Some(1), "{freed}");
-    // Its program is told, and stops its command, before anybody else can have the lock.
+    // The holder is notified, and stops its command, before another client can get the lock.
     assert!(freed["reserved_seconds"].as_f64().is_some_and(|left| left > 0.0 && left <= 31.0), "{freed}");
     assert_eq!(stuck.wait().await.unwrap().code(), Some(9));
     let shown = cli.stdout(&["lock", "job", "--show"]).await;
     assert!(shown.contains("reserved"), "{shown}");
-    // It has surely ended.
+    // The holder has certainly ended.
     let freed = cli.json(&["free", "job", "--yes"]).await;
     assert_eq!(freed["reserved_seconds"], Value::Null, "{freed}");
     cli.stdout(&["lock", "job", "--no-wait", "--", "true"]).await;

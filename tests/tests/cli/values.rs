@@ -1,4 +1,4 @@
-//! `quorate value`: ranges, history, leases, watches, exports and fences.
+//! Tests of `quorate value`: ranges, history, leases, watches, exports and fences.
 
 use std::{fs, process::Command};
 

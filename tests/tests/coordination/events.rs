@@ -1,4 +1,4 @@
-//! One stream of all kinds of events, with one cursor, over agents that are killed (E1).
+//! Tests one stream of all kinds of events, with one cursor, while agents are killed (E1).
 
 use std::{
     collections::BTreeMap,
@@ -14,11 +14,11 @@ use quorate_proto::v1::{
 use quorate_tests::{Cluster, LIMIT, Plan, wait_for, wait_until};
 use tokio::{sync::watch, task::JoinHandle};
 
-/// What a reader was told of sessions, names and barriers.
+/// Events about sessions, names and barriers that a reader has received.
 #[derive(Debug, Default)]
 struct Told {
     cursor: String,
-    /// Why it was given snapshots.
+    /// Reasons of the snapshots that the reader received.
     snapshots: Vec<SnapshotReason>,
     /// Changes with their revisions, in short.
     changes: Vec<(u64, String)>,
@@ -57,7 +57,8 @@ impl Told {
     }
 }
 
-/// A reader that goes from agent to agent with its cursor, whatever becomes of them. It skips the `excluded` endpoint.
+/// Starts a reader that moves from agent to agent with its cursor, also when agents fail. It skips the `excluded`
+/// endpoint.
 fn read(endpoints: Vec<String>, excluded: watch::Receiver<Option<String>>) -> (Arc<Mutex<Told>>, JoinHandle<()>) {
     let told = Arc::new(Mutex::new(Told::default()));
     let shared = Arc::clone(&told);
@@ -71,7 +72,7 @@ fn read(endpoints: Vec<String>, excluded: watch::Receiver<Option<String>>) -> (A
             let request = WatchEventsRequest { cursor, ..<_>::default() };
             let Ok(answer) = client.watch_events(request).await else { continue };
             let mut stream = answer.into_inner();
-            // It moves on of its own will as well.
+            // The reader also moves on without a failure.
             for _ in 0..10 {
                 let Ok(Some(message)) = stream.message().await else { break };
                 let mut told = shared.lock().unwrap();
@@ -89,7 +90,8 @@ fn read(endpoints: Vec<String>, excluded: watch::Receiver<Option<String>>) -> (A
     (told, reader)
 }
 
-/// Opens, binds, locks, meets and ends, once around. Whatever the loss of an agent spoils is left undone.
+/// Runs one round: opens sessions, binds, locks, passes a barrier and ends the sessions. Ignores steps that fail by the
+/// loss of an agent.
 async fn live(cluster: &Cluster, round: u32) {
     let open = async |name: &str, ttl| {
         let client = Client::connect(cluster.endpoints(name)).await.ok()?;
@@ -103,11 +105,11 @@ async fn live(cluster: &Cluster, round: u32) {
     let (a, b) = tokio::join!(one.enter_barrier("gate", plan.clone()), two.enter_barrier("gate", plan));
     drop((a, b));
     let _ = one.close().await;
-    // The other one's end is not told by anybody: it expires.
+    // The second session is not closed, so it expires.
     drop(two);
 }
 
-/// Waits until these readers were told of something that is new now.
+/// Opens a new session, and waits until these readers have received that event.
 async fn caught_up(cluster: &Cluster, readers: &[&Arc<Mutex<Told>>]) {
     let client = Client::connect(cluster.endpoints("n1")).await.unwrap();
     let session = wait_for("a new session", LIMIT, async || client.open_session(SessionOptions::new()).await).await;
@@ -167,7 +169,7 @@ async fn e1_one_cursor_goes_through_views_sessions_names_and_barriers() {
         *counts.entry(change.split(' ').next().unwrap()).or_default() += 1;
     }
     println!("{} views, {counts:?}", first.views);
-    // Each once: what was opened is ended, what was bound is unbound.
+    // Each event comes once: every opened session has ended, and every bound name is unbound.
     let ended =
         [EndReason::Closed, EndReason::Expired].map(|reason| counts.get(reason.as_str_name()).copied().unwrap_or(0));
     assert_eq!(counts["opened"], ended[0] + ended[1] + 1, "{counts:?}");

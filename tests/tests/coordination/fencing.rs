@@ -1,5 +1,5 @@
-//! Why grants have tokens: holders of a lock that are stopped between looking and writing, beside a store that refuses tokens
-//! lower than it has seen, and one that does not look at them. The first loses nothing, the second does.
+//! Tests of fencing tokens. Lock holders are paused between a read and a write to two stores. One store refuses tokens
+//! lower than it has seen, and loses no write. The other ignores tokens, and loses writes.
 
 use std::{
     fs,
@@ -17,7 +17,7 @@ use tokio::{
 
 const ROUNDS: usize = 2;
 
-/// A counter that clients read, and write when they have added one.
+/// A counter that clients read, increment and write back.
 #[derive(Debug, Default)]
 struct Counter {
     value: u64,
@@ -76,14 +76,14 @@ async fn serve(socket: TcpStream, fenced: bool, counter: Arc<Mutex<Counter>>) {
     }
 }
 
-/// A program that holds the lock, reads both counters, and writes them when it is let.
+/// A program that holds the lock, reads both counters, and writes them when the test allows it.
 struct Holder {
     quorate: Child,
-    /// There when it has read: its process group, and the id of its guard process.
+    /// File that appears after the read. It holds the process group, and the id of the guard process.
     read: PathBuf,
-    /// When this is there it writes.
+    /// File that allows the write.
     go: PathBuf,
-    /// There when it has written.
+    /// File that appears after the write.
     written: PathBuf,
 }
 
@@ -119,7 +119,8 @@ impl Holder {
         kill_process_group(self.group(), Signal::STOP).unwrap();
     }
 
-    /// Goes on where it was stopped; what looks after its lock does not, or it would be ended first.
+    /// Resumes the command, and lets it write. The processes that supervise its lock stay paused, or they would end the
+    /// command first.
     async fn write(&self) {
         fs::write(&self.go, "").unwrap();
         kill_process_group(self.group(), Signal::CONT).unwrap();
@@ -156,7 +157,7 @@ async fn s1_a_store_that_looks_at_tokens_loses_nothing() {
         let mut slow = start("slow");
         slow.has_read().await;
         slow.stop();
-        // Its session is over before long, and the next one has the lock.
+        // The paused holder's session soon expires, and the next holder gets the lock.
         let mut quick = start("quick");
         quick.has_read().await;
         quick.write().await;

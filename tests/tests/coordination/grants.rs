@@ -1,4 +1,5 @@
-//! Sessions, names, locks, elections and barriers through agents that are killed: without the SDK, as any client could.
+//! Tests of sessions, names, locks, elections and barriers while agents are killed. They use raw stubs, as any client
+//! could.
 
 use std::time::{Duration, Instant};
 
@@ -18,7 +19,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Status, Streaming};
 use tonic_types::StatusExt;
 
-/// More than anything here takes.
+/// Timeout; longer than any step here takes.
 const LIMIT: Duration = Duration::from_secs(60);
 
 pub(crate) fn reason(status: &Status) -> String {
@@ -136,7 +137,7 @@ async fn s2_what_was_granted_survives_kill_dash_nine_of_whoever_leads() {
     };
     let refused = LockServiceClient::new(cluster.agent(&others[1]).channel()).acquire_lock(request).await;
     assert_eq!(reason(&refused.unwrap_err()), "NAME_HELD");
-    // Who comes back has the same state, told by a later epoch.
+    // The restarted agent has the same state, and reports it under a later epoch.
     cluster.agent_mut(&leader).restart();
     cluster.quorum_all().await;
     let request =
@@ -150,7 +151,7 @@ async fn s2_what_was_granted_survives_kill_dash_nine_of_whoever_leads() {
 #[tokio::test]
 async fn s1_after_a_loss_of_the_state_no_name_is_granted_before_all_lost_sessions_are_over() {
     let mut cluster = cluster(3).await;
-    // Its client is never heard of again, and so never told that it was lost.
+    // This session's client never calls again, so it never learns that the session was lost.
     let begun = Instant::now();
     let lost = open(cluster.agent("n1"), 10).await;
     let token = acquire(cluster.agent("n1"), &lost.session, "lock").await.unwrap();
@@ -159,7 +160,7 @@ async fn s1_after_a_loss_of_the_state_no_name_is_granted_before_all_lost_session
     all.iter().for_each(|name| cluster.agent_mut(name).restart());
     cluster.quorum_all().await;
     let next = open(cluster.agent("n2"), 10).await;
-    // At two agents, of which one will be killed at most.
+    // Keep the session alive at two agents, of which at most one will be killed.
     let _alive =
         (keep_alive(cluster.agent("n2"), &next.session).await, keep_alive(cluster.agent("n3"), &next.session).await);
     let request = AcquireLockRequest {
@@ -176,7 +177,7 @@ async fn s1_after_a_loss_of_the_state_no_name_is_granted_before_all_lost_session
     let bind = BindNameRequest { session: next.session.clone(), path: "service/a".into(), ..<_>::default() };
     let refused = NameServiceClient::new(cluster.agent("n3").channel()).bind_name(bind).await;
     assert_eq!(reason(&refused.unwrap_err()), "NAME_DELAYED");
-    // Who queues is served when it is over, although the one who leads has changed meanwhile.
+    // The queued client gets the lock when the wait is over, although the leader has changed meanwhile.
     let leader = cluster.holder().await;
     cluster.agent_mut(&leader).kill_dash_nine();
     let other = cluster.others(&leader)[0].to_owned();
@@ -207,7 +208,8 @@ async fn a_session_that_is_not_heard_of_expires_and_one_that_is_lives() {
     let _alive = keep_alive(cluster.agent("n3"), &alive.session).await;
     acquire(cluster.agent("n1"), &silent.session, "lock").await.unwrap();
     acquire(cluster.agent("n2"), &alive.session, "other").await.unwrap();
-    // It is granted when the silent one's time is over, and not before. What that one waits for, it is told why it does not get it.
+    // The lock is granted when the silent session expires, and not before. The silent session's own request fails with
+    // the reason.
     let (waited, granted) = tokio::join!(
         acquire(cluster.agent("n1"), &silent.session, "other"),
         acquire(cluster.agent("n2"), &alive.session, "lock")
@@ -226,7 +228,7 @@ async fn a_session_that_is_not_heard_of_expires_and_one_that_is_lives() {
     let get = GetSessionRequest { session_id: alive.session_id, require_quorum: false };
     let found = sessions.get_session(get).await.unwrap().into_inner().session.unwrap();
     assert_eq!((found.paths, found.label.as_str()), (vec!["lock".to_owned(), "other".to_owned()], "test"));
-    // A stream for a session that is over ends with the reason.
+    // A keep-alive stream for an ended session ends with the reason.
     let (_sender, signs) = mpsc::channel::<KeepAliveRequest>(1);
     _sender.send(KeepAliveRequest { session: silent.session.clone() }).await.unwrap();
     let mut answers = sessions.keep_alive(ReceiverStream::new(signs)).await.unwrap().into_inner();
@@ -238,7 +240,7 @@ async fn hold(agent: &Agent, path: &str) -> Streaming<HoldLockResponse> {
     LockServiceClient::new(agent.channel()).hold_lock(request).await.unwrap().into_inner()
 }
 
-/// The next message that tells more than that the lock is still held.
+/// Returns the next message that is more than a confirmation that the lock is still held.
 async fn told(stream: &mut Streaming<HoldLockResponse>) -> hold_lock_response::Message {
     loop {
         let message = timeout(LIMIT, stream.message()).await.expect("a message in time").unwrap().unwrap();
@@ -266,7 +268,7 @@ async fn a_call_without_a_session_holds_a_lock_for_as_long_as_it_lasts() {
     let second = again.token.unwrap();
     let first = held.token.unwrap();
     assert!((second.epoch, second.counter) > (first.epoch, first.counter));
-    // A session that is closed by somebody else tells its holder.
+    // When another client closes the session, the holder is notified.
     let session = open(cluster.agent("n1"), 60).await;
     let request = HoldLockRequest { session: session.session.clone(), claim: claim("mine"), ..<_>::default() };
     let mut locks = LockServiceClient::new(cluster.agent("n1").channel());
@@ -280,7 +282,7 @@ async fn a_call_without_a_session_holds_a_lock_for_as_long_as_it_lasts() {
     sessions.close_session(close).await.expect("closing is safe to repeat");
 }
 
-/// A client that gives up many calls at once keeps its connection, and what it holds there.
+/// A client that cancels many calls at once keeps its connection, and everything that it holds over that connection.
 #[tokio::test]
 async fn cancelled_calls_leave_a_connection_alone() {
     let cluster = cluster(1).await;
@@ -329,7 +331,7 @@ async fn b1_a_double_barrier_is_passed_and_left_together() {
     let mut barriers = BarrierServiceClient::new(cluster.agent("n2").channel());
     let barrier = barriers.get_barrier(get).await.unwrap().into_inner().barrier.unwrap();
     assert_eq!((barrier.generation, barrier.past.len()), (3, 2));
-    // One that waits for too many is told in time, without a session, too.
+    // A participant that waits for too many others gets an error at the deadline, also without a session.
     let plan = BarrierPlan { parties: Some(Parties::Count(2)), deadline: secs(1), ..BarrierPlan::default() };
     let enter = EnterBarrierRequest { path: "late".into(), plan: Some(plan), ..EnterBarrierRequest::default() };
     let broken = timeout(LIMIT, barriers.enter_barrier(enter)).await.expect("an answer in time").unwrap_err();

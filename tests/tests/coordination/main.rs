@@ -1,4 +1,4 @@
-//! Sessions, names, locks, elections, barriers and events of real agents.
+//! System tests of sessions, names, locks, elections, barriers and events, with real agents.
 
 #![allow(clippy::unwrap_used)]
 

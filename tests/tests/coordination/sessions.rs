@@ -1,4 +1,5 @@
-//! Sessions of the Rust SDK: kept alive at whichever agent answers, and lost by their holder's own clock first.
+//! Tests of the Rust SDK's sessions: they are kept alive at any responding agent, and the holder's own clock detects
+//! their loss first.
 
 use std::{
     sync::atomic::{AtomicUsize, Ordering},
@@ -14,7 +15,7 @@ use quorate_tests::{Cluster, LIMIT, Plan, wait_until};
 use tokio::time::timeout;
 
 const TTL: Duration = Duration::from_secs(5);
-/// The same while agents are killed: far longer than it takes until others answer.
+/// Time to live in tests that kill agents: far longer than the other agents need to respond.
 const LONG_TTL: Duration = Duration::from_secs(12);
 
 async fn cluster(size: usize) -> Cluster {
@@ -62,7 +63,7 @@ async fn a_session_is_taken_up_by_its_token_by_another_client() {
     let session = open(&cluster, "n1").await;
     let held = session.acquire(claim("a")).await.unwrap().token;
     let (id, token) = (session.id().to_owned(), session.token().to_owned());
-    // As when its program dies: it is kept alive no more, and not closed.
+    // As when its program dies: the session is neither kept alive nor closed.
     drop(session);
     let client = Client::connect(cluster.endpoints("n2")).await.unwrap();
     let session = client.resume_session(&token).await.unwrap();
@@ -87,7 +88,7 @@ async fn s1_its_holder_knows_first_that_it_is_over() {
     let (holder, waiter) = (open(&cluster, "n1").await, open(&cluster, "n2").await);
     let first = holder.acquire(claim("a")).await.unwrap().token;
     let lost = async {
-        // Nothing can be kept alive; time stands still for those who are frozen.
+        // With all agents frozen, no session can be kept alive, and the agents' time stands still.
         cluster.agents().iter().for_each(quorate_tests::Agent::sigstop);
         assert_eq!(holder.lost(Duration::ZERO).await, Loss::Silent);
         assert!(!holder.is_live());
@@ -205,13 +206,13 @@ async fn a_session_ends_with_the_process_that_it_is_tied_to() {
         let refused = client.open_session(SessionOptions::new().tied_to_process(nobody)).await.unwrap_err();
         assert_eq!(refused.reason(), Some(&Reason::BadRequest), "{refused}");
     }
-    // One that is closed leaves nothing behind at the process it was tied to.
+    // A closed session leaves nothing behind for the process that it was tied to.
     let mine = client.open_session(SessionOptions::new().tied_to_process(std::process::id())).await.unwrap();
     assert!(mine.is_live());
     mine.close().await.unwrap();
 }
 
-/// Tasks that share a session hold a lock one after the other, and who gives up waiting does not get it later.
+/// Tasks that share a session hold a lock one after the other. A task that stops waiting does not get the lock later.
 #[tokio::test]
 async fn a_lock_is_held_by_one_task_and_given_up_with_it() {
     let cluster = cluster(3).await;
@@ -259,7 +260,7 @@ async fn who_waits_leaves_an_agent_that_is_silent() {
     cluster.agent("n1").sigcont();
 }
 
-/// A silent agent has the request still, and carries it out when it goes on.
+/// A frozen agent still has the request, and executes it when it resumes.
 #[tokio::test]
 async fn what_was_given_up_at_a_silent_agent_is_not_taken_later() {
     let cluster = cluster(3).await;
@@ -270,7 +271,7 @@ async fn what_was_given_up_at_a_silent_agent_is_not_taken_later() {
         assert!(timeout(wait, session.lock(claim(path))).await.is_err(), "the agent is silent");
     }
     cluster.agent("n1").sigcont();
-    // The same path comes after what was given up there.
+    // These requests are ordered after the abandoned requests for the same paths.
     for path in ["a", "b", "c"] {
         session.lock(claim(path)).await.unwrap().release().await.unwrap();
     }

@@ -1,4 +1,4 @@
-//! Silence on a stream, as generated stubs meet it: the agent is never silent, and a silent client loses its lock.
+//! Tests of idle streams with generated stubs: the agent is never silent, and a silent client loses its lock.
 
 use std::time::{Duration, Instant};
 

@@ -1,4 +1,4 @@
-//! Calls as messages on a stream: `CallService` without the SDK, and the SDK's use of it.
+//! Tests of calls as messages on a stream: `CallService` without the SDK, and the SDK's use of it.
 
 use std::time::Duration;
 
@@ -20,7 +20,7 @@ async fn single() -> Cluster {
     cluster
 }
 
-/// A stream that has these requests, and stays open.
+/// Opens a stream that sends these requests and stays open.
 async fn open(
     agent: &Agent,
     at: &str,

@@ -1,4 +1,4 @@
-//! Watchers of a prefix, while other paths change.
+//! Tests of the watchers of a prefix, while other paths change.
 
 use futures_util::{StreamExt, future::join_all};
 use quorate::{

@@ -1,4 +1,5 @@
-//! Bytes that are no request, and requests that never end, on all three ports: they end, are counted, and harm nobody.
+//! Tests with garbage bytes and endless requests on all three ports: the connections are ended and counted, and harm no
+//! other client.
 
 use std::time::Duration;
 
@@ -14,7 +15,7 @@ use tokio::{
 const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0";
 /// Asks an agent for a channel, as peers of 0.2.0 and 0.3.0 do.
 const OPEN_CHANNEL: &[u8] = b"\0\0\0\x02\x0a\0";
-/// Begins a TLS handshake, of which it leaves most to come.
+/// Start of a TLS handshake; most of the message is missing.
 const CLIENT_HELLO: &[u8] = b"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03";
 
 fn ports(agent: &Agent) -> [(&'static str, String); 3] {
@@ -62,18 +63,18 @@ async fn garbage_on_all_ports_does_no_harm() {
     calm.after(&cluster).await;
 }
 
-/// What a client does that wants to hold a connection for ever.
+/// Behaviour of a client that tries to hold a connection forever.
 #[derive(Clone, Copy, Debug)]
 enum Slow {
-    /// Nothing.
+    /// Sends nothing.
     Mute,
-    /// It says how the protocol begins, and no more.
+    /// Sends the opening of the protocol, and no more.
     Opening,
-    /// It says a byte of that now and then.
+    /// Sends the opening one byte at a time, with pauses.
     Dripping,
 }
 
-/// Until the agent ends it; `opening` is how the protocol begins.
+/// Acts as a slow client until the agent ends the connection. `opening` is the start of the protocol.
 async fn slow(address: &str, how: Slow, opening: &[u8]) {
     let mut tcp = TcpStream::connect(address).await.unwrap();
     match how {
@@ -106,7 +107,8 @@ async fn counted(agent: &Agent, line: &str) -> u64 {
     count.unwrap_or_else(|| panic!("no {line} in\n{text}"))
 }
 
-/// Slow loris, on every port at once; whoever goes on to say nonsense may be turned away for that.
+/// Runs slow loris clients on every port at once. A client whose bytes are invalid may be rejected for that reason
+/// instead.
 async fn loris(cluster: &Cluster, opening: &[u8]) {
     let calm = Calm::before(cluster).await;
     let n1 = cluster.agent("n1");
@@ -139,7 +141,7 @@ async fn l1_connections_that_say_too_little_are_ended_in_tls_too() {
     loris(&plan.form().await, CLIENT_HELLO).await;
 }
 
-/// A client that has a stream, and from then on neither reads nor answers: as when its machine lost power.
+/// A client opens a stream, and then neither reads nor responds, as when its machine has lost power.
 #[tokio::test]
 async fn l1_half_open_connections_are_noticed() {
     let cluster = Plan::new(2).flags(&PATIENT).flags(&["--keepalive=3s"]).form().await;
@@ -157,19 +159,19 @@ async fn l1_half_open_connections_are_noticed() {
     calm.after(&cluster).await;
 }
 
-/// Clients on a runtime that stands still: their kernel goes on to answer, they do not.
+/// Clients on a blocked runtime: their kernel still responds, but the clients do not.
 mod frozen {
     use std::{sync::mpsc, thread};
 
     use quorate_proto::v1::{WatchEventsRequest, event_service_client::EventServiceClient};
 
     pub struct Watchers {
-        /// Dropped: the thread goes on, and ends.
+        /// Dropping this sender lets the thread resume and end.
         _hold: mpsc::Sender<()>,
     }
 
     impl Watchers {
-        /// So many streams, each on a connection of its own, of which the first message has come.
+        /// Opens `count` streams, each on its own connection, and waits for the first message of each.
         pub async fn open(api: String, count: usize) -> Self {
             let (hold, held) = mpsc::channel();
             let (ready, is_ready) = tokio::sync::oneshot::channel();
@@ -186,7 +188,7 @@ mod frozen {
                     streams
                 });
                 ready.send(()).unwrap();
-                // Nothing is polled while this waits.
+                // Nothing is polled while this call blocks.
                 let _ = held.recv();
                 drop(streams);
             });
@@ -196,7 +198,7 @@ mod frozen {
     }
 }
 
-/// Most of the connections that HTTP takes are held by clients that never finish their request.
+/// Clients that never finish their request hold most of the connections that the HTTP server accepts.
 #[tokio::test]
 async fn http_goes_on_beside_bad_clients() {
     let cluster = Cluster::form(1).await;

@@ -1,4 +1,5 @@
-//! Bad clients, and many of them: each is told what was wrong, or that there is no room, and the agent does not grow.
+//! Tests with bad clients and with many clients: each gets a specific error or a limit error, and the agent's memory
+//! stays bounded.
 
 use futures_util::{StreamExt, stream};
 use quorate::v1::{
@@ -27,13 +28,13 @@ async fn connect(agent: &Agent) -> Channel {
     timeout(LIMIT, endpoint(agent).connect()).await.expect("a connection in time").unwrap()
 }
 
-/// As many open files as this process may have.
+/// Raises this process's limit of open files to the maximum.
 fn raise_open_files() {
     let limit = getrlimit(Resource::Nofile);
     setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, ..limit }).unwrap();
 }
 
-/// The code, and the documented reason with what it names.
+/// Returns the code of an error, its documented reason, and the subject that the reason names.
 fn reason(status: &Status) -> (Code, String, Option<String>) {
     let info = status.get_details_error_info().unwrap_or_else(|| panic!("no reason: {status:?}"));
     assert_eq!(info.domain, "quorate.v1");
@@ -46,7 +47,7 @@ async fn message(stream: &mut Streaming<WatchEventsResponse>) -> Message {
     message.expect("the stream goes on").message.expect("a message that says something")
 }
 
-/// Until the stream tells of this view; says how many snapshots began it anew.
+/// Reads until the stream reports this view. Returns the reasons of the snapshots that restarted the stream.
 async fn told_of(stream: &mut Streaming<WatchEventsResponse>, view: &Id) -> Vec<SnapshotReason> {
     let mut begun = Vec::new();
     loop {
@@ -64,7 +65,7 @@ async fn told_of(stream: &mut Streaming<WatchEventsResponse>, view: &Id) -> Vec<
     }
 }
 
-/// The next view that the stream tells of.
+/// Returns the next view that the stream reports.
 async fn next_view(mut stream: Streaming<WatchEventsResponse>) -> Id {
     loop {
         if let Message::Event(v1::Event { kind: Some(event::Kind::View(view)), .. }) = message(&mut stream).await {
@@ -120,7 +121,7 @@ async fn a_request_that_is_no_message_is_named() {
     }
 }
 
-/// Calls GetNode as a browser does, with this body, which is said to be so long; returns the whole answer.
+/// Calls GetNode as a browser does, with this body and a declared length of `length`. Returns the whole response.
 async fn grpc_web(agent: &Agent, body: &[u8], length: usize) -> String {
     let mut tcp = TcpStream::connect(agent.api()).await.unwrap();
     let head = format!(
@@ -135,7 +136,7 @@ async fn grpc_web(agent: &Agent, body: &[u8], length: usize) -> String {
     String::from_utf8_lossy(&answer).into_owned()
 }
 
-/// Many requests that all are large, and never come to their end.
+/// Many large requests that never complete.
 #[tokio::test]
 async fn l1_requests_that_never_end_are_bounded() {
     // The first requests must still hold their memory when a busy machine has read the last ones.
@@ -185,11 +186,11 @@ async fn l1_clients_over_the_limit_are_told_so() {
     calm.after(&cluster).await;
 }
 
-/// Ten thousand readers of one agent: all are told of the new view.
+/// Ten thousand readers of one agent all receive the new view.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn ten_thousand_watchers_see_a_new_view() {
     raise_open_files();
-    // On a busy machine it takes so long to open them that the first would be asked whether they are still there.
+    // On a busy machine, opening the streams takes so long that the first would get a keep-alive check.
     let mut cluster = Plan::new(3).flags(&PATIENT).flags(&["--max-watchers=10000", "--keepalive=1h"]).form().await;
     let n1 = cluster.agent("n1");
     let open = async |channel: Channel| {
@@ -198,7 +199,7 @@ async fn ten_thousand_watchers_see_a_new_view() {
         assert!(matches!(message(&mut stream).await, Message::Snapshot(_)));
         Ok::<_, Status>(stream)
     };
-    // Each is read from the beginning: the client's HTTP/2 gives a connection up that has too many unread frames.
+    // Each stream is read from the start, because the client's HTTP/2 drops a connection with too many unread frames.
     // Many are opened at once, because on a busy machine each round waits for the bookmarks of all that are open.
     let mut readers = JoinSet::new();
     let channels: Vec<Channel> = stream::iter(0..10).then(|_| connect(n1)).collect().await;
@@ -221,11 +222,12 @@ async fn ten_thousand_watchers_see_a_new_view() {
     assert!(n1.memory("VmHWM") < 1024 * 1024 * 1024);
 }
 
-/// A reader that does not read is not waited for, and finds out: its stream begins anew with a snapshot that says so.
+/// The agent does not wait for a reader that does not read. That reader's stream restarts with a snapshot that reports
+/// the lag.
 #[tokio::test]
 async fn e1_a_reader_that_lags_is_told_so() {
     let mut cluster = Plan::new(3).flags(&["--event-buffer=16", "--damping-min=0s"]).form().await;
-    // One byte at a time, and only while it is read.
+    // The window passes one byte at a time, and only while the stream is read.
     let narrow = endpoint(cluster.agent("n1")).initial_stream_window_size(1).connect().await.unwrap();
     let mut client = EventServiceClient::new(narrow);
     let mut slow = client.watch_events(WatchEventsRequest::default()).await.unwrap().into_inner();
@@ -243,7 +245,7 @@ async fn e1_a_reader_that_lags_is_told_so() {
     let begun = told_of(&mut slow, &view).await;
     assert!(begun.contains(&SnapshotReason::Lagged), "{begun:?}");
     assert_eq!(begun.first(), Some(&SnapshotReason::Start), "{begun:?}");
-    // From there on it is told everything.
+    // From here on, the reader receives every event.
     cluster.agent_mut("n3").kill_dash_nine();
     let last = id_of(&cluster.agree(&["n1", "n2"]).await);
     assert!(told_of(&mut slow, &last).await.is_empty(), "it began anew although it reads");

@@ -1,11 +1,11 @@
-//! Bad configurations: the agent ends at once with an exit code of its own and one line that names the place, the value and
-//! what is allowed; the ones beside it do not notice.
+//! Tests with bad configurations. The agent exits at once with a dedicated exit code, and prints one line with the
+//! location, the value and the allowed values. The other agents are unaffected.
 
 use std::{fs, net::TcpListener};
 
 use quorate_tests::{Agent, Calm, Cluster, Spec, wait_until};
 
-/// An agent beside the cluster that ends with this exit code; what it said.
+/// Starts an extra agent that must end with this exit code. Returns its output.
 async fn ended(cluster: &mut Cluster, label: &str, code: i32, change: impl FnOnce(&mut Spec)) -> String {
     let mut agent = cluster.add(label, change);
     let status = agent.exit().await;
@@ -14,7 +14,7 @@ async fn ended(cluster: &mut Cluster, label: &str, code: i32, change: impl FnOnc
     agent.log()
 }
 
-/// A file, and the words that are said of it.
+/// A bad file, and the words that its error message must contain.
 type Bad<'a> = (&'a [u8], &'a [&'a str]);
 /// Points one listener at an address.
 type Point = fn(&mut Spec, String);
@@ -49,7 +49,7 @@ async fn a_bad_file_is_named_with_place_value_and_range() {
         let label = format!("x{number}");
         let said = ended(&mut cluster, &label, 2, |spec| {
             with_file(spec, bytes);
-            // What flags say is good; the file has the fault.
+            // The flags are valid; the error is in the file.
             spec.peers = spec.peers.iter().map(|(_, address)| ("default".to_owned(), address.clone())).collect();
         })
         .await;
@@ -67,7 +67,7 @@ async fn a_bad_file_is_named_with_place_value_and_range() {
     calm.after(&cluster).await;
 }
 
-/// An empty file is a good one: everything is a default, or comes from flags.
+/// An empty file is valid: every setting is a default, or comes from flags.
 #[tokio::test]
 async fn an_empty_file_changes_nothing() {
     let mut cluster = Cluster::form(1).await;

@@ -1,17 +1,18 @@
-//! Open files: an agent takes as many as it may have, says when that can be too few, and survives having none left.
+//! Tests of the limit of open files: an agent raises it to the maximum, warns when it may be too low, and survives
+//! reaching it.
 
 use std::fs;
 
 use quorate_tests::{Agent, LIMIT, Plan, services::PATIENT, wait_for};
 use tokio::net::TcpStream;
 
-/// Starts an agent that may have so many open files; it may raise the first limit up to the second.
+/// Returns a launcher that sets these limits of open files. The agent may raise the soft limit up to the hard limit.
 fn with_files(soft: u32, hard: u32) -> Vec<String> {
     let script = format!("ulimit -Sn {soft} && ulimit -Hn {hard} && exec \"$@\"");
     ["sh", "-c", &script, "sh"].map(str::to_owned).to_vec()
 }
 
-/// Its limits of open files, soft and hard.
+/// Returns an agent's soft and hard limits of open files.
 fn limits(agent: &Agent) -> Vec<u32> {
     let limits = fs::read_to_string(format!("/proc/{}/limits", agent.pid())).unwrap();
     let line = limits.lines().find_map(|line| line.strip_prefix("Max open files")).unwrap();
@@ -31,8 +32,8 @@ async fn the_limit_is_raised_and_told_of_when_it_is_low() {
     assert!(!n2.log().contains("files open"), "{}", n2.log());
 }
 
-/// Clients that would take every file the agent may open: some are turned away, and the agent can still do its own work, such as
-/// to promise a view.
+/// Clients try to use up all of the agent's open files. Some are rejected, and the agent can still do its own work,
+/// such as promising a view.
 #[tokio::test]
 async fn l1_clients_leave_the_agent_the_files_that_it_needs() {
     let mut plan = Plan::new(3).flags(&PATIENT);
