@@ -1,4 +1,4 @@
-//! Whole runs: a random one for each seed, and what is common to the fixed ones.
+//! Complete simulator runs: a random run for each seed, and the parts that scripted runs share.
 
 use quorate_core::{Settings, types::Duration, wire::Frame};
 
@@ -15,21 +15,21 @@ use crate::{
     world::{World, recovered},
 };
 
-/// How large and how long random runs are, and how patient the agents.
+/// The size and length of random runs, and the agents' timing and features.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Size {
-    /// Least number of hosts.
+    /// Minimum number of hosts.
     pub least: usize,
-    /// Most hosts.
+    /// Maximum number of hosts.
     pub most: usize,
-    /// Most faults.
+    /// Maximum number of faults.
     pub faults: usize,
-    /// Whether agents act on a map that was steady for a little longer only than news take to gather, instead of the
+    /// Whether agents act on a map that was steady for only slightly longer than reports take to arrive, instead of the
     /// default `settle_time`.
     pub eager: bool,
-    /// Whether there is a cluster to be formed, with voters and quorum.
+    /// Whether the hosts form a cluster with voters and quorum.
     pub quorum: bool,
-    /// Whether there are services, too, for which there must be quorum.
+    /// Whether the cluster also runs services, which requires quorum.
     pub services: bool,
     /// Whether the nodes are the seats of sites; with quorum.
     pub sites: bool,
@@ -38,7 +38,7 @@ pub struct Size {
 }
 
 impl Size {
-    /// Clusters in which everybody watches everybody.
+    /// Clusters in which every node watches all others.
     pub const SMALL: Self = Self {
         least: 2,
         most: 9,
@@ -53,11 +53,11 @@ impl Size {
     pub const QUORATE: Self = Self { quorum: true, ..Self::SMALL };
     /// The same, with services.
     pub const SERVING: Self = Self { services: true, ..Self::QUORATE };
-    /// Without quorum, of eager agents.
+    /// Without quorum, with eager agents.
     pub const EAGER: Self = Self { eager: true, ..Self::SMALL };
-    /// Clusters in which nobody watches all others.
+    /// Clusters in which no node watches all others.
     pub const LARGE: Self = Self { least: 10, most: 20, ..Self::SMALL };
-    /// Clusters in which the best-ranked have more links than there are watchers.
+    /// Clusters in which the best-ranked nodes have more links than there are watchers.
     pub const WIDE: Self = Self { least: 21, most: 28, faults: 10, ..Self::SMALL };
     /// Clusters of clusters.
     pub const SITES: Self = Self { least: 3, most: 7, faults: 20, sites: true, ..Self::QUORATE };
@@ -66,7 +66,7 @@ impl Size {
     /// The same, with faults of the nodes inside the sites.
     pub const NESTED: Self = Self { most: 5, nested: true, ..Self::TICKETS };
 
-    /// How to see a run again.
+    /// Returns the command that replays a run.
     #[must_use]
     pub fn replay(&self, seed: u64) -> String {
         let Self { least, most, faults, eager, quorum, services, sites, nested } = self;
@@ -114,11 +114,11 @@ pub fn checked() -> Vec<(u64, Size)> {
     runs.into_iter().map(|(_, seed, size)| (seed, size)).collect()
 }
 
-/// How long the cluster may take to come together once all is well: the longest hold, the longest pause between two
-/// attempts to connect, the wait for unresponsive members, and time to spare.
+/// Time limit for the cluster to merge after all faults have ended: the longest hold, the longest pause between two
+/// attempts to connect, the wait for unresponsive members, and a margin.
 pub(crate) const CONVERGENCE: Duration = Duration::from_secs(120);
 
-/// What came of a run.
+/// The result of a run.
 #[derive(Clone, Debug)]
 pub struct Outcome {
     /// The first violation, if there was one.
@@ -129,11 +129,11 @@ pub struct Outcome {
     pub views: usize,
     /// How often readers resumed on another agent.
     pub resumed: u64,
-    /// The longest that quorum took to return.
+    /// The longest time that quorum took to return.
     pub slowest: Duration,
-    /// What was seen of sessions, names and barriers.
+    /// Coverage of sessions, names and barriers.
     pub coordinated: Seen,
-    /// What was seen of services.
+    /// Coverage of services.
     pub recovered: Recoveries,
     /// The trace, if one was wanted.
     pub trace: Vec<String>,
@@ -163,7 +163,8 @@ pub fn tune_seats(settings: &mut Settings) {
     settings.lease = SEAT_SILENCE;
 }
 
-/// Makes up a cluster and a series of faults, checks every step, then mends everything and expects one view of all.
+/// Generates a cluster and a series of faults, and checks every step. Then repairs all faults, and expects one view of
+/// all hosts.
 #[must_use]
 pub fn random(seed: u64, size: Size, trace: bool) -> Outcome {
     if size.nested {
@@ -172,7 +173,7 @@ pub fn random(seed: u64, size: Size, trace: bool) -> Outcome {
     weighed(seed, size, trace, None)
 }
 
-/// The same for one level, and has each frame weighed that is sent.
+/// The same for a single level. `weigh` measures the size of each frame that is sent.
 #[must_use]
 pub fn weighed(seed: u64, size: Size, trace: bool, weigh: Option<fn(&Frame) -> u64>) -> Outcome {
     let mut dice = Dice::new(seed ^ 0x5eed);
@@ -216,7 +217,8 @@ pub fn weighed(seed: u64, size: Size, trace: bool, weigh: Option<fn(&Frame) -> u
     mend(&mut world);
     world.settle();
     let all: Vec<usize> = (0..hosts).collect();
-    // A seat starts with the view that its site has stored. That says nothing until the others have heard of the seat.
+    // A seat starts with the view that its site has stored. That view means nothing until the others have heard from
+    // the seat.
     if !world.run_while(CONVERGENCE, |world| world.agree(&all) && (!size.sites || world.share_news())) {
         let views: Vec<_> = world.hosts.iter().map(|host| host.node.as_ref().map(|node| node.view())).collect();
         let shown: Vec<_> = views.iter().flatten().map(|s| (s.view.as_ref().map(|view| &view.id), s.state)).collect();
@@ -267,7 +269,7 @@ fn outcome(mut world: World, readers: &[Reader]) -> Outcome {
     }
 }
 
-/// What follows in a cluster that is quiet: one thing after the other goes wrong, and certain things must follow.
+/// Runs the scenarios for a quiet cluster, one after the other. Each injects a fault and checks its consequences.
 fn after(world: &mut World, dice: &mut Dice, seed: u64, size: Size) {
     let hosts = world.hosts.len();
     if world.check.violation().is_none() {
@@ -293,7 +295,7 @@ fn after(world: &mut World, dice: &mut Dice, seed: u64, size: Size) {
     }
 }
 
-/// All are in one view, and all is well: so all have quorum for it.
+/// Checks that all hosts, which are healthy and in one view, have quorum for that view.
 fn quorate(world: &mut World) {
     let granted = |host: &crate::host::Host| {
         let node = host.node.as_ref()?;
@@ -309,8 +311,8 @@ fn quorate(world: &mut World) {
     }
 }
 
-/// All is well: so all have the same copy, all of it committed, and nobody waits for anything. Services that are tried
-/// again change names now and then, so there may be a moment in which it is not so.
+/// Checks that all hosts of a healthy cluster have the same, fully committed state, and that no request waits. Retried
+/// services change names now and then, so this may be false for a moment.
 fn coordinated(world: &mut World) {
     if !world.run_while(Duration::from_secs(1), |world| uncoordinated(world).is_none()) {
         let what = uncoordinated(world).unwrap_or_default();
@@ -335,10 +337,10 @@ fn uncoordinated(world: &World) -> Option<String> {
     (busy > 0).then(|| format!("{busy} clients wait for an answer though all is well"))
 }
 
-/// Starts the agents: one after the other, or all at once, or all but some and then those at once.
+/// Starts the agents: one after the other, all at once, or in two groups.
 fn form(world: &mut World, dice: &mut Dice) {
     let hosts = world.hosts.len();
-    // A seat that knows nobody may try machines without one first.
+    // A seat that knows no peer may first try machines that have no seat.
     if world.has_sites() || dice.chance(0.7) {
         for host in dice.some(hosts, hosts) {
             world.start(host);
@@ -356,8 +358,8 @@ pub fn mend(world: &mut World) {
     for host in &mut world.hosts {
         host.sync.1 = Duration::from_millis(3);
     }
-    // Pauses and departures that are under way come to their end by themselves; a node that slept leaves after that,
-    // and one whose vote is needed takes longer.
+    // Pauses and departures that are under way end on their own. A paused node leaves after its pause, and a node whose
+    // vote is needed takes longer.
     world.run_for(Duration::from_secs(7));
     let departs = |world: &World| world.hosts.iter().any(|host| host.departs && host.node.is_some());
     world.run_while(Duration::from_secs(30), |world| !departs(world));
@@ -365,7 +367,7 @@ pub fn mend(world: &mut World) {
     world.start_all();
 }
 
-/// Each reader of what changed goes on at an agent of its choice.
+/// Resumes each reader of coordination changes at a random agent.
 fn follow(world: &mut World, followers: &mut [Follower]) {
     for follower in followers {
         let host = world.dice.below(world.hosts.len());
@@ -373,7 +375,7 @@ fn follow(world: &mut World, followers: &mut [Follower]) {
     }
 }
 
-/// Each reader goes on at an agent of its choice.
+/// Resumes each reader of views at a random agent.
 fn read(world: &mut World, readers: &mut [Reader]) {
     for reader in readers {
         let host = world.dice.below(world.hosts.len());

@@ -1,4 +1,4 @@
-//! What a site has of its seat.
+//! Model of a site as the host and the storage of its seat.
 
 use quorate_core::{
     seat::{Change, Kept, Outlet, next_number},
@@ -22,13 +22,13 @@ pub struct Site {
     pub epoch: Epoch,
     /// The number of its last seat.
     pub number: Epoch,
-    /// How its seat introduced itself last.
+    /// The last greeting of its seat.
     pub greeting: Option<Hello>,
-    /// What it has stored of the seat.
+    /// The stored state of the seat.
     pub stored: Kept,
-    /// What it is about to store, with the numbers of the writes.
+    /// The writes in flight, with their numbers.
     pub in_flight: Vec<(u64, Change)>,
-    /// What holds back what the seat says before that.
+    /// Holds back the seat's output until those writes are stored.
     pub outlet: Outlet,
 }
 
@@ -48,7 +48,7 @@ impl Site {
         }
     }
 
-    /// A new seat begins. Returns what the site has stored.
+    /// Starts a new seat, and returns the stored state.
     pub fn take_seat(&mut self) -> Kept {
         self.number = next_number(self.number, self.epoch);
         self.in_flight.clear();
@@ -56,7 +56,7 @@ impl Site {
         self.stored.clone()
     }
 
-    /// The seat ends. Of its writes any number may have arrived.
+    /// Ends the seat. Any number of its writes in flight may have been stored.
     pub fn lose_seat(&mut self, dice: &mut Dice) {
         let arrived = dice.below(self.in_flight.len() + 1);
         self.in_flight.drain(..arrived).for_each(|(_, change)| self.stored.apply(change));

@@ -1,6 +1,6 @@
-//! Storms: faults that take quorum from everybody, over and over. What the nodes remember of them must not keep them
-//! apart when the networks are well again (Q5); `world/prompt.rs` looks all the time whether quorum is there when it
-//! must be.
+//! Storm scenarios: repeated faults that take quorum from all nodes. The nodes' memory of these faults must not keep
+//! them apart once the networks are healthy again (Q5). `world/prompt.rs` checks continuously that quorum returns in
+//! time.
 //!
 //! | what goes wrong | and then |
 //! |---|---|
@@ -16,19 +16,19 @@ use crate::{
     world::{PROMPT, World},
 };
 
-/// What goes wrong.
+/// The kind of a storm.
 #[derive(Clone, PartialEq, Debug)]
 enum Storm {
     /// All links of these hosts fail and heal in turn.
     Switches { hosts: Vec<usize>, times: usize, down: Duration, up: Duration },
-    /// A voter flaps, and then these are killed.
+    /// A voter flaps, and then the hosts in `killed` are killed.
     Needed { flapping: usize, killed: Vec<usize> },
-    /// An agent is killed and started, and stopped for a while; another one is killed and started meanwhile or after
-    /// that.
+    /// An agent is killed, restarted, and paused for a while. A second agent is killed and restarted meanwhile or
+    /// afterwards.
     Restarts { first: usize, stopped: Duration, wait: Duration, second: usize },
 }
 
-/// Lets a storm pass over a cluster of all hosts that has quorum, and some time after it.
+/// Runs a storm in a cluster of all hosts that has quorum, and continues for some time after it.
 pub fn pass(world: &mut World, dice: &mut Dice) {
     let storm = Storm::draw(world, dice);
     world.say(|| format!("STORM {storm:?}"));
@@ -48,7 +48,7 @@ impl Storm {
         let ms = Duration::from_millis;
         match dice.below(3) {
             1 if voters.len() > 2 => {
-                // With the one that flaps, those that are left are just enough.
+                // The remaining voters are a majority only with the flapping one.
                 let killed = voters[1..=(voters.len() - 1) / 2].to_vec();
                 Self::Needed { flapping: voters[0], killed }
             }
@@ -88,7 +88,7 @@ impl Storm {
     }
 }
 
-/// All links of these hosts fail for a while, and are well for a while.
+/// Cuts all links of these hosts for `down`, and then heals them for `up`.
 fn flap(world: &mut World, hosts: &[usize], down: Duration, up: Duration) {
     for &host in hosts {
         (0..world.network.networks).for_each(|network| Fault::CutNetwork(host, network).apply(world));

@@ -1,4 +1,4 @@
-//! The world: hosts, networks, time, and the queue of what will happen.
+//! The simulated world: hosts, networks, virtual time, and the event queue.
 
 mod access;
 mod clients;
@@ -46,16 +46,16 @@ pub use recovery::recovered;
 pub use runner::{Process, Runners};
 use trace::describe;
 
-/// What will happen.
+/// A scheduled event.
 #[derive(Clone, Debug)]
 enum SimEvent {
-    /// An event for a host's agent, if it is still at this start.
+    /// An event for a host's agent. It is dropped if the agent has restarted since.
     Core { host: usize, start: u64, event: Event },
     /// A frame, or the end of a connection, arrives at one end of it.
     Arrival { conn: u64, end: usize, frame: Option<Frame> },
     /// A connection arrives at the host that was dialled.
     Connection { conn: u64 },
-    /// A host tries again to connect, until a time.
+    /// A host retries a connection, until a deadline.
     Redial { host: usize, start: u64, id: ConnId, address: Address, until: Time },
     /// Fence devices and watchdogs act.
     Fencing,
@@ -63,27 +63,27 @@ enum SimEvent {
     Synced { host: usize, start: u64, number: u64 },
     /// A site has stored a write of its seat.
     Stored { host: usize, start: u64, number: u64 },
-    /// Another machine of a site takes the seat, unless somebody has it.
+    /// Another machine of a site takes the seat, unless the seat is taken.
     Seat { host: usize, start: u64 },
     /// A stopped process runs again.
     Resume { host: usize },
-    /// Something happens in consensus.
+    /// A step of the consensus model.
     Consensus(Step),
     /// It is a client's turn.
     Client(usize, Turn),
-    /// Something happens to a process of a service, or its runner looks at it.
+    /// A step of a service's process, or a check by its runner.
     Process { host: usize, number: u64, step: runner::Step },
-    /// The runner of a killed agent says that an instance has ended, to the agent of any other host.
+    /// The runner of a killed agent reports the end of an instance to the agent of any other host.
     Ended { host: usize, request: Request, tries: u32 },
-    /// An operator may want something.
+    /// An operator may change the catalog.
     Operator,
-    /// A program that takes part in recovery does something.
+    /// A participant of recovery acts.
     Program(usize, Part),
-    /// A fault strikes that a trap has set off, unless the traps were taken away.
+    /// The fault of a triggered trap strikes, unless the traps were disarmed.
     Strike { fault: Fault },
 }
 
-/// What was sent, for V8.
+/// Traffic counters of a host, for V8.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Traffic {
     /// Frames.
@@ -96,61 +96,61 @@ pub struct Traffic {
     pub writes: u64,
 }
 
-/// What a backup of a machine has.
+/// The backup of a machine.
 #[derive(Clone, Debug)]
 pub struct Backup {
     disk: (Disk, u64),
     seat: Seat,
 }
 
-/// The world.
+/// The state of a simulation.
 #[derive(Clone, Debug)]
 pub struct World {
-    /// The time.
+    /// The virtual time.
     pub time: Time,
     /// The hosts.
     pub hosts: Vec<Host>,
     /// The networks.
     pub network: Network,
-    /// All chance.
+    /// The random number generator.
     pub dice: Dice,
     /// The checkers.
     pub check: Checkers,
-    /// Whether Q1, Q4 and Q5 are checked all the time. Each check looks at all hosts, which is too slow for thousands.
+    /// Whether Q1, Q4 and Q5 are checked continuously. Each check inspects all hosts, which is too slow for thousands.
     pub checks_all_hosts: bool,
-    /// What each host has sent.
+    /// The traffic that each host has sent.
     pub traffic: Vec<Traffic>,
-    /// How many bytes a frame has on the wire; nothing is counted without.
+    /// Returns the size of a frame on the wire. Without this function no bytes are counted.
     pub weigh: Option<fn(&Frame) -> u64>,
     /// Lines of a readable trace, when one is wanted.
     pub trace: Option<Vec<String>>,
     /// The model of the consensus library.
     pub consensus: Consensus,
-    /// Those who use the agents.
+    /// The clients of the agents.
     pub clients: Clients,
     /// The access rules.
     pub access: AccessRun,
-    /// Those who define services.
+    /// The operators, who define services.
     pub operators: Operators,
-    /// What runs services.
+    /// The runners of services.
     pub runners: Runners,
     /// The orders of seats, if the sites run their tickets in place of the runners.
     pub(crate) ticket_orders: Option<Vec<(usize, quorate_core::recovery::ProcessOrder)>>,
     /// Fence devices and watchdogs.
     pub fences: Fences,
-    /// How promptly quorum returns.
+    /// The checker of how promptly quorum returns.
     pub prompt: Promptness,
-    /// When consensus goes on by itself.
+    /// The time of the next tick of the consensus model.
     ticked: Time,
     tune: Tune,
     seeds: Vec<usize>,
     traps: Vec<Trap>,
-    /// The same, for the next start of a service.
+    /// Traps that the next start of a service triggers.
     ambushes: Vec<Trap>,
-    /// Whether faults that traps have set off are left out.
+    /// Whether the faults of triggered traps are skipped.
     disarmed: bool,
     queue: BinaryHeap<Reverse<(Time, u64, usize)>>,
-    /// What will happen, at the places that the queue tells; places that are free again.
+    /// The scheduled events, at the indices that `queue` has. `free` lists the unused indices.
     events: Vec<Option<SimEvent>>,
     free: Vec<usize>,
     next: u64,
@@ -159,7 +159,8 @@ pub struct World {
 }
 
 impl World {
-    /// A world of `hosts` hosts whose agents do not run yet. Each agent is told the addresses of the hosts in `seeds`.
+    /// Creates a world of `hosts` hosts whose agents do not run yet. Each agent gets the addresses of the hosts in
+    /// `seeds`.
     #[must_use]
     pub fn new(seed: u64, hosts: usize, network: Network, tune: Tune) -> Self {
         let mut dice = Dice::new(seed);
@@ -214,7 +215,7 @@ impl World {
         self.queue.push(Reverse((at.max(self.time), self.next, place)));
     }
 
-    /// Lets everything happen up to `until`, or until a checker finds a violation.
+    /// Runs all events up to `until`, or until a checker finds a violation.
     pub fn run_until(&mut self, until: Time) {
         while let Some(Reverse((at, _, place))) = self.queue.peek().copied() {
             if at > until || self.check.violation().is_some() {
@@ -230,12 +231,13 @@ impl World {
         self.time = self.time.max(until);
     }
 
-    /// Lets `span` pass.
+    /// Runs the simulation for `span`.
     pub fn run_for(&mut self, span: Duration) {
         self.run_until(self.time + span);
     }
 
-    /// Lets time pass until `done`, looking every 50 ms; gives up after `limit`. Returns whether it came true.
+    /// Runs the simulation until `done`, which is checked every 50 ms, or for at most `limit`. Returns whether `done`
+    /// became true.
     pub fn run_while(&mut self, limit: Duration, done: impl Fn(&Self) -> bool) -> bool {
         let end = self.time + limit;
         while !done(self) {
@@ -323,7 +325,7 @@ impl World {
             Effect::Call { id, call } => self.call(host, id, &call),
             Effect::Directed { outcome, .. } => self.say(|| format!("n{host} follows: {outcome:?}")),
             Effect::Reply { .. } | Effect::Serve { .. } | Effect::Answered { .. } => {}
-            // As the agent does it: the node joins as another one.
+            // Like the real agent: the node joins with a new identity.
             Effect::Outdated { newest } => {
                 self.say(|| format!("n{host} is OUTDATED: start {newest} is known"));
                 self.replace(host);
@@ -342,7 +344,7 @@ impl World {
         }
     }
 
-    /// A write begins, and whatever was waiting for it.
+    /// Begins a write, and triggers the traps that wait for it.
     fn persist(&mut self, host: usize, number: u64, durable: Durable) {
         let (least, most) = self.hosts[host].sync;
         self.hosts[host].disk.write(number, durable);
@@ -355,7 +357,7 @@ impl World {
         self.schedule(self.time + span, SimEvent::Synced { host, start, number });
     }
 
-    /// A host writes: its traps are set off. Returns how much longer the write takes.
+    /// Triggers the traps for a host's write. Returns the extra duration of the write.
     fn spring_traps(&mut self, host: usize) -> Duration {
         let mut span = Duration::ZERO;
         while let Some(at) = self.traps.iter().position(|trap| trap.host == host) {
@@ -371,12 +373,12 @@ impl World {
         self.traps.push(trap);
     }
 
-    /// Sets one for the next start of a service on its host.
+    /// Sets a trap for the next start of a service on its host.
     pub fn lie_in_wait(&mut self, trap: Trap) {
         self.ambushes.push(trap);
     }
 
-    /// A service starts on a host: what lay in wait for that strikes.
+    /// Triggers the traps for the start of a service on a host.
     fn ambush(&mut self, host: usize) {
         while let Some(at) = self.ambushes.iter().position(|trap| trap.host == host) {
             let trap = self.ambushes.swap_remove(at);
@@ -384,7 +386,7 @@ impl World {
         }
     }
 
-    /// Takes all traps away; those that have been set off and did not strike yet will not while it stays so.
+    /// Removes all traps. While `disarmed` is set, the faults of traps that were already triggered are skipped too.
     pub fn disarm(&mut self, disarmed: bool) {
         self.traps.clear();
         self.ambushes.clear();
@@ -435,14 +437,14 @@ impl World {
         self.handle(host, Event::Discovered { source: "static".to_owned(), addresses });
     }
 
-    /// The agents that run are told that nobody is to be found any more: from here on they find again only whom they
-    /// remember. Agents that start later are told of the seeds as ever.
+    /// Removes the seeds from all running agents, which can then find only the peers that they remember. Agents that
+    /// start later get the seeds as usual.
     pub fn withdraw_seeds(&mut self) {
         self.say(|| "the seeds are WITHDRAWN".to_owned());
         (0..self.hosts.len()).for_each(|host| self.discover(host, Vec::new()));
     }
 
-    /// The hosts whose addresses agents are told at their start.
+    /// The hosts whose addresses agents get at their start.
     #[must_use]
     pub fn seeds(&self) -> &[usize] {
         &self.seeds
@@ -453,8 +455,7 @@ impl World {
         (0..self.hosts.len()).for_each(|host| self.start(host));
     }
 
-    /// The agent ends, and its connections with it; the disk stays as it is. A machine that is suspended wakes up for
-    /// that.
+    /// Ends the agent and its connections. The disk is unchanged. A suspended machine wakes up for this.
     fn stop(&mut self, host: usize) {
         self.hosts[host].node = None;
         self.hosts[host].paused = None;
@@ -467,33 +468,33 @@ impl World {
         }
     }
 
-    /// The machine loses power.
+    /// Cuts the power of a machine.
     pub fn power_off(&mut self, host: usize) {
         self.kill_all(host);
         self.crash(host);
     }
 
-    /// The machine is replaced by one with the same name and an empty disk, which is not started yet.
+    /// Replaces the machine with one of the same name and an empty disk, without starting it.
     pub fn replace(&mut self, host: usize) {
         self.power_off(host);
         self.hosts[host].replace();
         self.vacate(host);
     }
 
-    /// What a backup of the machine has.
+    /// Returns a backup of the machine.
     #[must_use]
     pub fn back_up(&self, host: usize) -> Backup {
         Backup { disk: self.hosts[host].back_up(), seat: self.consensus.back_up(host) }
     }
 
-    /// The machine is restored from a backup, and not started yet.
+    /// Restores the machine from a backup, without starting it.
     pub fn restore(&mut self, host: usize, backup: Backup) {
         self.power_off(host);
         self.hosts[host].restore(backup.disk);
         self.consensus.restore(host, backup.seat);
     }
 
-    /// kill -9: what was not synced may be lost all the same, as if it were a power cut.
+    /// Kills the agent, as `kill -9` does. Unsynced writes may be lost, as in a power cut.
     pub fn crash(&mut self, host: usize) {
         if self.hosts[host].node.is_some() {
             self.say(|| format!("n{host} CRASHES"));
@@ -503,7 +504,7 @@ impl World {
         }
     }
 
-    /// The agent is asked to leave.
+    /// Asks the agent to leave.
     pub fn leave(&mut self, host: usize) {
         self.say(|| format!("n{host} is asked to leave"));
         self.hosts[host].departs = true;
@@ -540,14 +541,14 @@ impl World {
         }
     }
 
-    /// Everything on the networks is as good as it was; what waited goes on.
+    /// Ends all network faults, and delivers the stalled frames.
     pub fn heal(&mut self) {
         self.say(|| "the networks HEAL".to_owned());
         self.network.heal();
         self.flush();
     }
 
-    /// Whether all of these hosts, and nobody else, are in one stable view.
+    /// Whether exactly these hosts are in one stable view.
     #[must_use]
     pub fn agree(&self, hosts: &[usize]) -> bool {
         let mut id = None;
@@ -562,7 +563,7 @@ impl World {
         })
     }
 
-    /// Whether all whose agents run know the newest report of each other.
+    /// Whether all running agents know each other's newest report.
     #[must_use]
     pub fn share_news(&self) -> bool {
         let nodes = || self.hosts.iter().filter_map(|host| Some((&host.identity.name, host.node.as_ref()?)));

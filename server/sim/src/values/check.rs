@@ -27,7 +27,7 @@ pub struct Violation {
 pub struct Coverage {
     /// Confirmed changes.
     pub changes: u64,
-    /// Responses to retries of a call that had one already.
+    /// Responses to retries of a call that already had a response.
     pub repeated: u64,
     /// Calls that ended with an unknown outcome.
     pub unknown: u64,
@@ -84,7 +84,7 @@ impl Checker {
         self.reader_token = self.reader_token.max(token);
     }
 
-    /// Takes a linearizable list of all values.
+    /// Checks and records a linearizable list of all values.
     pub fn latest(&mut self, Page { revision, values, .. }: Page) -> Verdict {
         ensure(revision >= self.revision(), "D4", || format!("revision {revision} follows {}", self.revision()))?;
         if revision == self.revision() {
@@ -151,7 +151,7 @@ impl Checker {
         ensure(self.current() == *backup, "D3", || "the values differ from the backup".into())
     }
 
-    /// Checks the metrics of a copy after all timers have run out.
+    /// Checks the metrics of a copy after all timers have expired.
     pub fn at_rest(&self, usage: Usage) -> Verdict {
         let state = self.current();
         ensure(state.values().all(|value| value.mark.lease == 0), "D6", || "a value outlives its lease".into())?;

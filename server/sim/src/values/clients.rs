@@ -19,13 +19,13 @@ const PATHS: [&str; 8] = ["A", "a", "a/1", "a/1/x", "a/2", "a/3", "b/1", "b/2"];
 const ACCOUNTS: [&str; 2] = ["shop", "mail"];
 const TIMEOUT: Duration = Duration::from_millis(500);
 pub const TTL: Duration = Duration::from_secs(4);
-/// Most time of a stall that may count for a lease.
+/// Maximum part of a stall that may count against a lease.
 pub const TICK: Duration = Duration::from_millis(500);
 
 struct Call {
     attempt: Attempt,
     begun: Instant,
-    /// The end of the attempt under way.
+    /// The deadline of the current attempt.
     deadline: Option<Instant>,
     attempts_left: usize,
     effect: Certainty,

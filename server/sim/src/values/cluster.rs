@@ -1,4 +1,4 @@
-//! Three copies of the values under one log, and the leader's queue of requests.
+//! Model of a cluster for durable values: three copies under one log, and the leader's queue of requests.
 
 use quorate_core::{
     request::{Obstacle, RequestError},
@@ -74,7 +74,7 @@ pub struct Cluster {
     /// The token of the lock's holder.
     pub token: u64,
     pub leader: usize,
-    /// Replies on their way, by call.
+    /// Replies in flight, by call.
     pub replies: Vec<(usize, Result<Outcome, RequestError>)>,
     replicas: [Replica; COPIES],
     log: Vec<(Entry, Payload)>,

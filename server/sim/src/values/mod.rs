@@ -93,7 +93,7 @@ impl Run {
         Ok(())
     }
 
-    /// Lets all timers run out, and checks that nothing outlives them.
+    /// Lets all timers expire, and checks that nothing outlives them.
     fn finish(mut self) -> Result<Coverage, Violation> {
         idle(&mut self.cluster, &mut self.checker, TTL + TICK)?;
         for _ in 0..4 {

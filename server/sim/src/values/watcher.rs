@@ -1,4 +1,4 @@
-//! A client that feeds a cache from a watch, as the schema tells it to.
+//! A simulated client that fills a cache from a watch, as the schema prescribes.
 
 use quorate_core::values::{Feed, FeedMessage, Query};
 

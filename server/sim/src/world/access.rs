@@ -1,4 +1,4 @@
-//! Access rules that change while clients work, and agents that decide by old ones for as long as they can (A6).
+//! Simulated changes of the access rules while clients work. Agents use old rules for as long as they can (A6).
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -10,7 +10,7 @@ use quorate_core::{
 
 use super::World;
 
-/// What is known about the access rules in a run.
+/// The state of the access rules in a run.
 #[derive(Clone, Debug, Default)]
 pub struct AccessRun {
     /// The newest revision that an agent could have acknowledged.

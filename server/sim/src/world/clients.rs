@@ -1,7 +1,8 @@
-//! Clients: programs with a session that take locks, bind names and meet at barriers, at whatever agent answers.
+//! Simulated clients: programs with a session that take locks, bind names and meet at barriers, through any agent that
+//! answers.
 //!
-//! A client has a clock of its own, by which it knows until when it may act. It is told what became of a request by the
-//! agent it asked, as long as that one lives; otherwise it asks another one, with the same id.
+//! A client has its own clock, by which it knows until when it may act. It gets each response from the agent that it
+//! asked. If that agent dies, the client repeats the request at another agent, with the same id.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -19,7 +20,7 @@ use crate::{
     host,
 };
 
-/// How long a client waits for an answer before it asks another agent.
+/// Timeout after which a client repeats a request at another agent.
 const PATIENCE: Duration = Duration::from_secs(3);
 
 /// All clients of a run.
@@ -27,10 +28,10 @@ const PATIENCE: Duration = Duration::from_secs(3);
 pub struct Clients {
     all: Vec<Client>,
     dice: Dice,
-    /// Who waits for a reply to each request; each has a ticket of its own.
+    /// The client that waits for each request, by the request's unique ticket.
     tickets: BTreeMap<u64, (usize, Asked)>,
     next: u64,
-    /// They begin nothing new.
+    /// Whether the clients begin no new work.
     resting: bool,
 }
 
@@ -39,11 +40,11 @@ struct Client {
     host: usize,
     rate: f64,
     session: Option<Live>,
-    /// What it has asked and not been told: one thing at a time, beside keeping its session alive.
+    /// Its open request. It has one at a time, apart from renewals of its session.
     errand: Option<Errand>,
-    /// Until when it keeps what it holds.
+    /// The time until which it keeps its locks and names.
     until: Instant,
-    /// Until when it reaches nobody, and nobody reaches it.
+    /// The time until which it is cut off from all agents.
     away: Instant,
     turn: u64,
 }
@@ -53,7 +54,7 @@ struct Live {
     id: SessionId,
     secret: Secret,
     ttl: Duration,
-    /// Until when it may act.
+    /// The time until which the client may act.
     deadline: Instant,
     renewed: Instant,
 }
@@ -66,31 +67,31 @@ struct Errand {
     since: Instant,
 }
 
-/// What was asked, and when by the client's clock.
+/// The kind of a request, and its time by the client's clock.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Asked {
     Renewal(Instant, SessionId),
     Errand(Instant, Option<SessionId>),
 }
 
-/// What happens to a client.
+/// An event for a client.
 #[derive(Clone, Debug)]
 pub(super) enum Turn {
-    /// It does something.
+    /// The client acts.
     Act,
-    /// It is told something.
+    /// The client receives a reply.
     Told(u64, Reply),
 }
 
 impl Clients {
-    /// Nobody yet.
+    /// Returns an empty set of clients.
     #[must_use]
     pub fn new(seed: u64) -> Self {
         let dice = Dice::new(seed ^ 0xc11e_0715);
         Self { all: Vec::new(), dice, tickets: BTreeMap::new(), next: 0, resting: false }
     }
 
-    /// How many wait for something.
+    /// Returns the number of clients with an open request.
     #[must_use]
     pub fn busy(&self) -> usize {
         self.all.iter().filter(|client| client.errand.is_some()).count()
@@ -102,7 +103,7 @@ fn path(text: &str) -> Path {
 }
 
 impl World {
-    /// So many clients begin.
+    /// Starts `count` clients.
     pub fn employ(&mut self, count: usize) {
         for number in 0..count {
             let rate = 0.99 + self.clients.dice.below(2001) as f64 / 100_000.0;
@@ -113,7 +114,7 @@ impl World {
         }
     }
 
-    /// Clients begin nothing new, and end what they have.
+    /// Makes the clients finish their current work, and begin no more.
     pub fn rest(&mut self) {
         self.clients.resting = true;
     }
@@ -138,7 +139,7 @@ impl World {
         }
     }
 
-    /// An agent replies to a request.
+    /// Delivers an agent's reply to a request.
     pub(super) fn reply(&mut self, ticket: u64, reply: Reply) {
         if let Some((client, _)) = self.clients.tickets.get(&ticket) {
             let (client, way) = (*client, self.clients.dice.span(Duration::from_micros(20), Duration::from_millis(2)));
@@ -178,7 +179,7 @@ impl World {
         }
     }
 
-    /// Who waits for others waits no more, for they may have gone.
+    /// Cancels a request that waits for other clients, because those may have gone, and closes the session.
     fn let_go(&mut self, number: usize, now: Instant) {
         let waits = |errand: &mut Errand| !matches!(errand.act, Act::Close | Act::Open(_) | Act::Release { .. });
         let client = &mut self.clients.all[number];
@@ -191,7 +192,7 @@ impl World {
         }
     }
 
-    /// What has waited for too long is asked of another agent, with the same id.
+    /// Repeats a request that has timed out at another agent, with the same id.
     fn give_up(&mut self, number: usize, now: Instant) {
         let client = &mut self.clients.all[number];
         let down = self.hosts[client.host].node.is_none();
@@ -238,7 +239,7 @@ impl World {
         ticket
     }
 
-    /// What a client does next.
+    /// Chooses the next action of a client.
     fn next_act(&mut self, number: usize, now: Instant) -> Option<Act> {
         let holds = self.check.belief(number).cloned();
         let client = &self.clients.all[number];
@@ -280,7 +281,7 @@ impl World {
             94..96 => Act::Abort { path: path("single"), reason: "for a reason".into() },
             96..98 => Act::Close,
             _ => {
-                // It dies without a word, and another one comes in its place.
+                // The client dies silently, and a new one replaces it.
                 self.lose_session(number);
                 return None;
             }
@@ -314,7 +315,7 @@ impl World {
 
     fn told(&mut self, number: usize, ticket: u64, reply: Reply) {
         if self.is_away(number) {
-            // It is lost on the way.
+            // The request is lost in transit.
             return;
         }
         let Some((_, asked)) = self.clients.tickets.get(&ticket).copied() else { return };
@@ -335,7 +336,7 @@ impl World {
         }
     }
 
-    /// S1: a session is not over before its client knows that it may be.
+    /// S1: a session does not end before its client knows that it may have ended.
     fn expect_over(&mut self, number: usize) {
         let (now, client) = (self.client_time(number), &self.clients.all[number]);
         let closes = client.errand.as_ref().is_some_and(|errand| errand.act == Act::Close);
@@ -399,7 +400,7 @@ impl World {
         }
     }
 
-    /// Which clients believe that they may act.
+    /// Returns for each client whether it believes that it may act.
     fn acting(&self) -> Vec<bool> {
         let acts = |(number, client): (usize, &Client)| {
             client.session.as_ref().is_some_and(|live| self.client_time(number) < live.deadline)
@@ -424,7 +425,7 @@ impl World {
                 if goes {
                     client.away = now + away;
                 }
-                // An agent that was stopped may tell of a grant when the session is over long since.
+                // An agent that was paused may report a grant long after the session has ended.
                 let Some(live) = client.session.as_ref().filter(|live| now < live.deadline) else { return };
                 let (path, mode) = (claim.path.clone(), claim.mode);
                 let belief = Belief { path, session: live.id, mode, token: *token };
@@ -435,7 +436,7 @@ impl World {
         }
     }
 
-    /// S2: what was granted is there as long as the session is.
+    /// S2: a granted name is held for as long as its session lives.
     fn silent_loss(&mut self, number: usize, act: &Act, denial: &Denial) {
         if let (Act::Release { path, .. }, Denial::NotHeld) = (act, denial) {
             let what = format!("client {number} held {path}, and does no more, though its session lives");

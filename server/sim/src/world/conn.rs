@@ -1,4 +1,4 @@
-//! Connections between hosts, and what travels on them.
+//! Simulated connections between hosts, and the delivery of their frames.
 
 use std::collections::VecDeque;
 
@@ -27,7 +27,7 @@ pub(super) struct Conn {
     open: [bool; 2],
     /// Stream order: nothing arrives at an end before this.
     arrived: [Time; 2],
-    /// What waits at an end for the way to heal.
+    /// The frames at each end that wait for the route to heal.
     stalled: [VecDeque<Option<Frame>>; 2],
 }
 
@@ -159,7 +159,7 @@ impl World {
         }
     }
 
-    /// What a frozen process was about to send arrives, or the end of its connection.
+    /// Delivers at `at` a frame that a frozen process was about to send, or the end of its connection.
     pub(super) fn send_late(&mut self, host: usize, id: ConnId, frame: Option<Frame>, at: Time) {
         let Some(&number) = self.hosts[host].conns.get(&id) else { return };
         let Some(conn) = self.conns.get_mut(&number) else { return };
@@ -179,7 +179,7 @@ impl World {
         }
     }
 
-    /// After a change of the networks: what waited for a way that is open again goes on.
+    /// Delivers the stalled frames whose routes are open again. Call it after a change of the networks.
     pub fn flush(&mut self) {
         let numbers: Vec<u64> = self.conns.keys().copied().collect();
         for number in numbers {

@@ -1,10 +1,10 @@
-//! A model of the consensus library: what its contract allows, at its worst.
+//! A model of the consensus library, with the worst behaviour that its contract allows.
 //!
-//! One log for each cluster, kept outside of all hosts. It keeps the promises of the library: an entry is reported as
-//! applied only when the leader could reach a majority of the voters, each leader of a later term has the entry, and at
-//! most one host leads in a term. Everything else is random: elections fail, answers are lost though the entry exists,
-//! entries vanish with their leader, news about leaders and voters are late, and a replaced leader may long believe
-//! that it leads.
+//! Each cluster has one log, which is kept outside all hosts. The model keeps the library's guarantees: an entry is
+//! reported as applied only when the leader could reach a majority of the voters, each leader of a later term has the
+//! entry, and at most one host leads in a term. Everything else is random: elections fail, responses are lost although
+//! the entry exists, entries vanish with their leader, updates about leaders and voters are late, and a replaced leader
+//! may long believe that it leads.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -30,25 +30,25 @@ use crate::{dice::Dice, host::Time};
 /// How often hosts learn the current leader.
 const TICK: Duration = Duration::from_millis(100);
 
-/// What will happen in consensus.
+/// A scheduled step of the consensus model.
 #[derive(Clone, Debug)]
 pub(super) enum Step {
-    /// A majority may have taken a proposal.
+    /// A majority may have accepted a proposal.
     Commit { host: usize, start: u64, term: u64, number: u64, change: Change },
-    /// A majority may have taken a change of voters: the joint one, or the last.
+    /// A majority may have accepted a change of voters: the joint configuration, or the final one.
     Voters { host: usize, start: u64, term: u64, number: u64, voters: BTreeMap<NodeId, NodeName>, joint: bool },
-    /// An election comes to its end.
+    /// An election ends.
     Elected { host: usize, start: u64 },
-    /// Hosts learn what there is to know.
+    /// Hosts learn the current state of consensus.
     Tick,
 }
 
-/// All logs, and what hosts have to do with them.
+/// The logs of all clusters, and each host's consensus state.
 #[derive(Clone, Debug)]
 pub struct Consensus {
     logs: BTreeMap<ClusterUid, Log>,
     seats: Vec<Seat>,
-    /// Chance of its own, so that runs without quorum are what they were.
+    /// A separate random number generator, so that this model does not affect runs without quorum.
     dice: Dice,
 }
 
@@ -64,18 +64,18 @@ struct Log {
     learners: BTreeMap<NodeId, NodeName>,
 }
 
-/// What a host has of it: the cluster is durable, the rest is what its core was told last.
+/// A host's consensus state. `cluster` is durable, and the rest is the last state that was sent to its core.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Seat {
     cluster: Option<ClusterUid>,
     told: State,
     rules: Rules,
-    /// When its core is told what it was told last.
+    /// The arrival time of the last fact that was sent to its core.
     last: Time,
 }
 
 impl Consensus {
-    /// No cluster yet.
+    /// Returns a model without any cluster.
     #[must_use]
     pub fn new(seed: u64, hosts: usize) -> Self {
         Self { logs: BTreeMap::new(), seats: vec![Seat::default(); hosts], dice: Dice::new(seed ^ 0xc0_4535) }
@@ -85,19 +85,19 @@ impl Consensus {
         self.seats[host].clone()
     }
 
-    /// What the host is told next still comes after what it was told before.
+    /// Restores a host's state from a backup. Later facts still arrive after the earlier ones.
     pub(super) fn restore(&mut self, host: usize, seat: Seat) {
         self.seats[host] = Seat { last: self.seats[host].last, ..seat };
     }
 
-    /// The highest epoch of a cluster.
+    /// Returns the highest epoch of each cluster.
     #[must_use]
     pub fn epochs(&self) -> Vec<u64> {
         self.logs.values().map(|log| log.database.epoch.0).collect()
     }
 }
 
-/// Most hosts that may vote.
+/// Maximum number of hosts that may vote.
 const CANDIDATES: usize = 7;
 
 impl World {
@@ -130,7 +130,7 @@ impl World {
         self.schedule(at, SimEvent::Core { host, start, event: Event::Consensus(fact) });
     }
 
-    /// Tells a host's core the state of consensus, as far as the host knows it.
+    /// Changes a host's view of the consensus state, and sends that to its core if it differs.
     fn tell(&mut self, host: usize, change: impl FnOnce(&mut State)) {
         let before = self.consensus.seats[host].told.clone();
         change(&mut self.consensus.seats[host].told);
@@ -140,7 +140,7 @@ impl World {
         }
     }
 
-    /// A host's agent starts with what its disk holds.
+    /// Starts a host's consensus from the state on its disk.
     pub(super) fn seat(&mut self, host: usize) {
         let Seat { cluster, told, .. } = self.consensus.seats[host].clone();
         let State { voters, voters_index, term, confirmed, .. } = told;
@@ -151,7 +151,7 @@ impl World {
         }
     }
 
-    /// A host's disk is lost, and the log with it.
+    /// Drops a host's consensus state, because its disk and log are lost.
     pub(super) fn vacate(&mut self, host: usize) {
         let seat = &mut self.consensus.seats[host];
         *seat = Seat { last: seat.last, ..Seat::default() };
@@ -228,7 +228,7 @@ impl World {
         Some((cluster, self.consensus.logs.get(&cluster)?))
     }
 
-    /// The voters in force: of the cluster that the most hosts are part of.
+    /// Returns the voters in force in the cluster with the most hosts.
     #[must_use]
     pub fn voters(&self) -> Vec<BTreeSet<NodeId>> {
         let seats =
@@ -237,7 +237,7 @@ impl World {
         log.map(|(_, log)| log.voters.iter().map(|set| set.keys().copied().collect()).collect()).unwrap_or_default()
     }
 
-    /// Whether a host was told of the voters in force.
+    /// Whether a host knows the voters in force.
     pub(super) fn knows_voters(&self, host: usize) -> bool {
         self.log(host).is_some_and(|(_, log)| self.consensus.seats[host].told.voters_index == log.voters_index)
     }
@@ -340,7 +340,7 @@ impl World {
         let named = |other: &usize| voters.iter().any(|voter| voter.id == self.hosts[*other].identity.id);
         let fresh = |other: &usize| self.consensus.seats[*other].cluster != Some(cluster);
         let fresh: Vec<usize> = (0..self.hosts.len()).filter(named).filter(fresh).collect();
-        // New voters are given the log first: when one of them does not get it, nothing is changed.
+        // New voters get the log first. If one of them does not get it, nothing changes.
         if fresh.iter().any(|&other| !self.meets(host, other)) {
             return self.fact(host, Fact::Done { number, applied: None });
         }
@@ -350,7 +350,7 @@ impl World {
         self.schedule(self.time + Duration::from_millis(3), SimEvent::Consensus(step));
     }
 
-    /// Other hosts have copies of the log from now on, unless the answer is lost or the host does not lead.
+    /// Gives other hosts copies of the log, unless the response is lost or the host does not lead.
     fn set_learners(&mut self, host: usize, number: u64, learners: &[Voter]) {
         if !self.is_leader(host) || !self.has_majority(host) || self.consensus.dice.chance(0.2) {
             return self.fact(host, Fact::Done { number, applied: None });
@@ -387,14 +387,15 @@ impl World {
         }
     }
 
-    /// Whether a host still leads in a term, and can have an entry taken. If not, it may have been taken all the same.
+    /// Whether a host still leads in a term, and can commit an entry. If not, the entry may be committed nevertheless.
     fn is_taken(&mut self, host: usize, start: u64, term: u64) -> Option<bool> {
         let leads = self.log(host).is_some_and(|(_, log)| log.term == term && log.leader == Some((host, start)));
         let alive = self.hosts[host].starts == start && self.hosts[host].node.is_some();
         if leads && alive && self.has_majority(host) {
             return Some(true);
         }
-        // Another leads by now, or the majority is away: an entry that some have may still be completed by another.
+        // Another host leads by now, or the majority is away. Another leader may still commit an entry that some voters
+        // have.
         let stray = self.log(host).is_some_and(|(_, log)| log.term == term) && self.consensus.dice.chance(0.3);
         if stray || !leads || !alive { stray.then_some(false) } else { None }
     }
@@ -417,7 +418,7 @@ impl World {
         self.fact(host, Fact::Done { number, applied: (told && !lost).then_some(applied) });
     }
 
-    /// An agent that leads has a change of the catalog taken, if there is one that can and the catalog is sound then.
+    /// Commits a change of the catalog, if a leader is able to and the resulting catalog is valid.
     pub(super) fn commit_catalog(&mut self, edits: Vec<Edit>) -> Option<Arc<Catalog>> {
         let most = self.most_loss_time();
         let rules = self.commit_change(|Database { rules, .. }| {
@@ -445,14 +446,14 @@ impl World {
         Some(rules)
     }
 
-    /// The newest catalog, while there is an agent that leads.
+    /// Returns the newest catalog, if there is a leader.
     #[must_use]
     pub fn catalog(&self) -> Option<Catalog> {
         let host = (0..self.hosts.len()).find(|&host| self.is_leader(host))?;
         self.log(host).map(|(_, log)| Catalog::clone(&log.database.rules.catalog))
     }
 
-    /// A host has applied all there is.
+    /// Sends the newest rules to a host, which has applied the whole log.
     fn tell_rules(&mut self, host: usize) {
         let Some((_, log)) = self.log(host) else { return };
         let rules = log.database.rules.clone();
@@ -477,7 +478,7 @@ impl World {
         let Some(log) = self.log_mut(host) else { return };
         log.index += 1;
         log.voters_index = log.index;
-        // Learners that are to vote are none any more, and all others are removed.
+        // Learners that become voters are no longer learners, and all other learners are removed.
         log.learners.clear();
         match (joint, log.voters.first().cloned()) {
             (true, Some(old)) => log.voters = vec![old, voters.clone()],
@@ -516,7 +517,8 @@ impl World {
         self.schedule(self.time + after, SimEvent::Consensus(Step::Tick));
     }
 
-    /// Who can hear of the leader does, sooner or later; who believes that it leads and does not may find out.
+    /// Hosts that can hear from the leader learn of it, sooner or later. A replaced leader may find out that it no
+    /// longer leads.
     fn tick(&mut self) {
         for host in 0..self.hosts.len() {
             if self.is_leader(host) {
@@ -526,7 +528,7 @@ impl World {
             if self.hosts[host].node.is_none() || self.consensus.seats[host].told.cluster.is_none() {
                 continue;
             }
-            // Who takes part without a vote is sent nothing.
+            // A host that takes part without a vote is sent nothing.
             let id = self.hosts[host].identity.id;
             let votes = log.learners.contains_key(&id) || log.voters.iter().any(|set| set.contains_key(&id));
             if !votes && self.consensus.seats[host].told.voters.is_empty() {

@@ -1,4 +1,4 @@
-//! Hosts with different releases, and features that start.
+//! Simulated upgrades: hosts with different releases, and the activation of features.
 
 use std::sync::Arc;
 
@@ -21,7 +21,7 @@ impl World {
         !members.is_empty() && members.iter().all(|(_, supported)| supported.contains(features))
     }
 
-    /// Has the cluster use these features. Returns whether a leader could commit that.
+    /// Makes the cluster use these features. Returns whether a leader could commit that.
     pub fn use_features(&mut self, features: Features) -> bool {
         self.commit_change(|_| Some(ChangeKind::Features(features))).is_some()
     }

@@ -1,4 +1,5 @@
-//! Fence devices, watchdogs and instances that cannot end, with the checkers of F1 to F8. The checkers look at processes and power.
+//! Simulated fence devices, watchdogs and instances that cannot end, with the checkers of F1 to F8. The checkers
+//! inspect processes and power.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -67,7 +68,7 @@ struct Feeder {
     deadlines: BTreeMap<Slot, Instant>,
     /// The deadlines from earlier starts of the agent, until their instances have ended.
     inherited: BTreeMap<Slot, Instant>,
-    /// The start of the agent and the serial numbers that it was last told.
+    /// The agent start that last got a confirmation, and the serial numbers in that confirmation.
     confirmed: (u64, BTreeSet<u64>),
 }
 
@@ -109,7 +110,7 @@ impl World {
         self.use_features(Features::FENCING) && self.amend(vec![Edit::Fencing(Arc::new(config))])
     }
 
-    /// Records the word of a runner that its instance has ended.
+    /// Records a runner's report that its instance has ended.
     pub(super) fn end_duty(&mut self, act: &Act) {
         if let (true, Act::HolderEnded { path, token }) = (self.fences.is_active, act) {
             self.commit_change(|database| {

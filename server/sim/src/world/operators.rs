@@ -1,4 +1,4 @@
-//! Operators, who define services and change their minds, and programs that take part in recovery by themselves.
+//! Simulated operators, who define and change services, and simulated participants of recovery.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -16,37 +16,37 @@ use quorate_core::{
 use super::{SimEvent, World};
 use crate::{dice::Dice, host};
 
-/// Most services of a run.
+/// Maximum number of services in a run.
 const SERVICES: usize = 12;
 
-/// The operators of a run, and the programs that take part.
+/// The operators and participants of a run.
 #[derive(Clone, Debug)]
 pub struct Operators {
     dice: Dice,
     /// Whether there are services at all.
     pub(super) active: bool,
-    /// They change nothing any more.
+    /// Whether the operators have stopped making changes.
     resting: bool,
-    /// What was in force, by revision.
+    /// All catalogs that were in force, by revision.
     pub(super) catalogs: BTreeMap<u64, Arc<Catalog>>,
     programs: Vec<Program>,
     tickets: u64,
 }
 
-/// A program that takes part.
+/// A participant of recovery.
 #[derive(Clone, Debug)]
 pub struct Program {
-    /// Where it runs.
+    /// The host that it runs on.
     pub host: usize,
     about: About,
-    /// It takes at most so long for each phase.
+    /// The maximum time that it takes for each phase.
     slowness: Duration,
-    /// It never acknowledges anything.
+    /// Whether it never acknowledges anything.
     deaf: bool,
     joined: bool,
 }
 
-/// What a program does.
+/// An action of a participant.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Part {
     Join,
@@ -55,7 +55,7 @@ pub(super) enum Part {
 }
 
 impl Operators {
-    /// Nobody yet.
+    /// Returns inactive operators, without participants.
     #[must_use]
     pub fn new(seed: u64) -> Self {
         Self {
@@ -68,7 +68,7 @@ impl Operators {
         }
     }
 
-    /// There is this catalog now.
+    /// Records a new catalog.
     pub(super) fn know(&mut self, catalog: Arc<Catalog>) {
         self.catalogs.insert(catalog.revision, catalog);
     }
@@ -83,14 +83,14 @@ fn number(name: &ServiceName) -> usize {
 }
 
 impl World {
-    /// From here on there are services, whom operators define and change, and programs that take part.
+    /// Starts the operators, who define and change services, and the participants.
     pub fn serve(&mut self) {
         self.operators.active = true;
         let ms = Duration::from_millis;
         let hosts = self.hosts.len();
         let is_above = self.has_sites();
         let dice = &mut self.operators.dice;
-        // Programs take part in their sites.
+        // Participants belong to sites, not to the level above.
         let programs = if is_above { 0 } else { dice.below(hosts + 1).min(6) };
         for program in 0..programs {
             let slowness = *dice.pick(&[ms(20), ms(300), ms(1500)]);
@@ -115,13 +115,13 @@ impl World {
         self.operators.active
     }
 
-    /// Operators change nothing any more, and nothing fails that can do well.
+    /// Stops all changes by operators, and all failures of services that can be healthy.
     pub fn settle(&mut self) {
         self.operators.resting = true;
         self.runners.tame();
     }
 
-    /// An operator wants something, or not.
+    /// Gives an operator the chance to make a change.
     pub(super) fn operator(&mut self) {
         if self.operators.resting {
             return;
@@ -161,8 +161,8 @@ impl World {
         }
     }
 
-    /// Defines a service that can run nowhere, and of which nobody knows that. Returns its name; none when nobody
-    /// leads.
+    /// Defines a service that fails on every host, which the cluster does not know yet. Returns its name, or `None` if
+    /// there is no leader.
     pub fn define_stuck(&mut self) -> Option<ServiceName> {
         let (catalog, hosts) = (self.catalog()?, self.hosts.len());
         let service = (SERVICES..SERVICES + 10_000).find_map(|number| {
@@ -240,12 +240,12 @@ impl World {
         }
     }
 
-    /// There is no such service any more.
+    /// Removes a service.
     pub fn forget_service(&mut self, name: &ServiceName) {
         self.amend(vec![Edit::Remove(name.clone())]);
     }
 
-    /// The whole cluster is in maintenance from now on, or not any more. Returns whether somebody leads who notes that.
+    /// Begins or ends maintenance of the whole cluster. Returns whether a leader has recorded that.
     pub fn maintain(&mut self, begins: bool) -> bool {
         self.amend(vec![Edit::Maintain(Scope::Cluster, begins.then(|| "agents are upgraded".to_owned()))])
     }
@@ -316,7 +316,7 @@ impl World {
         self.handle(host, Event::Command(Command::Direct { ticket, directive }));
     }
 
-    /// An agent starts: the programs at its host come to it.
+    /// Connects the participants on a host to its newly started agent.
     pub(super) fn programs_join(&mut self, host: usize) {
         for program in 0..self.operators.programs.len() {
             if self.operators.programs[program].host == host {
@@ -355,7 +355,7 @@ impl World {
         self.handle(host, Event::Command(command));
     }
 
-    /// The agent tells a program something.
+    /// Delivers an agent's call to a participant.
     pub(super) fn call(&mut self, host: usize, id: u64, call: &Call) {
         self.say(|| format!("n{host} tells program {id}: {call:?}"));
         let number = usize::try_from(id).unwrap_or_default();
@@ -371,7 +371,7 @@ impl World {
     }
 }
 
-/// Makes up a service that may depend on those of lower numbers.
+/// Generates a random service that may depend on those with lower numbers.
 fn draw(dice: &mut Dice, number: usize, lower: &[ServiceName], hosts: usize) -> Arc<Service> {
     let ms = Duration::from_millis;
     let some = |dice: &mut Dice, p: f64| -> Vec<ServiceName> {
@@ -466,7 +466,7 @@ mod tests {
 
     use super::*;
 
-    /// Where everything runs by one decision it stays by the next, or instances change places for ever.
+    /// A placement that is in effect must survive the next decision. Otherwise instances would change places for ever.
     #[test]
     fn what_runs_where_it_is_to_run_stays_there() {
         let mut moved = Vec::new();
@@ -509,7 +509,7 @@ mod tests {
                 facts.running = place(&catalog, &catalog.levels(), &facts).units;
                 facts.running.clone()
             };
-            // What was decided first may make room.
+            // The first decisions may make room.
             let settled = (0..5).map(|_| next()).last();
             if settled != Some(next()) {
                 moved.push(seed);

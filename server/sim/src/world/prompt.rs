@@ -1,4 +1,5 @@
-//! Q5: as soon as enough voters reach each other, quorum returns within five seconds, whatever happened before.
+//! Checker of Q5: as soon as enough voters reach each other, quorum returns within five seconds, whatever happened
+//! before.
 //!
 //! *Enough voters* are a majority of each current voter set that can work together: their agents run and do not leave,
 //! their disks work, the networks between any two of them are undisturbed in both directions, and their logs contain
@@ -7,8 +8,9 @@
 //! checker expects nothing, since a leader behind it is in the view and cannot renew leases in time. A cluster without
 //! any member is formed by more nodes than its voters, so then all hosts must be able to work together.
 //!
-//! Quorum is there when one of them says so. Where all voters can work together, it must also carry out requests about
-//! sessions, names and barriers: otherwise the others may have to wait for one that remembers more than they do (S2).
+//! Quorum is back when one of these voters reports it. If all voters can work together, the cluster must also serve
+//! requests about sessions, names and barriers. Otherwise the voters may have to wait for a voter that has more of the
+//! state than they do (S2).
 
 use std::collections::BTreeSet;
 
@@ -20,26 +22,26 @@ use quorate_core::{
 use super::World;
 use crate::host::Time;
 
-/// How long quorum may take to return.
+/// Time limit for the return of quorum.
 pub const PROMPT: Duration = Duration::from_secs(5);
 
-/// The same in random runs, where faults strike in the middle of transitions: each node that does not answer holds one
-/// up for as long as a phase may take.
+/// The same in random runs, where faults strike in the middle of transitions. Each unresponsive node delays a
+/// transition by the timeout of a phase.
 const AFTER_ANYTHING: Duration = Duration::from_secs(15);
 
 /// The same for seats, which wait longer for each other.
 const OF_SEATS: Duration = Duration::from_secs(45);
 
-/// How long a disk takes at most that is well.
+/// Maximum sync time of a healthy disk.
 const USUAL_SYNC: Duration = Duration::from_millis(3);
 
-/// What the time counts from.
+/// The conditions that matter for Q5. Any change restarts the time limit.
 #[derive(Clone, Debug, Default, PartialEq)]
 struct Situation {
-    /// The start of each agent that runs and is not stopped, and whether it leaves.
+    /// For each agent that runs and is not paused: its start, and whether it is leaving.
     agents: Vec<Option<(u64, bool)>>,
     disks: Vec<Duration>,
-    /// Whether each host knows who votes: the model tells some of them late.
+    /// Whether each host knows the voters. The consensus model informs some hosts late.
     informed: Vec<bool>,
     /// Pairs that cannot work together.
     apart: BTreeSet<(usize, usize)>,
@@ -50,21 +52,21 @@ struct Situation {
     voters: Vec<BTreeSet<NodeId>>,
 }
 
-/// How promptly quorum returns.
+/// The state of the checker of Q5.
 #[derive(Clone, Debug, Default)]
 pub struct Promptness {
     situation: Situation,
     since: Time,
-    /// Whether quorum was there since then.
+    /// Whether quorum has returned since then.
     there: bool,
-    /// The longest that it took to return.
+    /// The longest time that quorum took to return.
     pub longest: Duration,
-    /// Whether it is held to the promise: in a storm, but not where faults strike in the middle of transitions.
+    /// Whether the strict time limit applies: in a storm, but not when faults strike in the middle of transitions.
     pub strict: bool,
 }
 
 impl World {
-    /// Looks whether quorum is there when it must be.
+    /// Checks that quorum has returned in time.
     pub(super) fn look_for_quorum(&mut self) {
         let situation = self.situation();
         if self.prompt.situation != situation {

@@ -1,4 +1,4 @@
-//! Whether all services run that can, once all is well.
+//! Checks that, after all faults have ended, every service runs that can run.
 
 use std::collections::BTreeSet;
 
@@ -16,11 +16,10 @@ use quorate_core::{
 use super::{Runners, World};
 use crate::host::{Host, Time, number};
 
-/// How long services may take to recover: some are tried on one node after the other before they get to one where they
-/// can run.
+/// Time limit for the recovery of services. Some are tried on several nodes before they reach one where they can run.
 const RECOVERY: Duration = Duration::from_secs(240);
 
-/// All is well: so all services run that can.
+/// Checks that all services run that can run. Call it when all faults have ended.
 pub fn recovered(world: &mut World) {
     if !world.run_while(RECOVERY, |world| world.unrecovered().is_none()) {
         let what = world.unrecovered().unwrap_or_default();
@@ -29,7 +28,7 @@ pub fn recovered(world: &mut World) {
 }
 
 impl World {
-    /// What is not as it should be with services when all is well, if anything.
+    /// Describes why the services of a healthy cluster have not recovered, if they have not.
     #[must_use]
     pub fn unrecovered(&self) -> Option<String> {
         let newest = self.catalog().unwrap_or_default();
@@ -37,8 +36,8 @@ impl World {
     }
 }
 
-/// What is not as it should be when all is well and time has passed, if anything: all are told that they have
-/// recovered, what is placed is ready where it is to be, nothing else runs, and what does not run has a reason.
+/// Describes the first unmet condition of a complete recovery: all nodes know that they have recovered, each placed
+/// instance is ready on its node, nothing else runs, and each instance that does not run has a reason.
 fn unrecovered(time: Time, hosts: &[Host], runners: &Runners, newest: &Catalog) -> Option<String> {
     let nodes = || hosts.iter().filter_map(|host| Some((host, host.node.as_ref()?)));
     let mut leading = nodes().filter_map(|(host, node)| node.recovers().status(host.now(time).at));
@@ -82,8 +81,8 @@ fn unrecovered(time: Time, hosts: &[Host], runners: &Runners, newest: &Catalog) 
     unexplained(&status, newest, &wanted)
 }
 
-/// Whether an instance cannot be ready, and it is no fault that it is tried there (U3): it does no better anywhere
-/// else, or what it requires does not.
+/// Whether an instance cannot become ready, and its placement is nevertheless correct (U3): it would fail on any other
+/// node too, or one of its requirements is not ready.
 fn is_hopeless(
     (slot, host): (&Slot, usize),
     wanted: &BTreeSet<(Slot, usize)>,
@@ -113,12 +112,12 @@ fn is_hopeless(
     lacks_any(host) || runners.is_bad(service, host) && (is_bound || others.all(|other| is_bad(other.number)))
 }
 
-/// Whether two services are not to run on one node.
+/// Whether two services must not run on the same node.
 fn keeps_apart(one: &Service, other: &Service) -> bool {
     one.placement.apart.contains(&other.name) || other.placement.apart.contains(&one.name)
 }
 
-/// What does not run, though it is to, and nothing tells why.
+/// Describes a wanted instance that does not run, and for which the status gives no reason.
 fn unexplained(status: &RecoveryStatus, newest: &Catalog, wanted: &BTreeSet<(Slot, usize)>) -> Option<String> {
     let is_blocked = |name: &ServiceName| status.blocked.iter().any(|(blocked, _)| blocked == name);
     for service in newest.services.values().filter(|service| newest.is_wanted(&service.name)) {

@@ -1,4 +1,5 @@
-//! What runs services on a host: it outlives the agent, and ends what the agent does not speak up for in time.
+//! Model of the runners of services. A runner outlives its agent, and ends a process whose right to run is not renewed
+//! in time.
 //!
 //! ```text
 //!   started --ready--> ready        started, ready --exits--> gone
@@ -6,10 +7,10 @@
 //!   any --right over, if it freezes--> frozen --right back, told to--> any        frozen --told to end--> gone
 //! ```
 //!
-//! The agent says, whenever it does anything, until when each run may go on. When that is over the runner acts by
-//! itself: it ends the process, which is killed when `loss_timeout` is over too, or freezes it. A frozen process that
-//! is to end is killed without going on. A machine that is suspended runs nothing. When it wakes up the runner's time
-//! may be over long since; then it acts at once, but the process may do something for up to [`STUN`].
+//! After each of its steps, the agent renews the right of each run. When a right expires, the runner acts on its own:
+//! it freezes the process, or stops it and kills it after `loss_timeout`. A frozen process that must end is killed
+//! without resuming. A suspended machine runs nothing. When it wakes up, the right may have expired long ago. The
+//! runner then acts at once, but the process may work for up to [`STUN`].
 
 mod leftover;
 
@@ -33,13 +34,13 @@ use crate::{
     host::{Host, number},
 };
 
-/// For how long a process may work after its machine woke up, though its time is over.
+/// How long a process with an expired right may work after its machine woke up.
 const STUN: Duration = Duration::from_millis(50);
 /// The tickets of runners are above those of clients.
 const ENDED: u64 = 1 << 62;
-/// How long a kill takes at most.
+/// Maximum duration of a kill.
 const KILL: Duration = Duration::from_millis(20);
-/// How long an agent takes to tell a runner of maintenance.
+/// The delay of a maintenance order from the agent to a runner.
 const ORDERED: Duration = Duration::from_millis(30);
 
 /// All runners and their processes.
@@ -50,84 +51,84 @@ pub struct Runners {
     /// The processes of each host.
     all: Vec<Vec<Process>>,
     next: u64,
-    /// Nothing fails any more that can do well.
+    /// Whether services that can be healthy have stopped failing.
     tame: bool,
     /// Whether a scenario defines the services. Then the order of their stops is checked (U7).
     pub(super) is_scripted: bool,
     /// Whether every stop must get its `stop_timeout` (U7).
     pub expects_orderly_stops: bool,
-    /// How many were started.
+    /// Number of processes that were started.
     pub launched: u64,
     ended: u64,
 }
 
-/// One process.
+/// A simulated process.
 #[derive(Clone, Debug)]
 pub struct Process {
     /// Unique in its world.
     pub number: u64,
     /// The fencing token in its environment.
     pub token: Option<Token>,
-    /// Of which start of the agent it is.
+    /// The start of the agent that it belongs to.
     start: u64,
     run: u64,
-    /// Which instance.
+    /// Its instance.
     pub slot: Slot,
-    /// Of which service.
+    /// The definition of its service.
     pub service: Arc<Service>,
     /// The disks that it has open.
     pub disks: BTreeSet<u8>,
-    /// It has said that it is ready.
+    /// Whether it has reported readiness.
     pub ready: bool,
-    /// It is stopped by a signal.
+    /// Whether it is frozen.
     pub frozen: bool,
-    /// The runner did that by itself.
+    /// Whether the runner froze it on its own.
     lapsed: bool,
     ending: bool,
-    /// The agent has told it to end.
+    /// Whether the agent has ordered it to stop.
     told: bool,
-    /// Its machine has woken up too late: it is about to be dealt with.
+    /// Whether its machine woke up after its right expired, and the runner is about to act.
     stunned: bool,
-    /// Until when it may go on, by the host's clock.
+    /// The end of its right to run, by the host's clock.
     until: Option<Instant>,
-    /// When it is killed.
+    /// The time at which it is killed.
     killed: Option<Instant>,
-    /// The runner is to look at it when its time is over.
+    /// Whether a check is scheduled for the end of its right.
     watched: bool,
-    /// It runs on in maintenance, whatever becomes of its agent.
+    /// Whether it is in maintenance, and keeps running without its agent.
     kept: bool,
-    /// An earlier seat of the site has told it to end. For the present one that is no failure.
+    /// Whether an earlier seat of the site ordered its stop. The current seat does not count that as a failure.
     void: bool,
-    /// Which restart of the service it is, and on which level it was started.
+    /// The restart generation of its service, and the level on which it was started.
     generation: u64,
     level: u32,
-    /// What frees its name when both it and its agent have ended.
+    /// The request that frees its name when both it and its agent have ended.
     ended: Option<Request>,
 }
 
-/// What happens to a process.
+/// An event of a process.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Step {
     Ready,
     Unwell,
     Exit,
-    /// Its time may be over.
+    /// The runner checks whether its time has expired.
     Look,
-    /// It is dealt with, after its machine woke up.
+    /// The runner acts on it, after its machine woke up.
     Deal,
-    /// Its runner is told by this start of the agent whether it runs on in maintenance.
+    /// This start of the agent turns maintenance on or off for the process.
     Keep(u64, bool),
 }
 
-/// How the program of a service behaves on a host.
+/// The behaviour of a service's program on a host.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Nature {
     Good,
-    /// It takes about as long as it may to be ready.
+    /// It needs about its whole start timeout to become ready.
     Slow,
     Hangs,
     Exits,
-    /// It ends by itself now and then.
+    /// It exits on its own now and then.
     Flaky,
 }
 
@@ -155,13 +156,13 @@ impl Runners {
         &self.all[host]
     }
 
-    /// How often a process has started or ended.
+    /// Returns the number of process starts and ends so far.
     #[must_use]
     pub fn worked(&self) -> u64 {
         self.launched + self.ended
     }
 
-    /// From here on nothing fails that can do well.
+    /// Stops all failures of services that can be healthy.
     pub fn tame(&mut self) {
         self.tame = true;
     }
@@ -196,7 +197,7 @@ impl Runners {
 }
 
 impl World {
-    /// The agent of a host wants something done with a process.
+    /// Executes an agent's order for a process.
     pub(super) fn run_service(&mut self, host: usize, order: ProcessOrder) {
         self.say(|| format!("n{host} {}", brief(&order)));
         if let Some(orders) = &mut self.ticket_orders {
@@ -232,7 +233,7 @@ impl World {
                     self.runners.all[host][at].service = service;
                 }
             }
-            // A runner that keeps a process asks for no right: the agent names none either.
+            // A process in maintenance needs no right, and the agent sends none.
             ProcessOrder::Keep { slot, run, keep } => {
                 if let Some(at) = self.find(host, &slot, run) {
                     let process = &self.runners.all[host][at];
@@ -249,7 +250,7 @@ impl World {
         }
     }
 
-    /// Where what is ready runs, and which start of it that is. What is about to end is left out.
+    /// Returns the host, slot and number of each ready process, except those that are about to end.
     #[must_use]
     pub fn instances(&self) -> Vec<(usize, Slot, u64)> {
         let all = self.runners.all.iter().enumerate();
@@ -258,13 +259,13 @@ impl World {
         ready.map(|(host, one)| (host, one.slot.clone(), one.number)).collect()
     }
 
-    /// Whether all that is ready runs on without its agent.
+    /// Whether all ready processes are in maintenance.
     #[must_use]
     pub fn is_kept(&self) -> bool {
         self.runners.all.iter().flatten().all(|process| process.kept || !process.ready)
     }
 
-    /// What operators are told to run on without its agent, though it does not.
+    /// Returns an instance that the status shows as in maintenance although its process is not.
     #[must_use]
     pub fn is_told_wrongly(&self) -> Option<(usize, Slot)> {
         let status = |host: &Host| host.node.as_ref()?.recovers().status(host.now(self.time).at);
@@ -283,7 +284,7 @@ impl World {
         self.runners.is_bad(service, host)
     }
 
-    /// A service's process is killed.
+    /// Kills the process of a service.
     pub fn kill_service(&mut self, host: usize, slot: &Slot) {
         if let Some(at) = self.runners.all[host].iter().position(|process| process.slot == *slot) {
             self.check.recovered.failed(host, slot);
@@ -351,14 +352,14 @@ impl World {
         for (after, step) in steps {
             self.schedule(self.time + after, SimEvent::Process { host, number, step });
         }
-        // It has a right from the start, also when its agent says nothing more.
+        // The process has a right from its start, even if its agent sends nothing more.
         self.renew_rights(host);
         self.check.recovered.launch(self.time, launch);
         self.check_proof(host, &slot);
         self.check_single(host, &slot);
     }
 
-    /// A process is told to end, and is killed at `at` by the host's clock.
+    /// Orders the process at index `at` to stop. It is killed at `killed`, by the host's clock.
     fn end_process(&mut self, host: usize, at: usize, killed: Instant) {
         let now = self.hosts[host].now(self.time).at;
         let within = killed.since(now);
@@ -367,7 +368,7 @@ impl World {
         let takes = match dice.below(10) {
             0..6 => dice.span(Duration::ZERO, Duration::from_millis(80)),
             6..8 => dice.span(Duration::ZERO, within.max(Duration::from_nanos(1))),
-            // It takes no notice.
+            // The process ignores the stop.
             _ => within + KILL,
         };
         let process = &mut self.runners.all[host][at];
@@ -385,7 +386,8 @@ impl World {
         self.schedule(due, SimEvent::Process { host, number, step: Step::Look });
     }
 
-    /// Checks that a process is told to end after its dependents, and with its full time (U7). The model has no order without an agent.
+    /// Checks that a process is stopped after its dependents, and with its full timeout (U7). The model has no stop
+    /// order without an agent.
     fn check_stop(&mut self, host: usize, at: usize, within: Duration) {
         let (all, is_checked) = (&self.runners.all[host], self.runners.is_scripted && !self.fences.is_active);
         let Process { slot, service, .. } = &all[at];
@@ -442,12 +444,12 @@ impl World {
                 process.kept = keep;
                 self.tell_process(host, at, ProcessFactKind::Kept(keep));
             }
-            // The agent was gone before it came to that.
+            // The agent ended before it sent the order.
             Step::Keep(..) => {}
         }
     }
 
-    /// Looks whether the time of a process is over.
+    /// Checks whether the time of a process has expired.
     fn look(&mut self, host: usize, at: usize) {
         let now = self.hosts[host].now(self.time).at;
         let process = &mut self.runners.all[host][at];
@@ -468,7 +470,7 @@ impl World {
         self.lapse(host, at, until);
     }
 
-    /// The right of a process to run is over, and was not renewed.
+    /// Handles the expiry of a process's right to run.
     fn lapse(&mut self, host: usize, at: usize, until: Instant) {
         let process = &mut self.runners.all[host][at];
         let slot = process.slot.clone();
@@ -518,7 +520,8 @@ impl World {
         }
     }
 
-    /// The runner of a killed agent says that its instance has ended: to an agent that it reaches, or again later.
+    /// Reports the end of an instance, for the runner of a killed agent, to any reachable agent. Retries later if there
+    /// is none.
     pub(super) fn say_ended(&mut self, host: usize, request: Request, tries: u32) {
         let is_open = |to: usize| (0..self.network.networks).any(|network| self.network.open(host, to, network));
         let reached = |to: &usize| *to != host && self.hosts[*to].node.is_some() && is_open(*to);
@@ -538,7 +541,7 @@ impl World {
         self.handle(to, Event::Command(Command::Coordinate { ticket, request, patience }));
     }
 
-    /// The agent that started it hears what happened, if it is there.
+    /// Reports an event to the agent that started the process, if that agent still runs.
     fn tell_process(&mut self, host: usize, at: usize, kind: ProcessFactKind) {
         let process = &self.runners.all[host][at];
         let (start, slot, run) = (process.start, process.slot.clone(), process.run);
@@ -546,12 +549,12 @@ impl World {
             self.check.recovered.failed(host, &slot);
         }
         let event = Event::Process(ProcessFact { slot, run, kind });
-        // What is told comes in order.
+        // A fixed delay keeps the reports in order.
         let after = Duration::from_micros(500);
         self.schedule(self.time + after, SimEvent::Core { host, start, event });
     }
 
-    /// The agent has done something: it says until when its processes may go on.
+    /// Renews the rights of a host's processes, as the agent does after each step.
     pub(super) fn renew_rights(&mut self, host: usize) {
         if self.runners.all[host].is_empty() {
             return;
@@ -587,13 +590,13 @@ impl World {
         }
     }
 
-    /// Whether a process works. Of one whose machine woke up too late, what it does until the runner has dealt with it
-    /// does not count: nothing but its fencing token keeps that off.
+    /// Whether a process does work. On a machine that woke up too late, work before the runner acts does not count:
+    /// only the fencing token guards against that.
     fn works(&self, host: usize, process: &Process) -> bool {
         !process.frozen && !process.stunned && !self.hosts[host].suspended
     }
 
-    /// Something of a single instance works here from now on: nothing of it does anywhere else.
+    /// Checks that a single instance that begins to work on this host works nowhere else.
     fn check_single(&mut self, host: usize, slot: &Slot) {
         let works = |host: usize| {
             let mut own = self.runners.all[host].iter();

@@ -1,5 +1,5 @@
-//! Sites: in a cluster of clusters each host is a site, and its node is the site's seat. The seat runs on one machine of the
-//! site at a time. When it moves, the next machine has what the site had stored, and nothing else.
+//! Simulated sites. In a cluster of clusters each host is a site, and its node is the site's seat. The seat runs on one
+//! machine of the site at a time. After a move, the next machine has only the state that the site had stored.
 
 use quorate_core::{
     Effect, Event, Timer,
@@ -19,7 +19,7 @@ use crate::{
 
 /// How many machines a site has.
 const MACHINES: usize = 2;
-/// Least and most time of a write in the site.
+/// Minimum and maximum duration of a write in the site.
 const WRITE: (Duration, Duration) = (Duration::from_micros(300), Duration::from_millis(12));
 
 impl World {
@@ -55,7 +55,8 @@ impl World {
         })
     }
 
-    /// What may leave the node of a host now.
+    /// Returns the effects that may leave a host's node now. A seat's effects wait for its writes, which this function
+    /// starts.
     pub(super) fn let_out(&mut self, host: usize, effects: Vec<Effect>) -> Vec<Effect> {
         let now = self.hosts[host].now(self.time);
         let start = self.hosts[host].starts;
@@ -85,7 +86,7 @@ impl World {
         free
     }
 
-    /// A site has stored what its seat has written.
+    /// Completes a write of a site's seat.
     pub(super) fn stored(&mut self, host: usize, start: u64, number: u64) {
         if self.hosts[host].starts != start || self.hosts[host].node.is_none() {
             return;
@@ -107,8 +108,8 @@ impl World {
         }
     }
 
-    /// The machine with the seat of a site fails, and another one continues after `gap`. A machine that is `frozen` wakes up
-    /// after this time, and what it was about to send then leaves it.
+    /// Fails the machine with the seat of a site. Another machine continues after `gap`. With `frozen`, the old machine
+    /// wakes up after that time, and sends the frames that it was about to send.
     pub fn move_seat(&mut self, host: usize, gap: Duration, frozen: Option<Duration>) {
         if self.hosts[host].node.is_none() || self.hosts[host].site.is_none() {
             return;
@@ -132,7 +133,7 @@ impl World {
         }
     }
 
-    /// A seat does nothing for `span` from now on, because its agent waits for the next grant.
+    /// Pauses a seat for `span`, because its agent waits for the next grant.
     pub(crate) fn hold(&mut self, host: usize, span: Duration) {
         let end = self.time + span;
         match &mut self.hosts[host].paused {
@@ -144,14 +145,14 @@ impl World {
         }
     }
 
-    /// What the seat loses with its machine.
+    /// Ends a seat with its machine. Its writes in flight may be lost.
     pub(super) fn unseat(&mut self, host: usize) {
         if let Some(site) = &mut self.hosts[host].site {
             site.lose_seat(&mut self.dice);
         }
     }
 
-    /// The process stops in the middle of a heartbeat. Its connections stay open.
+    /// Freezes the seat's process in the middle of a heartbeat. Its connections stay open.
     pub(crate) fn freeze_seat(&mut self, host: usize, span: Duration) {
         let beat = Event::Timer(Timer::Beat);
         let effects =
@@ -171,7 +172,8 @@ impl World {
         frozen.conns.clear();
     }
 
-    /// What a site's seat says binds the next one (H9), and nobody listens to an earlier one (H1).
+    /// Records a seat's frame for the checkers: its messages bind the next seat (H9), and nodes ignore earlier seats
+    /// (H1).
     pub(super) fn heed(&mut self, host: usize, frame: &Frame) {
         if let Some(site) = &mut self.hosts[host].site {
             if let Frame::Hello(hello) | Frame::Welcome(hello) = frame {

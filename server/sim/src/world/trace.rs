@@ -1,4 +1,4 @@
-//! What agents publish, and want done with processes, as lines of a trace.
+//! Formats the publications and process orders of agents as lines of a trace.
 
 use quorate_core::{Publication, recovery::ProcessOrder};
 

@@ -1,5 +1,5 @@
-//! The contract of the consensus library: one log outside of all nodes, a majority commits, one node at most leads in a
-//! term. Answers may come late, and not at all though the entry is there.
+//! Model of the consensus library's contract: one log outside all nodes, a majority commits, and at most one node leads
+//! in a term. A response may be late, or be lost although the entry exists.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -11,7 +11,7 @@ use quorate_core::{
 
 use crate::{host::CLUSTER, world::NODES};
 
-/// The log, and what nodes have to do with it.
+/// The log, and each node's consensus state.
 #[derive(Clone, Hash, Debug)]
 pub struct Consensus {
     pub term: u64,
@@ -23,19 +23,19 @@ pub struct Consensus {
     pub seats: [Seat; NODES],
 }
 
-/// What a node has of it.
+/// The consensus state of a node.
 #[derive(Clone, Hash, Debug, Default)]
 pub struct Seat {
-    /// What its core was told, or will be when all news have arrived.
+    /// The state that its core will know when all updates have arrived.
     pub told: State,
-    /// News under way to its core, in order.
+    /// Updates in flight to its core, in order.
     pub news: VecDeque<News>,
     /// Whether the node campaigns.
     pub stands: bool,
     pub proposals: VecDeque<Proposal>,
 }
 
-/// News for a core.
+/// An update for a core.
 #[derive(Clone, Hash, Debug)]
 pub enum News {
     State(State),
@@ -67,7 +67,7 @@ impl Consensus {
         Self { term: 0, leader: None, grant, epoch: Epoch(0), voters, seats }
     }
 
-    /// A node's agent starts with what its disk holds.
+    /// Starts a node's consensus from the state on its disk.
     pub fn start(&mut self, number: usize) {
         self.seats[number] = Seat::default();
         let (voters, voters_index) = (vec![self.voters.clone()], 1);
@@ -90,7 +90,7 @@ impl Consensus {
         }
     }
 
-    /// A node takes the lead, in a higher term.
+    /// Makes a node the leader, in a higher term.
     pub fn elect(&mut self, number: usize, boot: u64) {
         self.term += 1;
         self.leader = Some((number, boot));
@@ -100,7 +100,7 @@ impl Consensus {
         self.tell(number, State { term, leader: id, leading: true, ..told });
     }
 
-    /// The state of consensus, for a node that was not told.
+    /// Returns the current state of consensus, if the node has not been sent it yet.
     pub fn untold(&self, number: usize, boot: u64) -> Option<State> {
         let leader = self.leader.and_then(|(leader, _)| self.voters.keys().nth(leader).copied());
         let told = &self.seats[number].told;
@@ -129,7 +129,7 @@ impl Consensus {
         self.leads(number, boot) && self.seats[number].proposals.front().is_some_and(current)
     }
 
-    /// The entry is taken; the answer may be lost.
+    /// Commits a node's oldest proposal. The response may be lost.
     pub fn commit(&mut self, number: usize, answered: bool) {
         let Some(Proposal { number: asked, view, primary, .. }) = self.seats[number].proposals.pop_front() else {
             return;

@@ -1,4 +1,4 @@
-//! One node: the core's quorum layer, what its heartbeats say, and its one timer.
+//! A node of the lease model: the core's quorum layer, the contents of its heartbeats, and its timer.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
@@ -11,30 +11,30 @@ use quorate_core::{
 };
 use quorate_sim::host::name;
 
-/// The grain of time.
+/// The resolution of time.
 pub const TICK: Duration = Duration::from_millis(1);
 /// How long a lease lasts: two ticks, so that there is a moment within it.
 const LEASE: Duration = Duration::from_millis(2);
-/// The one cluster there is.
+/// The id of the only cluster.
 pub const CLUSTER: ClusterUid = ClusterUid([1; 16]);
 
 /// One node.
 #[derive(Clone, Hash, Debug)]
 pub struct Host {
     pub identity: Identity,
-    /// While the agent runs.
+    /// The quorum layer, while the agent runs.
     pub quorum: Option<Quorum>,
-    /// Whether it does nothing, though its clock goes on.
+    /// Whether the machine is suspended. Its clock keeps running.
     pub asleep: bool,
-    /// What heartbeats say.
+    /// The lease and the vote that its heartbeats carry.
     pub leases: Leases,
-    /// The newest lease, and the newest vote, that others were told of.
+    /// The newest lease and the newest vote that were sent to the others.
     told: [Option<Epoch>; 2],
-    /// When the node is to look again.
+    /// The deadline of the node's timer.
     pub due: Option<Instant>,
 }
 
-/// The words of a heartbeat that is late.
+/// The contents of a delayed heartbeat.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Spoken {
     at: Instant,
@@ -58,7 +58,7 @@ impl Host {
 
     pub fn start(&mut self, number: usize, now: Now) {
         self.identity = identity(number, self.identity.boot.count + 1);
-        // Waits that only spare the network are nil.
+        // Waits that only reduce traffic are zero.
         let nil = Duration::ZERO;
         let settings = Settings {
             heartbeat: nil,
@@ -82,7 +82,8 @@ impl Host {
         };
     }
 
-    /// Lets the node do something, and takes in what concerns itself. An error is an assertion of the core that failed.
+    /// Runs an action on the node, and applies the effects that concern the node itself. An error is a failed assertion
+    /// of the core.
     pub fn act(&mut self, act: impl FnOnce(&mut Quorum, &mut Vec<Effect>)) -> Result<Vec<Effect>, String> {
         let Some(quorum) = &mut self.quorum else { return Ok(Vec::new()) };
         let mut effects = Vec::new();
@@ -97,7 +98,7 @@ impl Host {
         Ok(effects)
     }
 
-    /// Whether there is a lease or a vote that others were not told of.
+    /// Whether there is a lease or a vote that has not been sent to the others.
     pub fn has_news(&self) -> bool {
         self.news().into_iter().zip(self.told).any(|(news, told)| news.is_some() && news != told)
     }
@@ -111,7 +112,7 @@ impl Host {
         self.told = self.news();
     }
 
-    /// What the next heartbeat to a peer says, and until when.
+    /// Returns the contents of the next heartbeat to a peer, and the times at which its lease and its vote expire.
     pub fn speak(&self, now: Instant, peer: &Identity) -> Option<(Spoken, Option<Instant>, Option<Instant>)> {
         let lease = self.leases.lease.as_ref().filter(|lease| lease.until > now && lease.audience.contains(&peer.name));
         let support = self.leases.support.as_ref().filter(|support| support.audience.contains(&peer.name));
@@ -130,8 +131,9 @@ impl Host {
 }
 
 impl Spoken {
-    /// From when the words count at whom they reach now, by the core's own reckoning. At the earliest they count from
-    /// when the receiver sent what they answer; here that was answered at once, so that nothing is lost of a lease.
+    /// Returns the time from which a receiver that gets this heartbeat now counts its lease and vote, as the core
+    /// computes it. That is at the earliest when the receiver sent the heartbeat that this one answers. Here the answer
+    /// was immediate, so no lease time is lost.
     pub fn counts_from(&self, now: Instant) -> Instant {
         let word = Word {
             wanted: true,
@@ -151,7 +153,7 @@ impl Spoken {
     }
 }
 
-/// Until when a word holds.
+/// Returns the time at which a lease or a vote expires.
 pub fn until(since: Instant, validity: Validity) -> Instant {
     since + at_least(validity.left)
 }

@@ -1,9 +1,9 @@
-//! Checks leases and the way from one grant to the next in every order of events, for three voters.
+//! Model check of leases and of the change from one grant to the next, in every order of events, for three voters.
 //!
-//! The simulator samples long runs; this looks at all short ones. The nodes are the core's own `Quorum`, cloned and
-//! driven state by state: views are given to it as integration would, what it wants sent goes into queues, what it
-//! wants recorded into a log that keeps the contract of consensus, and the checker (stateright) takes every step that
-//! may come next, and knows where it has been by the hash of the whole.
+//! The simulator samples long runs; this test explores all short ones. The nodes are the core's own `Quorum`, cloned
+//! and driven state by state. They get views as from the integration layer. Their messages go into queues, and their
+//! proposals into a log that keeps the contract of consensus. The checker (stateright) takes every possible next step,
+//! and recognises visited states by their hash.
 //!
 //! ```text
 //!   steps: what may happen     world: links, heartbeats, one clock     witness: Q1 to Q3 by what is answered and published
@@ -18,24 +18,24 @@
 //! arrives at any time after it was sent, late messages between two nodes, a recorded grant of which the proposer is
 //! not told.
 //!
-//! Q1 is checked after all that happens, also in the middle of a step, and for all nodes that run, the suspended ones
-//! too: whoever were asked would say the truth. Q2 and Q3 are checked as the simulator does it: when a node publishes.
+//! Q1 is checked after every event, also in the middle of a step, and for all running nodes, including suspended ones:
+//! each node must answer correctly if it is asked. Q2 and Q3 are checked when a node publishes, as in the simulator.
 //!
-//! What is bounded or left out, and why that is sound or what it costs:
+//! The bounds and omissions, with the reason why each is sound or its cost:
 //!
-//! - **Faults**, ticks, views, epochs and terms are bounded: beyond them a state is not followed.
-//! - **Messages** of the quorum layer, news of consensus and of a view that has become stable arrive at once, unless
-//!   they are among what the bounds allow to be late. Both ends notice at once that a link fails.
-//! - **Heartbeats** go out with each tick and with each new lease, and arrive at once, but for one that is late or
-//!   comes besides. Their words count from when they were sent, by the core's own `Pulse`: whatever it reckons with an
-//!   answer that was under way is a shorter lease. What `Channels` does besides, as to keep words from whom it has not
-//!   heard of for a while, is left out: more is said here, not less.
-//! - **Clocks** all run at one rate, in whole ticks, though timers between them fire at their time. What rates change
-//!   is in `at_least`, which has a test of its own, and the simulator skews them.
-//! - **Spans** other than the lease are nil, so that no turn is waited for: every real schedule is among these.
-//! - **Founding, leaving, changes of voters** and moves to a new cluster do not occur: the simulator has them.
+//! - **Faults**, ticks, views, epochs and terms are bounded. States beyond the bounds are not explored.
+//! - **Messages** of the quorum layer, updates from consensus and notices of a stable view arrive at once, unless the
+//!   bounds allow them to be late. Both ends notice the failure of a link at once.
+//! - **Heartbeats** are sent with each tick and each new lease. They arrive at once, except for a late or an extra one.
+//!   Their leases and votes count from the time of sending, by the core's own `Pulse`: a delayed answer can only give a
+//!   shorter lease. The other rules of `Channels`, such as withholding leases and votes from a peer that was silent for
+//!   a while, are omitted. So the model sends more, never less.
+//! - **Clocks** all run at one rate, in whole ticks, though timers between ticks fire on time. `at_least` handles
+//!   different rates, and has its own test. The simulator skews the rates too.
+//! - **Durations** other than the lease are zero, so no node waits for its turn. This includes every real schedule.
+//! - **Founding, leaving, changes of voters** and moves to a new cluster do not occur. The simulator covers them.
 //!
-//! That the interesting grants come about at all is checked too, or a check of nothing would pass.
+//! The test also checks that the interesting grants are reached at all. Otherwise an empty check would pass.
 //!
 //! `cargo test --test lease -- --nocapture` prints how much each check explored; with
 //! `--include-ignored` larger bounds are checked, for some minutes.
@@ -55,10 +55,10 @@ use stateright::{Checker, HasDiscoveries, Model, Property};
 use steps::Step;
 use world::{Bounds, World};
 
-/// Steps after which a check is given up as endless.
+/// Number of steps after which a check is aborted as endless.
 const MOST_STEPS: usize = 20_000_000;
 
-/// Three voters, what may go wrong, and which grants must come about on some way.
+/// The model: three voters, the allowed faults, and the grants that some path must reach.
 struct Protocol {
     bounds: Bounds,
     comes_about: Vec<Property<Self>>,
@@ -113,10 +113,10 @@ fn all_go_on() -> Property<Protocol> {
     Property::sometimes("all go on", |_, world: &World| had_quorum(world, &[0, 1, 2]))
 }
 
-/// Held by the check that runs: each takes all processors, and a few gigabytes.
+/// Held by the running check, because each takes all processors and a few gigabytes.
 static ALONE: Mutex<()> = Mutex::new(());
 
-/// Explores all there is, or up to the first state that is not as it should be.
+/// Explores all states, or stops at the first violation.
 fn check(bounds: Bounds, comes_about: Vec<Property<Protocol>>) {
     let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
     let wanted: Vec<&str> = comes_about.iter().map(|property| property.name).collect();

@@ -1,8 +1,8 @@
-//! What may happen next.
+//! The possible steps from a state of the lease model.
 
 use crate::world::{NODES, World};
 
-/// Which nodes can reach each other: those with the same number.
+/// The side of each node. Nodes with the same number reach each other.
 pub type Sides = [u8; NODES];
 
 /// A step.
@@ -12,23 +12,24 @@ pub enum Step {
     Install(usize),
     /// The node takes the lead of the log.
     Elect(usize),
-    /// The node's oldest proposal is taken; it may not be told so.
+    /// The node's oldest proposal is committed. The flag says whether the node gets the response.
     Commit(usize, bool),
-    /// The node learns that it leads the log no more.
+    /// The node learns that it no longer leads the log.
     Depose(usize),
-    /// All who can reach the node, and it, agree on a view of themselves.
+    /// The node and all nodes that reach it agree on a view of themselves.
     Agree(usize),
-    /// It is later by a tick; heartbeats go out.
+    /// The clock advances by a tick, and heartbeats are sent.
     Tick,
     /// The node's heartbeats go out once more.
     Beat(usize),
     /// The first node's heartbeat to the second goes out, and arrives late.
     Late(usize, usize),
-    /// It arrives.
+    /// That late heartbeat arrives.
     Hear(usize, usize),
-    /// From now on all messages from the first node to the second are late; if they are one, what consensus tells it.
+    /// All further messages from the first node to the second are delayed. For a node and itself: its updates from
+    /// consensus.
     Stall(usize, usize),
-    /// They arrive, in order.
+    /// The delayed messages arrive, in order.
     Flow(usize, usize),
     /// The machine wakes up.
     Wake(usize),
@@ -43,7 +44,7 @@ pub enum Step {
 }
 
 impl World {
-    /// All that may happen now. Time comes after all that may happen at once, and faults come last.
+    /// Returns all possible steps. The tick follows the steps that can happen at once, and faults come last.
     pub fn steps(&self) -> Vec<Step> {
         let mut steps = Vec::new();
         for number in (0..NODES).filter(|number| self.hosts[*number].is_awake()) {

@@ -1,5 +1,5 @@
-//! Views as integration gives them: agreed (V1), in rising order (V2), installed when all members have left the view
-//! before and stable when all have installed (V3).
+//! Model of the views that the integration layer delivers: agreed (V1), in rising order (V2), installed when all
+//! members have left the previous view, and stable when all have installed it (V3).
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -7,14 +7,14 @@ use quorate_core::types::{Identity, Incarnation, Instant, Member, Members, ViewI
 
 use crate::world::NODES;
 
-/// All views, and how far each node is on its way into the newest.
+/// All views, and each node's progress into its newest view.
 #[derive(Clone, Hash, Debug, Default)]
 pub struct Views {
-    /// Of all views, the highest.
+    /// The highest incarnation of all views.
     pub incarnation: u64,
-    /// The view each node is in, or on its way to.
+    /// The view that each node is in, or is about to install.
     targets: [Option<Target>; NODES],
-    /// With which view each start came in.
+    /// The incarnation of the view in which each agent start joined.
     since: BTreeMap<Identity, Incarnation>,
     /// The nodes of each view.
     pub nodes: BTreeMap<ViewId, Vec<usize>>,
@@ -28,7 +28,7 @@ struct Target {
 }
 
 impl Views {
-    /// These nodes agree on a view of themselves, and leave the one before.
+    /// Makes these nodes agree on a view of themselves, and leave the previous one.
     pub fn agree(&mut self, nodes: &[(usize, Identity)]) {
         self.incarnation += 1;
         let incarnation = Incarnation(self.incarnation);
@@ -55,7 +55,7 @@ impl Views {
         }
     }
 
-    /// Whether a view of exactly these is there or on its way.
+    /// Whether a view of exactly these nodes is installed or agreed.
     pub fn is_agreed(&self, nodes: &[(usize, Identity)]) -> bool {
         let fits = |target: &Target| {
             target.view.members.len() == nodes.len() && nodes.iter().all(|(_, identity)| target.view.contains(identity))
@@ -85,7 +85,7 @@ impl Views {
         self.targets[number].iter_mut().for_each(|target| target.stable = true);
     }
 
-    /// The node's agent is gone.
+    /// Forgets the view of a node whose agent has died.
     pub fn forget(&mut self, number: usize) {
         self.targets[number] = None;
     }

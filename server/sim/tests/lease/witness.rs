@@ -1,4 +1,5 @@
-//! The invariants, as the simulator checks them: by what nodes answer and publish, not by what they think.
+//! Checker of the quorum invariants. As in the simulator, it uses the nodes' answers and publications, not their
+//! internal state.
 
 use std::collections::BTreeMap;
 
@@ -6,33 +7,34 @@ use quorate_core::types::{Epoch, ViewId};
 
 use crate::world::NODES;
 
-/// What was broken.
+/// A violation of an invariant.
 #[derive(Clone, Debug, Hash, PartialEq, Eq)]
 pub struct Violation {
-    /// The invariant by its name in the design, or "core" for an assertion.
+    /// The id of the invariant, or "core" for an assertion.
     pub invariant: &'static str,
-    /// What was seen.
+    /// A description of the evidence.
     pub what: String,
 }
 
-/// All that was published so far, as far as the invariants need it.
+/// The publications so far, as far as the invariants need them.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct Witness {
-    /// What each node has told of quorum last.
+    /// The last quorum status that each node published.
     pub told: [Option<(Epoch, ViewId)>; NODES],
-    /// The view of each epoch by which anybody ever had quorum.
+    /// The view of each epoch under which any node had quorum.
     pub epochs: BTreeMap<Epoch, ViewId>,
     pub violation: Option<Violation>,
 }
 
 impl Witness {
-    /// Notes a violation; the first one stays.
+    /// Records a violation, unless an earlier one exists.
     pub fn fail(&mut self, invariant: &'static str, what: String) {
         self.violation.get_or_insert(Violation { invariant, what });
     }
 
-    /// A node says that it has quorum, or that it has it no more: epochs rise (Q2), and whoever else had it for another
-    /// view was told before that it lost it (Q3), unless `excused`: asleep, or stopped in favour of the next grant.
+    /// Checks a node's report that it has gained or lost quorum. Epochs rise (Q2). Each node that had quorum for
+    /// another view has already reported its loss (Q3), unless it is `excused`: suspended, or stopped in favour of the
+    /// next grant.
     pub fn on_quorum(&mut self, number: usize, granted: Option<(Epoch, ViewId)>, excused: impl Fn(usize) -> bool) {
         self.told[number] = granted.clone();
         let Some((epoch, view)) = granted else { return };
@@ -51,7 +53,7 @@ impl Witness {
         }
     }
 
-    /// Of all who would say that they have quorum, all have it for one view (Q1).
+    /// Checks that all nodes that would report quorum have it for the same view (Q1).
     pub fn on_answers(&mut self, answers: &[(usize, Epoch, ViewId)]) {
         let mut pairs = answers.windows(2);
         if let Some([(one, _, first), (other, epoch, second)]) = pairs.find(|pair| pair[0].2 != pair[1].2) {

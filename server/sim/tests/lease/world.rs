@@ -1,4 +1,4 @@
-//! Three voters, their links and clocks, and everything that may happen next.
+//! The state of the lease model (three voters, their links and their clock), and its transitions.
 
 use std::collections::VecDeque;
 
@@ -19,45 +19,45 @@ use crate::{
 
 /// How many nodes there are; all vote.
 pub const NODES: usize = 3;
-/// Most that happens at once.
+/// Maximum number of events that follow each other within one step.
 const MOST_AT_ONCE: usize = 1000;
 
-/// What may still happen.
+/// The remaining budget of ticks and faults, and the bounds of the search.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub struct Bounds {
     /// Ticks of the clock.
     pub ticks: usize,
-    /// Times that links come up and fail: each makes one of the five ways to part three nodes.
+    /// Changes of the links. Each leads to one of the five partitions of three nodes.
     pub partings: usize,
     /// Crashes, each at any point; every node may come back.
     pub crashes: usize,
-    /// Suspended machines, each at any point and for as long as you like.
+    /// Suspends of machines, each at any point and of any length.
     pub naps: usize,
     /// Heartbeats besides those that come with each tick, and with a new lease.
     pub beats: usize,
-    /// Times that all messages from one node to another, or the news of consensus for a node, are late, each by as long
-    /// as you like; all others arrive at once.
+    /// Stalls, each of any length, of all messages from one node to another or of a node's updates from consensus. All
+    /// other messages arrive at once.
     pub stalls: usize,
-    /// Heartbeats that are late, each by as long as you like; others arrive at once or never.
+    /// Late heartbeats, each with any delay. Other heartbeats arrive at once or never.
     pub late: usize,
-    /// Grants that are recorded though the proposer is not told so.
+    /// Grants that are recorded although the proposer gets no response.
     pub unanswered: usize,
-    /// The highest incarnation of a view, the highest epoch and the highest term: what goes beyond is not followed.
+    /// The highest incarnation of a view, the highest epoch and the highest term. States beyond them are not explored.
     pub incarnation: u64,
     pub epoch: u64,
     pub term: u64,
 }
 
-/// A state of the whole.
+/// A state of the model.
 #[derive(Clone, PartialEq, Hash, Debug)]
 pub struct World {
-    /// The clock of all.
+    /// The clock that all nodes share.
     at: Instant,
     pub hosts: [Shared<Host>; NODES],
     pub sides: Sides,
-    /// What is under way from the first node to the second.
+    /// The messages in flight from the first node to the second.
     pub sent: [[Shared<VecDeque<Payload>>; NODES]; NODES],
-    /// Whether that is late; from a node to itself: the news of consensus.
+    /// Whether those messages are delayed. For a node and itself: its updates from consensus.
     pub stalled: [[bool; NODES]; NODES],
     /// Heartbeats that are late.
     pub air: [[Option<Spoken>; NODES]; NODES],
@@ -68,7 +68,7 @@ pub struct World {
 }
 
 impl World {
-    /// All are in one view that has quorum.
+    /// Returns the initial state: all nodes are in one view that has quorum.
     pub fn new(bounds: Bounds) -> Self {
         let calm = Bounds { ticks: 10, incarnation: 1, epoch: 1, term: 1, ..Bounds::default() };
         let hosts: [Host; NODES] = std::array::from_fn(Host::new);
@@ -88,7 +88,7 @@ impl World {
         };
         (0..NODES).for_each(|number| world.start(number));
         let is_done = |world: &Self| world.witness.told.iter().all(Option::is_some);
-        // Time goes on until all have quorum; what is under way then arrives.
+        // Advance time until all nodes have quorum, and then deliver the messages in flight.
         let mut seen = vec![world.clone()];
         while let Some(next) = world.steps().into_iter().find_map(|step| {
             let next = world.after(step).filter(|_| step != Step::Tick || !is_done(&world));
@@ -102,7 +102,7 @@ impl World {
         world
     }
 
-    /// The state after a step; `None` when nothing changes or the bounds are left.
+    /// Returns the state after a step, or `None` if nothing changes or a bound is exceeded.
     pub fn after(&self, step: Step) -> Option<Self> {
         let mut next = self.clone();
         next.take(step)?;
@@ -164,7 +164,7 @@ impl World {
         Some(())
     }
 
-    /// All that is not late happens at once.
+    /// Runs all events that are not delayed.
     fn run_on(&mut self) {
         for _ in 0..MOST_AT_ONCE {
             if self.next().is_none() {
@@ -221,7 +221,7 @@ impl World {
         Now { at: self.at, wall: WallTime(0) }
     }
 
-    /// Lets a node do something, and carries out what it wants done.
+    /// Runs an action on a node, and executes its effects.
     fn act(&mut self, number: usize, act: impl FnOnce(&mut Quorum, Now, &mut Vec<Effect>)) {
         let now = self.now();
         match self.hosts[number].change(|host| host.act(|quorum, out| act(quorum, now, out))) {
@@ -243,7 +243,7 @@ impl World {
         }
     }
 
-    /// A message goes out. Who votes is known to all, and what is under way already is not said again.
+    /// Sends a message. Skips the list of voters, which all nodes know, and duplicates of messages in flight.
     fn send(&mut self, from: usize, to: usize, payload: Payload) {
         let known = matches!(payload, Payload::Quorum(Word::Voters { .. })) || self.sent[from][to].contains(&payload);
         if self.are_linked(from, to) && !known {
@@ -294,7 +294,7 @@ impl World {
         self.act(to, |quorum, now, out| quorum.on_lease_received(now, &peer, lease, vote, out));
     }
 
-    /// A tick passes: who is awake looks when it is time to.
+    /// Advances the clock by a tick, and fires the due timers of the nodes that are awake.
     fn tick(&mut self) {
         self.left.ticks -= 1;
         let end = self.at + TICK;
@@ -346,12 +346,12 @@ impl World {
         self.are_linked(one, other) && self.hosts[one].is_awake() && self.hosts[other].is_awake()
     }
 
-    /// Whether the node can exchange messages with most voters now.
+    /// Whether the node can exchange messages with a majority of the voters now.
     pub fn has_majority(&self, number: usize) -> bool {
         (0..NODES).filter(|other| self.meet(number, *other)).count() * 2 > NODES
     }
 
-    /// Links come up and fail; what was under way on those that fail is lost, but for heartbeats that have arrived and
+    /// Changes the partition. Messages in flight on failed links are lost, except for heartbeats that have arrived and
     /// wait.
     fn part(&mut self, sides: Sides) {
         self.left.partings -= 1;
@@ -365,7 +365,7 @@ impl World {
         pairs.filter(|(one, other)| self.are_linked(*one, *other)).collect()
     }
 
-    /// All notice which links have failed, and which have come up.
+    /// Notifies all nodes of the links that have failed or come up.
     fn relink(&mut self, before: &[(usize, usize)]) {
         let now = self.links();
         for &(one, other) in before.iter().filter(|link| !now.contains(link)) {
@@ -399,7 +399,7 @@ impl World {
         self.relink(&before);
     }
 
-    /// Tells what the node publishes: as the core's `Node` does.
+    /// Publishes the node's quorum status, as the core's `Node` does.
     fn publish(&mut self, number: usize) {
         let now = self.now();
         let Some(quorum) = &self.hosts[number].quorum else { return };
@@ -412,7 +412,7 @@ impl World {
         self.witness.change(|witness| witness.on_quorum(number, granted, excused));
     }
 
-    /// Whoever were asked now would tell the truth.
+    /// Checks the answers that all nodes would give now about their quorum.
     fn look(&mut self) {
         let answers = (0..NODES).filter_map(|number| {
             let (epoch, view, _) = self.hosts[number].quorum.as_ref()?.granted(self.now())?;

@@ -1,4 +1,4 @@
-//! One node: the core's integration layer, and the disk below it. Time does not advance.
+//! A node of the membership model: the core's integration layer and its disk. Time does not advance.
 
 use std::{
     collections::VecDeque,
@@ -14,7 +14,7 @@ use quorate_core::{
 };
 use quorate_sim::host::{name, network_name};
 
-/// The one moment there is.
+/// The constant time of the model.
 pub const NOW: Now = Now { at: Instant::ZERO, wall: WallTime(0) };
 
 /// One node and its disk.
@@ -22,19 +22,19 @@ pub const NOW: Now = Now { at: Instant::ZERO, wall: WallTime(0) };
 pub struct Host {
     pub number: usize,
     pub identity: Identity,
-    /// While the agent runs.
+    /// The integration layer, while the agent runs.
     pub node: Option<Integration>,
     /// The promise on the disk.
     pub durable: Incarnation,
     /// Writes that have begun and are not durable yet, by their numbers.
     pub writes: VecDeque<(u64, Incarnation)>,
-    /// Whether the node has asked to look again.
+    /// Whether the node has armed its batch timer.
     pub batch: bool,
-    /// The timer of the transition that was armed last.
+    /// The token of the transition timer that was armed last.
     pub token: u64,
 }
 
-/// The token is left out: it only tells the last timer from earlier ones, and only the last one is ever fired.
+/// Omits the token: it only distinguishes the last timer from earlier ones, and only the last one is ever fired.
 impl Hash for Host {
     fn hash<H: Hasher>(&self, state: &mut H) {
         (&self.identity, &self.node, self.durable, &self.writes, self.batch).hash(state);
@@ -54,7 +54,7 @@ impl Host {
         }
     }
 
-    /// Starts the agent on what the disk holds.
+    /// Starts the agent with the state on its disk.
     pub fn start(&mut self, blame: bool) -> Vec<Effect> {
         self.identity = identity(self.number, self.identity.boot.count + 1);
         self.node =
@@ -63,7 +63,7 @@ impl Host {
         self.act(|node, out| node.on_start(NOW, out)).unwrap_or_default()
     }
 
-    /// The agent dies, and of its writes in flight the first `kept` have arrived.
+    /// Kills the agent. The first `kept` of its writes in flight reach the disk.
     pub fn crash(&mut self, kept: usize) {
         self.node = None;
         self.batch = false;
@@ -73,14 +73,15 @@ impl Host {
         }
     }
 
-    /// The oldest write becomes durable.
+    /// Makes the oldest write durable.
     pub fn sync(&mut self) -> Result<Vec<Effect>, String> {
         let Some((number, promised)) = self.writes.pop_front() else { return Ok(Vec::new()) };
         self.durable = promised;
         self.act(|node, out| node.on_persisted(NOW, number, out))
     }
 
-    /// Lets the node do something, and takes in what concerns itself. An error is an assertion of the core that failed.
+    /// Runs an action on the node, and applies the effects that concern the node itself. An error is a failed assertion
+    /// of the core.
     pub fn act(&mut self, act: impl FnOnce(&mut Integration, &mut Vec<Effect>)) -> Result<Vec<Effect>, String> {
         let Some(node) = &mut self.node else { return Ok(Vec::new()) };
         let mut effects = Vec::new();
@@ -96,7 +97,7 @@ impl Host {
         Ok(effects)
     }
 
-    /// How the node introduces itself.
+    /// Returns the node's hello message.
     pub fn hello(&self) -> Hello {
         Hello {
             min_version: MIN_VERSION,
@@ -113,8 +114,8 @@ impl Host {
     }
 }
 
-/// All spans are nil, so that every timer is due as soon as it is armed. A heartbeat of nothing at all makes every
-/// limit look overslept, and then nobody is to blame for it.
+/// All durations are zero, so every timer is due as soon as it is armed. With a heartbeat interval of zero, each
+/// timeout seems to be caused by the node's own pause, and so no peer is blamed.
 fn settings(identity: &Identity, blame: bool) -> Settings {
     Settings {
         heartbeat: Duration::from_nanos(u64::from(blame)),

@@ -1,34 +1,34 @@
-//! Checks the two phases in every order of events, for three nodes.
+//! Model check of the two-phase agreement on views, in every order of events, for three nodes.
 //!
-//! The simulator samples long runs; this looks at all short ones. The nodes are the core's own `Integration`, cloned
-//! and driven state by state: what it wants sent goes into queues, what it wants durable onto a disk, and the checker
-//! (stateright) takes every step that may come next, and knows where it has been by the hash of the whole.
+//! The simulator samples long runs; this test explores all short ones. The nodes are the core's own `Integration`,
+//! cloned and driven state by state. Their messages go into queues, and their writes onto a disk. The checker
+//! (stateright) takes every possible next step, and recognises visited states by their hash.
 //!
 //! ```text
 //!   steps: what may happen     world: links, disks, three hosts     witness: V1 to V4 by what is published
 //! ```
 //!
-//! Any of these may come at any point, in any order: a message of the two phases (links are in order and lose nothing
-//! while they are up), a write that becomes durable, a timer, a failed link that one of its ends notices (what was
-//! under way to it is lost, what it took before is not), a link that comes up again, a crash (of the writes in flight
-//! any first few may have arrived, and what the dead node sent may still come in), a start with a new boot.
+//! These events may happen at any point, in any order: a message of the two phases (links keep the order and lose
+//! nothing while they are up), a write that becomes durable, a timer, one end noticing a failed link (messages in
+//! flight to that end are lost, received ones are not), a link that comes up again, a crash (any prefix of the writes
+//! in flight may be stored, and the dead node's messages may still arrive), a start with a new boot.
 //!
-//! What is left out, and why that is sound or what it costs:
+//! The omissions, with the reason why each is sound or its cost:
 //!
-//! - **Time** does not advance and all spans are nil, so a timer is due as soon as it is armed, and fires whenever the
-//!   checker likes: every real schedule is among these. Timers that end a wait, rather than start what is due, are
-//!   bounded. Newcomers never interrupt a transition and no wait is ever over for a node that was never reached: both
-//!   take time.
-//! - **Channels and links** below integration are facts that it is given. The simulator checks those layers.
-//! - **News** (reports, the views they refer to, the other end of a new link, who counts as reached, the batch) travel
-//!   at once, but for as many as the bounds allow to be late. What nodes think of each other still differs while they
-//!   have not noticed the same failures; what it does to the map is the simulator's business.
-//! - **Faults** are bounded, and so are incarnations: beyond them a state is not followed.
-//! - Evictions, leaving and how links failed do not occur; histories stay far below their limit.
+//! - **Time** does not advance and all durations are zero. So a timer is due as soon as it is armed, and the checker
+//!   may fire it at any point, which includes every real schedule. Timeouts, unlike timers that start due work, are
+//!   bounded. Newcomers never interrupt a transition, and the wait for a node that was never reached never ends,
+//!   because both take time.
+//! - **Channels and links** below integration are given to it as facts. The simulator checks those layers.
+//! - **Updates** (`News`: reports, the views they refer to, the other end of a new link, which peers count as reached,
+//!   the batch) arrive at once, except for as many as the bounds allow to be late. Nodes still disagree about each
+//!   other until they have noticed the same failures. The simulator checks how that affects the map.
+//! - **Faults** and incarnations are bounded. States beyond the bounds are not explored.
+//! - Evictions, leaving and the causes of link failures do not occur. Histories stay far below their limit.
 //!
-//! A state in which only a fault could change anything must be one in which all nodes have one stable view (V5), but
-//! where nodes are blamed for not answering and kept out, since no step ends that. That the interesting views come
-//! about at all is checked too, or a check of nothing would pass.
+//! In a state that only a fault can change, all nodes must have one stable view (V5). The exception is a node that is
+//! blamed for not answering and kept out, since no step ends that. The test also checks that the interesting views are
+//! reached at all. Otherwise an empty check would pass.
 //!
 //! `cargo test --test model -- --nocapture` prints how much each check explored; with
 //! `--include-ignored` larger bounds are checked, for some minutes.
@@ -44,10 +44,10 @@ use stateright::{Checker, HasDiscoveries, Model, Property};
 use steps::Step;
 use world::{Begin, Bounds, World};
 
-/// Steps after which a check is given up as endless.
+/// Number of steps after which a check is aborted as endless.
 const MOST_STEPS: usize = 10_000_000;
 
-/// Three nodes, from where they set out, what may go wrong, and a view that must come about on some way.
+/// The model: three nodes, their initial state, the allowed faults, and a view that some path must reach.
 struct Protocol {
     begin: Begin,
     bounds: Bounds,
@@ -90,7 +90,7 @@ fn keeps(world: &World, invariant: &str) -> bool {
     world.witness.violation().is_none_or(|violation| violation.invariant != invariant)
 }
 
-/// Whether a view of these nodes, with so many parents, is stable or was.
+/// Whether a view of these nodes, with this number of parents, is or was stable.
 fn was_stable(world: &World, nodes: &[usize], parents: usize) -> bool {
     world.witness.saw_stable(&nodes.iter().map(|&number| name(number)).collect::<Vec<_>>(), parents)
 }
@@ -115,7 +115,7 @@ fn both_sides_meet() -> Property<Protocol> {
     Property::sometimes("both sides meet again", |_, world: &World| was_stable(world, &[0, 1, 2], 2))
 }
 
-/// Explores all there is, or up to the first state that is not as it should be.
+/// Explores all states, or stops at the first violation.
 fn check(begin: Begin, bounds: Bounds, comes_about: Property<Protocol>) {
     let wanted = comes_about.name;
     let protocol = Protocol { begin, bounds, comes_about };

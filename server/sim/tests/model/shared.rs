@@ -1,4 +1,4 @@
-//! Parts of a state that most steps leave as they are: shared between states, and hashed once.
+//! Copy-on-write parts of a model's state. Most steps leave them unchanged, so states share them and hash them once.
 
 use std::{
     hash::{DefaultHasher, Hash, Hasher},
@@ -6,7 +6,7 @@ use std::{
     sync::{Arc, OnceLock},
 };
 
-/// A part of a state. Two are taken as equal when their digests are, as the checker does with whole states.
+/// A part of a state. Two parts are equal if their digests are, which is how the checker compares whole states.
 #[derive(Clone, Debug)]
 pub struct Shared<T>(Arc<Part<T>>);
 

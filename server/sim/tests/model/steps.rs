@@ -1,51 +1,52 @@
-//! What may happen next.
+//! The possible steps from a state of the membership model.
 
 use quorate_core::wire::Payload;
 
 use crate::world::{End, NODES, World};
 
-/// News under way. They travel at once, unless they are late.
+/// An update in flight. It arrives at once, unless it is delayed.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum News {
     /// The first node's end of the link to the second comes up: the other end is up already.
     Connect(usize, usize),
     /// The second node counts as reached at the first.
     Trust(usize, usize),
-    /// A report, a view it refers to, or what is known; from the first node to the second.
+    /// A report, a view that a report refers to, or a summary of the sender's knowledge, from the first node to the
+    /// second.
     Message(usize, usize),
-    /// The node passes on what it gathered, and looks at the map.
+    /// The node forwards the reports that it has gathered, and evaluates the map.
     Batch(usize),
 }
 
 /// A step.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Step {
-    /// News arrive.
+    /// An update arrives.
     News(News),
-    /// News are late, and arrive at any time from now on.
+    /// An update is delayed, and may arrive at any later time.
     Late(News),
     /// The timer of the node's transition fires.
     Timer(usize),
     /// The node's oldest write becomes durable.
     Sync(usize),
-    /// The second node is given the oldest message from the first, one of the two phases.
+    /// The second node receives the oldest message from the first, which is a message of the two phases.
     Deliver(usize, usize),
     /// The link between two nodes comes up, at the first one first.
     Connect(usize, usize),
-    /// The first node notices that its link to the second has failed; what was under way to it is lost.
+    /// The first node notices that its link to the second has failed. Messages in flight to it are lost.
     Notice(usize, usize),
     /// The link between two nodes fails.
     Cut(usize, usize),
     /// Both links of a node fail.
     Split(usize),
-    /// The node dies; this many of its writes in flight have arrived.
+    /// The node dies. This many of its writes in flight reach the disk.
     Crash(usize, usize),
-    /// It comes back with a new boot.
+    /// The node restarts with a new boot.
     Start(usize),
 }
 
 impl World {
-    /// All that may happen now. Faults come last.
+    /// Returns all possible steps. Faults come last.
     pub fn steps(&self) -> Vec<Step> {
         if let Some(news) = self.prompt() {
             return vec![Step::News(news), Step::Late(news)];
@@ -61,12 +62,12 @@ impl World {
         steps
     }
 
-    /// The news that travel next.
+    /// Returns the next update that is not delayed.
     pub fn prompt(&self) -> Option<News> {
         self.news().into_iter().find(|news| !self.late.contains(news))
     }
 
-    /// All news under way.
+    /// Returns all updates in flight.
     pub fn news(&self) -> Vec<News> {
         let connect =
             pairs().filter(|&(one, other)| self.may_connect(one, other) && self.ends[other][one] != End::Down);
@@ -78,7 +79,7 @@ impl World {
         links.chain(messages.map(|(one, other)| News::Message(one, other))).chain(batches.map(News::Batch)).collect()
     }
 
-    /// The message that the second node is given next by the first.
+    /// Returns the next message that the second node receives from the first.
     fn next_message(&self, from: usize, to: usize) -> Option<&Payload> {
         self.sent[from][to].front().filter(|_| self.ends[to][from] != End::Down)
     }
@@ -87,7 +88,7 @@ impl World {
         if self.next_message(one, other).is_some_and(|payload| !is_news(payload)) {
             steps.push(Step::Deliver(one, other));
         }
-        // Which end comes first shows only when the other is late.
+        // The order of the two ends matters only when the other end is late.
         let first = one < other || self.left.late > 0;
         if first && self.may_connect(one, other) && self.ends[other][one] == End::Down {
             steps.push(Step::Connect(one, other));

@@ -1,10 +1,10 @@
-//! The invariants, kept by what the nodes publish and not by what they think.
+//! Checker of the membership invariants. It uses the nodes' publications, not their internal state.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_core::types::{Identity, Incarnation, NodeName, ViewId, ViewRecord};
 
-/// What one start of an agent has published.
+/// The views that one start of an agent has published.
 #[derive(Clone, Debug, Default, Hash)]
 struct Stream {
     seen: BTreeSet<ViewId>,
@@ -14,16 +14,16 @@ struct Stream {
     runs: bool,
 }
 
-/// What was broken.
+/// A violation of an invariant.
 #[derive(Clone, Debug, Hash, PartialEq, Eq)]
 pub struct Violation {
-    /// The invariant by its name in the design, or "core" for an assertion.
+    /// The id of the invariant, or "core" for an assertion.
     pub invariant: &'static str,
-    /// What was seen.
+    /// A description of the evidence.
     pub what: String,
 }
 
-/// All that was published so far, as far as the invariants need it.
+/// The publications so far, as far as the invariants need them.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct Witness {
     views: BTreeMap<ViewId, Vec<Identity>>,
@@ -39,7 +39,7 @@ impl Witness {
         self.violation.as_ref()
     }
 
-    /// Notes a violation; the first one stays.
+    /// Records a violation, unless an earlier one exists.
     pub fn fail(&mut self, invariant: &'static str, what: String) {
         self.violation.get_or_insert(Violation { invariant, what });
     }
@@ -56,12 +56,12 @@ impl Witness {
         self.streams.entry(me.clone()).or_default()
     }
 
-    /// V3: from here on the node acts on no view.
+    /// V3: records that the node has left its view, and acts on none.
     pub fn on_left(&mut self, me: &Identity) {
         self.stream(me).standing = None;
     }
 
-    /// V1 and V4: everybody is shown the same view under one name, once.
+    /// V1 and V4: all nodes publish the same view under one id, and only once.
     pub fn on_view(&mut self, me: &Identity, view: &ViewRecord) {
         let members: Vec<Identity> = view.members.iter().map(|member| member.identity.clone()).collect();
         self.parents.insert(view.id.clone(), view.parents.len());
@@ -73,7 +73,7 @@ impl Witness {
         }
     }
 
-    /// A node acts on a view from here on.
+    /// Checks a node's installation of a view.
     pub fn on_install(&mut self, me: &Identity, view: &ViewRecord) {
         let last = self.last.insert(me.name.clone(), view.id.incarnation);
         if !view.contains(me) || last.is_some_and(|last| last >= view.id.incarnation) {
@@ -96,7 +96,7 @@ impl Witness {
         }
     }
 
-    /// V4: whatever a member has installed before, this one was shown.
+    /// V4: this node has published each view that a member has installed before.
     fn check_history(&mut self, me: &Identity, view: &ViewRecord) {
         let seen = self.stream(me).seen.clone();
         for Member { identity, stream } in self.members(view) {
@@ -107,7 +107,7 @@ impl Witness {
         }
     }
 
-    /// V3: something may be built on a view, so all its members that run have it.
+    /// V3: clients may build on a stable view, so all its running members must have it.
     pub fn on_stable(&mut self, me: &Identity, id: &ViewId) {
         self.stable.insert(id.clone());
         for identity in self.views.get(id).cloned().unwrap_or_default() {
@@ -124,7 +124,7 @@ impl Witness {
         view.members.iter().map(|member| &member.identity).map(member).collect()
     }
 
-    /// Whether a view became stable that has these members and so many parents.
+    /// Whether a view with these members and this number of parents has become stable.
     pub fn saw_stable(&self, names: &[NodeName], parents: usize) -> bool {
         let is_it = |id: &&ViewId| {
             let members = self.views.get(*id).into_iter().flatten().map(|identity| &identity.name);
@@ -134,7 +134,7 @@ impl Witness {
     }
 }
 
-/// A member of a view, and what it has published.
+/// A member of a view, with its publications.
 struct Member {
     identity: Identity,
     stream: Stream,

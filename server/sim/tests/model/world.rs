@@ -1,4 +1,4 @@
-//! Three nodes, their links and disks, and everything that may happen next.
+//! The state of the membership model (three nodes, their links and disks), and its transitions.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -26,13 +26,13 @@ pub enum End {
     Down,
     /// Up; the peer does not count as reached yet.
     Up,
-    /// Up, and the peer counts.
+    /// Up, and the peer counts as reached.
     Trusted,
     /// It has failed, and the node has not noticed.
     Lost,
 }
 
-/// What may still go wrong.
+/// The remaining budget of faults, and the bounds of the search.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub struct Bounds {
     /// Crashes, each at any point; every node comes back.
@@ -41,49 +41,50 @@ pub struct Bounds {
     pub cuts: usize,
     /// Nodes that lose both links at once, and get them back.
     pub splits: usize,
-    /// News that are late, each by as long as you like; others travel at once.
+    /// Late updates, each with any delay. Other updates arrive at once.
     pub late: usize,
-    /// Transitions that are given up because a phase took too long, whether it did or not.
+    /// Transitions that are aborted by the timeout of a phase, whether or not the phase really took too long.
     pub timeouts: usize,
-    /// The highest incarnation that may be promised; what goes beyond is not followed.
+    /// The highest incarnation that may be promised. States beyond it are not explored.
     pub incarnation: u64,
-    /// Whether who did not answer in time is kept out from then on, or limits always look overslept.
+    /// Whether a node that did not answer in time is kept out afterwards. Otherwise each timeout seems to be caused by
+    /// the waiting node's own pause.
     pub blame: bool,
 }
 
-/// From where a check sets out.
+/// The initial state of a check.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Begin {
     /// All nodes run, and no link is up.
     Apart,
-    /// All links are up, and all know all.
+    /// All links are up, and all updates have arrived.
     Linked,
     /// All are in one stable view.
     Formed,
-    /// The last node was parted from the others, and each side has gone on to a view of its own.
+    /// The last node was partitioned from the others, and each side has installed its own view.
     Parted,
 }
 
-/// A state of the whole.
+/// A state of the model.
 #[derive(Clone, PartialEq, Hash, Debug)]
 pub struct World {
     pub hosts: [Shared<Host>; NODES],
     /// The end at the first node of its link to the second.
     pub ends: [[End; NODES]; NODES],
-    /// What is under way from the first node to the second.
+    /// The messages in flight from the first node to the second.
     pub sent: [[Shared<VecDeque<Payload>>; NODES]; NODES],
-    /// What the nodes have published.
+    /// The checker, with the publications of the nodes.
     pub witness: Shared<Witness>,
-    /// The highest incarnation that anybody has promised, proposed or installed.
+    /// The highest incarnation that any node has promised, proposed or installed.
     highest: u64,
-    /// News that are late.
+    /// The delayed updates.
     pub late: BTreeSet<News>,
-    /// What may still go wrong.
+    /// The remaining budget of faults.
     pub left: Bounds,
 }
 
 impl World {
-    /// A world from which a check sets out.
+    /// Returns the initial state of a check.
     pub fn new(begin: Begin, bounds: Bounds) -> Self {
         let calm = Bounds { blame: bounds.blame, ..Bounds::default() };
         let mut world = Self::apart(calm);
@@ -117,7 +118,7 @@ impl World {
         world
     }
 
-    /// Goes on in one order, in which nothing is late and timers fire when nothing else happens.
+    /// Advances along one fixed schedule, in which nothing is late and timers fire only when nothing else can happen.
     fn go_on(&mut self, incarnation: u64, may: impl Fn(&Step) -> bool) {
         self.left.incarnation = incarnation;
         while let Some(next) = self.steps().into_iter().filter(&may).find_map(|step| self.after(step)) {
@@ -125,11 +126,11 @@ impl World {
         }
     }
 
-    /// The state after a step; `None` when nothing changes or the bounds are left.
+    /// Returns the state after a step, or `None` if nothing changes or a bound is exceeded.
     pub fn after(&self, step: Step) -> Option<Self> {
         let mut next = self.clone();
         next.take(step)?;
-        // Where no news may be late any more there is only one way on.
+        // If no more updates may be late, there is only one next step.
         while let Some(news) = next.prompt().filter(|_| next.left.late == 0) {
             next.arrive(news);
         }
@@ -193,13 +194,13 @@ impl World {
         self.act(one, |node, out| node.on_link_down(NOW, &peer, Vec::new(), out));
     }
 
-    /// What is under way is lost.
+    /// Drops the messages in flight from one node to another.
     fn drop_sent(&mut self, from: usize, to: usize) {
         self.sent[from][to] = Shared::new(VecDeque::new());
         self.late.remove(&News::Message(from, to));
     }
 
-    /// Both ends fail; each notices when it does, and takes what comes in until then.
+    /// Fails both ends of a link. Each end notices that in its own step, and receives messages until then.
     fn lose(&mut self, one: usize, other: usize) {
         for (from, to) in [(one, other), (other, one)] {
             if self.ends[from][to] != End::Down {
@@ -252,7 +253,7 @@ impl World {
         self.carry_out(number, Ok(effects));
     }
 
-    /// Lets a node do something.
+    /// Runs an action on a node, and executes its effects.
     fn act(&mut self, number: usize, act: impl FnOnce(&mut Integration, &mut Vec<Effect>)) {
         let result = self.hosts[number].change(|host| host.act(act));
         self.carry_out(number, result);
@@ -285,7 +286,7 @@ impl World {
         }
     }
 
-    /// A message goes out, unless the node knows that the link is down, or the peer does.
+    /// Sends a message, unless the node or its peer knows that the link is down.
     fn send(&mut self, from: usize, to: usize, payload: Payload) {
         match (self.ends[from][to], self.ends[to][from]) {
             (End::Down, _) | (End::Lost, End::Down) => {}
@@ -293,7 +294,7 @@ impl World {
         }
     }
 
-    /// Whether nothing but a fault can happen any more.
+    /// Whether only a fault can still happen.
     pub fn is_quiet(&self) -> bool {
         let mut unhurried = self.clone();
         unhurried.left.timeouts = 1;
@@ -311,8 +312,8 @@ impl World {
     }
 }
 
-/// The incarnation that an effect speaks of. Not of promises only: a broken core may forget them, and a check of it
-/// must come to an end too.
+/// Returns the incarnation in an effect. Promises alone would not do: a broken core may omit them, and its check must
+/// terminate too.
 fn incarnation(effect: &Effect) -> Incarnation {
     match effect {
         Effect::Persist { promised, .. } => *promised,

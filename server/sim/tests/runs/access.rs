@@ -1,4 +1,4 @@
-//! Access rules change between faults of all kinds.
+//! Simulator tests that change the access rules between faults of all kinds.
 
 use quorate_core::{
     access::Space,

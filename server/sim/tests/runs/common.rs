@@ -1,4 +1,4 @@
-//! Clusters to begin with.
+//! Shared fixtures of the simulator tests: formed clusters, and functions that wait for conditions.
 
 use std::panic::Location;
 
@@ -37,7 +37,7 @@ pub fn quorate(seed: u64, n: usize) -> World {
     world
 }
 
-/// Defines services, and waits until so many instances are ready and recorded.
+/// Defines services, and waits until `instances` instances are ready and recorded.
 pub fn run_services(world: &mut World, services: Vec<Service>, instances: usize) {
     assert!(world.amend(services.into_iter().map(|service| Edit::Put(service.into())).collect()));
     expect(world, "recovery", S * 30, |world| world.instances().len() == instances);

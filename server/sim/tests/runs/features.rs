@@ -1,4 +1,5 @@
-//! Hosts go back and forth between two releases, between faults of all kinds. The later release has one more feature.
+//! Simulator tests of upgrades and downgrades between two releases, amid faults of all kinds. The later release has one
+//! more feature.
 
 use quorate_core::types::{Duration, Features};
 use quorate_sim::{fault::Fault, network::Network, run, world::World};
@@ -92,7 +93,7 @@ fn g1_g2_g3_mixed_releases_work_together_until_a_feature_starts() {
     assert!(races >= seeds.count() / 4, "only {races} old hosts ran while the feature started");
 }
 
-/// A majority of the voters restarts, two of them before any agent has told of the state.
+/// A majority of the voters restarts, two of them before any agent has published the state.
 #[test]
 fn s2_a_state_is_lost_by_restarts_that_came_before_it_was_told() {
     play(147);

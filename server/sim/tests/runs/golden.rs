@@ -1,4 +1,4 @@
-//! Golden scripts: whole scenarios, and everything their nodes tell their watchers, word for word.
+//! Golden tests: whole scenarios, with an exact comparison of everything that the nodes publish to their subscribers.
 //!
 //! A script lies in `golden/NAME.txt`. After a change that is meant to alter one, run the tests with `UPDATE_GOLDEN=1`
 //! and read the difference before you commit it.
@@ -8,7 +8,7 @@ use std::{env, fs, path::Path};
 use crate::common::{S, clean, formed};
 use quorate_sim::{plan::Fault, world::World};
 
-/// Lets `act` happen to `n` agents and compares what is told with the script.
+/// Runs `act` on `n` agents, and compares their publications with the script.
 fn script(name: &str, n: usize, act: impl FnOnce(&mut World)) {
     let mut world = formed(1, n, 1);
     world.trace = Some(Vec::new());

@@ -1,4 +1,4 @@
-//! Simulated clusters: fixed runs step by step, seeds, and that what is quiet stays so.
+//! Tests of simulated clusters: scripted runs, random runs with fixed seeds, and the stability of quiet clusters.
 
 #![allow(clippy::unwrap_used)]
 

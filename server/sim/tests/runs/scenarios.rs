@@ -1,4 +1,5 @@
-//! Repeats faults that random runs rarely bring at the right moment. The checkers judge, and `server/sim/mutants/run` relies on that.
+//! Scripted scenarios for faults that random runs rarely hit at the right moment. The checkers decide the result, and
+//! `server/sim/mutants/run` relies on that.
 
 mod disks;
 mod fencing;

@@ -10,227 +10,229 @@ use std::{
 
 use quorate_sim::run::{Size, checked, random};
 
-/// Seeds that once found a bug. Each stays, with what it found.
+/// Regression seeds, each with the bug that it found.
 const FOUND: &[(u64, Size)] = &[
-    // Views passed on for reading reports were taken for the history of a transition (E1).
+    // Views that were forwarded for reading reports were mistaken for the history of a transition (E1).
     (37, SMALL),
-    // A node that one end trusted and the other still held back was let in, and thrown out a second later (V6).
+    // A node that one end trusted and the other still held back was admitted, and excluded a second later (V6).
     (49, SMALL),
     // Newcomers that did not reach an old member pushed it out of its own cluster (V6).
     (115, SMALL),
     // A member answered for a transition it had given up, with history of the next one (E1).
     (185, SMALL),
-    // Nodes that did not reach each other were let in together, fell apart, and came together again (V4, V6).
+    // Nodes that did not reach each other were admitted together, split, and merged again (V4, V6).
     (649, SMALL),
     (2342, SMALL),
     // A heartbeat that overtook the welcome ended the handshake, and the address was never dialled again (V5).
     (2851, SMALL),
-    // Who was still held back by some counted as lost to them, once they no longer held it but it held them (V6).
+    // A node that some peers held back counted as lost to them, once they no longer held it but it held them (V6).
     (116_832, SMALL),
-    // A side was torn apart when it came back, because members just in were still held back by some (V6).
+    // A returning side broke up, because some nodes still held back the members that had just joined (V6).
     (109_818, SMALL),
-    // A node that woke up to leave was not waited for before all were started again: the simulator's own fault (V5).
+    // Simulator bug: it restarted all agents without waiting for a node that woke up to leave (V5).
     (112_962, SMALL),
-    // A node that was forgotten and came back with the report it had before was not taken in again (V6).
+    // A forgotten node that returned with its earlier report was not admitted again (V6).
     (234, TO_FORTY),
     (305, TO_FORTY),
     (359, TO_FORTY),
     (400, TO_FORTY),
-    // A link that nobody had watched was reported as good though it was dead: its node went out and in (V7).
+    // A dead link that no node had watched was reported as healthy, so its node left and rejoined the view (V7).
     (33, TO_FORTY),
     (320, TO_FORTY),
     (390, TO_FORTY),
     // Nodes that joined at once came in one after the other (V7).
     (23, TO_FORTY),
     (41, TO_FORTY),
-    // Members that newcomers still held back were left without anybody who reached them; seen while the one above was
-    // mended in another way (V6).
+    // Members that newcomers still held back were left without any node that reached them. Found during another fix for
+    // the previous bug (V6).
     (200_015, TO_FORTY),
     (200_206, TO_FORTY),
-    // A node that had slept was taken in by the word of its own report, and thrown out again by its watchers' (V6).
+    // A node that had been paused was admitted on its own report, and excluded again on those of its watchers (V6).
     (512, TO_FORTY),
-    // Who watches whom had changed with the view, and a member that nobody had had the time to reach was put out (V7).
+    // The watchers had changed with the view, and a member that no node had had time to reach was excluded (V7).
     (310_437, TO_FORTY),
     // A former voter went on supporting an expired grant, because its primary was present. It could never become a
     // voter again, and was asked ten times a second (V8).
     (100_819, QUORATE),
     // The checker took all hosts for voters, and reported a silent loss when two of three had restarted (S2).
     (427, QUORATE),
-    // A stopped agent told a client of a grant when the client's session was long over: the simulator's own fault (S1).
+    // Simulator bug: a paused agent reported a grant to a client whose session had ended long before (S1).
     (254, QUORATE),
     (289, QUORATE),
     // A voter that had not answered in time was kept out for half a minute, though there was no quorum without it (Q5).
     (1097, QUORATE),
     // A restarted node waited ten seconds for an absent one before it went on alone (Q5).
     (1073, QUORATE),
-    // Sides that came together were torn apart when the first peers counted before the last were connected (V6).
+    // Merging sides broke up when the first peers counted before the last were connected (V6).
     (182, QUORATE),
     (214, QUORATE),
-    // A member that came back started a single instance by a name that had been ended while it was away (S1).
+    // A returning member started a single instance under a name that had ended while it was away (S1).
     (4, SERVING),
-    // Instances changed places for ever: those that do not stay, and those that orders had not reached yet (L1).
+    // Instances changed places for ever: those that do not keep their place, and those that orders had not reached yet
+    // (L1).
     (17, SERVING),
     (6, SERVING),
-    // A program of a lower level than what it requires kept that from starting (recovery).
+    // A participant with a lower level than its requirement kept that requirement from starting (recovery).
     (34, SERVING),
     (36, SERVING),
     // An instance that should have kept running had ended, and started again before its level (R1).
     (73, SERVING),
-    // Programs were told to stop and to go on in turn, for ever, by what they had said before they were told.
+    // Participants were ordered to stop and to resume in turn, for ever, because of answers from before those orders.
     (26, SERVING),
-    // A service of which there is one on each node started by the name that it had needed when it was defined otherwise
-    // (S1).
+    // A service that runs on every node started under the name that its earlier definition had needed (S1).
     (84, SERVING),
     // A name was claimed again while one of two releases was still under way, which then undid the claim (S1).
     (103, SERVING),
     (236, SERVING),
-    // A release overtook the claim that it was about, when another grant began, and the name was nobody's for ever
-    // (recovery).
+    // A release overtook its claim when another grant began, and the name stayed without a holder for ever (recovery).
     (71, SERVING),
-    // A program that one node alone told to go on, at once: the checker had not seen it stop (R1).
+    // A single node ordered a participant to resume at once, and the checker had not seen it stop (R1).
     (457, SERVING),
-    // What was to start by a name granted in the step in which its node left the view was started after that (R1).
+    // An instance got its name in the step in which its node left the view, and was started afterwards (R1).
     (800_041, SERVING),
     // A restarted agent took orders of a grant whose view contained its earlier start, until the orders of the next
     // grant came (R1).
     (900_317, SERVING),
-    // A machine that was suspended ran on when its agent was killed, as if it had not been: the simulator's own fault
-    // (S1).
+    // Simulator bug: a suspended machine kept running when its agent was killed (S1).
     (1_001_105, SERVING),
     // A voter was exchanged for the sake of zones while another was missing, and one failure more took quorum (Q4).
     (1_001_103, QUORATE),
-    // Voters that were to come failed, and the others lost quorum with them (Q4).
+    // Future voters failed, and the others lost quorum with them (Q4).
     (2345, SERVING),
-    // A founder that nobody had heard went on alone, and the others formed a second cluster (Q3).
+    // A founder that no node had heard continued alone, and the others formed a second cluster (Q3).
     (3_001_840, SERVING),
-    // All waited for a member that could not answer longer than they said that quorum goes on (Q4).
+    // All nodes waited for an unresponsive member for longer than they had announced that quorum continues (Q4).
     (3_002_282, SERVING),
-    // An agent that had restarted was taken for one where nothing had failed: the checker's own fault (R1).
+    // Checker bug: it assumed that nothing had failed on an agent that had restarted (R1).
     (2153, SERVING),
-    // What is to be apart from others had nowhere else to go: the checker's own fault (U3).
+    // Checker bug: a service that must be apart from others had no other node to go to (U3).
     (2262, SERVING),
-    // Voters that were away when the cluster was formed never had the log: the simulator's own fault (U5).
+    // Simulator bug: voters that were away when the cluster was formed never got the log (U5).
     (3_001_640, SERVING),
-    // A service went where the one that must be with it could not run, and stayed there (U2).
+    // A service moved to a node where its colocated service could not run, and stayed there (U2).
     (2_100_059, SERVING),
-    // A service made room for one that has to be with it, and so did the one that was in the way, for ever (L1).
+    // A service made room for its colocated service, and so did the service that was in the way, for ever (L1).
     // A voter left as soon as another one had its place, although leases still rested on its vote (Q4).
     (5_000_121, SERVING),
-    // A service moved whenever others came and went that kept off one which has to be with it (U1).
+    // A service moved whenever other services came and went that kept its colocated service off the node (U1).
     (5_000_375, SERVING),
-    // Programs were told to go on by a decision that the next one undid at once (R1).
+    // Participants were ordered to resume by a decision that the next decision undid at once (R1).
     (5_000_213, SERVING),
-    // The checker took a copy for an old one that lacked only the write in flight while it was made: the simulator's
-    // own fault (U5).
+    // Simulator bug: the checker treated a backup as outdated that lacked only the write in flight while it was made
+    // (U5).
     (3_000_770, SERVING),
     (3_002_468, SERVING),
-    // Failures from before a transition counted for ever, for an instance that it restarts is never ready for long
-    // (U2).
+    // Failures from before a transition counted for ever, because an instance that the transition restarts is never
+    // ready for long (U2).
     (3_000_772, SERVING),
     (3_002_186, SERVING),
     // A service was tried for ever where another instance of it had failed before, and not where it could run (U2).
     (3_002_319, SERVING),
-    // What could not run had a place all the same, which moved with the load, and what had to be with it moved along
+    // A service that could not run still had a place, which moved with the load, and its colocated service moved along
     // (U1).
     (3_001_190, SERVING),
     // A voter that was asked to leave while the view changed took its vote along, and quorum with it (Q6).
     (3_000_846, SERVING),
-    // A service went where something hung on which what it requires depends, and waited there for ever (U2).
+    // A service moved to a node where a dependency of its requirement hung, and waited there for ever (U2).
     (4_100_453, SERVING),
     // Coordination waited for the copy of a voter that had come back with another data folder, and the new voter for
     // coordination (U5).
     (4_200_122, SERVING),
-    // What failed on one node went to another one with what it must be with: the checker's own fault (U2).
+    // Checker bug: a service that failed on one node moved to another with its colocated service (U2).
     (4_100_106, SERVING),
-    // Whoever led decided once more in the step in which its grant ended, and programs and services went by that (R1).
+    // The primary made one more decision in the step in which its grant ended, and participants and services followed
+    // it (R1).
     (6_000_452, SERVING),
     (6_001_235, SERVING),
-    // What failed wherever it can run drove what it must be with to a node where it never can (U2).
+    // A service that failed on all its possible nodes drove its colocated service to a node where it can never run
+    // (U2).
     (6_000_294, SERVING),
-    // The checker killed an instance that had left its node, and waited for it there: its own fault (U2).
+    // Checker bug: it killed an instance that had left its node, and waited for it there (U2).
     (8_001_109, SERVING),
     (8_001_979, SERVING),
     // One of two connections to a peer was closed, and when the other one fell silent after that, it did not count as a
     // failure: a flapping node was let in (V6).
     (10_001_783, SERVING),
-    // After a pause, a node took what had waited before it noticed that its right was over (R1).
+    // After a pause, a node handled its queued events before it noticed that its right had expired (R1).
     (8_001_036, SERVING),
     (9_000_123, SERVING),
-    // And a program was isolated that had been in time while its agent was suspended (R1).
+    // A participant was isolated although it had answered in time, while its agent was suspended (R1).
     (11_000_377, SERVING),
-    // After a short pause, votes waited that made the right last, and it was given up before they were looked at (Q4).
+    // After a short pause, a node gave up its right before it read the queued votes that extended it (Q4).
     (12_001_192, SERVING),
     // A late answer to an agent's earlier session made it forget the next one: it could claim no names any more (U3).
     (12_002_755, SERVING),
-    // The primary failed right after a change of voters: the others still needed those before (Q4).
+    // The primary failed right after a change of voters, and the others still needed the previous voters (Q4).
     (13_000_124, SERVING),
     (14_000_170, SERVING),
-    // The checker did not know that a service moves away from one that it is to be apart from: its own fault (U1).
+    // Checker bug: it did not know that a service moves away from a service that it must be apart from (U1).
     (14_000_398, SERVING),
-    // The checker counted arrivals at a barrier of which nobody had told: its own fault (B1).
+    // Checker bug: it counted arrivals at a barrier that no agent had published (B1).
     (14_002_646, SERVING),
     // Leases rested on a new voter that had fallen silent (Q4).
     (14_004_031, SERVING),
-    // The checker forgot with a restart that a service had failed: its own fault (R1).
+    // Checker bug: after a restart it forgot that a service had failed (R1).
     (14_004_350, SERVING),
     // A new primary was told that a service was ready which its runner had ended (R1).
     (15_010_764, SERVING),
     // One failure moved a service to where it always failed, and another service took its place (U2).
     (15_011_987, SERVING),
-    // The checker waited for one instance, and another one of the service had started: its own fault (U2).
+    // Checker bug: it waited for one instance, and another instance of the service had started (U2).
     (15_012_558, SERVING),
     // Two instances of a finished task changed places without end, and the node did nothing else (U2).
     (15_100_421, SERVING),
-    // A machine came back by way of which alone the others reached each other: the checker's own fault (U5).
+    // Checker bug: a returning machine was the only route between the others (U5).
     (15_105_046, SERVING),
-    // The checker killed an instance that had failed too often to be started again soon: its own fault (U2).
+    // Checker bug: it killed an instance that had failed too often to be restarted soon (U2).
     (15_301_415, SERVING),
-    // The checker took a service for ready whose own requirement had failed: its own fault (R1).
+    // Checker bug: it treated a service as ready whose own requirement had failed (R1).
     (15_302_024, SERVING),
-    // The voters to come had failed, of which the checker did not know: its own fault (Q4).
+    // Checker bug: it did not know that the future voters had failed (Q4).
     (15_302_321, SERVING),
-    // A view was installed by some, and given up. They did not report it, so two nodes led without end (Q5).
+    // Some nodes installed a view and gave it up. They did not report it, so two nodes led without end (Q5).
     (15_302_663, SERVING),
-    // A service could run nowhere, since what it requires failed on the other node: the checker's own fault (U3).
+    // Checker bug: a service could run nowhere, since its requirement failed on the other node (U3).
     (15_307_157, SERVING),
     (15_307_468, SERVING),
-    // One of two voters had lost its memory while the other one took its place: the checker's own fault (S2).
+    // Checker bug: one of two voters had lost its memory while the other took its place (S2).
     (15_307_432, SERVING),
-    // The checker knew of a service that was ready before the primary could know: its own fault (R1).
+    // Checker bug: it knew that a service was ready before the primary could know (R1).
     (15_308_984, SERVING),
-    // The checker forgot that a program had stopped when it was told so again: its own fault (R1).
+    // Checker bug: it forgot that a participant had stopped when the order to stop was repeated (R1).
     (15_309_388, SERVING),
-    // The process of a finished task was still there, which the checker took for a kept service: its own fault.
+    // Checker bug: it mistook the lingering process of a finished task for a service in maintenance.
     (15_316_725, SERVING),
-    // A primary refused a request by what was never committed, and the refusal was told under the next one (S1).
+    // A primary refused a request based on uncommitted state, and the refusal was delivered under the next primary
+    // (S1).
     (15_321_034, SERVING),
-    // The checker did not know that a service also moves away from one that is to be apart from it: its own fault (U1).
+    // Checker bug: it did not know that a service also moves away from a service that must be apart from it (U1).
     (15_320_101, SERVING),
-    // The checker forgot what had failed when a machine restarted twice: its own fault (R1).
+    // Checker bug: it forgot the failed instances when a machine restarted twice (R1).
     (15_320_347, SERVING),
-    // After a pause, the primary decided several times in one step, and the checker saw only the last: its own fault (R1).
+    // Checker bug: after a pause, the primary decided several times in one step, and the checker saw only the last
+    // decision (R1).
     (15_322_024, SERVING),
-    // A service must be with one that fails by itself, of which the checker did not know: its own fault (U2).
+    // Checker bug: it did not know that a service was colocated with a service that fails on its own (U2).
     (15_330_156, SERVING),
-    // A reader at a seat was shown what the next seat did not have (S2).
+    // A reader at a seat saw state that the next seat did not have (S2).
     (15_403_678, TICKETS),
-    // What was asked of the primary while its seat moved was lost (U3, S1).
+    // Requests to the primary were lost while its seat moved (U3, S1).
     (15_400_045, TICKETS),
     (15_400_285, TICKETS),
     (15_400_436, TICKETS),
-    // A seat was lost right after it had started something, which then ran on for ever: the simulator's own fault (H3).
+    // Simulator bug: a seat was lost right after it had started a process, which then ran for ever (H3).
     (15_400_094, TICKETS),
     (15_400_227, TICKETS),
-    // What a seat was about to tell of a barrier was lost when it moved, of which the checker did not know: its own fault (B1).
+    // Checker bug: it did not know that a seat that moves loses the barrier changes that it was about to publish (B1).
     (15_401_369, TICKETS),
-    // A service came back to a site whose next seat did not know that it had failed there: the checker's own fault (H2).
+    // Checker bug: a service returned to a site whose next seat did not know that it had failed there (H2).
     (15_402_248, TICKETS),
     // A second seat under one epoch used the numbers of the first: a link never came up (H8), and two clients got one session (S1).
     (12, Size::NESTED),
     (14, Size::NESTED),
     // The primary of a grant for a minority began a new state after `voter_grace`, which later replaced that of the majority (S2).
     (29_000_179, Size { least: 3, most: 7, faults: 20, ..Size::NESTED }),
-    // The views that restarted seats had stored were taken for an agreement: the checker's own fault (V6).
+    // Checker bug: it mistook the stored views of restarted seats for an agreement (V6).
     (29_100_379, TICKETS),
     (29_101_756, TICKETS),
     // The checker waited for the new definition of an instance in maintenance (R1).
@@ -243,7 +245,7 @@ const SERVING: Size = Size::SERVING;
 const TICKETS: Size = Size::TICKETS;
 const TO_FORTY: Size = Size { least: 10, most: 40, ..Size::SMALL };
 
-/// Runs all on both cores; fails with every violation and how to see it again.
+/// Runs all seeds in parallel. Fails with every violation and the command that replays it.
 fn all(runs: &[(u64, Size)]) {
     let next = AtomicUsize::new(0);
     let failures = Mutex::new(Vec::new());

@@ -1,4 +1,4 @@
-//! What runs on a host while its agent does not, and who takes that over.
+//! Processes that outlive their agent in the simulator, and their adoption by the next agent.
 
 use quorate_core::{
     Event,
@@ -10,8 +10,8 @@ use super::{STUN, Step};
 use crate::world::{SimEvent, World};
 
 impl World {
-    /// The agent of a host is gone: what it started ends. What a site runs has the right to run on for a while, and may be
-    /// taken over by the next seat.
+    /// Handles the loss of a host's agent: its processes end. The processes of a site may keep running for a while, and
+    /// the next seat may adopt them.
     pub(in crate::world) fn orphan(&mut self, host: usize) {
         if self.hosts[host].site.is_some() {
             return;
@@ -26,21 +26,21 @@ impl World {
         }
     }
 
-    /// A machine loses power.
+    /// Ends all processes of a machine that loses power.
     pub(in crate::world) fn kill_all(&mut self, host: usize) {
         self.runners.all[host].clear();
         self.fences.on_power_loss(host);
     }
 
-    /// All that is left of an earlier agent's is killed before the next one starts, but for what is in maintenance, and for
-    /// what a site runs: it takes that over.
+    /// Kills the processes of an earlier agent before the next one starts. Spares those in maintenance and those of a
+    /// site, which the new agent adopts.
     pub(in crate::world) fn kill_rest(&mut self, host: usize) {
         let is_site = self.hosts[host].site.is_some();
         self.runners.all[host]
             .retain(|process| process.kept || is_site || self.fences.is_stuck(host, &process.service));
     }
 
-    /// A new agent hears of what runs on in maintenance, or in its site.
+    /// Reports the processes in maintenance, or those of its site, to a new agent.
     pub(in crate::world) fn adopt(&mut self, host: usize) {
         let start = self.hosts[host].starts;
         let mut facts = Vec::new();
@@ -64,7 +64,7 @@ impl World {
         }
     }
 
-    /// A machine wakes up: its runner acts at once.
+    /// Handles the wake-up of a machine: its runner acts at once.
     pub(in crate::world) fn wake_runner(&mut self, host: usize) {
         let now = self.hosts[host].now(self.time).at;
         let over = |time: Option<Instant>| time.is_some_and(|time| time <= now);
@@ -91,7 +91,7 @@ impl World {
         }
     }
 
-    /// A group of services has started in a site: nothing of it is left in any other one (H3, H4).
+    /// Checks that a group of services that has started in a site has no process left in any other site (H3, H4).
     pub(super) fn check_ticket(&mut self, host: usize, slot: &Slot) {
         let is_there = |other: &usize| self.runners.all[*other].iter().any(|process| process.slot == *slot);
         let Some(other) = (0..self.hosts.len()).find(|other| *other != host && is_there(other)) else { return };

@@ -18,7 +18,7 @@ use crate::common::{S, clean, expect, quorate, run_services};
 
 const SERVICES: usize = 5;
 
-/// Gives a service a disk. Its definition tells the name of that disk only if `is_named`.
+/// Gives a service a disk. Its definition contains the name of that disk only if `is_named`.
 fn with_disk(service: &Service, disk: u8, is_named: bool) -> Service {
     let name = format!("the disk {disk}");
     let fingerprint = Fingerprint::of([service.name.as_str(), &name]);

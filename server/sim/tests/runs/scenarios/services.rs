@@ -32,7 +32,7 @@ fn with_replicas(seed: u64) -> (World, Service) {
     (world, service)
 }
 
-/// Makes changes, and checks for a minute that so many instances stay ready.
+/// Makes changes, and checks for a minute that at least `least` instances stay ready.
 fn keeps_ready(world: &mut World, invariant: &'static str, least: usize, edits: Vec<Edit>) {
     assert!(world.amend(edits));
     if world.run_while(S * 60, |world| world.instances().len() < least) {

@@ -129,7 +129,7 @@ impl Shop {
         self.both.run_for(S * 20);
     }
 
-    /// Checks that the database does not run in a site for so long.
+    /// Checks that the database does not run in a site for `span`.
     #[track_caller]
     fn expect_no_start(&mut self, site: usize, span: Duration) {
         for _ in 0..span.as_secs() {
@@ -138,7 +138,7 @@ impl Shop {
         }
     }
 
-    /// Checks that the process of the database runs on for so long.
+    /// Checks that the process of the database keeps running for `span`.
     #[track_caller]
     fn expect_no_stop(&mut self, site: usize, span: Duration) {
         let process = self.process(site, DB);
