@@ -1,6 +1,6 @@
 //! Messages between agents, in the types of the core. The agent maps each of them to `quorate.peer.v1`.
 //!
-//! All layers define their messages here, so a lower layer can carry messages of an upper one without importing it.
+//! All layers define their messages here, so a lower layer can carry messages of an upper layer without importing it.
 //! `channel` reads the first rows of [`Frame`], `link` reads the link rows, and neither looks into a [`Payload`].
 
 mod coordination;
@@ -48,13 +48,12 @@ pub enum Frame {
         reason: Refusal,
         /// The reason as text, with the values of both sides.
         text: String,
-        /// With [`Refusal::StaleBoot`], from a node that has quorum: the newest start of the refused node that is
-        /// known.
+        /// With [`Refusal::StaleBoot`], from a node that has quorum: the newest known start of the refused node.
         newest: Option<u64>,
     },
     /// Heartbeat.
     Beat(Beat),
-    /// The channel ends on purpose.
+    /// Deliberate close of the channel.
     Close(Goodbye),
     /// Start of a link's numbering.
     LinkReset {
@@ -96,28 +95,29 @@ pub enum Frame {
     },
 }
 
-/// Introduces an agent.
+/// Handshake message that introduces an agent.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Hello {
-    /// Lowest protocol version it speaks.
+    /// Lowest protocol version that the agent speaks.
     pub min_version: u32,
-    /// Highest protocol version it speaks.
+    /// Highest protocol version that the agent speaks.
     pub max_version: u32,
-    /// Its cluster.
+    /// Name of the agent's cluster.
     pub cluster: Arc<str>,
     /// The uid of its cluster, if it belongs to one.
     pub uid: Option<ClusterUid>,
     /// Its identity.
     pub identity: Identity,
-    /// Where it can be reached.
+    /// Addresses at which the agent can be reached.
     pub endpoints: Vec<(Network, Address)>,
     /// The network of this channel; the dialling end may not know it.
     pub network: Option<Network>,
-    /// The features that it supports.
+    /// The features that the agent supports.
     pub features: Features,
-    /// Highest incarnation that it has ever promised; zero when that is not known.
+    /// Highest incarnation that the agent has ever promised; zero if unknown.
     pub promised: Incarnation,
-    /// Set for the seat of a site: the epoch of the site's grant. Of two seats with one identity the higher one counts.
+    /// Set for the seat of a site: the epoch of the site's grant. Of two seats with one identity, the seat with the
+    /// higher value counts.
     pub seat: Option<Epoch>,
 }
 
@@ -128,7 +128,7 @@ pub enum Refusal {
     ProtocolVersion,
     /// Different clusters.
     WrongCluster,
-    /// Clusters of one name that were formed apart.
+    /// Two clusters with the same name that were formed separately.
     ForeignCluster,
     /// A forced cluster has replaced the cluster of the refused node.
     Superseded,
@@ -146,14 +146,14 @@ pub enum Refusal {
     Leaving,
 }
 
-/// Heartbeat. A channel is up only while answers come back, so a one-way path is a down one.
+/// Heartbeat. A channel is up only while answers come back, so a one-way path counts as down.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Beat {
     /// Number of this heartbeat on this channel, from 1.
     pub seq: u64,
     /// Number of the other end's heartbeat received last; 0 before the first.
     pub echo: u64,
-    /// The time since then.
+    /// Time since that heartbeat was received.
     pub held: Duration,
     /// Whether the sender needs the link.
     pub wanted: bool,
@@ -207,16 +207,16 @@ pub enum Goodbye {
 /// Messages that links carry.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub enum Payload {
-    /// What the sender knows. The receiver sends newer data, and its view if that differs.
+    /// Summary of the sender's reports and view. The receiver sends newer data, and its view if that differs.
     Summary {
         /// View installed last.
         view: Option<ViewId>,
         /// The newest report of each node.
         stamps: Vec<Stamp>,
-        /// Whether the receiver must answer with what it knows, as both ends do at a new link.
+        /// Whether the receiver must answer with its own summary, as both ends do on a new link.
         ask: bool,
     },
-    /// News of which nodes reach which.
+    /// Updates on which nodes reach which.
     Reports(Vec<Arc<Report>>),
     /// Views the receiver may not know.
     Views(Vec<Arc<ViewRecord>>),
@@ -242,21 +242,21 @@ pub enum Payload {
     },
     /// Asks for the views that lead to the receiver's last one.
     FetchHistory {
-        /// The transition it is for.
+        /// The transition that needs the views.
         id: ViewId,
         /// Views the sender has.
         known: Vec<ViewId>,
     },
     /// Earlier views that the receiver lacks: asked for, or sent ahead of a commit.
     History {
-        /// The transition they are for.
+        /// The transition that needs the views.
         id: ViewId,
         /// The views.
         views: Vec<Arc<ViewRecord>>,
         /// Whether no more follow.
         last: bool,
     },
-    /// Second phase: install. What the receiver lacks was sent before.
+    /// Second phase: install the view. The views that the receiver lacks were sent before.
     Commit(Arc<ViewRecord>),
     /// The view is installed.
     Installed {
@@ -270,9 +270,9 @@ pub enum Payload {
         /// Time of the second phase.
         install: Duration,
     },
-    /// The receiver, which left, is out of the view.
+    /// The receiver has left, and is out of the view.
     Farewell {
-        /// The view without it.
+        /// The view without the receiver.
         id: ViewId,
     },
     /// A message of quorum.
@@ -281,9 +281,9 @@ pub enum Payload {
     Coordination(Talk),
     /// A message of recovery.
     Recovery(RecoveryTalk),
-    /// A message of the consensus library, which only it understands.
+    /// An opaque message of the consensus library.
     Consensus(Vec<u8>),
-    /// A request to the node that leads, which only the agent understands.
+    /// A request to the leader, which only the agent decodes.
     Request {
         /// Returned with the answer.
         number: u64,
@@ -329,9 +329,9 @@ pub enum Word {
         voter_sets: Arc<VoterSets>,
         /// How long nodes outside the view may act on leases and votes of the sender.
         outside: Duration,
-        /// The same for the members of the view.
+        /// How long members of the view may act on leases and votes of the sender.
         within: Duration,
-        /// For how long no node outside the view could act on them any more.
+        /// Time since nodes outside the view could last act on them.
         over: Duration,
     },
     /// No member acts under earlier grants any more, so the receiver may vote for this one.
@@ -391,28 +391,28 @@ pub struct Report {
     pub leaving: bool,
     /// Where the origin can be reached.
     pub endpoints: Vec<(Network, Address)>,
-    /// Nodes it reaches, in order of their names.
+    /// Nodes that the origin reaches, sorted by name.
     pub reached: Vec<NodeName>,
-    /// Nodes it should reach and does not, in order of their names.
+    /// Nodes that the origin should reach and does not, sorted by name.
     pub unreached: Vec<Unreached>,
-    /// Nodes that did not answer a transition in time, and itself when its disk did not; in order of their names.
+    /// Nodes that did not answer a transition in time, sorted by name. Includes the origin if its disk did not answer.
     pub unresponsive: Vec<NodeName>,
     /// The cluster the origin has become part of, or takes part in forming.
     pub cluster: Option<ClusterUid>,
     /// Whether the origin votes.
     pub suffrage: Suffrage,
-    /// The features that its cluster uses. Only voters report them, so that a new one causes few reports.
+    /// The features that the origin's cluster uses. Only voters report them, so that a new feature causes few reports.
     pub features_used: Features,
     /// The profile of the origin.
     pub profile: Arc<Profile>,
 }
 
-/// Names a report without its content.
+/// Identifies a report without its content.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Stamp {
     /// The reporting node.
     pub origin: NodeName,
-    /// Which start of its agent, as in [`Boot::count`](crate::types::Boot).
+    /// The start of the origin's agent, as in [`Boot::count`](crate::types::Boot).
     pub boot: u64,
     /// Number of the report.
     pub number: u64,
@@ -423,7 +423,7 @@ pub struct Stamp {
 pub struct Unreached {
     /// The node.
     pub name: NodeName,
-    /// What was seen on each network.
+    /// The loss that was observed on each network.
     pub losses: Vec<(Option<Network>, Loss)>,
     /// Whether the node answers again, and is likely to count as reached soon.
     pub held: bool,
@@ -431,7 +431,7 @@ pub struct Unreached {
     pub relayed: bool,
 }
 
-/// An eviction or its lifting. Of two for one name the higher stamp wins.
+/// An eviction or a readmission. Of two entries for one name, the higher stamp wins.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct Eviction {
     /// The node.

@@ -1,5 +1,5 @@
-//! The contract of effects: what is durable before what is sent, step by step, in a cluster of two nodes whose frames
-//! are carried by hand.
+//! Tests of the order of effects: which state is durable before which message is sent. They step through a cluster of
+//! two nodes, and deliver its frames by hand.
 
 #![allow(clippy::unwrap_used)]
 
@@ -20,13 +20,13 @@ fn network() -> Network {
     Network::new("default").unwrap()
 }
 
-/// One node, and everything it has asked for that was not done yet.
+/// One node, with its effects that were not executed yet.
 struct Peer {
     node: Node,
     now: Now,
     todo: Vec<Effect>,
     timers: Vec<(Instant, Timer)>,
-    /// Whether nothing it sends arrives but heartbeats.
+    /// Whether only the node's heartbeats are delivered.
     mute: bool,
 }
 
@@ -55,7 +55,7 @@ impl Peer {
         }
     }
 
-    /// Lets timers come due until `until`.
+    /// Fires the timers that are due up to `until`.
     fn pass(&mut self, until: u64) {
         while let Some(at) = self.timers.iter().map(|(at, _)| *at).min().filter(|at| *at <= now(until).at) {
             let next = self.timers.iter().position(|(due, _)| *due == at).unwrap();
@@ -66,7 +66,7 @@ impl Peer {
         self.now = now(until);
     }
 
-    /// Takes out the effects that `want` asks for.
+    /// Removes and returns the effects that match `want`.
     fn take(&mut self, want: impl Fn(&Effect) -> bool) -> Vec<Effect> {
         let (taken, left) = std::mem::take(&mut self.todo).into_iter().partition(want);
         self.todo = left;
@@ -102,7 +102,7 @@ fn now(millis: u64) -> Now {
     Now { at: Instant::from_nanos(millis * 1_000_000), wall: WallTime(millis) }
 }
 
-/// Carries all frames that wait, both ways, until none does. Writes are left alone.
+/// Delivers all pending frames in both directions, until none is left. Disk writes stay pending.
 fn carry(a: &mut Peer, b: &mut Peer) {
     loop {
         let mut carried = false;
@@ -134,7 +134,7 @@ fn linked() -> (Peer, Peer) {
     (a, b)
 }
 
-/// Lets both live until `until`, a heartbeat at a time.
+/// Runs both nodes until `until`, one heartbeat at a time.
 fn live(a: &mut Peer, b: &mut Peer, from: u64, until: u64) {
     for millis in (from..=until).step_by(10) {
         a.pass(millis);
@@ -143,7 +143,7 @@ fn live(a: &mut Peer, b: &mut Peer, from: u64, until: u64) {
     }
 }
 
-/// Both, up to the point at which `a` has begun to lead.
+/// Returns both nodes at the point where `a` has begun to lead.
 fn leading() -> (Peer, Peer) {
     let (mut a, mut b) = linked();
     live(&mut a, &mut b, 10, 1100);
@@ -264,12 +264,13 @@ fn v5_a_candidate_that_does_not_deliver_is_passed_over() {
 #[test]
 fn v5_nobody_waits_for_a_disk_that_hangs() {
     let (mut a, mut b) = leading();
-    // While a might still take it in, it is in no hurry to form a view of its own.
+    // While `a` might still add `b` to its view, `b` delays forming a view of its own.
     live(&mut a, &mut b, 1110, 11_000);
     b.on(Event::Persisted { number: 1 });
     assert_eq!((a.writes().len(), a.state(), b.state()), (1, ViewState::Forming, ViewState::Stable));
     assert_eq!(b.node.view().view.unwrap().members.len(), 1);
-    // It waits for the disk, and a while longer, or a slow one would be in and out over and over.
+    // The node waits for the disk, and a while longer. Otherwise a node with a slow disk would join and leave over and
+    // over.
     live(&mut a, &mut b, 11_010, 40_000);
     a.on(Event::Persisted { number: 1 });
     live(&mut a, &mut b, 40_010, 41_500);

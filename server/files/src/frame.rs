@@ -1,4 +1,4 @@
-//! The shell around the body of a file: magic, format version, length and checksum.
+//! File framing: a header with magic, format version, length and checksum before the body.
 //!
 //! ```text
 //!   0        8         12       16      20
@@ -13,33 +13,33 @@ pub const HEADER: usize = 20;
 /// A kind of file, in the format that this version writes.
 #[derive(Clone, Copy, Debug)]
 pub struct Shell {
-    /// How its files begin.
+    /// Magic bytes at the start of each file.
     pub magic: &'static [u8; 8],
     /// Version of the format, from 1.
     pub version: u32,
 }
 
-/// What does not fit.
+/// Reason why a file cannot be unpacked.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Fault {
-    /// Another magic.
+    /// The file has another magic.
     #[error("it is of another kind")]
     Foreign,
-    /// A later version.
+    /// The file has a later version.
     #[error("it has format {found}, and this version knows formats up to {known}")]
     Newer {
-        /// The file's.
+        /// The version of the file.
         found: u32,
-        /// The latest known.
+        /// The latest known version.
         known: u32,
     },
-    /// Anything else.
+    /// Any other damage.
     #[error("{0}")]
     Damaged(String),
 }
 
 impl Shell {
-    /// Puts the shell around a body.
+    /// Returns the header followed by the body.
     ///
     /// # Panics
     /// If the body has 4 GiB or more.
@@ -55,15 +55,16 @@ impl Shell {
         bytes
     }
 
-    /// How many bytes a file has that begins so, with its shell; none when it is of another kind.
+    /// Returns the total length, with the header, of a file that starts with `begin`; none if the file is of another
+    /// kind.
     #[must_use]
     pub fn length(self, begin: &[u8]) -> Option<usize> {
         let length = begin.get(12..16).filter(|_| begin.starts_with(self.magic))?;
         Some(HEADER + u32::from_le_bytes(length.try_into().ok()?) as usize)
     }
 
-    /// Takes the shell off, when all of it fits. A version that is newer is only believed when its checksum fits too, so
-    /// that a flipped bit is not mistaken for one.
+    /// Checks the header, and returns the body. A newer version is reported only if the checksum matches too, so that a
+    /// flipped bit is not mistaken for a newer version.
     ///
     /// # Errors
     /// The first [`Fault`] of the bytes.

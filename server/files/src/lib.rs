@@ -1,4 +1,5 @@
-//! Files that are complete and durable under their names, or not there: each is written under another name, and renamed.
+//! Atomic, durable file writes. Each file is written under another name and then renamed, so it is either complete or
+//! absent.
 
 pub mod frame;
 
@@ -8,22 +9,22 @@ use std::{
     path::Path,
 };
 
-/// The permissions of a file with data of the cluster: it is for its owner alone.
+/// Permissions of a file with cluster data: only its owner has access.
 pub const MODE: u32 = 0o600;
 
-/// Gives a complete file its name, for good. It takes the place of the file that had this name.
+/// Renames a complete file durably. It replaces any file that had this name.
 ///
 /// # Errors
-/// Those of the disk. After an error the file may have its name already.
+/// I/O errors. After an error the file may have its new name already.
 pub fn put_in_place(new: &Path, path: &Path) -> io::Result<()> {
     fs::rename(new, path)?;
     sync_folder(path.parent().unwrap_or(Path::new("")))
 }
 
-/// Makes the names in a folder durable: a name is as durable as its folder is. An empty path is the working directory.
+/// Syncs a folder, which makes the file names in it durable. An empty path is the working directory.
 ///
 /// # Errors
-/// Those of the disk.
+/// I/O errors.
 pub fn sync_folder(folder: &Path) -> io::Result<()> {
     let folder = if folder.as_os_str().is_empty() { Path::new(".") } else { folder };
     File::open(folder)?.sync_all()

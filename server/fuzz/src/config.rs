@@ -1,8 +1,9 @@
-//! The configuration file.
+//! Fuzzes the parser of the configuration file.
 
 use quorate_agent::config::Config;
 
-/// Reads the bytes as a configuration file. One that is good comes out the same when it is printed and read again.
+/// Parses the bytes as a configuration file. A valid configuration must stay the same when it is printed and parsed
+/// again.
 pub fn config(bytes: &[u8]) {
     let Ok(text) = std::str::from_utf8(bytes) else { return };
     match Config::parse(text) {

@@ -1,4 +1,5 @@
-//! A peer that says anything, to a node that has formed its first view: whether it is let in, and what it does then.
+//! Fuzzes the handshake and later frames: a peer sends arbitrary frames to a node, before or after the node's first
+//! view. This covers whether the peer is admitted, and what happens afterwards.
 //!
 //! ```text
 //!   byte: bit 0 the node dialled, bit 1 it forms its view first | (byte: 10 ms to wait | frame with its length)*
@@ -14,16 +15,16 @@ use quorate_core::{
 };
 use quorate_proto::peer::v1 as pb;
 
-/// Most frames of one run: enough for a handshake, a link and a transition.
+/// Maximum number of frames in one run: enough for a handshake, a link and a transition.
 const FRAMES: usize = 64;
-/// Most effects of one event: a cluster of one has little to say.
+/// Maximum number of effects of one event. A cluster of one node needs few.
 const EFFECTS: usize = 10_000;
-/// Most of anything that one peer makes a node hold (L1).
+/// Maximum number of items of any kind that one peer may make a node hold (L1).
 const HELD: usize = 10_000;
 /// The connection that the peer opened.
 const ACCEPTED: ConnId = ConnId(1);
 
-/// Has a peer say what is in the bytes.
+/// Sends the frames in the bytes to a node, as its peer.
 pub fn handshake(bytes: &[u8]) {
     let Some((&mode, mut rest)) = bytes.split_first() else { return };
     let mut bench = Bench::new();
@@ -85,7 +86,7 @@ impl Bench {
         conn
     }
 
-    /// Lets time pass, and fires what is due meanwhile.
+    /// Advances time, and fires the timers that become due.
     fn wait(&mut self, span: Duration) {
         let end = self.now.at + span;
         while let Some((&timer, &at)) = self.timers.iter().min_by_key(|(_, at)| **at).filter(|(_, at)| **at <= end) {
@@ -96,7 +97,7 @@ impl Bench {
         self.now.at = end;
     }
 
-    /// Hands an event to the node. What is to be durable is so at once.
+    /// Passes an event to the node. Disk writes complete at once.
     fn handle(&mut self, event: Event) {
         let mut effects = Vec::new();
         self.node.handle(self.now, event, &mut effects);

@@ -1,5 +1,5 @@
-//! What is fuzzed: one function for each way in from outside. Each takes any bytes at all and panics when a rule is
-//! broken; the fuzz targets and `server/agent/tests/fuzz.rs` call the same ones.
+//! Fuzzing entry points: one function for each kind of external input. Each accepts arbitrary bytes, and panics when a
+//! rule is broken. The fuzz targets and `server/agent/tests/fuzz.rs` call the same functions.
 
 mod config;
 mod handshake;

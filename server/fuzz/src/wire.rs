@@ -1,10 +1,11 @@
-//! Frames of peers: bytes, protobuf, the core's words, and back.
+//! Fuzzes the decoding of peer frames: from bytes to protobuf to the core's types, and back.
 
 use prost::Message;
 use quorate_agent::wire::{decode, encode};
 use quorate_proto::{codec::has_too_many_parts, peer::v1 as pb};
 
-/// Reads the bytes as a frame, as the transport does. What can be read comes out the same when it is written and read again.
+/// Decodes the bytes as a frame, as the transport does. A valid frame must stay the same when it is encoded and decoded
+/// again.
 pub fn wire(bytes: &[u8]) {
     if has_too_many_parts::<pb::Frame>(bytes) {
         return;

@@ -1,7 +1,7 @@
-//! Users and groups by name, from the files of this machine.
+//! Looks up users and groups by name, in the local account files.
 //!
-//! Read here and not asked of the system's library: that loads whatever a machine has configured into the runner, and
-//! may ask servers. A service of a cluster should not depend on those anyway.
+//! This module reads the files itself. The system's library would load all modules that a machine has configured into
+//! the runner, and may query servers. A service of a cluster should not depend on such servers anyway.
 
 use std::{
     fs,
@@ -11,7 +11,7 @@ use std::{
 
 use crate::refusal::Refusal;
 
-/// Whom a service runs as.
+/// The user and groups that a service runs as.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
 pub(crate) struct Account {
     pub user: Option<u32>,
@@ -22,7 +22,7 @@ pub(crate) struct Account {
 }
 
 impl Account {
-    /// The user with its own group, unless another group is named.
+    /// Returns the account of a user, with the user's own group unless another group is named.
     pub(crate) fn of(user_name: Option<&str>, group_name: Option<&str>) -> Result<Self, Refusal> {
         let read = |path: &str| {
             fs::read(path)
@@ -68,13 +68,14 @@ fn line<'a>(file: &'a str, name: &str) -> Option<Vec<&'a str>> {
     file.lines().map(|line| line.split(':').collect::<Vec<_>>()).find(|fields| fields.first() == Some(&name))
 }
 
-/// The id of a user of this machine.
+/// Returns the id of a local user.
 #[must_use]
 pub fn user_id(name: &str) -> Option<u32> {
     Account::of(Some(name), None).ok()?.user
 }
 
-/// Why a user cannot reach what is in a folder, which everybody may pass through, if a folder above it is closed.
+/// Returns an explanation if a user cannot reach the contents of a folder because an ancestor denies access. All users
+/// may traverse the folder itself.
 #[must_use]
 pub fn kept_out(folder: &Path, user: &str) -> Option<String> {
     let account = Account::of(Some(user), None).ok().filter(|account| account.user != Some(0))?;

@@ -1,4 +1,4 @@
-//! One call of a short program that no runner supervises, such as a fence agent or a probe.
+//! Runs a short program that no runner supervises, such as a fence agent or a probe.
 
 use std::{collections::BTreeMap, io, process::Stdio, time::Duration};
 
@@ -14,7 +14,7 @@ use crate::{
     program::{LANG, PATH},
 };
 
-/// Most bytes that are kept of the end of each output.
+/// Maximum number of bytes that are kept from the end of each output.
 const MAX_OUTPUT: usize = 256 * 1024;
 /// Time for the rest of the output after the exit. A child of the program may keep the pipes open.
 const DRAIN: Duration = Duration::from_millis(200);
@@ -30,7 +30,8 @@ pub struct CallOutput {
     pub stderr: String,
 }
 
-/// A process group that is killed with its descendants when its call is abandoned. Drop it before its child, while the number is still taken.
+/// A process group that is killed with its descendants when its call is abandoned. Drop it before its child, while the
+/// process id is still in use.
 #[derive(Debug)]
 pub(crate) struct Group(pub Option<Pid>);
 

@@ -17,7 +17,7 @@ use tokio::{
 
 use crate::{call::Group, moment::Moment};
 
-/// Time between two deadlines.
+/// Interval at which the deadline is sent.
 const PERIOD: Duration = Duration::from_millis(50);
 /// Time for the first deadline to arrive.
 const FIRST_DEADLINE: Duration = Duration::from_secs(1);
@@ -46,7 +46,7 @@ impl CallGuard {
         self.group.0
     }
 
-    /// Sends the present deadline again and again. Returns when the guard has ended.
+    /// Sends the current deadline periodically. Returns when the guard has ended.
     pub async fn extend(&mut self, deadline: impl Fn() -> Moment) {
         while let Some(stdin) = &mut self.child.stdin {
             let line = format!("{}\n", deadline().0);

@@ -1,4 +1,4 @@
-//! Runners whose folders were deleted, moved or emptied. The process table still knows them.
+//! Finds runners in the process table, for when their folders were deleted, moved or emptied.
 
 use std::{
     ffi::OsStr,
@@ -14,9 +14,9 @@ use crate::{
     runner::NAME,
 };
 
-/// The variable in which a runner has the original path of its folder.
+/// Environment variable of a runner that holds the original path of its folder.
 pub(crate) const FOLDER_VARIABLE: &str = "QUORATE_RUNNER_FOLDER";
-/// The variable in which a runner has its run, as JSON.
+/// Environment variable of a runner that holds its run, as JSON.
 pub(crate) const ID_VARIABLE: &str = "QUORATE_RUNNER_RUN";
 
 /// Returns the runners of this user that were started in a folder directly below `root`. `root` need not exist.
@@ -40,7 +40,8 @@ fn file_id(path: &Path) -> Option<(u64, u64)> {
 fn read_runner(process: ProcessId) -> Option<(PathBuf, RunId)> {
     let entry = PathBuf::from(format!("/proc/{}", process.pid));
     fs::read_to_string(entry.join("comm")).ok().filter(|name| name.trim_end() == NAME)?;
-    // Any user can give a process this name. The owner of the entry would not tell, since it is root for a setuid program.
+    // Any user can give a process this name. The owner of the `/proc` entry does not show the user, since it is root
+    // for a setuid program.
     let status = fs::read_to_string(entry.join("status")).ok()?;
     let user =
         status.lines().find_map(|line| line.strip_prefix("Uid:")?.split_whitespace().next()?.parse::<u32>().ok());

@@ -1,4 +1,4 @@
-//! How an instance ended: what is left of it, for an agent that was away.
+//! Record of how an instance ended. It outlasts the instance, for an agent that was not running then.
 
 use std::time::SystemTime;
 
@@ -6,59 +6,60 @@ use serde::{Deserialize, Serialize};
 
 use crate::{exit::Exit, launch::RunId};
 
-/// How an instance ended.
+/// Record of the end of an instance.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct End {
-    /// Which start this was.
+    /// The run that ended.
     pub run: RunId,
-    /// Why.
+    /// The reason for the end.
     pub why: Why,
-    /// How its process (of commands: that of `start`) ended, if that is known.
+    /// Exit status of the process (for commands: of `start`), if known.
     pub exit: Option<Exit>,
-    /// How the stop command ended, for commands.
+    /// Outcome of the stop command, for commands.
     pub stop: Option<StopOutcome>,
-    /// When nothing of it was left, as RFC 3339.
+    /// Time at which no process of the instance was left, as RFC 3339.
     pub time: String,
-    /// Lines of its output that could not be kept.
+    /// Number of output lines that were dropped.
     pub lines_dropped: u64,
 }
 
-/// Why an instance ended.
+/// Reason why an instance ended.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Why {
-    /// Its program ended by itself.
+    /// The program exited by itself.
     Exited,
-    /// Its start command failed, or took too long; in words.
+    /// The start command failed or timed out; the reason as text.
     StartFailed(String),
-    /// The agent asked for it.
+    /// The agent requested the stop.
     Stopped,
-    /// The right to run was over.
+    /// The right to run expired.
     Lapsed,
-    /// Its agent was gone.
+    /// The agent was gone.
     Orphaned,
-    /// Its runner was asked to end, by a signal.
+    /// A signal asked the runner to end.
     Terminated,
-    /// Its runner was killed; what was left of it was killed then.
+    /// The runner was killed, and the remaining processes were killed afterwards.
     RunnerDied,
 }
 
-/// How a stop command ended.
+/// Outcome of a stop command.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum StopOutcome {
-    /// With 0, or what its failure left was ended by the kill command.
+    /// The command exited with 0, or it failed and the kill command ended what was left.
     Done,
-    /// Too late, and what it left was ended by the kill command.
+    /// The command timed out, and the kill command ended what was left.
     Killed,
-    /// With a failure, after an operator had confirmed the end.
+    /// The command failed after an operator had confirmed the end.
     Confirmed,
-    /// With something else, too late or not at all: what it should have undone may still be there. In words.
+    /// The command failed, timed out or could not be started, so the resources that it should have released may remain.
+    /// The reason as text.
     Failed(String),
 }
 
-/// This moment, as RFC 3339.
+/// Returns the current time as RFC 3339.
 pub(crate) fn time_now() -> String {
     humantime::format_rfc3339_millis(SystemTime::now()).to_string()
 }

@@ -1,4 +1,4 @@
-//! What a runner tells of its instance.
+//! Events that a runner reports about its instance.
 
 use std::time::Duration;
 
@@ -9,88 +9,91 @@ use crate::{
     exit::Exit,
 };
 
-/// What happened to an instance.
+/// An event of an instance.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum Event {
-    /// Its process (of commands: that of `start`) was started.
+    /// The process (for commands: the process of `start`) was started.
     Started {
-        /// Its process id.
+        /// The process id.
         pid: i32,
     },
-    /// It is ready: a daemon has said so for the first time, a task or a start command has exited with 0.
+    /// The instance is ready: a daemon has reported so for the first time, or a task or a start command has exited with
+    /// 0.
     Ready,
-    /// It said something itself.
+    /// The program sent a notification.
     Notify(Notice),
-    /// Its monitor command has looked at it.
+    /// The monitor command has checked the instance.
     Monitor(Health),
-    /// Its process (of commands: that of `start`) has ended.
+    /// The process (for commands: the process of `start`) has ended.
     Exited(Exit),
-    /// The right to run is over; what happens now is up to the program's `lapse`.
+    /// The right to run has expired. The program's `lapse` decides what happens next.
     Lapsed,
-    /// None of its processes runs any more, and they will go on where they were.
+    /// All processes are paused, and can be resumed.
     Frozen,
-    /// They go on.
+    /// The processes were resumed.
     Thawed,
-    /// It is being ended.
+    /// The instance is being stopped.
     Stopping(Why),
-    /// A process does not go although it was killed: the kernel waits for something on its behalf.
+    /// A process remains although it was killed: it is blocked in the kernel.
     Stuck {
-        /// Its process id.
+        /// The process id.
         pid: i32,
     },
-    /// Its kill command failed, for another reason than before, and is run again; in words.
+    /// The kill command failed for another reason than before, and is run again; the reason as text.
     NotKilled(String),
-    /// Its watchdog was not heard of for so long. Told again after as long again, until it is heard of.
+    /// No watchdog notification arrived within the interval. The event repeats after each further interval, until a
+    /// notification arrives.
     Unhealthy {
-        /// The interval it should have kept.
+        /// The watchdog interval that was missed.
         silent: Duration,
     },
-    /// Nothing of it is left.
+    /// Nothing of the instance is left.
     Gone(End),
-    /// The connection to its runner broke. [`crate::adopt`] says what there is. Never said by a runner itself.
+    /// The connection to the runner broke. [`crate::adopt`] finds the current state. A runner never sends this event
+    /// itself.
     Lost,
 }
 
 impl Event {
-    /// Whether it may be left out when the agent does not keep up: the next of its kind says as much.
+    /// Whether the event may be dropped when the agent falls behind, because the next event of its kind replaces it.
     pub(crate) fn is_lossy(&self) -> bool {
         matches!(self, Self::Notify(_) | Self::Monitor(_) | Self::Unhealthy { .. })
     }
 }
 
-/// What a program says of itself, over `NOTIFY_SOCKET`.
+/// A notification that a program sends over `NOTIFY_SOCKET`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Notice {
-    /// It is ready.
+    /// The program is ready.
     Ready,
-    /// How it is doing, in its own words (the first KiB of them).
+    /// Status text of the program (the first KiB).
     Status(String),
-    /// It is alive.
+    /// The program is alive.
     Watchdog,
-    /// It is about to end.
+    /// The program is about to end.
     Stopping,
-    /// It has found that it is not well.
+    /// The program reports that it is unhealthy.
     Unwell,
-    /// From now on it says that it is alive once in this interval; never, when that is zero.
+    /// The program sends a watchdog notification once in this interval from now on; never, if the interval is zero.
     WatchdogEvery(Duration),
-    /// What it does now, starting or ending, takes so long from now on at most.
+    /// The current start or stop takes at most this long from now.
     Extend(Duration),
-    /// Its main process is another one.
+    /// The main process has changed.
     MainPid(i32),
-    /// Its start command does from now on what has to be undone.
+    /// The start command begins to make changes that have to be undone.
     Begun,
 }
 
-/// What a monitor command found.
+/// Result of a monitor command.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Health {
-    /// It is good.
+    /// The instance is healthy.
     Good,
-    /// It does not run.
+    /// The instance does not run.
     NotRunning,
-    /// It is not good, or could not be looked at; why.
+    /// The instance is unhealthy, or could not be checked; the reason as text.
     Failed(String),
 }

@@ -1,4 +1,4 @@
-//! Facts that outlive a runner: who it was and whom it started.
+//! Record that outlives a runner: its own process, and the process that it started.
 
 use std::{fs, io};
 
@@ -10,22 +10,22 @@ use crate::{
     program::Kind,
 };
 
-/// What a runner writes down before it starts anything, and again when it has.
+/// Record that a runner writes before it starts its service, and again afterwards.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Facts {
     pub run: RunId,
-    /// Which boot of the machine it was: in another, the same numbers are other processes.
+    /// Boot id of the machine. In another boot, the same process ids belong to other processes.
     pub boot: String,
     pub runner: ProcessId,
     pub service: Option<ProcessId>,
-    /// What is run: of commands, for whoever has to undo what they did.
+    /// The launch of a service with commands, so that their effects can be undone later.
     #[serde(default)]
     pub launch: Option<Box<Launch>>,
 }
 
 impl Facts {
-    /// Of this process, which is about to start something.
+    /// Returns the facts of this process, which is about to start a service.
     pub(crate) fn new(launch: &Launch) -> io::Result<Self> {
         let commands = matches!(launch.program.kind, Kind::Commands { .. });
         Ok(Self {
@@ -39,7 +39,7 @@ impl Facts {
         Ok(Self { run, boot: boot()?, runner, service: None, launch: None })
     }
 
-    /// Whether these processes can be there at all.
+    /// Whether the facts are from this boot, so that their processes can still exist.
     pub(crate) fn are_of_this_boot(&self) -> bool {
         boot().is_ok_and(|boot| boot == self.boot)
     }
@@ -49,7 +49,7 @@ impl Facts {
     }
 }
 
-/// What the kernel calls this boot.
+/// Returns the kernel's id of this boot.
 pub(crate) fn boot() -> io::Result<String> {
     Ok(fs::read_to_string("/proc/sys/kernel/random/boot_id")?.trim().to_owned())
 }

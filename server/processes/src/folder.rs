@@ -1,7 +1,7 @@
-//! The folder of an instance: the names in it, and how it is written.
+//! The folder of an instance: its files and sockets, and how they are written.
 //!
-//! Everybody may pass through it (a service of another user has to reach `notify.sock`), but only its owner may read
-//! what is in it. The folders above have to let the service's user through, too.
+//! All users may traverse the folder (a service of another user has to reach `notify.sock`), but only its owner may
+//! read the contents. The service's user must be able to traverse the parent folders, too.
 //!
 //! Nothing here is forced to the disk. What counts of it counts in one boot of the machine: whoever is told of by facts of
 //! an earlier one is not there any more. And a disk that is slow or hangs must hold up neither a runner whose service has
@@ -31,13 +31,14 @@ use crate::{
     wire::MAX_LAUNCH,
 };
 
-/// The path of a socket has 108 bytes, with the zero at its end; the name of the longest is `/notify.sock`.
+/// Maximum length of the folder's path. A socket path has 108 bytes including the final zero, and the longest socket
+/// name is `/notify.sock`.
 const MAX_PATH: usize = 95;
-/// Bytes of a file that is read: somewhat more than a launch.
+/// Maximum number of bytes that are read from a file: somewhat more than a launch.
 const MAX_FILE: u64 = MAX_LAUNCH as u64 + 64 * 1024;
 /// A symbolic link to the id of the boot in which the facts were written. A power cut does not tear a link, and it needs no clock.
 const BOOT: &str = "boot";
-/// The run, and the children of its runner that have a session of their own.
+/// File that lists the run, and the children of its runner that have a session of their own.
 const DAEMONS: &str = "daemons.json";
 /// The file that an operator creates after a stop by hand. It ends the attempts of a stop command that keeps failing.
 pub const CONFIRMATION_FILE: &str = "stopped";
@@ -51,7 +52,7 @@ impl Folder {
         Self(path.to_owned())
     }
 
-    /// Makes it, if it is not there.
+    /// Creates the folder, if it does not exist.
     pub(crate) fn make(path: &Path) -> io::Result<Self> {
         DirBuilder::new().recursive(true).mode(0o711).create(path)?;
         let path = path.canonicalize()?;
@@ -63,7 +64,8 @@ impl Folder {
         Ok(Self(path))
     }
 
-    /// Whether this process works in it. Somebody may have removed that folder since, and made another one in its place.
+    /// Whether this folder is the working directory of this process. That directory may have been removed and replaced
+    /// by another.
     pub(crate) fn is_working_folder(&self) -> bool {
         let id = |path: &Path| fs::metadata(path).map(|facts| (facts.dev(), facts.ino())).ok();
         id(Path::new(".")).is_some_and(|own| id(&self.0) == Some(own))
@@ -85,12 +87,13 @@ impl Folder {
         self.0.join("log")
     }
 
-    /// Where a runner's own complaints go.
+    /// Opens the log file for the runner's own errors.
     pub(crate) fn complaints(&self) -> io::Result<File> {
         OpenOptions::new().create(true).write(true).truncate(true).mode(0o600).open(self.0.join("runner.log"))
     }
 
-    /// Keeps every other runner out, for as long as the file is open. The kernel lets go of it, however this one ends.
+    /// Locks the folder against other runners while the returned file is open. The kernel releases the lock however
+    /// this runner ends.
     pub(crate) fn lock(&self) -> io::Result<Option<File>> {
         let file = OpenOptions::new().create(true).append(true).mode(0o600).open(self.0.join("lock"))?;
         match flock(&file, FlockOperation::NonBlockingLockExclusive) {
@@ -100,8 +103,8 @@ impl Folder {
         }
     }
 
-    /// Facts that make no sense are none if they were written before this boot: nothing that they told of is there. In this
-    /// boot nobody leaves such facts, and somebody may run of whom nothing is known: that is an error.
+    /// Reads the facts. Invalid facts from an earlier boot count as none, since their processes no longer exist.
+    /// Invalid facts from this boot are an error: no runner leaves such facts, and unknown processes may be running.
     pub(crate) fn facts(&self) -> io::Result<Option<Facts>> {
         let why = match self.read("facts.json") {
             Err(why) if why.kind() == io::ErrorKind::InvalidData => why,
@@ -114,7 +117,7 @@ impl Folder {
         if is_old { Ok(None) } else { Err(why) }
     }
 
-    /// Returns whether something of the instance may be left. A folder that cannot be read may have anything.
+    /// Returns whether something of the instance may be left. An unreadable folder counts as in use.
     pub(crate) fn is_in_use(&self) -> bool {
         match self.facts() {
             Ok(Some(facts)) => facts.are_of_this_boot() && !matches!(self.end(), Ok(Some(end)) if end.run == facts.run),
@@ -129,7 +132,7 @@ impl Folder {
         self.0.join(CONFIRMATION_FILE).exists()
     }
 
-    /// Returns the same, and removes that confirmation.
+    /// Removes the operator's confirmation, and returns whether it existed.
     pub(crate) fn take_confirmation(&self) -> bool {
         fs::remove_file(self.0.join(CONFIRMATION_FILE)).is_ok()
     }
@@ -144,7 +147,7 @@ impl Folder {
         remove(&self.0.join("facts.json"))
     }
 
-    /// Writes the facts of a runner again, unless the folder has them or those of another live runner.
+    /// Writes the facts of a runner again, unless the folder has them or the facts of another live runner.
     pub(crate) fn repair(&self, facts: &Facts) -> io::Result<()> {
         if matches!(self.facts(), Ok(Some(known)) if known.run == facts.run || known.has_runner()) {
             return Ok(());
@@ -162,12 +165,13 @@ impl Folder {
         record.filter(|(of, _)| *of == run).map(|(_, daemons)| daemons).unwrap_or_default()
     }
 
-    /// Keeps room for the next files, for when the disk is full.
+    /// Reserves disk space for the next files, in case the disk fills up.
     pub(crate) fn keep_room(&self) {
         whole::keep(&self.0);
     }
 
-    /// An end that makes no sense is none: then what is left is looked for, and there may be nothing.
+    /// Reads the end record. An invalid record counts as none: the caller then searches for remaining processes, and
+    /// may find none.
     pub(crate) fn end(&self) -> io::Result<Option<End>> {
         match self.read("end.json") {
             Err(why) if why.kind() == io::ErrorKind::InvalidData => Ok(None),
@@ -175,7 +179,7 @@ impl Folder {
         }
     }
 
-    /// How it ended. When that cannot be written, nothing is known of it any more, for nothing is left of it.
+    /// Writes the end record. If that fails, removes the facts instead, since nothing is left of the instance.
     pub(crate) fn write_end(&self, end: &End) -> io::Result<()> {
         self.write("end.json", end).or_else(|_| self.remove_facts())?;
         // The launch may have secrets, which only a stop needs.
@@ -188,7 +192,7 @@ impl Folder {
         Ok(())
     }
 
-    /// Removes what an earlier start left here, but not its log.
+    /// Removes the files of an earlier start, except its log.
     pub(crate) fn clear(&self) -> io::Result<()> {
         ["facts.json", "end.json", "runner.sock", "notify.sock", DAEMONS, CONFIRMATION_FILE]
             .iter()
@@ -201,7 +205,7 @@ impl Folder {
         let _ = remove(&self.notify());
     }
 
-    /// What makes no sense is [`io::ErrorKind::InvalidData`].
+    /// Reads a JSON file. Invalid content is [`io::ErrorKind::InvalidData`].
     fn read<T: DeserializeOwned>(&self, name: &str) -> io::Result<Option<T>> {
         let path = self.0.join(name);
         let invalid = |what: &str| io::Error::new(io::ErrorKind::InvalidData, format!("{} {what}", path.display()));
@@ -221,8 +225,8 @@ impl Folder {
     }
 }
 
-/// Whether a file was written before this boot, by the time of day. When that was put back meanwhile, the file seems to be
-/// of this boot.
+/// Whether a file was written before this boot, by the wall clock. If the clock was set back meanwhile, the file seems
+/// to be from this boot.
 fn is_of_earlier_boot(path: &Path) -> io::Result<bool> {
     let boot = SystemTime::now().checked_sub(Duration::from_nanos(Moment::now().0));
     let written = fs::metadata(path)?.modified()?;
@@ -236,7 +240,7 @@ fn remove(path: &Path) -> io::Result<()> {
     }
 }
 
-/// An earlier file of a log: 1 is the newest of them.
+/// Returns the path of a rotated log file; 1 is the newest.
 pub(crate) fn numbered(log: &Path, number: u32) -> PathBuf {
     let mut name = log.as_os_str().to_owned();
     name.push(format!(".{number}"));

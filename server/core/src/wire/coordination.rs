@@ -23,7 +23,7 @@ pub enum Talk {
     Recalled {
         /// The grant.
         epoch: Epoch,
-        /// What the sender knows.
+        /// The state of the sender's replica.
         memory: Memory,
     },
     /// The primary asks for entries that it lacks.
@@ -39,7 +39,7 @@ pub enum Talk {
     Held {
         /// The grant.
         epoch: Epoch,
-        /// The last entry that it has.
+        /// The last entry that the sender has.
         revision: Revision,
     },
     /// A piece of the whole state, in order. Entries continue after the last piece.
@@ -57,34 +57,35 @@ pub enum Talk {
     Answers {
         /// The grant.
         epoch: Epoch,
-        /// By the number of the request: how far the log went then, and why nothing was done.
+        /// For each request number: the end of the log at that time, and why the request was denied.
         denials: Vec<(u64, Revision, Denial)>,
     },
 }
 
-/// What a member knows of the log.
+/// State of a member's replica of the log.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Memory {
-    /// The highest incarnation that earlier starts of its agent had promised: they were in no view after that.
+    /// The highest incarnation that earlier starts of the member's agent had promised. These starts were in no later
+    /// view.
     pub started: Incarnation,
-    /// None when it has had no copy since its start.
+    /// The position of the replica; none if the member has had no replica since its start.
     pub head: Option<Head>,
 }
 
-/// How far a copy goes.
+/// Position of a replica in the log.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Head {
-    /// The epoch with which its state began.
+    /// The epoch with which the replica's state began.
     pub origin: Epoch,
-    /// The epoch of which it has followed the log last.
+    /// The last epoch whose log the replica has followed.
     pub epoch: Epoch,
-    /// The last entry it has.
+    /// The last entry of the replica.
     pub end: Revision,
-    /// Up to here it is known to be held by a majority.
+    /// Last revision known to be held by a majority.
     pub committed: Revision,
-    /// Up to here its entries are applied.
+    /// Last revision that is applied.
     pub applied: Revision,
-    /// How that epoch began.
+    /// The first entry of `epoch`.
     pub begin: Option<Begin>,
 }
 
@@ -93,27 +94,28 @@ pub struct Head {
 pub struct Batch {
     /// The grant.
     pub epoch: Epoch,
-    /// The revision before the first of them.
+    /// The revision before the first entry.
     pub after: Revision,
     /// The entries.
     pub entries: Arc<[Arc<Entry>]>,
-    /// Up to here all is held by a majority.
+    /// Last revision that a majority holds.
     pub committed: Revision,
-    /// Whether sender and receiver are a majority by themselves, so that what the receiver has is committed.
+    /// Whether sender and receiver are a majority by themselves, so that the entries that the receiver has are
+    /// committed.
     pub pair: bool,
 }
 
-/// A piece of a whole state.
+/// A piece of a snapshot of the whole state.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Piece {
     /// The grant.
     pub epoch: Epoch,
-    /// Which piece, from 0.
+    /// Number of the piece, from 0.
     pub number: u32,
-    /// Whether it is the last one.
+    /// Whether this is the last piece.
     pub last: bool,
-    /// What it holds.
+    /// The records of the piece.
     pub records: Arc<[Record]>,
-    /// Up to here all is held by a majority.
+    /// Last revision that a majority holds.
     pub committed: Revision,
 }

@@ -8,30 +8,30 @@ use crate::types::{Duration, Epoch, Identity, NodeName, Path, Revision, SessionI
 /// One change in the log.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Entry {
-    /// Its place.
+    /// Position in the log.
     pub revision: Revision,
-    /// The grant that made it.
+    /// The grant under which the entry was made.
     pub epoch: Epoch,
-    /// What changes.
+    /// The change.
     pub kind: EntryKind,
 }
 
-/// What an entry changes.
+/// The change that an entry makes.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 #[expect(clippy::large_enum_variant, reason = "nearly all entries are requests, so a box would only add an allocation")]
 pub enum EntryKind {
     /// A grant begins.
     Begin(Begin),
-    /// A client asked for it.
+    /// A request of a client.
     Request {
-        /// The agent through which it did, and the number of the request there.
+        /// The agent that received the request, and the number of the request there.
         from: (NodeName, u64),
         /// The request.
         request: Request,
     },
-    /// A session was not heard of for its time.
+    /// A session was not renewed within its TTL.
     Expire(SessionId),
-    /// The time is over in which a name is kept free after an unclean end.
+    /// The reservation of a name after an unclean end has expired.
     DelayOver {
         /// The name.
         path: Path,
@@ -45,20 +45,20 @@ pub enum EntryKind {
         /// The generation.
         generation: u64,
     },
-    /// The sessions of a lost state are over: names are granted again.
+    /// The sessions of a lost state have expired, so names are granted again.
     HoldOffOver,
     /// The access rules have this revision now.
     Rules(u64),
 }
 
-/// A grant begins.
+/// The entry with which a grant begins.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Begin {
-    /// Its view.
+    /// The view of the grant.
     pub view: ViewId,
     /// The members of the view.
     pub members: Arc<[Participant]>,
-    /// For how long nobody outside the view could act any more.
+    /// Time since nodes outside the view could last act.
     pub over: Duration,
 }
 

@@ -44,14 +44,14 @@ pub enum RecoveryTalk {
     },
 }
 
-/// For how long the services of a ticket may run.
+/// Lease that says how long the services of a ticket may run.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct TicketLease {
     /// The ticket.
     pub ticket: ServiceName,
-    /// How long the cluster has it, counted from the request.
+    /// How long the cluster holds the ticket, counted from the request.
     pub left: Duration,
-    /// The time after that within which its services must have stopped.
+    /// The time after `left` within which the ticket's services must have stopped.
     pub stop_within: Duration,
     /// The fencing token of the ticket; none from an earlier release.
     pub token: Option<Token>,
@@ -64,7 +64,7 @@ pub struct StatusReport {
     pub epoch: Epoch,
     /// Whether the member is about to leave the cluster, so nothing may run there.
     pub leaving: bool,
-    /// What its networks are good for.
+    /// The state of the member's networks.
     pub networks: Networks,
     /// Its instances.
     pub units: Vec<UnitReport>,
@@ -87,19 +87,20 @@ pub struct UnitReport {
     pub level: u32,
     /// The state of the instance.
     pub state: UnitState,
-    /// How often it was started again since it was last ready for a while.
+    /// Number of restarts since the instance was last ready for a while.
     pub tries: u32,
-    /// Whether it failed or exceeded its time limit, and was not ready since. Nothing waits for such an instance.
+    /// Whether the instance failed or exceeded its time limit, and has not been ready since. Nothing waits for such an
+    /// instance.
     pub late: bool,
-    /// Whether it may run on in maintenance without its agent.
+    /// Whether the instance may keep running in maintenance without its agent.
     pub kept: bool,
-    /// Whether it certainly does.
+    /// Whether the instance certainly keeps running without its agent.
     pub unattended: bool,
     /// The fencing token under which it runs, if any.
     pub token: Option<Token>,
     /// The ticket of the definition with which it runs; none from an earlier release.
     pub ticket: Option<ServiceName>,
-    /// What the instance waits for, or how it ended last, as text of at most 256 bytes.
+    /// Reason why the instance waits, or why it ended last, as text of at most 256 bytes.
     pub why: String,
     /// Further details.
     pub safety: UnitSafety,
@@ -122,7 +123,8 @@ pub enum UnitState {
     Stopping,
     /// It is paused by a signal.
     Frozen,
-    /// It failed so often that another node should run it. If there is none, it starts again here after a long pause.
+    /// The instance failed so often that another node should run it. If there is no such node, it starts again here
+    /// after a long pause.
     Failed,
 }
 
@@ -137,7 +139,7 @@ impl UnitState {
 /// A participant: a program that takes part in recovery and is not started by an agent.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct ParticipantReport {
-    /// Unique on its node.
+    /// Id of the participant, unique on its node.
     pub id: u64,
     /// A name for display.
     pub name: Arc<str>,
@@ -149,7 +151,7 @@ pub struct ParticipantReport {
     pub phase: Phase,
     /// Whether it has acknowledged this phase.
     pub done: bool,
-    /// It exceeded its time limit, so nothing waits for it any more.
+    /// Whether the participant exceeded its time limit, so that nothing waits for it any more.
     pub isolated: bool,
 }
 
@@ -164,7 +166,7 @@ pub enum Phase {
     Resume,
 }
 
-/// Everything that must happen on a node. Instances without an order must stop.
+/// The complete orders for a node. Instances without an order must stop.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Orders {
     /// The grant.
@@ -177,7 +179,8 @@ pub struct Orders {
     pub forget: Vec<Slot>,
     /// The phase of each participant.
     pub participants: Vec<(u64, Phase)>,
-    /// Tickets that the cluster has lost without a time to stop: what needs them ends within its `loss_timeout`.
+    /// Tickets that the cluster has lost, with no time for an orderly stop. An instance that needs such a ticket ends
+    /// within its `loss_timeout`.
     pub lost: Vec<ServiceName>,
     /// Orders for the node as a whole.
     pub node: Box<NodeOrders>,

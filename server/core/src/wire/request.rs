@@ -7,26 +7,26 @@ use crate::types::{Duration, Epoch, Identity, NodeName, Path, Revision, Secret, 
 /// A request of a client.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Request {
-    /// The session and its proof; none to open a session.
+    /// The session and its secret; none to open a session.
     pub session: Option<(SessionId, Secret)>,
     /// Equal for all attempts of one request. The request takes effect once, and all attempts receive the same answer.
     pub id: Option<Arc<str>>,
     /// The requested action.
     pub act: Act,
-    /// How the access rules allowed it; none for requests of agents, and for those that only renew or release.
+    /// The permission from the access rules; none for requests of agents, and for requests that only renew or release.
     pub permission: Option<Permission>,
 }
 
-/// How the access rules allowed a request.
+/// The permission that the access rules gave to a request.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
 pub struct Permission {
     /// The revision of the rules.
     pub rules_revision: u64,
     /// The account of the caller.
     pub account: Arc<str>,
-    /// Its limit of sessions; zero for none.
+    /// The account's limit of sessions; zero for none.
     pub sessions: u32,
-    /// Its limit of names and barriers; zero for none.
+    /// The account's limit of names and barriers; zero for none.
     pub names: u32,
 }
 
@@ -39,7 +39,7 @@ pub enum Act {
     Renew,
     /// End the session, and release everything that it holds.
     Close,
-    /// Bind a name to a value, or change the value of an own binding.
+    /// Bind a name to a value, or change the value of the session's own binding.
     Bind {
         /// The name.
         path: Path,
@@ -124,7 +124,8 @@ pub enum Act {
 }
 
 impl Act {
-    /// Whether it only renews or releases what a session holds. No change of the access rules forbids that (A7).
+    /// Whether the action only renews or releases what a session holds. No change of the access rules forbids such an
+    /// action (A7).
     #[must_use]
     pub fn only_keeps_or_releases(&self) -> bool {
         matches!(self, Self::Renew | Self::Close | Self::Unbind { .. } | Self::Release { .. } | Self::Leave { .. })
@@ -146,8 +147,8 @@ pub struct Opening {
     pub client: Arc<str>,
     /// The node that opened it.
     pub node: NodeName,
-    /// Set for the own session of a member. Such a session needs no keep-alives. It ends when a grant begins whose view
-    /// does not contain this start of the member, since the member has no right to act by then (Q3).
+    /// Set for a member's own session. Such a session needs no keep-alives. It ends when a grant begins whose view does
+    /// not contain this start of the member, since the member has no right to act by then (Q3).
     pub member: Option<Identity>,
 }
 
@@ -158,7 +159,7 @@ pub struct Claim {
     pub path: Path,
     /// The use of the name.
     pub kind: NameKind,
-    /// Who else may hold it.
+    /// The sharing mode.
     pub mode: Mode,
     /// The value that others see.
     pub value: Arc<[u8]>,
@@ -179,12 +180,12 @@ pub enum NameKind {
     Election,
 }
 
-/// Who else may hold a name.
+/// Sharing mode of a name: which other sessions may hold it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum Mode {
-    /// Nobody.
+    /// No other session.
     Exclusive,
-    /// Other sessions that share it.
+    /// Other sessions that also hold the name in shared mode.
     Shared,
     /// This many sessions in all. All of them must give the same number.
     Counted(u32),
@@ -197,7 +198,7 @@ pub struct Plan {
     pub parties: Parties,
     /// Whether the participants also leave together.
     pub double: bool,
-    /// What happens when a participant departs.
+    /// Policy for the departure of a participant.
     pub departure: Departure,
     /// Time for a generation to gather; no limit if none.
     pub deadline: Option<Duration>,
@@ -224,7 +225,7 @@ pub enum Parties {
     },
 }
 
-/// What happens when a participant departs.
+/// Policy of a barrier for the departure of a participant.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum Departure {
     /// The generation is aborted.
@@ -253,14 +254,14 @@ pub enum Done {
     Opened {
         /// The session.
         session: SessionId,
-        /// The proof that it is one's own.
+        /// The secret that proves the ownership of the session.
         secret: Secret,
-        /// Its session time.
+        /// The TTL of the session.
         ttl: Duration,
     },
-    /// The time of the session restarts.
+    /// The TTL of the session restarts.
     Renewed {
-        /// Its session time.
+        /// The TTL of the session.
         ttl: Duration,
     },
     /// The session is over.
@@ -331,7 +332,7 @@ pub enum Denial {
     SessionEnded,
     /// The session was lost: a majority of the voters lost its memory.
     SessionLost,
-    /// The proof does not belong to the session.
+    /// The secret does not belong to the session.
     WrongSecret,
     /// Another session holds the name.
     Held {
@@ -380,7 +381,7 @@ pub enum Denial {
     OutOfRange(RangeKind),
     /// The id belongs to another request.
     OtherRequest,
-    /// Older access rules than this revision allowed the request. The agent must decide again.
+    /// The request was allowed by access rules older than this revision. The agent must decide again.
     Outdated(u64),
     /// A limit is reached.
     Limit {
@@ -402,17 +403,17 @@ impl Denial {
 /// The limits for clients.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum LimitKind {
-    /// Sessions in all.
+    /// Total number of sessions.
     Sessions,
     /// Sessions of one client.
     ClientSessions,
-    /// Names and barriers in all.
+    /// Total number of names and barriers.
     Names,
     /// Names, places in queues and barriers of one session.
     SessionNames,
     /// Bytes of a value.
     ValueBytes,
-    /// Bytes of all that is kept.
+    /// Bytes of the whole state.
     StateBytes,
     /// Holders of one name.
     Holders,
@@ -428,10 +429,10 @@ pub enum LimitKind {
     AccountNames,
 }
 
-/// Values with a range.
+/// The request values that have an allowed range.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum RangeKind {
-    /// The session time.
+    /// The TTL of a session.
     Ttl,
     /// The delay of a lock.
     Delay,

@@ -16,7 +16,7 @@ use crate::types::{
 /// Details of an instance.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub struct UnitSafety {
-    /// The number under which the instance may run; 0 if it has ended, and starts only under a new number.
+    /// The serial number under which the instance may run; 0 if it has ended, and starts only under a new number.
     pub serial: u64,
     /// Its `grace` and `loss_timeout` together.
     pub loss_time: Duration,
@@ -24,13 +24,13 @@ pub struct UnitSafety {
     pub is_stuck: bool,
     /// Whether this start of the agent has found it running, and has not adopted it.
     pub is_stray: bool,
-    /// Whether only a probe says that it runs. A probe that fails says so too.
+    /// Whether only a probe says that the instance runs. A failed probe says so too.
     pub is_from_probe: bool,
     /// Whether its definition has `fence_on_stop_failure`.
     pub asks_for_fencing: bool,
     /// Whether a later member of its group has failed to stop.
     pub precedes_failed_stop: bool,
-    /// Whether it became ready too recently for a rolling change to go on.
+    /// Whether the instance became ready too recently for a rolling change to continue.
     pub is_recent: bool,
     /// The last [`Guard::failed_change`] of its orders.
     pub failed_change: u64,
@@ -56,9 +56,9 @@ pub struct Guard {
 /// Details of a member.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct NodeSafety {
-    /// The start of its agent.
+    /// Identity of this start of the member's agent.
     pub identity: Identity,
-    /// A number that agents share which see the same resources; 0 if it is unknown.
+    /// A number that is equal for agents that see the same resources; 0 if it is unknown.
     pub machine: u64,
     /// The ids that its data folder had before it was repaired.
     pub former_ids: Vec<NodeId>,
@@ -66,7 +66,7 @@ pub struct NodeSafety {
     pub probes: BTreeMap<ServiceName, u64>,
     /// The services whose last probe had no result, with the reasons.
     pub failed_probes: BTreeMap<ServiceName, String>,
-    /// The services whose last probe missed a program that they need.
+    /// The services whose last probe found a required program missing.
     pub not_installed: Vec<ServiceName>,
     /// Whether its agent has yet to finish its first probes. Its machine may have mounted anything while it booted.
     pub is_new: bool,
@@ -93,7 +93,7 @@ impl NodeSafety {
 /// An armed watchdog.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct Watchdog {
-    /// Its promise.
+    /// The guarantee of the watchdog.
     pub term: WatchdogTerm,
     /// Whether it can hang with its machine: it is software, or part of a virtual machine.
     pub is_weak: bool,
@@ -110,15 +110,18 @@ pub struct NodeOrders {
     pub jobs: Vec<FenceJob>,
     /// The watchdog to arm.
     pub watchdog: Option<Arc<Device>>,
-    /// Longest time for which the member delays its departure, so that services stop with quorum. Zero lets it go.
+    /// Longest time for which the member delays its departure, so that services stop with quorum. With zero, the member
+    /// may leave.
     pub stop_time: Duration,
     /// Whether the whole cluster shuts down.
     pub shuts_down: bool,
     /// The present `stop_timeout` of each service whose instance is stopping or has an earlier definition.
     pub stop_timeouts: BTreeMap<ServiceName, Duration>,
-    /// The resources that require fencing, among those that the member probes or runs. Their definitions need not say so.
+    /// The resources that require fencing, among the resources that the member probes or runs. Their definitions need
+    /// not say so.
     pub fenced_resources: BTreeSet<ServiceName>,
-    /// The revision of the catalog while that says that an instance may run in maintenance on the member; otherwise 0.
+    /// The revision of the catalog, while the catalog says that an instance may run in maintenance on the member;
+    /// otherwise 0.
     pub maintenance_revision: u64,
     /// Whether the member is in maintenance. It then repeats its probes of storage.
     pub in_maintenance: bool,

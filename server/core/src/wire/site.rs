@@ -13,7 +13,7 @@ use crate::types::{Duration, ServiceName, service::Service};
 pub struct SiteState {
     /// The services that have a ready instance.
     pub ready: BTreeSet<ServiceName>,
-    /// The tickets that services name.
+    /// The tickets that service definitions refer to.
     pub tickets: BTreeMap<ServiceName, SiteTicket>,
     /// The tickets under which a process may run; none while that may be any ticket.
     pub in_use: Option<BTreeSet<ServiceName>>,
@@ -55,7 +55,7 @@ impl SiteState {
         if *is_disabled {
             return Some(String::from("its services are stopped or disabled there"));
         }
-        // The next site waits no longer than the ticket says.
+        // The next site waits only as long as the ticket specifies.
         let allowed = ticket.loss_timeout;
         if *needed > allowed {
             return Some(format!(

@@ -1,5 +1,5 @@
-//! The coordination state as records, for members that have no replica. Each record is small, and together they make
-//! the state again.
+//! Snapshots of the coordination state, for members that have no replica. A snapshot is a sequence of small records,
+//! from which the state is rebuilt.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet, VecDeque},
@@ -184,7 +184,7 @@ pub struct Delay {
 /// A session that holds a name.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Holder {
-    /// Who else may hold it.
+    /// The sharing mode.
     pub mode: Mode,
     /// The fencing token.
     pub token: Token,
@@ -236,7 +236,7 @@ pub struct Barrier {
     pub visitors: usize,
 }
 
-/// How a session arrived at a barrier.
+/// The arrival of a session at a barrier.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Arrival {
     /// The node that it used.
@@ -267,7 +267,7 @@ pub struct Past {
     pub aborted: Option<AbortReason>,
 }
 
-/// A timer that starts.
+/// A timer to start.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum Clock {
     /// The session expires after this time, unless it is renewed.

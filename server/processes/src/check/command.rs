@@ -1,4 +1,4 @@
-//! Whether a program exits with 0.
+//! Command health check: passes if a program exits with 0.
 
 use std::{collections::BTreeMap, env, os::unix::process::ExitStatusExt as _, path::Path, process::Stdio};
 
@@ -14,7 +14,7 @@ use crate::{
     program::{LANG, PATH},
 };
 
-/// Whom a command runs as: a user, a group, or both, by name. Only local accounts are known, as for a
+/// The account that a command runs as: a user, a group, or both, by name. Only local accounts are known, as for a
 /// [`Program`](crate::Program).
 #[derive(Clone, PartialEq, Eq, Default, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -25,7 +25,8 @@ pub struct RunAs {
     /// The group; otherwise the user's own.
     #[serde(default)]
     pub group: Option<String>,
-    /// Its environment, beside PATH, HOME and LANG. With a user or group, it gets only the PATH of the agent's own, which may hold secrets.
+    /// Environment of the command, in addition to PATH, HOME and LANG. With a user or group, the command inherits only
+    /// PATH from the agent's environment, which may hold secrets.
     #[serde(default)]
     pub variables: BTreeMap<String, String>,
 }
@@ -49,7 +50,7 @@ pub(super) async fn probe(argv: &[String], run_as: Option<&RunAs>) -> Result<(),
     Err(Unwell::Answer(format!("`{program}` {exit}")))
 }
 
-/// Has it run as somebody else, who can read its environment.
+/// Makes the command run under another account, which can read the command's environment.
 fn become_other(command: &mut Command, run_as: &RunAs) -> Result<Account, Unwell> {
     let account = Account::of(run_as.user.as_deref(), run_as.group.as_deref());
     let account = account.map_err(|why| Unwell::Check(why.to_string()))?;

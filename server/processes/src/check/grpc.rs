@@ -1,4 +1,4 @@
-//! What the standard health service of gRPC says.
+//! gRPC health check: queries the standard gRPC health service.
 
 use std::{error::Error as _, net::SocketAddr};
 

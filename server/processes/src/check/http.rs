@@ -1,4 +1,4 @@
-//! Whether a request over HTTP is answered as expected.
+//! HTTP health check: passes if a request is answered with an expected status.
 
 use std::ops::RangeInclusive;
 
@@ -16,7 +16,7 @@ pub(super) async fn probe(url: &str, expect: &RangeInclusive<u16>) -> Result<(),
     let stream = tcp::probe(format!("{host}:{port}")).await?;
     let answer = |why: hyper::Error| Unwell::Answer(format!("no answer in HTTP: {why}"));
     let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await.map_err(answer)?;
-    // Dropped with this probe, however that ends.
+    // The connection task is aborted when this probe ends, however it ends.
     let _connection = AbortOnDropHandle::new(tokio::spawn(connection));
     let path = uri.path_and_query().map_or("/", |path| path.as_str());
     let authority = uri.authority().map_or("", |authority| authority.as_str());
@@ -29,7 +29,7 @@ pub(super) async fn probe(url: &str, expect: &RangeInclusive<u16>) -> Result<(),
     Err(Unwell::Answer(format!("the answer is {status}, and not {} to {}", expect.start(), expect.end())))
 }
 
-/// The whole, the host and the port.
+/// Parses a URL, and returns it with its host and its port.
 pub(super) fn parse(url: &str) -> Result<(Uri, String, u16), String> {
     let uri: Uri = url.parse().map_err(|why: http::uri::InvalidUri| why.to_string())?;
     if uri.scheme() == Some(&Scheme::HTTPS) {

@@ -1,7 +1,7 @@
-//! Checks: whether a service does what it is there for, as seen from outside.
+//! Health checks of a service from outside: TCP, HTTP, gRPC or a command.
 //!
-//! One look, with a limit. How often, how many failures count, and what follows from them is for others to say. Plain
-//! text only: a service that speaks TLS is looked at with a command.
+//! This module runs one check with a timeout. The caller decides how often to check, how many failures count, and what
+//! follows from them. Checks use plain text only: check a service that speaks TLS with a command.
 
 mod command;
 mod grpc;
@@ -15,37 +15,37 @@ use serde::{Deserialize, Serialize};
 
 pub use self::{command::RunAs, unwell::Unwell};
 
-/// How to look at a service.
+/// Health check of a service.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum Check {
-    /// Something accepts connections.
+    /// Passes if the address accepts TCP connections.
     Tcp {
-        /// Where.
+        /// Address to connect to.
         address: SocketAddr,
     },
-    /// A `GET` over HTTP/1.1 is answered with a status that is expected. Redirections are not followed.
+    /// Passes if a `GET` over HTTP/1.1 is answered with an expected status. Redirections are not followed.
     Http {
-        /// What is asked for: `http://…`.
+        /// URL to request: `http://…`.
         url: String,
-        /// What is good.
+        /// The status codes that pass.
         #[serde(default = "good")]
         expect: RangeInclusive<u16>,
     },
-    /// The standard health service of gRPC says `SERVING`.
+    /// Passes if the standard gRPC health service reports `SERVING`.
     Grpc {
-        /// Where.
+        /// Address of the server.
         address: SocketAddr,
-        /// Of which service; empty for the server as a whole.
+        /// Name of the gRPC service; empty for the server as a whole.
         #[serde(default)]
         service: String,
     },
-    /// A program exits with 0. It gets nothing to read, what it writes is not kept, and it is killed with its
+    /// Passes if a program exits with 0. The program gets no input, and its output is discarded. It is killed with its
     /// descendants when it takes too long.
     Command {
         /// Program and arguments.
         argv: Vec<String>,
-        /// Whom it runs as; otherwise as the agent, in the agent's environment.
+        /// The account that the program runs as. With none, it runs as the agent, in the agent's environment.
         #[serde(default)]
         run_as: Option<RunAs>,
     },
@@ -62,17 +62,17 @@ impl fmt::Display for Check {
     }
 }
 
-/// What is wrong with the URL of a check by HTTP.
+/// Returns the error in the URL of an HTTP check, if any.
 #[must_use]
 pub fn url_fault(url: &str) -> Option<String> {
     http::parse(url).err()
 }
 
 impl Check {
-    /// Looks once.
+    /// Runs the check once.
     ///
     /// # Errors
-    /// [`Unwell`], in plain words.
+    /// [`Unwell`], with a readable reason.
     pub async fn probe(&self, limit: Duration) -> Result<(), Unwell> {
         let probe = async {
             match self {

@@ -1,4 +1,4 @@
-//! Whether something accepts connections.
+//! TCP health check: passes if an address accepts connections.
 
 use std::fmt::Display;
 
@@ -6,7 +6,7 @@ use tokio::net::{TcpStream, ToSocketAddrs};
 
 use super::unwell::Unwell;
 
-/// A connection to it.
+/// Connects to an address, and returns the connection.
 pub(super) async fn probe(address: impl ToSocketAddrs + Display) -> Result<TcpStream, Unwell> {
     let to = address.to_string();
     TcpStream::connect(address).await.map_err(|why| Unwell::Unreachable { to, why: why.to_string() })

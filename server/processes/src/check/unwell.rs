@@ -1,25 +1,25 @@
-//! Why a service is not good.
+//! Error type of health checks: why a service is unhealthy.
 
 use std::time::Duration;
 
-/// Why a service is not good.
+/// Reason why a health check failed.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum Unwell {
-    /// It took longer than it may.
+    /// The check timed out.
     #[error("no answer within {}", humantime::format_duration(*.0))]
     Late(Duration),
-    /// Nobody can be connected to.
+    /// The connection failed.
     #[error("cannot connect to {to}: {why}")]
     Unreachable {
-        /// Where.
+        /// The address.
         to: String,
-        /// Why not.
+        /// The reason.
         why: String,
     },
-    /// There is an answer, and it is another one.
+    /// The service gave an unexpected response.
     #[error("{0}")]
     Answer(String),
-    /// The check itself cannot be made.
+    /// The check itself cannot be run.
     #[error("the check cannot be made: {0}")]
     Check(String),
 }
