@@ -105,8 +105,8 @@ pub struct Agent {
 }
 
 impl Agent {
-    /// Starts an agent on these listeners. Clients and consensus have their own runtimes, so that their load does not
-    /// delay heartbeats. Everything else runs on the current runtime.
+    /// Starts an agent on these listeners. Clients, consensus and services have their own runtimes, so that their load
+    /// does not delay heartbeats. Everything else runs on the current runtime.
     ///
     /// # Errors
     /// [`AgentError`] when the data folder or the settings cannot be used.

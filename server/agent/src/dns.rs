@@ -1,8 +1,8 @@
 //! Look-ups of host and service names.
 //!
-//! Host names go to the system, so that whatever it knows (hosts file, DNS, more) counts; service (SRV) names, which it
-//! cannot look up, go to the DNS servers of `resolv.conf`. When servers are configured, all names go to them. Nothing is
-//! cached and `resolv.conf` is read each time, so that a change is seen at the next look-up.
+//! Host names go to the system's resolver, so that all its sources (hosts file, DNS, more) count. That resolver cannot
+//! look up service (SRV) names, so these go to the DNS servers of `resolv.conf`. When servers are configured, all names
+//! go to them. Nothing is cached and `resolv.conf` is read each time, so that a change is seen at the next look-up.
 
 use std::{
     io,
@@ -27,14 +27,14 @@ const CONNECT_AGAIN: Duration = Duration::from_millis(200);
 /// Service names may lead to at most this many hosts.
 const MAX_TARGETS: usize = 64;
 
-/// Looks names up.
+/// Resolver for host and service names.
 #[derive(Clone, Debug, Default)]
 pub struct Dns {
     servers: Vec<SocketAddr>,
 }
 
 impl Dns {
-    /// Asks these servers, or the system when there are none.
+    /// Creates a resolver that asks these servers, or the system if there are none.
     #[must_use]
     pub fn new(servers: &[SocketAddr]) -> Self {
         Self { servers: servers.to_vec() }
@@ -47,7 +47,8 @@ impl Dns {
     pub async fn connect(&self, address: &str) -> io::Result<TcpStream> {
         let addresses = self.addresses(address).await?;
         let connect = || TcpStream::connect(addresses.as_slice());
-        // TCP repeats a lost SYN only after a second. Short attempts beside the first find a mended network sooner.
+        // TCP repeats a lost SYN only after a second. Short attempts in parallel with the first find a repaired network
+        // sooner.
         let retries = async {
             sleep(CONNECT_AGAIN).await;
             loop {
@@ -73,7 +74,7 @@ impl Dns {
         Ok(found.iter().map(|ip| SocketAddr::new(ip, port)).collect())
     }
 
-    /// The addresses of a host.
+    /// Resolves the addresses of a host.
     pub(crate) async fn host(&self, host: &str, port: u16) -> Result<Vec<Address>, String> {
         if self.servers.is_empty() {
             let found = tokio::net::lookup_host((host, port)).await.map_err(|why| why.to_string())?;
@@ -83,7 +84,8 @@ impl Dns {
         Ok(found.iter().map(|ip| written(ip, port)).collect())
     }
 
-    /// The addresses of all hosts that offer a service. Hosts without one are left out, unless none has any.
+    /// Resolves the addresses of all hosts that offer a service. Hosts without an address are left out, unless no host
+    /// has one.
     pub(crate) async fn service(&self, name: &str) -> Result<Vec<Address>, String> {
         let answer = self.resolver()?.srv_lookup(name).await.map_err(|why| why.to_string())?;
         let targets = answer.answers().iter().filter_map(|record| match &record.data {

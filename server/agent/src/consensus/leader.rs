@@ -14,9 +14,9 @@ use crate::{
     requests::{Obstacle, Reply, RequestError, Response, log_error},
 };
 
-/// Most requests that are served at once; more are told so.
+/// Maximum number of concurrent requests. Further requests are refused.
 const LIMIT: usize = 256;
-/// Bytes of the database that one answer has.
+/// Bytes of the database in one response.
 const PIECE: usize = 128 * 1024;
 
 /// Serves requests, a bounded number at once.
@@ -33,7 +33,7 @@ impl Leader {
         Self { consensus, places: Arc::new(Semaphore::new(LIMIT)), issuer: Arc::default() }
     }
 
-    /// The database as this node has it.
+    /// Returns this node's copy of the database.
     pub(super) fn database(&self) -> Database {
         self.consensus.read(|keeper| keeper.database().clone())
     }

@@ -21,13 +21,13 @@ use tokio::{
 use super::{backup, records};
 use crate::{access::records as access, admission::Replica, values, wire};
 
-/// Keeps the database.
+/// State machine of the log: holds the database, the values and the registry.
 #[derive(Clone, Debug, Default)]
 pub struct Keeper {
     database: Database,
-    /// A backup that is being restored, or was last.
+    /// The current or most recent restore.
     restore: pb::PartialRestore,
-    /// What operators decided, for those who must not wait for the disk; not kept.
+    /// Publishes the operators' decisions to readers that must not wait for the disk. Not stored.
     rules: watch::Sender<Rules>,
     /// The last epoch in the database, for the same readers.
     epoch: watch::Sender<Epoch>,
@@ -37,12 +37,12 @@ pub struct Keeper {
     values_position: (u64, u64),
     /// Node keys and invitations. Snapshots have them, backups do not.
     registry: Replica,
-    /// Whether the database is in an earlier state than its readers have seen.
+    /// Whether the log is being replayed: the database is in an earlier state than its readers have seen.
     is_replay: bool,
 }
 
 impl Keeper {
-    /// One with these values.
+    /// Creates a state machine with this store of values.
     #[must_use]
     pub fn with(values: Store) -> Self {
         Self { values: Some(values), ..Self::default() }
@@ -60,19 +60,19 @@ impl Keeper {
         &self.database
     }
 
-    /// What operators decided, as it changes.
+    /// Subscribes to the operators' decisions.
     #[must_use]
     pub fn watch_rules(&self) -> watch::Receiver<Rules> {
         self.rules.subscribe()
     }
 
-    /// Returns the last epoch in the database, as it changes.
+    /// Subscribes to the last epoch in the database.
     #[must_use]
     pub fn watch_epoch(&self) -> watch::Receiver<Epoch> {
         self.epoch.subscribe()
     }
 
-    /// The registry of node keys, as it changes.
+    /// Subscribes to the registry of node keys.
     #[must_use]
     pub fn watch_registry(&self) -> watch::Receiver<Arc<pb::Registry>> {
         self.registry.watch()
@@ -86,7 +86,7 @@ impl Keeper {
         }
     }
 
-    /// The cluster is formed anew from this copy, which may lack what others had (Q2).
+    /// Forms the cluster anew from this copy, which may lack changes that other nodes had (Q2).
     pub fn begin_anew(&mut self, by: &NodeName, voters: Vec<NodeName>, wall: WallTime) {
         self.database.await_former_nodes(voters);
         let known = self.database.epoch;
@@ -98,7 +98,7 @@ impl Keeper {
         self.tell_rules();
     }
 
-    /// What a later version may propose and this one does not know changes nothing here, and says so.
+    /// Applies a change. An unknown change, which a later version may propose, has no effect and returns an error.
     fn take(&mut self, mut message: pb::Change) -> Result<Applied, records::RecordError> {
         let is_grant = matches!(message.kind, Some(Kind::Grant(_)));
         let author = message.author.take().map(access::author);
@@ -142,7 +142,8 @@ impl Keeper {
         Ok(outcome)
     }
 
-    /// Keeps a piece of the values of a backup. The order is checked here, since the file may be ahead when the log is read once more.
+    /// Stages a piece of a backup's values. The order is checked here, since the file of values may be ahead during a
+    /// replay of the log.
     fn stage(&mut self, index: u64, wall: WallTime, piece: &pb::StagedValues) -> io::Result<Applied> {
         if piece.number == backup::DISCARD && self.restore.values_id == piece.restore_id && self.has_history() {
             return self.stage(index, wall, &pb::StagedValues::default());
@@ -165,7 +166,7 @@ impl Keeper {
         Ok(Applied::Done)
     }
 
-    /// The last piece restores the backup. A piece that comes again changes nothing.
+    /// Collects a piece of a backup. The last piece restores the backup. A repeated piece changes nothing.
     fn take_piece(&mut self, index: u64, wall: WallTime, piece: &pb::RestorePiece) -> io::Result<Applied> {
         let gathered = &mut self.restore;
         if piece.number == 0 && gathered.restore_id != piece.restore_id {

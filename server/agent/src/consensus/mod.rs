@@ -1,11 +1,13 @@
-//! The way from the core to the consensus library and back: orders are carried out, what happened becomes facts.
+//! Adapter between the core and the consensus library: executes the core's orders, and turns events and outcomes into
+//! facts.
 //!
 //! ```text
 //!   core  --Order-->  Council  --> quorate_consensus::Consensus  --> database.redb, messages
 //!   core  <--Fact---  Council  <-- events, outcomes
 //! ```
 //!
-//! It decides nothing. What waits for other nodes or for the disk runs in tasks of its own, so the driver never does.
+//! This module makes no decisions. Work that waits for other nodes or for the disk runs in separate tasks, so the
+//! driver never waits.
 
 pub mod backup;
 mod leader;
@@ -48,15 +50,15 @@ use crate::{
     values::Local,
 };
 
-/// Most orders that wait to be carried out. The core gives few of them, and none before the last of a kind is done.
+/// Capacity of the queue of orders. The core gives few orders, and none before the last order of the same kind is done.
 const ORDERS: usize = 64;
-/// Most outcomes that wait for the core.
+/// Capacity of the queue of outcomes for the core.
 const OUTCOMES: usize = 64;
 
 /// The durable values of this node.
 pub type Values = Arc<Local<Keeper>>;
 
-/// What the driver has of consensus.
+/// The driver's interface to consensus.
 #[derive(Debug)]
 pub struct Council {
     consensus: Consensus<Keeper>,
@@ -66,24 +68,24 @@ pub struct Council {
     leader: Leader,
     runtime: Runtime,
     served: (mpsc::Sender<Served>, mpsc::Receiver<Served>),
-    /// What operators decided, as it changes.
+    /// The operators' decisions, as they change.
     rules: watch::Receiver<Rules>,
     epoch: watch::Receiver<Epoch>,
     /// Whether the disk under the database fails.
     is_failing: bool,
-    /// What comes after the news of that.
+    /// A fact that is held back until the changed rules are delivered.
     held_back: Option<Fact>,
     problems: Problems,
     values: Option<Values>,
-    /// Changes with the role of this node in the log.
+    /// Notifies when the role of this node in the log changes.
     role: watch::Sender<()>,
     _maintenance: Option<AbortOnDropHandle<()>>,
 }
 
-/// A request of another node was served.
+/// The response to another node's request.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Served {
-    /// Who asked.
+    /// The node that sent the request.
     pub to: NodeName,
     /// Number of the request.
     pub number: u64,
@@ -91,22 +93,22 @@ pub struct Served {
     pub body: Vec<u8>,
 }
 
-/// What happened.
+/// An event of consensus, for the driver.
 #[derive(Debug)]
 pub enum Happened {
     /// Another node's request was served.
     Served(Served),
-    /// Something that the core is to know.
+    /// A fact for the core.
     Fact(Fact),
     /// A file is damaged, so the node must start again and set it aside.
     Damaged,
-    /// Nothing it is to know.
+    /// Nothing that the core needs to know.
     Nothing,
 }
 
 impl Council {
-    /// Opens what there is among these files; a node that was part of a cluster gives a `watermark`, and its database must exist and
-    /// reach that position. Work runs on `runtime`.
+    /// Opens the database and the values among these files. A node that was part of a cluster gives a `watermark`: its
+    /// database must exist and reach that position. Work runs on `runtime`.
     ///
     /// # Errors
     /// [`OpenError`] when the folder cannot be used; nothing in it was changed.
@@ -136,7 +138,7 @@ impl Council {
         Ok(Self { _maintenance: maintenance.map(AbortOnDropHandle::new), ..council })
     }
 
-    /// The same of what is open already.
+    /// Creates the adapter for a consensus that is already open.
     #[must_use]
     pub fn new(
         me: &Identity,
@@ -171,13 +173,13 @@ impl Council {
         }
     }
 
-    /// The durable values as this node has them.
+    /// Returns this node's durable values.
     #[must_use]
     pub fn values(&self) -> Option<&Values> {
         self.values.as_ref()
     }
 
-    /// The rules in this node's copy of the database, as they change.
+    /// Subscribes to the rules in this node's copy of the database.
     #[must_use]
     pub fn watch_rules(&self) -> watch::Receiver<Rules> {
         self.rules.clone()
@@ -195,33 +197,33 @@ impl Council {
         self.consensus.applied_index()
     }
 
-    /// Has this issuer answer requests about admission.
+    /// Installs the issuer that answers admission requests.
     pub fn admit_with(&self, make: impl FnOnce(&Consensus<Keeper>) -> Issuer) -> Arc<Issuer> {
         Arc::clone(self.leader.issuer.get_or_init(|| Arc::new(make(&self.consensus))))
     }
 
-    /// How many durable values this node has.
+    /// Returns the usage of this node's durable values.
     #[must_use]
     pub fn values_use(&self) -> Usage {
         self.values.as_ref().map(|values| values.store().usage()).unwrap_or_default()
     }
 
-    /// Copies the database as this node has it.
+    /// Sends a copy of this node's database to `reply`.
     pub fn copy(&self, reply: oneshot::Sender<Option<Database>>) {
         let leader = self.leader.clone();
         self.runtime.spawn(async move {
-            // Who no longer waits for the answer is not missed.
+            // The caller may have given up.
             let _ = reply.send(Some(leader.database()));
         });
     }
 
-    /// How long writes to the database take.
+    /// Returns how long writes to the database take.
     #[must_use]
     pub fn disk_use(&self) -> DiskUse {
         self.consensus.disk_use()
     }
 
-    /// Carries an order out, or sees to it.
+    /// Executes an order, or queues it for a task.
     pub fn order(&mut self, order: Order) {
         match order {
             Order::Deliver { from, message } => self.consensus.deliver(from, message),
@@ -252,7 +254,7 @@ impl Council {
         self.runtime.spawn(reply.map(|reply| drop(sender.send(reply))));
     }
 
-    /// Waits for the next thing that happens.
+    /// Waits for the next event.
     pub async fn next(&mut self) -> Happened {
         if let Some(fact) = self.held_back.take() {
             return Happened::Fact(fact);
@@ -298,12 +300,13 @@ impl Council {
         self.rules.has_changed().unwrap_or(false).then(|| self.new_rules())
     }
 
-    /// Not read from the database itself, which may be waiting for the disk: the driver must not wait for that.
+    /// Returns the published rules. The database itself may be waiting for the disk, and the driver must not wait for
+    /// it.
     fn new_rules(&mut self) -> Fact {
         Fact::Rules(self.rules.borrow_and_update().clone())
     }
 
-    /// Ends it: what was acknowledged is on the disk.
+    /// Closes consensus. All acknowledged changes are on the disk.
     pub async fn close(self) {
         self.consensus.close().await;
     }
@@ -328,7 +331,7 @@ fn open_values(files: &Files, was_part: bool, cache_bytes: usize) -> Result<Stor
     }
 }
 
-/// The error for values that cannot be opened.
+/// Returns the error for values that cannot be opened.
 fn misfit(files: &Files, source: io::Error) -> OpenError {
     let path = files.path(quorate_values::FILE);
     match source.kind() {
@@ -340,14 +343,15 @@ fn misfit(files: &Files, source: io::Error) -> OpenError {
     }
 }
 
-/// The library's own lease ends before the core's does, so that who leads next never waits for it.
+/// Returns the library's options. Its lease ends before the core's lease, so that the next leader never waits for it.
 #[must_use]
 pub fn options(lease: Duration) -> Options {
     let heartbeat = (lease / 4).max(Duration::from_millis(10));
     Options { heartbeat, lease: heartbeat * 3, ..Options::default() }
 }
 
-/// Carries orders out that wait for the disk or for others: those that begin and end something one after the other.
+/// Executes the orders that wait for the disk or for other nodes. Orders that found, join or forget a cluster run one
+/// after the other.
 async fn carry_out(
     consensus: Consensus<Keeper>,
     me: NodeName,
@@ -355,7 +359,7 @@ async fn carry_out(
     tell: mpsc::Sender<Fact>,
 ) {
     while let Some(order) = orders.recv().await {
-        // What the disk has kept from being done is done when it works again.
+        // An order that fails because of the disk is retried when the disk works again.
         while let Err(Error::Failed(why)) = carry(&consensus, &me, &order, &tell).await {
             tracing::debug!(why, "consensus waits for the disk");
             consensus.mended().await;
@@ -415,7 +419,7 @@ async fn carry(
     }
 }
 
-/// Tells how a change of members of the log has ended.
+/// Reports the outcome of a change of the log's members.
 async fn end_change(number: u64, what: &str, done: Result<(), impl std::fmt::Display>, tell: &mpsc::Sender<Fact>) {
     if let Err(why) = &done {
         tracing::info!("the {what} were not changed: {why}");

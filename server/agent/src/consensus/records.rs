@@ -1,4 +1,4 @@
-//! The database and its changes as protobuf, both ways.
+//! Converts the cluster database and its changes to and from protobuf.
 
 use std::sync::Arc;
 
@@ -25,7 +25,7 @@ use crate::{
 /// Why a record cannot be read.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum RecordError {
-    /// The bytes are no such message.
+    /// The bytes are not a valid message.
     #[error("{0}")]
     Bytes(#[from] prost::DecodeError),
     /// A field is missing or malformed.
@@ -34,12 +34,12 @@ pub enum RecordError {
     /// Access rules are malformed.
     #[error("access rules: {0}")]
     Access(String),
-    /// It is of a kind that this version does not know.
+    /// The record is of a kind that this version does not know.
     #[error("it is of a kind that this version does not know")]
     Kind,
 }
 
-/// A change as bytes.
+/// Encodes a change.
 #[must_use]
 pub fn change_out(change: &Change) -> Vec<u8> {
     let kind = match &change.kind {
@@ -76,7 +76,7 @@ pub fn change_out(change: &Change) -> Vec<u8> {
 /// Reads a change.
 ///
 /// # Errors
-/// [`RecordError`] when it is none, or a later version's.
+/// [`RecordError`] when the change is malformed, or from a later version.
 pub fn change(message: pb::Change) -> Result<Change, RecordError> {
     let kind = match message.kind.ok_or(RecordError::Kind)? {
         Kind::Grant(from) => ChangeKind::Grant {
@@ -117,7 +117,7 @@ pub fn change(message: pb::Change) -> Result<Change, RecordError> {
     Ok(Change { wall: WallTime(message.unix_millis), kind })
 }
 
-/// What came of a change, as bytes.
+/// Encodes the outcome of a change.
 #[must_use]
 pub fn applied_out(applied: Applied) -> Vec<u8> {
     let kind = match applied {
@@ -130,10 +130,10 @@ pub fn applied_out(applied: Applied) -> Vec<u8> {
     pb::Applied { kind: Some(kind) }.encode_to_vec()
 }
 
-/// Reads what came of a change.
+/// Decodes the outcome of a change.
 ///
 /// # Errors
-/// [`RecordError`] when it is nothing of the kind.
+/// [`RecordError`] when the bytes are not an outcome.
 pub fn applied(bytes: &[u8]) -> Result<Applied, RecordError> {
     Ok(match pb::Applied::decode(bytes)?.kind.ok_or(RecordError::Kind)? {
         AppliedKind::GrantedEpoch(epoch) => Applied::Granted { epoch: Epoch(epoch) },
@@ -145,13 +145,13 @@ pub fn applied(bytes: &[u8]) -> Result<Applied, RecordError> {
     })
 }
 
-/// What came of a change of values, as bytes.
+/// Encodes the outcome of a change of values.
 #[must_use]
 pub fn values_out(outcome: &Outcome) -> Vec<u8> {
     pb::Applied { kind: Some(AppliedKind::Values(values::outcome_out(outcome))) }.encode_to_vec()
 }
 
-/// The whole database.
+/// Converts the whole database to protobuf.
 #[must_use]
 pub fn database_out(database: &Database) -> pb::Database {
     let Database { grant, epoch, rules, history, refusals, revision } = database;
@@ -181,7 +181,7 @@ pub fn database_out(database: &Database) -> pb::Database {
 /// Reads the whole database.
 ///
 /// # Errors
-/// [`RecordError`] for the first thing in it that cannot be read.
+/// [`RecordError`] for the first part that cannot be read.
 pub fn database(from: pb::Database) -> Result<Database, RecordError> {
     let records = from.history.into_iter().map(record).collect::<Result<Vec<_>, RecordError>>()?;
     let rules = Rules {
@@ -304,7 +304,7 @@ fn evicted_out(name: &NodeName, reason: &str) -> pb::EvictedNode {
     pb::EvictedNode { name: name.to_string(), reason: reason.to_owned() }
 }
 
-/// A change of the catalog.
+/// Converts a change of the catalog to protobuf.
 #[must_use]
 pub fn edit_out(edit: &Edit) -> pb::CatalogEdit {
     let kind = match edit {

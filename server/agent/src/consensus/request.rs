@@ -10,7 +10,7 @@ use crate::{
     requests::{Obstacle, Request, RequestError, Response, TypedRequest, unexpected},
 };
 
-/// How often the database is read anew because it changed meanwhile.
+/// Maximum number of attempts to read a database that changes during the read.
 const READS: usize = 20;
 
 /// An entry for the log that may be appended twice.
@@ -18,7 +18,7 @@ const READS: usize = 20;
 pub struct Proposal {
     /// The encoded entry.
     pub entry: Vec<u8>,
-    /// Whether it only prepares the change that a caller asked for.
+    /// Whether the entry only prepares the change that a caller asked for.
     is_preparation: bool,
 }
 

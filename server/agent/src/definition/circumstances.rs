@@ -1,22 +1,22 @@
-//! The circumstances under which an instance is started.
+//! The context in which an instance is started: slot, node, epoch and fencing token.
 
 use quorate_core::types::Slot;
 
-/// What an instance finds in its environment.
+/// Facts that an instance gets in its environment.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Circumstances {
-    /// Which instance it is.
+    /// The slot of the instance.
     pub slot: Slot,
     /// The node.
     pub node: String,
     /// The epoch under which it is started.
     pub epoch: u64,
-    /// Its fencing token, if it is held by a name.
+    /// The fencing token, if the instance holds a name.
     pub token: Option<String>,
-    /// Where the agent serves its API.
+    /// Address of the agent's API.
     pub endpoint: String,
-    /// Where the system bus is, if the agent was told.
+    /// Address of the system bus, if the agent was given one.
     pub bus: Option<String>,
-    /// Whether the cluster requires fencing for it, which its definition need not say.
+    /// Whether the cluster requires fencing for the instance, even if its definition does not say so.
     pub requires_fencing: bool,
 }

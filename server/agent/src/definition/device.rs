@@ -1,4 +1,4 @@
-//! Definitions of fence devices: from the message to what recovery needs, and back.
+//! Converts definitions of fence devices between their API messages and the types that recovery uses.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -19,7 +19,7 @@ use super::{
 };
 
 const MAX_DEVICES: usize = 1000;
-/// Most entries in `nodes` of all devices together.
+/// Maximum number of entries in `nodes` of all devices together.
 const MAX_NODES: usize = 2000;
 const MAX_BYTES: usize = 32 * 1024;
 /// Parameters that would change the action, or make a device say "off" without knowing it.
@@ -71,7 +71,7 @@ pub(crate) fn level_messages(levels: &[Level]) -> Vec<v1::FenceLevel> {
     levels.iter().map(|level| v1::FenceLevel { devices: level.iter().map(ToString::to_string).collect() }).collect()
 }
 
-/// Reads a device as it is kept and sent.
+/// Reads a device from its stored and transmitted form.
 pub(crate) fn stored(revision: u64, body: &[u8]) -> Result<Arc<Device>, String> {
     let from = v1::FenceDevice::decode(body).map_err(|why| why.to_string())?;
     let fail = |why: String| format!("device {:?}: {why}", from.name);
@@ -158,7 +158,7 @@ fn check(from: &v1::FenceDevice) -> Result<(), Fault> {
     }
 }
 
-/// Finds two nodes with the same call. It would switch one of them off, and pass for proof about the other.
+/// Finds two nodes with the same fencing call. That call would switch one node off, and count as proof about the other.
 fn shared_outlet(devices: &[v1::FenceDevice]) -> Option<String> {
     let mut calls = BTreeMap::new();
     for device in devices.iter().filter(|device| device.watchdog.is_empty()) {

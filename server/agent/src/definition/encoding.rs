@@ -1,4 +1,5 @@
-//! The bytes of a definition. Equal definitions have equal bytes on all nodes, since the cluster database compares them.
+//! Deterministic encoding of service definitions. Equal definitions have equal bytes on all nodes, since the cluster
+//! database compares them.
 //!
 //! Protobuf writes the entries of a map in any order. This module sorts them, and keeps the size of the message.
 

@@ -1,11 +1,11 @@
-//! Faults of a definition, and durations in it.
+//! Validation errors of a service definition, and the parsing of its durations.
 
 use std::time::Duration;
 
-/// What is at fault, before it is known of which service.
+/// An invalid field and the reason, without the name of the service.
 pub type Fault = (&'static str, String);
 
-/// A span of time that may be unset.
+/// Reads an optional duration, or returns `default`.
 pub fn span(field: &'static str, from: Option<&prost_types::Duration>, default: Duration) -> Result<Duration, Fault> {
     match from {
         None => Ok(default),

@@ -1,4 +1,4 @@
-//! What a definition means: from the message to what recovery must know of a service.
+//! Parses and validates service definitions: converts the API message to the type that recovery uses.
 
 pub(crate) mod circumstances;
 pub(crate) mod device;
@@ -33,7 +33,7 @@ pub use self::{
     warnings::warnings,
 };
 
-/// A service that is defined so cannot be.
+/// Error for an invalid service definition.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 #[error("service {service:?}: {field}: {why}")]
 pub struct DefinitionError {
@@ -41,33 +41,33 @@ pub struct DefinitionError {
     pub service: String,
     /// The field that is at fault.
     pub field: &'static str,
-    /// What is wrong with it.
+    /// The reason why the field is invalid.
     pub why: String,
 }
 
-/// Most bytes of a description.
+/// Maximum bytes of a description.
 const MAX_DESCRIPTION: usize = 256;
 
 /// Reads a definition.
 ///
 /// # Errors
-/// [`DefinitionError`] for the first field that cannot be.
+/// [`DefinitionError`] for the first invalid field.
 pub fn service(version: u64, from: &v1::Service) -> Result<Service, DefinitionError> {
     let fail = |(field, why): Fault| DefinitionError { service: from.name.clone(), field, why };
     read(version, from).map_err(fail)
 }
 
-/// Reads a definition as it is kept and sent.
+/// Reads a definition from its stored and transmitted form.
 ///
 /// # Errors
-/// [`DefinitionError`], also when the bytes are no definition.
+/// [`DefinitionError`], also when the bytes are not a definition.
 pub fn stored(version: u64, definition: &[u8]) -> Result<Service, DefinitionError> {
     let no_message =
         |why: prost::DecodeError| DefinitionError { service: String::new(), field: "definition", why: why.to_string() };
     service(version, &v1::Service::decode(definition).map_err(no_message)?)
 }
 
-/// Whether instances of a service can go on when it is defined otherwise: they are run in the same way.
+/// Whether instances can keep running under a new definition, because it runs them in the same way.
 #[must_use]
 pub fn goes_on(known: &Service, new: &Service) -> bool {
     let run = |service: &Service| {
@@ -136,7 +136,8 @@ pub fn features(from: &v1::Service) -> Features {
         )
 }
 
-/// The checks of a service that can never succeed. Only what is defined now is refused for them: what is stored must be read.
+/// Returns errors for checks that can never succeed. Only new definitions are refused for this, since stored
+/// definitions must stay readable.
 #[must_use]
 pub fn vain_checks(service: &Service) -> Vec<DefinitionError> {
     let from = message(service);
@@ -153,7 +154,7 @@ pub fn vain_checks(service: &Service) -> Vec<DefinitionError> {
     faults.map(|(field, why)| DefinitionError { service: from.name.clone(), field, why }).collect()
 }
 
-/// The definition that a service was read from.
+/// Returns the definition that a service was read from.
 #[must_use]
 pub fn message(service: &Service) -> v1::Service {
     v1::Service::decode(&*service.body).unwrap_or_default()

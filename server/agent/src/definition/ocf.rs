@@ -1,5 +1,5 @@
-//! Resource agents of the Open Cluster Framework (API 1.1): programs with one argument that find their parameters in the
-//! environment.
+//! Resource agents of the Open Cluster Framework (OCF, API 1.1): programs that take one argument, and read their
+//! parameters from the environment.
 
 use std::{collections::BTreeMap, env, path::PathBuf, time::Duration};
 
@@ -9,22 +9,22 @@ use quorate_proto::v1::{self, placement::Count};
 use super::{circumstances::Circumstances, fault::Fault};
 use crate::own_program::OWN_PROGRAM;
 
-/// The word by which this program runs `start` and `stop` of a file system, and checks that the stop has released it.
+/// Subcommand by which this program runs `start` and `stop` of a file system, and checks that the stop has released it.
 pub const UNMOUNT: &str = "unmount";
 /// Where resource agents are installed, unless the agent's own `OCF_ROOT` says otherwise.
 const ROOT: &str = "/usr/lib/ocf";
 /// The version of Pacemaker's interface that agents may rely on.
 const FEATURES: &str = "3.19.0";
-/// How long an action may take of which neither the definition nor the agent says anything.
+/// Default timeout of an action, if neither the definition nor the resource agent gives one.
 pub const ACTION: Duration = Duration::from_secs(60);
-/// The longest time that is taken from an agent.
+/// Upper limit for a time that a resource agent advises.
 pub const LONGEST: Duration = Duration::from_secs(300);
-/// From the end of one look to the next, if nobody says anything else.
+/// Default time from the end of one `monitor` action to the start of the next.
 const MONITOR_EVERY: Duration = Duration::from_secs(10);
-/// With this a resource agent says that what it needs is not installed on this node.
+/// Exit code by which a resource agent reports that its software is not installed on this node.
 pub(crate) const NOT_INSTALLED: i32 = 5;
 
-/// How long actions may take, and how often it is looked.
+/// Timeouts of the actions, and the interval of `monitor`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Times {
     pub start: Option<Duration>,
@@ -34,7 +34,7 @@ pub struct Times {
 }
 
 impl Times {
-    /// These, and others where nothing is said here.
+    /// Fills the unset times from `other`.
     #[must_use]
     pub fn or(self, other: Self) -> Self {
         Self {
@@ -46,7 +46,7 @@ impl Times {
     }
 }
 
-/// Provider and type of an agent, as in `heartbeat:IPaddr2`.
+/// Splits an agent's name, such as `heartbeat:IPaddr2`, into provider and type.
 pub fn name(agent: &str) -> Result<(&str, &str), Fault> {
     let plain = |text: &str| {
         !text.is_empty()
@@ -67,18 +67,19 @@ pub(crate) fn is_parameter_name(name: &str) -> bool {
     !name.is_empty() && name.bytes().all(|c| c.is_ascii_alphanumeric() || matches!(c, b'_' | b'-'))
 }
 
-/// The folder of all that belongs to the framework.
+/// Returns the root folder of the OCF installation.
 pub(crate) fn root() -> String {
     env::var("OCF_ROOT").ok().filter(|root| root.starts_with('/')).unwrap_or_else(|| ROOT.to_owned())
 }
 
-/// Where an agent is, if it is installed.
+/// Returns the path at which an agent would be installed.
 pub(crate) fn path(agent: &str) -> Result<PathBuf, Fault> {
     let (provider, kind) = name(agent)?;
     Ok([root().as_str(), "resource.d", provider, kind].iter().collect())
 }
 
-/// What is run. What did not stop may still be there, whatever has become of processes, so `stop` is called until it succeeds.
+/// Builds the commands of a resource agent. A resource may outlive its processes, so `stop` is called until it
+/// succeeds.
 pub(crate) fn commands(agent: &v1::OcfAgent, times: Times) -> Result<RunKind, Fault> {
     let path = path(&agent.agent)?.display().to_string();
     let interval = times.interval.unwrap_or(MONITOR_EVERY);
@@ -109,7 +110,7 @@ pub(crate) fn commands(agent: &v1::OcfAgent, times: Times) -> Result<RunKind, Fa
     })
 }
 
-/// What all actions find in their environment.
+/// Returns the environment of all actions.
 pub(crate) fn environment(
     agent: &v1::OcfAgent,
     placement: Option<&v1::Placement>,
@@ -127,7 +128,7 @@ pub(crate) fn environment(
     ]
     .map(|(name, value)| (name.to_owned(), value.to_owned()))
     .into();
-    // Agents make names of files from it.
+    // Resource agents build file names from the instance name.
     let instance = about.slot.to_string().replace('/', ":");
     all.insert("OCF_RESOURCE_INSTANCE".to_owned(), instance);
     let most = match placement.and_then(|placement| placement.count.as_ref()) {

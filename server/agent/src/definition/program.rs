@@ -1,4 +1,4 @@
-//! How a service is run: from its definition to what its runner is told, and how it is looked at.
+//! Derives from a service definition the program that its runner executes, and its readiness and health checks.
 
 use std::{collections::BTreeMap, net::SocketAddr, time::Duration};
 
@@ -17,25 +17,25 @@ use super::{
 };
 use crate::own_program::OWN_PROGRAM;
 
-/// The word by which this program does something with a unit of systemd.
+/// Subcommand by which this program operates a systemd unit.
 pub const UNIT: &str = "unit";
 /// The environment variable that says where the system bus is.
 pub const BUS: &str = "DBUS_SYSTEM_BUS_ADDRESS";
-/// The pause between two looks at something that has no health check of its own.
+/// Default monitoring interval, for a service without a health interval of its own.
 const MONITOR_EVERY: Duration = Duration::from_secs(10);
-/// The pause between two looks at a unit of systemd.
+/// Pause between two `monitor` commands of a systemd unit.
 const LOOK_AGAIN: Duration = Duration::from_millis(100);
-/// Most arguments of a program, its name included.
+/// Maximum number of arguments of a program, its name included.
 const MAX_ARGUMENTS: usize = 256;
-/// How much of what a service prints is kept, where nothing is said.
+/// Default limits for the stored output of a service.
 const LOG: LogLimits = LogLimits { bytes: 1024 * 1024, files: 2 };
 
-/// How a service is looked at from outside.
+/// Readiness and health checks of a service.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Looks {
-    /// When it is ready.
+    /// The condition for readiness.
     pub readiness: Ready,
-    /// Whether it is well: a check, how often, and how many failures in a row count.
+    /// The health check: check, timeout, interval, and the number of failures in a row that count as unhealthy.
     pub health: Option<(Check, Duration, Duration, u32)>,
     /// The interval of `health` without a check, in which the program or `monitor` reports.
     pub report_interval: Option<Duration>,
@@ -43,37 +43,37 @@ pub struct Looks {
     pub monitor_failures: u32,
 }
 
-/// When a service is ready.
+/// The condition under which a service is ready.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Ready {
     /// As soon as it runs.
     Started,
-    /// When its runner says so: it has said so itself, or its command has ended well.
+    /// When its runner reports it: the service has sent a notification, or its command has succeeded.
     Told,
-    /// When a check succeeds, which may take so long and is made so often.
+    /// When a check succeeds. Holds the check, its timeout and its interval.
     Check(Check, Duration, Duration),
 }
 
-/// How long a service may take to start, where nothing is said. Of a resource agent it is known only on its node, so that this is
-/// the longest time.
+/// Returns the default start timeout. A resource agent's own timeout is known only on its node, so it gets the upper
+/// limit.
 #[must_use]
 pub(crate) fn start_timeout_of(from: &v1::Service) -> Duration {
     if matches!(from.kind, Some(Kind::Ocf(_) | Kind::SiteGroup(_))) { ocf::LONGEST } else { Duration::from_secs(30) }
 }
 
-/// The same of its end.
+/// Returns the default stop timeout.
 #[must_use]
 pub(crate) fn stop_timeout_of(from: &v1::Service) -> Duration {
     if matches!(from.kind, Some(Kind::Ocf(_) | Kind::SiteGroup(_))) { ocf::LONGEST } else { Duration::from_secs(10) }
 }
 
-/// The same when it has lost the right to run: a whole group takes longer than a process.
+/// Returns the default stop timeout after the loss of the right to run. A whole group takes longer than a process.
 #[must_use]
 pub(crate) fn loss_timeout_of(from: &v1::Service) -> Duration {
     if matches!(from.kind, Some(Kind::SiteGroup(_))) { Duration::from_secs(5) } else { Duration::from_millis(500) }
 }
 
-/// Checks all of a definition that has to do with how it is run.
+/// Checks all parts of a definition that concern how the service is run.
 ///
 /// # Errors
 /// The field at fault, and what is wrong.
@@ -107,7 +107,8 @@ pub(crate) fn as_run(from: &v1::Service, advice: ocf::Times) -> Result<Program, 
     program(from, &nobody, advice)
 }
 
-/// What a service's runner is told. `advice` is what a resource agent advises, where the definition says nothing.
+/// Builds the program for a service's runner. `advice` has the times that a resource agent advises, used where the
+/// definition gives none.
 ///
 /// # Errors
 /// The field at fault, and what is wrong.
@@ -179,7 +180,7 @@ pub(crate) fn program(from: &v1::Service, about: &Circumstances, advice: ocf::Ti
     Ok(program)
 }
 
-/// How a service is looked at.
+/// Returns the readiness and health checks of a service.
 ///
 /// # Errors
 /// The field at fault, and what is wrong.
@@ -226,7 +227,7 @@ fn monitor_timeout(from: &v1::Service) -> Result<Option<Duration>, Fault> {
     within(field, timeout, Duration::from_secs(3600)).map(|()| Some(timeout))
 }
 
-/// The signal that tells a service of a transition.
+/// Returns the signal that notifies a service of a transition.
 ///
 /// # Errors
 /// The field at fault, and what is wrong.
@@ -243,7 +244,7 @@ fn within(field: &'static str, time: Duration, most: Duration) -> Result<(), Fau
 /// choice or secrets, counts as root.
 ///
 /// # Errors
-/// Why it may not run here.
+/// The reason why the service may not run here.
 pub(crate) fn check_user(from: &v1::Service, allowed: Option<&[String]>) -> Result<(), String> {
     let user = plain_user(from).unwrap_or("root");
     match allowed {
@@ -254,14 +255,15 @@ pub(crate) fn check_user(from: &v1::Service, allowed: Option<&[String]>) -> Resu
     }
 }
 
-/// The user of a service that has only the powers of this user. A group can give as much power as a user, and resource
-/// agents and systemd units run as the agent. Secrets give access to any file that the agent can read.
+/// Returns the user of a service, if the service has only this user's privileges. A group can give as much privilege as
+/// a user, and resource agents and systemd units run as the agent. Secrets give access to any file that the agent can
+/// read.
 pub(crate) fn plain_user(from: &v1::Service) -> Option<&str> {
     let Some(Kind::Program(program) | Kind::Task(program)) = &from.kind else { return None };
     (!program.user.is_empty() && program.group.is_empty() && from.secrets.is_empty()).then_some(&program.user)
 }
 
-/// As whom the commands that look at a service run: as the service itself.
+/// Returns the user and group for a service's check commands: those of the service itself.
 fn looks_as(from: &v1::Service) -> Option<RunAs> {
     let Some(Kind::Program(program) | Kind::Task(program)) = &from.kind else { return None };
     let given = |text: &String| (!text.is_empty()).then(|| text.clone());
@@ -322,7 +324,8 @@ fn environment(about: &Circumstances) -> BTreeMap<String, String> {
     all.into_iter().map(|(name, value)| (name.to_owned(), value)).collect()
 }
 
-/// What a site does with its own services is not for their ticket to say.
+/// Refuses fields that do not apply to a site group. Each site manages its own services, and their ticket has no say in
+/// that.
 fn suits_groups(from: &v1::Service) -> Result<(), Fault> {
     let count = from.placement.as_ref().and_then(|placement| placement.count);
     let unsuitable = [
@@ -344,7 +347,8 @@ fn suits_groups(from: &v1::Service) -> Result<(), Fault> {
     }
 }
 
-/// Of what others run, nothing that matters may be a process: it would not be frozen with those.
+/// Refuses to freeze a resource agent or a systemd unit. Other programs run their processes, which a freeze would not
+/// reach.
 fn stays_awake(from: &v1::Service) -> Result<(), Fault> {
     let why = "only commands and tasks can be frozen: use stop or carry-on";
     match from.without_quorum() {
@@ -353,7 +357,7 @@ fn stays_awake(from: &v1::Service) -> Result<(), Fault> {
     }
 }
 
-/// What systemd does instead, or cannot do, is refused.
+/// Refuses fields that systemd handles itself, or cannot support.
 fn suits_units(from: &v1::Service) -> Result<(), Fault> {
     let no_signals = "a systemd unit gets no signals: use keep or restart";
     let unsuitable = [
@@ -377,8 +381,8 @@ fn suits_units(from: &v1::Service) -> Result<(), Fault> {
     }
 }
 
-/// A unit of systemd: this program itself does what is to be done with it. A look lasts until the next one, so that an end
-/// is noticed at once.
+/// Builds the commands for a systemd unit, all of which run this program. Each `monitor` watches until the next one, so
+/// that the unit's end is noticed at once.
 fn systemd(unit: &v1::SystemdUnit, every: Duration, timeout: Duration, needs_proof: bool) -> Result<RunKind, Fault> {
     quorate_systemd::check_name(&unit.unit).map_err(|why| ("systemd.unit", why))?;
     within("health.interval", every, Duration::from_secs(3600))?;
@@ -401,7 +405,7 @@ fn systemd(unit: &v1::SystemdUnit, every: Duration, timeout: Duration, needs_pro
     })
 }
 
-/// Returns the command that looks for a resource, with its time limit. It exits with 0 if the resource runs.
+/// Returns the command that probes for a resource, with its timeout. The command exits with 0 if the resource runs.
 pub(crate) fn probe(from: &v1::Service, program: &Program, is_strict: bool) -> Option<(Vec<String>, Duration)> {
     let RunKind::Commands { monitor, timeout, monitor_timeout, .. } = &program.kind else { return None };
     // Resource agents recognise a probe by the interval 0.

@@ -1,4 +1,4 @@
-//! The resources that two nodes must not use at once, and the names of what they open.
+//! Identifies the storage resources that two nodes must not use at once, and names the devices that they open.
 
 use std::{collections::BTreeMap, fs, path::Path, process::Command, sync::mpsc, thread, time::Duration};
 
@@ -97,7 +97,7 @@ pub(super) fn is_storage(agent: &v1::OcfAgent) -> bool {
     }
 }
 
-/// Returns what a resource opens, unless that is made for several nodes.
+/// Returns the storage that a resource opens, unless that storage is made for several nodes.
 fn opened_by(agent: &v1::OcfAgent, resolve: fn(&str) -> String) -> Vec<Storage> {
     let value = |key: &str| agent.parameters.get(key).map(String::as_str);
     let is_shared = matches!(value("fstype"), Some("gfs2" | "ocfs2")) || value("activation_mode") == Some("shared");

@@ -1,5 +1,5 @@
-//! Throw-away certificates for a cluster on this machine: an authority that forgets its key, one certificate a node, and
-//! one for whoever tries things out.
+//! Throw-away certificates for `quorated dev`: a CA whose key is discarded, one certificate for each node, and one for
+//! the client.
 
 use std::{
     fs, io,
@@ -33,7 +33,7 @@ impl Certificates {
         Ok(Self { client: issue(Subject::client(CLIENT))?, ca })
     }
 
-    /// For connections to the nodes.
+    /// Loads the client's TLS for connections to the nodes.
     pub(super) fn load(&self) -> Result<ClientTls, FileError> {
         ClientTls::new(self.ca.clone(), Some(self.client.clone()), None)
     }
@@ -46,7 +46,7 @@ fn write_ca(folder: &Path, pem: &str) -> io::Result<PathBuf> {
     Ok(path)
 }
 
-/// The flags of a node: what it shows to peers and clients, and whom it trusts.
+/// Returns the TLS flags of a node: its certificate for peers and clients, and the trusted CA.
 fn flags(pair: &Pair, ca: &Path) -> [String; 6] {
     let flag = |name: &str, path: &Path| format!("--{name}={}", path.display());
     [

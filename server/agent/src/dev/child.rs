@@ -1,4 +1,4 @@
-//! One node's process.
+//! Starts and signals the process of one node, and forwards its output.
 
 use std::{io, path::Path, process::Stdio};
 
@@ -10,8 +10,8 @@ use tokio::{
 
 use super::plan::NodePlan;
 
-/// Starts a node in a process group of its own, so that Ctrl-C reaches it through this process only. Nothing of the
-/// environment that configures agents is passed on: the nodes are the same for everybody.
+/// Starts a node in its own process group, so that Ctrl-C reaches it only through this process. Environment variables
+/// that configure agents are not passed on, so the nodes are the same for every user.
 pub(super) fn start(program: &Path, node: &NodePlan) -> io::Result<Child> {
     let mut command = Command::new(program);
     command.arg("run").args(&node.flags).arg(format!("--die-with-parent={}", std::process::id()));
@@ -22,7 +22,7 @@ pub(super) fn start(program: &Path, node: &NodePlan) -> io::Result<Child> {
     command.process_group(0).kill_on_drop(true).spawn()
 }
 
-/// Passes on what a process says, line by line, until it ends.
+/// Forwards the output of a process, line by line, until it ends.
 pub(super) async fn pass_on(from: impl AsyncRead + Unpin, prefix: String) {
     let mut lines = BufReader::new(from).split(b'\n');
     while let Ok(Some(line)) = lines.next_segment().await {

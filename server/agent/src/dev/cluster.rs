@@ -1,4 +1,4 @@
-//! The running cluster: starts its nodes, says what becomes of them, and stops them.
+//! Runs the cluster of `quorated dev`: starts its nodes, reports their status, and stops them.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -27,7 +27,7 @@ use crate::error::AgentError;
 
 /// How long nodes may take to leave before they are killed.
 const PATIENCE: Duration = Duration::from_secs(10);
-/// A signal that follows another this soon is the same one.
+/// A second signal within this time counts as a duplicate of the first.
 const ECHO: Duration = Duration::from_secs(1);
 /// A node that ran this long starts again with the shortest pause.
 const STEADY: Duration = Duration::from_secs(30);
@@ -38,7 +38,7 @@ pub(super) struct Cluster {
     respawn: bool,
     program: PathBuf,
     started: Instant,
-    /// When a node came or went last, until the others have agreed on it.
+    /// Time when a node last joined or left, until the other nodes have agreed on a view.
     changed: Option<Instant>,
     formed: BTreeSet<String>,
     children: BTreeMap<usize, Running>,
@@ -55,7 +55,7 @@ struct Running {
 }
 
 impl Cluster {
-    /// A cluster of which nothing runs yet.
+    /// Creates a cluster with no running nodes.
     pub(super) fn new(plan: Plan, respawn: bool) -> Self {
         Self {
             plan,
@@ -175,7 +175,7 @@ impl Cluster {
     fn agreed(&mut self, group: &str, view: &Agreed) {
         let Agreed { id, members, lacks_quorum } = view;
         let (count, members) = (members.len(), members.join(", "));
-        // With several clusters, each says so after the same change.
+        // With several clusters, each reports its view after the same change, so the time is kept.
         let changed = if group.is_empty() { self.changed.take() } else { self.changed };
         let whose = if group.is_empty() { String::new() } else { format!("{group}: ") };
         let quorum = lacks_quorum.as_ref().map_or_else(String::new, |why| format!("\nThere is no quorum: {why}"));
@@ -189,7 +189,7 @@ impl Cluster {
         say(&format!("{whose}All running nodes agree on view {id}{}: {members}{quorum}", took.unwrap_or_default()));
     }
 
-    /// The table of nodes, and what to do with them.
+    /// Prints the table of nodes, and commands to try.
     fn introduce(&self) {
         let mut text = format!("{:6} {:8} {:16} {:16} {}\n", "node", "pid", "API", "peers", "HTTP");
         for (index, node) in self.plan.nodes.iter().enumerate() {
@@ -207,7 +207,7 @@ impl Cluster {
         say(&text);
     }
 
-    /// Asks all nodes to leave and waits until they have, but not for ever.
+    /// Asks all nodes to leave, and waits for them up to a timeout.
     async fn stop(&mut self) {
         self.due.abort_all();
         self.signal(Signal::TERM);
@@ -218,11 +218,11 @@ impl Cluster {
                 }
             }
         };
-        // Whoever is left is killed next.
+        // The remaining nodes are killed next.
         drop(timeout(PATIENCE, all).await);
     }
 
-    /// Ends whoever is left.
+    /// Kills the remaining nodes.
     async fn kill(&mut self) {
         for (&index, child) in &self.children {
             say(&format!("{} (pid {}) is killed", self.plan.nodes[index].name, child.pid));
@@ -238,7 +238,7 @@ impl Cluster {
     }
 }
 
-/// Waits for another signal. Some senders, such as `timeout`, send the first one twice: that does not count.
+/// Waits for a second signal. Ignores a duplicate of the first, which some senders such as `timeout` send.
 async fn once_more(interrupt: &mut unix::Signal, terminate: &mut unix::Signal) {
     let first = Instant::now();
     while first.elapsed() < ECHO {

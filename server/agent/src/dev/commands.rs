@@ -1,10 +1,11 @@
-//! What people are told to try, ready to be pasted.
+//! Example commands that `quorated dev` prints, ready to be pasted.
 
 use std::path::Path;
 
 use super::plan::{Certificates, NodePlan, quoted};
 
-/// Commands for the API and HTTP of a node, and one that kills the process `victim`; one a line, indented.
+/// Returns commands for the API and HTTP of a node, and a command that kills the process `victim`; one per line,
+/// indented.
 pub(super) fn to_try(node: &NodePlan, certificates: Option<&Certificates>, victim: u32) -> String {
     let (api, http) = (node.api, node.http);
     let mut lines = match certificates {

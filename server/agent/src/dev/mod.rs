@@ -1,8 +1,8 @@
 //! `quorated dev`: a cluster of real agents on this machine, to try things out.
 //!
-//! Every node is a process of this same program with nothing but flags. They are started, watched and stopped here; what
-//! they agree on is asked of them as any client would. They have the kernel kill them when this process ends, whichever
-//! way, so none is ever left behind.
+//! Every node is a process of this same program, configured only by flags. This module starts, watches and stops the
+//! nodes, and queries their views as any client would. The kernel kills the nodes when this process ends for any
+//! reason, so none is left behind.
 //!
 //! ```text
 //!   plan --> child (one a node) --exit--> cluster --> people
@@ -29,7 +29,7 @@ use self::{
 };
 use crate::{cli::DevArgs, error::AgentError};
 
-/// Most nodes: each kind of listener has so many ports.
+/// Maximum number of nodes: each kind of listener has this many ports.
 const MOST: u16 = 99;
 
 /// Runs the cluster until Ctrl-C, a termination signal, or the end of all its nodes.
@@ -57,7 +57,7 @@ pub fn run(args: &DevArgs) -> Result<(), AgentError> {
     runtime.block_on(Cluster::new(plan, args.respawn).run())
 }
 
-/// The folder for all nodes; a temporary one goes with the second value.
+/// Returns the folder for all nodes. A temporary folder is deleted when the second value is dropped.
 fn folder(args: &DevArgs) -> Result<(PathBuf, Option<TempDir>), AgentError> {
     if let Some(dir) = &args.data_dir {
         let dir = std::path::absolute(dir).map_err(|why| AgentError::Runtime(format!("{}: {why}", dir.display())))?;
@@ -68,7 +68,7 @@ fn folder(args: &DevArgs) -> Result<(PathBuf, Option<TempDir>), AgentError> {
     Ok((made.path().to_path_buf(), Some(made)))
 }
 
-/// Names all addresses that are in use, before anything is started.
+/// Reports all addresses that are already in use, before anything is started.
 fn free(plan: &Plan) -> Result<(), AgentError> {
     let mut first = None;
     for (what, address) in plan.addresses() {

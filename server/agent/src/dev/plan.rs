@@ -1,4 +1,4 @@
-//! Which nodes there are, where they listen, and how each is started.
+//! Plans the nodes of `quorated dev`: their names, addresses and flags.
 
 use std::{
     collections::BTreeSet,
@@ -13,7 +13,7 @@ use crate::cli::DevArgs;
 
 const CLUSTER: &str = "dev";
 
-/// How many nodes are named to all as seeds.
+/// Number of nodes that serve as seeds for all.
 const SEEDS: u16 = 3;
 
 /// The files for clients.
@@ -29,7 +29,7 @@ pub(super) struct Plan {
     pub(super) nodes: Vec<NodePlan>,
     pub(super) data_dir: PathBuf,
     pub(super) keep_data: bool,
-    /// The files for clients; none when the nodes speak plain text.
+    /// The files for clients; none when the nodes use plain text.
     pub(super) certificates: Option<Certificates>,
     /// How many clusters there are.
     pub(super) sites: u16,
@@ -44,21 +44,23 @@ pub(super) struct NodePlan {
     pub(super) http: SocketAddr,
     /// The cluster to which it belongs.
     pub(super) cluster: String,
-    /// Where it listens for other clusters, if there are any.
+    /// The address at which the node listens for other clusters, if there are any.
     pub(super) door: SocketAddr,
     /// The flags of its process.
     pub(super) flags: Vec<String>,
 }
 
 impl Plan {
-    /// Plans the nodes `n1`, `n2`, ... with their data below `data_dir`; those of several clusters have the names of these before their own.
+    /// Plans the nodes `n1`, `n2`, ... with their data below `data_dir`. With several clusters, each name has its
+    /// cluster's name as a prefix.
     pub(super) fn new(args: &DevArgs, data_dir: PathBuf) -> Self {
         let all = (0..args.sites).flat_map(|site| (1..=args.nodes).map(move |number| (site, number)));
         let nodes = all.map(|(site, number)| node(site, number, args, &data_dir)).collect();
         Self { nodes, data_dir, keep_data: args.data_dir.is_some(), certificates: None, sites: args.sites }
     }
 
-    /// The nodes that are to agree on a view: those of each cluster, and all of them on that of the clusters.
+    /// Returns the groups of nodes that must agree on a view: the nodes of each cluster, and all nodes for the cluster
+    /// of clusters.
     pub(super) fn groups(&self) -> Vec<Group> {
         let seen = |node: &NodePlan| (node.name.clone(), node.name.clone(), node.api);
         let clusters: BTreeSet<&String> = self.nodes.iter().map(|node| &node.cluster).collect();
@@ -74,7 +76,7 @@ impl Plan {
         own.chain([Group { name: LEVEL.into(), nodes: all, at: Some(LEVEL) }]).collect()
     }
 
-    /// All addresses that must be free, and what for.
+    /// Returns all addresses that must be free, each with its purpose.
     pub(super) fn addresses(&self) -> Vec<(String, SocketAddr)> {
         let of = |node: &NodePlan| {
             let name = &node.name;
@@ -90,12 +92,12 @@ impl Plan {
     }
 }
 
-/// The range of `--base-port` leaves room for all of these.
+/// Returns the loopback address of a listener. The range of `--base-port` leaves room for all these ports.
 fn address(base: u16, offset: u16, number: u16) -> SocketAddr {
     SocketAddr::from((Ipv4Addr::LOCALHOST, base + offset + number))
 }
 
-/// How many nodes form the cluster: all of them, or of many enough that no others could.
+/// Returns how many nodes form the cluster: all of them, up to the maximum number of voters.
 pub(super) fn voters(nodes: u16) -> u16 {
     nodes.min(quorate_core::settings::MAX_VOTERS as u16)
 }
@@ -118,7 +120,7 @@ fn node(site: u16, number: u16, args: &DevArgs, data_dir: &Path) -> NodePlan {
         format!("--multicast=239.255.74.1:{base}"),
         format!("--multicast-interface={}", Ipv4Addr::LOCALHOST),
     ];
-    // For machines without multicast. A few seeds are enough: whoever is met tells of the others.
+    // For machines without multicast. A few seeds are enough, since each node passes on the others' addresses.
     let others = (1..=args.nodes.min(SEEDS)).filter(|&other| other != number);
     flags.extend(others.map(|other| format!("--seed={}", address(base, 100, first + other))));
     flags.extend(args.extra.iter().cloned());
@@ -126,7 +128,7 @@ fn node(site: u16, number: u16, args: &DevArgs, data_dir: &Path) -> NodePlan {
 }
 
 impl NodePlan {
-    /// How a person starts this node in a shell.
+    /// Returns the shell command that starts this node.
     pub(super) fn command_line(&self, program: &Path) -> String {
         let program = program.display().to_string();
         let words: Vec<_> = std::iter::once(&program).chain(&self.flags).map(|word| quoted(word)).collect();
@@ -134,7 +136,7 @@ impl NodePlan {
     }
 }
 
-/// A word as a shell takes it.
+/// Quotes a word for the shell, if necessary.
 pub(super) fn quoted(word: &str) -> String {
     let plain = |c: char| c.is_ascii_alphanumeric() || "-_=./:,@%+[]".contains(c);
     if !word.is_empty() && word.chars().all(plain) { word.into() } else { format!("'{}'", word.replace('\'', r"'\''")) }

@@ -1,4 +1,4 @@
-//! Several clusters that form a cluster of clusters: what their nodes have in their files for that.
+//! Writes the configuration files that join several clusters of `quorated dev` into a cluster of clusters.
 
 use std::{
     fs, io,
@@ -13,7 +13,7 @@ use super::plan::{NodePlan, voters};
 
 /// Name of the cluster of clusters.
 pub(super) const LEVEL: &str = "sites";
-/// How many addresses of the others each node knows.
+/// Number of other sites' addresses that each node knows.
 const SEEDS: usize = 4;
 
 #[derive(Serialize)]
@@ -58,7 +58,8 @@ struct Files {
     ca: PathBuf,
 }
 
-/// Writes a file for each node, and has its process read it. With `tls`, clusters have certificates by an authority that no node has.
+/// Writes a file for each node, and makes its process read it. With `tls`, the sites get certificates from a CA that no
+/// node has.
 pub(super) fn write(nodes: &mut [NodePlan], sites: u16, data: &Path, tls: bool) -> io::Result<()> {
     let folder = data.join(LEVEL);
     fs::create_dir_all(&folder)?;

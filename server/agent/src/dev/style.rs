@@ -1,4 +1,4 @@
-//! How output looks: colours on a terminal, none elsewhere.
+//! Output style: colours on a terminal, none elsewhere.
 
 use std::io::IsTerminal;
 
@@ -12,13 +12,13 @@ pub(super) struct Style {
 }
 
 impl Style {
-    /// The style for a stream; `NO_COLOR` has the last word.
+    /// Returns the style for a stream. `NO_COLOR` takes precedence.
     pub(super) fn of(stream: &impl IsTerminal) -> Self {
         let refused = std::env::var_os("NO_COLOR").is_some_and(|set| !set.is_empty());
         Self { coloured: stream.is_terminal() && !refused }
     }
 
-    /// The name of node number `index`, at least `width` wide.
+    /// Formats the name of node number `index`, at least `width` wide.
     pub(super) fn node(self, index: usize, name: &str, width: usize) -> String {
         if self.coloured {
             format!("\x1b[{}m{name:width$}\x1b[0m", COLOURS[index % COLOURS.len()])
@@ -27,7 +27,7 @@ impl Style {
         }
     }
 
-    /// Text that matters.
+    /// Emphasises a text.
     pub(super) fn strong(self, text: &str) -> String {
         if self.coloured { format!("\x1b[1m{text}\x1b[0m") } else { text.into() }
     }

@@ -1,4 +1,4 @@
-//! The plan of a cluster, and how people are told of it.
+//! Tests of the plan of a cluster, and of the texts that describe it.
 
 use std::{net::TcpListener, path::Path};
 

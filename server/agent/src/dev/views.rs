@@ -1,4 +1,4 @@
-//! What the nodes agree on, asked of each over the public API.
+//! Polls the nodes over the public API to find the view that they agree on.
 
 use std::{collections::BTreeSet, net::SocketAddr, time::Duration};
 
@@ -18,33 +18,33 @@ use tonic::{
     transport::{Channel, Endpoint},
 };
 
-/// How long after a view its quorum may take: it is a failure to have none after that.
+/// Time after a view within which quorum is expected. After that, a lack of quorum is a failure.
 const QUORUM_LIMIT: Duration = Duration::from_secs(3);
 
 /// Nodes that are to agree on one view.
 #[derive(Clone, Debug)]
 pub(super) struct Group {
-    /// What it is called, when there are several.
+    /// Name of the group, when there are several.
     pub(super) name: String,
-    /// The nodes: their names, those by which they are members, and where their APIs are.
+    /// The nodes: name, member name and API address of each.
     pub(super) nodes: Vec<(String, String, SocketAddr)>,
-    /// The level that they are asked about; none for their own cluster.
+    /// The level to query; none for the nodes' own cluster.
     pub(super) at: Option<&'static str>,
 }
 
 /// A view that all running nodes have.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct Agreed {
-    /// As people write it: `incarnation@controller`.
+    /// The view id as text: `incarnation@controller`.
     pub(super) id: String,
     /// The members in rank order.
     pub(super) members: Vec<String>,
-    /// Why it has no quorum, if it has none.
+    /// The reason why the view has no quorum, if it has none.
     pub(super) lacks_quorum: Option<String>,
 }
 
-/// Asks again and again, and tells each view that all of `running` have come to, when it has quorum or should have it by now. Ends when
-/// nobody listens.
+/// Polls the nodes, and reports each view that all of `running` agree on, once it has quorum or is overdue for it. Ends
+/// when the receiver is dropped.
 pub(super) async fn follow(
     group: Group,
     tls: Option<ClientTls>,
@@ -54,7 +54,7 @@ pub(super) async fn follow(
     let Group { name, nodes, at } = group;
     let client = |(node, member, api)| (node, member, client(api, tls.clone()));
     let clients: Vec<(String, String, Channel)> = nodes.into_iter().map(client).collect();
-    // Quick while something happens, but not so that asking becomes the load.
+    // Poll quickly during a change, but not so fast that polling becomes the load.
     let quick = Duration::from_millis(50).max(Duration::from_millis(10) * u32::try_from(clients.len()).unwrap_or(50));
     let (mut last, mut since) = (None, Instant::now());
     while !told.is_closed() {
@@ -72,7 +72,7 @@ pub(super) async fn follow(
                 return;
             }
         }
-        // Over early when a node came or went.
+        // The pause ends early when a node starts or ends.
         if let Ok(Err(_)) = timeout(pause, running.changed()).await {
             return;
         }
@@ -85,7 +85,7 @@ fn client(api: SocketAddr, tls: Option<ClientTls>) -> Channel {
     endpoint.connect_timeout(Duration::from_secs(1)).connect_with_connector_lazy(connector)
 }
 
-/// The view that all expected nodes report as stable, if they do.
+/// Returns the view that all expected nodes report as stable, if there is one.
 async fn agreed(
     clients: &[(String, String, Channel)],
     expected: &BTreeSet<String>,

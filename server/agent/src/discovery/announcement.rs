@@ -1,4 +1,4 @@
-//! The multicast datagram: small, checksummed, and read with suspicion.
+//! Format of the multicast datagram: small, checksummed, and parsed as untrusted input.
 //!
 //! ```text
 //!   0      4         5      9
@@ -8,28 +8,28 @@
 use prost::Message;
 use quorate_core::types::{Address, Network, NodeName};
 
-/// Fits into every usual packet, so that it is never sent in pieces.
+/// Maximum size of a datagram. It fits into every usual packet, so it is never fragmented.
 pub(super) const MAX_DATAGRAM: usize = 1400;
 
 const MAGIC: &[u8; 4] = b"QRTM";
 const VERSION: u8 = 1;
 const HEADER: usize = 9;
 const MAX_ENDPOINTS: usize = 8;
-/// A DNS name, a colon and a port.
+/// Maximum length of an address: a DNS name, a colon and a port.
 const MAX_ADDRESS: usize = 253 + 6;
 
-/// What this node tells others of itself.
+/// The description of a node that is sent to other nodes.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Announcement {
     /// Its cluster.
     pub cluster: String,
     /// Its name.
     pub name: NodeName,
-    /// Where it can be reached.
+    /// The addresses at which the node can be reached.
     pub endpoints: Vec<(Network, Address)>,
 }
 
-/// What goes over the wire: an announcement, and a number by which a sender knows its own ones.
+/// A datagram: an announcement, and a number by which a sender recognises its own datagrams.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct Datagram {
     pub(super) sender: u64,
@@ -57,7 +57,7 @@ struct EndpointMessage {
 }
 
 impl Datagram {
-    /// The bytes to send. Endpoints that do not fit are left out, the last first.
+    /// Encodes the datagram. Endpoints that do not fit are left out, the last first.
     pub(super) fn encode(&self) -> Vec<u8> {
         let Announcement { cluster, name, endpoints } = &self.announcement;
         let endpoint = |(network, address): &(Network, Address)| EndpointMessage {
@@ -80,7 +80,7 @@ impl Datagram {
         bytes
     }
 
-    /// Reads bytes that anybody may have sent; says what is wrong with them.
+    /// Decodes untrusted bytes. The error says what is wrong with them.
     pub(super) fn decode(bytes: &[u8]) -> Result<Self, &'static str> {
         if bytes.len() > MAX_DATAGRAM {
             return Err("too long");

@@ -1,8 +1,8 @@
-//! Where peers may be: addresses in from the outside, findings out to the core.
+//! Peer discovery: finds the addresses of possible peers, and sends them to the core.
 //!
-//! Each source is one task: the literal addresses among the seeds, each host name, each SRV name, multicast. A source
-//! sends all it knows under its own name, whenever that changes; who really answers at an address is decided by the
-//! handshake. A source that fails keeps its last good finding, says so once, and goes on trying.
+//! Each source is one task: the literal addresses among the seeds, each host name, each SRV name, and multicast. A
+//! source sends all its addresses under its own name whenever they change. The handshake decides which node really
+//! answers at an address. A source that fails keeps its last good result, reports the failure once, and keeps trying.
 
 mod announcement;
 mod multicast;
@@ -21,7 +21,7 @@ pub use self::{announcement::Announcement, watch::Sink};
 use self::{seed::Seed, watch::Watch};
 use crate::{config::DiscoveryConfig, dns::Dns, problems::Problems};
 
-/// The sources at work.
+/// The running discovery sources.
 #[derive(Clone, Debug)]
 pub struct Discovery {
     tasks: TaskTracker,
@@ -29,13 +29,13 @@ pub struct Discovery {
 }
 
 impl Discovery {
-    /// How many multicast datagrams made no sense or came from too many peers, and were dropped.
+    /// Returns how many multicast datagrams were dropped, because they were invalid or came from too many peers.
     #[must_use]
     pub fn dropped_datagrams(&self) -> u64 {
         self.dropped.load(Ordering::Relaxed)
     }
 
-    /// Waits until all sources have ended; they do after `cancel`, or when nobody takes their findings any more.
+    /// Waits until all sources have ended. They end after `cancel`, or when the receiver of their results is dropped.
     pub async fn stopped(&self) {
         self.tasks.wait().await;
     }
@@ -54,7 +54,7 @@ pub fn spawn(
     let (literals, names) = seed::sort(&config.seeds);
     if !literals.is_empty() {
         let sink = sink.clone();
-        // Only a receiver that is gone refuses, and then nobody needs it.
+        // The send fails only if the receiver is gone, and then the addresses are not needed.
         discovery.tasks.spawn(async move { drop(sink.send(("static".into(), literals)).await) });
     }
     let watch =

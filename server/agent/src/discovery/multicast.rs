@@ -1,7 +1,7 @@
-//! Announcements by UDP multicast: this node's to all others, and all others' to this node.
+//! Discovery by UDP multicast: sends this node's announcements, and receives those of other nodes.
 //!
-//! Anybody on the network can send here, so nothing is believed: a datagram is read with suspicion, the table of peers
-//! is bounded, findings go out at a bounded rate, and who really answers at an address is decided by the handshake.
+//! Anybody on the network can send to the group, so nothing is trusted. Each datagram is validated, the table of peers
+//! is bounded, and results go out at a bounded rate. The handshake decides which node really answers at an address.
 
 use std::{
     io,
@@ -30,12 +30,12 @@ use crate::config::MulticastConfig;
 use crate::problems::Problems;
 
 const SOURCE: &str = "multicast";
-/// A peer is forgotten after this many announcements that did not come.
+/// A peer is forgotten after this many missed announcements.
 const MISSED: u32 = 5;
-/// Shortest time between two findings, and between two announcements.
+/// Minimum time between two results, and between two announcements.
 const HOLD: Duration = Duration::from_millis(100);
 
-/// Announces and listens until it is cancelled or nobody takes the findings.
+/// Announces and listens until it is cancelled, or the receiver of the results is dropped.
 pub(super) async fn run(
     config: MulticastConfig,
     me: Announcement,
@@ -77,7 +77,7 @@ pub(super) async fn run(
     let _ = cancel.run_until_cancelled(work).await;
 }
 
-/// One open socket and what goes on over it.
+/// An open multicast socket and its state.
 struct Session<'a> {
     socket: UdpSocket,
     config: &'a MulticastConfig,
@@ -91,7 +91,7 @@ struct Session<'a> {
 }
 
 impl Session<'_> {
-    /// Ends well when nobody takes the findings, with an error when the socket fails.
+    /// Serves the socket. Returns `Ok` when the receiver of the results is dropped, and an error when the socket fails.
     async fn serve(&mut self) -> io::Result<()> {
         let mut buffer = [0; MAX_DATAGRAM + 1];
         let mut announce_at = Instant::now();
@@ -121,7 +121,7 @@ impl Session<'_> {
         }
     }
 
-    /// Takes in a datagram. Returns whether its sender is new.
+    /// Handles a datagram. Returns whether its sender is new.
     fn receive(&mut self, bytes: &[u8], from: SocketAddr) -> bool {
         let fault = match Datagram::decode(bytes) {
             Ok(datagram) if datagram.sender == self.me.sender => return false,
@@ -132,7 +132,7 @@ impl Session<'_> {
             },
             Err(fault) => fault,
         };
-        // The first is worth a line; a flood of them is not worth a flood of lines.
+        // Warn only about the first, so that a flood of datagrams does not flood the log.
         match self.dropped.fetch_add(1, Ordering::Relaxed) {
             0 => tracing::warn!(%from, fault, "multicast: dropped a datagram; more are only counted"),
             _ => tracing::trace!(%from, fault, "multicast: dropped a datagram"),
@@ -140,7 +140,7 @@ impl Session<'_> {
         false
     }
 
-    /// Sends the announcement. A failure may pass by itself, as when a network is down, so listening goes on.
+    /// Sends the announcement. A failure may be temporary, as when a network is down, so listening continues.
     async fn announce(&mut self) {
         match self.socket.send_to(&self.packet, self.config.group).await {
             Ok(_) => self.failing.ended(SOURCE),
@@ -148,8 +148,8 @@ impl Session<'_> {
         }
     }
 
-    /// Tells what is known when it changed. Returns whether somebody takes it. When all fell silent, what was found last
-    /// stays: addresses do no harm.
+    /// Sends the known addresses if they have changed. Returns whether the receiver still exists. If all peers fall
+    /// silent, the last result stays, since stale addresses do no harm.
     async fn tell(&mut self) -> bool {
         self.table.expire(Instant::now());
         let found = self.table.addresses();
@@ -162,7 +162,7 @@ impl Session<'_> {
     }
 }
 
-/// A socket that hears the group and can send to it, also beside others on this machine.
+/// Opens a socket that receives from the group and sends to it. Other sockets on this machine may share the port.
 fn open(config: &MulticastConfig) -> io::Result<UdpSocket> {
     let socket = Socket::new(Domain::for_address(config.group), Type::DGRAM, Some(Protocol::UDP))?;
     socket.set_reuse_address(true)?;
@@ -187,7 +187,7 @@ fn open(config: &MulticastConfig) -> io::Result<UdpSocket> {
             socket.set_multicast_all_v6(false)?;
         }
     }
-    // Bound to the group, the socket hears nothing that was sent to this machine alone.
+    // Bound to the group, the socket receives no unicast datagrams.
     socket.bind(&config.group.into())?;
     UdpSocket::from_std(socket.into())
 }

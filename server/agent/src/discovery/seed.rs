@@ -1,4 +1,4 @@
-//! Seeds: `host:port` texts, told apart by whether a look-up is needed.
+//! Splits `host:port` seeds into literal addresses and host names that need a look-up.
 
 use std::{collections::BTreeSet, net::SocketAddr};
 
@@ -11,7 +11,8 @@ pub(super) struct Seed {
     pub(super) port: u16,
 }
 
-/// The literal addresses and the names among the seeds, each once. The configuration has checked their form.
+/// Returns the literal addresses and the names among the seeds, without duplicates. The configuration has checked their
+/// form.
 pub(super) fn sort(seeds: &[String]) -> (Vec<Address>, Vec<Seed>) {
     let (mut literals, mut names) = (BTreeSet::new(), BTreeSet::new());
     for seed in seeds {

@@ -1,4 +1,4 @@
-//! Who was heard by multicast: a bounded table that forgets who falls silent. Pure; time is an argument.
+//! Bounded table of the peers heard by multicast. Silent peers expire. Pure; time is an argument.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -10,23 +10,23 @@ use tokio::time::Instant;
 
 use super::announcement::Datagram;
 
-/// Peers beyond this are dropped: a few are enough to find the rest through.
+/// Maximum number of peers; further ones are dropped. A few peers are enough to find the rest.
 pub(super) const MAX_PEERS: usize = 64;
 
-/// What became of an announcement.
+/// The effect of an announcement on the table.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Heard {
     /// A sender that was not in the table.
     New,
-    /// Other addresses than before.
+    /// A known sender with other addresses.
     Changed,
-    /// The same again.
+    /// A known sender with the same addresses.
     Same,
     /// The table is full.
     Full,
 }
 
-/// The peers heard lately, by the number each sender drew at its start.
+/// The recently heard peers, by the random number that each sender drew at its start.
 #[derive(Debug)]
 pub(super) struct Table {
     peers: BTreeMap<u64, Peer>,
@@ -40,12 +40,12 @@ struct Peer {
 }
 
 impl Table {
-    /// A table that forgets a peer after this silence.
+    /// Creates a table that forgets a peer after `patience` of silence.
     pub(super) fn new(patience: Duration) -> Self {
         Self { peers: BTreeMap::new(), patience }
     }
 
-    /// Takes in an announcement.
+    /// Records an announcement.
     pub(super) fn hear(&mut self, now: Instant, datagram: Datagram) -> Heard {
         let addresses: Vec<_> = datagram.announcement.endpoints.into_iter().map(|(_, address)| address).collect();
         if let Some(peer) = self.peers.get_mut(&datagram.sender) {
@@ -63,14 +63,14 @@ impl Table {
         Heard::New
     }
 
-    /// Forgets who was silent for too long. Returns whether somebody was.
+    /// Removes the peers that were silent for too long. Returns whether there were any.
     pub(super) fn expire(&mut self, now: Instant) -> bool {
         let before = self.peers.len();
         self.peers.retain(|_, peer| now.duration_since(peer.heard) <= self.patience);
         self.peers.len() != before
     }
 
-    /// All addresses, each once.
+    /// Returns all addresses, without duplicates.
     pub(super) fn addresses(&self) -> Vec<Address> {
         let all: BTreeSet<_> = self.peers.values().flat_map(|peer| &peer.addresses).cloned().collect();
         all.into_iter().collect()

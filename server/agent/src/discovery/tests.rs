@@ -1,4 +1,5 @@
-//! The sources over real sockets: a small DNS server in the test, and two nodes on the loopback's multicast group.
+//! Tests of the discovery sources over real sockets: a small DNS server, and two nodes on the loopback's multicast
+//! group.
 
 use std::{
     net::{Ipv4Addr, SocketAddr},
@@ -87,7 +88,7 @@ fn me(name: &str, address: &str) -> Announcement {
     Announcement { cluster: "c1".into(), name: NodeName::new(name).unwrap(), endpoints }
 }
 
-/// What the sources of one node find.
+/// The discovery of one node, and its results.
 struct Finder {
     found: Receiver<(String, Vec<Address>)>,
     discovery: Discovery,
@@ -101,7 +102,7 @@ impl Finder {
         Self { found, discovery: spawn(config, me, sink, cancel.clone(), &Problems::default()), cancel }
     }
 
-    /// The next finding with addresses.
+    /// Returns the next result that has addresses.
     async fn next(&mut self) -> (String, Vec<String>) {
         loop {
             let finding = self.next_or_empty().await;
@@ -116,7 +117,7 @@ impl Finder {
         (source, addresses.iter().map(ToString::to_string).collect())
     }
 
-    /// Waits until the source finds exactly these.
+    /// Waits until the source finds exactly these addresses.
     async fn until(&mut self, source: &str, addresses: &[&str]) {
         while self.next_or_empty().await != (source.to_owned(), addresses.iter().map(ToString::to_string).collect()) {}
     }
@@ -227,7 +228,7 @@ async fn strangers_on_the_group_are_ignored_and_garbage_is_counted() {
     let group = config.multicast.as_ref().unwrap().group;
     let socket = UdpSocket::bind("127.0.0.1:0").await.unwrap();
     let other = Datagram { sender: 7, announcement: Announcement { cluster: "c2".into(), ..me("n9", "10.9.9.9:1") } };
-    // Sent again and again, for the node may not have joined the group at first.
+    // Send repeatedly, since the node may not have joined the group at first.
     while n1.discovery.dropped_datagrams() < 3 {
         socket.send_to(&other.encode(), group).await.unwrap();
         socket.send_to(b"garbage", group).await.unwrap();

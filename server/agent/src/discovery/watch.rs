@@ -1,4 +1,4 @@
-//! One name, looked up again and again.
+//! Resolves one DNS name periodically, and reports its addresses.
 
 use std::{collections::BTreeSet, future::Future, time::Duration};
 
@@ -12,17 +12,17 @@ use tokio_util::sync::CancellationToken;
 
 use crate::problems::{Problems, Subject};
 
-/// A look-up that takes longer has failed.
+/// Timeout of a look-up.
 const PATIENCE: Duration = Duration::from_secs(10);
 /// First pause after a failure.
 const FIRST_RETRY: Duration = Duration::from_millis(200);
-/// More addresses behind one name are left out.
+/// Maximum number of addresses for one name. The rest are left out.
 const MAX_ADDRESSES: usize = 256;
 
-/// Where findings go: the source's name, and all that it knows now.
+/// Channel for discovery results: the source's name, and all its current addresses.
 pub type Sink = Sender<(String, Vec<Address>)>;
 
-/// What every watched name shares.
+/// Settings that all watched names share.
 #[derive(Clone)]
 pub(super) struct Watch {
     pub(super) interval: Duration,
@@ -32,8 +32,8 @@ pub(super) struct Watch {
 }
 
 impl Watch {
-    /// Looks up until it is cancelled or nobody listens. No address at all counts as a failure: a name that vanishes for
-    /// a while, as names of services do, does not take away what is known.
+    /// Repeats the look-up until it is cancelled, or the receiver is dropped. An empty result counts as a failure, so
+    /// the known addresses stay when a name vanishes for a while, as names of services do.
     pub(super) async fn run<F, L>(self, source: String, lookup: F)
     where
         F: Fn() -> L + Send,
@@ -75,23 +75,23 @@ impl Watch {
 
 /// Tells the core that a source exists and has found nothing yet. A new node then waits for it before it is ready.
 pub(super) async fn announce(sink: &Sink, source: &str) {
-    // The source ends at its next finding if nobody listens.
+    // If the receiver is gone, the source ends at its next result.
     let _ = sink.send((source.to_owned(), Vec::new())).await;
 }
 
-/// A failure that lasts: one of the agent's problems meanwhile, retried with growing pauses.
+/// A lasting failure of a source. It is reported as a problem of the agent, and retried with growing pauses.
 pub(super) struct Failing {
     problems: Problems,
     pauses: Option<ExponentialBackoff>,
 }
 
 impl Failing {
-    /// Nothing has failed yet.
+    /// Creates the state of a source that has not failed.
     pub(super) fn new(problems: Problems) -> Self {
         Self { problems, pauses: None }
     }
 
-    /// It failed (again). Returns how long to wait.
+    /// Records a failure. Returns how long to wait.
     pub(super) fn again(&mut self, source: &str, why: &str, interval: Duration) -> Duration {
         let text = format!(
             "discovery by {source} fails: {why}; the agent keeps trying, and still uses the addresses found earlier"
@@ -104,24 +104,24 @@ impl Failing {
         pauses.next().unwrap_or(interval)
     }
 
-    /// It works (again).
+    /// Records a success, and ends the problem.
     pub(super) fn ended(&mut self, source: &str) {
         self.problems.end(Subject::Discovery, source);
         self.pauses = None;
     }
 }
 
-/// An interval with a tenth more or less, so that nodes started together do not ask together for ever.
+/// Adds up to 10% of jitter to an interval, so that nodes that start together do not keep asking together.
 pub(super) fn jittered(interval: Duration) -> Duration {
     interval.mul_f64(0.9 + 0.2 * fastrand::f64())
 }
 
-/// Addresses for the log.
+/// Formats addresses for the log.
 pub(super) fn listed(addresses: &[Address]) -> String {
     addresses.iter().map(Address::as_str).collect::<Vec<_>>().join(" ")
 }
 
-/// Sorted, each once, not too many; no address is a failure.
+/// Sorts addresses, removes duplicates and limits their number. An empty list is a failure.
 fn tidy(found: Vec<Address>) -> Result<Vec<Address>, String> {
     let found: BTreeSet<_> = found.into_iter().collect();
     if found.is_empty() { Err("no address".into()) } else { Ok(found.into_iter().take(MAX_ADDRESSES).collect()) }

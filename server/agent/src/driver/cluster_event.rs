@@ -1,4 +1,4 @@
-//! What watchers are told, and where in the stream they are.
+//! Events of views and quorum for watchers, and subscriptions to the event stream.
 
 use std::sync::Arc;
 
@@ -11,36 +11,36 @@ use tokio::sync::broadcast;
 
 use super::seen::Seen;
 
-/// Something that happened, as watchers are told.
+/// An event of the cluster, as sent to watchers.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ClusterEvent {
-    /// What happened.
+    /// The content of the event.
     pub what: What,
-    /// The point in history after it.
+    /// The point in history after the event.
     pub seen: Seen,
-    /// The view this node had installed last when it happened.
+    /// The view that this node had installed last at the time of the event.
     pub head: Option<ViewId>,
-    /// When this node saw it.
+    /// Time when this node observed the event.
     pub observed: WallTime,
 }
 
-/// What happened.
+/// The kind and content of an event.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum What {
-    /// A view was installed, or one was learned of.
+    /// This node installed a view, or learned of one.
     View {
         /// The view.
         view: Arc<ViewRecord>,
-        /// Whether this node did not install it, but learned of it.
+        /// Whether this node only learned of the view, and did not install it.
         missed: bool,
     },
     /// This node left its view.
     TransitionStarted {
         /// The view that was left.
         left: Option<ViewId>,
-        /// Who coordinates, as far as known.
+        /// The controller of the transition, if known.
         controller: Option<NodeName>,
-        /// Why.
+        /// The cause of the transition.
         summary: String,
     },
     /// Every member has installed the view.
@@ -54,57 +54,57 @@ pub enum What {
     Quorum(QuorumNews),
 }
 
-/// How quorum stands at this node, as watchers are told.
+/// The status of quorum at this node, as sent to watchers.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct QuorumNews {
-    /// Under which epoch, and for which view, it has quorum.
+    /// The epoch and the view for which this node has quorum.
     pub granted: Option<(Epoch, ViewId)>,
-    /// Why not.
+    /// The reason why this node has no quorum.
     pub lack: Option<Lack>,
 }
 
 /// Why a stream begins where it does.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Reason {
-    /// It has no cursor.
+    /// The stream has no cursor.
     Start,
-    /// It goes on where the cursor was.
+    /// The stream resumes at its cursor.
     Resumed,
     /// The cursor's point is not known here, or no longer.
     Dropped,
 }
 
-/// Where a stream begins.
+/// The state at which a stream begins.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Beginning {
-    /// Why there.
+    /// The reason why the stream begins here.
     pub reason: Reason,
     /// The last installed view at that point.
     pub view: Option<Arc<ViewRecord>>,
-    /// How far the node had come with it.
+    /// The node's state in that view.
     pub state: ViewState,
     /// The point in history.
     pub seen: Seen,
     /// The view this node has installed last.
     pub head: Option<ViewId>,
-    /// How quorum stood.
+    /// The status of quorum at that point.
     pub quorum: QuorumNews,
 }
 
-/// A place in the event stream.
+/// A subscription to the event stream.
 #[derive(Debug)]
 pub struct Subscription {
-    /// Where the stream begins.
+    /// The state at which the stream begins.
     pub beginning: Beginning,
-    /// What the reader has missed since then, in order.
+    /// The events that the reader has missed since then, in order.
     pub backlog: Vec<ClusterEvent>,
-    /// Everything after that.
+    /// All later events.
     pub live: broadcast::Receiver<Arc<ClusterEvent>>,
-    /// Nodes of which something changed.
+    /// Names of the nodes whose status changes.
     pub changes: broadcast::Receiver<NodeName>,
 }
 
-/// Views of the past, as events.
+/// Past views, as events.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Listing {
     /// The events, oldest first.

@@ -1,4 +1,4 @@
-//! Sessions, names and barriers, as those who ask and watch reach them: calls, looks, and news.
+//! The driver's interface to sessions, names and barriers: requests, reads of the state, and subscriptions to changes.
 
 use std::collections::BTreeSet;
 
@@ -15,24 +15,24 @@ use tokio::sync::mpsc;
 
 use crate::audience::{Audience, Interest, Item, Reader, Topic};
 
-/// Most replies to one request: its answer, a grant, and the end of it.
+/// Maximum number of replies to one request: its answer, a grant, and the end of the grant.
 const REPLIES: usize = 4;
 
-/// Up to where the state is committed here.
+/// The position up to which the state is committed at this node.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Committed {
     /// The epoch with which the state began; zero when this node has none.
     pub origin: Epoch,
     /// The revision.
     pub revision: Revision,
-    /// Whether requests are carried out now.
+    /// Whether requests are currently served.
     pub served: bool,
 }
 
-/// The way back to who asks.
+/// Channel for the replies to a caller.
 pub(super) type Line = mpsc::Sender<Reply>;
 
-/// A request under way. Nobody waits for it any more when this is dropped; it may be carried out all the same.
+/// A pending request. Dropping it stops the wait, but the request may still be executed.
 #[derive(Debug)]
 pub struct Call {
     ticket: u64,
@@ -46,7 +46,7 @@ impl Call {
         (line, Self { ticket, replies, forgotten })
     }
 
-    /// The next reply; none after the last, and when the agent stops.
+    /// Returns the next reply; none after the last, and when the agent stops.
     pub async fn next(&mut self) -> Option<Reply> {
         self.replies.recv().await
     }
@@ -54,14 +54,14 @@ impl Call {
 
 impl Drop for Call {
     fn drop(&mut self) {
-        // After the last reply the driver has forgotten it already; or it may be gone, and everything with it.
+        // After the last reply, the driver has already forgotten the call. The driver may also have stopped.
         if !self.replies.is_closed() {
             let _ = self.forgotten.send(self.ticket);
         }
     }
 }
 
-/// What can be looked at, in one step of the driver.
+/// Read access to the node's state, within one step of the driver.
 #[derive(Clone, Copy, Debug)]
 pub struct Access<'a> {
     node: &'a Node,
@@ -81,7 +81,7 @@ impl<'a> Access<'a> {
         Self { node, now, live, database, values }
     }
 
-    /// How many durable values this node has.
+    /// Returns the usage of this node's durable values.
     #[must_use]
     pub fn values(&self) -> Usage {
         self.values
@@ -93,7 +93,7 @@ impl<'a> Access<'a> {
         self.database
     }
 
-    /// The services of this node, and of all where it leads.
+    /// Returns the recovery state: this node's services and, if it leads, those of all nodes.
     #[must_use]
     pub fn recovery(&self) -> &'a Recovery {
         self.node.recovers()
@@ -123,13 +123,13 @@ impl<'a> Access<'a> {
         self.node.member_seats()
     }
 
-    /// Whether this node has copies of the cluster database and the durable values that are kept up to date: it votes.
+    /// Whether this node votes, and so has up-to-date copies of the cluster database and the durable values.
     #[must_use]
     pub fn keeps_database(&self) -> bool {
         self.node.keeps_database()
     }
 
-    /// Returns whether this node has such copies, with or without a vote.
+    /// Returns whether this node has copies of the cluster database and the durable values, with or without a vote.
     #[must_use]
     pub fn has_copy(&self) -> bool {
         self.node.has_copy()
@@ -158,25 +158,25 @@ impl<'a> Access<'a> {
         self.node.judge_departure(self.now, name, kind, unfit)
     }
 
-    /// The time.
+    /// Returns the current time.
     #[must_use]
     pub fn now(&self) -> Now {
         self.now
     }
 
-    /// The state, when this node has one. Where this node leads it may be ahead of what is committed.
+    /// Returns the coordination state, if this node has one. On the leader, it may be ahead of the committed entries.
     #[must_use]
     pub fn state(&self) -> Option<&'a State> {
         self.node.coordinated().map(|(state, _)| state)
     }
 
-    /// How much clients may have, as this agent is configured.
+    /// Returns the coordination limits that this agent is configured with.
     #[must_use]
     pub fn limits(&self) -> &'a Limits {
         self.node.limits()
     }
 
-    /// How long services may run on here after a loss.
+    /// Returns how long services may keep running here after they lose the right to run.
     #[must_use]
     pub fn loss_times(&self) -> LossTimes {
         self.node.loss_times()
@@ -188,31 +188,31 @@ impl<'a> Access<'a> {
         self.node.handover_time()
     }
 
-    /// What changed after this revision, as far as it is committed.
+    /// Returns the committed changes after this revision.
     #[must_use]
     pub fn news_after(&self, origin: Epoch, revision: Revision) -> Option<Vec<News>> {
         self.node.news_after(origin, revision)
     }
 
-    /// What changes from here on, as far as it is committed.
+    /// Subscribes to the changes that are committed from now on.
     #[must_use]
     pub fn watch(&self, interest: Interest) -> Reader<Update> {
         self.live.join(interest)
     }
 
-    /// How long nobody is granted a name, for a former holder may still rely on it.
+    /// Returns how long a name stays reserved, since a former holder may still rely on it.
     #[must_use]
     pub fn reserved(&self, path: &Path) -> Option<Duration> {
         self.node.reserved(self.now, Some(path))
     }
 
-    /// How long nobody is granted any name, for whoever held one before the state was lost may still rely on it.
+    /// Returns how long all names stay reserved after a loss of state, since former holders may still rely on them.
     #[must_use]
     pub fn all_reserved(&self) -> Option<Duration> {
         self.node.reserved(self.now, None)
     }
 
-    /// How long a session still has, as known here.
+    /// Returns the remaining time of a session, as known here.
     #[must_use]
     pub fn left(&self, session: SessionId) -> Option<Duration> {
         self.node.session_left(self.now, session)
@@ -238,13 +238,13 @@ impl Item for Update {
     }
 }
 
-/// Up to where the state of a node is committed.
+/// Returns the position up to which a node's state is committed.
 pub(super) fn committed(node: &Node) -> Committed {
     let Some((state, committed)) = node.coordinated() else { return Committed::default() };
     Committed { origin: state.origin(), revision: state.revision().min(committed), served: node.is_served() }
 }
 
-/// The revision of the access rules in the state of a node.
+/// Returns the revision of the access rules in a node's state.
 pub(super) fn rules_revision(node: &Node) -> u64 {
     node.coordinated().map_or(0, |(state, _)| state.rules_revision())
 }
