@@ -1,6 +1,7 @@
-//! The pure layers of Quorate.
+//! The core of Quorate: membership, quorum, coordination and recovery as pure state machines, without I/O.
 //!
-//! Facts rise as events, orders descend as effects; no layer names one above it, and only [`node`] knows them all:
+//! Events pass up through the layers, and effects pass down. No layer names a higher layer, and only [`node`] knows
+//! them all:
 //!
 //! ```text
 //!   recovery      services and programs, level by level after each change
@@ -12,7 +13,7 @@
 //!   channel       heartbeats, up or down, round-trip time
 //! ```
 //!
-//! A cluster can be a node itself, of a cluster of clusters ([`seat`]).
+//! A cluster can itself be a node of a cluster of clusters ([`seat`]).
 //!
 //! The core never waits, opens, spawns or reads a clock. The crate is `no_std`, and the checks build it for a target
 //! without sockets and without a clock. [`Node::handle`] takes the time and an event, and returns effects. The same

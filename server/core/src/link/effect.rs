@@ -32,7 +32,7 @@ pub enum Effect {
         /// The reason.
         goodbye: Goodbye,
     },
-    /// The link is up: messages flow, beginning with the next.
+    /// The link is up. Messages are delivered from now on.
     Up {
         /// The peer.
         hello: Arc<Hello>,
@@ -41,23 +41,23 @@ pub enum Effect {
     Down {
         /// The peer.
         peer: Identity,
-        /// Why, as seen on each network.
+        /// The causes, for each network.
         losses: Vec<(Option<Network>, Loss)>,
         /// Whether the peer still counts as reached: it is the seat of a site, and continues on another node.
         moved: bool,
     },
-    /// Whether the peer counts as reached has changed.
+    /// The peer started or stopped counting as reached.
     Trusted {
         /// The peer.
         peer: Identity,
-        /// Whether it does.
+        /// Whether the peer counts as reached.
         trusted: bool,
     },
-    /// Answers come on a direct channel, or on none.
+    /// Heartbeat answers resumed on a direct channel, or are overdue on all of them.
     Fresh {
         /// The peer.
         peer: NodeName,
-        /// Whether they do.
+        /// Whether answers arrive in time.
         fresh: bool,
     },
     /// The peer will count as reached at this time, if its channel stays good.
@@ -73,12 +73,12 @@ pub enum Effect {
         peer: Identity,
         /// Session of the peer.
         session: u64,
-        /// Number of the message in it.
+        /// Number of the message in that session.
         seq: u64,
         /// The message.
         payload: Payload,
     },
-    /// Something that is shown of the link changed.
+    /// The visible status of the link changed.
     Changed {
         /// The peer.
         peer: NodeName,

@@ -1,14 +1,14 @@
-//! Links: all channels to one peer, bound into one reliable ordered pipe.
+//! Links: a link combines all channels to one peer into one reliable ordered message stream.
 //!
 //! ```text
 //!   channel up, down, trusted, fresh; frames  -->  Links  -->  link up, down, trusted; messages
 //!   wanted peers, messages to send            -->         -->  frames, relays to open, channels to close
 //! ```
 //!
-//! Both ends number a session each and tell the other (`LinkReset`). The link is up when each has received its own
-//! number back. Messages then use the best channel, and stay numbered in the same session on every channel. So a
-//! failover between networks neither loses, duplicates nor reorders messages, and no other layer notices it. A link
-//! fails only when all its channels have failed.
+//! Each end numbers a session and sends the number to the other end (`LinkReset`). The link is up when each end has
+//! received its own number back. Messages then use the best channel, and stay numbered in the same session on every
+//! channel. So a failover between networks neither loses, duplicates nor reorders messages, and no other layer notices
+//! it. A link fails only when all its channels have failed.
 //!
 //! The seat of a site may continue on another node, which starts a new session with a higher number. The link is then
 //! down for messages, and the layers above repeat them as after any failure. But the peer counts as reached all the while,
@@ -48,7 +48,8 @@ pub struct Links {
 }
 
 impl Links {
-    /// No links yet. `networks` gives the order of preference, and sessions have higher numbers than `last_session`.
+    /// Creates the layer, without links. `networks` gives the order of preference, and sessions have higher numbers
+    /// than `last_session`.
     pub fn new(networks: Vec<Network>, last_session: u64) -> Self {
         Self { links: BTreeMap::new(), wanted: BTreeMap::new(), networks, next_session: last_session }
     }
@@ -63,12 +64,12 @@ impl Links {
         self.wanted = wanted;
     }
 
-    /// Whether a peer is reached over this network; over any, when none is named.
+    /// Whether any peer is reached over this network; over any network, if none is given.
     pub fn reach_over(&self, network: Option<&Network>) -> bool {
         self.links.values().any(|link| link.reaches_over(network))
     }
 
-    /// A channel is up.
+    /// Handles a channel that came up.
     pub fn on_channel_up(
         &mut self,
         now: Instant,
@@ -95,7 +96,7 @@ impl Links {
         out.push(Effect::Changed { peer: name.clone() });
     }
 
-    /// A channel is down.
+    /// Handles the loss of a channel.
     pub fn on_channel_down(&mut self, now: Instant, id: &ChannelId, peer: &NodeName, loss: Loss, out: Out<'_>) {
         if let Some(link) = self.links.get_mut(peer) {
             link.remove_channel(now, id, loss, out);
@@ -103,14 +104,14 @@ impl Links {
         }
     }
 
-    /// No connection to a peer could be had.
+    /// Records that no connection to a peer could be opened.
     pub fn on_unreachable(&mut self, peer: &NodeName, network: Option<Network>, loss: Loss) {
         if let Some(link) = self.links.get_mut(peer) {
             link.note_loss(network, loss);
         }
     }
 
-    /// A channel counts from now on.
+    /// Handles a channel that has become trusted.
     pub fn on_channel_trusted(&mut self, id: &ChannelId, peer: &NodeName, out: Out<'_>) {
         if let Some(link) = self.links.get_mut(peer) {
             link.trust_channel(id, out);
@@ -118,14 +119,14 @@ impl Links {
         }
     }
 
-    /// Answers on a channel are overdue, or come again.
+    /// Records whether answers arrive in time on a channel.
     pub fn on_channel_fresh(&mut self, now: Instant, id: &ChannelId, peer: &NodeName, fresh: bool, out: Out<'_>) {
         if let Some(link) = self.links.get_mut(peer) {
             link.freshen_channel(now, id, fresh, out);
         }
     }
 
-    /// Whether the peer needs the link has changed.
+    /// Records whether the peer needs the link.
     pub fn on_peer_wants(&mut self, now: Instant, peer: &NodeName, wanted: bool) {
         if let Some(link) = self.links.get_mut(peer) {
             link.peer_wants = wanted;
@@ -133,7 +134,7 @@ impl Links {
         }
     }
 
-    /// A frame of the link rows came in.
+    /// Handles a frame of the link layer.
     pub fn on_frame(&mut self, now: Instant, id: &ChannelId, peer: &Identity, frame: Frame, out: Out<'_>) {
         let Some(link) = self.links.get_mut(&peer.name).filter(|link| link.peer() == peer) else { return };
         match frame {
@@ -159,7 +160,7 @@ impl Links {
         false
     }
 
-    /// Acknowledgements, retransmissions, relays and unneeded links. Called once per heartbeat.
+    /// Does the periodic work: acknowledgements, retransmissions, relays and unneeded links. Called once per heartbeat.
     pub fn on_timer(&mut self, now: Instant, out: Out<'_>) {
         for (name, relays) in &self.wanted {
             let Some(link) = self.links.get_mut(name) else { continue };
@@ -178,13 +179,13 @@ impl Links {
         });
     }
 
-    /// A needed peer without any link so far: from here on relays are tried for it.
+    /// Creates a link for a needed peer that has none yet, so that relays are tried for it.
     pub fn expect(&mut self, now: Instant, hello: Arc<Hello>) {
         let name = hello.identity.name.clone();
         self.links.entry(name).or_insert_with(|| Link::new(now, hello));
     }
 
-    /// How many links there are.
+    /// Returns the number of links.
     pub fn count(&self) -> usize {
         self.links.len()
     }
@@ -199,7 +200,7 @@ impl Links {
         self.links.iter()
     }
 
-    /// The figures of the link to a peer, without its channels.
+    /// Returns the status of the link to a peer, without its channels.
     pub fn status(&self, now: Instant, peer: &NodeName) -> Option<LinkStatus> {
         self.links.get(peer).map(|link| link.status(now))
     }

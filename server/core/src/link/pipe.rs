@@ -1,4 +1,4 @@
-//! One link: its channels, its session, its state. [`LinkState`] shows the transitions.
+//! The link to one peer: its channels, its session and its state. [`LinkState`] shows the transitions.
 
 use alloc::{collections::BTreeMap, sync::Arc, vec::Vec};
 
@@ -32,20 +32,20 @@ pub struct Link {
     relay_turn: usize,
     /// Whether a direct channel was stable for long enough, and direct channels have been up without a gap since.
     proven: bool,
-    /// Whether answers come on a direct channel.
+    /// Whether answers arrive in time on a direct channel.
     fresh: bool,
     /// Whether a new session is being agreed on with a seat that has moved.
     moved: bool,
     /// Whether the peer needs the link.
     pub peer_wants: bool,
-    /// Since when one end or both have not needed it.
+    /// Start of the idle time, after which a link that is not needed is closed.
     pub idle_since: Instant,
 }
 
 /// A channel as the link sees it.
 #[derive(Clone, Debug)]
 struct Path {
-    /// 0 is the network preferred; relayed channels come last.
+    /// Rank of the channel: 0 is the preferred network, and relayed channels come last.
     preference: usize,
     network: Option<Network>,
     fresh: bool,
@@ -82,7 +82,7 @@ impl Link {
         &self.hello.identity
     }
 
-    /// How the peer introduced itself last.
+    /// Returns the peer's last handshake message.
     pub fn hello(&self) -> &Arc<Hello> {
         &self.hello
     }
@@ -92,13 +92,13 @@ impl Link {
         self.state
     }
 
-    /// Since when it has been in its state.
+    /// Returns when the link entered its state.
     pub fn since(&self) -> Instant {
         self.since
     }
 
-    /// Whether the peer counts as reached: the link is up, a direct channel has been good for long enough, and one has
-    /// been up ever since.
+    /// Whether the peer counts as reached: the link is up, a direct channel has been good for long enough, and some
+    /// direct channel has been up ever since.
     pub fn trusted(&self) -> bool {
         self.is_reached() && self.proven
     }
@@ -107,13 +107,13 @@ impl Link {
         self.state == LinkState::Up || self.moved
     }
 
-    /// Whether answers come in time, on a channel of its own.
+    /// Whether answers arrive in time on a direct channel.
     #[must_use]
     pub fn is_fresh(&self) -> bool {
         self.fresh
     }
 
-    /// Whether there is a channel over this network; over any, when none is named.
+    /// Whether there is a channel over this network; over any network, if none is given.
     pub(super) fn reaches_over(&self, network: Option<&Network>) -> bool {
         let is_it = |path: &Path| path.network.is_some() && network.is_none_or(|it| path.network.as_ref() == Some(it));
         self.channels.values().any(is_it)
@@ -133,7 +133,7 @@ impl Link {
         losses.into_iter().collect()
     }
 
-    /// A channel could not be had.
+    /// Records that a channel could not be opened.
     pub fn note_loss(&mut self, network: Option<Network>, loss: Loss) {
         let silent = |loss| matches!(loss, Loss::Silent(_) | Loss::Reset | Loss::Left | Loss::Restarted);
         let known = self.losses.get(&network).copied();
@@ -210,7 +210,7 @@ impl Link {
         }
     }
 
-    /// The session is over though channels are up: down for the layer above, and a new session at once.
+    /// Ends the session although channels are up. Reports the link as down, and starts a new session at once.
     pub(super) fn fail(&mut self, now: Instant, loss: Loss, session: u64, out: Out<'_>) {
         let was_trusted = self.trusted();
         self.losses.insert(None, loss);
@@ -218,7 +218,7 @@ impl Link {
         self.open(now, session, out);
     }
 
-    /// The peer has begun a new session. A seat does so when it has moved.
+    /// Handles a new session of the peer. A seat starts a new session when it has moved.
     fn renew(&mut self, now: Instant, session: u64, out: Out<'_>) {
         if self.hello.seat.is_none() {
             return self.fail(now, Loss::Reset, session, out);
@@ -274,7 +274,7 @@ impl Link {
         }
     }
 
-    /// The peer tells its session, and which one of this end it knows.
+    /// Handles a reset, in which the peer names its own session and the session of this end that it knows.
     pub(super) fn on_reset(
         &mut self,
         now: Instant,
@@ -300,7 +300,7 @@ impl Link {
         if self.state == LinkState::Reset {
             self.rise(now, out);
         }
-        // An acknowledgement, not a reset: it tells the peer that its number was heard and asks for no answer.
+        // Send an acknowledgement, not a reset: it confirms the peer's number, and asks for no answer.
         self.send_ack(out);
     }
 
@@ -341,7 +341,7 @@ impl Link {
             return;
         }
         if self.state == LinkState::Reset {
-            // The peer uses this end's number, so it has heard it.
+            // The peer uses this end's session number, so it has received that number.
             self.rise(now, out);
         }
         self.outbox.on_ack(now, ack);
@@ -383,7 +383,7 @@ impl Link {
         }
     }
 
-    /// Asks for a relayed channel when no other is there, one neighbour after the other.
+    /// Requests a relayed channel if there is no other channel. Tries one neighbour after the other.
     pub(super) fn try_relay(&mut self, now: Instant, patience: Duration, relays: &[NodeName], out: Out<'_>) {
         if !self.channels.is_empty() || relays.is_empty() || now.since(self.relay_tried) < patience {
             return;
@@ -394,7 +394,7 @@ impl Link {
         out.push(Effect::OpenRelay { via, peer: self.peer().name.clone() });
     }
 
-    /// Whether a relayed channel is left over though a direct one has been good for a while.
+    /// Whether a relayed channel remains although a direct channel has been good for a while.
     pub(super) fn has_idle_relay(&self, now: Instant, patience: Duration) -> bool {
         let direct =
             |(id, path): (&ChannelId, &Path)| id.relay().is_none() && path.fresh && now.since(path.since) > patience;

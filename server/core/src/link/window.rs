@@ -1,5 +1,5 @@
-//! Numbers, acknowledgements and order: they make a reliable stream of frames that may be lost, duplicated or
-//! reordered.
+//! Sequence numbers, acknowledgements and retransmission: they make a reliable ordered stream out of frames that may be
+//! lost, duplicated or reordered.
 
 use alloc::{
     collections::{BTreeMap, VecDeque},
@@ -11,17 +11,18 @@ use crate::{
     wire::Payload,
 };
 
-/// Most messages sent and not acknowledged; the link fails when there are more (L1).
+/// Maximum number of unacknowledged messages. The link fails when there are more (L1).
 pub const SEND_LIMIT: usize = 4096;
-/// Most messages that are kept while an earlier one is missing. The peer sends later ones again (L1).
+/// Maximum number of messages that are buffered while an earlier message is missing. The peer retransmits later
+/// messages (L1).
 pub const EARLY_LIMIT: usize = 1024;
-/// Most messages that are sent again at once. The first attempt sends one message as a question. The number doubles
-/// whenever exactly these messages were missing (as in the slow start of TCP, RFC 5681), so a busy stream does not
-/// become busier.
+/// Maximum number of messages that are retransmitted at once. The first attempt sends one message as a probe. The
+/// number doubles whenever exactly these messages were missing (as in the slow start of TCP, RFC 5681), so a busy
+/// stream does not become busier.
 const BURST: usize = 256;
-/// Least time to wait for an acknowledgement.
+/// Minimum timeout for an acknowledgement.
 const LEAST_WAIT: Duration = Duration::from_millis(300);
-/// Most time to wait for an acknowledgement.
+/// Maximum timeout for an acknowledgement.
 const MOST_WAIT: Duration = Duration::from_secs(3);
 
 /// The sending end of one session.
@@ -30,11 +31,11 @@ pub struct Outbox {
     waiting: VecDeque<Waiting>,
     last: u64,
     answer: Option<Duration>,
-    /// How many times in a row nothing came of sending again.
+    /// Number of consecutive retransmissions without an acknowledgement.
     vain: u32,
-    /// How many messages are sent again next time.
+    /// Number of messages in the next retransmission.
     burst: usize,
-    /// Messages sent again.
+    /// Total number of retransmitted messages.
     pub retransmitted: u64,
 }
 
@@ -47,7 +48,7 @@ struct Waiting {
 }
 
 impl Outbox {
-    /// Takes in a message and gives it a number; `None` when the queue is full.
+    /// Queues a message and returns its number; `None` when the queue is full.
     pub fn push(&mut self, now: Instant, payload: Payload) -> Option<u64> {
         if self.waiting.len() >= SEND_LIMIT {
             return None;
@@ -57,7 +58,7 @@ impl Outbox {
         Some(self.last)
     }
 
-    /// The peer has everything up to `ack`.
+    /// Handles the peer's acknowledgement of all messages up to `ack`.
     pub fn on_ack(&mut self, now: Instant, ack: u64) {
         while let Some(first) = self.waiting.front()
             && first.seq <= ack
@@ -74,9 +75,9 @@ impl Outbox {
         }
     }
 
-    /// Messages to be sent again because their acknowledgement is overdue, or all with `everything`. Each time in vain
-    /// doubles the wait for the next (Karn and Partridge, "Improving round-trip time estimates in reliable transport
-    /// protocols", 1987).
+    /// Returns the messages to retransmit because their acknowledgement is overdue, or all with `everything`. Each
+    /// unanswered retransmission doubles the timeout (Karn and Partridge, "Improving round-trip time estimates in
+    /// reliable transport protocols", 1987).
     pub fn overdue(&mut self, now: Instant, everything: bool) -> Vec<(u64, Payload)> {
         let wait = (self.answer.unwrap_or_default() * 2).max(LEAST_WAIT) * 2u32.pow(self.vain.min(4));
         let due = self.waiting.front().is_some_and(|first| now.since(first.sent) > wait.min(MOST_WAIT));
@@ -98,7 +99,7 @@ impl Outbox {
         again
     }
 
-    /// How many messages wait for an acknowledgement.
+    /// Returns the number of unacknowledged messages.
     pub fn len(&self) -> usize {
         self.waiting.len()
     }
@@ -114,7 +115,7 @@ impl Outbox {
 pub struct Inbox {
     delivered: u64,
     early: BTreeMap<u64, Payload>,
-    /// Whether the peer should be told how far this end has come.
+    /// Whether an acknowledgement should be sent to the peer.
     pub ack_due: bool,
 }
 
@@ -140,7 +141,7 @@ impl Inbox {
         ready
     }
 
-    /// Everything up to here was delivered.
+    /// Returns the number up to which all messages were delivered.
     pub fn delivered(&self) -> u64 {
         self.delivered
     }

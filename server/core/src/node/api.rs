@@ -1,4 +1,4 @@
-//! Events and effects of a node.
+//! The interface of the core: the events that a node handles, and the effects that it returns.
 
 use alloc::{collections::BTreeSet, string::String, sync::Arc, vec::Vec};
 
@@ -21,7 +21,7 @@ use crate::{
 pub struct Durable {
     /// Highest incarnation ever promised. It rises before anything relies on it (V2).
     pub promised: Incarnation,
-    /// Evictions and their liftings.
+    /// Evictions and readmissions.
     pub evictions: Vec<Eviction>,
     /// The cluster this node has become part of.
     pub cluster: Option<ClusterUid>,
@@ -40,7 +40,7 @@ pub enum Event {
         conn: ConnId,
         /// The listener's network.
         network: Network,
-        /// The source of the address, as text.
+        /// The source address, as text.
         remote: Address,
     },
     /// A dialled connection is open.
@@ -55,11 +55,11 @@ pub enum Event {
         /// Refused or unreachable.
         loss: Loss,
     },
-    /// A connection ended without the node's doing.
+    /// A connection ended, and this node did not close it.
     Closed {
         /// The connection.
         conn: ConnId,
-        /// How it was lost.
+        /// Cause of the loss.
         loss: Loss,
     },
     /// A frame came in.
@@ -69,30 +69,30 @@ pub enum Event {
         /// The frame.
         frame: Frame,
     },
-    /// A timer that was armed is due. Early, late and double ones do no harm.
+    /// An armed timer is due. Early, late and duplicate timer events do no harm.
     Timer(Timer),
-    /// The write with this number is durable, and so are all before it.
+    /// The write with this number is durable, and so are all earlier writes.
     Persisted {
         /// Number of the write.
         number: u64,
     },
-    /// New addresses from a source of discovery. They replace its earlier ones.
+    /// New addresses from a source of discovery. They replace the source's earlier addresses.
     Discovered {
         /// Name of the source.
         source: String,
-        /// All it knows now.
+        /// All current addresses of the source.
         addresses: Vec<Address>,
     },
-    /// These networks of the node have no carrier, or no interface has their address; all others have.
+    /// These networks of the node have no carrier, or no interface has their address. All other networks work.
     Carrier {
-        /// All of them.
+        /// The full set of such networks.
         dead: BTreeSet<Network>,
     },
     /// A caller makes a request.
     Command(Command),
-    /// Something happened in the consensus library.
+    /// A report from the consensus library.
     Consensus(Fact),
-    /// Something happened to an instance's processes.
+    /// A report about an instance's processes.
     Process(ProcessFact),
 }
 
@@ -122,7 +122,7 @@ pub enum Command {
         /// Comes back in the [`Outcome`].
         ticket: u64,
     },
-    /// Something about sessions, names or barriers; answered by [`Effect::Coordinated`].
+    /// A request about sessions, names or barriers; answered by [`Effect::Coordinated`].
     Coordinate {
         /// Comes back with each reply.
         ticket: u64,
@@ -133,12 +133,12 @@ pub enum Command {
     },
     /// The caller has stopped waiting.
     Forget {
-        /// Of the request.
+        /// Ticket of the request.
         ticket: u64,
     },
     /// A participant joins recovery. It receives orders by [`Effect::Call`].
     Join {
-        /// Tells the programs of this node apart.
+        /// Identifies the program on this node.
         id: u64,
         /// Its properties.
         about: About,
@@ -147,7 +147,7 @@ pub enum Command {
     Acknowledge {
         /// The program.
         id: u64,
-        /// The grant by which it was asked.
+        /// The grant under which the order was given.
         epoch: Epoch,
         /// The phase.
         phase: Phase,
@@ -157,7 +157,7 @@ pub enum Command {
         /// The program.
         id: u64,
     },
-    /// Have something done by recovery, here, where it is led; answered by [`Effect::Directed`].
+    /// Give recovery a directive, at the node that leads it; answered by [`Effect::Directed`].
     Direct {
         /// Comes back with the outcome.
         ticket: u64,
@@ -195,32 +195,32 @@ pub enum Command {
 pub enum Outcome {
     /// It is done and durable.
     Done,
-    /// The node is evicted already, or is not.
+    /// The node is already in the requested state: evicted, or not evicted.
     WrongState,
-    /// A node cannot evict itself: it leaves.
+    /// A node cannot evict itself. It must leave instead.
     Myself,
-    /// Too many evictions are kept.
+    /// Too many evictions are stored.
     TooMany,
-    /// This node is moving to a new cluster. The move is done when this is its cluster.
+    /// This node is moving to the new cluster with this uid. The move is done when the node reports this uid.
     Refounded(ClusterUid),
-    /// It is not.
+    /// No new cluster was created, for this reason.
     NotRefounded(NotRefounded),
 }
 
-/// A timer. Its data tells whether it still matters when it is due; none is ever cancelled.
+/// A timer. Timers are never cancelled: the data of a due timer shows whether it still matters.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum Timer {
-    /// Time for heartbeats and everything that goes with them.
+    /// Time for heartbeats and the other periodic work.
     Beat,
-    /// Time at which a channel has been silent for too long, unless it is heard of before.
+    /// The silence timeout of a channel expires, unless an answer arrives first.
     Silence,
-    /// Time to send collected news, and to recompute the map.
+    /// Time to send the collected updates, and to recompute the map.
     Batch,
-    /// Time to look at a transition again; only the token armed last counts.
+    /// Time to check a transition again; only the token armed last counts.
     Transition(u64),
     /// A leaving node has waited long enough.
     Leave,
-    /// Time to look at leases and claims.
+    /// Time to check leases and claims.
     Quorum,
     /// Time to send updates to non-voters.
     Round,
@@ -234,10 +234,10 @@ pub enum Effect {
     Dial {
         /// Number of the connection; even.
         conn: ConnId,
-        /// Where to.
+        /// The address to dial.
         address: Address,
     },
-    /// Send a frame. When the connection's queue is full, close it and say [`Loss::Overflow`].
+    /// Send a frame. When the connection's queue is full, close the connection and report [`Loss::Overflow`].
     Send {
         /// The connection.
         conn: ConnId,
@@ -274,36 +274,36 @@ pub enum Effect {
         /// The result.
         outcome: Outcome,
     },
-    /// Have the consensus library do this.
+    /// Pass this order to the consensus library.
     Consensus(Order),
     /// Serve a request: this node leads the log, or is thought to.
     Serve {
         /// The node that asks.
         from: NodeName,
-        /// Goes back with the answer.
+        /// Number to return with the answer.
         number: u64,
         /// The request.
         body: Vec<u8>,
     },
     /// The leader has answered a request, or will not answer it.
     Answered {
-        /// Of the request.
+        /// Ticket of the request.
         ticket: u64,
         /// The answer.
         answer: Result<Vec<u8>, Unanswered>,
     },
     /// A reply to a request about sessions, names or barriers.
     Coordinated {
-        /// Of the request.
+        /// Ticket of the request.
         ticket: u64,
         /// The reply.
         reply: Reply,
-        /// Whether nothing more follows: the request need not be forgotten.
+        /// Whether this is the last reply. If so, the request need not be forgotten.
         last: bool,
     },
-    /// Deal with an instance's processes.
+    /// Execute an order about an instance's processes.
     Process(ProcessOrder),
-    /// Tell a program that takes part in recovery.
+    /// Send an order to a program that takes part in recovery.
     Call {
         /// The program.
         id: u64,
@@ -312,17 +312,17 @@ pub enum Effect {
     },
     /// The result of a directive.
     Directed {
-        /// Of the directive.
+        /// Ticket of the directive.
         ticket: u64,
-        /// Whether it is followed.
+        /// Whether the directive was accepted.
         outcome: Result<(), NotDirected>,
     },
     /// The cluster uses these features, which this node does not support. The agent must stop.
     Unsupported(Features),
     /// A forced cluster has replaced the cluster of this node. The agent must stop, and not serve its data again (D4).
     Superseded,
-    /// The data folder is older than its node in a cluster with quorum. The agent must stop, and start with a new
-    /// folder.
+    /// The data folder is older than the start of this node that a cluster with quorum knows. The agent must stop, and
+    /// start with a new folder.
     Outdated {
         /// The newest start that is known.
         newest: u64,
@@ -350,24 +350,24 @@ pub enum Publication {
     View {
         /// The view.
         view: Arc<ViewRecord>,
-        /// Whether it was installed here, now. False for all that is learned of earlier views.
+        /// Whether the view was just installed here. False for earlier views that the node only learned of.
         installed: bool,
     },
     /// Every member has installed the view.
     Stable {
         /// The view.
         id: ViewId,
-        /// Time of the second phase; the controller tells it.
+        /// Duration of the second phase, as the controller reports it.
         install: Option<Duration>,
     },
     /// The node gained or lost quorum.
     Quorum {
-        /// Under this epoch, for this view.
+        /// The epoch and the view of the grant; none without quorum.
         granted: Option<(Epoch, ViewId)>,
-        /// Why not.
+        /// The reason why there is no quorum.
         lack: Option<Lack>,
     },
-    /// Sessions, names or barriers changed, for good.
+    /// Committed changes of sessions, names or barriers.
     Coordination(Update),
     /// An instance of this node or the stage of recovery changed.
     Recovery(recovery::News),
@@ -381,7 +381,7 @@ pub enum Publication {
 /// A message for the log file.
 #[derive(Clone, PartialEq, Debug)]
 pub enum Note {
-    /// An unknown node answers at an address that a member once had. It is not let in.
+    /// An unknown node answers at an address that a member once had. It is not admitted.
     Stranger {
         /// The name that it gave.
         peer: NodeName,
@@ -401,9 +401,9 @@ pub enum Note {
         peer: Identity,
         /// Network, or the relaying neighbour.
         path: String,
-        /// How it was lost.
+        /// Cause of the loss.
         loss: Loss,
-        /// How long it must stay good before it counts again.
+        /// How long the channel must stay good before it is trusted again.
         hold: Duration,
     },
     /// A link is up.
@@ -415,14 +415,14 @@ pub enum Note {
     LinkDown {
         /// The peer.
         peer: Identity,
-        /// How it was lost.
+        /// Cause of the loss.
         loss: Loss,
     },
     /// The node refused a peer.
     Refused {
         /// The identity that it sent.
         peer: Option<NodeName>,
-        /// From where.
+        /// The remote address.
         remote: Option<Address>,
         /// The reason.
         reason: Refusal,
@@ -431,27 +431,27 @@ pub enum Note {
     },
     /// A peer refused the node.
     RefusedBy {
-        /// From where, when dialled.
+        /// The remote address, if it was dialled.
         remote: Option<Address>,
         /// The reason.
         reason: Refusal,
         /// The reason as text.
         text: String,
     },
-    /// The node's own timers ran late: it widens its limits.
+    /// The node's own timers ran late, so it extends its timeouts.
     Distrust {
-        /// How late.
+        /// The delay.
         late: Duration,
-        /// 0 to 8; limits are multiplied by one more.
+        /// The score, 0 to 8. Timeouts are multiplied by the score plus one.
         level: u32,
     },
-    /// Answers of a peer take longer than leases allow.
+    /// The round trip to a peer takes longer than leases allow.
     Far {
         /// The peer.
         peer: NodeName,
-        /// How long a round trip takes.
+        /// The round-trip time.
         rtt: Duration,
-        /// How long leases should be.
+        /// The lease length that this peer would need.
         lease: Duration,
     },
     /// The proposed map differs from the view, and is settling.
@@ -466,7 +466,7 @@ pub enum Note {
         /// The reason as text.
         why: String,
     },
-    /// A peer sent something that makes no sense; it was dropped.
+    /// A peer sent an invalid message, which was dropped.
     Nonsense {
         /// The connection.
         conn: ConnId,

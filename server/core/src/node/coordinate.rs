@@ -65,7 +65,7 @@ impl Node {
         }
     }
 
-    /// Whether the grant in force is of the view that all its members have.
+    /// Whether the current view is stable, and the grant in force belongs to it.
     pub(super) fn is_settled(&self) -> bool {
         let (view, state) = self.integration.view();
         let id = view.map(|view| &view.id);
@@ -87,7 +87,7 @@ impl Node {
         members.map(participant).collect()
     }
 
-    /// Sessions, names and barriers as they are here, and up to where that is committed; none before this node has a
+    /// Returns the local state of sessions, names and barriers, and the committed revision; none before this node has a
     /// copy.
     #[must_use]
     pub fn coordinated(&self) -> Option<(&State, Revision)> {
@@ -100,7 +100,7 @@ impl Node {
         self.coordination.news_after(origin, revision)
     }
 
-    /// How long a session still has, as known here.
+    /// Returns the remaining time of a session, as known here.
     #[must_use]
     pub fn session_left(&self, now: Now, session: SessionId) -> Option<Duration> {
         self.coordination.left(now.at, session)
@@ -112,8 +112,8 @@ impl Node {
         self.coordination.reserved(now.at, path)
     }
 
-    /// Whether names are held, each under this token: under which grant, or which is not. None where this node does not
-    /// lead sessions and names, or not for certain.
+    /// Checks that each name is held under its token. Returns the epoch of the grant, or a name that is not held.
+    /// Returns none unless this node certainly leads coordination.
     #[must_use]
     pub fn check_held(&self, now: Now, names: &[(Path, Token)]) -> Option<Result<Epoch, Path>> {
         let (epoch, ..) = self.quorum.granted(now)?;
@@ -121,7 +121,7 @@ impl Node {
         self.coordination.check_held(names).filter(|held| self.quorum.is_primary() && is_current(held))
     }
 
-    /// How much clients may have, as this node is configured.
+    /// Returns the limits for clients, as this node is configured.
     #[must_use]
     pub fn limits(&self) -> &Limits {
         &self.settings.limits

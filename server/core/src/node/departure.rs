@@ -9,14 +9,14 @@ use crate::{
     types::{Duration, Instant, NodeName, Now},
 };
 
-/// How much longer a node stays whose vote is needed until other voters are in force.
+/// Extra time that a leaving node stays while its vote is needed, until other voters are in force.
 const LAST_VOTE: Duration = Duration::from_secs(10);
 
-/// How far the node is on its way out.
+/// Progress of this node's departure.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Departure {
     Staying,
-    /// Other nodes take over its tasks. While services stop, `until` moves on, up to `limit`.
+    /// Other nodes take over this node's tasks. While services stop, `until` is extended, up to `limit`.
     HandingOver {
         until: Instant,
         limit: Instant,
@@ -24,12 +24,12 @@ pub(super) enum Departure {
     Leaving,
 }
 
-/// How a member goes.
+/// The way in which a member departs.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum DepartureKind {
-    /// It hands over its vote first.
+    /// The member hands over its vote first.
     Leave,
-    /// Its vote is missing at once.
+    /// The member's vote is missing at once.
     Eviction,
 }
 
@@ -38,7 +38,7 @@ pub enum DepartureKind {
 pub enum DepartureVerdict {
     /// There is nothing to lose: the node is no member or leaves already, no other member stays, or quorum is lost already.
     Harmless,
-    /// This node has no quorum, so it cannot know what the departure does to nodes that have.
+    /// This node has no quorum, so it cannot know the effect on nodes that have quorum.
     Unknown,
     /// The view or the voters are changing.
     Undecided,
@@ -95,7 +95,7 @@ impl Node {
         self.recovery.patience().unwrap_or_default() + self.quorum.patience()
     }
 
-    /// Leaves once nothing depends on this node, or it has tried for long enough.
+    /// Starts the departure. The node leaves once nothing depends on it, or the handover has timed out.
     pub(super) fn on_leave(&mut self, now: Now, out: &mut Vec<Effect>) {
         if self.departure == Departure::Staying {
             let (until, limit) = (now.at + self.quorum.patience(), now.at + self.handover_time());
@@ -106,7 +106,7 @@ impl Node {
         self.depart(now);
     }
 
-    /// Goes on with the departure when it is time.
+    /// Continues the departure when the handover is done or has timed out.
     pub(super) fn depart(&mut self, now: Now) {
         if let Departure::HandingOver { until, limit } = &mut self.departure
             && self.recovery.patience().is_some()

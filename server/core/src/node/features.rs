@@ -1,4 +1,4 @@
-//! Which features the members support, and which the cluster uses.
+//! Feature negotiation: the features that the members support, and the features that the cluster uses.
 //!
 //! ```text
 //!   cluster database --> voters --reports--> all members --> data folder; the handshake refuses nodes that lack one
@@ -10,7 +10,8 @@ use super::{Effect, Node};
 use crate::types::{Features, NodeName, Profile, SeatAbility};
 
 impl Node {
-    /// A member that lacks a feature in use stops by itself. It joined while the feature started.
+    /// Handles the features in use. A member that lacks one stops by itself. Such a member joined while the feature
+    /// started.
     pub(super) fn on_features_used(&mut self, used: Features, out: &mut Vec<Effect>) {
         self.channels.gate.features_used = used;
         let lacking = used.without(self.settings.profile.features);

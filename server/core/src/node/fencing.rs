@@ -1,4 +1,4 @@
-//! Gives recovery the facts of quorum that fencing and ordered stops need, and records its duties.
+//! Gives recovery the quorum status that fencing and ordered stops need, and records its duties.
 
 use alloc::{collections::BTreeSet, vec::Vec};
 
@@ -9,22 +9,23 @@ use crate::{
     types::{Duration, Features, NodeId, NodeName, Now},
 };
 
-/// Time for a node to join the view after its channel counts.
+/// Time for a node to join the view after its channel is trusted.
 const JOIN_TIME: Duration = Duration::from_secs(3);
 
 impl Node {
-    /// Sets the number that agents share which see the same resources, and the former ids of the data folder. Call it before the first event.
+    /// Sets the machine number and the former ids of the data folder. Agents that see the same resources share this
+    /// number. Call it before the first event.
     pub fn set_machine(&mut self, machine: u64, former_ids: Vec<NodeId>) {
         self.recovery.set_machine(machine, former_ids);
     }
 
-    /// Returns whether the agent of a node answers this one, as a member or not.
+    /// Returns whether the agent of a node answers this agent, as a member or not.
     #[must_use]
     pub fn is_connected(&self, node: &NodeName) -> bool {
         self.channels.is_connected(node)
     }
 
-    /// Does the work of one heartbeat.
+    /// Does the fencing work of one heartbeat.
     pub(super) fn fence(&mut self, now: Now, out: &mut Vec<Effect>) {
         let (conditions, can_record, mut record) = (self.conditions(now), self.quorum.can_record(), None);
         let duties = conditions.duties;
@@ -88,7 +89,7 @@ impl Node {
         } else if !self.quorum.is_primary() || self.recovery.catalog().services.is_empty() {
             return DutySupport::None;
         }
-        // A voter that is away with an earlier release could not return.
+        // An absent voter with an earlier release could not return.
         let is_possible = self.absent_voters(now).is_empty()
             && self.member_features().iter().all(|(_, features)| features.contains(Features::FENCING));
         if is_possible { DutySupport::OnDemand } else { DutySupport::None }

@@ -16,7 +16,7 @@ impl Node {
         self.pending.extend(effects.into_iter().map(Step::Quorum));
     }
 
-    /// The same, with access to the reports of the members.
+    /// Like `quorum`, with access to the reports of the members.
     pub(super) fn told(&mut self, act: impl FnOnce(&mut Quorum, quorum::ReportOf<'_>, &mut Vec<quorum::Effect>)) {
         let mut effects = Vec::new();
         let integration = &self.integration;
@@ -24,8 +24,8 @@ impl Node {
         self.pending.extend(effects.into_iter().map(Step::Quorum));
     }
 
-    /// The cluster database records data of other layers: evictions, the longest session time, finished tasks, and
-    /// instances in maintenance.
+    /// Has the cluster database record the data of other layers: evictions, the longest session time, finished tasks,
+    /// and instances in maintenance.
     pub(super) fn record(&mut self, now: Now) {
         let mut effects = Vec::new();
         if let Some(ttl) = self.coordination.longest_ttl_asked() {
@@ -90,8 +90,8 @@ impl Node {
         }
     }
 
-    /// Whether session time runs here. It does not without quorum, nor while the primary is silent, since no client can
-    /// be heard then.
+    /// Whether the session timers run here. They pause without quorum and while the primary is silent, since no
+    /// keep-alive is accepted then.
     fn time_counts(&self) -> bool {
         let hears = |name: &NodeName| {
             let mine = *name == self.settings.identity.name;
@@ -116,7 +116,8 @@ impl Node {
         if self.granted != granted {
             let lack = if granted.is_none() { self.quorum.status(now).lack } else { None };
             if lack == Some(Lack::Renewing) {
-                // The right continues under the next epoch before it would have ended, or is lost then.
+                // Publish nothing yet: the right either continues under the next epoch before it would have ended, or
+                // is lost at that time.
                 return;
             }
             self.granted = granted.clone();

@@ -1,4 +1,5 @@
-//! Joins the layers: an effect of one becomes an event of the next. Only this module knows them all.
+//! The node, which joins the layers of the core: an effect of one layer becomes an event of the next. Only this module
+//! knows all layers.
 //!
 //! ```text
 //!   Event --> Channels --> Links --> Integration --> Quorum --> Coordination --> Recovery --> Publication
@@ -53,7 +54,8 @@ use crate::{
 
 /// How often the addresses to dial are recomputed if nothing else causes it.
 const RETARGET: Duration = Duration::from_secs(1);
-/// Time after its start in which a node gives way to a forced cluster. A node that has run for longer was not lost, and may be in use.
+/// Time after its start in which a node yields to a forced cluster. A node that has run for longer was not lost, and
+/// may be in use.
 const SUPERSEDED_WITHIN: Duration = Duration::from_secs(60);
 
 /// One node: all pure layers of an agent. One task owns it.
@@ -69,7 +71,7 @@ pub struct Node {
     recovery: Recovery,
     /// The grant and the voters that coordination and recovery know.
     ground: Ground,
-    /// The links that integration needs, and those that integration and quorum need together.
+    /// The links that integration needs, and the links that integration and quorum need together.
     needs: BTreeMap<NodeName, Want>,
     kin: BTreeSet<NodeName>,
     wants: BTreeMap<NodeName, Want>,
@@ -78,7 +80,7 @@ pub struct Node {
     pending: VecDeque<Step>,
     changed: BTreeSet<NodeName>,
     replies: Vec<(u64, u64)>,
-    /// Up to the beginning of which grant recovery was told of names.
+    /// The latest grant up to whose start recovery knows the changes of names.
     named: Epoch,
     /// The observed state of this node's networks.
     sight: Sight,
@@ -86,19 +88,19 @@ pub struct Node {
     granted: Option<(Epoch, ViewId)>,
     /// When the node started.
     start: Instant,
-    /// When something happened here last.
+    /// When the last event was handled.
     handled: Instant,
-    /// Whether the time of sessions runs here.
+    /// Whether the session timers run here.
     counts: bool,
-    /// Since when the cluster has not worked here.
+    /// Since when this node has lacked quorum or working coordination.
     idle: Option<Instant>,
     durable: u64,
     retargeted: Instant,
-    /// What this seat continues with.
+    /// The stored state from which this seat resumes.
     saved: Option<Saved>,
 }
 
-/// An effect of a layer, on its way to its neighbour.
+/// An effect of a layer, queued for the adjacent layer.
 #[derive(Clone, Debug)]
 enum Step {
     Channel(channel::Effect),
@@ -204,7 +206,8 @@ impl Node {
                 out.push(Effect::Arm { timer: Timer::Beat, at: now.at + self.settings.heartbeat });
                 let coming = self.quorum.coming();
                 self.quorum.note_held(coming.is_some_and(|coming| self.coordination.is_held_by(&coming)));
-                // News about leases are sent as heartbeats, so these need not be sent again.
+                // Quorum runs before the channels: lease updates are sent as heartbeats, which then need not be sent
+                // again.
                 self.told(|quorum, told, out| quorum.on_timer(now, told, out));
                 self.fence(now, out);
                 self.record(now);
@@ -215,7 +218,7 @@ impl Node {
                 self.channel(|channels, out| channels.on_timer(now.at, out));
                 self.link(|links, out| links.on_timer(now.at, out));
                 self.integration(|integration, out| integration.on_timer(now, out));
-                // A grant for a minority can get into the log while the majority goes on with its state (S2).
+                // A grant for a minority can get into the log while the majority continues with its state (S2).
                 let settled = self.is_settled() && self.quorum.granted(now).is_some();
                 self.coordination(|coordination, out| coordination.on_timer(now.at, settled, out));
                 self.note_right(now);
@@ -403,7 +406,7 @@ impl Node {
             channel::Effect::RefusedBy { remote, reason, text } => {
                 out.push(Effect::Note(Note::RefusedBy { remote, reason, text }));
             }
-            // A node with quorum is up to date, and so are the members that share it.
+            // A node with quorum is up to date, and so are the members that share its quorum.
             channel::Effect::Outdated { newest } if self.quorum.granted(now).is_none() => {
                 out.push(Effect::Outdated { newest });
             }
@@ -546,7 +549,7 @@ impl Node {
         }
     }
 
-    /// A view was installed: its members own their names, and lost members are searched for.
+    /// Handles an installed view: its members own their names, and lost members are searched for.
     fn on_view(&mut self, now: Instant, view: &Arc<ViewRecord>) {
         let before = self.channels.gate.enter(view);
         let before = before.iter().flat_map(|before| &before.members).map(|member| &member.identity.name);
@@ -566,7 +569,7 @@ impl Node {
         self.retarget(now);
     }
 
-    /// The newest known report of a node, by its boot and its number. All members eventually have the same ones.
+    /// Returns the boot and the number of a node's newest known report. All members eventually have the same reports.
     #[must_use]
     pub fn newest_report(&self, name: &NodeName) -> Option<(u64, u64)> {
         self.integration.report(name).map(|report| (report.origin.boot.count, report.number))

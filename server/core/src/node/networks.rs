@@ -8,8 +8,8 @@ use alloc::{
 use super::{Effect, Node};
 use crate::types::{Duration, Instant, Network, Networks, Now, Reach};
 
-/// How long others are reached, but not over a network, before it counts as cut off: after both ends of a link have
-/// started, the channels come up one after the other.
+/// Time for which a network may reach no peer while other networks do, before it counts as cut off. After both ends of
+/// a link have started, the channels come up one after the other.
 const PATIENCE: Duration = Duration::from_millis(500);
 
 /// The observed state of this node's networks.
@@ -22,7 +22,8 @@ pub(super) struct Sight {
 }
 
 impl Sight {
-    /// The state of each of these networks. `reaches` tells whether a peer is reached over one network, or over any.
+    /// Returns the state of each of these networks. `reaches` says whether a peer is reached over one network, or over
+    /// any.
     fn look<'a>(
         &mut self,
         now: Instant,
@@ -46,13 +47,13 @@ impl Sight {
 }
 
 impl Node {
-    /// The agent says which networks have no carrier.
+    /// Handles the agent's report of the networks without a carrier.
     pub(super) fn on_carrier(&mut self, now: Now, dead: BTreeSet<Network>, out: &mut Vec<Effect>) {
         self.sight.dead = dead;
         self.note_networks(now, out);
     }
 
-    /// Tells recovery the state of the networks.
+    /// Passes the state of the networks to recovery.
     pub(super) fn note_networks(&mut self, now: Now, out: &mut Vec<Effect>) {
         let networks = self.settings.endpoints.iter().map(|(network, _)| network);
         let networks = self.sight.look(now.at, networks, |network| self.links.reach_over(network));

@@ -1,4 +1,5 @@
-//! Whether the data of this node is current (C3), and whether the cluster can rely on the node again after its start (C5).
+//! Readiness of a node: whether its data is current (C3), and whether the cluster can rely on it again after its start
+//! (C5).
 
 use super::{Departure, Node};
 use crate::{
@@ -11,8 +12,8 @@ use crate::{
 const GRACE: Duration = Duration::from_millis(500);
 /// Age at which a voter's copy of the database is no longer current.
 const MAX_LAG: Duration = Duration::from_secs(2);
-/// How long a node waits for silent seeds, or for direct links to the voters. It cannot tell a network that is late from machines that
-/// do not exist yet, or from a path that was broken before.
+/// How long a node waits for silent seeds, or for direct links to the voters. It cannot distinguish a late network from
+/// machines that do not exist yet, or from a path that was broken before.
 const SEARCH: Duration = Duration::from_secs(30);
 
 /// The reason why the data of a node may be out of date.
@@ -35,7 +36,7 @@ pub enum StaleReason {
 /// The reason why it is not safe yet to stop another node.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum NotReady {
-    /// The node leaves.
+    /// The node is leaving.
     #[error("the node is leaving the cluster")]
     Leaving,
     /// The node has had no view.
@@ -57,9 +58,10 @@ pub enum NotReady {
 pub struct Readiness {
     /// Why the data of the node may be out of date; none while it is current.
     pub stale: Option<StaleReason>,
-    /// Why the node is not ready; none while it is. A node whose cluster was never formed is ready, so that the next one starts.
+    /// Why the node is not ready; none while it is. A node whose cluster was never formed is ready, so that the next
+    /// node starts.
     pub not_ready: Option<NotReady>,
-    /// Whether the node is in a minority or in no cluster. Unlike a change of leader, that lasts.
+    /// Whether the node is in a minority or in no cluster. Unlike a change of leader, this state lasts.
     pub is_cut_off: bool,
 }
 
@@ -93,7 +95,7 @@ pub(super) struct Progress {
     is_cut_off: bool,
     /// When the node had its first view.
     first_view_at: Option<Instant>,
-    /// Whether the node has stopped to wait for its seeds.
+    /// Whether the node has stopped waiting for its seeds.
     has_searched: bool,
     /// Whether a report names a cluster, in the reports of `reports_version`.
     is_cluster_reported: bool,
@@ -103,9 +105,9 @@ pub(super) struct Progress {
 /// The age of this node's copy of the log.
 #[derive(Clone, Debug, Default)]
 struct Replication {
-    /// An index that others had applied at that time, and that this node lacks.
+    /// An index that this node lacks, and the time at which others had applied it.
     target: Option<(u64, Instant)>,
-    /// This node has all that others had applied at that time.
+    /// This node has all entries that others had applied at this time.
     complete_at: Instant,
 }
 
@@ -127,7 +129,7 @@ impl Replication {
 }
 
 impl Progress {
-    /// Takes the present lag, and returns it unless the data was current a moment ago.
+    /// Returns the current lag, unless the data was current a moment ago.
     fn stale(&mut self, now: Instant, lag: Option<StaleReason>) -> Option<StaleReason> {
         if lag.is_none() {
             self.current_at = Some(now);
@@ -137,7 +139,8 @@ impl Progress {
 }
 
 impl Node {
-    /// Updates what readiness depends on. Call it at each heartbeat, with the index of the last log entry that this node has applied.
+    /// Updates the observations that readiness depends on. Call it at each heartbeat, with the index of the last log
+    /// entry that this node has applied.
     pub fn note_progress(&mut self, now: Now, index: u64) {
         self.channels.applied = index;
         let highest = if self.quorum.votes() { self.channels.highest_applied() } else { 0 };
@@ -148,7 +151,8 @@ impl Node {
             && matches!(self.quorum.status(now).lack, Some(Lack::Minority { .. } | Lack::Unformed { .. }));
     }
 
-    /// Whether this node has got a vote, and its own copy of the database is still older than what it has read from the leader.
+    /// Whether this node has become a voter, and its own copy of the database is still older than the data that it has
+    /// read from the leader.
     #[must_use]
     pub fn is_catching_up(&self) -> bool {
         self.quorum.votes() && self.progress.non_voter_at.is_some()
@@ -182,7 +186,7 @@ impl Node {
         Readiness { stale, not_ready, is_cut_off: stale.is_some() && self.progress.is_cut_off }
     }
 
-    /// A node with a new disk learns from the reports of others that there is a cluster.
+    /// Whether the report of any node names a cluster. This is how a node with a new disk learns that a cluster exists.
     fn is_cluster_reported(&mut self) -> bool {
         let version = self.integration.reports_version();
         if self.progress.reports_version.replace(version) != Some(version) {
@@ -209,7 +213,8 @@ impl Node {
         (!self.coordination.is_served() || self.coordination.state().is_none()).then_some(StaleReason::Coordination)
     }
 
-    /// Nodes that expect no quorum have only their view, which is current unless they are alone in it.
+    /// Returns the lag of a node without a formed cluster. A node that expects no quorum has only its view, which is
+    /// current unless the node is alone in it.
     fn lag_without_quorum(&self) -> Option<StaleReason> {
         let has_peers = self.integration.view().0.is_some_and(|view| view.members.len() > 1);
         (self.settings.profile.bootstrap_expect > 0 || !has_peers).then_some(StaleReason::NotJoined)
@@ -224,7 +229,8 @@ impl Node {
         })
     }
 
-    /// Whether this node, if it votes, has a direct link to each other voter of the view. The node that relays may be the next to stop.
+    /// Whether this node, if it votes, has a direct link to each other voter of the view. A relay is not enough, since
+    /// the relaying node may be the next to stop.
     fn reaches_voters(&self) -> bool {
         self.kin.iter().all(|voter| self.integration.is_trusted(voter))
     }

@@ -53,7 +53,7 @@ impl Node {
         }
     }
 
-    /// Tells recovery until when this node may act.
+    /// Passes to recovery the time until which this node may act.
     pub(super) fn note_right(&mut self, now: Now) {
         let right = self.right(now);
         self.recovery.on_right(right);
@@ -63,7 +63,7 @@ impl Node {
         self.quorum.granted(now).map(|(epoch, _, left)| (epoch, now.at + left))
     }
 
-    /// Tells recovery when more is known of names.
+    /// Notifies recovery when the changes of names are known up to a later grant.
     pub(super) fn note_names(&mut self, now: Now, out: &mut Vec<Effect>) {
         let named = self.coordination.told_of();
         if self.named != named {
@@ -73,7 +73,7 @@ impl Node {
         }
     }
 
-    /// Tells recovery what its session has: an earlier seat may have asked for more than this one.
+    /// Passes the names of its session to recovery. An earlier seat may have requested more names than this seat.
     pub(super) fn note_holdings(&mut self) {
         let state = self.coordination.state();
         if let Some(holdings) = state.and_then(|(state, _)| state.holdings(&self.settings.identity)) {
@@ -81,7 +81,7 @@ impl Node {
         }
     }
 
-    /// Tells recovery which tickets the cluster has, if this node leads it and knows that.
+    /// Passes the cluster's tickets to recovery, if this node is the primary and coordination is served.
     pub(super) fn note_tickets(&mut self, now: Now, out: &mut Vec<Effect>) {
         if !self.coordination.is_served() || !self.quorum.is_primary() {
             return;
@@ -106,18 +106,18 @@ impl Node {
             state.names_from(&prefix).next().is_some_and(|(path, _)| path.as_str().starts_with(&prefix))
         };
         let mut survey = self.recovery.survey(now.at, has_name)?;
-        // Recovery hears of a name only with the next step.
+        // Recovery learns of a name only with the next step.
         let tickets = state.names_from(TICKETS).map_while(|(path, _)| path.as_str().strip_prefix(TICKETS));
         survey.in_use.extend(tickets.filter_map(|name| ServiceName::new(name).ok()));
         Some(survey)
     }
 
-    /// Sets the state of its site before a seat starts, so that its first report has one.
+    /// Sets the state of a seat's site before the seat starts, so that its first report contains the state.
     pub fn set_site_state(&mut self, state: SiteState) {
         self.recovery.set_site_state(state);
     }
 
-    /// Tells recovery which names are reserved for former holders.
+    /// Passes the names that are reserved for former holders to recovery.
     pub(super) fn note_reserved(&mut self) {
         let state = self.coordination.state();
         let name = |path: &Path| state.and_then(|(state, _)| state.name(path.as_str()));
@@ -172,7 +172,8 @@ impl Node {
         self.recovery.without_quorum(question, &alloc::format!("no quorum with {left} of {} voters", voters.len()))
     }
 
-    /// Services and programs as they are here, and, where this node leads, everywhere.
+    /// Returns the recovery layer. It knows the services and programs of this node, and of all nodes if this node
+    /// leads.
     #[must_use]
     pub fn recovers(&self) -> &Recovery {
         &self.recovery

@@ -1,4 +1,4 @@
-//! A node that is the seat of a site: what the site stores of it.
+//! Saves and restores the state of a node that is the seat of a site. The site stores this state.
 
 use alloc::{collections::BTreeMap, vec::Vec};
 
@@ -11,7 +11,7 @@ use crate::{
     types::{Address, Epoch, NodeName, Now},
 };
 
-/// What the site has stored of a seat, until the node starts.
+/// The stored state of a seat, held until the node starts.
 #[derive(Clone, Debug)]
 pub(super) struct Saved {
     views: SavedViews,
@@ -20,8 +20,8 @@ pub(super) struct Saved {
 }
 
 impl Node {
-    /// A seat that continues with what its site has stored. `settings` must name it as a seat, and the identity is the same
-    /// for all seats of a site.
+    /// Creates a seat from the state that its site has stored. `settings` must name it as a seat, and the identity is
+    /// the same for all seats of a site.
     ///
     /// # Errors
     /// [`SettingsError`] when a setting is out of range.
@@ -33,7 +33,7 @@ impl Node {
         Ok(node)
     }
 
-    /// The seat starts with what its site has stored. The members of its view are looked for at once.
+    /// Starts the seat from its stored state. The members of its view are searched for at once.
     pub(super) fn continue_seat(&mut self, now: Now, out: &mut Vec<Effect>) {
         let Some(Saved { views, log, peers }) = self.saved.take() else { return };
         self.integration(|integration, out| integration.resume(now, views, out));
@@ -47,25 +47,25 @@ impl Node {
         self.retarget(now.at);
     }
 
-    /// The grant under which this node never acts again, and its view.
+    /// Returns the latest grant under which this node never acts again, and the node's view.
     #[must_use]
     pub fn commitment(&self) -> (Epoch, ViewMark) {
         (self.quorum.halted(), self.integration.view_mark())
     }
 
-    /// Whether the log of sessions, names and barriers is not the one that is stored.
+    /// Whether the coordination log differs from the stored log.
     #[must_use]
     pub fn log_differs(&self, stored: Option<&LogMark>) -> bool {
         self.coordination.differs(stored)
     }
 
-    /// Changes with each report of a node.
+    /// Returns a version that changes with each report of a node.
     #[must_use]
     pub fn heard(&self) -> u64 {
         self.integration.reports_version()
     }
 
-    /// Where the other members of the view can be reached.
+    /// Returns the addresses of the other members of the view.
     #[must_use]
     pub fn peers(&self) -> BTreeMap<NodeName, Vec<Address>> {
         let (view, _) = self.integration.view();
@@ -84,7 +84,7 @@ impl Node {
         self.integration.save()
     }
 
-    /// What has to be stored of the log of sessions, names and barriers, when this much of it is.
+    /// Returns the change that brings the stored coordination log up to date.
     #[must_use]
     pub fn log_change(&self, now: Now, stored: Option<LogMark>) -> LogChange {
         self.coordination.change_since(now.at, stored)

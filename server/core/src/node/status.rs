@@ -10,7 +10,7 @@ use crate::{
 };
 
 impl Node {
-    /// The view and how far the node has come with it.
+    /// Returns the view and its state at this node.
     #[must_use]
     pub fn view(&self) -> ViewStatus {
         let (view, state) = self.integration.view();
@@ -30,7 +30,7 @@ impl Node {
         nodes
     }
 
-    /// One node.
+    /// Returns the status of one node.
     #[must_use]
     pub fn node(&self, now: Now, name: &NodeName) -> Option<NodeStatus> {
         let report = self.integration.report(name);
@@ -95,13 +95,14 @@ impl Node {
         self.integration.history()
     }
 
-    /// Under which epoch, and for which view, the node has quorum now, and for how long surely.
+    /// Returns the epoch and the view under which this node has quorum now, and the guaranteed remaining time.
     #[must_use]
     pub fn granted(&self, now: Now) -> Option<(Epoch, &ViewId, Duration)> {
         self.quorum.granted(now)
     }
 
-    /// The grant of which this node is the primary, and for how long surely. No other node is the primary of one meanwhile.
+    /// Returns the epoch of which this node is the primary, and the guaranteed remaining time. No other node is a
+    /// primary during that time.
     #[must_use]
     pub fn reign(&self, now: Now) -> Option<(Epoch, Duration)> {
         let (epoch, _, left) = self.quorum.granted(now).filter(|_| self.quorum.is_primary())?;
@@ -114,7 +115,7 @@ impl Node {
         self.quorum.last_primary() == Some(&self.settings.identity)
     }
 
-    /// The voters on whose majorities its right rests: two sets while they change.
+    /// Returns the voter sets whose majorities this node's lease needs: two sets while the voters change.
     #[must_use]
     pub fn rests_on(&self) -> Option<&Configs> {
         self.quorum.rests_on()
@@ -138,7 +139,7 @@ impl Node {
         self.quorum.has_copy()
     }
 
-    /// Which cluster this node has become part of.
+    /// Returns the uid of the cluster that this node has joined.
     #[must_use]
     pub fn cluster(&self) -> Option<ClusterUid> {
         self.quorum.cluster()
@@ -152,7 +153,7 @@ impl Node {
         self.quorum.may_refound(now).map(drop)
     }
 
-    /// How long services may run on here after a loss.
+    /// Returns how long services may keep running here after a loss.
     #[must_use]
     pub fn loss_times(&self) -> LossTimes {
         self.settings.loss_times()
@@ -195,7 +196,7 @@ impl Node {
         self.quorum.voters()
     }
 
-    /// How far the node distrusts its own timers, 0 to 8.
+    /// Returns the score for this node's distrust of its timers, 0 to 8.
     #[must_use]
     pub fn distrust(&self) -> u32 {
         self.channels.distrust()

@@ -1,4 +1,4 @@
-//! Whether this node needs its peers urgently, because the cluster does not work without them.
+//! Decides whether this node needs its peers urgently, because the cluster does not work without them.
 
 use super::Node;
 use crate::{
@@ -6,14 +6,14 @@ use crate::{
     types::{Duration, Now},
 };
 
-/// How long quorum may be away before peers are needed urgently. Where a majority is left, it is back sooner: a peer
-/// that comes and goes does not come in because its own loss cost the others quorum for a moment (V6).
+/// How long quorum may be missing before peers are needed urgently. A remaining majority regains quorum sooner. So a
+/// flapping peer is not readmitted just because its own loss cost the others quorum for a moment (V6).
 const PATIENCE: Duration = Duration::from_secs(2);
 
 impl Node {
-    /// Tells the lower layers when the cluster has not worked here for a while, and when it works again (Q5). It works
-    /// when there is quorum and coordination has its state: a majority that lost the state needs the nodes that have
-    /// it. Nodes that cannot get quorum stay patient.
+    /// Notifies the lower layers when the cluster has not worked here for a while, and when it works again (Q5). The
+    /// cluster works when there is quorum and coordination has its state: a majority that lost the state needs the
+    /// nodes that have it. Nodes that cannot get quorum never become urgent.
     pub(super) fn note_urgency(&mut self, now: Now) {
         let expected = self.quorum.cluster().is_some() || self.settings.profile.bootstrap_expect > 0;
         let works = self.quorum.granted(now).is_some() && self.coordination.is_served();

@@ -1,4 +1,4 @@
-//! Which links are needed, and which addresses to be connected to for that.
+//! Determines the links that the node needs, and the addresses to dial for them.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
@@ -14,17 +14,17 @@ use crate::{
 };
 
 impl Node {
-    /// Takes the members that had these addresses last, before this node started. Call it before the first event.
+    /// Sets the members that had these addresses last, before this node started. Call it before the first event.
     pub fn set_former_owners(&mut self, owners: BTreeMap<Address, NodeName>) {
         self.discovery.set_former_owners(owners);
     }
 
-    /// Takes the starts of members that this node saw before it started. Call it before the first event.
+    /// Sets the starts of members that this node saw before it started. Call it before the first event.
     pub fn set_known_starts(&mut self, starts: impl IntoIterator<Item = crate::types::Identity>) {
         self.channels.gate.stored_starts = starts.into_iter().map(|start| (start.id, start.boot)).collect();
     }
 
-    /// The links that integration and quorum need, and the link to the primary.
+    /// Requests the links that integration and quorum need, and the link to the primary.
     pub(super) fn want(&mut self, now: Instant) {
         let mut wants = self.needs.clone();
         let leader = self.quorum.grant().map(|grant| &grant.primary.name);
@@ -55,7 +55,7 @@ impl Node {
         self.retarget(now);
     }
 
-    /// The introduction of a peer that is known only from reports.
+    /// Builds a hello for a peer that is known only from reports.
     pub(super) fn hello_of(&self, want: &Want) -> Hello {
         Hello {
             min_version: MIN_VERSION,
@@ -71,7 +71,7 @@ impl Node {
         }
     }
 
-    /// No connection to a peer could be had: known to the link, and to the layer that reports it.
+    /// Reports to the link and to integration that no connection to a peer could be opened.
     pub(super) fn on_unreachable(&mut self, owner: &NodeName, address: &Address, loss: Loss) {
         let Some(link) = self.links.get(owner) else { return };
         let identity = link.peer().clone();
@@ -107,13 +107,13 @@ impl Node {
         for (name, want) in &self.wants {
             targets.extend(want.endpoints.iter().map(|(_, address)| (address.clone(), Some(name.clone()))));
         }
-        // Without a cluster uid, nothing tells the former members from strangers.
+        // Without a cluster uid, nothing distinguishes the former members from strangers.
         let is_configured = |address: &&Address| self.discovery.is_configured(address, self.quorum.cluster().is_none());
         let member_at = |address: &Address| {
             let wanted = targets.get(address).and_then(Option::as_ref).filter(|name| self.wants.contains_key(*name));
             (address.clone(), wanted.or_else(|| self.discovery.lost_at(address)).cloned())
         };
-        // A seed stays when it is no target any more: a handshake with it may be under way.
+        // A seed stays listed when it is no longer a target: a handshake with it may be under way.
         let dialled = targets.keys().chain(self.channels.gate.seeds.keys());
         self.channels.gate.seeds = dialled.filter(is_configured).map(member_at).collect();
         self.channels.gate.wanted = self.wants.values().map(|want| want.identity.id).collect();

@@ -1,5 +1,5 @@
-//! How a grant comes about. The leader of the log has the grant recorded, checks that all members answer and that
-//! nobody outside the view can act under an earlier one, and then lets all members switch (`switch`). Until then the
+//! Obtains a new grant of quorum. The leader of the log has the grant recorded, checks that all members answer and that
+//! nobody outside the view can act under an earlier grant, and then lets all members switch (`switch`). Until then the
 //! members keep quorum under the earlier grant.
 //!
 //! ```text
@@ -34,15 +34,15 @@ const REGROUPING: Duration = Duration::from_millis(600);
 #[derive(Clone, Hash, Debug)]
 pub struct OwnGrant {
     pub grant: Grant,
-    /// Whether a majority has supported it: from then on it is in force.
+    /// Whether a majority has supported the grant, which puts it in force.
     pub in_force: bool,
-    /// A member knows of a higher epoch: only one under a higher one will do.
+    /// Whether a member knows of a higher epoch, so that a new grant with a still higher epoch is needed.
     pub outbid: bool,
-    /// Since when no node outside its view could act.
+    /// Time since which no node outside the grant's view could act.
     pub alone: Instant,
 }
 
-/// A grant that this node strives for.
+/// An attempt of this node to obtain a grant.
 #[derive(Clone, Hash, Debug)]
 pub struct Bid {
     view: ViewId,
@@ -51,13 +51,13 @@ pub struct Bid {
 
 #[derive(Clone, Hash, Debug)]
 enum Stage {
-    /// It came to nothing: not again before this.
+    /// The attempt failed. The next attempt does not start before this time.
     Resting(Instant),
-    /// Its grant is on the way into the log.
+    /// The grant is being written to the log.
     Recording(u64),
     /// The members report how long nodes outside the view may act on their leases and votes.
     Accounting(Account),
-    /// All were asked to go over to it, at this time.
+    /// All members were asked to switch to this epoch, at this time.
     Switching(Epoch, Instant),
 }
 
@@ -67,7 +67,7 @@ struct Account {
     since: Instant,
     /// Members without an answer.
     missing: BTreeSet<NodeName>,
-    /// When the last one did.
+    /// When the last answer arrived.
     answered: Instant,
     /// Until when a node outside the view may act.
     until: Instant,
@@ -82,7 +82,7 @@ impl Account {
 }
 
 impl Bid {
-    /// When it continues without an event.
+    /// Returns when the attempt continues without an event.
     pub fn due(&self) -> Option<Instant> {
         match &self.stage {
             Stage::Resting(until) => Some(*until),
@@ -93,7 +93,7 @@ impl Bid {
 }
 
 impl Quorum {
-    /// The lease has expired, so this node is not the primary any more.
+    /// Ends this node's own grant if its lease has expired. The node is then no longer the primary.
     pub(super) fn lapse(&mut self, now: Now) {
         let over = |own: &OwnGrant| own.in_force && self.right.held(now.at).is_none();
         if self.own_grant.as_ref().is_some_and(over) {
@@ -101,14 +101,14 @@ impl Quorum {
         }
     }
 
-    /// This node is no longer the primary, and stops acting under its grant.
+    /// Ends this node's own grant. The node is no longer the primary, and stops acting under the grant.
     pub(super) fn end_own_grant(&mut self) {
         if let Some(own) = self.own_grant.take() {
             self.right.halt(own.grant.epoch);
         }
     }
 
-    /// Notes how the present view stands, before another one replaces it.
+    /// Records whether the current view is a minority or has the grant, before another view replaces it.
     pub(super) fn note_outage(&mut self, now: Now) {
         let Some(view) = &self.view else { return };
         // A grant for a minority can get into the log, but never into force.
@@ -119,7 +119,7 @@ impl Quorum {
         }
     }
 
-    /// Strives for a grant of the present view, if that is this node's to do.
+    /// Tries to obtain a grant for the current view, if this node leads the log.
     pub(super) fn seek_grant(&mut self, now: Now, out: Out<'_>) {
         let Some(view) = self.stable.and_then(|_| self.view.clone()).filter(|_| !self.leaving) else { return };
         if !self.state.leading {
@@ -171,7 +171,7 @@ impl Quorum {
         out.push(Effect::Consensus(Order::Propose { number, change }));
     }
 
-    /// A proposal came to an end.
+    /// Handles the result of a proposal.
     pub(super) fn on_done(&mut self, now: Now, number: u64, applied: Option<Applied>, out: Out<'_>) {
         self.recorded.on_done(number, applied.as_ref());
         if self.electorate.on_done(now.at, number) || self.on_recorded(now, number, applied.as_ref()) {
@@ -211,20 +211,20 @@ impl Quorum {
             && known == view
             && account.missing.remove(from)
         {
-            // The other's clock may be the faster one.
+            // The other node's clock may be the faster one.
             account.until = account.until.max(now.at + left + left / 49);
             account.answered = now.at;
         }
     }
 
-    /// Repeats the question to members without an answer. It may be lost.
+    /// Repeats the question to members without an answer, since it may be lost.
     pub(super) fn repeat(&self, out: Out<'_>) {
         if let Some(Bid { view, stage: Stage::Accounting(account) }) = &self.bid {
             out.extend(account.missing.iter().map(|name| say(name, Word::Account { view: view.clone() })));
         }
     }
 
-    /// A member no longer acts under grants up to this epoch, so this node needs a higher one.
+    /// Handles a member that no longer acts under grants up to this epoch. This node then needs a higher epoch.
     pub(super) fn on_outdated(&mut self, now: Now, epoch: Epoch) {
         if let Some(Bid { stage: stage @ Stage::Switching(..), .. }) = &mut self.bid
             && matches!(stage, Stage::Switching(own, _) if *own <= epoch)
@@ -236,7 +236,7 @@ impl Quorum {
         }
     }
 
-    /// This node's grant begins.
+    /// Starts this node's own grant.
     pub(super) fn begin_own_grant(&mut self, grant: Grant, alone: Instant) {
         self.bid = None;
         // A seat may continue a grant from before a restore.
@@ -244,7 +244,7 @@ impl Quorum {
         self.own_grant = Some(OwnGrant { grant, in_force: false, outbid, alone });
     }
 
-    /// Announces the own grant to all members as soon as a majority supports it.
+    /// Announces this node's own grant to all members as soon as a majority supports it.
     pub(super) fn proclaim(&mut self, now: Now, out: Out<'_>) {
         let (Some(own), Some(cluster)) = (&mut self.own_grant, self.cluster) else { return };
         if own.in_force || self.right.held(now.at).is_none() {
@@ -258,7 +258,7 @@ impl Quorum {
         out.extend(self.others().map(|peer| say(&peer.name, Word::Granted { grant: grant.clone(), cluster })));
     }
 
-    /// The primary tells that its grant is in force.
+    /// Handles the primary's announcement that its grant is in force.
     pub(super) fn on_granted(&mut self, grant: &Grant, cluster: ClusterUid, out: Out<'_>) {
         let views = [&self.view, &self.earlier].into_iter().flatten();
         let view = views.into_iter().find(|view| view.id == grant.view && view.contains(&grant.primary)).cloned();

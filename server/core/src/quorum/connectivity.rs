@@ -1,8 +1,9 @@
-//! Which voters can still form a view when other members are gone. Two voters without a direct link need a member that relays.
+//! Determines which voters can still form a view when other members are gone. Two voters without a direct link need a
+//! member that relays.
 
 use alloc::vec::Vec;
 
-/// Returns the voters that are outside the largest group in which all can talk to each other. `members` are all nodes that remain.
+/// Returns the voters outside the largest group in which all can communicate. `members` are all nodes that remain.
 pub fn cut_off<'a, T: PartialEq>(voters: &'a [T], members: &[T], is_broken: impl Fn(&T, &T) -> bool) -> Vec<&'a T> {
     let relays = |via: &T, a: &T, b: &T| via != a && via != b && !is_broken(a, via) && !is_broken(via, b);
     let can_talk = |a: &T, b: &T| a == b || !is_broken(a, b) || members.iter().any(|via| relays(via, a, b));
@@ -10,7 +11,8 @@ pub fn cut_off<'a, T: PartialEq>(voters: &'a [T], members: &[T], is_broken: impl
     voters.iter().filter(|voter| !group.contains(voter)).collect()
 }
 
-/// The search is exponential in the number of voters with a broken link. A cluster has few voters.
+/// Returns the largest group in which all nodes can communicate. The search is exponential in the number of voters with
+/// a broken link, but a cluster has few voters.
 fn largest_group<'a, T>(nodes: &[&'a T], can_talk: &impl Fn(&T, &T) -> bool) -> Vec<&'a T> {
     let Some((first, rest)) = nodes.split_first() else { return Vec::new() };
     let peers: Vec<&T> = rest.iter().copied().filter(|other| can_talk(first, other)).collect();

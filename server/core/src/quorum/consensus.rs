@@ -19,8 +19,8 @@ use crate::{
 /// Orders for the library, in sequence.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Order {
-    /// Begin an empty log with these voters; nothing where it has begun, unless that founding has a higher uid and
-    /// cannot have come to anything by this node's vote.
+    /// Start an empty log with these voters. No effect if a log exists, unless its founding has a higher uid and this
+    /// node's vote cannot have elected a leader in it.
     Found {
         /// The cluster.
         cluster: ClusterUid,
@@ -60,14 +60,14 @@ pub enum Order {
         /// All voters.
         voters: Vec<Voter>,
     },
-    /// Let these receive the log without a vote, and no others. The result carries the same number.
+    /// Replace the nodes that receive the log without a vote. The result carries the same number.
     SetLearners {
         /// The number.
         number: u64,
-        /// All of them.
+        /// All learners.
         learners: Vec<Voter>,
     },
-    /// A message came in.
+    /// Deliver a received message.
     Deliver {
         /// The sender.
         from: NodeId,
@@ -86,7 +86,7 @@ pub enum Order {
 pub enum Fact {
     /// The state of the library.
     State(State),
-    /// A proposal or a change of voters came to an end.
+    /// A proposal or a change of voters has finished.
     Done {
         /// Its number.
         number: u64,
@@ -107,26 +107,26 @@ pub enum Fact {
 /// The state of the library.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
 pub struct State {
-    /// The cluster it takes part in.
+    /// The cluster that this node takes part in.
     pub cluster: Option<ClusterUid>,
-    /// Whether anybody was seen to lead there: until then the founding may have come to nothing.
+    /// Whether a leader was ever seen in that cluster. Until then the founding may have failed.
     pub confirmed: bool,
     /// The term.
     pub term: u64,
     /// The leader, if known.
     pub leader: Option<NodeId>,
-    /// Whether this node leads and has all that was ever applied.
+    /// Whether this node leads and has every entry that was ever applied.
     pub leading: bool,
     /// The voters in force; two sets while they change.
     pub voters: Vec<BTreeMap<NodeId, NodeName>>,
-    /// Their place in the log.
+    /// Index of the log entry that set the voters.
     pub voters_index: u64,
     /// Nodes that receive the log without a vote.
     pub learners: BTreeMap<NodeId, NodeName>,
 }
 
 impl State {
-    /// The voters as majorities count them.
+    /// Returns the voter sets, for counting majorities.
     #[must_use]
     pub fn configs(&self) -> Configs {
         self.voters.iter().map(|set| set.keys().copied().collect::<BTreeSet<_>>()).collect()

@@ -21,54 +21,54 @@ pub enum Effect {
         /// The message.
         payload: Payload,
     },
-    /// Have the consensus library do this.
+    /// Pass this order to the consensus library.
     Consensus(Order),
-    /// Have heartbeats say this from now on.
+    /// Send this lease and this vote in heartbeats from now on.
     Leases(Leases),
-    /// This node has become part of a cluster: durable, and told to all.
+    /// This node has joined a cluster. Persist this, and report it to all nodes.
     Adopt(ClusterUid),
-    /// This node takes part in forming a cluster, of which it is not part yet: told to all.
+    /// This node helps to form a cluster that it has not joined yet. Report this to all nodes.
     Founding(Option<ClusterUid>),
-    /// This node votes, or not: told to all.
+    /// Report to all nodes whether this node votes.
     Suffrage(Suffrage),
-    /// Links to these are needed, and their silence must be noticed soon.
+    /// Links to these peers are needed, and their silence must be noticed soon.
     Want(BTreeSet<NodeName>),
-    /// Look again at this time.
+    /// Arm the timer of the quorum layer.
     Arm {
         /// The time.
         at: Instant,
     },
-    /// The cluster remembers these evictions: in force, and told to all.
+    /// The cluster database has these evictions. Enforce them, and send them to all nodes.
     Evictions(Vec<Eviction>),
-    /// The cluster remembers that no session lasts for longer than this after its last sign of life.
+    /// The cluster database has this longest time that a session lasts after its last sign of life.
     LongestTtl(Duration),
     /// A missing voter keeps its place for this long.
     VoterGrace(Duration),
-    /// The access rules are these.
+    /// The current access rules.
     Access(Arc<AccessState>),
     /// The cluster uses these features.
     Features(Features),
-    /// The cluster's services are these.
+    /// The current service catalog.
     Catalog(Arc<Catalog>),
     /// A request for the leader arrived.
     Serve {
         /// The sender.
         from: NodeName,
-        /// Goes back with the answer.
+        /// Number to return with the answer.
         number: u64,
         /// The request.
         body: Vec<u8>,
     },
     /// A request was answered, or will not be.
     Answered {
-        /// Of the request.
+        /// Ticket of the request.
         ticket: u64,
         /// The answer.
         answer: Result<Vec<u8>, Unanswered>,
     },
 }
 
-/// Sends a word to a peer.
+/// Returns the effect that sends a quorum message to a peer.
 pub fn say(peer: &NodeName, word: Word) -> Effect {
     Effect::Send { peer: peer.clone(), payload: Payload::Quorum(word) }
 }
@@ -80,6 +80,6 @@ pub(super) type Out<'a> = &'a mut Vec<Effect>;
 pub enum Unanswered {
     /// It was not sent: no leader is known, there is no link to that node, or too many requests are open.
     Unsent,
-    /// The way there was lost: it may have been carried out or not.
+    /// The link was lost, so the request may or may not have been executed.
     Lost,
 }

@@ -25,7 +25,7 @@ const TURN: u32 = 4;
 const CALMEST: u32 = 16;
 /// How long a view may be without a grant of its own, in heartbeats, before the reported leader is doubted.
 const DOUBT: u32 = 20;
-/// Time limit for a hand-over, in heartbeats. After it the leader continues.
+/// Timeout of a hand-over, in heartbeats. After it the leader continues to lead.
 const PATIENCE: u32 = 5;
 
 /// The election in the present view.
@@ -33,7 +33,7 @@ const PATIENCE: u32 = 5;
 pub struct Election {
     /// Since when there has been no leader among the members.
     vacant: Option<Instant>,
-    /// The chosen successor, and its time limit; once in each view.
+    /// The chosen successor, and the deadline of the hand-over. Set at most once in each view.
     handover: Option<(NodeName, Instant)>,
     /// Members that gave up the lead in this view.
     resigned: BTreeSet<NodeName>,
@@ -44,7 +44,7 @@ pub struct Election {
 }
 
 impl Election {
-    /// Another view: nothing is known of its lead, but that this node is about to leave.
+    /// Resets the election for a new view. Keeps only the last known leader, and whether this node is about to leave.
     pub fn on_view(&mut self, me: &NodeName) {
         let resigned = self.resigned.take(me).into_iter().collect();
         *self = Self { seen: self.seen.take(), resigned, ..Self::default() };
@@ -63,7 +63,7 @@ impl Election {
         self.seen.as_ref().is_some_and(|(seen, leader)| *seen == term && leader == member)
     }
 
-    /// A member gives up the lead in this view.
+    /// Records that a member gives up the lead in this view.
     pub fn on_resigned(&mut self, name: &NodeName) {
         self.resigned.insert(name.clone());
     }
@@ -143,7 +143,7 @@ impl Quorum {
         }
     }
 
-    /// The first choice is given the lead, once in a view.
+    /// Hands the lead over to the first choice, at most once in a view.
     fn hand_over(&mut self, now: Now, first: Option<Identity>, out: Out<'_>) {
         let Some(first) = first else {
             // The best-ranked leader continues at once.
@@ -160,15 +160,15 @@ impl Quorum {
         self.election.resigned.contains(&self.me.name)
     }
 
-    /// Tells all members if this node is about to leave.
+    /// Notifies all members if this node is about to leave.
     pub(super) fn tell_resigned(&self, out: Out<'_>) {
         if self.is_resigned() {
             out.extend(self.others().map(|peer| say(&peer.name, Word::Resigned)));
         }
     }
 
-    /// This node is about to leave: another one takes the lead and another one its vote, and its grant ends when the
-    /// next one begins.
+    /// Announces that this node is about to leave. Other nodes take over its lead and its vote, and its grant ends when
+    /// the next grant begins.
     pub fn resign(&mut self, now: Now, report_of: ReportOf<'_>, out: Out<'_>) {
         self.election.on_resigned(&self.me.name.clone());
         self.tell_resigned(out);
@@ -186,7 +186,7 @@ impl Quorum {
         !self.state.leading && self.own_grant.is_none() && !votes
     }
 
-    /// Whether quorum would end if this node left now, and not if it waited for the voters that are to come.
+    /// Whether quorum would end if this node left now, but not if it waited for the new voters.
     #[must_use]
     pub fn is_needed(&self, now: Now, report_of: ReportOf<'_>) -> bool {
         let others: BTreeSet<NodeId> = self.others().map(|peer| peer.id).collect();
@@ -194,8 +194,8 @@ impl Quorum {
         waits || self.still_counts(now)
     }
 
-    /// Whether leases would end without this node although it is no voter: they rest on the voters before, too, until
-    /// all go by the new ones.
+    /// Whether leases would end without this node although it is no longer a voter. Leases also need the old voters
+    /// until all nodes use the new set.
     fn still_counts(&self, now: Now) -> bool {
         let votes = self.known_voters.list.iter().any(|voter| voter.id == self.me.id);
         let Some(grant) = self.right.grant().filter(|_| !votes) else { return false };
@@ -212,8 +212,9 @@ impl Quorum {
         !wanted.is_empty() && wanted != self.known_voters.list
     }
 
-    /// Whether the voters are changing, or this node is about to become one. A non-voter does not know the operators' choice of
-    /// voters, so it waits only for as long after `since` as the primary needs to ask for its support.
+    /// Whether the voters are changing, or this node is about to become a voter. A non-voter does not know the
+    /// operators' choice of voters, so it waits only for as long after `since` as the primary needs to ask for its
+    /// support.
     #[must_use]
     pub fn awaits_vote(&self, now: Now, since: Instant, report_of: ReportOf<'_>) -> bool {
         if self.voters_change() || self.votes() {
@@ -242,8 +243,8 @@ impl Quorum {
         self.election.resigned()
     }
 
-    /// How long a departing node tries to hand over: others vote first, which takes as long as the longest vote, and
-    /// then lead.
+    /// Returns how long a departing node tries to hand over. Other nodes first take over the vote, which takes as long
+    /// as the longest vote is valid, and then the lead.
     #[must_use]
     pub fn patience(&self) -> Duration {
         self.longest_vote + self.heartbeat * PATIENCE * 3

@@ -1,4 +1,4 @@
-//! The choice of voters, and the change to them.
+//! Chooses the voters, and changes the voter set step by step.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
@@ -36,11 +36,12 @@ pub struct KnownVoters {
 
 /// The label by which voters are spread.
 const ZONE: &str = "zone";
-/// How long new voters support the grant before leases rest on them, in heartbeats.
+/// How long new voters support the grant before leases depend on them, in heartbeats.
 const HEARD: u32 = 2;
-/// The same while some of them are silent.
+/// Replaces `HEARD` while some of the new voters are silent.
 const UNHEARD: u32 = 10;
-/// Fewer voters than this are never made by a departure. So many nodes have a copy of the cluster database, if there are.
+/// A departure never reduces the voters below this number. This many nodes have a copy of the cluster database, if
+/// enough nodes exist.
 const LEAST: usize = 3;
 
 /// A node that may vote.
@@ -48,14 +49,14 @@ const LEAST: usize = 3;
 pub struct Candidate {
     /// The node.
     pub voter: Voter,
-    /// Whether it does nothing else.
+    /// Whether the node is a witness, with no other task.
     pub witness: bool,
-    /// Where it is.
+    /// The zone of the node.
     pub zone: Option<String>,
 }
 
 impl Candidate {
-    /// A node as it reports of itself; none when it may not vote or is leaving.
+    /// Builds a candidate from a node's report; none when the node may not vote or is leaving.
     #[must_use]
     pub fn of(report: &Report) -> Option<Self> {
         let profile = &report.profile;
@@ -67,22 +68,22 @@ impl Candidate {
     }
 }
 
-/// Why a voter is not there.
+/// Reason why a voter is absent.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Absence {
-    /// It may come back.
+    /// The voter failed, and may come back.
     Failed,
-    /// It has been missing for too long.
+    /// The voter has been missing for too long.
     Lost,
-    /// It left of its own will.
+    /// The voter left on purpose.
     Left,
-    /// It was evicted.
+    /// The voter was evicted.
     Evicted,
 }
 
-/// The best voters among these candidates. An evicted voter is removed. A voter that left, is lost, or returned with
-/// another data folder is removed when another node can take its place. A voter that left is also removed without a
-/// replacement, unless fewer than three would remain: so all nodes may stop one after the other, and any two that
+/// Returns the best voters among these candidates. An evicted voter is removed. A voter that left, is lost, or returned
+/// with another data folder is removed when another node can take its place. A voter that left is also removed without
+/// a replacement, unless fewer than three would remain: so all nodes may stop one after the other, and any two that
 /// return first have quorum.
 #[must_use]
 pub fn succeed(
@@ -108,9 +109,9 @@ pub fn succeed(
 }
 
 /// Chooses an odd number of voters, at most `most`, among the candidates and the voters that `stay` although they are
-/// no candidates. Witnesses come first, then as few voters as possible in each zone, then present voters, then the
-/// given order. While some that stay are absent, present voters come before zones, since another change could cost
-/// quorum. If the number decreases, absent voters are removed first.
+/// not candidates. Witnesses come first, then as few voters as possible in each zone, then current voters, then the
+/// given order. While some voters that stay are absent, current voters come before zones, since another change could
+/// cost quorum. If the number decreases, absent voters are removed first.
 #[must_use]
 pub fn choose(current: &[Voter], candidates: &[Candidate], most: usize, stay: &[Candidate]) -> Vec<Voter> {
     let total = (candidates.len() + stay.len()).min(most.min(MAX_VOTERS));
@@ -136,10 +137,10 @@ pub fn choose(current: &[Voter], candidates: &[Candidate], most: usize, stay: &[
     voters
 }
 
-/// How the voters are kept as they should be.
+/// State for maintaining the voter set: missing voters, and the change under way.
 #[derive(Clone, Hash, Debug)]
 pub struct Electorate {
-    /// How long voters that are missing stay: as configured, and as it is now.
+    /// The grace period of missing voters: as configured, and as currently in force.
     configured: Duration,
     grace: Duration,
     /// Since when each voter has been missing.
@@ -155,16 +156,16 @@ struct Change {
     voters: Vec<Voter>,
     /// The new voters that have supported the grant.
     heard: BTreeSet<NodeId>,
-    /// Since when a majority of all of them has supported it.
+    /// Since when a majority of the future voters has supported the grant.
     supported: Option<Instant>,
-    /// Whether leases rest on the new voters, too.
+    /// Whether leases also depend on the new voters.
     joint: bool,
-    /// Since when majorities of the old and the new voters have voted knowing that.
+    /// Since when majorities of the old and the new voters have voted under both sets.
     since: Option<Instant>,
-    /// A change that consensus was asked to make.
+    /// Number of the request that asked consensus to make the change.
     number: Option<u64>,
-    /// When the change ended, with or without success. Leases depend on these voters for one more lease, since the news
-    /// about the voters in force may be late.
+    /// When the change ended, with or without success. Leases depend on these voters for one more lease, since the
+    /// update about the voters in force may be late.
     ended: Option<Instant>,
 }
 
@@ -175,18 +176,18 @@ impl Change {
 }
 
 impl Electorate {
-    /// How long missing voters keep their place.
+    /// Creates the state. `grace` is how long missing voters keep their place.
     pub fn new(grace: Duration) -> Self {
         Self { configured: grace, grace, missing: BTreeMap::new(), left: BTreeSet::new(), change: None }
     }
 
-    /// Sets the grace of missing voters, or restores the configured one. Returns the time that holds now.
+    /// Sets the grace period of missing voters, or restores the configured period. Returns the period in force.
     pub fn set_grace(&mut self, grace: Option<Duration>) -> Duration {
         self.grace = grace.unwrap_or(self.configured);
         self.grace
     }
 
-    /// A new view shows which nodes left, and which are present.
+    /// Records from a new view which nodes left, and which are present.
     pub fn on_view(&mut self, view: &ViewRecord) {
         let left = view.causes.iter().filter(|cause| cause.kind == CauseKind::Left);
         self.left.extend(left.map(|cause| cause.name.clone()));
@@ -203,18 +204,18 @@ impl Electorate {
         configs
     }
 
-    /// Whether leases rest on voters that are to come.
+    /// Whether leases also depend on future voters.
     pub fn is_changing(&self) -> bool {
         self.change.as_ref().is_some_and(|change| change.joint)
     }
 
-    /// The voters that are to come, once leases rest on them, too.
+    /// Returns the future voters, once leases also depend on them.
     pub fn coming(&self) -> Option<Configs> {
         let change = self.change.as_ref().filter(|change| change.joint)?;
         Some(vec![change.voters.iter().map(|voter| voter.id).collect()])
     }
 
-    /// A request to consensus has ended. Returns whether it was a change of voters.
+    /// Handles the result of a request to consensus. Returns whether the request was a change of voters.
     pub fn on_done(&mut self, now: Instant, number: u64) -> bool {
         let change = self.change.as_mut().filter(|change| change.number == Some(number));
         change.map(|change| change.ended = Some(now)).is_some()
@@ -228,7 +229,7 @@ impl Electorate {
         }
     }
 
-    /// Lets go of a change that ended long enough ago.
+    /// Drops a change that ended more than `lease` ago.
     fn let_go(&mut self, now: Instant, lease: Duration) {
         let over = |change: &Change| change.ended.is_some_and(|ended| now.since(ended) > lease);
         self.change = self.change.take().filter(|change| !over(change));
@@ -242,7 +243,7 @@ impl Electorate {
         }
     }
 
-    /// Why a voter is not there.
+    /// Returns the reason why a voter is absent.
     fn absence(&self, now: Instant, voter: &Voter, departing: &BTreeSet<NodeName>) -> Absence {
         let late = |since: &Instant| now.since(*since) >= self.grace;
         match &voter.name {
@@ -254,7 +255,7 @@ impl Electorate {
 }
 
 impl Quorum {
-    /// Keeps the voters as they should be, one change at a time. Only the primary does so.
+    /// Moves the voter set towards the wanted voters, one change at a time. Only the primary does so.
     pub(super) fn tend(&mut self, now: Now, report_of: ReportOf<'_>, out: Out<'_>) {
         self.electorate.let_go(now.at, self.longest_vote);
         let holds = |view: &ViewRecord| self.own_grant.as_ref().is_some_and(|own| own.grant.view == view.id);
@@ -269,7 +270,7 @@ impl Quorum {
         if self.electorate.change.is_none() {
             let reports: Vec<_> = view.members.iter().filter_map(|member| report_of(&member.identity.name)).collect();
             let wanted = self.wanted_voters(now, &current, &reports);
-            // A change that another leader began and did not end is ended by the next.
+            // A leader completes a change that an earlier leader left unfinished.
             if wanted.is_empty() || wanted == current && self.state.voters.len() == 1 {
                 return self.keep_copies(&current, &reports, out);
             }
@@ -278,8 +279,8 @@ impl Quorum {
         self.advance(now, out);
     }
 
-    /// Where few nodes vote, others receive the log, too: of two nodes, only one votes, and the other one can form a new
-    /// cluster if that is lost for good.
+    /// Chooses learners, which receive the log without a vote, when few nodes vote. Of two nodes only one votes, and
+    /// the other can form a new cluster if the voter is lost for good.
     fn keep_copies(&mut self, voters: &[Voter], reports: &[Arc<Report>], out: Out<'_>) {
         let departing = self.election.resigned();
         let candidates = reports.iter().filter_map(|report| Candidate::of(report)).map(|candidate| candidate.voter);
@@ -297,7 +298,7 @@ impl Quorum {
         out.push(Effect::Consensus(Order::SetLearners { number, learners }));
     }
 
-    /// The voters there should be.
+    /// Returns the voters that the cluster should have.
     pub(super) fn wanted_voters(&self, now: Now, current: &[Voter], reports: &[Arc<Report>]) -> Vec<Voter> {
         let departing = self.election.resigned();
         let staying = |report: &&Arc<Report>| !departing.contains(&report.origin.name);
@@ -323,9 +324,9 @@ impl Quorum {
         voters
     }
 
-    /// New voters first support the grant. Then leases also depend on them. When all voters have known this for the
-    /// longest validity of a vote, and the new voters hold the coordination log, consensus makes the change. So nothing
-    /// outlives the voters on which it depends.
+    /// Advances a change of voters. New voters first support the grant. Then leases also depend on them. When all
+    /// voters have known this for the longest validity of a vote, and the new voters hold the coordination log,
+    /// consensus makes the change. So nothing outlives the voters on which it depends.
     fn advance(&mut self, now: Now, out: Out<'_>) {
         let Some(epoch) = self.own_grant.as_ref().map(|own| own.grant.epoch) else { return };
         let Some(change) = self.electorate.change.clone().filter(|change| change.number.is_none()) else { return };
@@ -339,8 +340,8 @@ impl Quorum {
             }
         }
         let next: Configs = vec![change.voters.iter().map(|voter| voter.id).collect()];
-        // This happens before their votes expire, so that no node loses quorum if some of them fail. A new voter that is
-        // silent would leave the cluster with less to spare than before.
+        // Restart the change before the new voters' votes expire, so that no node loses quorum if some of them fail. A
+        // silent new voter would leave the cluster with less tolerance for failures than before.
         let soon = now.at + self.lease / 3;
         let is_silent = |id: &NodeId| until(id) <= soon;
         if backed_until(&next, until) <= soon || change.heard.iter().any(is_silent) {
@@ -348,11 +349,11 @@ impl Quorum {
             return;
         }
         let new = || change.voters.iter().map(|voter| voter.id).filter(|id| !self.state.is_voter(id));
-        // In a large cluster, some have no prompt link to this node before leases rest on them.
+        // In a large cluster, some new voters have no prompt link to this node before leases depend on them.
         let beats = if new().any(|id| is_silent(&id)) { UNHEARD } else { HEARD };
         let heard = new().filter(|id| !is_silent(id)).chain(change.heard.iter().copied()).collect();
         let supported = change.supported.unwrap_or(now.at);
-        // By then the others have heard of them, too.
+        // After this time the other members have heard from the new voters too.
         let joint = change.joint || now.at.since(supported) >= self.heartbeat * beats;
         let change = Change { supported: Some(supported), joint, heard, ..change };
         self.electorate.change = Some(change.clone());
@@ -369,7 +370,7 @@ impl Quorum {
         self.electorate.change = Some(change);
     }
 
-    /// The primary lets its leases rest on the present and the future voters.
+    /// Makes the primary's leases depend on the current and the future voters.
     pub(super) fn rest(&mut self) {
         let Some(epoch) = self.own_grant.as_ref().map(|own| own.grant.epoch).filter(|_| self.state.leading) else {
             return;
@@ -382,7 +383,8 @@ impl Quorum {
         }
     }
 
-    /// Lets the only voter continue the grant of its earlier seat (H2). No other vote can tell it on whom the leases rest.
+    /// Lets the only voter continue the grant of its earlier seat (H2). There is no other vote from which it could
+    /// learn the voter sets.
     pub(super) fn rest_on_own_vote(&mut self) {
         let Some(epoch) = self.right.grant().filter(|grant| grant.primary == self.me).map(|grant| grant.epoch) else {
             return;
@@ -395,8 +397,8 @@ impl Quorum {
         }
     }
 
-    /// When the log has gone over to new voters, leases do not need those before any more. The primary says so, but may
-    /// fail first; so each node also sees it in its own log.
+    /// Drops the old voters from the leases once the log has switched to the new voters. The primary announces this,
+    /// but may fail first, so each node also checks its own log.
     pub(super) fn rest_on_log(&mut self) {
         let Some(epoch) = self.right.grant().map(|grant| grant.epoch) else { return };
         let index = self.state.voters_index;

@@ -1,4 +1,4 @@
-//! A dry run: what would happen to quorum if certain nodes failed or left.
+//! A dry run that shows the effect on quorum if certain nodes failed or left.
 
 use alloc::{collections::BTreeSet, string::String, vec::Vec};
 
@@ -12,15 +12,15 @@ use crate::types::{NodeName, Voter, VoterPolicy};
 /// The result of a dry run.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Explanation {
-    /// Whether the rest would have quorum.
+    /// Whether the remaining nodes would have quorum.
     pub kept: bool,
-    /// The voters there would be, by name.
+    /// The resulting voters, by name.
     pub voters: Vec<NodeName>,
     /// The remaining voters.
     pub left: Vec<NodeName>,
-    /// How many of them must be left.
+    /// Number of voters that must remain.
     pub needed: usize,
-    /// How many more of them may fail.
+    /// Number of further voters that may fail.
     pub spare: usize,
     /// Advice for the operator.
     pub advice: Vec<Advice>,
@@ -31,7 +31,7 @@ pub struct Explanation {
 pub enum Advice {
     /// There are no voters: the cluster was never formed.
     NotFormed,
-    /// These voters are missing already: have one of them come back.
+    /// These voters are missing already: bring one of them back.
     Absent(Vec<NodeName>),
     /// These voters are missing, and too many of them have lost their data: only a new cluster helps.
     ForceNewCluster(Vec<NodeName>),
@@ -43,11 +43,12 @@ pub enum Advice {
     AddNodes,
     /// An even number of voters tolerates no more failures than one voter less.
     Even(usize),
-    /// So many voters are in one zone that quorum goes with it.
+    /// This zone has so many voters that its loss would end quorum.
     Zone(String),
 }
 
-/// What happens when `failing` nodes fail and `leaving` ones leave. `known` are all nodes of the view that may vote.
+/// Returns the effect on quorum when the `failing` nodes fail and the `leaving` nodes leave. `known` are all nodes of
+/// the view that may vote.
 #[must_use]
 pub fn explain(
     status: &QuorumStatus,
@@ -83,7 +84,7 @@ pub fn explain(
     }
 }
 
-/// A leaving voter first hands over its vote, if another node may vote.
+/// Returns the voters after the departures. A leaving voter first hands over its vote, if another node may vote.
 fn after_leaving(status: &QuorumStatus, known: &[Candidate], leaving: &BTreeSet<NodeName>) -> Vec<Voter> {
     let leaves = status.voters.iter().any(|voter| leaving.contains(&voter.name));
     let VoterPolicy::Auto { most } = status.policy else { return status.voters.clone() };

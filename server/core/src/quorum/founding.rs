@@ -1,8 +1,8 @@
-//! How a cluster forms for the first time, and how an operator creates a new one after a disaster.
+//! Bootstraps a cluster for the first time, and lets an operator create a new cluster after a disaster.
 //!
 //! Only nodes that never belonged to a cluster form one, and only when the expected number of them is in one view. So
 //! agents may start at any time and in any order, and a few early nodes do not form a cluster of their own. A node that
-//! has belonged to a cluster only ever continues with this one.
+//! has belonged to a cluster only ever continues with that cluster.
 //!
 //! No voter leads the new log until the expected number of nodes takes part, with a vote or without one. These nodes
 //! form no other cluster, and the remaining ones are too few. So two clusters never form instead of one.
@@ -29,11 +29,11 @@ use crate::{
 pub enum NotRefounded {
     /// The members are agreeing on a view.
     Transition,
-    /// It was never formed.
+    /// The cluster was never formed.
     Unformed,
-    /// This node has no copy of the cluster database, for it does not vote.
+    /// This node has no copy of the cluster database: it is neither a voter nor a learner.
     NonVoter,
-    /// Most voters are in the view: it has quorum, or will have.
+    /// A majority of the voters is in the view, so the view has quorum or will get it.
     Majority,
 }
 
@@ -42,14 +42,14 @@ pub enum NotRefounded {
 pub struct Move {
     from: ClusterUid,
     to: ClusterUid,
-    /// Whether this node forms it; otherwise its own log must go first.
+    /// Whether this node forms the new cluster. If not, its own log must be deleted first.
     founder: bool,
     /// The members at the time of the command. Only these follow: a slow disk delays the move, and lost voters may return meanwhile.
     followers: Vec<NodeId>,
 }
 
 impl Quorum {
-    /// Forms the cluster, if this node is to and may.
+    /// Forms the cluster, if that is this node's task and the conditions are met.
     pub(super) fn found(&mut self, report_of: ReportOf<'_>, out: Out<'_>) {
         let Some(view) = self.stable.and_then(|_| self.view.clone()).filter(|_| !self.leaving) else { return };
         if let Some(cluster) = self.state.cluster {
@@ -81,9 +81,9 @@ impl Quorum {
         }
     }
 
-    /// Each voter passes on the announcement, since the node that made it may be gone. Until enough nodes take part,
-    /// all others that may vote must know it as well. Of two announcements at the same time, the one with the lower uid
-    /// wins.
+    /// Forwards the announcement of a new cluster. Each voter does so, since the announcing node may be gone. Until
+    /// enough nodes take part, all others that may vote must know it as well. Of two simultaneous announcements, the
+    /// one with the lower uid wins.
     fn found_on(&self, cluster: ClusterUid, report_of: ReportOf<'_>, out: Out<'_>) {
         if self.state.leader.is_some() || !self.state.is_voter(&self.me.id) {
             return;
@@ -112,8 +112,9 @@ impl Quorum {
         }
     }
 
-    /// Another member forms the cluster. This node takes part, with a vote if it was chosen. It belongs to the cluster
-    /// as soon as the log has begun. A node without a vote cannot tell this, and stays with the first announcement.
+    /// Handles another member's announcement of a new cluster. This node takes part, with a vote if it was chosen. It
+    /// belongs to the cluster as soon as the log has begun. A node without a vote cannot see this, and stays with the
+    /// first announcement.
     pub(super) fn on_found(&mut self, from: &Identity, cluster: ClusterUid, voters: Vec<Voter>, out: Out<'_>) {
         let may = self.cluster.is_none() && self.profile.candidacy != Candidacy::Never;
         if !may || self.leaving || !self.is_member(from) {
@@ -145,7 +146,7 @@ impl Quorum {
             && (self.state.is_voter(&self.me.id) || self.state.learners.contains_key(&self.me.id))
     }
 
-    /// From which view and cluster that can be done.
+    /// Checks that this node may create a new cluster. Returns the view and the old cluster.
     pub fn may_refound(&self, now: Now) -> Result<(Arc<ViewRecord>, ClusterUid), NotRefounded> {
         let Some(view) = self.stable.and_then(|_| self.view.clone()) else { return Err(NotRefounded::Transition) };
         let from = self.cluster.ok_or(NotRefounded::Unformed)?;
@@ -162,7 +163,8 @@ impl Quorum {
         Ok((view, from))
     }
 
-    /// The sender has created a new cluster. This node follows as soon as its own log is deleted.
+    /// Handles the message that the sender has created a new cluster. This node follows as soon as its own log is
+    /// deleted.
     pub(super) fn on_refounded(&mut self, now: Now, sender: &Identity, from: ClusterUid, to: ClusterUid, out: Out<'_>) {
         // Of two clusters that members announce at the same time, the one with the lower uid wins.
         let known = self.moving.as_ref().filter(|next| !next.founder).map(|next| next.to).or(self.cluster);
@@ -177,7 +179,7 @@ impl Quorum {
         }
     }
 
-    /// The log tells whether this node has moved to the new cluster.
+    /// Completes the move to the new cluster, once the state of the log shows that this node is ready.
     pub(super) fn on_moved(&mut self, out: Out<'_>) {
         let Some(Move { from, to, founder, followers }) = self.moving.clone() else { return };
         if self.state.cluster != founder.then_some(to) {
@@ -190,7 +192,7 @@ impl Quorum {
         out.extend(peers.map(|peer| say(&peer.name, Word::Refounded { from, to })));
     }
 
-    /// Leases and votes of the old cluster are void.
+    /// Discards the leases and votes of the old cluster.
     fn abandon(&mut self) {
         self.bid = None;
         self.switch = None;
@@ -199,8 +201,8 @@ impl Quorum {
     }
 }
 
-/// A uid that no other founding has: each start of an agent has an identity of its own, and forms one cluster from a
-/// view.
+/// Returns a uid that no other founding has: each start of an agent has its own identity, and forms at most one cluster
+/// from a view.
 fn uid(founder: &Identity, view: &ViewRecord, from: Option<ClusterUid>) -> ClusterUid {
     let mut hasher = SipHasher24::new();
     hasher.write(&founder.boot.id);

@@ -1,11 +1,11 @@
-//! What the layers above need to know of quorum: the current grant, and the voters on which its primary depends.
+//! The quorum state that the layers above need: the current grant, and the voters on which its primary depends.
 
 use alloc::collections::BTreeSet;
 
 use super::{Quorum, RecordedGrants, tally::Configs};
 use crate::types::{Epoch, Grant, Instant, NodeId, Voter};
 
-/// Tells one ground from another at little cost.
+/// A summary of the grant and the voters that is cheap to compare.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub struct Ground {
     epoch: Option<Epoch>,
@@ -14,7 +14,7 @@ pub struct Ground {
 }
 
 impl Quorum {
-    /// A summary that changes whenever the layers above must be told.
+    /// Returns a summary that changes whenever the layers above must be notified.
     pub fn ground(&self) -> Ground {
         let is_primary = self.is_primary();
         let voters = (self.state.voters_index, self.state.voters.len(), self.electorate.is_changing());
@@ -27,7 +27,7 @@ impl Quorum {
         self.right.grant()
     }
 
-    /// Whether this node holds it.
+    /// Whether this node is the primary of the grant in force.
     pub fn is_primary(&self) -> bool {
         self.own_grant.as_ref().is_some_and(|own| self.grant() == Some(&own.grant))
     }
@@ -42,24 +42,24 @@ impl Quorum {
         &self.recorded
     }
 
-    /// The voters by whose majorities the primary goes.
+    /// Returns the voter sets whose majorities the primary needs.
     pub fn configs(&self) -> Configs {
         self.electorate.configs(&self.state)
     }
 
-    /// The voters that never come back: members go by their names, with other data folders.
+    /// Returns the voters that never come back, because members with other data folders have their names.
     pub fn replaced(&self) -> BTreeSet<NodeId> {
         let member = |voter: &Voter| self.view.as_ref().and_then(|view| view.member(&voter.name));
         let is_replaced = |voter: &Voter| member(voter).is_some_and(|member| member.identity.id != voter.id);
         self.state.all_voters().into_iter().filter(is_replaced).map(|voter| voter.id).collect()
     }
 
-    /// The voters that are to come, if they change.
+    /// Returns the future voters, if the voters are changing.
     pub fn coming(&self) -> Option<Configs> {
         self.electorate.coming()
     }
 
-    /// Notes whether the future voters hold the coordination log. They do not vote before.
+    /// Records whether the future voters hold the coordination log. They do not become voters before that.
     pub fn note_held(&mut self, held: bool) {
         self.held = held;
     }

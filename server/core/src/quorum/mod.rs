@@ -5,12 +5,12 @@
 //!   what consensus has applied, who leads       -->          -->  orders to consensus, words for heartbeats
 //! ```
 //!
-//! *The log*, kept by a library (`consensus`), numbers the grants: each grant is an entry, so epochs rise and survive
-//! (Q2). *Leases* ensure that two views never have quorum at once (Q1), that the losing side knows first (Q3), and that
-//! members that stay together never lose it (Q4). Each voter votes for the current grant in every heartbeat, and each
-//! node that receives the votes of a majority has quorum (`votes`). Other members take their lease from such a node,
-//! and it is never longer than the one from which it comes (`right`). Leases do not depend on the timers of the
-//! library.
+//! *The log*, kept by a library (`consensus`), numbers the grants: each grant is an entry, so epochs rise and are
+//! durable (Q2). *Leases* ensure that two views never have quorum at once (Q1), that the losing side knows first (Q3),
+//! and that members that stay together never lose quorum (Q4). Each voter votes for the current grant in every
+//! heartbeat, and each node that receives the votes of a majority has quorum (`votes`). Other members take their lease
+//! from such a node, and this lease is never longer than its source (`right`). Leases do not depend on the timers of
+//! the library.
 //!
 //! A new grant takes three steps: its entry is committed, nobody outside the view can act under an earlier grant any
 //! more (`bid`), and all members switch at once (`switch`).
@@ -69,7 +69,7 @@ use right::{Given, Right};
 use switch::Switch;
 use votes::Votes;
 
-/// Most views that wait to be recorded with the next grant.
+/// Maximum number of views that wait to be recorded with the next grant.
 const UNRECORDED: usize = 64;
 
 /// The quorum layer of a node.
@@ -98,9 +98,10 @@ pub struct Quorum {
     state: State,
     /// The cluster-wide rules, as applied on this node.
     rules: Rules,
-    /// The number of the proposal that writes something down, and the epoch to which a fencing record is bound.
+    /// The number of the pending proposal that records data in the database, and the epoch to which a fencing record is
+    /// bound.
     recording: Option<(u64, Option<Epoch>)>,
-    /// An operator is replacing the cluster.
+    /// Set while an operator replaces the cluster.
     moving: Option<Move>,
     /// The newest voters that this node knows, from its own log or from others.
     known_voters: KnownVoters,
@@ -110,7 +111,7 @@ pub struct Quorum {
 
     right: Right,
     votes: Votes,
-    /// The grant that this node was asked to support although leases do not rest on it.
+    /// The grant that this node was asked to support, although leases do not depend on this node.
     asked: Epoch,
     own_grant: Option<OwnGrant>,
     bid: Option<Bid>,
@@ -131,7 +132,7 @@ pub struct Quorum {
 }
 
 impl Quorum {
-    /// The layer of a node that once became part of `cluster`.
+    /// Creates the layer. `cluster` is the cluster that the node has joined before, if any.
     pub fn new(settings: &Settings, cluster: Option<ClusterUid>) -> Self {
         Self {
             me: settings.identity.clone(),
@@ -171,24 +172,24 @@ impl Quorum {
         }
     }
 
-    /// The node starts.
+    /// Handles the start of the node.
     pub fn on_start(&mut self, now: Now) {
         if self.cluster.is_some() {
             self.right.on_start(now.at + self.longest_vote);
         }
     }
 
-    /// The grant up to which this node never acts again.
+    /// Returns the latest grant under which this node never acts again.
     pub fn halted(&self) -> Epoch {
         self.right.halted()
     }
 
-    /// An earlier seat of this site has promised not to act again up to this grant.
+    /// Restores the promise of an earlier seat of this site not to act again under this grant or earlier grants.
     pub fn resume(&mut self, halted: Epoch) {
         self.right.halt(halted);
     }
 
-    /// A view was installed, or one was learned of.
+    /// Handles a view that was installed here, or learned from another node.
     pub fn on_view(&mut self, now: Now, view: &Arc<ViewRecord>, installed: bool, out: Out<'_>) {
         self.electorate.on_view(view);
         self.unrecorded.insert(view.id.clone(), view.clone());
@@ -205,17 +206,17 @@ impl Quorum {
         self.stable = None;
         self.bid = None;
         self.right.look(view);
-        // The next grant is not to rest on voters chosen before this view.
+        // The next grant must not depend on voters chosen before this view.
         self.electorate.abandon(now.at);
         self.election.on_view(&self.me.name);
         self.settle(now, out);
     }
 
-    /// Every member has the view.
+    /// Handles a view that every member has installed.
     pub fn on_stable(&mut self, now: Now, id: &ViewId, out: Out<'_>) {
         if self.view.as_ref().is_some_and(|view| view.id == *id) {
             self.stable = Some(now.at);
-            // Requests to nodes outside the view were dropped. The log would wait for their time limit (Q5).
+            // Requests to nodes outside the view were dropped. The log would otherwise wait for their timeout (Q5).
             let is_new = |peer: &&Identity| self.earlier.as_ref().is_some_and(|earlier| !earlier.contains(peer));
             out.extend(
                 self.others().filter(is_new).map(|peer| Effect::Consensus(Order::Unreachable { peer: peer.id })),
@@ -229,13 +230,13 @@ impl Quorum {
         }
     }
 
-    /// The view was left: there will be another.
+    /// Handles the start of a transition, in which this node has left its view.
     pub fn on_left(&mut self, now: Now, out: Out<'_>) {
         self.stable = None;
         self.settle(now, out);
     }
 
-    /// The node leaves the cluster, and stops acting.
+    /// Stops acting, because the node leaves the cluster.
     pub fn on_leave(&mut self, now: Now, out: Out<'_>) {
         self.leaving = true;
         self.right.leave();
@@ -243,7 +244,7 @@ impl Quorum {
         self.settle(now, out);
     }
 
-    /// A link is up. Earlier messages may be lost.
+    /// Handles a link that came up. Earlier messages may be lost.
     pub fn on_link_up(&mut self, now: Now, peer: &Identity, out: Out<'_>) {
         if let (Some(grant), Some(cluster)) = (self.right.grant(), self.cluster)
             && self.is_member(peer)
@@ -258,19 +259,19 @@ impl Quorum {
         self.settle(now, out);
     }
 
-    /// A link is down.
+    /// Handles the loss of a link.
     pub fn on_link_down(&mut self, now: Now, peer: &Identity, out: Out<'_>) {
         out.push(Effect::Consensus(Order::Unreachable { peer: peer.id }));
         self.requests.on_link_down(&peer.name, out);
         self.settle(now, out);
     }
 
-    /// A request could not be sent.
+    /// Handles a request that could not be sent.
     pub fn on_unsent(&mut self, number: u64, out: Out<'_>) {
         self.requests.on_unsent(number, out);
     }
 
-    /// Comes once a heartbeat.
+    /// Does the periodic work, once per heartbeat.
     pub fn on_timer(&mut self, now: Now, report_of: ReportOf<'_>, out: Out<'_>) {
         self.settle(now, out);
         self.found(report_of, out);
@@ -280,13 +281,13 @@ impl Quorum {
         self.settle(now, out);
     }
 
-    /// The time armed has come.
+    /// Handles the timer that this layer armed.
     pub fn on_due(&mut self, now: Now, out: Out<'_>) {
         self.armed = None;
         self.settle(now, out);
     }
 
-    /// A peer's heartbeat gave a lease or a vote, each with its grant and when it ends.
+    /// Handles a lease or a vote from a peer's heartbeat, each with its grant and its end.
     pub fn on_lease_received(
         &mut self,
         now: Now,
@@ -304,14 +305,14 @@ impl Quorum {
         self.settle(now, out);
     }
 
-    /// A heartbeat went out that gave a lease or a vote, each with its end.
+    /// Records a lease or a vote that a heartbeat gave to a peer, each with its end.
     pub fn on_lease_sent(&mut self, now: Now, peer: &Identity, lease: Option<Instant>, vote: Option<Instant>) {
         if let Some(until) = lease.max(vote) {
             self.right.on_given(now.at, peer, until);
         }
     }
 
-    /// A message of the quorum layer of a peer, or a message that this layer carries.
+    /// Handles a message from a peer's quorum layer, or a message that this layer carries.
     pub fn on_message(&mut self, now: Now, from: &Identity, payload: Payload, out: Out<'_>) {
         match payload {
             Payload::Quorum(word) => self.on_word(now, from, word, out),
@@ -337,7 +338,7 @@ impl Quorum {
             Word::Outdated { epoch } => self.on_outdated(now, epoch),
             Word::Support { epoch } => {
                 self.asked = epoch;
-                // It will vote: the log is to be there when the first entries come.
+                // This node will vote, so its log must exist when the first entries arrive.
                 self.take_up_log(out);
             }
             Word::Granted { grant, cluster } => self.on_granted(&grant, cluster, out),
@@ -347,7 +348,7 @@ impl Quorum {
         }
     }
 
-    /// Something happened in the consensus library.
+    /// Handles a report from the consensus library.
     pub fn on_fact(&mut self, now: Now, fact: Fact, out: Out<'_>) {
         match fact {
             Fact::State(state) => self.on_state(state, out),
@@ -370,7 +371,7 @@ impl Quorum {
         self.state = state;
         self.on_moved(out);
         if self.moving.is_some() {
-            // Until then it tells of the log that is given up.
+            // Until the move is complete, the state describes the abandoned log.
             return;
         }
         if let Some(cluster) = self.state.cluster.filter(|cluster| Some(*cluster) != self.cluster) {
@@ -408,7 +409,7 @@ impl Quorum {
         }
     }
 
-    /// Tells all members the current voters.
+    /// Sends the current voters to all members.
     fn tell_voters(&self, out: Out<'_>) {
         let KnownVoters { index, list: voters } = &self.known_voters;
         for peer in self.others() {
@@ -416,8 +417,8 @@ impl Quorum {
         }
     }
 
-    /// The log is of another cluster than this node: it counts when that cluster is known to live, or this node has
-    /// none. A founding that came to nothing does not.
+    /// Handles a log that belongs to another cluster than this node. The node adopts that cluster once it has had a
+    /// leader. Otherwise a node with a cluster of its own deletes the log, as a failed founding.
     fn take_part(&mut self, cluster: ClusterUid, out: Out<'_>) {
         if self.state.confirmed {
             self.adopt(cluster, out);
@@ -460,7 +461,7 @@ impl Quorum {
         }
     }
 
-    /// The links that must be as prompt as those of watchers: the links between voters, and to their leader.
+    /// Requests the links that must be as prompt as those of watchers: the links between voters, and to their leader.
     fn want(&mut self, out: Out<'_>) {
         let is_peer = |member: &&Member| member.identity != self.me;
         let votes = |member: &&Member| self.known_voters.list.iter().any(|voter| voter.id == member.identity.id);
@@ -474,8 +475,8 @@ impl Quorum {
         }
     }
 
-    /// The id of this node while it votes for the current grant: as a voter, on request, or as the primary. The vote of
-    /// the primary tells the others on which voters leases rest.
+    /// Returns the id of this node while it votes for the current grant: as a voter, on request, or as the primary. The
+    /// vote of the primary shows the others which voters the leases depend on.
     fn supports(&self) -> Option<NodeId> {
         let epoch = self.right.grant()?.epoch;
         let voter_sets = self.votes.voter_sets(epoch)?;
@@ -483,7 +484,7 @@ impl Quorum {
         (counts || self.asked == epoch || self.is_primary()).then_some(self.me.id)
     }
 
-    /// The right lasts as long as a majority votes for the grant.
+    /// Counts the votes, and extends the right to act for as long as a majority votes for the grant.
     fn count(&mut self, now: Now) {
         if let Some(epoch) = self.right.grant().map(|grant| grant.epoch) {
             let until = self.votes.last_until(epoch, self.supports()).min(now.at + self.longest_vote);
@@ -526,7 +527,7 @@ impl Quorum {
         Some(Support { epoch, voter_sets, audience, length: self.lease })
     }
 
-    /// The next moment at which something changes by time alone.
+    /// Arms the timer for the next moment at which something changes by time alone.
     fn arm(&mut self, now: Now, out: Out<'_>) {
         let ends = self.right.held(now.at).map(|(_, until)| until).or_else(|| self.right.renewing(now.at));
         let switch = self.switch.as_ref().and_then(|switch| switch.due(now.at));
@@ -538,7 +539,7 @@ impl Quorum {
         }
     }
 
-    /// Whether this very boot is in the view installed last.
+    /// Whether this exact boot is in the view installed last.
     fn is_member(&self, identity: &Identity) -> bool {
         self.view.as_ref().is_some_and(|view| view.contains(identity))
     }

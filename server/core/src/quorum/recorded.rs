@@ -1,4 +1,5 @@
-//! The latest grants that this node has had recorded. A change of members can replace one before it comes into force here.
+//! Remembers the latest grants that this node proposed and the log recorded. A change of members can replace a grant
+//! before it comes into force here.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
@@ -10,7 +11,7 @@ use crate::{
     types::{Epoch, NodeName, ViewRecord},
 };
 
-/// Most grants, and most proposals, that are kept.
+/// Maximum number of remembered grants, and of remembered proposals.
 const MOST: usize = 32;
 
 /// The views of the grants that this node has proposed.

@@ -8,7 +8,7 @@ use super::{
 };
 use crate::{types::NodeName, wire::Payload};
 
-/// Most requests under way (L1).
+/// Maximum number of open requests (L1).
 const LIMIT: usize = 1024;
 
 /// Requests that wait for their answers.
@@ -19,7 +19,7 @@ pub struct Requests {
 }
 
 impl Requests {
-    /// The answer came.
+    /// Handles the answer to a request.
     pub fn on_answer(&mut self, from: &NodeName, number: u64, body: Vec<u8>, out: Out<'_>) {
         if self.waiting.get(&number).is_some_and(|(_, to)| to == from)
             && let Some((ticket, _)) = self.waiting.remove(&number)
@@ -28,14 +28,14 @@ impl Requests {
         }
     }
 
-    /// There is no link to that node, and the request is not sent again later.
+    /// Fails a request because there is no link to its receiver. The request is not retried.
     pub fn on_unsent(&mut self, number: u64, out: Out<'_>) {
         if let Some((ticket, _)) = self.waiting.remove(&number) {
             out.push(Effect::Answered { ticket, answer: Err(Unanswered::Unsent) });
         }
     }
 
-    /// A link is down. Requests on this link may or may not have taken effect.
+    /// Fails the requests on a link that went down. They may or may not have taken effect.
     pub fn on_link_down(&mut self, peer: &NodeName, out: Out<'_>) {
         let lost = self.waiting.values().filter(|(_, to)| to == peer);
         out.extend(lost.map(|(ticket, _)| Effect::Answered { ticket: *ticket, answer: Err(Unanswered::Lost) }));
@@ -57,7 +57,7 @@ impl Quorum {
         }
     }
 
-    /// Carries an answer back.
+    /// Sends an answer back to the requester.
     pub fn answer(&self, to: NodeName, number: u64, body: Vec<u8>, out: Out<'_>) {
         out.push(Effect::Send { peer: to, payload: Payload::Answer { number, body } });
     }

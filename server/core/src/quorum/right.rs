@@ -1,5 +1,5 @@
-//! The right of this node to report quorum: with which members it is shared, and how long others may act on leases and
-//! votes of this node.
+//! Tracks the right of this node to report quorum: its own lease, the members that share it, and how long others may
+//! act on this node's leases and votes.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
@@ -14,30 +14,30 @@ use crate::{
 /// In clusters up to this size, all members have prompt links to each other.
 pub const DIRECT: usize = 9;
 
-/// How long this node remembers when leases and votes that it gave expired.
+/// How long this node remembers the end of the leases and votes that it gave.
 pub const REMEMBERED: Duration = Duration::from_secs(10);
 
 /// The right of this node to act.
 #[derive(Clone, Hash, Debug, Default)]
 pub struct Right {
-    /// The newest grant known of whose view this node is a member.
+    /// The newest known grant whose view contains this node.
     grant: Option<Grant>,
     /// The members of its view.
     members: BTreeMap<NodeName, Identity>,
     /// When the right ends, if it is not renewed.
     until: Instant,
-    /// No right by this grant or an earlier one is ever taken again.
+    /// This node never acts again under this grant or an earlier one.
     halted: Epoch,
-    /// The right was given up in favour of the next grant, which is to begin before this.
+    /// Deadline for the next grant to begin, after the right was given up in its favour.
     renewal: Instant,
     /// The node is leaving, and does not act any more.
     left: bool,
-    /// The members with which it is shared: those that are in the present view, too.
+    /// The members that share the right: the members of the grant's view that are also in the current view.
     audience: Arc<BTreeSet<NodeName>>,
-    /// A lease that came before the grant it is about was known.
+    /// A lease that arrived before its grant was known.
     early: Option<(Epoch, Instant)>,
-    /// Until when each peer may act on leases and votes that it received from this node, and whoever took a lease from
-    /// this peer. The key is an identity, so different starts of one node are distinguished.
+    /// Until when each peer may act on leases and votes from this node. This also covers the nodes that took a lease
+    /// from the peer. The key is an identity, so different starts of one node are distinguished.
     given: BTreeMap<Identity, Instant>,
     /// Until when any node may act on leases and votes of an earlier start of this node.
     forgotten: Instant,
@@ -50,12 +50,12 @@ pub struct Given {
     pub outside: Duration,
     /// Members of the view.
     pub within: Duration,
-    /// For how long no node outside could act on them any more; at most [`REMEMBERED`].
+    /// How long all nodes outside the view have already been unable to act on them; at most [`REMEMBERED`].
     pub over: Duration,
 }
 
 impl Right {
-    /// The node starts. Leases and votes of its earlier starts may be valid until then.
+    /// Handles the start of the node. Leases and votes of its earlier starts may be valid until `forgotten`.
     pub fn on_start(&mut self, forgotten: Instant) {
         self.forgotten = forgotten;
     }
@@ -70,22 +70,22 @@ impl Right {
         self.grant.as_ref()
     }
 
-    /// No right by this grant or an earlier one is ever taken again.
+    /// Returns the latest grant under which this node never acts again.
     pub fn halted(&self) -> Epoch {
         self.halted
     }
 
-    /// The grant and when the right ends, while it lasts.
+    /// Returns the grant and the end of the right, while the right lasts.
     pub fn held(&self, now: Instant) -> Option<(&Grant, Instant)> {
         self.grant().filter(|_| self.until > now).map(|grant| (grant, self.until))
     }
 
-    /// Until when the next grant is waited for, in favour of which this node gave up its right.
+    /// Returns the deadline for the next grant, if this node gave up its right in favour of that grant.
     pub fn renewing(&self, now: Instant) -> Option<Instant> {
         Some(self.renewal).filter(|until| *until > now && !self.left && self.held(now).is_none())
     }
 
-    /// A grant is in force whose view this node has installed.
+    /// Adopts a grant that is in force, and whose view this node has installed.
     pub fn enter(&mut self, grant: &Grant, view: &ViewRecord, present: &ViewRecord) {
         if self.grant.as_ref().is_none_or(|known| known.epoch < grant.epoch) && grant.epoch > self.halted {
             self.members =
@@ -98,7 +98,7 @@ impl Right {
         }
     }
 
-    /// A new view was installed. Nodes outside it receive no leases or votes any more.
+    /// Handles a newly installed view. Nodes outside it receive no more leases or votes.
     pub fn look(&mut self, view: &ViewRecord) {
         let shared = |(name, identity): &(&NodeName, &Identity)| {
             view.member(name).is_some_and(|member| member.identity == **identity)
@@ -106,7 +106,7 @@ impl Right {
         self.audience = Arc::new(self.members.iter().filter(shared).map(|(name, _)| name.clone()).collect());
     }
 
-    /// The members of the grant's view that are not in another one.
+    /// Returns the members of the grant's view that are not in `view`.
     pub fn missing<'a>(&'a self, view: &'a ViewRecord) -> impl Iterator<Item = &'a NodeName> {
         self.members.keys().filter(|name| view.member(name).is_none())
     }
@@ -121,7 +121,7 @@ impl Right {
         self.members.len() > DIRECT
     }
 
-    /// The right by this grant lasts at least until then.
+    /// Extends the right under this grant to at least `until`.
     pub fn extend(&mut self, epoch: Epoch, until: Instant) {
         match &self.grant {
             Some(grant) if grant.epoch == epoch && epoch > self.halted => self.until = self.until.max(until),
@@ -135,7 +135,8 @@ impl Right {
         self.halted = self.halted.max(epoch);
     }
 
-    /// The same in favour of the next grant. Callers are told to wait for it, up to this time.
+    /// Stops acting under all grants before `next`, in favour of that grant. Callers are asked to wait for it, for at
+    /// most `patience`.
     pub fn give_way(&mut self, now: Instant, next: Epoch, patience: Duration) {
         if self.held(now).is_some() {
             self.renewal = now + patience;
@@ -143,12 +144,12 @@ impl Right {
         self.halt(Epoch(next.0.saturating_sub(1)));
     }
 
-    /// The node leaves.
+    /// Stops acting for good, because the node leaves.
     pub fn leave(&mut self) {
         self.left = true;
     }
 
-    /// A peer was given a lease or a vote until then.
+    /// Records that a peer was given a lease or a vote that is valid up to `until`.
     pub fn on_given(&mut self, now: Instant, peer: &Identity, until: Instant) {
         let end = self.given.entry(peer.clone()).or_default();
         *end = until.max(*end);
@@ -185,7 +186,7 @@ mod tests {
     use super::{REMEMBERED, Right};
     use crate::types::{Boot, Duration, Identity, Incarnation, Instant, Members, NodeId, NodeName, ViewId, ViewRecord};
 
-    /// The names of a lost node stay reserved for their delay less this time, so it must never be too long.
+    /// The names of a lost node stay reserved for their delay minus this time, so this time must never be too long.
     #[test]
     fn s1_a_lost_node_has_had_time_to_stop_only_since_its_last_lease_ended() {
         let at = |millis| Instant::ZERO + Duration::from_millis(millis);

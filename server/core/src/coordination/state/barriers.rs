@@ -108,7 +108,7 @@ impl Step<'_> {
         Some(if is_inside { Done::Passed { generation } } else { Done::Entered { generation } })
     }
 
-    /// Finds or creates the barrier, checks its settings, and notes the session as a visitor.
+    /// Finds or creates the barrier, applies the plan to it, and records the session as a visitor.
     fn visit(&mut self, session: SessionId, path: &Path, plan: &Plan) {
         let state = &mut *self.state;
         if state.barriers.get(path).is_some_and(|barrier| barrier.plan != *plan) {

@@ -41,7 +41,7 @@ pub enum What {
         session: SessionId,
         /// Its label.
         label: Arc<str>,
-        /// How it ended.
+        /// The reason for the end.
         end: End,
     },
     /// A name was bound or granted, or has another value.
@@ -50,7 +50,7 @@ pub enum What {
     Unbound {
         /// The binding as it was.
         binding: Binding,
-        /// How it ended.
+        /// The reason for the end.
         end: End,
     },
     /// A session left the queue of a name without receiving the name.

@@ -1,4 +1,4 @@
-//! Earlier views, sent before a commit to members that lack them (V4).
+//! Transfers earlier views, before a commit, to the members that lack them (V4).
 
 use alloc::{sync::Arc, vec::Vec};
 
@@ -9,13 +9,13 @@ use crate::{
     wire::Payload,
 };
 
-/// Most views in one message, and most members listed in them.
+/// Maximum number of views in one message, and of members listed in them.
 const VIEW_CHUNK: (usize, usize) = (64, 2_000);
-/// Most views that a controller may send ahead of a commit (L1).
+/// Maximum number of views that a controller may send ahead of a commit (L1).
 const LEARN_LIMIT: usize = 8_192;
 
 impl Integration {
-    /// Earlier views came in, as asked for or ahead of a commit: kept until the view is installed.
+    /// Handles earlier views that were fetched, or sent ahead of a commit. Buffers them until the view is installed.
     pub(in crate::integration) fn on_history(
         &mut self,
         now: Now,
@@ -41,7 +41,7 @@ impl Integration {
         }
     }
 
-    /// Takes in views this node was not told of, oldest first, each once (V4).
+    /// Adds the views that this node did not know, oldest first, each once (V4).
     pub(in crate::integration) fn take_history(&mut self, mut views: Vec<Arc<ViewRecord>>, out: Out<'_>) {
         views.sort_by(|a, b| a.id.cmp(&b.id));
         for view in views {
@@ -57,7 +57,7 @@ fn take_bounded(learned: &mut Vec<Arc<ViewRecord>>, views: Vec<Arc<ViewRecord>>)
     learned.extend(views.into_iter().take(room));
 }
 
-/// Sends earlier views in messages of bounded size; the last one says so.
+/// Sends earlier views in messages of bounded size, and marks the last message.
 pub(super) fn send_history(to: &NodeName, id: &ViewId, views: Vec<Arc<ViewRecord>>, out: Out<'_>) {
     let mut chunks = Vec::from([Vec::new()]);
     let mut members = 0;

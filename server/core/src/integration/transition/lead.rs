@@ -1,4 +1,4 @@
-//! A transition as its controller lives it: this node leads.
+//! The controller's side of a view transition, which this node leads.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
@@ -15,7 +15,7 @@ use crate::{
 };
 
 impl Integration {
-    /// Begins to lead. The controller promises first itself, like all members.
+    /// Starts to lead a transition. The controller makes its own promise first, like all members.
     pub(in crate::integration) fn lead(&mut self, now: Now, out: Out<'_>) {
         let Stage::Settling(settling) = &self.stage else { return };
         let settling = Settling { attempts: settling.attempts + 1, patience: None, ..settling.clone() };
@@ -41,7 +41,7 @@ impl Integration {
         self.arm(until, out);
     }
 
-    /// A member of the map as a member of the next view.
+    /// Converts a member of the map to a member of the next view.
     fn member(&self, picture: &Picture<'_>, name: &NodeName, next: Incarnation) -> Option<Member> {
         let identity = self.map.get(name)?.clone();
         let number = self.reports.roster().number(name);
@@ -49,7 +49,7 @@ impl Integration {
         Some(Member { identity, since })
     }
 
-    /// A member promised, and told the view it had.
+    /// Handles a member's promise, which names the view that the member had.
     pub(in crate::integration) fn on_promise(
         &mut self,
         now: Now,
@@ -91,7 +91,7 @@ impl Integration {
         out.push(Effect::Send { peer: peer.clone(), payload: Payload::FetchHistory { id, known } });
     }
 
-    /// All have promised and all that led here is known: the view is decided.
+    /// Commits the view, once all members have promised and all earlier views are known.
     pub(in crate::integration) fn commit(&mut self, now: Now, out: Out<'_>) {
         let Stage::Leading(lead) = &mut self.stage else { return };
         let learned = core::mem::take(&mut lead.learned);
@@ -125,7 +125,7 @@ impl Integration {
         self.check_stable(now, out);
     }
 
-    /// A member has installed the view.
+    /// Handles a member's confirmation that it has installed the view.
     pub(in crate::integration) fn on_installed(&mut self, now: Now, from: &NodeName, id: &ViewId, out: Out<'_>) {
         let Stage::Leading(lead) = &mut self.stage else { return };
         let Phase::Committing { waiting, .. } = &mut lead.phase else { return };
@@ -134,7 +134,7 @@ impl Integration {
         }
     }
 
-    /// Once all have installed it, the view may be built upon.
+    /// Declares the view stable once all members have installed it.
     pub(in crate::integration) fn check_stable(&mut self, now: Now, out: Out<'_>) {
         let Stage::Leading(lead) = &self.stage else { return };
         let Phase::Committing { view, waiting, since } = &lead.phase else { return };
@@ -154,7 +154,7 @@ impl Integration {
         self.arm_batch(now, out);
     }
 
-    /// A member refused the proposal.
+    /// Handles a member's rejection of the proposal.
     pub(in crate::integration) fn on_reject(
         &mut self,
         now: Now,
@@ -177,12 +177,12 @@ impl Integration {
         if promised > self.promised {
             self.promised = promised;
         }
-        // It answers: it may lead again.
+        // The member answers, so it may lead again.
         self.passed_over.remove(from);
         self.give_up(now, why, out);
     }
 
-    /// A phase took too long. Members without an answer are named, and kept out for a while.
+    /// Handles the timeout of a phase. Members without an answer are reported, and excluded for a while.
     pub(in crate::integration) fn on_phase_timeout(&mut self, now: Now, out: Out<'_>) {
         let Stage::Leading(lead) = &self.stage else { return };
         let until = lead.until;
@@ -204,7 +204,7 @@ impl Integration {
         self.give_up(now, why, out);
     }
 
-    /// A link came up during a transition. Messages that the earlier link may have lost are sent again.
+    /// Resends the messages of the transition when a link comes up, since the earlier link may have lost them.
     pub(in crate::integration) fn resume_with(&mut self, _now: Now, peer: &NodeName, out: Out<'_>) {
         let Stage::Leading(lead) = &self.stage else {
             let leads = self.stable.then_some(self.current.as_ref()).flatten();

@@ -1,4 +1,4 @@
-//! The way from one view to the next: two phases, led by the best-ranked member of the map.
+//! The transition from one view to the next: a two-phase protocol, led by the best-ranked member of the map.
 //!
 //! ```text
 //!            map differs               steady, not the first choice        Prepare
@@ -10,14 +10,14 @@
 //!    +---------------------------------------------------------------------+---------------------------------+
 //! ```
 //!
-//! From every stage a disturbance of the map, or a phase that takes too long, leads straight back to Settling, and the
-//! next attempt has a higher incarnation. What a node has promised or installed it never takes back:
+//! In every stage, a disturbance of the map or the timeout of a phase leads straight back to Settling, and the next
+//! attempt has a higher incarnation. A node never takes back a promise or an installed view:
 //!
 //! - V2: a promise is durable before it is given, and a view is installed only if it is the one promised last.
 //! - V3: the old view is left before the promise is given, and the commit waits for all promises.
 //! - V1: a controller proposes one list of members for an incarnation, since its own promise comes first.
-//! - V4: with its promise each member tells the view it had; the controller gathers what is not known to all and sends
-//!   it ahead of the commit.
+//! - V4: with its promise each member reports the view that it had; the controller collects the views that some members
+//!   lack, and sends them ahead of the commit.
 
 mod follow;
 mod history;
@@ -37,15 +37,16 @@ use crate::{
     wire::{Payload, Proposal},
 };
 
-/// By how much longer the map must be steady for a first view: news of forming nodes are gathered for longer, too.
+/// Factor by which the map must be steady for longer before a first view. Forming nodes also collect their updates for
+/// longer.
 const FORMING: u32 = 4;
 
-/// How far a node is on its way to the next view.
+/// The stage of this node in a transition.
 #[derive(Clone, Hash, Debug)]
 pub enum Stage {
     /// The view equals the map.
     Idle,
-    /// A transition is needed; the map is not steady yet, or another is to lead.
+    /// A transition is needed; the map is not steady yet, or another node is to lead.
     Settling(Settling),
     /// A proposal was accepted; the promise is being made durable.
     Promising(Following, u64),
@@ -75,27 +76,27 @@ impl Stage {
     }
 }
 
-/// A transition that is needed.
+/// State of a transition that is needed but has not begun.
 #[derive(Clone, Hash, Debug)]
 pub struct Settling {
-    /// First sign of it.
+    /// When the need was first seen.
     first: Instant,
     /// When the map changed last.
     changed: Instant,
     /// How many attempts this node has led so far.
     attempts: u32,
-    /// Until when the first choice has time to lead.
+    /// Deadline for the first choice of controller to start leading.
     patience: Option<Instant>,
 }
 
 impl Settling {
-    /// The first sign is seen now.
+    /// Starts the settling now.
     fn new(now: Now) -> Self {
         Self { first: now.at, changed: now.at, attempts: 0, patience: None }
     }
 }
 
-/// Another node leads.
+/// State of a transition that another node leads.
 #[derive(Clone, Hash, Debug)]
 pub struct Following {
     proposal: Arc<Proposal>,
@@ -107,7 +108,7 @@ pub struct Following {
     learned: Vec<Arc<ViewRecord>>,
 }
 
-/// This node leads.
+/// State of a transition that this node leads.
 #[derive(Clone, Hash, Debug)]
 pub struct Lead {
     proposal: Arc<Proposal>,
@@ -115,27 +116,27 @@ pub struct Lead {
     started: Instant,
     until: Instant,
     causes: Vec<crate::types::Cause>,
-    /// The view that each member had, as it promised.
+    /// The view that each member had, according to its promise.
     heads: BTreeMap<NodeName, Option<ViewId>>,
     learned: Vec<Arc<ViewRecord>>,
     phase: Phase,
 }
 
-/// How far the leader has come.
+/// The phase of a transition at its controller.
 #[derive(Clone, Hash, Debug)]
 enum Phase {
-    /// Its own promise is being made durable.
+    /// The controller's own promise is being made durable.
     Promising(u64),
     /// Waits for all promises.
     Preparing,
-    /// Waits for views that members know and it does not; from these members.
+    /// Waits for these members to send the views that the controller lacks.
     Fetching(BTreeSet<NodeName>),
-    /// Waits until these have installed.
+    /// Waits until these members have installed the view.
     Committing { view: Arc<ViewRecord>, waiting: BTreeSet<NodeName>, since: Instant },
 }
 
 impl Integration {
-    /// The map was recomputed.
+    /// Starts, continues or abandons a transition after the map was recomputed.
     pub(super) fn consider(&mut self, now: Now, changed: bool, out: Out<'_>) {
         if matches!(self.stage, Stage::Idle | Stage::Settling(_)) && !self.is_needed() {
             self.stage = Stage::Idle;
@@ -183,7 +184,7 @@ impl Integration {
         self.arm(due, out);
     }
 
-    /// How long the map can put the transition off by changing.
+    /// Returns the latest time to which changes of the map can delay the transition.
     fn limit(&self, settling: &Settling) -> Instant {
         let forming = self.current.is_none();
         let first = if forming { settling.first.max(self.form_until) } else { settling.first };
@@ -205,7 +206,7 @@ impl Integration {
         self.order.iter().find(|name| !self.passed_over.contains(*name)).or(self.order.first())
     }
 
-    /// A reason in the map to end the transition, if there is one.
+    /// Returns a reason in the map to abandon the transition, if there is one.
     fn disturbance(&self, now: Now) -> Option<String> {
         let (proposal, _) = self.stage.under_way()?;
         let expected = match &self.stage {
@@ -224,15 +225,15 @@ impl Integration {
         let Stage::Leading(lead) = &self.stage else { return None };
         let early = matches!(lead.phase, Phase::Promising(_) | Phase::Preparing)
             && now.at.since(lead.settling.first) < self.settle_max;
-        // A lost member that returns is no new member: it joins again only after it has been stable for a while. To
-        // agree with it at once would change the view, and its next outage would change it again (V6).
+        // A lost member that returns is not a newcomer: it joins again only after it has been stable for a while.
+        // Admitting it at once would change the view, and its next outage would change the view again (V6).
         let was_member = |identity: &Identity| self.current.as_ref().is_some_and(|view| view.contains(identity));
         let new = |identity: &&Identity| proposal.members.get(&identity.name).is_none() && !was_member(identity);
         let newcomer = self.map.iter().find(new).filter(|_| early)?;
         Some(format!("{} became reachable", newcomer.name))
     }
 
-    /// Straight down to the lowest state; the next attempt has a higher incarnation.
+    /// Abandons the transition and returns to Settling. The next attempt has a higher incarnation.
     fn give_up(&mut self, now: Now, why: String, out: Out<'_>) {
         let Some((proposal, settling)) = self.stage.under_way() else { return };
         let (id, mut settling) = (proposal.id.clone(), settling.clone());
@@ -247,7 +248,7 @@ impl Integration {
         self.arm_batch(now, out);
     }
 
-    /// The time armed for the transition has come.
+    /// Handles the timer of the transition.
     pub fn on_transition_timer(&mut self, now: Now, token: u64, out: Out<'_>) {
         if token != self.token || self.leaving {
             return;
@@ -267,8 +268,8 @@ impl Integration {
         }
     }
 
-    /// This node's promise is not durable in time. The node reports this, so no member waits for it while its disk
-    /// hangs, and it does not lead.
+    /// Abandons the transition because this node's promise is not durable in time. The node reports this and does not
+    /// lead, so no member waits for it while its disk hangs.
     fn give_up_writing(&mut self, now: Now, until: Instant, out: Out<'_>) {
         if self.is_in_time(now, until) {
             self.unresponsive.insert(self.me.name.clone(), now.at);
@@ -276,13 +277,12 @@ impl Integration {
         self.give_up(now, String::from("the disk did not store the promise in time"), out);
     }
 
-    /// Whether a time limit is checked when it is due. Otherwise this node was suspended, and no other node is to
-    /// blame.
+    /// Whether a timeout is handled on time. Otherwise this node was suspended, and no other node is to blame.
     fn is_in_time(&self, now: Now, until: Instant) -> bool {
         now.at.since(until) < self.heartbeat
     }
 
-    /// The map is steady: lead, or give the first choice its time.
+    /// Acts on a steady map: leads the transition, or gives the first choice of controller time to lead.
     fn stand(&mut self, now: Now, out: Out<'_>) {
         let Stage::Settling(settling) = self.stage.clone() else { return };
         let patience = settling.patience;
@@ -321,7 +321,7 @@ impl Integration {
     }
 
     /// Whether the map only grows, and some reachable nodes without a view are not in it yet. Their reports are on
-    /// their way, so all of them join at once (V7).
+    /// their way, and waiting lets all of them join at once (V7).
     fn is_awaiting(&self) -> bool {
         let lost = |member: &Member| self.map.get(&member.identity.name) != Some(&member.identity);
         if self.current.as_ref().is_some_and(|view| view.members.iter().any(lost)) {
@@ -336,9 +336,9 @@ impl Integration {
         self.reports.iter().any(comes)
     }
 
-    /// When a node without a view may form its first one. It waits ten times as long while it can reach nodes that are
-    /// not in its map, or that rank before it. These are likely to take it in, and it would only have to leave a view
-    /// of its own again.
+    /// Returns when a node without a view may form its first view. The node waits ten times as long while it can reach
+    /// nodes that are not in its map, or that rank before it. These are likely to admit it, and it would then have to
+    /// leave its own view again.
     fn forms_at(&self) -> Instant {
         let alone = self.map.len() == 1 && self.peers.values().any(|peer| peer.up);
         let best = self.best(&self.picture(), 1);
@@ -371,7 +371,7 @@ impl Integration {
         self.stable = false;
     }
 
-    /// A write is durable.
+    /// Handles the confirmation that a write is durable.
     pub fn on_persisted(&mut self, now: Now, number: u64, out: Out<'_>) {
         self.durable = self.durable.max(number);
         match &mut self.stage {
@@ -394,7 +394,7 @@ impl Integration {
         }
     }
 
-    /// Acts on a view from here on.
+    /// Installs a view. The node acts on this view from now on.
     pub(super) fn install(&mut self, now: Now, view: &Arc<ViewRecord>, out: Out<'_>) {
         assert!(view.contains(&self.me), "a node installs only views that contain it (V2)");
         assert!(
