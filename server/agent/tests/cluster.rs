@@ -1,5 +1,5 @@
-//! Whole agents in one process, on free ports of this machine: they agree on a view, one leaves, one dies, one comes
-//! back.
+//! Tests of whole agents in one process, on free ports of this machine: they agree on a view, one leaves, one dies, one
+//! comes back.
 
 #![allow(clippy::unwrap_used)]
 
@@ -39,7 +39,7 @@ struct Node {
     ended: JoinHandle<Result<(), AgentError>>,
 }
 
-/// The ports of a node, bound before anybody is told of them.
+/// The ports of a node, bound before any other node learns of them.
 struct Ports {
     listeners: Listeners,
     config: String,
@@ -78,13 +78,13 @@ impl Ports {
 }
 
 impl Node {
-    /// Waits for a stable view of so many members.
+    /// Waits for a stable view with this number of members.
     async fn view_of(&self, members: usize) -> ViewId {
         let wanted = |now: &ViewStatus| {
             now.state == ViewState::Stable && now.view.as_ref().is_some_and(|view| view.members.len() == members)
         };
         let mut view = self.handle.watch_view();
-        // What `wait_for` gives back locks the view, so it must be gone before the view is looked at again.
+        // The result of `wait_for` locks the view, so it must be dropped before the view is read again.
         let reached = timeout(LIMIT, view.wait_for(wanted)).await.map(|found| found.unwrap().view.clone());
         match reached {
             Ok(view) => view.unwrap().id.clone(),
@@ -172,7 +172,7 @@ async fn leaving_is_confirmed_and_ends_the_agent() {
     a.view_of(1).await;
 }
 
-/// A stream of one agent goes on at another where it was cut: each view once, in order.
+/// An interrupted stream of one agent resumes at another agent: each view once, in order.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn e1_a_stream_goes_on_at_another_agent() {
     let dir = folder();
@@ -245,7 +245,7 @@ async fn a_session_with_very_many_names_is_shown_to_clients_with_default_limits(
     let ttl = Some(prost_types::Duration { seconds: 600, nanos: 0 });
     let opened = sessions.open_session(OpenSessionRequest { ttl, ..Default::default() }).await.unwrap().into_inner();
     let names = NameServiceClient::connect(node.api.clone()).await.unwrap();
-    // With about 1 KiB each they have more than the 4 MiB that clients accept.
+    // With about 1 KiB each, the names exceed the 4 MiB that clients accept.
     let rest = vec!["x".repeat(250); 4].join("/");
     let bind = |number: u32| {
         let path = format!("{number}/{rest}");

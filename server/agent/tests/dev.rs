@@ -21,7 +21,7 @@ use rustix::process::{Pid, Signal, kill_process};
 
 const LIMIT: Duration = Duration::from_secs(90);
 
-/// A running `quorated dev` and what it says.
+/// A running `quorated dev` and its output.
 struct Dev {
     process: Child,
     lines: Receiver<String>,
@@ -35,7 +35,7 @@ impl Dev {
         let mut command = Command::new(env!("CARGO_BIN_EXE_quorated"));
         command.args(["dev", "--base-port", &free_block().to_string()]).args(flags);
         let mut process = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
-        // What the nodes log is shown when the test fails.
+        // The log of the nodes is shown when the test fails.
         let log = BufReader::new(process.stderr.take().unwrap());
         thread::spawn(move || log.lines().map_while(Result::ok).for_each(|text| println!("{text}")));
         let (line, lines) = channel();
@@ -89,7 +89,7 @@ fn send(pid: u32, signal: Signal) {
     kill_process(Pid::from_raw(i32::try_from(pid).unwrap()).unwrap(), signal).unwrap();
 }
 
-/// Whether a process runs. One that nobody has waited for yet does not.
+/// Whether a process runs. A zombie does not count.
 fn runs(pid: u32) -> bool {
     let stat = std::fs::read_to_string(Path::new("/proc").join(pid.to_string()).join("stat")).unwrap_or_default();
     stat.rsplit_once(") ").is_some_and(|(_, rest)| !rest.starts_with('Z'))

@@ -22,7 +22,7 @@ mod entries;
 
 /// How many mutations of each corpus are tried.
 const MUTATIONS: usize = 10_000;
-/// Most changes of one mutation.
+/// Maximum number of changes in one mutation.
 const CHANGES: usize = 6;
 /// A tar file consists of blocks of this many bytes.
 const BLOCK: usize = 512;
@@ -129,7 +129,7 @@ fn is_zero(bytes: &[u8]) -> bool {
     bytes.iter().all(|byte| *byte == 0)
 }
 
-/// The text in a field of a tar header, which zeros fill up.
+/// Returns the text in a zero-padded field of a tar header.
 fn text(field: &[u8]) -> Result<&str, String> {
     let end = field.iter().position(|byte| *byte == 0).unwrap_or(field.len());
     str::from_utf8(&field[..end]).map_err(|why| format!("header: {why}"))
@@ -144,7 +144,7 @@ fn mutation(rng: &mut Rng, corpus: &[Input]) -> Vec<u8> {
     bytes
 }
 
-/// One change: of a bit, of a byte, of the length, or a piece of another input.
+/// Makes one random change: of a bit, of a byte, of the length, or with a piece of another input.
 fn change(rng: &mut Rng, bytes: &mut Vec<u8>, other: &[u8]) {
     let from = rng.usize(..=bytes.len());
     let to = (from + rng.usize(0..16)).min(bytes.len());

@@ -1,4 +1,4 @@
-//! The program itself: three processes on free ports of this machine.
+//! Tests of the `quorated` executable: three processes on free ports of this machine.
 
 #![allow(clippy::unwrap_used)]
 
@@ -66,7 +66,7 @@ fn three(dir: &Path) -> Vec<Node> {
 }
 
 impl Node {
-    /// Asks again and again until there is a stable view of so many members.
+    /// Polls until there is a stable view with this number of members.
     async fn view_of(&self, members: usize) -> View {
         let asked = async {
             loop {

@@ -4,7 +4,7 @@ use quorate_files::frame::HEADER;
 
 use crate::{BLOCK_HEADER, Error, MAX_HEAD_BYTES, SHELL, Summary, VALUES_MARKER, decode_head};
 
-/// Most bytes of a piece: more than any agent writes.
+/// Maximum size of a piece in bytes: more than any agent writes.
 const MAX_PIECE_BYTES: usize = 2 * 1024 * 1024;
 
 /// A part of the file whose checksum matches.
@@ -25,7 +25,7 @@ enum Position {
     End,
 }
 
-/// Decoder of one file. Only [`Decoder::finish`] tells that the file is whole.
+/// Decoder of one file. Only [`Decoder::finish`] confirms that the file is complete.
 #[derive(Debug, Default)]
 pub struct Decoder {
     buffer: Vec<u8>,

@@ -24,7 +24,7 @@ const SHELL: Shell = Shell { magic: b"QRTBKUP\n", version: 1 };
 pub const VALUES_MARKER: &[u8; 8] = b"QRTVALS\n";
 /// Bytes of a block before its piece.
 pub const BLOCK_HEADER: usize = 8;
-/// Most bytes of the head.
+/// Maximum size of the head in bytes.
 pub const MAX_HEAD_BYTES: usize = 16 * 1024 * 1024;
 
 /// Reason why a file cannot be restored.

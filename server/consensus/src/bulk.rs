@@ -1,89 +1,89 @@
-//! What a machine keeps on a disk of its own, for it is too much for snapshots.
+//! Bulk data: the state that a machine stores on its own disk, because it is too large for snapshots.
 //!
 //! ```text
 //!   a snapshot for another node:   pieces() --one after the other--> receive(), take(), finish()
 //!   a snapshot here:               settle(), and then the log may forget what it had
 //! ```
 //!
-//! It may be ahead of the snapshots, and then leaves out what comes again from the log.
+//! The bulk may be ahead of the snapshots. It then skips the entries that the log replays.
 
 use std::{io, sync::Arc};
 
 use crate::ids::ClusterUid;
 
-/// What a machine keeps beside its snapshots. All of it may wait for the disk.
+/// Data that a machine stores outside its snapshots. The methods may block on the disk.
 pub trait Bulk: Send + Sync {
-    /// It belongs to this cluster from now on: what is of another one is removed.
+    /// Assigns the bulk to this cluster, and removes data of any other cluster.
     ///
     /// # Errors
     /// Those of the disk.
     fn begin(&self, cluster: ClusterUid) -> io::Result<()>;
 
-    /// It belongs to this cluster, too, which is formed anew from this node's state.
+    /// Assigns the bulk also to this cluster, which is formed anew from this node's state.
     ///
     /// # Errors
     /// Those of the disk.
     fn also_of(&self, cluster: ClusterUid) -> io::Result<()>;
 
-    /// Returns the index of the last entry that it has applied. Does not wait.
+    /// Returns the index of the last applied entry. Does not wait.
     fn applied(&self) -> u64;
 
-    /// Returns its size in bytes. Does not wait.
+    /// Returns the size in bytes. Does not wait.
     fn bytes(&self) -> u64;
 
-    /// Checks that the disk has room for missed entries with so many bytes.
+    /// Checks that the disk has room for missed entries of this total size.
     ///
     /// # Errors
     /// [`io::ErrorKind::StorageFull`].
     fn admit_backlog(&self, bytes: u64) -> io::Result<()>;
 
-    /// Waits until all that was applied is on the disk.
+    /// Waits until all applied entries are on the disk.
     ///
     /// # Errors
     /// Those of the disk.
     fn settle(&self) -> io::Result<()>;
 
-    /// Closes it for good: it can be opened again on return, whoever still has this.
+    /// Closes the bulk for good. On return it can be opened again, even while references to this value remain.
     fn close(&self);
 
-    /// Goes on after a failure, from what is on the disk.
+    /// Recovers from a failure, with the state on the disk.
     ///
     /// # Errors
     /// Those of the disk.
     fn mend(&self) -> io::Result<()>;
 
-    /// All of it as it is now, in pieces of at most 1 MiB or one entry.
+    /// Returns the current content, in pieces of at most 1 MiB or one entry.
     ///
     /// # Errors
     /// Those of the disk.
     fn pieces(&self) -> io::Result<BulkPieces>;
 
-    /// Begins to take those of another node.
+    /// Starts to receive the pieces of another node.
     ///
     /// # Errors
     /// Those of the disk.
     fn receive(&self) -> io::Result<Box<dyn IncomingBulk>>;
 }
 
-/// All of it, in pieces.
+/// The whole content of a bulk, in pieces.
 pub type BulkPieces = Box<dyn Iterator<Item = io::Result<Vec<u8>>> + Send>;
 
-/// What comes in from another node.
+/// A bulk that is being received from another node.
 pub trait IncomingBulk: Send {
     /// Takes the next piece.
     ///
     /// # Errors
-    /// Those of the disk, and what makes no sense.
+    /// Those of the disk, and an invalid piece.
     fn take(&mut self, piece: &[u8]) -> io::Result<()>;
 
-    /// Puts it in the place of what there was.
+    /// Replaces the local bulk with the received one.
     ///
     /// # Errors
-    /// Those of the disk, and when it is not complete.
+    /// Those of the disk, and an incomplete transfer.
     fn finish(self: Box<Self>, cluster: ClusterUid) -> io::Result<()>;
 }
 
-/// Does work that waits for the disk where it may wait: on the runtime itself when `blocking` is off.
+/// Runs disk work on a blocking thread, or on the runtime itself if `blocking` is off.
 pub(crate) async fn run<T: Send + 'static>(
     blocking: bool,
     work: impl FnOnce() -> io::Result<T> + Send + 'static,
@@ -91,7 +91,7 @@ pub(crate) async fn run<T: Send + 'static>(
     if blocking { tokio::task::spawn_blocking(work).await? } else { work() }
 }
 
-/// Calls something of a machine's bulk, when it has one.
+/// Runs `work` on the bulk of a machine, if it has one.
 pub(crate) async fn with(
     bulk: &Option<Arc<dyn Bulk>>,
     blocking: bool,

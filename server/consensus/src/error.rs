@@ -1,4 +1,4 @@
-//! What can go wrong, for the caller.
+//! The errors that consensus returns to its caller.
 
 use std::{io, path::PathBuf};
 
@@ -13,11 +13,11 @@ pub enum OpenError {
     /// The file system failed.
     #[error("cannot {action} {}: {source}", path.display())]
     Io {
-        /// What was tried.
+        /// The failed action.
         action: &'static str,
-        /// On which file.
+        /// The file.
         path: PathBuf,
-        /// What went wrong.
+        /// The cause.
         source: io::Error,
     },
     /// Another process uses the file.
@@ -26,7 +26,7 @@ pub enum OpenError {
         /// The file.
         path: PathBuf,
     },
-    /// The file is not what was written.
+    /// The file is damaged.
     #[error(
         "{} is damaged ({what})",
         path.display()
@@ -34,10 +34,10 @@ pub enum OpenError {
     Damaged {
         /// The file.
         path: PathBuf,
-        /// What does not fit.
+        /// A description of the damage.
         what: String,
     },
-    /// There is no file, or nothing in it, though there was one.
+    /// A file that existed before is missing or empty.
     #[error(
         "{} is missing or empty, and this node may have voted in its cluster",
         path.display()
@@ -51,7 +51,7 @@ pub enum OpenError {
     Newer {
         /// The file.
         path: PathBuf,
-        /// Its format.
+        /// The format version of the file.
         version: u32,
         /// The newest format known.
         known: u32,
@@ -74,28 +74,28 @@ pub enum OpenError {
     Options(#[from] OptionsError),
 }
 
-/// Why taking part could not be begun or ended.
+/// Error of founding, joining or leaving a cluster.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
-    /// It takes part in another cluster; nothing was changed.
+    /// This node takes part in another cluster; nothing was changed.
     #[error("this node is already in cluster {found}, not in {wanted}")]
     OtherCluster {
-        /// The cluster it takes part in.
+        /// The cluster of this node.
         found: ClusterUid,
         /// The cluster that was asked for.
         wanted: ClusterUid,
     },
-    /// It takes part in no cluster; nothing was changed.
+    /// This node takes part in no cluster; nothing was changed.
     #[error("this node is in no cluster")]
     NoCluster,
     /// The voters do not name this node; nothing was changed.
     #[error("this node is not among the voters")]
     NotAVoter,
-    /// The disk failed. [`Event::Failed`](crate::Event::Failed) follows; the same may be asked again once it is
+    /// The disk failed. [`Event::Failed`](crate::Event::Failed) follows. The call may be repeated once the failure is
     /// [mended](crate::Consensus::mended).
     #[error("{0}")]
     Failed(String),
-    /// It was closed.
+    /// The consensus was closed.
     #[error("consensus was closed")]
     Stopped,
 }
@@ -106,7 +106,7 @@ pub enum ProposeError {
     /// This node does not lead. The change was not made.
     #[error("this node does not lead")]
     NotLeader {
-        /// Who does, as far as is known.
+        /// The leader, if it is known.
         leader: Option<NodeId>,
     },
     /// This node leads but does not hear from a majority. The change was not made.
@@ -118,9 +118,9 @@ pub enum ProposeError {
     /// The change has too many bytes. It was not made.
     #[error("the change has {size} bytes, {limit} are allowed")]
     TooLarge {
-        /// Its bytes.
+        /// The size of the change in bytes.
         size: usize,
-        /// How many are allowed.
+        /// The maximum size in bytes.
         limit: usize,
     },
     /// A new voter did not catch up in time. It stays a learner; the voters are as they were.
@@ -135,7 +135,7 @@ pub enum ProposeError {
     /// Voters cannot be changed to this. Nothing was changed.
     #[error("{0}")]
     Refused(String),
-    /// It was closed, or it failed.
+    /// The consensus was closed, or has failed.
     #[error("consensus has stopped")]
     Stopped,
 }

@@ -1,4 +1,4 @@
-//! What happened, for the agent.
+//! The events and the state that consensus reports to the agent.
 
 use std::collections::BTreeMap;
 
@@ -6,25 +6,26 @@ use quorate_core::types::NodeId;
 
 use crate::ids::ClusterUid;
 
-/// What happened, or what is to be done.
+/// A notification or a request from consensus to its caller.
 #[derive(Clone, PartialEq, Debug)]
 pub enum Event {
-    /// The part this node takes has changed. Only the newest state is told; [`State::last`] alone is no reason to.
+    /// The state of this node has changed. Only the newest state is reported. A change of [`State::last`] alone causes
+    /// no event.
     State(State),
-    /// A message is to be carried to another node.
+    /// A message must be sent to another node.
     Send {
         /// The receiver.
         to: NodeId,
-        /// What [`deliver`](crate::Consensus::deliver) is to be given there.
+        /// The bytes to pass to [`deliver`](crate::Consensus::deliver) on that node.
         message: Vec<u8>,
     },
-    /// It cannot go on: the disk failed, or an impossible state was met. Until [`Event::Mended`] this node neither leads nor
-    /// votes, and changes are refused; it tries again and again by itself.
+    /// Consensus cannot continue: the disk failed, or an impossible state was reached. Until [`Event::Mended`], this
+    /// node neither leads nor votes, and changes are refused. It keeps trying to recover by itself.
     Failed {
-        /// What failed.
+        /// A description of the failure.
         why: String,
     },
-    /// It goes on after a failure, with all that was acknowledged.
+    /// Consensus has recovered from a failure, with all acknowledged changes.
     Mended,
     /// After a failure, a file turned out to be damaged. The node must not take part under this identity again.
     Damaged {
@@ -33,21 +34,21 @@ pub enum Event {
     },
 }
 
-/// The part this node takes.
+/// The consensus state of this node.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct State {
-    /// The cluster; none when the node takes part in nothing.
+    /// The cluster, or `None` if the node takes part in none.
     pub cluster: Option<ClusterUid>,
-    /// Number of the election; grows.
+    /// The election term. It only grows.
     pub term: u64,
-    /// Who leads, as far as this node knows.
+    /// The leader, as far as this node knows.
     pub leader: Option<NodeId>,
-    /// This node leads and has committed an entry in its term: it may propose. It stays so while the leader is cut off
-    /// from the others; a proposal is refused then.
+    /// Whether this node leads and has committed an entry in its term, so that it may propose. It stays true while the
+    /// leader is cut off from the others. A proposal is refused then.
     pub leading: bool,
-    /// The voters: two sets while they are being changed, the new ones last; else one; none when they are not known
-    /// yet. When the leader that was changing them is gone there are two until somebody
-    /// [asks for it again](crate::Consensus::set_voters).
+    /// The voters: normally one set, and none while they are unknown. During a change there are two sets, the new one
+    /// last. If the leader is lost during a change, both sets stay until a caller [asks for it
+    /// again](crate::Consensus::set_voters).
     pub voters: Vec<BTreeMap<NodeId, String>>,
     /// Index of the entry in the log that made them voters.
     pub voters_index: u64,
@@ -58,7 +59,7 @@ pub struct State {
 }
 
 impl State {
-    /// Whether something besides the end of the log differs.
+    /// Whether the states differ in anything but the end of the log.
     pub(crate) fn differs(&self, other: &Self) -> bool {
         let Self { cluster, term, leader, leading, voters, voters_index, learners, last: _ } = self;
         (cluster, term, leader, leading) != (&other.cluster, &other.term, &other.leader, &other.leading)

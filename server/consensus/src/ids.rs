@@ -1,12 +1,12 @@
-//! Names of things that take part: voters. Those of nodes and of clusters are the core's.
+//! The identity of a voter. The ids of nodes and clusters come from the core.
 
 pub use quorate_core::types::{ClusterUid, NodeId};
 
-/// A node that votes, or is to.
+/// A current or future voter.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct Voter {
-    /// Its data folder, which the votes it gave are kept in.
+    /// The id of the data folder that stores the node's votes.
     pub id: NodeId,
-    /// Its name, for people.
+    /// The human-readable name of the node.
     pub name: String,
 }

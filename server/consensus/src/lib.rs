@@ -15,9 +15,9 @@
 //!        the agent's links
 //! ```
 //!
-//! Who the voters are, which of them campaigns and when, and what a change means is decided by the caller. The crate
-//! opens no sockets: it hands out messages and is given those that came in. No type of the library behind it is part of
-//! its interface, so that library can be exchanged.
+//! The caller decides which nodes vote, which of them campaigns and when, and what a change means. The crate opens no
+//! sockets: it hands out messages, and the caller delivers incoming ones. No type of the underlying library is part of
+//! the interface, so that library can be replaced.
 
 mod bulk;
 mod consensus;

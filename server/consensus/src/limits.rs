@@ -1,13 +1,13 @@
-//! How large things may be.
+//! Size limits of changes, messages and snapshots.
 
-/// Bytes a change may have.
+/// Maximum size of a change in bytes.
 pub const MAX_CHANGE: usize = 2560 * 1024;
 
-/// Bytes that a message can have: a batch of entries, or one piece of a snapshot, with what stands around it.
+/// Maximum size of a message in bytes: a batch of entries or one piece of a snapshot, with its envelope.
 pub const MAX_MESSAGE: usize = MAX_CHANGE + 64 * 1024;
 
-/// Bytes of entries that are sent in one message, unless one alone has more.
+/// Maximum bytes of entries in one message, unless a single entry is larger.
 pub(crate) const BATCH: usize = 1024 * 1024;
 
-/// Bytes a snapshot may have.
+/// Maximum size of a snapshot in bytes.
 pub(crate) const MAX_SNAPSHOT: usize = 64 * 1024 * 1024;

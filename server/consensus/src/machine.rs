@@ -1,16 +1,16 @@
-//! What the log is applied to.
+//! The trait for the state machine to which the log is applied.
 
 use std::{io, sync::Arc};
 
 use crate::bulk::Bulk;
 
-/// What the log is applied to. The same entries lead to the same state, on every machine and every time: nothing may
+/// A deterministic state machine. The same entries lead to the same state, on every machine and every time: nothing may
 /// depend on the clock, on random numbers or on the order of a hash map.
 ///
 /// The state in which the machine is handed over is the one that an empty log begins with.
 pub trait Machine: Send + Sync + 'static {
-    /// Applies the change at `index` and returns the answer for whoever proposed it. What cannot be done is an answer,
-    /// too: the change is in the log by now. Must not panic.
+    /// Applies the change at `index`, and returns the response for its proposer. A change that cannot be made gets a
+    /// response too, since it is already in the log. Must not panic.
     ///
     /// # Errors
     /// Those of the disk under its [bulk](Self::bulk), after which the change is applied again.
@@ -19,13 +19,13 @@ pub trait Machine: Send + Sync + 'static {
     /// The whole state as bytes, at most 64 MiB of them.
     fn snapshot(&self) -> Vec<u8>;
 
-    /// Takes the state of a snapshot in place of its own.
+    /// Replaces the state with that of a snapshot.
     ///
     /// # Errors
-    /// What is wrong with the snapshot. The node cannot go on then.
+    /// A description of the snapshot's defect. The node cannot continue then.
     fn restore(&mut self, snapshot: &[u8]) -> Result<(), String>;
 
-    /// What it keeps on a disk of its own beside its snapshots; always the same.
+    /// Returns the data that the machine stores on its own disk, outside its snapshots. Always returns the same value.
     fn bulk(&self) -> Option<Arc<dyn Bulk>> {
         None
     }

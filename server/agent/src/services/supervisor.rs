@@ -1,4 +1,4 @@
-//! The instances of this node, each with a task of its own.
+//! The supervisor of this node's service instances. It runs one task for each instance.
 
 use std::{
     collections::HashMap,
@@ -33,36 +33,36 @@ use crate::{
     ended::Reporter,
 };
 
-/// Facts that wait for the core.
+/// Maximum number of facts queued for the core.
 const FACTS: usize = 1024;
-/// Orders that wait, of all instances together.
+/// Maximum number of queued orders, for all instances together.
 const WORK: usize = 8192;
-/// Orders that wait, of one instance.
+/// Maximum number of queued orders for one instance.
 const ORDERS: usize = 64;
-/// A right that is later than the one before by less than this is not worth a message.
+/// Smallest extension of a right that is worth a message.
 const STEP: Duration = Duration::from_millis(150);
 
-/// Most probes that run at once.
+/// Maximum number of concurrent probes.
 const PROBES: usize = 8;
 
-/// Where services run, and as what they know this node.
+/// The environment in which services run on this node.
 #[derive(Clone, Default, Debug)]
 pub struct Place {
     /// The folder that has a folder for each instance.
     pub root: PathBuf,
-    /// The command that becomes a runner.
+    /// The command that starts a runner.
     pub runner: Vec<OsString>,
     /// This node's name.
     pub node: String,
-    /// Where its agent serves its API.
+    /// The address of this agent's API.
     pub endpoint: String,
-    /// Where the system bus is, if the agent was told.
+    /// The address of the system bus, if the agent was given one.
     pub bus: Option<String>,
-    /// How the end of a service is reported when this agent was killed.
+    /// Reports the end of a service if this agent was killed.
     pub reporter: Option<Reporter>,
     /// The keys of the instances that run.
     pub keys: ServiceKeys,
-    /// The users as which services may run; all if none.
+    /// The users as which services may run. `None` allows all.
     pub users: Option<Arc<[String]>>,
 }
 
@@ -73,18 +73,19 @@ impl Place {
     }
 }
 
-/// What is to be done.
+/// An order for the supervisor, with its context.
 #[derive(Debug)]
 pub struct Work {
     /// The order.
     pub order: ProcessOrder,
-    /// With a launch, and at the end of maintenance: until when it may run.
+    /// For a launch, and for the end of maintenance: until when the instance may run.
     pub right: Right,
-    /// With the launch of a single instance: what frees its name when both it and this agent have ended.
+    /// For the launch of a single instance: the request that frees its name when both the instance and this agent have
+    /// ended.
     pub ended: Option<Request>,
 }
 
-/// Until when each run may go on.
+/// The time until which each run may continue.
 pub type Rights = Vec<(Slot, u64, Right)>;
 
 /// An instance that outlived the agent that started it.
@@ -95,11 +96,11 @@ pub struct Found {
     service: Arc<Service>,
     generation: u64,
     level: u32,
-    /// Its runner, if that answers.
+    /// The runner of the instance, if it responds.
     runner: Option<Connected>,
 }
 
-/// Looks for what earlier starts of the agent have left, and returns all that may still run.
+/// Searches for instances that earlier starts of the agent have left, and returns all that may still run.
 ///
 /// # Errors
 /// Those of the file system. The agent must not start then, since it would report that nothing is left (F1).
@@ -134,7 +135,7 @@ pub async fn look(place: &Place) -> io::Result<Vec<Found>> {
     Ok(found)
 }
 
-/// A runner that is connected, and what it tells.
+/// A connected runner, and its events.
 type Connected = (Box<Instance>, mpsc::Receiver<Event>);
 
 /// Returns the instance in a folder.
@@ -148,7 +149,7 @@ fn identify(folder: &Path, runner: Option<Connected>) -> Option<Found> {
     unidentified(folder)
 }
 
-/// Returns the instance that the name of a folder tells, with a definition of version 0.
+/// Identifies an instance by the name of its folder, and gives it a definition of version 0.
 fn unidentified(folder: &Path) -> Option<Found> {
     tracing::warn!(folder = %folder.display(), "files of an instance are lost or damaged, so it restarts, but not during maintenance");
     let (name, index) = folder.file_name()?.to_str()?.rsplit_once('.')?;
@@ -159,7 +160,7 @@ fn unidentified(folder: &Path) -> Option<Found> {
     Some(Found { slot, run: 0, service, generation: 0, level: 0, runner: None })
 }
 
-/// Does what the core orders.
+/// Executes the process orders of the core.
 #[derive(Debug)]
 pub struct Supervisor {
     place: Place,
@@ -180,18 +181,18 @@ struct Known {
     right: watch::Sender<Right>,
 }
 
-/// The driver's ends of the ways to a supervisor.
+/// The driver's ends of the channels to a supervisor.
 #[derive(Debug)]
 pub struct Ways {
-    /// Where services run.
+    /// The environment in which services run.
     pub place: Place,
-    /// What is to be done.
+    /// The orders for the supervisor.
     pub work: mpsc::Sender<Work>,
-    /// Until when each run may go on.
+    /// The time until which each run may continue.
     pub rights: watch::Sender<Rights>,
-    /// The epoch whose orders count; none in a transition.
+    /// The epoch whose orders are valid. `None` during a transition.
     pub epoch: watch::Sender<Option<Epoch>>,
-    /// What happened.
+    /// The events of processes.
     pub facts: mpsc::Receiver<ProcessFact>,
     /// The fencing work.
     pub fence_work: watch::Sender<TimedWork>,
@@ -200,7 +201,7 @@ pub struct Ways {
 }
 
 impl Ways {
-    /// The ways of a node that runs no services: what is ordered is dropped.
+    /// Returns the channels for a node that runs no services. All orders are dropped.
     #[must_use]
     pub fn closed() -> Self {
         let (rights, epoch, fence_work) = <_>::default();
@@ -217,13 +218,13 @@ impl Ways {
 }
 
 impl Supervisor {
-    /// A supervisor of what was found, and the driver's ways to it.
+    /// Creates a supervisor that takes over the `found` instances, and the driver's channels to it.
     pub fn new(place: Place, found: Vec<Found>) -> (Self, Ways) {
         let (work, waiting) = mpsc::channel(WORK);
         let (rights, allowed) = watch::channel(Rights::default());
         let (epoch, obeyed) = watch::channel(None);
         let (tell, facts) = mpsc::channel(FACTS + found.len());
-        // Half of the processors are left to heartbeats, and to what runs already.
+        // Half of the processors are left to heartbeats, and to running services.
         let turns = std::thread::available_parallelism().map_or(1, |all| all.get().div_ceil(2));
         let (units, turns) = (HashMap::new(), Arc::new(Semaphore::new(turns)));
         let (fence_work, (results, fence_facts)) = (watch::Sender::default(), mpsc::channel(FACTS));
@@ -272,17 +273,17 @@ impl Supervisor {
             }
         };
         let kept = instance.snapshot().kept;
-        // Only what is ready is kept, and checks say nothing to the runner.
+        // Only a ready instance is kept for maintenance, and the runner does not learn the results of checks.
         let ready = kept || instance.snapshot().ready;
         let kind = ProcessFactKind::Adopted { service: service.clone(), generation, level, ready, kept };
-        // There is room for all that was found.
+        // The channel has room for all found instances.
         let _ = self.facts.try_send(ProcessFact { slot: slot.clone(), run, kind });
         let key = key_file::read(&self.folder(&slot));
         let (unit, told) = self.unit(slot, run, service, Right::Forever, key.as_deref());
         tokio::spawn(unit.attend(instance, events, ready, told));
     }
 
-    /// A unit, and what it is told; known from now on.
+    /// Creates and registers a unit. Also returns the receivers of its orders and its right.
     fn unit(&mut self, slot: Slot, run: u64, service: Arc<Service>, right: Right, key: Option<&str>) -> (Unit, Told) {
         let (orders, waiting) = mpsc::channel(ORDERS);
         let (allow, right) = watch::channel(right);
@@ -297,7 +298,7 @@ impl Supervisor {
         self.place.folder(slot.service.as_str(), slot.index)
     }
 
-    /// Works until the driver is gone. What runs then is on its own: its runners do what each service's definition says.
+    /// Runs until the driver is gone. After that, each runner does what the definition of its service says.
     pub async fn run(mut self) {
         loop {
             tokio::select! {
@@ -365,7 +366,8 @@ impl Supervisor {
             ProcessOrder::Thaw { slot, run } => self.tell(&slot, run, Order::Thaw),
             ProcessOrder::Keep { slot, run, keep: true } => self.tell(&slot, run, Order::Keep(true)),
             ProcessOrder::Keep { slot, run, keep: false } => {
-                // The last renewal before the maintenance may have reached the runner late. It is long over.
+                // The last renewal before the maintenance may have reached the runner late. That right has long
+                // expired.
                 self.tell(&slot, run, Order::Renew(right));
                 self.tell(&slot, run, Order::Keep(false));
             }
@@ -401,7 +403,7 @@ impl Supervisor {
         }
     }
 
-    /// Has the core repeat the probe of storage whenever this node loses one of its secrets.
+    /// Makes the core repeat the probe of storage whenever this node loses one of its secrets.
     fn watch_secrets(&mut self, slot: Slot, service: Arc<Service>) {
         self.secret_checks.remove(&slot);
         if service.is_storage() && !definition::message(&service).secrets.is_empty() {
@@ -450,8 +452,8 @@ fn is_worth(before: Right, after: Right) -> bool {
     }
 }
 
-/// A right that ends so long after a moment, which was read before it was looked how long that is: whatever stopped the
-/// agent in between makes it no longer.
+/// Returns a right that ends `left` after `from`. The caller reads `from` before it computes `left`, so that a pause of
+/// the agent in between cannot extend the right.
 #[must_use]
 pub fn right(from: Moment, left: Option<Duration>) -> Right {
     left.map_or(Right::Forever, |left| Right::Until(from.after(left)))

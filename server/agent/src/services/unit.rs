@@ -1,4 +1,4 @@
-//! One start of one instance: its orders, its reports to the core, and the search for its runner.
+//! One run of an instance: its orders, its reports to the core, and the search for its runner.
 
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
@@ -20,34 +20,34 @@ use crate::{
     definition::{self, secrets},
 };
 
-/// How long what was left without its runner may take to go.
+/// Timeout for the clean-up of processes that have lost their runner.
 const CLEAN: Duration = Duration::from_secs(10);
-/// Pause before it is looked again for a runner that does not answer.
+/// Pause before the next attempt to reach a runner that does not respond.
 pub(super) const LOOK_AGAIN: Duration = Duration::from_secs(1);
-/// What is to be done with an instance.
+/// An order for an instance.
 #[derive(Clone, Debug)]
 pub(super) enum Order {
     Stop(Duration),
     Freeze,
     Thaw,
     Signal,
-    /// It has this right, before the next order.
+    /// Sets the right of the instance, before the next order.
     Renew(Right),
-    /// It runs on in maintenance, and is not looked at; or that is over.
+    /// Starts or ends maintenance, in which the instance runs on without checks.
     Keep(bool),
     /// The folders of the instances that end first when the agent is gone.
     Dependents(Vec<String>),
-    /// Its stop has at least this time.
+    /// Sets the minimum time that the stop of the instance gets.
     StopTimeout(Duration),
     /// The runner takes the stop command and the stop timeout of this program, if that is longer.
     ExtendStop(Box<Program>),
     /// The runner takes the monitor command of this program.
     Monitor(RunKind),
-    /// It is looked at by this definition from now on.
+    /// Sets the definition for all further checks.
     Define(Arc<Service>),
 }
 
-/// One start of one instance.
+/// One run of an instance.
 #[derive(Debug)]
 pub(super) struct Unit {
     pub slot: Slot,
@@ -55,15 +55,15 @@ pub(super) struct Unit {
     pub folder: PathBuf,
     pub service: Arc<Service>,
     pub facts: mpsc::Sender<ProcessFact>,
-    /// Its key is valid for as long as the agent attends to it.
+    /// Keeps the access key valid for as long as the agent supervises the instance.
     pub _key: Option<ValidKey>,
 }
 
-/// What an instance's task is told.
+/// The inputs of an instance's task.
 #[derive(Debug)]
 pub(super) struct Told {
     pub orders: mpsc::Receiver<Order>,
-    /// For how long it may run.
+    /// Until when the instance may run.
     pub right: watch::Receiver<Right>,
 }
 
@@ -78,7 +78,8 @@ impl Unit {
         self.find(true).await
     }
 
-    /// The connection to its runner broke: it is there still, or what it left is killed. `has_started` says that the runner is that of this start.
+    /// Reconnects to the runner after the connection broke, or kills the processes that the runner left. `has_started`
+    /// says that the runner belongs to this run.
     pub(super) async fn find(&self, has_started: bool) -> Result<(Instance, mpsc::Receiver<Event>), ProcessFactKind> {
         loop {
             let found = adopt(&self.folder).await;
@@ -109,7 +110,7 @@ impl Unit {
         }
     }
 
-    /// Has what an earlier start of the agent left here end, and waits for that.
+    /// Stops the run that an earlier start of the agent left in this folder, and waits for its end.
     pub(super) async fn make_room(&self) {
         while let Ok((instance, mut events)) = self.find(false).await {
             let _ = instance.stop(None);
@@ -128,7 +129,7 @@ impl Unit {
         }
     }
 
-    /// Tells the core if only the word of an operator has ended the instance.
+    /// Reports to the core if only an operator's confirmation has ended the instance.
     pub(super) async fn note_confirmation(&self, end: &End) {
         if end.stop == Some(StopOutcome::Confirmed) {
             self.tell(ProcessFactKind::Confirmed).await;

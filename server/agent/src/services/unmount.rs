@@ -77,7 +77,8 @@ pub struct InstanceMounts {
 }
 
 impl InstanceMounts {
-    /// Returns those of the instance that this process is a command of, if it requires fencing or is storage for one node.
+    /// Returns the mounts of the instance that this process is a command of, if that instance requires fencing or is
+    /// storage for one node.
     #[must_use]
     pub fn of_this_process() -> Option<Self> {
         let fencing_file = PathBuf::from(env::var_os(quorate_systemd::FENCING_FILE)?);
@@ -101,7 +102,7 @@ impl InstanceMounts {
         }
     }
 
-    /// Returns a text about a user of a recorded device, or of another one.
+    /// Describes a user of a recorded device, or of the `named` device.
     fn user(&self, named: Option<&BlockDevice>, mount_point: &Path) -> Option<String> {
         let recorded = self.devices();
         let others =
@@ -143,7 +144,8 @@ impl MountCheck for InstanceMounts {
     }
 }
 
-/// Returns a text if this node uses the device of a resource that its probe calls stopped. `root` has the folders of the instances. Blocks.
+/// Describes how this node uses the device of a resource that its probe reports as stopped, if it does. `root` has the
+/// folders of the instances. Blocks.
 pub(super) fn hidden_user(service: &Service, root: &Path) -> Option<String> {
     let device = BlockDevice::find(&definition::mounted_device(service)?)?;
     // The first members of two groups may come to run on two nodes.
@@ -163,7 +165,7 @@ fn is_shared(device: &BlockDevice, other_mount_points: &BTreeSet<String>) -> boo
     device.own_mount_points().iter().any(|path| other_mount_points.contains(path))
 }
 
-/// Returns the mount points of the selected instances in the folder `root`, without one.
+/// Returns the mount points of the selected instances in the folder `root`, except `own`.
 fn other_mount_points(root: &Path, own: &Path, selects: impl Fn(&Service) -> bool) -> BTreeSet<String> {
     let services = entries(root).filter_map(|folder| service_in(&folder)).filter(selects);
     let (paths, own) = (services.filter_map(|service| definition::mount_point(&service)), escape(own));

@@ -1,4 +1,4 @@
-//! What the file holds, as protobuf, so that later versions can add to it.
+//! The content of the identity file, encoded as protobuf so that later versions can add to it.
 
 use prost::Message;
 use quorate_consensus::Position;
@@ -8,7 +8,7 @@ use quorate_core::{
     wire::Eviction,
 };
 
-/// What the file holds.
+/// The content of the identity file.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct Body {
     pub(super) cluster: String,
@@ -96,7 +96,7 @@ impl Body {
         Self { cluster, node_name, node_id, boot_count, born, durable, watermark, known_starts }
     }
 
-    /// The body as bytes.
+    /// Encodes the body.
     pub(super) fn encode(&self) -> Vec<u8> {
         let evictions = self.durable.evictions.iter().map(|eviction| EvictionMessage {
             name: eviction.name.to_string(),
@@ -121,7 +121,7 @@ impl Body {
         message.encode_to_vec()
     }
 
-    /// Reads the bytes. The error is a text that says what does not fit.
+    /// Decodes the body. The error describes the invalid part.
     pub(super) fn decode(bytes: &[u8]) -> Result<Self, String> {
         let message = BodyMessage::decode(bytes).map_err(|why| why.to_string())?;
         let node_id = message.node_id.try_into().map_err(|_| "its node id is not 16 bytes long")?;

@@ -1,4 +1,4 @@
-//! Durable changes to files: what has returned without an error survives the loss of power.
+//! Durable file operations: a change that has returned without an error survives a power loss.
 
 use std::{
     fs::{DirBuilder, OpenOptions, rename},
@@ -12,8 +12,8 @@ use rustix::fs::{CWD, RenameFlags, renameat_with};
 
 use super::error::StoreError;
 
-/// Makes a folder, with all above it, unless it is there. Only its owner can look into it; everybody may pass through, for a
-/// service of another user has to reach the socket by which it says that it is ready.
+/// Creates a folder and its ancestors, if they are missing. Only the owner can list the folder. Everybody may pass
+/// through it, because a service of another user must reach the socket on which it reports readiness.
 pub(super) fn make_folder(dir: &Path) -> Result<(), StoreError> {
     let missing: Vec<_> =
         dir.ancestors().take_while(|folder| !folder.as_os_str().is_empty() && !folder.exists()).collect();
@@ -23,7 +23,7 @@ pub(super) fn make_folder(dir: &Path) -> Result<(), StoreError> {
     missing.into_iter().filter_map(Path::parent).try_for_each(sync_folder)
 }
 
-/// Puts `bytes` into `dir/name`, all of them or none, and makes it durable.
+/// Replaces the content of `dir/name` atomically, and makes it durable.
 pub(crate) fn replace(dir: &Path, name: &str, bytes: &[u8]) -> Result<(), StoreError> {
     let spare = dir.join(format!("{name}.tmp"));
     let target = dir.join(name);
@@ -32,8 +32,8 @@ pub(crate) fn replace(dir: &Path, name: &str, bytes: &[u8]) -> Result<(), StoreE
     sync_folder(dir)
 }
 
-/// The same for a file that must be written also when the disk has become full: its old content stays beside it, so that the
-/// next write finds room in its place.
+/// Like `replace`, for a file that must be writable on a full disk too. The old content stays in a spare file, whose
+/// space the next write reuses.
 pub(super) fn exchange(dir: &Path, name: &str, bytes: &[u8]) -> Result<(), StoreError> {
     let spare = dir.join(format!("{name}.tmp"));
     let target = dir.join(name);
@@ -44,7 +44,7 @@ pub(super) fn exchange(dir: &Path, name: &str, bytes: &[u8]) -> Result<(), Store
     sync_folder(dir)
 }
 
-/// Finds out whether the next [`exchange`] will find the disk in order.
+/// Tests whether the disk will accept the next [`exchange`].
 pub(super) fn try_out(dir: &Path, name: &str) -> Result<(), StoreError> {
     let spare = dir.join(format!("{name}.tmp"));
     refill(&spare, &[0]).map_err(failed("write", &spare))
@@ -55,14 +55,14 @@ fn sync_folder(dir: &Path) -> Result<(), StoreError> {
     quorate_files::sync_folder(dir).map_err(failed("make durable", dir))
 }
 
-/// Writes a new file, also over what an interrupted write left behind.
+/// Writes a new file, and replaces any that an interrupted write left behind.
 fn fill(path: &Path, bytes: &[u8]) -> io::Result<()> {
     let mut file = OpenOptions::new().write(true).create(true).truncate(true).mode(MODE).open(path)?;
     file.write_all(bytes)?;
     file.sync_all()
 }
 
-/// Writes a file, over what is in it and in the same place.
+/// Overwrites a file in place.
 fn refill(path: &Path, bytes: &[u8]) -> io::Result<()> {
     let mut file = OpenOptions::new().write(true).create(true).truncate(false).mode(MODE).open(path)?;
     file.write_all(bytes)?;
@@ -70,7 +70,7 @@ fn refill(path: &Path, bytes: &[u8]) -> io::Result<()> {
     file.sync_all()
 }
 
-/// Makes the error for what failed on `path`.
+/// Returns a function that builds the error for a failed `action` on `path`.
 pub(super) fn failed(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> StoreError {
     let path = PathBuf::from(path);
     move |source| StoreError::Io { action, path, source }

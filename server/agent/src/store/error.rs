@@ -1,4 +1,4 @@
-//! Why a data folder cannot be used.
+//! Errors of the data folder.
 
 use std::path::PathBuf;
 
@@ -8,11 +8,11 @@ pub enum StoreError {
     /// The file system failed.
     #[error("cannot {action} {}: {source}", path.display())]
     Io {
-        /// What was tried.
+        /// The failed action.
         action: &'static str,
-        /// On which file or folder.
+        /// The file or folder.
         path: PathBuf,
-        /// What went wrong.
+        /// The cause.
         source: std::io::Error,
     },
     /// Another agent uses the folder.
@@ -41,7 +41,7 @@ pub enum StoreError {
     Damaged {
         /// The file.
         path: PathBuf,
-        /// What does not fit.
+        /// A description of the damage.
         what: String,
     },
     /// The file was written by a newer version.
@@ -49,7 +49,7 @@ pub enum StoreError {
     Newer {
         /// The file.
         path: PathBuf,
-        /// Its format.
+        /// The format version of the file.
         found: u32,
         /// The newest format known.
         known: u32,

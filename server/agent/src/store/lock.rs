@@ -1,4 +1,5 @@
-//! The lock that keeps a second agent out of the data folder. The kernel lifts it when the process ends, however it ends.
+//! The lock that keeps a second agent out of the data folder. The kernel releases it when the process ends, for any
+//! reason.
 
 use std::{
     fs::{File, OpenOptions},
@@ -20,7 +21,7 @@ pub(super) struct Lock {
 }
 
 impl Lock {
-    /// Takes the lock of a folder, or says who has it.
+    /// Takes the lock of a folder. If another process holds the lock, the error names that process.
     pub(super) fn take(dir: &Path) -> Result<Self, StoreError> {
         let path = dir.join(FILE);
         let mut options = OpenOptions::new();

@@ -1,11 +1,12 @@
-//! The data folder: who this node is, and what must survive the loss of power.
+//! The data folder: the identity of this node, and the state that must survive a power loss.
 //!
-//! One file, `identity.quorate`, holds everything; it is written as a whole, to a temporary file that is made durable
-//! and then takes the place of the old one. A file that is not exactly what this program wrote for this node is named
-//! and refused; it is never overwritten, for it may be all that is left of an identity. A lock keeps a second agent out.
+//! One file, `identity.quorate`, holds everything. It is written as a whole to a temporary file, which is made durable
+//! and then replaces the old one. A file that is not exactly what this program wrote for this node is refused, with an
+//! error that names it. Such a file is never overwritten, since it may be all that is left of an identity. A lock keeps
+//! a second agent out.
 //!
-//! Beside a [`Durable`], the file records what exposes an old copy of other files (D2): the watermark of this node's database, and the
-//! starts of the members. All calls block.
+//! Besides a [`Durable`], the file records the data that exposes an old copy of other files (D2): the watermark of this
+//! node's database, and the starts of the members. All calls block.
 
 mod body;
 mod disk;
@@ -36,9 +37,9 @@ use crate::clock::wall;
 pub const FILE: &str = "identity.quorate";
 /// Beginning of the name of a folder with data that the node no longer uses.
 pub const SET_ASIDE_PREFIX: &str = "set-aside-";
-/// Most former members whose last starts are stored.
+/// Maximum number of former members whose last starts are stored.
 const MAX_FORMER_MEMBERS: usize = 64;
-/// How it begins.
+/// The magic bytes and the format version of the file.
 const SHELL: Shell = Shell { magic: b"QUORATE\n", version: 1 };
 
 /// The open data folder. The lock is held until this is dropped.
@@ -102,7 +103,7 @@ impl Store {
         self.save(&body)
     }
 
-    /// Makes `durable` durable in place of what was there. Blocks; calls from several threads go one after the other.
+    /// Replaces the stored state with `durable`. Blocks. Calls from several threads run one after the other.
     ///
     /// # Errors
     /// [`StoreError::Io`]. The old content or the new one is then in the file, never a mixture; which one is unknown.
@@ -125,7 +126,7 @@ impl Store {
     }
 }
 
-/// Says whether the disk under the folder takes what is written.
+/// Checks that the disk of the folder accepts writes.
 ///
 /// # Errors
 /// [`StoreError`], as it would end an agent that starts now.
@@ -147,11 +148,11 @@ pub fn reserve(dir: &Path, cluster: &str, name: &NodeName) -> Result<impl Sized 
     }
 }
 
-/// Begins a new identity, whose starts are newer than `newest`, and which only ever takes part in the cluster that the old one
-/// belonged to, if that is known. Returns the folder in which the old one is kept, with all that belongs to it.
+/// Creates a new identity whose starts are newer than `newest`. It only ever joins the cluster of the old identity, if
+/// that is known. Returns the folder to which the old identity and its data were moved.
 ///
 /// # Errors
-/// [`StoreError`]. What was there is in the data folder then, or in the one beside it.
+/// [`StoreError`]. Each old file is then in the data folder, or in the set-aside folder.
 pub fn renew(dir: &Path, cluster: &str, name: &NodeName, newest: u64) -> Result<PathBuf, StoreError> {
     let _lock = Lock::take(dir)?;
     let identity = load(dir, cluster, name).ok().flatten().and_then(|body| body.durable.cluster);
@@ -177,7 +178,7 @@ fn cluster_of_values(dir: &Path) -> Option<ClusterUid> {
     values.and_then(|values| values.clusters()).ok()?.pop().map(ClusterUid)
 }
 
-/// The error for a file that does not fit.
+/// Returns the error for an invalid file.
 fn misfit(fault: Fault, path: &Path) -> StoreError {
     let path = path.into();
     match fault {
@@ -187,7 +188,7 @@ fn misfit(fault: Fault, path: &Path) -> StoreError {
     }
 }
 
-/// Reads the file; none when there is none.
+/// Reads the file. Returns `None` if it does not exist.
 fn load(dir: &Path, cluster: &str, name: &NodeName) -> Result<Option<Body>, StoreError> {
     let path = dir.join(FILE);
     let bytes = match fs::read(&path) {

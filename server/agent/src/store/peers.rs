@@ -18,10 +18,10 @@ const FILE: &str = "peers.txt";
 /// The first line.
 const HEAD: &str = "# Where the other members were reached last. Written by quorated; it may be deleted.\n";
 
-/// Most addresses that are kept.
+/// Maximum number of stored addresses.
 pub const MOST: usize = 1000;
 
-/// Most bytes of one: a host name and a port.
+/// Maximum length of an address in bytes: a host name and a port.
 const LONGEST: usize = 261;
 
 /// The words between an address and its owner, in a comment. Agents before 0.4.0 skip such a line.
@@ -43,7 +43,7 @@ fn text(addresses: &BTreeSet<Address>) -> String {
     addresses.iter().fold(HEAD.to_owned(), |text, address| text + address.as_str() + "\n")
 }
 
-/// What looks like an address; somebody may have edited the file.
+/// Reads the addresses. Skips invalid lines, since somebody may have edited the file.
 pub fn load(folder: &Path) -> BTreeSet<Address> {
     let text = fs::read_to_string(folder.join(FILE)).unwrap_or_default();
     let is_address = |line: &&str| {

@@ -1,4 +1,4 @@
-//! The data folder under everything that can happen to it.
+//! Tests of the data folder, also with damaged files and failed writes.
 
 use std::{fs, path::Path};
 
@@ -40,7 +40,7 @@ fn closed() -> (TempDir, Vec<u8>) {
     (dir, bytes)
 }
 
-/// Opens the folder with these bytes as its file, and sees that they were left alone when it was refused.
+/// Opens the folder with these bytes as its file. Checks that the file is refused and stays unchanged.
 fn refused_with(dir: &Path, bytes: &[u8]) -> StoreError {
     fs::write(dir.join(FILE), bytes).unwrap();
     let why = open(dir).expect_err("the file must be refused");
@@ -69,7 +69,7 @@ fn the_boot_count_rises_and_the_node_id_stays() {
     assert!(starts[0].boot.id != starts[1].boot.id && starts[1].boot.id != starts[2].boot.id);
 }
 
-/// So a node that has lost its folder is known for the newer one by all who remember it.
+/// So all peers that remember a node recognize its new start as newer, also after the node has lost its folder.
 #[test]
 fn a_folder_that_is_made_later_begins_above() {
     let dirs = [tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap()];
@@ -179,7 +179,7 @@ fn a_folder_without_permission_is_named() {
     let dir = tempfile::tempdir().unwrap();
     fs::set_permissions(dir.path(), fs::Permissions::from_mode(0o500)).unwrap();
     let opened = open(dir.path());
-    // Root may write everywhere; for everybody else the folder is named.
+    // Root may write everywhere. For other users, the error names the folder.
     if !rustix::process::geteuid().is_root() {
         let why = opened.unwrap_err();
         assert!(matches!(&why, StoreError::Io { path, .. } if path.starts_with(dir.path())), "{why}");

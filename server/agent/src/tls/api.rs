@@ -82,7 +82,8 @@ impl ApiTls {
     }
 }
 
-/// Reads the files. An expired certificate does not keep the agent from starting, but replaces none while it `runs`.
+/// Reads the files. An expired certificate does not keep the agent from starting, but does not replace the current one
+/// while the agent `runs`.
 fn read(config: &ApiTlsConfig, runs: bool) -> Result<ApiEnd, FileError> {
     let (file, ca) = (&config.certificate, config.client_ca.as_deref());
     let certified = certified(&Pair { certificate: file.clone(), key: config.key.clone() })?;

@@ -8,20 +8,20 @@ use rustls::{pki_types::CertificateDer, sign::CertifiedKey};
 /// The certificates on which one end of this agent relies.
 #[derive(Clone, Debug)]
 pub struct Own {
-    /// Its own certificate.
+    /// The certificate of this end.
     pub certificate: Expiry,
     /// The CA certificate in the same file that expires first.
     pub intermediate: Option<Expiry>,
-    /// The root that it trusts: the one of its own chain, or else the one that lasts longest.
+    /// The trusted root: that of the end's own chain, or else the root that lasts longest.
     pub root: Option<Expiry>,
 }
 
 /// The validity of a certificate.
 #[derive(Clone, Debug)]
 pub struct Expiry {
-    /// Its file.
+    /// The file of the certificate.
     pub file: PathBuf,
-    /// Its start and its end, in seconds of Unix time.
+    /// The start and the end of the validity, in seconds of Unix time.
     pub valid: (i64, i64),
 }
 

@@ -16,8 +16,8 @@ use rustls::{
     version::TLS13,
 };
 
-/// For the end that accepts. A node that joins has no certificate yet, so the handshake demands none: the listener lets such
-/// a caller do nothing but join.
+/// Returns the server configuration for peers. A node that joins has no certificate yet, so the handshake demands none.
+/// The listener lets such a caller do nothing but join.
 pub(super) fn accepting(
     own: Arc<CertifiedKey>,
     check: impl Fn(&CertificateDer<'_>, &[CertificateDer<'_>]) -> Result<(), Error> + Send + Sync + 'static,
@@ -31,7 +31,8 @@ pub(super) fn accepting(
     Arc::new(config)
 }
 
-/// For the API. The handshake only proves that a client owns the key of its certificate: the access rules know the key.
+/// Returns the server configuration for the API. The handshake only proves that a client owns the key of its
+/// certificate: the access rules know the key.
 pub(super) fn for_clients(own: Arc<CertifiedKey>, protocols: &[&[u8]]) -> Arc<ServerConfig> {
     let mut config = ServerConfig::builder_with_provider(provider())
         .with_safe_default_protocol_versions()
@@ -42,7 +43,8 @@ pub(super) fn for_clients(own: Arc<CertifiedKey>, protocols: &[&[u8]]) -> Arc<Se
     Arc::new(config)
 }
 
-/// For the end that dials. `check` gets the certificate of the other end, and the rest of its chain.
+/// Returns the client configuration for peers. `check` gets the certificate of the other end, and the rest of its
+/// chain.
 pub fn dialling(
     own: Option<Arc<CertifiedKey>>,
     check: impl Fn(&CertificateDer<'_>, &[CertificateDer<'_>]) -> Result<(), Error> + Send + Sync + 'static,

@@ -1,9 +1,9 @@
-//! The certificates by which nodes were known while they were valid.
+//! Remembers the last valid certificate of each node, so that peers still trust it after it expires.
 //!
-//! A certificate that expires tells nothing new of a node that had it before: nodes that run together go on to trust each other,
-//! so that nobody who forgets to renew certificates splits a cluster. A certificate that was never seen while it was valid is
-//! refused, and so is one that has been replaced. It is kept in the data folder, as `known_hosts` is by SSH, so that a restart
-//! changes nothing.
+//! The expiry of a certificate says nothing new about the node that had it before. Nodes that run together continue to
+//! trust each other, so a forgotten renewal does not split a cluster. An expired certificate is refused if it was never
+//! seen while it was valid, or if it has been replaced. The list is stored in the data folder, like `known_hosts` of
+//! SSH, so that a restart changes nothing.
 
 use std::{
     collections::BTreeMap,
@@ -22,7 +22,7 @@ const FILE: &str = "known-certificates.txt";
 /// The first lines of the file.
 const HEAD: &str = "# The last valid certificate of each node (SHA-256, DNS names). Written by quorated. Delete a line to trust that\n\
                     # certificate no more after it expired.\n";
-/// Most that are kept (L1).
+/// Maximum number of stored fingerprints (L1).
 const MOST: usize = 4096;
 
 /// The fingerprint of the last valid certificate of each set of names; clones share it.
@@ -36,7 +36,7 @@ struct Inner {
 }
 
 impl Known {
-    /// What the data folder has.
+    /// Loads the fingerprints from the data folder.
     #[must_use]
     pub fn load(folder: &Path) -> Self {
         let text = fs::read_to_string(folder.join(FILE)).unwrap_or_default();
@@ -46,15 +46,15 @@ impl Known {
         Self(Arc::new(Mutex::new(Inner { prints, is_new: false })))
     }
 
-    /// Writes what has changed. Blocks.
+    /// Writes the file if the fingerprints have changed. Blocks.
     ///
     /// # Errors
-    /// [`StoreError`]; it is written the next time.
+    /// [`StoreError`]. The next call tries again.
     pub fn save(&self, folder: &Path) -> Result<(), StoreError> {
         let lock = || self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let text = {
             let mut inner = lock();
-            // What is noted while the disk is at work is new again.
+            // A certificate that is recorded during the write sets the flag again.
             if !std::mem::replace(&mut inner.is_new, false) {
                 return Ok(());
             }
@@ -63,7 +63,7 @@ impl Known {
         replace(folder, FILE, text.as_bytes()).inspect_err(|_| lock().is_new = true)
     }
 
-    /// A certificate was shown, and is valid.
+    /// Records a valid certificate that a node has presented.
     pub(super) fn note(&self, certificate: &CertificateDer<'_>) {
         let (names, print) = (dns_names(certificate).join(" "), fingerprint(certificate));
         let mut inner = self.0.lock().unwrap_or_else(PoisonError::into_inner);

@@ -1,4 +1,4 @@
-//! Whom this agent trusts: other nodes at the peer listeners, clients at the API.
+//! TLS configuration: which nodes this agent trusts at the peer listeners, and which clients at the API.
 //!
 //! Makes configurations of the TLS library from files, and again when the files change. A node's certificate names the node
 //! (a DNS name among its subject alternative names) and is valid for both ends of a connection. `transport` compares this name
@@ -72,12 +72,12 @@ fn ends(pair: &Pair, ca: &Path, node: &NodeName, known: &Known) -> Result<Ends, 
         .with_client_cert_resolver(Arc::new(SingleCertAndKey::from(certified)));
     dialling.alpn_protocols = vec![H2.to_vec()];
     dialling.resumption = Resumption::disabled();
-    // Whoever answers is not known by name yet.
+    // The name of the node at this address is not known yet.
     dialling.enable_sni = false;
     Ok(Ends { accepting: Arc::new(accepting), dialling: Arc::new(dialling), own })
 }
 
-/// Looks at this node's own certificate as its peers will.
+/// Verifies this node's own certificate as its peers will.
 fn own(
     pair: &Pair,
     ca: &Path,

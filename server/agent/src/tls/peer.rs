@@ -1,4 +1,4 @@
-//! TLS between nodes: where the certificates come from, and whether plain text is still spoken.
+//! TLS between nodes: the source of the certificates, and whether plain text is still allowed.
 
 use std::{path::Path, sync::Arc};
 
@@ -27,7 +27,7 @@ enum Source {
 }
 
 impl PeerTls {
-    /// TLS as it is configured for the node with this data folder; none for plain text. Writes nothing.
+    /// Loads the configured TLS for the node with this data folder. Returns `None` for plain text. Writes nothing.
     ///
     /// # Errors
     /// [`AgentError`] for the first file that cannot be used.
@@ -59,7 +59,7 @@ impl PeerTls {
         Ok(Self { source: Source::Files(ends), mode: PeerMode::Require })
     }
 
-    /// Whether plain text is still spoken.
+    /// Returns the mode, which says whether plain text is still allowed.
     #[must_use]
     pub fn mode(&self) -> PeerMode {
         self.mode
@@ -74,7 +74,7 @@ impl PeerTls {
         }
     }
 
-    /// For the next connection that is accepted; none while the node has no certificate.
+    /// Returns the configuration for the next accepted connection, or `None` while the node has no certificate.
     #[must_use]
     pub fn accepting(&self) -> Option<Arc<ServerConfig>> {
         Some(match self.source.clone() {
@@ -83,7 +83,7 @@ impl PeerTls {
         })
     }
 
-    /// For the next connection that is dialled; none while the node has no certificate.
+    /// Returns the configuration for the next dialled connection, or `None` while the node has no certificate.
     #[must_use]
     pub fn dialling(&self) -> Option<Arc<ClientConfig>> {
         Some(match self.source.clone() {
@@ -94,8 +94,8 @@ impl PeerTls {
         })
     }
 
-    /// Reads the files again if they have changed: the certificate in use, and why the files cannot be used. None with the
-    /// cluster's own CA.
+    /// Reads the files again if they have changed. Returns the certificate in use, and why the files cannot be used.
+    /// Returns `None` with the cluster's own CA.
     #[must_use]
     pub fn look(&self) -> Option<(Own, Option<FileError>)> {
         let Source::Files(files) = &self.source else { return None };

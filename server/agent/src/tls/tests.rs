@@ -1,4 +1,4 @@
-//! Files that an agent must not start with.
+//! Tests of the TLS files that an agent accepts or refuses.
 
 #![allow(clippy::unwrap_used)]
 
@@ -37,7 +37,7 @@ impl Folder {
         self.authority.issue(subject).unwrap().write(self.dir.path(), &subject.name).unwrap()
     }
 
-    /// What is said of node n1 that starts with this pair.
+    /// Loads this pair as node n1 does at its start, and returns the error text if that fails.
     fn start(&self, pair: &Pair, ca: PathBuf) -> Result<(), String> {
         let config = PeerTlsConfig { certificate: pair.certificate.clone(), key: pair.key.clone(), ca };
         PeerTls::load(&config, &NodeName::new("n1").unwrap(), &Known::default())

@@ -1,7 +1,8 @@
-//! Whether a certificate is a node's: signed by the cluster's authority, valid now, and good for both ends.
+//! Verifies the certificate of a node: signed by the cluster's authority, valid now, and usable for both ends.
 //!
-//! The names in it are not looked at here: an address is dialled without knowing who answers. And a certificate for
-//! clients alone is none of a node's, so a client cannot pose as one even where nodes and clients share an authority.
+//! The names in the certificate are not checked here: an agent dials an address without knowing which node answers. A
+//! client-only certificate is refused, so a client cannot pose as a node even where nodes and clients share an
+//! authority.
 
 use std::{sync::Arc, time::Duration};
 
@@ -40,7 +41,7 @@ impl NodeVerifier {
         Ok(Self { roots, as_client, algorithms: provider().signature_verification_algorithms, known, needs_usage })
     }
 
-    /// Checks a certificate and what is between it and the authority. One that has expired is good if it was known before.
+    /// Checks a certificate and its intermediates. An expired certificate passes if it was known before.
     pub(super) fn check(
         &self,
         certificate: &CertificateDer<'_>,
@@ -75,12 +76,12 @@ impl NodeVerifier {
     }
 }
 
-/// What is wrong with the time of a certificate, whoever signed it.
+/// Returns the fault if a certificate is expired or not yet valid, regardless of its issuer.
 pub(super) fn time_of(certificate: &CertificateDer<'_>, now: UnixTime) -> Option<Fault> {
     let algorithms = provider().signature_verification_algorithms;
     let nobody = RootCertStore::empty();
     let parsed = ParsedCertificate::try_from(certificate).ok()?;
-    // The time is looked at before the search for who signed it, which finds nobody.
+    // The library checks the time before it searches for the issuer, which fails without roots.
     let checked = verify_server_cert_signed_by_trust_anchor(&parsed, &nobody, &[], now, algorithms.all);
     checked.err().map(|why| Fault::of(&why)).filter(|fault| matches!(fault, Fault::Expired | Fault::NotYetValid))
 }

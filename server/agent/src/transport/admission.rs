@@ -1,4 +1,5 @@
-//! Requests about admission that come directly to a peer port, at both ends. They carry secrets, so they need TLS in every mode.
+//! Client and server for admission requests that come directly to a peer port. They carry secrets, so they need TLS in
+//! every mode.
 
 use std::{net::IpAddr, sync::Arc, time::Duration};
 
@@ -21,7 +22,7 @@ use super::{
 };
 use crate::dns::Dns;
 
-/// How long a call may take.
+/// Timeout of a call.
 const LIMIT: Duration = Duration::from_secs(5);
 
 /// A request that waits for its answer.
@@ -33,7 +34,7 @@ pub struct AdmissionCall {
     pub node: Option<String>,
     /// The caller's address.
     pub remote: IpAddr,
-    /// Takes the answer.
+    /// The channel for the response.
     pub answer: oneshot::Sender<AdmissionAnswer>,
 }
 

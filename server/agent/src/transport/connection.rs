@@ -1,4 +1,4 @@
-//! A connection as the gRPC server takes it: a socket, in plain text or in TLS, and who is at its other end.
+//! An accepted connection for the gRPC server: a socket in plain text or TLS, and the identity of the other end.
 //!
 //! A change wakes up many watch streams of one connection. Each would have its message written at once, with a system call of its
 //! own. So a write that answers nothing first lets the other tasks run, and finds their messages too.
@@ -52,7 +52,7 @@ impl Connection {
         Poll::Ready(Ok(()))
     }
 
-    /// The stream, and who is at its other end.
+    /// Returns the stream, and the facts about its other end.
     pub(super) fn into_parts(self) -> (Stream<Socket>, SocketInfo) {
         (self.stream, self.info)
     }

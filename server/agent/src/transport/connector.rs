@@ -1,4 +1,4 @@
-//! The beginning of every dialled connection: the look-up of the name, TCP, TLS or plain text as the mode says, and HTTP/2.
+//! Opens connections to other agents: DNS look-up, TCP, TLS or plain text as the mode says, and HTTP/2.
 
 use std::{
     io,
@@ -22,7 +22,7 @@ use super::{
 };
 use crate::{config::PeerMode, dns::Dns, tls::PeerTls};
 
-/// How many of its first bytes tell which protocol the other end speaks.
+/// Number of first bytes that identify the protocol of the other end.
 const HEAD: usize = legacy::ANSWER_TO_HTTP2.len();
 /// Type of the frame with which an HTTP/2 server begins.
 const SETTINGS: u8 = 4;
@@ -130,7 +130,7 @@ pub(super) async fn attempt(
         Ok([0, 0, 1..=255, SETTINGS, ..]) => PeerServiceClient::with_origin(Sender(sender), origin),
         head => {
             tracing::debug!(address = target.address, ?head, "the other end is no peer");
-            // By its end, the connection has noted the reason of a refusal.
+            // When the connection ends, it has recorded the reason of a refusal.
             drop(connection.await);
             return Err(no_answer());
         }

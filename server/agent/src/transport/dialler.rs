@@ -43,7 +43,7 @@ pub(super) async fn run(shared: Arc<Shared>, dial: Dial, outbound: Batches) {
     }
 }
 
-/// Keeps in mind who is not trusted; what the node is told is how the connection was lost.
+/// Converts a failed dial to the loss that the core gets, and records whether the peer was untrusted.
 fn told(shared: &Shared, address: &Address, failure: CallError) -> Loss {
     let loss = match failure {
         CallError::Untrusted(fault) => {

@@ -1,4 +1,4 @@
-//! The call by which the end of a service is reported whose agent was killed, at both ends.
+//! Client and server for `EndHolder`, the call that reports the end of a service whose agent was killed.
 
 use std::time::Duration;
 
@@ -21,10 +21,11 @@ use super::{
 };
 use crate::wire;
 
-/// Reports an end to the agent at this address. Once that has answered, the lock is free, or the service did not hold it.
+/// Reports an end to the agent at this address. Once that agent has responded, the lock is free, or the service did not
+/// hold it.
 ///
 /// # Errors
-/// In words, when the agent has not answered: another one may.
+/// A message, if the agent has not responded. Another agent may respond.
 pub async fn tell_ended(
     address: &Address,
     connector: &Connector,

@@ -1,8 +1,8 @@
-//! What a listener demands of who comes in: room, and that a new connection soon says what it wants.
+//! The limits of a listener: the number of connections, and the time and bytes that a new connection gets for its first
+//! request.
 //!
-//! A connection is on probation until whoever serves it admits it: then the first request, or the first frame, has been
-//! read. So one that says nothing, or a byte now and then, holds its place for a bounded time, whatever protocol it
-//! pretends to speak.
+//! A connection is on probation until its server has read the first request or frame, and admits it. So a client that
+//! sends nothing, or a byte now and then, holds its slot for a bounded time, whatever protocol it pretends to speak.
 
 use std::{
     io,
@@ -21,24 +21,25 @@ use tokio::time::{Sleep, sleep};
 /// Time between two warnings of one listener about the same thing.
 const WARN_EVERY: Duration = Duration::from_secs(10);
 
-/// What a listener demands.
+/// The limits that a listener applies to connections.
 #[derive(Clone, Debug)]
 pub struct Entrance {
-    /// Most connections at a time.
+    /// Maximum number of concurrent connections.
     pub limit: usize,
-    /// How many more are taken in, only to be told that there is no room; any other is closed at once.
+    /// Number of further connections that are accepted only to get a response that the limit is reached. Any others are
+    /// closed at once.
     pub spare: usize,
-    /// How long a connection may take until it is admitted.
+    /// Timeout for a connection to be admitted.
     pub patience: Duration,
-    /// Most bytes that are read of a connection before it is admitted.
+    /// Maximum number of bytes that are read from a connection before it is admitted.
     pub first_bytes: usize,
-    /// How many were turned away.
+    /// The counters of refused connections.
     pub turned_away: TurnedAway,
 }
 
 #[cfg(test)]
 impl Entrance {
-    /// Room for so many, and patience for any machine.
+    /// Returns limits for `limit` connections, with a timeout that suffices on any machine.
     pub(crate) fn with_room_for(limit: usize) -> Self {
         let patience = Duration::from_secs(20);
         Self { limit, spare: 0, patience, first_bytes: 64 * 1024, turned_away: TurnedAway::default() }
@@ -48,13 +49,13 @@ impl Entrance {
 /// Counts the connections that a listener turned away.
 #[derive(Clone, Debug, Default)]
 pub struct TurnedAway {
-    /// There was no room.
+    /// The connection limit was reached.
     pub full: Counter,
-    /// It took too long until it said what it wanted.
+    /// The first request came too late.
     pub slow: Counter,
-    /// It said too much before it was admitted.
+    /// The client sent too many bytes before it was admitted.
     pub wordy: Counter,
-    /// It spoke TLS where plain text is spoken, or the reverse, or its certificate did not do.
+    /// The client used TLS instead of plain text, or the reverse, or its certificate was refused.
     pub untrusted: Counter,
 }
 
@@ -83,7 +84,7 @@ pub(super) struct Probation {
 }
 
 impl Probation {
-    /// One that begins now.
+    /// Starts a probation.
     pub(super) fn begin(entrance: &Entrance, admission: Admission) -> Self {
         Self {
             admission,
@@ -97,7 +98,7 @@ impl Probation {
         self.admission.is_admitted()
     }
 
-    /// So many bytes came in.
+    /// Counts received bytes, and fails above the limit.
     pub(super) fn on_read(&mut self, bytes: usize) -> io::Result<()> {
         match self.bytes_left.checked_sub(bytes) {
             Some(left) => self.bytes_left = left,
@@ -109,7 +110,7 @@ impl Probation {
         Ok(())
     }
 
-    /// Nothing more has come yet.
+    /// Polls the timeout of the probation, while no bytes arrive.
     pub(super) fn poll_end(&mut self, cx: &mut Context<'_>) -> Poll<io::Error> {
         self.end.as_mut().poll(cx).map(|()| {
             self.turned_away.slow.inc();
@@ -118,7 +119,7 @@ impl Probation {
     }
 }
 
-/// Says now and then that something was turned away, however often it is.
+/// Rate limit for warnings about refused connections.
 #[derive(Debug, Default)]
 pub(super) struct Grumble {
     last: Option<Instant>,
@@ -126,7 +127,7 @@ pub(super) struct Grumble {
 }
 
 impl Grumble {
-    /// How many were turned away since the last warning, when it is time for the next.
+    /// Counts a refusal. If a warning is due, returns the number of refusals since the last warning.
     pub(super) fn note(&mut self, now: Instant) -> Option<u64> {
         self.untold += 1;
         if self.last.is_some_and(|last| now.duration_since(last) < WARN_EVERY) {

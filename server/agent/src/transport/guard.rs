@@ -1,7 +1,8 @@
-//! Whether a connection may come in at all: in TLS or in plain text, as this agent does, and from whom it trusts.
+//! Decides whether to accept a connection: it must use TLS or plain text as this agent does, and come from a trusted
+//! party.
 //!
-//! The first bytes tell TLS from plain text. Who comes with the wrong one is answered in the language it speaks, so
-//! that it can say why, and then turned away.
+//! The first bytes distinguish TLS from plain text. A client that uses the wrong one gets a response that lets it
+//! report the reason, and is then refused.
 
 use std::{fmt, io, sync::Arc, time::Duration};
 
@@ -22,9 +23,9 @@ use crate::{config::PeerMode, tls::PeerTls};
 
 /// First byte of a TLS connection: a record of a handshake.
 pub const TLS_HANDSHAKE: u8 = 0x16;
-/// How HTTP/2 begins. A message of an agent of 0.3.0 begins with a zero, the highest byte of its length.
+/// The first bytes of HTTP/2. A message of an agent of 0.3.0 begins with a zero, the highest byte of its length.
 const HTTP2: &[u8] = b"PRI";
-/// How long whoever is turned away may take to read why.
+/// How long a refused client may take to read the reason.
 const FAREWELL: Duration = Duration::from_secs(1);
 
 /// A response of HTTP/1 with this text.
@@ -42,7 +43,7 @@ const SPEAKS_PLAIN: &[u8] = bad_request!("this port speaks no TLS");
 
 type Config = dyn Fn() -> Option<Arc<ServerConfig>> + Send + Sync;
 
-/// What a listener speaks, and where refusals are told.
+/// The protocols that a listener accepts, and the log of its refusals.
 #[derive(Clone)]
 pub struct Guard {
     tls: Option<Arc<Config>>,
@@ -51,14 +52,14 @@ pub struct Guard {
 }
 
 impl Guard {
-    /// Plain text only.
+    /// Creates a guard that accepts only plain text.
     #[must_use]
     pub fn plain(refusals: Refusals) -> Self {
         Self { tls: None, accepts_plain: Arc::new(|_| true), refusals }
     }
 
-    /// TLS with the configuration that `config` gives for each connection. Plain text must come from this machine, while
-    /// `accepts_local` says so.
+    /// Creates a guard for TLS, with the configuration that `config` returns for each connection. Plain text is
+    /// accepted only from this machine, and only while `accepts_local` returns true.
     #[must_use]
     pub fn tls(
         config: impl Fn() -> Option<Arc<ServerConfig>> + Send + Sync + 'static,
@@ -69,13 +70,13 @@ impl Guard {
         Self { tls: Some(Arc::new(config)), accepts_plain, refusals }
     }
 
-    /// For peers: TLS once the node has a certificate, and plain text unless TLS is required.
+    /// Creates the guard for peers: TLS once the node has a certificate, and plain text unless TLS is required.
     pub(super) fn peers(tls: PeerTls, refusals: Refusals) -> Self {
         let accepts_plain = tls.mode() != PeerMode::Require;
         Self { tls: Some(Arc::new(move || tls.accepting())), accepts_plain: Arc::new(move |_| accepts_plain), refusals }
     }
 
-    /// The connection over this socket, unless it is turned away.
+    /// Returns the connection over this socket, unless it is refused.
     pub(super) async fn admit(&self, mut socket: Socket) -> Option<Connection> {
         let remote = socket.remote();
         // The kernel protects a Unix socket, and names its user.
@@ -112,7 +113,7 @@ impl Guard {
     }
 }
 
-/// The connection after the handshake, or what was wrong with the other end, if anything was.
+/// Performs the TLS handshake. The error has the fault of the other end, if there was one.
 async fn secure(config: Arc<ServerConfig>, socket: Socket) -> Result<Stream<Socket>, Option<Fault>> {
     match TlsAcceptor::from(config).accept(socket).into_fallible().await {
         Ok(secured) => Ok(Stream::tls(secured, Faults::default())),
@@ -120,7 +121,7 @@ async fn secure(config: Arc<ServerConfig>, socket: Socket) -> Result<Stream<Sock
             let fault = Fault::of_io(&error);
             tracing::debug!(remote = %socket.remote(), %error, "TLS handshake failed");
             if fault.is_some() {
-                // The library has said why. The other end may hold itself for trusted, and be talking already.
+                // The library has sent the reason. The other end may assume that it is trusted, and already send data.
                 turn_away(socket, &[]).await;
             }
             Err(fault)
@@ -128,7 +129,8 @@ async fn secure(config: Arc<ServerConfig>, socket: Socket) -> Result<Stream<Sock
     }
 }
 
-/// Says why, and waits a moment for the other end to read it: closing while it talks would take the words back.
+/// Sends the reason, and waits a moment for the other end to read it. Closing while the other end still sends would
+/// discard the reason.
 async fn turn_away(mut socket: Socket, words: &[u8]) {
     let parting = async {
         socket.write_all(words).await?;
@@ -137,7 +139,7 @@ async fn turn_away(mut socket: Socket, words: &[u8]) {
         while socket.read(&mut rest).await? > 0 {}
         io::Result::Ok(())
     };
-    // Whoever does not stay to listen has no reason coming.
+    // A client that does not read in time misses the reason.
     drop(timeout(FAREWELL, parting).await);
 }
 

@@ -1,4 +1,4 @@
-//! HTTP/2 between agents: the settings of both ends, and a connection as the generated client takes it.
+//! HTTP/2 between agents: the settings of both ends, and the connection adapter for the generated client.
 //!
 //! Each call has a TCP connection of its own. The windows are larger than that of TCP, so flow control never holds a frame back.
 //! The send buffers are small, so that bulk data waits in the queue of its channel, where heartbeats overtake it.
@@ -20,15 +20,15 @@ use hyper_util::rt::{TokioExecutor, TokioTimer};
 use quorate_proto::codec::MAX_BYTES;
 use tonic::body::Body;
 
-/// Most bytes of a message: the largest frame, and the smaller ones before it in its batch.
+/// Maximum size of a message in bytes: the largest frame, and the smaller ones before it in its batch.
 pub(super) const MAX_MESSAGE: usize = MAX_BYTES + 1024 * 1024;
 /// Bytes that the other end may send before this one has read them.
 const WINDOW: u32 = 16 * 1024 * 1024;
-/// Most bytes of an HTTP/2 frame.
+/// Maximum size of an HTTP/2 frame in bytes.
 const FRAME: u32 = 256 * 1024;
 /// Unsent bytes above which HTTP/2, or the kernel, takes no further message.
 pub(super) const UNSENT: u32 = 64 * 1024;
-/// Most bytes of the headers of a call.
+/// Maximum size of the headers of a call in bytes.
 const HEADERS: u32 = 4096;
 /// Silence after which the caller of a tunnel sends a ping, and time for the answer. Channels have heartbeats instead.
 const KEEPALIVE: Duration = Duration::from_secs(10);

@@ -1,4 +1,4 @@
-//! The connections that a listener accepts: as many as there is room for, and only those that the guard lets in.
+//! The accept loop of a listener: yields the connections that are within the limit and pass the guard.
 
 use std::{
     io,
@@ -29,12 +29,12 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 /// Further connections for root on the Unix socket, so that no client can lock it out.
 const RESERVE: usize = 8;
 
-/// Where connections arrive.
+/// The sockets on which a listener accepts connections.
 #[derive(Debug)]
 pub struct Listening {
     /// The port.
     pub tcp: TcpListener,
-    /// A Unix socket beside it.
+    /// An additional Unix socket.
     pub unix: Option<UnixListener>,
 }
 
@@ -53,8 +53,8 @@ impl Listening {
     }
 }
 
-/// The connections that `listener` accepts and `guard` lets in: what is over the limit and its spare is closed at once.
-/// Cancelling `cut` cuts them all. Never ends and never fails.
+/// Returns the connections that `listener` accepts and `guard` admits. Connections beyond the limit and its spare slots
+/// are closed at once. Cancelling `cut` closes them all. The stream never ends and never fails.
 pub fn incoming(
     listener: impl Into<Listening>,
     entrance: Entrance,
@@ -64,7 +64,7 @@ pub fn incoming(
     let listener = listener.into();
     async_stream::stream! {
         let mut door = Door::new(entrance);
-        // As many as there are places; they end with this stream.
+        // At most one task for each slot. The tasks end with this stream.
         let mut coming = JoinSet::new();
         loop {
             let accepted = tokio::select! {
@@ -94,7 +94,7 @@ pub fn incoming(
     }
 }
 
-/// The room that a listener has.
+/// The connection slots of a listener.
 struct Door {
     entrance: Entrance,
     places: Arc<Semaphore>,
@@ -118,7 +118,7 @@ impl Door {
         }
     }
 
-    /// Takes in a connection when there is room.
+    /// Accepts a connection if a slot is free.
     fn open(&mut self, carrier: Carrier, cut: &CancellationToken) -> Option<Socket> {
         let closed = |error: &io::Error| tracing::debug!(%error, "connection closed before the agent served it");
         let info = SocketInfo::of(&carrier, cut.child_token()).inspect_err(closed).ok()?;
@@ -127,7 +127,7 @@ impl Door {
         Socket::new(carrier, SocketInfo { is_spare, ..info }, Some(probation), Some(permit)).inspect_err(closed).ok()
     }
 
-    /// A place, and whether it is a spare one.
+    /// Takes a slot. Also returns whether it is a spare one.
     fn permit(&mut self, SocketInfo { remote, local, .. }: &SocketInfo) -> Option<(OwnedSemaphorePermit, bool)> {
         let is_root = matches!(local, Local::Unix { uid } if *uid == 0 || *uid == geteuid().as_raw());
         let mut places = [&self.places].into_iter().chain(is_root.then_some(&self.reserve));

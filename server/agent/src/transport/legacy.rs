@@ -28,7 +28,7 @@ use super::{
     tunnel::{self, ByteStream},
 };
 
-/// The first bytes of what these releases answer to HTTP/2: empty SETTINGS, and the length of a GOAWAY with their text.
+/// The first bytes of these releases' response to HTTP/2: empty SETTINGS, and the length of a GOAWAY with their text.
 pub(super) const ANSWER_TO_HTTP2: [u8; 12] = [0, 0, 0, 4, 0, 0, 0, 0, 0, 0, 0, 0x3a];
 
 type Reader = FramedRead<ReadHalf<ByteStream>, LengthDelimitedCodec>;
@@ -112,7 +112,7 @@ pub(super) async fn serve(service: Service, stream: ByteStream) {
         Ok(_) => Err(Status::invalid_argument("the first message must open a channel")),
         Err(status) => Err(status),
     };
-    // To close the connection before the caller does could take the response back.
+    // Closing the connection before the caller does could discard the response.
     let responding = async {
         writer.send(encode(response.unwrap_or_else(|status| failure(&status)))).await?;
         SinkExt::<Bytes>::close(&mut writer).await?;

@@ -1,4 +1,4 @@
-//! One open channel, at either end: passes the frames that arrive on to the driver, and ends the connection.
+//! An open channel, at either end: forwards incoming frames to the driver, and ends the connection.
 
 use std::{future::pending, pin::pin, sync::Arc, time::Duration};
 
@@ -19,17 +19,17 @@ use super::{
 };
 use crate::{logging::warn_if, wire};
 
-/// How long a connection that was closed on purpose may take to let its last frames out.
+/// How long a connection that was closed on purpose may take to send its last frames.
 pub(super) const GRACE: Duration = Duration::from_secs(1);
 
 /// The other end of a connection.
 #[derive(Debug)]
 pub(super) struct FarEnd {
-    /// The address that was dialled, or the host that it comes from.
+    /// The dialled address, or the remote host of an accepted connection.
     pub(super) remote: String,
     /// The names in its certificate; none in plain text.
     pub(super) names: Option<Arc<[String]>>,
-    /// Ends the probation of a connection that came in.
+    /// Ends the probation of an accepted connection.
     pub(super) admission: Option<Admission>,
 }
 
@@ -48,15 +48,15 @@ pub(super) struct Open {
 
 /// Why reading ended.
 enum Ended {
-    /// The node closed it.
+    /// The node closed the connection.
     Ours,
-    /// The other end closed it, or it broke.
+    /// The other end closed the connection, or it broke.
     Theirs,
     /// A frame cannot be read, at this end or at the other one.
     Unreadable(String),
     /// The other end is not the node that its certificate is for.
     Untrusted(Fault),
-    /// Nobody listens any more.
+    /// The driver has stopped.
     Stopped,
 }
 
@@ -76,7 +76,7 @@ impl Shared {
         self.arrivals.send(Arrival { conn, what }).await.map_err(|_| Stopped)
     }
 
-    /// Passes frames on until the channel ends, says why it did, and closes the connection.
+    /// Forwards frames until the channel ends, reports the reason, and closes the connection.
     pub(super) async fn carry(&self, open: Open) {
         let Open { conn, mut inbound, last, control, far } = open;
         let _close = control.cut.clone().drop_guard();
@@ -98,7 +98,8 @@ impl Shared {
             // A driver that has ended needs no report.
             let _ = self.tell(conn, What::Closed(loss)).await;
         }
-        // The other end closes the connection when it has read everything. To close it first could take the last frames back.
+        // The other end closes the connection when it has read everything. Closing it first could discard the last
+        // frames.
         let closed = async {
             while is_readable && let Some(Ok(_)) = inbound.next().await {}
             if !is_readable {
@@ -142,7 +143,7 @@ impl Shared {
         }
     }
 
-    /// A frame could not be read, at this end or by the other one; the connection ends.
+    /// Logs that this end or the other one could not read a frame. The connection ends.
     fn unreadable(&self, conn: ConnId, far: &FarEnd, error: &str) {
         let remote = &far.remote;
         let is_news = self.unreadable.is_news_each(remote, error);

@@ -9,7 +9,7 @@
 //!   driver <------- next() ------ Transport <--- one inbox ---- reader task <-- peer
 //! ```
 //!
-//! What a closed connection still has to say is dropped, so no frame is delivered after its end.
+//! Pending events of a closed connection are dropped, so no frame is delivered after its end.
 
 mod admission;
 mod connection;
@@ -69,34 +69,35 @@ pub use tunnel::{ByteStream, Duplex, Tunnel, open_tunnel};
 
 use crate::{logging::Throttle, tls::PeerTls};
 
-/// Most arrivals that wait for the driver; readers wait when it is full. With 32, heartbeats of 64 agents on two cores
-/// waited so long behind reports that members took each other for dead.
+/// Maximum number of arrivals queued for the driver. Readers wait when the queue is full. With 32, heartbeats of 64
+/// agents on two cores waited so long behind reports that members took each other for dead.
 const INBOX: usize = 256;
 
-/// Most who wait for a way to the seat.
+/// Maximum number of queued requests for a tunnel to the seat.
 const TUNNELS: usize = 64;
 
-/// Most requests about admission that wait; later ones are refused.
+/// Maximum number of queued admission requests. Further ones are refused.
 const ADMISSIONS: usize = 32;
 
-/// Most reports of ended services that wait; later ones wait in their connections.
+/// Maximum number of queued reports of ended services. Further ones wait in their connections.
 const ENDED: usize = 64;
 
-/// What the driver has of the connections to peers: sockets in the agent, memory in seeded runs.
+/// The driver's interface to the connections to peers: sockets in the agent, memory in seeded runs.
 pub trait Connections: Send {
-    /// Opens a connection; `Connected` or `DialFailed` answers.
+    /// Opens a connection. The result comes as a `Connected` or `DialFailed` event.
     fn dial(&mut self, conn: ConnId, address: Address);
     /// Queues a frame. When the queue is full the connection is closed and [`Loss::Overflow`] reported.
     fn send(&mut self, conn: ConnId, frame: Frame);
-    /// Closes a connection after what is queued; no event answers.
+    /// Closes a connection after the queued frames. No event follows.
     fn close(&mut self, conn: ConnId);
-    /// What happens next. Nothing is lost when the call is given up.
+    /// Waits for the next event. Cancel safe.
     fn next(&mut self) -> impl Future<Output = Event> + Send;
-    /// Why nobody at this address could be trusted when it was last tried; none when somebody was, or none was tried.
+    /// Returns why the peer at this address was not trusted at the last attempt. Returns `None` if it was trusted, or
+    /// never tried.
     fn refusal(&self, address: &Address) -> Option<String>;
     /// Takes all evictions that the node knows, so that their certificates are refused.
     fn set_evictions(&mut self, _evictions: &[Eviction]) {}
-    /// Lets queued frames out and closes everything, in bounded time.
+    /// Sends the queued frames and closes everything, in bounded time.
     fn shutdown(self) -> impl Future<Output = ()> + Send;
 }
 
@@ -113,8 +114,8 @@ pub struct Transport {
 }
 
 impl Transport {
-    /// Serves the listeners, each with such an entrance. A dialled connection must be open within `open_timeout`. The
-    /// TLS of `connector` applies to both ends.
+    /// Serves the listeners, each with the limits of `entrance`. A dialled connection must be open within
+    /// `open_timeout`. The TLS of `connector` applies to both ends.
     #[must_use]
     pub fn start(
         listeners: Vec<(Network, TcpListener)>,
@@ -156,17 +157,17 @@ impl Transport {
         }
     }
 
-    /// The services that have ended whose agents were killed, for the only one who asks.
+    /// Takes the receiver for reports of ended services whose agents were killed. Only the first call gets it.
     pub fn ended(&mut self) -> Option<mpsc::Receiver<EndedHolder>> {
         self.ended.take()
     }
 
-    /// Those who ask for a way to the seat, for the only one who answers.
+    /// Takes the receiver for requests for a tunnel to the seat. Only the first call gets it.
     pub fn tunnels(&mut self) -> Option<mpsc::Receiver<Tunnel>> {
         self.tunnels.take()
     }
 
-    /// The requests about admission, for the only one who answers.
+    /// Takes the receiver for admission requests. Only the first call gets it.
     pub fn admissions(&mut self) -> Option<mpsc::Receiver<AdmissionCall>> {
         self.admissions.take()
     }

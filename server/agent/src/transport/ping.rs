@@ -1,7 +1,8 @@
 //! An HTTP/2 ping on demand, to learn within seconds whether one client still runs.
 //!
-//! The kernel of a frozen client acknowledges data, so only a ping tells. hyper pings all connections at one interval, and a short
-//! one would cost too much with thousands of idle clients. So the connection writes this ping itself, and h2 ignores the answer.
+//! The kernel of a frozen client acknowledges data, so only a ping detects the freeze. hyper pings all connections at
+//! one interval, and a short interval would cost too much with thousands of idle clients. So the connection writes this
+//! ping itself, and h2 ignores the response.
 
 use std::{
     io,
@@ -49,7 +50,7 @@ impl Pinger {
         self.heard_at.lock().unwrap_or_else(PoisonError::into_inner).is_some_and(|at| at.elapsed() >= SILENCE)
     }
 
-    /// Takes the result of a read.
+    /// Handles the result of a read.
     pub(super) fn on_read(&self, result: &io::Result<()>) {
         match result {
             Ok(()) => self.note_heard(),
@@ -57,7 +58,7 @@ impl Pinger {
         }
     }
 
-    /// Takes the error of a read or a write.
+    /// Handles the error of a read or a write.
     pub(super) fn on_error(&self, error: &io::Error) {
         use io::ErrorKind::{BrokenPipe, ConnectionReset, UnexpectedEof};
         if matches!(error.kind(), BrokenPipe | ConnectionReset | UnexpectedEof) {
@@ -69,7 +70,7 @@ impl Pinger {
         *self.heard_at.lock().unwrap_or_else(PoisonError::into_inner) = Some(Instant::now());
     }
 
-    /// Takes the first bytes of the connection.
+    /// Detects HTTP/2 by the first bytes of the connection.
     pub(super) fn on_first_bytes(&self, bytes: &[u8]) {
         self.is_http2.store(bytes.starts_with(b"PRI"), SeqCst);
     }

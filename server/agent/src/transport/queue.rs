@@ -1,4 +1,4 @@
-//! The frames that wait for one channel. They leave in batches, and heartbeats leave first.
+//! The send queue of a channel. Frames leave in batches, and heartbeats leave first.
 
 use std::sync::Arc;
 
@@ -14,22 +14,22 @@ use tokio::sync::{
 use super::shared::Traffic;
 use crate::wire;
 
-/// A batch ends with the frame that takes it beyond so many bytes.
+/// A batch ends with the frame that takes it beyond this many bytes.
 const BATCH: usize = 64 * 1024;
-/// Most frames of each priority that wait.
+/// Maximum number of queued frames of each priority.
 const CAPACITY: usize = 4096;
 
 /// The frames of one direction of a channel, in batches. An error is the last item: it says why a frame could not be read.
 pub(super) type Batches = BoxStream<'static, Result<Vec<pb::Frame>, String>>;
 
-/// The end of the queue that takes frames. When it is dropped, the batches end after the frames that wait.
+/// The sending end of the queue. When it is dropped, the batches end after the queued frames.
 #[derive(Debug)]
 pub(super) struct Queue {
     urgent: mpsc::Sender<Frame>,
     ordinary: mpsc::Sender<Frame>,
 }
 
-/// Lets the reader of a channel tell the other end why the channel ends.
+/// Lets the reader of a channel send the other end the reason why the channel ends.
 #[derive(Debug)]
 pub(super) struct LastMessage {
     frames: mpsc::WeakSender<Frame>,
@@ -83,14 +83,14 @@ impl Queue {
 }
 
 impl LastMessage {
-    /// Sends a frame after those that wait, if there is room.
+    /// Sends a frame after the queued frames, if there is room.
     pub(super) fn frame(self, frame: Frame) {
         if let Some(frames) = self.frames.upgrade() {
             let _ = frames.try_send(frame);
         }
     }
 
-    /// Sends an error instead of the frames that wait, if the connection still works.
+    /// Sends an error instead of the queued frames, if the connection still works.
     pub(super) fn error(self, text: String) {
         let _ = self.error.send(text);
     }

@@ -1,5 +1,5 @@
-//! Connections that were not trusted: told in the log, without flooding it, counted, and kept for whoever asks why a
-//! peer cannot be reached.
+//! Records untrusted connections: logs them with a rate limit, counts them, and keeps the reason for callers that ask
+//! why a peer cannot be reached.
 
 use std::net::IpAddr;
 
@@ -8,24 +8,25 @@ use quorate_tls::Fault;
 
 use crate::logging::{Throttle, warn_if};
 
-/// What was refused where; clones share it.
+/// The last refusal for each address. Clones share the state.
 #[derive(Clone, Debug, Default)]
 pub struct Refusals {
-    /// Who comes in here, for the log.
+    /// The kind of caller at this listener, for the log.
     who: &'static str,
     told: Throttle,
     turned_away: Counter,
 }
 
 impl Refusals {
-    /// None yet. `who` comes in here ("peer", "client"); `turned_away` counts those that were not let in.
+    /// Creates an empty record. `who` is the kind of caller ("peer", "client"). `turned_away` counts the refused
+    /// connections.
     #[must_use]
     pub fn new(who: &'static str, turned_away: Counter) -> Self {
         Self { who, told: Throttle::default(), turned_away }
     }
 
-    /// Somebody who came in was not let in. Its port means nothing, so each host is one place for each kind of fault,
-    /// whatever the words that it can choose itself.
+    /// Records a refused incoming connection. The warning is throttled for each host and kind of fault, regardless of
+    /// the port and of any text that the caller can choose.
     pub(super) fn turned_away(&self, remote: IpAddr, fault: &Fault) {
         self.turned_away.inc();
         let who = self.who;
@@ -34,18 +35,18 @@ impl Refusals {
         warn_if!(is_news, %remote, kind = fault.kind(), why = %fault, "{who} turned away: not trusted");
     }
 
-    /// Who was dialled, or introduced itself, is not trusted.
+    /// Records that a peer is not trusted, after it was dialled or has introduced itself.
     pub(super) fn refused(&self, remote: &str, fault: &Fault) {
         let is_news = self.told.is_news(remote, &fault.to_string());
         warn_if!(is_news, remote, kind = fault.kind(), why = %fault, "connection to a peer given up: not trusted");
     }
 
-    /// All is well there.
+    /// Forgets the refusal at this address.
     pub(super) fn good(&self, remote: &str) {
         self.told.forget(remote);
     }
 
-    /// Why nobody could be trusted at this address when it was last tried.
+    /// Returns why the peer at this address was not trusted at the last attempt.
     pub(super) fn of(&self, remote: &str) -> Option<String> {
         self.told.last(remote)
     }

@@ -1,4 +1,4 @@
-//! `PeerService` for the caller on one connection.
+//! The server side of `PeerService`, for one connection.
 
 use std::sync::{Arc, atomic::Ordering};
 

@@ -1,4 +1,4 @@
-//! What the tasks of all connections share, and what they tell the transport.
+//! The state that the tasks of all connections share, and the messages that they send to the transport.
 
 use std::{
     sync::{
@@ -19,7 +19,7 @@ use tokio_util::{sync::CancellationToken, task::TaskTracker};
 use super::{admission::AdmissionCall, connector::Connector, queue::Queue, refusals::Refusals, tunnel::Tunnel};
 use crate::logging::Throttle;
 
-/// How many frames went out and came in.
+/// Counters of sent and received frames.
 #[derive(Debug, Default)]
 pub struct Traffic {
     sent: AtomicU64,
@@ -42,7 +42,7 @@ impl Traffic {
     }
 }
 
-/// What the tasks of all connections share.
+/// The state that the tasks of all connections share.
 #[derive(Debug)]
 pub(super) struct Shared {
     pub(super) arrivals: mpsc::Sender<Arrival>,
@@ -54,61 +54,61 @@ pub(super) struct Shared {
     pub(super) traffic: Arc<Traffic>,
     pub(super) connector: Connector,
     pub(super) refusals: Refusals,
-    /// Of whom it was told that its frames cannot be read.
+    /// Throttles the warnings about unreadable frames.
     pub(super) unreadable: Throttle,
-    /// The services that have ended whose agents were killed.
+    /// Reports of ended services whose agents were killed.
     pub(super) ended: mpsc::Sender<EndedHolder>,
-    /// Those who ask for a way to the seat.
+    /// Requests for a tunnel to the seat.
     pub(super) tunnel: mpsc::Sender<Tunnel>,
     /// Requests about admission.
     pub(super) admission: mpsc::Sender<AdmissionCall>,
 }
 
-/// A reported end, on its way to the driver.
+/// A report that a service has ended, for the driver.
 #[derive(Debug)]
 pub struct EndedHolder {
-    /// What frees the lock of the service.
+    /// The request that frees the lock of the service.
     pub request: Request,
-    /// The data folder of the killed agent; none in the report of an earlier release.
+    /// The node id in the data folder of the killed agent. `None` in the report of an earlier release.
     pub node: Option<NodeId>,
-    /// What came of it.
+    /// The channel for the result.
     pub answer: oneshot::Sender<Result<(), Denial>>,
 }
 
-/// The transport's end of a connection. Dropping the queue ends the outgoing stream after what is in it.
+/// The transport's end of a connection. Dropping the queue ends the outgoing stream after the queued frames.
 #[derive(Debug)]
 pub(super) struct Line {
     pub(super) queue: Queue,
     pub(super) control: Control,
 }
 
-/// How a connection is told to end.
+/// The signals that end a connection.
 #[derive(Clone, Debug)]
 pub(super) struct Control {
-    /// Cancelled when the node closed it: let out what is queued, then end.
+    /// Cancelled when the node closes the connection: send the queued frames, then end.
     pub(super) closing: CancellationToken,
-    /// Cancelled to end it at once.
+    /// Cancelled to end the connection at once.
     pub(super) cut: CancellationToken,
 }
 
-/// Something that a connection's task has to say. All of one connection come in order.
+/// A message from the task of a connection. The messages of one connection arrive in order.
 #[derive(Debug)]
 pub(super) struct Arrival {
     pub(super) conn: ConnId,
     pub(super) what: What,
 }
 
-/// What it has to say.
+/// An event of a connection.
 #[derive(Debug)]
 pub(super) enum What {
-    /// A peer opened it.
+    /// A peer opened the connection.
     Accepted { network: Network, remote: String, line: Line },
-    /// It is open.
+    /// The dialled connection is open.
     Connected,
-    /// It could not be opened.
+    /// The connection could not be opened.
     DialFailed(Loss),
     /// A frame came in.
     Frame(Frame),
-    /// It ended.
+    /// The connection ended.
     Closed(Loss),
 }

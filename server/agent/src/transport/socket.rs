@@ -1,7 +1,8 @@
-//! A connection that can be cut from elsewhere, and the stream of those that a listener accepts.
+//! A TCP or Unix socket that another task can close.
 //!
-//! Owns the limit on connections, the [probation](super::entrance) of a new one, and a bounded end for one whose other
-//! side no longer reads. Knows nothing of what is said on it: other agents and clients of the API connect through it.
+//! The socket holds its slot under the connection limit, enforces the [probation](super::entrance) of a new connection,
+//! and has a bounded end when the other side no longer reads. It does not interpret the bytes: both other agents and
+//! API clients connect through it.
 
 use std::{
     io,
@@ -28,10 +29,10 @@ use super::{
     ping::Pinger,
 };
 
-/// How many bytes tell what a connection speaks.
+/// Number of first bytes that identify the protocol of a connection.
 const HEAD: usize = 3;
 
-/// What a service can learn about the connection that a request came over.
+/// The facts about the connection of a request that a service can use.
 #[derive(Clone, Debug)]
 pub struct SocketInfo {
     /// The other end; the loopback address for a Unix socket.
@@ -40,19 +41,19 @@ pub struct SocketInfo {
     pub local: Local,
     /// Cuts the connection.
     pub cut: CancellationToken,
-    /// Ends its probation.
+    /// Ends the probation of the connection.
     pub admission: Admission,
-    /// Whether it is one of those for which there is no room: it is to be told so.
+    /// Whether the connection is over the limit, and was accepted only to get that response.
     pub is_spare: bool,
     /// The DNS names in the other end's certificate; none in plain text, or when it showed none.
     pub names: Option<Arc<[String]>>,
-    /// That certificate.
+    /// The certificate of the other end.
     pub certificate: Option<Arc<CertificateDer<'static>>>,
     /// Whether the connection uses TLS.
     pub is_tls: bool,
-    /// What the connection proves about its client. The first call finds that out.
+    /// The credentials that the connection proves for its client. The first call determines them.
     pub credentials: Arc<OnceLock<Arc<Credentials>>>,
-    /// Its place among the connections of an account. The first call that is identified takes it.
+    /// The slot of the connection among those of an account. The first identified call takes it.
     pub place: Arc<OnceLock<Arc<()>>>,
     /// Asks a client whether it still runs.
     pub pinger: Arc<Pinger>,
@@ -81,11 +82,11 @@ pub enum Local {
     },
 }
 
-/// What carries a connection.
+/// The underlying stream of a connection.
 pub(super) type Carrier = Either<TcpStream, UnixStream>;
 
 impl SocketInfo {
-    /// What is known of a new connection.
+    /// Collects the facts about a new connection.
     pub(super) fn of(carrier: &Carrier, cut: CancellationToken) -> io::Result<Self> {
         let (remote, local) = match carrier {
             Either::Left(tcp) => (tcp.peer_addr()?, Local::Tcp(tcp.local_addr()?)),
@@ -113,7 +114,7 @@ impl SocketInfo {
 pub struct Socket {
     carrier: Carrier,
     info: SocketInfo,
-    /// Bytes that were read to see what the connection speaks, and are to be read again.
+    /// Bytes that were read to detect the protocol. The next read returns them again.
     head: Vec<u8>,
     is_cut: Pin<Box<WaitForCancellationFutureOwned>>,
     probation: Option<Probation>,
@@ -124,7 +125,7 @@ impl Socket {
     /// Takes over a connection that was dialled. Reads and writes fail once `cut` is cancelled.
     ///
     /// # Errors
-    /// What the operating system says of a connection that is gone already.
+    /// The error of the operating system if the connection is already gone.
     pub fn dialled(tcp: TcpStream, cut: CancellationToken) -> io::Result<Self> {
         let carrier = Either::Left(tcp);
         let info = SocketInfo::of(&carrier, cut)?;
@@ -145,12 +146,13 @@ impl Socket {
         Ok(Self { carrier, info, head: Vec::new(), is_cut, probation, _permit: permit })
     }
 
-    /// What a service can learn about it.
+    /// Returns the facts about the connection.
     pub(super) fn info(&self) -> &SocketInfo {
         &self.info
     }
 
-    /// Has the kernel take no more bytes while so many are unsent. Where it cannot, its whole send buffer fills.
+    /// Makes the kernel accept no more data while `bytes` are unsent. Where that is not supported, the whole send
+    /// buffer fills.
     pub(super) fn limit_unsent(&self, bytes: u32) {
         if let Either::Left(tcp) = &self.carrier {
             let _ = socket2::SockRef::from(tcp).set_tcp_notsent_lowat(bytes);
@@ -162,7 +164,7 @@ impl Socket {
         self.info.remote
     }
 
-    /// The first bytes, which are read again afterwards; fewer, or none, when no more came.
+    /// Peeks at the first bytes: later reads return them again. Returns fewer bytes, or none, if the stream ends first.
     pub(super) async fn head(&mut self) -> io::Result<&[u8]> {
         let mut head = Vec::with_capacity(HEAD);
         while head.len() < HEAD && (&mut *self).take((HEAD - head.len()) as u64).read_buf(&mut head).await? > 0 {}
@@ -196,7 +198,7 @@ impl AsyncRead for Socket {
             Poll::Pending => probation.poll_end(cx).map(Err),
         };
         if let Poll::Ready(Err(_)) = judged {
-            // Whoever reads on learns no more, and is not counted again.
+            // Further reads fail at once, so the connection is not counted again.
             self.info.cut.cancel();
         }
         judged

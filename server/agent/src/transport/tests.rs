@@ -1,4 +1,4 @@
-//! Two transports over real sockets on this machine.
+//! Tests of two transports over real sockets on this machine.
 
 #![allow(clippy::unwrap_used)]
 
@@ -36,7 +36,7 @@ use crate::wire;
 
 /// More than any machine needs, so that only a real fault fails a test.
 const LIMIT: Duration = Duration::from_secs(20);
-/// At once, for a machine that has much else to do.
+/// The time that counts as "at once" on a busy machine.
 const AT_ONCE: Duration = Duration::from_secs(5);
 
 async fn listening(limit: usize) -> (Transport, SocketAddr) {
@@ -170,7 +170,7 @@ async fn an_address_that_does_not_answer_is_unreachable() {
     assert_eq!(next(&mut a).await, Event::DialFailed { conn: ConnId(4), loss: Loss::Unreachable });
 }
 
-/// Runs a transport on a runtime of its own, which can be killed like a process: its sockets close without a word.
+/// Runs a transport on a runtime of its own, which can be killed like a process: its sockets close without notice.
 fn killable() -> (Runtime, SocketAddr, tokio::sync::oneshot::Receiver<()>) {
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
     let (at, address) = std::sync::mpsc::channel();
@@ -410,7 +410,7 @@ async fn l1_connections_over_the_limit_are_closed() {
     assert_eq!(next(&mut b).await, Event::Closed { conn, loss: Loss::Reset });
 }
 
-/// The other end's last bytes, however the connection ended.
+/// Waits until the other end closes or resets the connection.
 async fn ends(mut tcp: TcpStream) {
     let _ = timeout(LIMIT, tcp.read_to_end(&mut Vec::new())).await.expect("the connection is ended");
 }

@@ -1,4 +1,4 @@
-//! Transports that speak TLS, and those that speak something else.
+//! Tests of transports with TLS, also against peers that use another protocol.
 
 #![allow(clippy::unwrap_used)]
 
@@ -102,7 +102,7 @@ fn hello(node: &str) -> Hello {
     }
 }
 
-/// What a dial comes to, and what is said of the address afterwards.
+/// Dials, and returns the resulting event and the refusal that is then recorded for the address.
 async fn dial(from: &mut Transport, at: &Address) -> (Event, Option<String>) {
     from.dial(DIALLED, at.clone());
     let event = next(from).await;
@@ -133,7 +133,7 @@ async fn nodes_of_another_authority_are_refused() {
     let said = Some("its certificate is not signed by the cluster's CA".to_owned());
     assert_eq!(dial(&mut dialling(theirs.tls("n1")), &at).await, (REJECTED, said));
 
-    // Who trusts the authority of both, but shows a certificate of its own.
+    // A peer that trusts both authorities, but presents a certificate of its own authority.
     let mut files = theirs.issue("n1");
     fs::write(theirs.path("both.pem"), format!("{}{}", ours.authority.pem(), theirs.authority.pem())).unwrap();
     files.ca = theirs.path("both.pem");
@@ -181,7 +181,7 @@ async fn tls_and_plain_text_refuse_each_other() {
     assert_eq!(dial(&mut dialling(folder.tls("n1")), &at_plain).await, (REJECTED, said));
 }
 
-/// A certificate for clients names whom it likes; it must not let anybody in as that node.
+/// A client certificate may contain any name. It must not admit its owner as the node of that name.
 #[tokio::test]
 async fn a_client_cannot_pose_as_a_node() {
     let folder = Folder::new("ours");
@@ -217,7 +217,7 @@ async fn a_renewed_certificate_is_shown_to_the_next_connection() {
     assert_eq!(dial(&mut old, &at).await.0, Event::Connected { conn: DIALLED });
     let conn = accepted(&mut b).await;
 
-    // The authority is changed as well: new connections are checked by it, the old one goes on.
+    // The authority changes too: new connections are checked against the new one, and the old connection continues.
     let issued = theirs.authority.issue(&Subject::node("n2", &[])).unwrap();
     issued.write(ours.dir.path(), "n2").unwrap();
     fs::write(&files.ca, theirs.authority.pem()).unwrap();

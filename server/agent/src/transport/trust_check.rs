@@ -21,7 +21,7 @@ use crate::{
     problems::{Problems, Subject},
 };
 
-/// Pause between two looks at the files, and between two handshakes with a member that has failed one.
+/// Pause between two checks of the files, and between two handshakes with a member that has failed one.
 const EVERY: Duration = Duration::from_secs(5);
 /// Time limit of a handshake.
 const TIMEOUT: Duration = Duration::from_secs(2);

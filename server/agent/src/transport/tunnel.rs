@@ -1,5 +1,5 @@
-//! A connection to the seat of this cluster through the agent that has it, for those who have come to another agent: peers of
-//! the seat, and clients.
+//! Tunnels to the seat of this cluster. When a peer of the seat or a client connects to another agent, a tunnel carries
+//! the connection to the agent that has the seat.
 
 use std::{io, pin::pin, time::Duration};
 
@@ -24,9 +24,9 @@ use super::{
     line::GRACE,
 };
 
-/// How long it may take until a tunnel is open.
+/// Timeout for opening a tunnel.
 const LIMIT: Duration = Duration::from_secs(5);
-/// Most bytes that wait in each direction, and most bytes of a message.
+/// Maximum number of buffered bytes in each direction, and maximum size of a message.
 const BUFFER: usize = 64 * 1024;
 
 /// A request for a tunnel.
@@ -105,8 +105,8 @@ pub(super) struct Inbound {
     cut: CancellationToken,
 }
 
-/// Returns one end of a tunnel, the bytes that are written to it, and the taker of those that are read from it. Soon after one
-/// direction has ended, `cut` is cancelled.
+/// Returns one end of a tunnel, the stream of the bytes written to it, and the sink for the bytes to be read from it.
+/// Soon after one direction has ended, `cut` is cancelled.
 pub(super) fn pipe(cut: CancellationToken) -> (ByteStream, BoxStream<'static, Vec<u8>>, Inbound) {
     let (near, far) = tokio::io::duplex(BUFFER);
     let (reader, writer) = tokio::io::split(far);

@@ -21,10 +21,10 @@ use crate::{config::Config, level::VERSION, own_program::OWN_PROGRAM};
 
 /// How long the installed program may take to describe itself.
 const PATIENCE: Duration = Duration::from_secs(3);
-/// Most characters of its error message that are passed on.
+/// Maximum number of characters that are passed on from the program's error message.
 const MAX_ERROR: usize = 300;
 
-/// What `quorated --describe` prints, as JSON. Adjacent releases read it from each other: only add optional fields.
+/// The JSON output of `quorated --describe`. Adjacent releases read it from each other: only add optional fields.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Description {
     pub(super) version: String,
@@ -36,7 +36,7 @@ pub struct Description {
 }
 
 impl Description {
-    /// Of this program with this configuration.
+    /// Describes this program with this configuration.
     #[must_use]
     pub fn of(config: &Config) -> Self {
         let (version, features) = (VERSION.to_owned(), config.features().0);
@@ -49,7 +49,7 @@ impl Description {
         }
     }
 
-    /// Why the program could not join a cluster of agents like this one that uses these features.
+    /// Returns why the program could not join a cluster of agents like this one that uses these features.
     pub(super) fn misfit(&self, cluster: &str, used: Features) -> Option<String> {
         let (version, lacking) = (&self.version, used.without(Features(self.features)));
         if self.min_protocol_version > MAX_VERSION || self.max_protocol_version < MIN_VERSION {
@@ -74,13 +74,13 @@ pub fn path() -> &'static Path {
     })
 }
 
-/// Whether another file is at the path than the one that runs.
+/// Whether the file at the path differs from the running executable.
 pub(super) fn is_replaced(path: &Path) -> bool {
     let file = |path: &Path| fs::metadata(path).ok().map(|file| (file.dev(), file.ino()));
     file(path) != file(Path::new(OWN_PROGRAM))
 }
 
-/// Has the program read this agent's configuration, and describe itself. The error is one sentence.
+/// Runs the program to check this agent's configuration and to describe itself. The error is one sentence.
 pub(super) async fn describe(path: &Path) -> Result<Description, String> {
     let mut command = Command::new(path);
     command.args(env::args_os().skip(1)).arg("--describe").stdin(Stdio::null()).kill_on_drop(true);

@@ -15,7 +15,7 @@ pub struct Setup {
     cluster: String,
     node_name: String,
     data_dir: PathBuf,
-    /// The addresses without which it does not start.
+    /// The addresses on which the agent must be able to listen in order to start.
     listens: Vec<SocketAddr>,
 }
 

@@ -1,4 +1,4 @@
-//! The values as what the log's machine keeps beside its snapshots.
+//! Adapts the store of durable values to `Bulk`: the data that the consensus machine stores outside its snapshots.
 
 use std::io;
 
@@ -7,7 +7,7 @@ use quorate_values::{Incoming, Store};
 
 use crate::clock::wall;
 
-/// The values, for consensus.
+/// The store of values, as the bulk data of consensus.
 #[derive(Clone, Debug)]
 pub struct Bulk(pub Store);
 
@@ -53,7 +53,7 @@ impl quorate_consensus::Bulk for Bulk {
     }
 }
 
-/// The values of another node, on their way.
+/// An incoming copy of another node's values.
 struct Arriving(Incoming);
 
 impl IncomingBulk for Arriving {

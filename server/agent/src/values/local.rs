@@ -29,7 +29,7 @@ use crate::{
     wire,
 };
 
-/// Time for which a request for changes waits for one.
+/// Timeout of a request that waits for changes.
 const POLL_TIMEOUT: Duration = Duration::from_secs(1);
 /// Time between two attempts to learn the outcome of a fenced write.
 const PAUSE: Duration = Duration::from_millis(50);
@@ -37,10 +37,10 @@ const PAUSE: Duration = Duration::from_millis(50);
 const SMALL_CHANGE_BYTES: usize = 4096;
 const NOT_LEADER: RequestError = RequestError::NotDone(Obstacle::NotLeader);
 
-/// The values of this node, and the way to change them while it leads.
+/// The values of this node, and the means to change them while the node leads.
 #[derive(Debug)]
 pub struct Local<M: Machine> {
-    /// It does not keep the files of an agent open that has ended.
+    /// A weak reference, so that the files of an ended agent do not stay open.
     consensus: WeakConsensus<M>,
     store: Store,
     gates: Gates,
@@ -135,7 +135,7 @@ impl<M: Machine> Local<M> {
         pass: Pass,
     ) -> Result<Outcome, RequestError> {
         if let Some(refusal) = self.refusal(&change, author.is_some()).await? {
-            // An earlier attempt may have been made (C2).
+            // An earlier attempt may have made the change (C2).
             self.confirm().await?;
             let first = self.consult(move |machine, tables| machine.recall(tables, &change));
             return Ok(first.await?.unwrap_or(refusal));
@@ -155,7 +155,7 @@ impl<M: Machine> Local<M> {
         outcome
     }
 
-    /// Returns why a change must not enter the log. The margin of the disk is open to the cluster's own values.
+    /// Returns why a change must not enter the log. The cluster's own values may use the safety margin of the disk.
     async fn refusal(&self, change: &ValuesChange, is_of_caller: bool) -> Result<Option<Outcome>, RequestError> {
         if is_of_caller && !self.take_space(change.bytes()).await {
             if change.adds_data() && !self.needs_only_response(change).await? {
@@ -236,7 +236,7 @@ impl<M: Machine> Local<M> {
     }
 }
 
-/// A node whose store fails reports that and stops leading, so a retry reaches another one.
+/// Converts a read error. A node whose store fails reports that and stops leading, so a retry reaches another node.
 fn unreadable(why: io::Error) -> RequestError {
     tracing::debug!("the values cannot be read: {why}");
     RequestError::NotDone(Obstacle::Busy)

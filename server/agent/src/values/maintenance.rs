@@ -13,9 +13,9 @@ use tokio::{
 use super::{Local, read_blocking};
 use crate::{requests::RequestError, wire};
 
-/// Time for which a change may be in the log alone.
+/// Time for which a change may be only in the log.
 const SETTLE: Duration = Duration::from_secs(1);
-/// Least time between two polls that find nothing to do.
+/// Minimum time between two polls that find nothing to do.
 const PAUSE: Duration = Duration::from_millis(100);
 /// Time without a new piece after which a restore counts as abandoned. An agent waits 60 s for its caller.
 const RESTORE_TIMEOUT: Duration = Duration::from_secs(90);
@@ -45,7 +45,7 @@ impl<M: Machine> Local<M> {
         }
     }
 
-    /// Has consensus reopen the files after a failure, also that of a read.
+    /// Makes consensus reopen the files after a failure, also after a failed read.
     async fn report_failures(&self) {
         loop {
             let why = self.store().failure().await;
@@ -64,7 +64,8 @@ impl<M: Machine> Local<M> {
                 let _ = usage.changed().await;
                 sleep(SETTLE).await;
             } else if timeout(RESTORE_TIMEOUT, usage.wait_for(|usage| usage.staged_bytes != staged)).await.is_err() {
-                // An empty restore replaces it. This fails at all nodes but the leader, and each tries again later.
+                // An empty restore replaces the abandoned one. This fails at all nodes but the leader, and each tries
+                // again later.
                 let _ = self.propose(Kind::StagedValues(StagedValues::default()), None).await;
             }
         }

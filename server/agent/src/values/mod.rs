@@ -1,4 +1,4 @@
-//! Durable values: between their store, the log and requests.
+//! Durable values in the agent: connects their store to the log and to requests.
 //!
 //! ```text
 //!   any agent --> the leader's driver, for fenced writes --> Local::serve --> the log

@@ -8,7 +8,7 @@ use tokio::{sync::Semaphore, task::spawn_blocking, time::timeout};
 
 /// Bytes of changes after which no further revision is read.
 const CHANGE_BYTES: usize = 1024 * 1024;
-/// Most reads at once. Others wait without a thread.
+/// Limits the concurrent reads. Further reads wait without a thread.
 static THREADS: Semaphore = Semaphore::const_new(16);
 
 /// Runs a function that may wait for the disk.

@@ -1,4 +1,5 @@
-//! The leader's knowledge of free disk space. It refuses new data before a disk is full, so that reads and deletions go on (D5).
+//! Tracks free disk space for the leader, which refuses new data before a disk is full, so that reads and deletions
+//! continue (D5).
 
 use std::{
     sync::{

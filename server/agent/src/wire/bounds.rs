@@ -1,20 +1,20 @@
-//! What may not come in: the error, and the checks of lists, texts and ids that all messages share.
+//! Validation of incoming messages: the error type, and the shared checks of lists, texts and ids.
 
 use quorate_core::types::{NameError, Network, NodeName, PathError};
 
-/// Most entries of any list in a frame.
+/// Maximum number of entries of any list in a frame.
 pub const MAX_ENTRIES: usize = 10_000;
 
-/// Most bytes of any text in a frame.
+/// Maximum size of any text in a frame, in bytes.
 pub const MAX_TEXT_BYTES: usize = 1024;
 
 /// Why a frame cannot be read. The sender is at fault; nothing was changed.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum WireError {
-    /// A field that must be there is not.
+    /// A required field is missing.
     #[error("{0} is missing")]
     Missing(&'static str),
-    /// A number without a meaning.
+    /// An unknown enum value.
     #[error("{field} is {value}, which means nothing")]
     Unknown {
         /// The field.
@@ -22,20 +22,20 @@ pub enum WireError {
         /// Its value.
         value: i64,
     },
-    /// A name that has not the form of one.
+    /// An invalid name.
     #[error("{field}: {source}")]
     Name {
         /// The field.
         field: &'static str,
-        /// What is wrong with it.
+        /// The defect of the name.
         source: NameError,
     },
-    /// A path that has not the form of one.
+    /// An invalid path.
     #[error("{field}: {source}")]
     Path {
         /// The field.
         field: &'static str,
-        /// What is wrong with it.
+        /// The defect of the path.
         source: PathError,
     },
     /// An id of the wrong length.
@@ -70,7 +70,7 @@ pub enum WireError {
     NestedRelay,
 }
 
-/// The value of a field that must be there.
+/// Returns the value of a required field.
 pub(super) fn required<T>(field: &'static str, value: Option<T>) -> Result<T, WireError> {
     value.ok_or(WireError::Missing(field))
 }
@@ -94,7 +94,7 @@ pub(super) fn text(field: &'static str, text: String) -> Result<String, WireErro
     Ok(text)
 }
 
-/// Cuts an own text to what the other end takes.
+/// Truncates an outgoing text to the length that the other end accepts.
 pub(super) fn clip(text: &str) -> String {
     let mut end = text.len().min(MAX_TEXT_BYTES);
     while !text.is_char_boundary(end) {

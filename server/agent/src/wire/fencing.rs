@@ -1,4 +1,4 @@
-//! The durable state of fencing and its changes, as the cluster database stores them.
+//! Protobuf conversions for the durable state of fencing and its changes, as the cluster database stores them.
 
 use std::{sync::Arc, time::Duration};
 

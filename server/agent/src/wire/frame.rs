@@ -1,4 +1,4 @@
-//! Frames of a channel, both ways.
+//! Converts the frames of a channel to and from protobuf.
 
 use std::sync::Arc;
 
@@ -15,10 +15,10 @@ use super::{
     words::{endpoints, endpoints_out, goodbye, goodbye_out, identity, identity_out, nanos, refusal, refusal_out},
 };
 
-/// How large the first heartbeat of a channel is at least: more than the largest Ethernet packets, which have 9,000 bytes.
+/// Minimum size of the first heartbeat of a channel: more than the largest Ethernet packets, which have 9,000 bytes.
 const PADDING: usize = 16 * 1024;
 
-/// The frame as protobuf. Own texts that are too long are cut.
+/// Converts a frame to protobuf. Texts that are too long are truncated.
 #[must_use]
 pub fn encode(frame: &Frame) -> pb::Frame {
     let kind = match frame {

@@ -1,8 +1,7 @@
-//! The core's wire vocabulary as protobuf, one to one, both ways.
+//! Converts the core's messages to and from protobuf, one to one.
 //!
-//! Owns the mapping and its bounds, and nothing else: it knows neither connections nor what a frame means. Whatever
-//! comes from outside is checked here once, so the core only ever sees well-formed values; what is not gives a
-//! [`WireError`].
+//! This module has only the mapping and its bounds: it knows neither connections nor what a frame means. All input from
+//! outside is checked here once, so the core only ever sees well-formed values. Malformed input gives a [`WireError`].
 //!
 //! ```text
 //!   core::wire::Frame  --encode-->  peer.v1.Frame  --codec-->  bytes

@@ -1,4 +1,4 @@
-//! What links carry, both ways.
+//! Converts the payloads of links to and from protobuf.
 
 use std::sync::Arc;
 

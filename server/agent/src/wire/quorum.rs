@@ -1,4 +1,4 @@
-//! What the quorum layers say to each other, both ways.
+//! Converts the messages between quorum layers to and from protobuf.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -114,7 +114,7 @@ fn voter_sets(from: pb::Basis) -> Result<Arc<VoterSets>, WireError> {
     Ok(Arc::new(VoterSets { number: from.number, index: from.index, sets }))
 }
 
-/// A grant as protobuf.
+/// Converts a grant to protobuf.
 pub(crate) fn grant_out(grant: &Grant) -> pb::Regime {
     pb::Regime {
         epoch: grant.epoch.0,

@@ -1,4 +1,4 @@
-//! What recovery layers say to each other.
+//! Converts the messages between recovery layers to and from protobuf.
 
 use std::{sync::Arc, time::Duration};
 
@@ -111,7 +111,7 @@ fn token(epoch: u64, counter: u64) -> Option<Token> {
     (epoch > 0).then_some(Token { epoch: Epoch(epoch), counter })
 }
 
-/// A service and its version.
+/// Converts a service and its version to protobuf.
 pub(crate) fn service_out(service: &Service) -> pb::VersionedService {
     pb::VersionedService { version: service.version, definition: service.body.to_vec(), revision: service.revision }
 }

@@ -1,4 +1,4 @@
-//! The parts of reports and orders that serve fencing, probes and ordered stops.
+//! Protobuf conversions for the parts of reports and orders that serve fencing, probes and ordered stops.
 
 use std::{sync::Arc, time::Duration};
 

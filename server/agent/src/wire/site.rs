@@ -1,4 +1,4 @@
-//! The state of a site in the report of its seat.
+//! Protobuf conversions for the state of a site in the report of its seat.
 
 use std::time::Duration;
 

@@ -1,4 +1,5 @@
-//! Every variant goes out and comes back the same; what is malformed gives its own error; garbage never panics.
+//! Tests of the wire format: every variant survives a round trip, malformed input gives its own error, and garbage
+//! never panics.
 
 #![allow(clippy::unwrap_used)]
 

@@ -1,4 +1,4 @@
-//! Changes of values as the log has them, and answers as they go from node to node; both ways.
+//! Converts changes of values for the log, and responses between nodes, to and from protobuf.
 
 use std::sync::Arc;
 
@@ -23,7 +23,7 @@ pub fn path_of(text: &str) -> Result<Path, WireError> {
     Path::new(text).map_err(|why| WireError::Service(why.to_string()))
 }
 
-/// A change, for the log.
+/// Encodes a change for the log.
 #[must_use]
 pub fn change_out(change: &ValuesChange) -> pb::ValuesChange {
     let condition = |condition: &Condition| match condition {
@@ -185,7 +185,7 @@ pub fn news_out(since: Since) -> pb::ValuesNews {
     }
 }
 
-/// Reads what changed.
+/// Reads changes.
 ///
 /// # Errors
 /// [`WireError`].

@@ -1,4 +1,4 @@
-//! The words that frames and payloads share: identities, endpoints, views, losses, reasons.
+//! Protobuf conversions for the types that frames and payloads share: identities, endpoints, views, losses, reasons.
 
 use std::sync::Arc;
 

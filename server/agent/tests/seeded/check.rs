@@ -1,4 +1,5 @@
-//! What must be true at every moment. It sees what agents answer and publish, not what they think.
+//! Checks the quorum invariants at every moment. It uses only the responses and publications of agents, not their
+//! internal state.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,19 +10,19 @@ use quorate_core::{
 
 use crate::host::Host;
 
-/// What was seen so far.
+/// The observations so far.
 #[derive(Debug, Default)]
 pub struct Check {
-    /// The view of each epoch under which somebody said yes.
+    /// The view of each epoch under which an agent reported quorum.
     pub epochs: BTreeMap<Epoch, ViewId>,
-    /// What each agent has published last.
+    /// The grant that each agent has published last.
     told: BTreeMap<usize, (Epoch, ViewId)>,
     pub answers: u64,
     pub yes: u64,
 }
 
 impl Check {
-    /// All agents that are awake were asked at the same moment, and have gone on from there for a while.
+    /// Checks the responses of all awake agents. They were asked at the same moment, and have run on for a while since.
     pub fn answers(&mut self, hosts: &[Host], answers: &[Option<QuorumStatus>]) {
         self.answers += answers.iter().flatten().count() as u64;
         let newest = self.epochs.last_key_value().map(|(epoch, _)| *epoch);
@@ -38,8 +39,8 @@ impl Check {
         self.losers_first(hosts, answers);
     }
 
-    /// Whoever is told that it has quorum is so after all who had it for another view were told that they lost it, but for
-    /// those who have just stopped in favour of the next grant (Q3).
+    /// Checks that an agent publishes quorum only after all agents with quorum for another view have published its
+    /// loss. Agents that have just stopped in favour of the next grant are exempt (Q3).
     fn losers_first(&mut self, hosts: &[Host], answers: &[Option<QuorumStatus>]) {
         let mut granted = Vec::new();
         for host in hosts {

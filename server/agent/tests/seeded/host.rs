@@ -1,7 +1,7 @@
-//! One machine: its disks, its clock, and the agent on it.
+//! A simulated machine: its disks, its clock, and the agent on it.
 //!
-//! Each agent has a runtime of its own, whose time is moved by the world: its clock runs at its own rate, it can be kept
-//! from running while its clock goes on, and when the runtime is dropped nothing of the agent is left.
+//! Each agent has a runtime of its own, whose time the world advances. So its clock runs at its own rate, and the agent
+//! can be paused while its clock continues. When the runtime is dropped, nothing of the agent is left.
 
 use std::{
     collections::BTreeSet,
@@ -42,18 +42,18 @@ use crate::{
     network::{Plugs, Said, network},
 };
 
-/// The wall clock of all when a run begins, in milliseconds.
+/// The wall clock of all machines when a run begins, in milliseconds.
 const EPOCH: u64 = 1_700_000_000_000;
 
 /// The file of the core's durable state: written as a whole.
 #[derive(Debug, Default)]
 struct File {
     durable: Durable,
-    /// What is being written, and may be on the disk or not if the power goes.
+    /// The write in progress. After a power loss, it may be on the disk or not.
     in_flight: Option<Durable>,
 }
 
-/// What the agents of a run have in common.
+/// The settings that all agents of a run share.
 #[derive(Clone, Debug)]
 pub struct Plan {
     /// How many machines there are.
@@ -69,7 +69,7 @@ pub struct Host {
     pub has_power: bool,
     pub agent: Option<Agent>,
     pub stopped: Option<Stop>,
-    /// The power goes then.
+    /// The time of a scheduled power loss.
     pub doomed: Option<u64>,
     pub disk: Disk,
     plan: Plan,
@@ -79,16 +79,17 @@ pub struct Host {
     span: Span,
 }
 
-/// An agent is given no time for a while, and its clock goes on.
+/// A pause of an agent, during which its clock continues.
 #[derive(Clone, Copy, Debug)]
 pub struct Stop {
-    /// When it goes on.
+    /// When the agent resumes.
     pub until: u64,
-    /// The whole machine sleeps, and what the runtime goes by stands still: only the clock that the core has does not.
+    /// Whether the whole machine is suspended. The clock of the runtime then stands still, and only the core's clock
+    /// continues.
     pub suspended: bool,
 }
 
-/// A running agent. What it is made of goes before its runtime does.
+/// A running agent. Its parts are dropped before its runtime.
 #[derive(Debug)]
 pub struct Agent {
     pub handle: Handle,
@@ -99,7 +100,7 @@ pub struct Agent {
     _find: mpsc::Sender<(String, Vec<Address>)>,
     born: u64,
     origin: tokio::time::Instant,
-    /// Milliseconds that its machine was suspended in all.
+    /// Total time for which the machine was suspended, in milliseconds.
     slept: Arc<AtomicU64>,
     runtime: Runtime,
 }
@@ -129,31 +130,31 @@ impl Host {
         self.stopped.is_some()
     }
 
-    /// Whether its agent runs and is given time.
+    /// Whether the agent runs and is not paused.
     pub fn is_awake(&self) -> bool {
         self.agent.is_some() && !self.is_stopped()
     }
 
-    /// What its agent is to know.
+    /// Delivers an event to the agent.
     pub fn tell(&self, event: Event) {
         if let Some(agent) = &self.agent {
             let _ = agent.tell.send(event);
         }
     }
 
-    /// What its agent has sent.
+    /// Takes everything that the agent has sent.
     pub fn said(&mut self) -> Vec<Said> {
         let Some(agent) = &mut self.agent else { return Vec::new() };
         std::iter::from_fn(|| agent.said.try_recv().ok()).collect()
     }
 
-    /// The agent starts on what is on the disks.
+    /// Starts the agent with the state on the disks.
     pub fn start(&mut self, now: u64, seed: &mut Seed) {
         let _entered = self.span.clone().entered();
         self.has_power = true;
         self.boots += 1;
         let mut builder = Builder::new_current_thread();
-        // Tokio wakes those who wait for the same thing in a random order.
+        // Tokio wakes the tasks that wait for the same event in a random order.
         #[cfg(tokio_unstable)]
         builder.rng_seed(tokio::runtime::RngSeed::from_bytes(&seed.next().to_le_bytes()));
         let runtime = builder.enable_time().start_paused(true).build().unwrap();
@@ -216,7 +217,7 @@ impl Host {
         NodeId([self.number as u8 + 1; 16])
     }
 
-    /// Holds and waits are kept short, so that the end of a run need not wait for long ones.
+    /// Returns settings with short hold-down and wait times, so that the end of a run need not wait for long ones.
     fn settings(&self, identity: &Identity) -> Settings {
         let profile = Profile { candidacy: Candidacy::Auto, bootstrap_expect: self.plan.expect, ..Profile::default() };
         Settings {
@@ -229,7 +230,7 @@ impl Host {
         }
     }
 
-    /// Writes take a while, during which the power may go.
+    /// Returns a writer whose writes take a while, during which the power may fail.
     fn writer(&self, seed: &mut Seed) -> Writer {
         let (file, mut seed) = (self.file.clone(), Seed(seed.next()));
         let write = move |durable: Durable| {
@@ -244,7 +245,7 @@ impl Host {
         Writer::start_async(write, |_| {})
     }
 
-    /// Lets the agent run until it is `now`, and asks it for quorum before anything else happens there.
+    /// Runs the agent until `now`. Asks it for quorum before anything else happens on it.
     pub fn run(&mut self, now: u64) -> Option<QuorumStatus> {
         let _entered = self.span.enter();
         let woken = self.stopped.take_if(|stop| stop.until <= now);
@@ -258,7 +259,7 @@ impl Host {
             let due = agent.origin + elapsed - Duration::from_millis(agent.slept.load(Ordering::Relaxed));
             let pass = async {
                 if woken.is_some() {
-                    // Everything that it would have done meanwhile is late.
+                    // All work that was due during the pause is late.
                     advance(due - tokio::time::Instant::now()).await;
                 }
                 sleep_until(due).await;
@@ -273,14 +274,14 @@ impl Host {
         self.agent.as_ref().is_some_and(|agent| agent.driver.is_finished())
     }
 
-    /// kill -9. What was handed to the operating system stays.
+    /// Kills the agent, like kill -9. Data that was handed to the operating system stays.
     pub fn kill(&mut self, seed: &mut Seed) {
         let disk = self.disk.copy();
         self.end(seed);
         self.disk = disk;
     }
 
-    /// The power goes. Of what was not synced, anything may be there or not.
+    /// Cuts the power. Any data that was not synced may survive or not.
     pub fn lose_power(&mut self, seed: &mut Seed) {
         self.disk.light_fuse(0);
         self.end(seed);
@@ -309,7 +310,7 @@ impl Agent {
         });
     }
 
-    /// What is in the database here.
+    /// Reads the database of this agent.
     pub fn read<T>(&self, look: impl FnOnce(&Database) -> T) -> T {
         self.consensus.read(|keeper| look(keeper.database()))
     }

@@ -1,6 +1,6 @@
-//! Random lives of a small cluster of real agents: the driver, the core, the cluster database and the consensus library on
-//! its own store, all as they are in `quorated`. What lies below them is played: time, the network between the machines,
-//! and disks that lose what was not synced when the power goes. Clocks run at different rates.
+//! Seeded random runs of a small cluster of real agents. The driver, the core, the cluster database and the consensus
+//! library with its store are the same as in `quorated`. Everything below them is simulated: time, the network, and
+//! disks that lose unsynced data at a power loss. Clocks run at different rates.
 //!
 //! ```text
 //!   world      what goes wrong, and what must be so in the end
@@ -9,9 +9,9 @@
 //!   network    streams between the machines
 //! ```
 //!
-//! A seed that failed is run again with `SEED=<number> cargo test --test seeded`; with `TRACE=info` the agents
-//! tell what they do. `SEEDS=<number>` runs more of them. Tokio leaves something to chance, and a run repeats exactly only
-//! with `RUSTFLAGS="--cfg tokio_unstable"`.
+//! To repeat a failed seed, run `SEED=<number> cargo test --test seeded`. With `TRACE=info`, the agents log what they
+//! do. `SEEDS=<number>` runs more seeds. Tokio has some randomness of its own, so a run repeats exactly only with
+//! `RUSTFLAGS="--cfg tokio_unstable"`.
 
 #![allow(clippy::unwrap_used)]
 // `tokio_unstable` is known to Tokio only.
@@ -40,7 +40,7 @@ use tracing_subscriber::{
 use seeds::on_all_processors;
 use world::Outcome;
 
-/// Seeds that every check of the project goes through.
+/// Number of seeds that every check of the project runs.
 const CHECKED: u64 = 8;
 
 thread_local! {
@@ -60,7 +60,7 @@ fn number(variable: &str) -> Option<u64> {
     std::env::var(variable).ok().map(|text| text.parse().unwrap())
 }
 
-/// Runs seeds on all processors, and says how to see those again that failed.
+/// Runs seeds on all processors, and prints how to repeat those that failed.
 fn run_all(seeds: Range<u64>) -> Vec<Outcome> {
     if let Ok(level) = std::env::var("TRACE") {
         let lines = fmt::layer().with_timer(Time).with_writer(std::io::stderr).with_ansi(false).with_target(false);
@@ -86,7 +86,7 @@ fn q1_q2_q3_d1_hold_in_random_lives() {
     assert!(yes * 4 > answers && acknowledged * 4 > proposed && epochs > outcomes.len() as u64);
 }
 
-/// Message by message, and answer by answer; see above for what this needs.
+/// Two runs must match in every message and every response. The module doc says what this needs.
 #[cfg(tokio_unstable)]
 #[test]
 fn the_same_seed_is_the_same_life() {

@@ -1,5 +1,5 @@
-//! The network between the machines: streams that keep their order, as TCP does. What is sent into a cut arrives when it
-//! heals; whoever sends to a machine without power gets no answer, and to one whose agent is gone, a reset.
+//! The simulated network: ordered streams, as with TCP. Data that is sent into a partition arrives when the partition
+//! heals. A machine without power gives no response. A machine whose agent is gone responds with a reset.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -15,10 +15,10 @@ use tokio::sync::mpsc;
 
 use crate::{disk::Seed, host::Host};
 
-/// How long opening a connection may take, in milliseconds: what an agent would allow.
+/// Timeout for opening a connection, in milliseconds, as an agent would allow it.
 const PATIENCE: u64 = 3000;
 
-/// What an agent does with its connections.
+/// An operation of an agent on its connections.
 #[derive(Debug)]
 pub enum Said {
     Dial { conn: ConnId, address: Address },
@@ -97,9 +97,9 @@ struct End {
 
 #[derive(Debug)]
 struct Conn {
-    /// Who dialled, and who was dialled.
+    /// The end that dialled, and the end that was dialled.
     ends: [End; 2],
-    /// What is on its way to each end, and when it is there.
+    /// The parcels in transit to each end, with their arrival times.
     ways: [VecDeque<(u64, Parcel)>; 2],
     opened: bool,
     dialled: u64,
@@ -111,7 +111,7 @@ impl Conn {
         self.ways[end].push_back((due, parcel));
     }
 
-    /// An end closes, or its agent is gone: the other one learns of it.
+    /// Closes an end, and notifies the other end.
     fn close(&mut self, end: usize, now: u64) {
         self.ends[end].is_open = false;
         self.put(1 - end, now + 1, Parcel::Closed);
@@ -121,7 +121,7 @@ impl Conn {
         hosts[self.ends[end].host].tell(event(self.ends[end].id));
     }
 
-    /// Something arrives at an end.
+    /// Delivers a parcel to an end.
     fn arrive(&mut self, end: usize, parcel: Parcel, now: u64, hosts: &[Host]) {
         let (host, remote) = (&hosts[self.ends[end].host], &self.ends[1 - end]);
         if !host.has_power {
@@ -161,25 +161,25 @@ impl Conn {
     }
 }
 
-/// All connections, and how the ways between the machines are.
+/// All connections, and the state of the routes between the machines.
 #[derive(Debug, Default)]
 pub struct Network {
     conns: BTreeMap<u64, Conn>,
-    /// Where nothing gets through, from one machine to another.
+    /// The blocked routes, from one machine to another.
     cut: BTreeSet<(usize, usize)>,
-    /// Milliseconds that everything to a machine takes longer.
+    /// Extra delay of all traffic to a machine, in milliseconds.
     slow: BTreeMap<usize, u64>,
     next: u64,
     trace: crc32fast::Hasher,
 }
 
 impl Network {
-    /// All that was sent, as one number: the same in two runs that went the same way.
+    /// Returns a checksum of all that was sent. It is the same for two identical runs.
     pub fn trace(&self) -> u32 {
         self.trace.clone().finalize()
     }
 
-    /// Notes something else that a second run of a seed must do again.
+    /// Adds a value to the checksum that a second run of a seed must reproduce.
     pub fn note(&mut self, what: u64) {
         self.trace.update(&what.to_le_bytes());
     }
@@ -197,7 +197,7 @@ impl Network {
         self.slow.clear();
     }
 
-    /// Connections between two machines are lost, and what was on its way with them.
+    /// Resets the connections between two machines, and drops their data in transit.
     pub fn reset(&mut self, a: usize, b: usize, now: u64) {
         for conn in self.conns.values_mut() {
             let hosts = [conn.ends[0].host, conn.ends[1].host];
@@ -210,7 +210,7 @@ impl Network {
         }
     }
 
-    /// An agent is gone. Others learn of it when its machine still has power.
+    /// Handles the end of an agent. Its peers are notified only if its machine still has power.
     pub fn gone(&mut self, host: &Host, now: u64) {
         for conn in self.conns.values_mut() {
             for end in 0..2 {
@@ -226,7 +226,7 @@ impl Network {
         }
     }
 
-    /// Takes what an agent says.
+    /// Executes an operation of an agent.
     pub fn take(&mut self, host: usize, said: Said, now: u64, seed: &mut Seed) {
         let delay = |to: usize, seed: &mut Seed, slow: &BTreeMap<usize, u64>| {
             now + 1 + seed.below(3) + slow.get(&to).map_or(0, |by| by / 2 + seed.below(by / 2 + 1))
@@ -268,7 +268,7 @@ impl Network {
         }
     }
 
-    /// Lets arrive what is due.
+    /// Delivers the parcels that are due.
     pub fn deliver(&mut self, now: u64, hosts: &[Host]) {
         for conn in self.conns.values_mut() {
             for end in 0..2 {
@@ -290,7 +290,7 @@ impl Network {
     }
 }
 
-/// The one network there is.
+/// Returns the name of the only network.
 pub fn network() -> NetworkName {
     NetworkName::new("default").unwrap()
 }

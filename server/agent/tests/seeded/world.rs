@@ -1,4 +1,4 @@
-//! A run: machines, what goes wrong with them, and what must be so in the end.
+//! One seeded run: the machines, the injected faults, and the checks at the end.
 
 use std::{
     collections::BTreeSet,
@@ -18,10 +18,10 @@ use crate::{
     network::Network,
 };
 
-/// How long all may take to come together when all is well, in milliseconds.
+/// How long the cluster may take to converge without faults, in milliseconds.
 const CONVERGENCE: u64 = 60_000;
 
-/// What came of a run.
+/// The statistics of a run.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Outcome {
     pub answers: u64,
@@ -32,7 +32,7 @@ pub struct Outcome {
     pub trace: u32,
 }
 
-/// Something goes wrong, or is mended.
+/// A fault to inject, or a repair.
 #[derive(Debug)]
 enum Fault {
     Kill(usize),
@@ -51,20 +51,20 @@ enum Fault {
     Heal,
 }
 
-/// All there is.
+/// The whole state of a run.
 struct World {
     now: u64,
     seed: Seed,
     hosts: Vec<Host>,
     network: Network,
     check: Check,
-    /// What each agent has answered last.
+    /// The last response of each agent.
     answers: Vec<Option<QuorumStatus>>,
     proposed: u64,
     acknowledged: Arc<Mutex<BTreeSet<Duration>>>,
 }
 
-/// A whole run.
+/// Executes the run with this seed.
 pub fn run(number: u64) -> Outcome {
     let mut world = World::new(number);
     world.form();
@@ -111,7 +111,7 @@ impl World {
         self.seed.below(self.hosts.len() as u64) as usize
     }
 
-    /// Lets milliseconds pass; now and then somebody writes.
+    /// Advances the time by `span` milliseconds, with occasional writes.
     fn pass(&mut self, span: u64) {
         for _ in 0..span {
             self.tick();
@@ -121,7 +121,7 @@ impl World {
         }
     }
 
-    /// One millisecond everywhere: what is due arrives, then all run, then what they sent is on its way.
+    /// Advances the time by one millisecond: delivers due parcels, runs all agents, then queues what they sent.
     fn tick(&mut self) {
         self.now += 1;
         crate::NOW.set(self.now);
@@ -147,7 +147,7 @@ impl World {
         self.check.answers(&self.hosts, &self.answers);
     }
 
-    /// Whether all have quorum in one view of all of them.
+    /// Whether all agents have quorum in one view that contains them all.
     fn is_whole(&self) -> bool {
         let mut epochs = BTreeSet::new();
         self.hosts.iter().all(|host| {
@@ -171,7 +171,7 @@ impl World {
 
     fn start(&mut self, number: usize) {
         if self.hosts[number].agent.is_none() {
-            // An agent cannot open a disk whose power is going.
+            // An agent cannot open a disk whose power is about to fail.
             if self.hosts[number].doomed.is_some() {
                 self.cut_power(number);
             }
@@ -190,7 +190,7 @@ impl World {
         self.network.gone(&self.hosts[number], self.now);
     }
 
-    /// The power will go in a moment, perhaps in the middle of a write.
+    /// Schedules a power loss in a moment, perhaps in the middle of a write.
     fn doom(&mut self, number: usize) {
         let host = &mut self.hosts[number];
         host.disk.light_fuse(self.seed.below(60));
@@ -204,7 +204,7 @@ impl World {
         }
     }
 
-    /// Somebody sets something anew, through any agent that runs.
+    /// Proposes a new value through a random agent, if that agent runs.
     fn write(&mut self) {
         let number = self.any();
         let Some(agent) = self.hosts[number].agent.as_ref() else { return };
@@ -215,7 +215,7 @@ impl World {
         agent.propose(change, move || _ = acknowledged.lock().unwrap().insert(grace));
     }
 
-    /// One that does not run, if there is any.
+    /// Returns a machine whose agent does not run, or `from` if there is none.
     fn down(&self, from: usize) -> usize {
         let mut all = (from..self.hosts.len()).chain(0..from);
         all.find(|number| self.hosts[*number].agent.is_none()).unwrap_or(from)
@@ -277,18 +277,18 @@ impl World {
         }
     }
 
-    /// Everything that went wrong ends.
+    /// Repairs all faults.
     fn mend(&mut self) {
         tracing::warn!("all is MENDED");
         self.network.heal();
-        // Processes that are stopped go on, and power that is about to go is gone.
+        // Wait until paused agents have resumed, and scheduled power losses have happened.
         while self.hosts.iter().any(|host| host.is_stopped() || host.doomed.is_some()) {
             self.tick();
         }
         (0..self.hosts.len()).for_each(|number| self.start(number));
     }
 
-    /// All find together, and then nothing changes any more.
+    /// Runs until all agents have quorum in one view.
     fn converge(&mut self) {
         let end = self.now + CONVERGENCE;
         while !self.is_whole() {
@@ -297,7 +297,8 @@ impl World {
         }
     }
 
-    /// What was acknowledged is there (D1), and no epoch was forgotten (Q2), at whoever has a copy that is whole: all voters.
+    /// Checks that every voter, as the holder of a complete copy, has all acknowledged writes (D1) and has forgotten no
+    /// epoch (Q2).
     fn remember(&mut self) {
         let acknowledged = self.acknowledged.lock().unwrap().clone();
         let newest = self.check.epochs.last_key_value().map_or(Epoch(0), |(epoch, _)| *epoch);

@@ -1,4 +1,4 @@
-//! Changes that are proposed at the same time go to the log together.
+//! Batching of proposals: concurrent changes go to the log together.
 //!
 //! The log takes many changes at once for little more than one: one write to the disk, and one message to each voter. So the next
 //! batch waits until the last one is done. While many callers are busy, it also waits until most of them have a change in it.
@@ -26,23 +26,23 @@ use crate::{
     replica::Applier,
 };
 
-/// Most changes that wait in the queue, and most of one batch.
+/// Maximum number of changes in the queue, and in one batch.
 const MOST: usize = 1024;
-/// So many busy callers wait for each other. Fewer would lose more time by that than they gain.
+/// Minimum number of busy callers that wait for each other. Fewer would lose more time by waiting than they gain.
 const MANY: usize = 16;
 /// Longest time that a batch keeps the next one waiting. On a slow disk or network several batches are under way.
 const PATIENCE: Duration = Duration::from_millis(5);
 
 type Proposal = (Change, oneshot::Sender<WriteResult<Types>>);
 
-/// The way of changes into the log.
+/// The queue that writes changes to the log in batches.
 pub(super) struct Batches {
     queue: mpsc::Sender<Proposal>,
     fill: Arc<Fill>,
     _task: AbortOnDropHandle<()>,
 }
 
-/// Tells when the next batch is large enough. The queue itself would wake the consensus thread for each change.
+/// Signals when the next batch is large enough. The queue itself would wake the consensus thread for each change.
 #[derive(Default)]
 struct Fill {
     wanted: AtomicUsize,
@@ -56,7 +56,7 @@ impl Batches {
         Self { queue, fill, _task: AbortOnDropHandle::new(task) }
     }
 
-    /// Makes a change with the next batch. None when the library has stopped.
+    /// Writes a change with the next batch. Returns `None` if the library has stopped.
     pub(super) async fn write(&self, change: Change) -> Option<WriteResult<Types>> {
         let (tell, result) = oneshot::channel();
         self.queue.send((change, tell)).await.ok()?;
@@ -76,7 +76,7 @@ async fn propose<M: Machine>(raft: Raft<Types, Applier<M>>, mut waiting: mpsc::R
         let answering = tokio::spawn(async move {
             for caller in callers {
                 let Some(Ok(result)) = results.next().await else { return };
-                // Who no longer waits for the answer is not missed.
+                // The caller may have stopped waiting.
                 let _ = caller.send(result);
             }
         });

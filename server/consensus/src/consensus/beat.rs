@@ -1,6 +1,6 @@
 //! The heartbeats of a leader.
 //!
-//! The library would wake up five times for each heartbeat, to look whether it is due. Nothing else needs its ticks.
+//! The library would wake up five times for each heartbeat, to check whether it is due. Nothing else needs its ticks.
 
 use std::time::Duration;
 

@@ -1,17 +1,17 @@
-//! Whether who is said to lead still does. The library forgets a leader only when there is another; one whose disk has failed,
-//! or that is stuck, may be there for all else.
+//! Detects a silent leader. The library forgets a leader only when there is a new one. A leader that is stuck, or whose
+//! disk has failed, may look alive in all other respects.
 
 use quorate_core::types::NodeId;
 use tokio::time::{Duration, Instant};
 
 use crate::{event::State, net::inbox::Signs};
 
-/// When the leader gave its last sign of life.
+/// Tracks the last sign of life of the leader.
 pub(super) struct LastSign {
     signs: Signs,
-    /// Silence after which it counts as none.
+    /// Silence after which the node no longer counts as the leader.
     longest: Duration,
-    /// Who leads, in which term, and since when it is known.
+    /// The term, its leader, and since when that leader is known.
     since: Option<(u64, NodeId, Instant)>,
 }
 
@@ -20,7 +20,7 @@ impl LastSign {
         Self { signs, longest, since: None }
     }
 
-    /// Takes a leader that is silent out of the state. Returns when to look again.
+    /// Removes a silent leader from the state. Returns when to check again.
     pub(super) fn doubt(&mut self, me: NodeId, state: &mut State) -> Option<Instant> {
         let leader = state.leader.filter(|leader| *leader != me)?;
         let now = Instant::now();

@@ -1,4 +1,4 @@
-//! Which cluster this node takes part in, if any.
+//! The life cycle of consensus: founding, joining and leaving a cluster.
 //!
 //! ```text
 //!              found, join                 refound
@@ -7,7 +7,7 @@
 //!               forget
 //! ```
 //!
-//! Each transition is one transaction of the file; what runs is stopped before and started anew after it.
+//! Each transition is one transaction of the file. The running tasks are stopped before it, and restarted after it.
 
 use std::{
     collections::BTreeMap,
@@ -38,17 +38,18 @@ use crate::{
     store::{Disk, Log},
 };
 
-/// How many leases a leader may be silent for before it counts as none: an election needs the silence of one.
+/// Number of leases for which a leader may be silent before it no longer counts. An election needs a silence of one
+/// lease.
 pub(super) const SILENCE: u32 = 5;
 
 impl<M: Machine> Consensus<M> {
-    /// Founds a cluster with these voters, this node among them. The same again changes nothing. Each founder may do
-    /// it, all of them with the same arguments: their logs begin with the same entry. Nobody leads until somebody
-    /// campaigns. Of two foundings at the same time, the one with the lower uid goes on: this node gives up the other one,
-    /// unless somebody may have been elected in it by this node's vote.
+    /// Founds a cluster with these voters, this node among them. A repeated call changes nothing. Each founder may call
+    /// it, all with the same arguments: their logs begin with the same entry. There is no leader until a node
+    /// campaigns. Of two concurrent foundings, the one with the lower uid wins. This node gives up the other one,
+    /// unless its vote may have elected a leader there.
     ///
     /// # Errors
-    /// [`Error`] says what was changed: nothing, unless the disk failed.
+    /// The [`Error`] says what was changed: nothing, unless the disk failed.
     pub async fn found(&self, cluster: ClusterUid, voters: Vec<Voter>) -> Result<(), Error> {
         let inner = &self.0;
         if !voters.iter().any(|voter| voter.id == inner.me.id) {
@@ -60,13 +61,13 @@ impl<M: Machine> Consensus<M> {
             voters.into_iter().map(|voter| (voter.id.into(), Label { name: voter.name })).collect();
         match running.raft.initialize(founders).await {
             Ok(()) => {}
-            // It has a log already: that of the same cluster.
+            // The node already has a log of the same cluster.
             Err(RaftError::APIError(InitializeError::NotAllowed(_))) => {}
             Err(RaftError::APIError(InitializeError::NotInMembers(_))) => return Err(Error::NotAVoter),
             Err(RaftError::Fatal(why)) => return Err(inner.failed(why)),
         }
-        // It answers one after the other, so the first entry is on the disk when it answers this. What it tells of
-        // itself may come a little later.
+        // The library handles calls in order, so the first entry is on the disk when this call returns. Its metrics may
+        // follow a little later.
         running.raft.is_initialized().await.map_err(|why| inner.failed(why))?;
         let known = running.raft.wait(Some(inner.options.request_timeout));
         let _ = known.metrics(|metrics| metrics.membership_config.log_id().is_some(), "the voters are known").await;
@@ -74,18 +75,18 @@ impl<M: Machine> Consensus<M> {
         Ok(())
     }
 
-    /// Takes part in a cluster with an empty log, and waits for a leader to send one. Nothing changes when it takes
-    /// part in that cluster already.
+    /// Joins a cluster with an empty log, and waits for a leader to send one. Changes nothing if this node already
+    /// takes part in that cluster.
     ///
     /// # Errors
-    /// [`Error`] says what was changed: nothing, unless the disk failed.
+    /// The [`Error`] says what was changed: nothing, unless the disk failed.
     pub async fn join(&self, cluster: ClusterUid) -> Result<(), Error> {
         drop(self.enter(cluster, false).await?);
         Ok(())
     }
 
-    /// Takes part in nothing any more: removes the log, the votes and the snapshot, and sets the machine back to what
-    /// it was under an empty log. Others must not count on this node's vote any more when this is called.
+    /// Leaves the cluster: removes the log, the votes and the snapshot, and resets the machine to its initial state.
+    /// Other nodes must no longer count on this node's vote when this is called.
     ///
     /// # Errors
     /// [`Error::Failed`] when the disk failed; [`Error::Stopped`].
@@ -97,10 +98,11 @@ impl<M: Machine> Consensus<M> {
         inner.take_part_in_nothing().map_err(|why| inner.failed(why))
     }
 
-    /// After a disaster, when a majority will never come back: founds a new cluster with the state this node has. What
-    /// its log has is applied, also what was not known to be committed, for it may have been acknowledged; `change`
-    /// mends the state; and a new log, whose only voter is this node, begins with a snapshot of it. Nothing of the old
-    /// cluster is heard from then on. Nothing changes when this node takes part in `cluster` already.
+    /// Founds a new cluster from this node's state, after a disaster from which a majority will never return. The whole
+    /// log is applied, also entries that were not known to be committed, since they may have been acknowledged. Then
+    /// `change` repairs the state. A new log, whose only voter is this node, begins with a snapshot of that state.
+    /// Messages of the old cluster are ignored from then on. Changes nothing if this node already takes part in
+    /// `cluster`.
     ///
     /// # Errors
     /// [`Error::NoCluster`] and [`Error::Stopped`]: nothing was changed. [`Error::Failed`]: the old cluster or the new
@@ -124,7 +126,7 @@ impl<M: Machine> Consensus<M> {
         inner.start(cluster).await.map_err(|why| inner.failed(why))
     }
 
-    /// Takes part in a cluster, if in none, or in a founding that gives way to this one.
+    /// Enters a cluster, if this node is in none, or in a founding that yields to this one.
     async fn enter(&self, cluster: ClusterUid, founds: bool) -> Result<tokio::sync::MutexGuard<'_, bool>, Error> {
         let inner = &self.0;
         let life = self.alive().await?;
@@ -145,7 +147,7 @@ impl<M: Machine> Consensus<M> {
         Ok(life)
     }
 
-    /// Waits for one's turn. A caller that gave up half-way may have left things stopped: they go on first.
+    /// Takes the life cycle lock. If a cancelled caller has left consensus stopped, restarts it first.
     async fn alive(&self) -> Result<tokio::sync::MutexGuard<'_, bool>, Error> {
         let inner = &self.0;
         let closed = inner.life.lock().await;
@@ -153,7 +155,7 @@ impl<M: Machine> Consensus<M> {
             return Err(Error::Stopped);
         }
         if inner.running().is_none() {
-            // What was being written then is written now, or will not be.
+            // Wait until any write of that caller has completed or failed.
             let waited = inner.disk.new_pass().run(|disk, _| disk.wait().and_then(|()| disk.cluster())).await;
             if let Some(cluster) = waited.map_err(|why| inner.failed(why))? {
                 inner.start(cluster).await.map_err(|why| inner.failed(why))?;
@@ -164,7 +166,7 @@ impl<M: Machine> Consensus<M> {
 }
 
 impl<M: Machine> Inner<M> {
-    /// Starts what the file says: the machine from its snapshot, the library from the log.
+    /// Starts consensus from the stored state: the machine from its snapshot, the library from the log.
     pub(super) async fn start(&self, cluster: ClusterUid) -> Result<(), String> {
         let snapshot = self.disk.run(|disk| disk.snapshot()).await.map_err(|why| why.to_string())?;
         let (meta, state) = snapshot
@@ -180,7 +182,7 @@ impl<M: Machine> Inner<M> {
         let applier = Applier { replica: self.replica.clone(), era, pass: pass.clone(), cluster, bulk: bulk.clone() };
         let raft = Raft::new(me, self.config.clone(), links, Log(pass.clone()), applier).await;
         let raft = raft.map_err(|why| why.to_string())?;
-        // An answer means that it is up, and that what it tells of itself is more than a beginning.
+        // A response means that the library is up, and that its metrics are past their initial values.
         raft.is_initialized().await.map_err(|why| why.to_string())?;
         let machine = (self.replica.clone(), bulk, self.options.blocking);
         let inbox = Inbox::new(cluster, raft.clone(), self.asker.clone(), self.runtime.clone(), machine);
@@ -208,7 +210,7 @@ impl<M: Machine> Inner<M> {
         Ok(())
     }
 
-    /// Stops what runs.
+    /// Stops the library and its tasks.
     pub(super) async fn stop(&self) {
         let running = self.running.write().unwrap_or_else(PoisonError::into_inner).take();
         if let Some(running) = running {
@@ -216,12 +218,12 @@ impl<M: Machine> Inner<M> {
             let _ = running.raft.shutdown().await;
             running.pass.settled().await;
         }
-        // Some of its tasks may still be at work; from here on it is for nothing.
+        // Some tasks of the library may still run. From here on, their work has no effect.
         self.replica.new_era();
         drop(self.disk.new_pass());
     }
 
-    /// Tells the state, if it is new.
+    /// Publishes the state, if it has changed.
     fn publish(&self) {
         let Some(running) = self.running() else { return };
         let mut state = running.state(self.me.id);
@@ -229,7 +231,7 @@ impl<M: Machine> Inner<M> {
         self.news.state(state);
     }
 
-    /// Stops a founding that this node has done nothing for but to vote for itself. Returns whether it did.
+    /// Stops a founding in which this node has done no more than vote for itself. Returns whether it was stopped.
     async fn give_way(&self, cluster: ClusterUid) -> Result<bool, String> {
         let me = Peer::from(self.me.id);
         let is_idle = || -> std::io::Result<bool> {
@@ -239,7 +241,7 @@ impl<M: Machine> Inner<M> {
         if !is_idle().map_err(|why| why.to_string())? {
             return Ok(false);
         }
-        // It may have voted for somebody else until it stopped.
+        // The node may have voted for another one before it stopped.
         self.stop().await;
         let gives_way = is_idle().map_err(|why| why.to_string())?;
         if !gives_way {
@@ -248,14 +250,14 @@ impl<M: Machine> Inner<M> {
         Ok(gives_way)
     }
 
-    /// Applies what the log has.
+    /// Applies all remaining entries of the log.
     fn catch_up(&self) -> std::io::Result<()> {
         let from = self.replica.position().last_log_id.map_or(0, |id| id.index + 1);
         let era = self.replica.new_era();
         self.disk.entries(from.., usize::MAX)?.iter().try_for_each(|entry| self.replica.apply(era, entry).map(drop))
     }
 
-    /// Vote and position of a log that follows the one there is, with this node as the only voter.
+    /// Returns the vote and the position of a log that succeeds the current one, with this node as the only voter.
     fn new_beginning(&self) -> std::io::Result<(Vote, SnapshotMeta)> {
         let last = self.disk.last()?;
         let voted = self.disk.vote()?.map_or(0, |vote| vote.leader_id.term);
@@ -272,7 +274,7 @@ impl<M: Machine> Inner<M> {
     }
 }
 
-/// Watches the library and tells what is new.
+/// Watches the library, and publishes changes of its state.
 struct Observer<M: Machine> {
     cluster: ClusterUid,
     me: NodeId,
@@ -296,7 +298,7 @@ impl<M: Machine> Observer<M> {
                 Err(why) => return self.fail(&why.to_string()),
             }
             let look_again = self.leader.doubt(self.me, &mut state);
-            // Looking up the end of the log for every commit would be for nothing.
+            // Look up the end of the log only for a new state, not for every commit.
             if self.herald.is_new(&state) {
                 state.last = state::last(&self.disk);
                 self.herald.state(state);

@@ -1,4 +1,4 @@
-//! After a failure: what runs is stopped, the file is opened anew, and it goes on, as soon as the disk allows it.
+//! Recovery from a failure: stops consensus, reopens the file, and restarts as soon as the disk allows it.
 
 use std::{io, sync::Weak, time::Duration};
 
@@ -18,22 +18,22 @@ use crate::{
     store::Disk,
 };
 
-/// First pause before it is tried; it doubles up to [`LONGEST_PAUSE`].
+/// Pause before the first try. It doubles up to [`LONGEST_PAUSE`].
 const FIRST_PAUSE: Duration = Duration::from_millis(100);
-/// Longest pause between two tries. What has worked for longer than that was mended.
+/// Longest pause between two tries. After more than twice this time since the last try, the pause is reset.
 const LONGEST_PAUSE: Duration = Duration::from_secs(5);
 
 impl<M: Machine> Consensus<M> {
-    /// Waits until nothing is failed any more.
+    /// Waits until consensus has recovered from any failure.
     pub async fn mended(&self) {
         let mut failures = self.0.news.failures();
-        // It lives as long as this.
+        // The sender lives as long as `self`.
         let _ = failures.wait_for(Option::is_none).await;
     }
 }
 
 impl<M: Machine> Inner<M> {
-    /// Mends each failure, until the consensus is dropped or closed.
+    /// Recovers from each failure, until the consensus is dropped or closed.
     pub(super) async fn mend_failures(consensus: Weak<Opaque<Self>>, mut failures: watch::Receiver<Option<String>>) {
         let (mut pause, mut tried) = (FIRST_PAUSE, Instant::now());
         while failures.wait_for(Option::is_some).await.is_ok() {
@@ -55,7 +55,7 @@ impl<M: Machine> Inner<M> {
         }
     }
 
-    /// Goes on from what the file has.
+    /// Restarts consensus from the stored state.
     async fn mend(&self) -> Result<(), Error> {
         let closed = self.life.lock().await;
         if *closed {
@@ -75,13 +75,13 @@ impl<M: Machine> Inner<M> {
         };
         self.disk.run(mend).await.map_err(failed)?;
         bulk::with(&self.bulk, self.options.blocking, |bulk| bulk.mend()).await.map_err(failed)?;
-        // What fails from here on is a new failure.
+        // Any error from here on is a new failure.
         self.news.mended();
         let gone_on = match self.disk.cluster().map_err(|why| self.failed(why))? {
             Some(cluster) => {
                 self.replica.begin_replay();
                 let started = self.start(cluster).await;
-                // Each file may be whole, and one older than the others (D2).
+                // Each file may be intact, and yet one may be older than the others (D2).
                 if let Err(what) = &started
                     && let why @ OpenError::Damaged { .. } = self.start_error(cluster, what.clone()).await
                 {
@@ -94,7 +94,7 @@ impl<M: Machine> Inner<M> {
         gone_on.map_err(|why| self.failed(why))
     }
 
-    /// Sets the machine back to what it was under an empty log.
+    /// Resets the machine to its state under an empty log.
     pub(super) fn take_part_in_nothing(&self) -> Result<(), String> {
         let era = self.replica.new_era();
         self.replica.restore(era, &SnapshotMeta::default(), &self.pristine)?;

@@ -1,4 +1,4 @@
-//! The handle: what the caller does, and what it is told.
+//! The `Consensus` handle: the public operations, and the events for the caller.
 //!
 //! ```text
 //!   life.rs      found, join, forget, refound: which cluster this node takes part in, if any
@@ -56,13 +56,13 @@ use crate::{
     warn::warn_once,
 };
 
-/// Events that wait for the caller. Messages are among them: whoever wants to send more waits.
+/// Maximum number of events queued for the caller. Messages are among them, so senders wait when the queue is full.
 const EVENTS: usize = 256;
 
-/// Consensus: an ordered, durable log run by a few voters, under a state machine. Clones are the same one; it ends when
-/// the last of them is dropped, or is [closed](Self::close).
+/// Consensus: an ordered, durable log run by a few voters, under a state machine. Clones share one instance. It ends
+/// when the last clone is dropped, or when it is [closed](Self::close).
 ///
-/// The caller takes the [`Event`]s all the time; calls that wait for other nodes end only when it does.
+/// The caller must receive the [`Event`]s continuously. Otherwise, calls that wait for other nodes never end.
 pub struct Consensus<M: Machine>(Arc<Opaque<Inner<M>>>);
 
 impl<M: Machine> fmt::Debug for Consensus<M> {
@@ -77,7 +77,7 @@ impl<M: Machine> Clone for Consensus<M> {
     }
 }
 
-/// The same one, for those who do not keep it from ending.
+/// A weak reference, which does not keep the consensus alive.
 pub struct WeakConsensus<M: Machine>(Weak<Opaque<Inner<M>>>);
 
 impl<M: Machine> WeakConsensus<M> {
@@ -109,24 +109,25 @@ struct Inner<M: Machine> {
     replica: Arc<Replica<M>>,
     /// The machine's state under an empty log.
     pristine: Vec<u8>,
-    /// What the machine keeps beside its snapshots.
+    /// The data that the machine stores outside its snapshots.
     bulk: Option<Arc<dyn Bulk>>,
     asker: Arc<Asker>,
     news: News,
-    /// What runs, when this node takes part in a cluster.
+    /// The running parts, while this node takes part in a cluster.
     running: RwLock<Option<Arc<Running<M>>>>,
-    /// Held by whoever begins or ends something; true when it was closed.
+    /// Locked during each change of the life cycle. True after the consensus was closed.
     life: Mutex<bool>,
-    /// Held by whoever changes the voters.
+    /// Locked during each change of the voters.
     voting: Mutex<()>,
 }
 
 impl<M: Machine> Consensus<M> {
-    /// Opens the database among the files of this node: in a folder, or in a [volume](quorate_volume::Volume). When the node took part in a
-    /// cluster it does so again, with the machine as far as it was known to be committed. It campaigns only when it is told to.
+    /// Opens the database among the files of this node: in a folder, or in a [volume](quorate_volume::Volume). A node
+    /// that took part in a cluster resumes that, with the machine at the last entry known to be committed. The node
+    /// campaigns only on request.
     ///
     /// # Errors
-    /// [`OpenError`] when it cannot be used. Nothing in it was changed then, unless a write itself failed.
+    /// [`OpenError`] if the database cannot be used. It is unchanged then, unless a write itself failed.
     pub async fn open(
         files: impl Into<Files>,
         me: Voter,
@@ -138,7 +139,7 @@ impl<M: Machine> Consensus<M> {
         Self::open_through(door, me, machine, options).await
     }
 
-    /// The same on storage that is not a file: for tests and simulations.
+    /// Opens the database on storage that is not a file, for tests and simulations.
     ///
     /// # Errors
     /// [`OpenError`], as for [`open`](Self::open).
@@ -207,19 +208,19 @@ impl<M: Machine> Consensus<M> {
         Ok((Self(inner), receiver))
     }
 
-    /// A reference that does not keep it from ending.
+    /// Returns a weak reference, which does not keep the consensus alive.
     #[must_use]
     pub fn downgrade(&self) -> WeakConsensus<M> {
         WeakConsensus(Arc::downgrade(&self.0))
     }
 
-    /// The part this node takes now.
+    /// Returns the current consensus state of this node.
     pub fn state(&self) -> State {
         let inner = &self.0;
         let mut state = inner.running().map_or_else(State::default, |running| running.state(inner.me.id));
         state.last = state::last(&inner.disk);
         if inner.news.has_failed() {
-            // Nobody is left to say so.
+            // The failed library cannot report that it no longer leads.
             (state.leader, state.leading) = (None, false);
         }
         state
@@ -243,13 +244,13 @@ impl<M: Machine> Consensus<M> {
         self.0.running()?.purged_index()
     }
 
-    /// Looks at the machine, as far as changes were applied here. It is not changed meanwhile, so be quick.
+    /// Reads the machine, with the changes applied so far on this node. It blocks further changes, so be quick.
     pub fn read<T>(&self, look: impl FnOnce(&M) -> T) -> T {
         self.0.replica.read(look)
     }
 
-    /// Stands for leadership, after asking the others whether they would agree. Harmless when this node leads, or
-    /// another one does whose lease has not ended: nothing happens then. May be called again and again.
+    /// Starts an election, after a pre-vote among the other voters. Does nothing if this node leads, or if the lease of
+    /// another leader has not ended. May be called repeatedly.
     pub fn campaign(&self) {
         if let Some(running) = self.0.running().filter(|running| running.inbox.missing_index().is_none()) {
             self.0.runtime.spawn(async move { running.raft.trigger().elect(true).await });
@@ -272,7 +273,7 @@ impl<M: Machine> Consensus<M> {
         });
     }
 
-    /// A message of another node came in. What is damaged is dropped; who asks for another cluster is told so.
+    /// Handles a message from another node. A damaged message is dropped. A request for another cluster is declined.
     pub fn deliver(&self, from: NodeId, message: Vec<u8>) {
         if from == self.0.me.id {
             return warn_once!("message dropped: it came from this node itself");
@@ -296,8 +297,9 @@ impl<M: Machine> Consensus<M> {
         }
     }
 
-    /// The link to another node went down, or a message to it could not be sent: what it was asked fails at once. When
-    /// this is not told, entries wait for [`Options::request_timeout`] before they are sent anew.
+    /// Reports that the link to a node went down, or that a message to it could not be sent. Pending requests to that
+    /// node fail at once. Without this report, entries wait for [`Options::request_timeout`] before they are sent
+    /// again.
     pub fn unreachable(&self, peer: NodeId) {
         self.0.asker.unreachable(peer);
         if let Some(running) = self.0.running() {
@@ -315,7 +317,7 @@ impl<M: Machine> Consensus<M> {
         let inner = &self.0;
         *inner.life.lock().await = true;
         inner.stop().await;
-        // What cannot be written now will be learnt again; the disk says so itself.
+        // State that cannot be written now will be learned again. The disk reports its own failure.
         let _ = bulk::with(&inner.bulk, inner.options.blocking, |bulk| bulk.settle()).await;
         let _ = inner.disk.run(Disk::settle).await;
         let closing = inner.closing();
@@ -342,7 +344,7 @@ impl<M: Machine> Inner<M> {
         }
     }
 
-    /// Closes the files, which may write to them.
+    /// Returns a function that closes the files, which may write to them.
     fn closing(&self) -> impl FnOnce() + Send + 'static {
         let (disk, bulk) = (self.disk.clone(), self.bulk.clone());
         move || {

@@ -1,11 +1,11 @@
-//! What the caller is told besides messages: each only in its newest form, however slowly it listens.
+//! Reports state changes and failures to the caller. A slow caller gets only the newest of each.
 
 use tokio::sync::{mpsc, watch};
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::event::{Event, State};
 
-/// What the caller is told besides messages.
+/// The source of state and failure events for the caller.
 pub(super) struct News {
     state: watch::Sender<State>,
     failed: watch::Sender<Option<String>>,
@@ -13,7 +13,7 @@ pub(super) struct News {
     _teller: AbortOnDropHandle<()>,
 }
 
-/// The side that tells a new state or failure.
+/// A handle that publishes a new state or a failure.
 #[derive(Clone)]
 pub(super) struct Herald {
     state: watch::Sender<State>,
@@ -44,18 +44,18 @@ impl News {
         self.failed.borrow().is_some()
     }
 
-    /// Whether something has failed and is not mended, whenever that changes.
+    /// Watches the current failure, which is `None` after recovery.
     pub(super) fn failures(&self) -> watch::Receiver<Option<String>> {
         self.failed.subscribe()
     }
 
-    /// Nobody is left to say who leads.
+    /// Publishes that there is no known leader, since the library can no longer report that.
     pub(super) fn silence(&self) {
         let state = self.state.borrow().clone();
         self.state(State { leader: None, leading: false, ..state });
     }
 
-    /// Reports damage. If the caller is busy, the next attempt to mend reports it again.
+    /// Reports damage. If the caller is busy, the next attempt to recover reports it again.
     pub(super) fn damaged(&self, why: String) {
         let _ = self.events.try_send(Event::Damaged { why });
     }
@@ -66,7 +66,7 @@ impl News {
 }
 
 impl Herald {
-    /// Whether this state would be news.
+    /// Whether this state differs from the published one.
     pub(super) fn is_new(&self, state: &State) -> bool {
         self.state.borrow().differs(state)
     }
@@ -81,7 +81,7 @@ impl Herald {
         });
     }
 
-    /// Only the first failure counts.
+    /// Publishes a failure. Only the first failure counts.
     pub(super) fn fail(&self, why: &str) {
         self.failed.send_if_modified(|old| {
             let first = old.is_none();
@@ -91,7 +91,7 @@ impl Herald {
     }
 }
 
-/// Tells what is new, until nobody listens.
+/// Sends each change as an event, until the receiver is dropped.
 async fn tell(
     events: mpsc::Sender<Event>,
     mut states: watch::Receiver<State>,

@@ -1,4 +1,4 @@
-//! Changes, and reads that are sure to be new.
+//! Proposals of changes, and linearizable reads.
 
 use std::{future::Future, time::Duration};
 
@@ -17,20 +17,22 @@ use crate::{
     raft::{Change, Types},
 };
 
-/// How long a leader that is refused is given: a fresh one is, until a majority has answered it for the first time.
+/// How long a leader retries after the library refuses it. A new leader is refused until a majority has responded to it
+/// for the first time.
 const FRESH: Duration = Duration::from_millis(200);
 const PAUSE: Duration = Duration::from_millis(5);
 
 /// Why the library refused something.
 pub(super) enum Refusal {
-    /// Somebody else leads, or nobody, or this node but without a majority.
+    /// Another node leads, or none does, or this node leads without a majority.
     Elsewhere(ForwardToLeader<Types>),
     /// Anything else.
     Final(ProposeError),
 }
 
 impl<M: Machine> Consensus<M> {
-    /// Makes a change: on return it is durable at a majority and applied here; the answer is the machine's.
+    /// Makes a change, and returns the machine's response. On return, the change is durable at a majority and applied
+    /// here.
     ///
     /// # Errors
     /// [`ProposeError`] says whether the change was made; after [`ProposeError::Unknown`] it may be made yet.
@@ -89,12 +91,12 @@ impl<M: Machine> Consensus<M> {
     }
 
     pub(super) fn running_or_else(&self) -> Result<std::sync::Arc<Running<M>>, ProposeError> {
-        // A node that takes part in nothing leads nothing.
+        // A node outside any cluster is no leader.
         self.0.running().ok_or(ProposeError::NotLeader { leader: None })
     }
 
-    /// Tries until there is an outcome, but not for long when this node leads and is refused. `late` is what it means
-    /// when there is none in time.
+    /// Retries until there is an outcome, but only briefly if this node leads and is refused. Returns the error `late`
+    /// on a timeout.
     pub(super) async fn insist<T, F>(
         &self,
         running: &Running<M>,

@@ -1,4 +1,4 @@
-//! What runs while this node takes part in a cluster.
+//! The Raft instance and the tasks that run while this node takes part in a cluster.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -12,7 +12,7 @@ use crate::{
     store::Pass,
 };
 
-/// What runs while this node takes part in a cluster.
+/// The Raft instance and its tasks, for one cluster.
 pub(super) struct Running<M: Machine> {
     pub cluster: ClusterUid,
     pub raft: Opaque<Raft<Types, Applier<M>>>,
@@ -26,7 +26,7 @@ pub(super) struct Running<M: Machine> {
 }
 
 impl<M: Machine> Running<M> {
-    /// The part this node takes, but for the end of its log.
+    /// Returns the consensus state of this node, without the end of its log.
     pub(super) fn state(&self, me: NodeId) -> State {
         state::of(self.cluster, me, &self.raft.metrics().borrow_watched())
     }

@@ -1,4 +1,4 @@
-//! The part this node takes, out of what the library tells of itself.
+//! Derives the consensus state of this node from the library's metrics.
 
 use std::collections::BTreeMap;
 
@@ -12,14 +12,14 @@ use crate::{
     store::Disk,
 };
 
-/// The part this node takes, but for the end of its log.
+/// Returns the consensus state of this node, without the end of its log.
 pub(super) fn of(cluster: ClusterUid, me: NodeId, metrics: &RaftMetrics<Types>) -> State {
     let members = metrics.membership_config.membership();
     let name = |id: &Peer| (NodeId::from(*id), members.get_node(id).map_or_else(String::new, |node| node.name.clone()));
     let sets = members.get_joint_config().iter().filter(|set| !set.is_empty());
     // Founders give themselves term 0 to write the first entry; nobody leads in it.
     let leader = metrics.current_leader.filter(|_| metrics.current_term > 0).map(NodeId::from);
-    // After a start its own last election still stands in its vote, and it leads nobody by that.
+    // After a restart, the node's vote still shows its own last election. That does not make it the leader.
     let leader = leader.filter(|leader| *leader != me || metrics.state == ServerState::Leader);
     let applied = metrics.last_applied.as_ref().map_or(0, term);
     State {

@@ -1,4 +1,5 @@
-//! Limits the bytes of the log, by snapshots and by removing the entries that these cover. The library limits their number.
+//! Log compaction by size: takes snapshots, and removes the entries that they cover. The library limits the number of
+//! entries.
 
 use std::{sync::Arc, time::Duration};
 

@@ -1,7 +1,7 @@
-//! Who votes.
+//! Changes of the set of voters.
 //!
-//! New voters get the log first, without a vote; when they have nearly all of it the sets are exchanged in one joint
-//! change, in which both the old and the new majority must agree.
+//! New voters first get the log, without a vote. When they have nearly all of it, one joint change replaces the set. In
+//! that change, both the old and the new majority must agree.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,13 +17,13 @@ use crate::{
     raft::{Label, Peer, Types},
 };
 
-/// Entries that a new voter may be behind: it gets those while the sets are exchanged.
+/// Number of entries that a new voter may lag behind. It gets them during the joint change.
 const NEARLY: u64 = 8;
 
 impl<M: Machine> Consensus<M> {
-    /// Makes these the voters, and waits until they are. Whoever is new gets the log first and is a learner meanwhile;
-    /// whoever is left out is removed, this node too: it hands leadership over then. The same again finishes what was
-    /// begun, by this leader or one before it. Several callers take turns.
+    /// Makes these nodes the voters, and waits until they are. A new node gets the log first, and is a learner
+    /// meanwhile. A voter that is not listed is removed. If that is this node, it hands leadership over. A repeated
+    /// call finishes a change that this leader or an earlier one began. Concurrent calls take turns.
     ///
     /// # Errors
     /// [`ProposeError`] says what is known of the change.
@@ -51,7 +51,7 @@ impl<M: Machine> Consensus<M> {
         self.change(&running, ChangeMembers::ReplaceAllVoters(ids)).await
     }
 
-    /// Lets these receive the log without a vote, and no others. Does not wait until they have it.
+    /// Makes exactly these nodes the learners, which receive the log without a vote. Does not wait until they have it.
     ///
     /// # Errors
     /// [`ProposeError`] says what is known of the change.
@@ -80,8 +80,8 @@ impl<M: Machine> Consensus<M> {
         Ok(())
     }
 
-    /// A leader that was left out leads on until another one takes over, but must not change the voters any more: the
-    /// library takes that for impossible.
+    /// Fails unless this node is a voter. A removed leader leads until another one takes over, but must not change the
+    /// voters any more: the library treats that as impossible.
     fn is_voter(&self, running: &Running<M>) -> Result<(), ProposeError> {
         let me = Peer::from(self.0.me.id);
         let metrics = running.raft.metrics();
@@ -95,7 +95,7 @@ impl<M: Machine> Consensus<M> {
         self.insist(running, ProposeError::Unknown, attempt).await.map(drop)
     }
 
-    /// Waits until all of them have nearly all of the log.
+    /// Waits until all of these nodes have nearly all of the log.
     async fn caught_up(&self, running: &Running<M>, ids: &BTreeSet<Peer>) -> Result<(), ProposeError> {
         let mut metrics = running.raft.metrics();
         let mut behind = None;
@@ -127,7 +127,7 @@ impl<M: Machine> Consensus<M> {
     }
 }
 
-/// Learners that are not wanted, and nodes that are wanted but not known.
+/// Returns the learners that are not wanted, and the wanted nodes that are not known.
 fn differences(
     metrics: &RaftMetrics<Types>,
     wanted: &BTreeMap<Peer, Label>,
@@ -139,7 +139,8 @@ fn differences(
     (strays, missing)
 }
 
-/// The first of them that lacks more than a few entries. Whoever votes already counts as it is: it may be down.
+/// Returns the first of these nodes that lacks more than a few entries. Current voters are skipped, since they may be
+/// down.
 fn who_is_behind(metrics: &RaftMetrics<Types>, ids: &BTreeSet<Peer>) -> Option<Peer> {
     let voters: BTreeSet<Peer> = metrics.membership_config.membership().voter_ids().collect();
     let enough = metrics.last_log_index.unwrap_or(0).saturating_sub(NEARLY);

@@ -1,7 +1,7 @@
-//! Requests that wait for their answer.
+//! Sends requests to other nodes, and matches their responses.
 //!
-//! An answer is joined to its request by number. Numbers begin with how often the folder was opened, so that an answer
-//! which another node worked on while this one started anew is not taken for that of a later request.
+//! A response is matched to its request by number. The high bits of a number count how often the folder was opened. So
+//! a response to a request from before a restart is not taken for that of a later request.
 
 use std::{collections::BTreeMap, sync::Mutex, time::Duration};
 
@@ -14,22 +14,22 @@ use super::{
 };
 use crate::{event::Event, ids::ClusterUid, lock::lock, raft::codec};
 
-/// Bytes a second for which a large request has time. A request that is given up stays in the queue of its link, and delays its
-/// repetition.
+/// The lowest link speed that timeouts allow for, in bytes a second. An abandoned request stays in the queue of its
+/// link, and delays its retry.
 const SLOWEST_LINK: usize = 128 * 1024;
 
 /// Why there is no answer.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum NoAnswer {
-    /// The link to the node is down, or it takes no part in the cluster, perhaps not yet.
+    /// The link to the node is down, or the node takes no part in the cluster, perhaps not yet.
     Unreachable,
-    /// It took too long.
+    /// The request timed out.
     Late,
-    /// There is one, but it makes no sense.
+    /// The request cannot be encoded, or the response cannot be decoded.
     Nonsense(String),
 }
 
-/// Requests that wait, and the way out for messages.
+/// The pending requests, and the channel for outgoing messages.
 pub(crate) struct Asker {
     events: mpsc::Sender<Event>,
     waiting: Mutex<Waiting>,
@@ -46,7 +46,8 @@ impl Asker {
         Self { events, waiting: Mutex::new(Waiting { next: u64::from(times) << 32, open: BTreeMap::new() }) }
     }
 
-    /// Asks a node and waits for its answer: for `limit`, and for the time that the request needs on a slow link.
+    /// Sends a request to a node, and waits for the response. The timeout is `limit`, plus the time that the request
+    /// needs on a slow link.
     pub(crate) async fn ask(
         &self,
         cluster: ClusterUid,
@@ -79,17 +80,17 @@ impl Asker {
         }
     }
 
-    /// Tells `to` that this node takes no part in the cluster: it need not wait for an answer.
+    /// Responds to `to` that this node takes no part in the cluster, so that `to` need not wait.
     pub(crate) fn decline(&self, cluster: ClusterUid, to: NodeId, number: u64) {
         let message = Envelope { kind: Kind::Answer, cluster, number, body: Vec::new() }.encode();
-        // Where too much is to be sent already, it waits in vain.
+        // If the queue is full, the other node waits until its timeout.
         let _ = self.events.try_send(Event::Send { to, message });
     }
 
-    /// An answer came in.
+    /// Handles a response.
     pub(crate) fn answered(&self, from: NodeId, number: u64, body: Vec<u8>) {
         let mut waiting = lock(&self.waiting);
-        // Only whoever was asked may answer; all others, and those that are late, are not heard.
+        // Only the node that was asked may respond. Other responses, and late ones, are ignored.
         if waiting.open.get(&number).is_some_and(|(to, _)| *to == from)
             && let Some((_, answer)) = waiting.open.remove(&number)
         {
@@ -97,7 +98,7 @@ impl Asker {
         }
     }
 
-    /// The link to a node went down: what it was asked will not be answered.
+    /// Fails the pending requests to a node whose link went down.
     pub(crate) fn unreachable(&self, peer: NodeId) {
         lock(&self.waiting).open.retain(|_, (to, _)| *to != peer);
     }
@@ -112,12 +113,12 @@ impl Asker {
     }
 
     async fn send(&self, to: NodeId, envelope: Envelope) {
-        // Nobody takes messages any more only when everything is ending.
+        // The receiver is gone only during shutdown.
         let _ = self.events.send(Event::Send { to, message: envelope.encode() }).await;
     }
 }
 
-/// Forgets a request that nobody waits for any more.
+/// Removes a pending request when its caller stops waiting.
 struct Forget<'a> {
     asker: &'a Asker,
     number: u64,

@@ -13,12 +13,12 @@ use crate::raft::Types;
 
 /// Entries that are at most this far apart follow each other closely.
 const CLOSE: Duration = Duration::from_millis(5);
-/// How long the news of a commit then waits for more entries.
+/// How long the notice of a commit then waits for more entries.
 const PATIENCE: Duration = Duration::from_millis(1);
 
 type Request = AppendEntriesRequest<Types>;
 
-/// The requests to one follower, without those that the next one makes unnecessary.
+/// Filters the requests to one follower: drops each one that the next makes unnecessary.
 pub(super) fn with_entries(requests: impl Stream<Item = Request>) -> impl Stream<Item = Request> {
     let begin = (Box::pin(requests.peekable()), None::<Instant>, false);
     stream::unfold(begin, |(mut requests, mut last, mut is_busy)| async move {

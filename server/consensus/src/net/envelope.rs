@@ -1,11 +1,11 @@
-//! The shell around a message.
+//! The envelope of a consensus message: its header and checksum.
 //!
 //! ```text
 //!   0         1      2         18       26      30
 //!   | version | kind | cluster | number | crc32 | body ...|
 //! ```
 //!
-//! Numbers are little-endian; the checksum covers everything else. Links have checksums, too, but what is decoded from
+//! Numbers are little-endian; the checksum covers everything else. Links have checksums too, but the decoded content of
 //! a message goes straight into the log.
 
 use crate::ids::ClusterUid;
@@ -13,7 +13,7 @@ use crate::ids::ClusterUid;
 const VERSION: u8 = 1;
 const HEADER: usize = 30;
 
-/// What kind of message it is.
+/// The kind of a message.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Kind {
     Request,
@@ -24,9 +24,9 @@ pub(crate) enum Kind {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Envelope {
     pub kind: Kind,
-    /// The cluster it belongs to.
+    /// The cluster that the message belongs to.
     pub cluster: ClusterUid,
-    /// Joins an answer to its request.
+    /// Matches a response to its request.
     pub number: u64,
     pub body: Vec<u8>,
 }

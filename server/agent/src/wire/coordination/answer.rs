@@ -1,4 +1,4 @@
-//! What became of requests.
+//! Converts the responses to coordination requests to and from protobuf.
 
 use quorate_core::{
     coordination::AbortReason,

@@ -1,4 +1,4 @@
-//! What the messages of coordination have in common.
+//! Protobuf conversions that the messages of coordination share.
 
 use quorate_core::{
     types::{Duration, Epoch, Path, Revision, SessionId},

@@ -1,4 +1,4 @@
-//! What the coordination layers say to each other, both ways.
+//! Converts the messages between coordination layers to and from protobuf.
 
 mod answer;
 mod common;
@@ -18,16 +18,16 @@ use self::common::{begin, begin_out, delay_out, overdue_out, path, session, sess
 pub(crate) use self::record::{record, record_out};
 use super::bounds::{WireError, list, name, required};
 
-/// A request by itself, as bytes.
+/// Encodes a standalone request as bytes.
 #[must_use]
 pub fn encode_request(from: &Request) -> Vec<u8> {
     request::request_out(from).encode_to_vec()
 }
 
-/// Reads a request by itself.
+/// Decodes a standalone request.
 ///
 /// # Errors
-/// [`WireError`] for the first field that cannot be.
+/// [`WireError`] for the first invalid field.
 pub fn decode_request(from: Option<pb::ClientRequest>) -> Result<Request, WireError> {
     request::request(required("request", from)?)
 }

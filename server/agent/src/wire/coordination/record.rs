@@ -1,4 +1,4 @@
-//! A state in pieces.
+//! Converts the records of the coordination state to and from protobuf.
 
 use std::sync::Arc;
 
@@ -101,7 +101,7 @@ pub(crate) fn record(from: pb::Record) -> Result<Record, WireError> {
                 value: from.value.into(),
                 modified: Revision(from.modified_revision),
                 delay: Duration::from_nanos(from.delay_nanos),
-                // It comes with the session.
+                // The label comes with the session.
                 label: Arc::default(),
             },
         },

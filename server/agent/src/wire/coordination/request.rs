@@ -1,4 +1,4 @@
-//! What clients ask for.
+//! Converts the coordination requests of clients to and from protobuf.
 
 use std::sync::Arc;
 
