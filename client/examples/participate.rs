@@ -1,4 +1,4 @@
-//! Takes part in recovery after each change of the cluster, and says what it is told.
+//! Example of a recovery participant that prints each phase after a change of the cluster.
 //!
 //! ```text
 //! cargo run --example participate -- 127.0.0.1:7401 127.0.0.1:7402 127.0.0.1:7403
@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use quorate::{Client, ClientOptions, Error, Notice, Participant, ParticipantOptions, PhaseError};
 
-/// Something that uses what is shared.
+/// A component that uses shared resources.
 struct Store;
 
 impl Participant for Store {

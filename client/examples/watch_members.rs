@@ -1,4 +1,4 @@
-//! Prints who is in the cluster, and again whenever that changes.
+//! Prints the members of the cluster, and prints them again after each change.
 //!
 //! ```text
 //! cargo run --example watch_members -- 127.0.0.1:7401 127.0.0.1:7402 127.0.0.1:7403

@@ -9,18 +9,18 @@ use crate::client::Client;
 use crate::error::Error;
 use crate::retry::Safety;
 
-/// A duration for a request. The agent refuses one that is too long.
+/// Converts a duration for a request. The agent refuses a duration that is too long.
 fn span(span: Duration) -> prost_types::Duration {
     span.try_into().unwrap_or(prost_types::Duration { seconds: i64::MAX, nanos: 0 })
 }
 
 impl Client {
-    /// The account and the rights of this client. Repeated when needed. Reasons: `BAD_KEY`.
+    /// Returns the account and the rights of this client. Repeated when needed. Reasons: `BAD_KEY`.
     pub async fn caller(&self) -> Result<v1::GetCallerResponse, Error> {
         self.ask(v1::GetCallerRequest {}, |a, r| async move { a.access().get_caller(r).await }).await
     }
 
-    /// The mode, the rules and the keys. Repeated when needed.
+    /// Returns the access mode, the rules and the keys. Repeated when needed.
     pub async fn access(&self) -> Result<v1::GetAccessResponse, Error> {
         self.ask(v1::GetAccessRequest {}, |a, r| async move { a.access().get_access(r).await }).await
     }
@@ -34,8 +34,8 @@ impl Client {
         self.ask_within(limits, request, |a, r| async move { a.access().apply_access_rules(r).await }).await.result
     }
 
-    /// Creates, changes or removes a space inside one that this client's account owns. Repeated when needed. Reasons:
-    /// `BAD_REQUEST`, `ACCESS_DENIED`.
+    /// Creates, changes or removes a space inside a space that this client's account owns. Repeated when needed.
+    /// Reasons: `BAD_REQUEST`, `ACCESS_DENIED`.
     pub async fn set_space(&self, request: v1::SetSpaceRequest) -> Result<v1::SetSpaceResponse, Error> {
         self.ask(request, |a, r| async move { a.access().set_space(r).await }).await
     }
@@ -81,7 +81,8 @@ impl Client {
         self.call(Safety::AtMostOnce, create).await
     }
 
-    /// Renews the client certificate that has the key of this signing request. The client must show it, or have `root`.
+    /// Renews the client certificate that has the key of this signing request. The client must present that
+    /// certificate, or have `root`.
     /// Repeated when needed. Reasons: `BAD_REQUEST`, `BAD_KEY`, `ACCESS_DENIED`, `CLUSTER_STATE`.
     pub async fn renew_certificate(&self, signing_request: &str) -> Result<v1::RenewCertificateResponse, Error> {
         let request = v1::RenewCertificateRequest { signing_request: signing_request.to_owned() };
@@ -94,12 +95,13 @@ impl Client {
         self.ask(request, |a, r| async move { a.access().revoke_access_key(r).await }).await
     }
 
-    /// The calls that the rules refuse or would refuse, and a draft of rules that allow them. Repeated when needed.
+    /// Returns the calls that the rules refuse or would refuse, and a draft of rules that allow them. Repeated when
+    /// needed.
     pub async fn access_report(&self) -> Result<v1::GetAccessReportResponse, Error> {
         self.ask(v1::GetAccessReportRequest {}, |a, r| async move { a.access().get_access_report(r).await }).await
     }
 
-    /// Whether enforced rules allow a call, and why. Repeated when needed. Reasons: `BAD_REQUEST`.
+    /// Returns whether enforced rules allow a call, and why. Repeated when needed. Reasons: `BAD_REQUEST`.
     pub async fn explain_access(&self, request: v1::ExplainAccessRequest) -> Result<v1::ExplainAccessResponse, Error> {
         self.ask(request, |a, r| async move { a.access().explain_access(r).await }).await
     }

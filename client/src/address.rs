@@ -1,14 +1,14 @@
-//! The address of one agent's API, as a user writes it.
+//! Parses the address of an agent's API, as a user writes it.
 
 use std::fmt;
 
-/// Where one agent listens.
+/// The address at which one agent listens.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Address {
     Tcp {
         host: String,
         port: u16,
-        /// Whether it is to be reached in TLS, when that was said.
+        /// Whether to use TLS, if the address specifies it.
         secure: Option<bool>,
     },
     /// The path of a socket.
@@ -44,12 +44,12 @@ impl Address {
         Ok(Self::Tcp { host: host.to_owned(), port, secure })
     }
 
-    /// Whether it is to be reached in TLS; `default` where nothing was said.
+    /// Whether to use TLS; `default` if the address does not specify it.
     pub(crate) fn is_secure(&self, default: bool) -> bool {
         matches!(self, Self::Tcp { secure, .. } if secure.unwrap_or(default))
     }
 
-    /// What the transport connects to.
+    /// Returns the target that the transport connects to.
     pub(crate) fn target(&self) -> String {
         match self {
             Self::Tcp { .. } => self.origin(false),
@@ -57,7 +57,7 @@ impl Address {
         }
     }
 
-    /// What requests name as their server.
+    /// Returns the origin that requests name as their server.
     pub(crate) fn origin(&self, secure: bool) -> String {
         match self {
             Self::Tcp { .. } => format!("http{}://{self}", if secure { "s" } else { "" }),

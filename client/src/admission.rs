@@ -8,27 +8,28 @@ use crate::client::Client;
 use crate::error::Error;
 
 impl Client {
-    /// Makes an invitation with which `quorated join` admits one key under this name. It is valid for `ttl`: 1 s to 1 h.
+    /// Creates an invitation with which `quorated join` admits one key under this name. It is valid for `ttl`: 1 s to 1
+    /// h.
     ///
-    /// Blocks until that is durable. Repeated when needed: a new invitation replaces the earlier one. Reasons: `BAD_REQUEST`,
-    /// `CLUSTER_STATE`, `EVICTION_STATE`, `LIMIT_REACHED`, `QUORUM_LOST`, `OUTCOME_UNKNOWN`.
+    /// Blocks until the invitation is durable. Repeated when needed: a new invitation replaces the earlier one.
+    /// Reasons: `BAD_REQUEST`, `CLUSTER_STATE`, `EVICTION_STATE`, `LIMIT_REACHED`, `QUORUM_LOST`, `OUTCOME_UNKNOWN`.
     pub async fn invite_node(&self, name: &str, ttl: Duration) -> Result<v1::InviteNodeResponse, Error> {
-        // The agent refuses a time of zero, as it would one that does not fit.
+        // A TTL that overflows becomes zero, which the agent also refuses.
         let ttl = Some(ttl.try_into().unwrap_or_default());
         let message = v1::InviteNodeRequest { node_name: name.to_owned(), ttl };
         self.ask(message, |a, r| async move { a.admission().invite_node(r).await }).await
     }
 
-    /// Cancels the invitation of a node, if it has one that was not used.
+    /// Cancels the unused invitation of a node, if there is one.
     ///
-    /// Blocks until that is durable. Repeated when needed. Reasons: `BAD_REQUEST`, `CLUSTER_STATE`, `QUORUM_LOST`,
-    /// `OUTCOME_UNKNOWN`.
+    /// Blocks until the change is durable. Repeated when needed. Reasons: `BAD_REQUEST`, `CLUSTER_STATE`,
+    /// `QUORUM_LOST`, `OUTCOME_UNKNOWN`.
     pub async fn cancel_invitation(&self, name: &str) -> Result<v1::CancelInvitationResponse, Error> {
         let message = v1::CancelInvitationRequest { node_name: name.to_owned() };
         self.ask(message, |a, r| async move { a.admission().cancel_invitation(r).await }).await
     }
 
-    /// The cluster's certificate authority, the recorded keys of the nodes, and the open invitations.
+    /// Returns the cluster's certificate authority, the recorded keys of the nodes, and the open invitations.
     ///
     /// Repeated when needed. Reasons: `CLUSTER_STATE`, `QUORUM_LOST`.
     pub async fn admission(&self) -> Result<v1::GetAdmissionResponse, Error> {

@@ -1,4 +1,4 @@
-//! What one attempt at one endpoint needs.
+//! One attempt of a call at one endpoint: gRPC stubs, request metadata and timeout.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,12 +23,13 @@ use tonic::transport::Channel;
 
 use crate::streamed::Streams;
 
-/// How much longer the agent is told to take than this side waits, so that this side always knows why a call ended.
+/// Extra time in the timeout that is sent to the agent. The client times out first, so it always knows why a call
+/// ended.
 const GRACE: Duration = Duration::from_millis(200);
 
 /// The metadata that names the level of a call.
 const AT: &str = "quorate-at";
-/// The metadata that has an agent refuse a call while its data is stale.
+/// The metadata that makes an agent refuse a call while its data is stale.
 const REQUIRE_QUORUM: &str = "quorate-require-quorum";
 
 /// One attempt of a call at one endpoint: the stubs to make it with, and its share of the deadline.
@@ -38,9 +39,9 @@ const REQUIRE_QUORUM: &str = "quorate-require-quorum";
 pub struct Attempt {
     pub(crate) channel: Channel,
     pub(crate) streams: Arc<Streams>,
-    /// Which connection to the endpoint this is, so that it is replaced only once.
+    /// Generation of the connection to the endpoint, so that a failed connection is replaced only once.
     pub(crate) generation: u64,
-    /// The time this attempt has; none for a watch.
+    /// Timeout of this attempt; none for a watch.
     pub(crate) limit: Option<Duration>,
     /// The level that the call is about; none for the agents' own cluster.
     pub(crate) at: Option<AsciiMetadataValue>,
@@ -52,7 +53,7 @@ pub struct Attempt {
 }
 
 impl Attempt {
-    /// Wraps a message into a request that tells the agent how long it has, which level it is about, and who calls.
+    /// Wraps a message in a request with the timeout, the level and the caller's key.
     pub fn request<M>(&self, message: M) -> tonic::Request<M> {
         let mut request = self.unlimited(message);
         if let Some(timeout) = self.timeout() {
@@ -69,12 +70,12 @@ impl Attempt {
         self.age.and_then(|age| age.try_into().ok())
     }
 
-    /// How long the agent is told that it has.
+    /// Returns the timeout that is sent to the agent.
     pub(crate) fn timeout(&self) -> Option<Duration> {
         self.limit.map(|limit| limit + GRACE)
     }
 
-    /// A request without a deadline.
+    /// Wraps a message in a request without a deadline.
     pub(crate) fn unlimited<M>(&self, message: M) -> tonic::Request<M> {
         let mut request = tonic::Request::new(message);
         if let Some(at) = &self.at {
@@ -106,12 +107,12 @@ impl Attempt {
         EventServiceClient::new(self.channel()).max_decoding_message_size(self.max_message_size)
     }
 
-    /// The stub of the service that admits nodes.
+    /// The stub of the admission service.
     pub fn admission(&self) -> AdmissionServiceClient<Channel> {
         AdmissionServiceClient::new(self.channel()).max_decoding_message_size(self.max_message_size)
     }
 
-    /// The stub of the service about the agent itself.
+    /// The stub of the admin service, which concerns the agent itself.
     pub fn admin(&self) -> AdminServiceClient<Channel> {
         AdminServiceClient::new(self.channel()).max_decoding_message_size(self.max_message_size)
     }
@@ -121,7 +122,7 @@ impl Attempt {
         AccessServiceClient::new(self.channel()).max_decoding_message_size(self.max_message_size)
     }
 
-    /// The stub of the service about sites.
+    /// The stub of the hierarchy service, which concerns sites.
     pub fn hierarchy(&self) -> HierarchyServiceClient<Channel> {
         HierarchyServiceClient::new(self.channel()).max_decoding_message_size(self.max_message_size)
     }

@@ -1,7 +1,7 @@
 //! Backups of the cluster database and the durable values.
 //!
-//! A backup can have more bytes than a program wants to keep in memory, so each method exists twice: for a file as a whole, and for one
-//! that is read or sent in pieces.
+//! A backup can be too large to keep in memory, so each method has two forms: for a whole file, and for a file that is
+//! read or sent in chunks.
 
 use std::fmt;
 use std::sync::Arc;
@@ -19,15 +19,16 @@ use crate::reason::Reason;
 use crate::retry::{Limits, Safety, may_pass};
 use crate::value::ReadOptions;
 
-/// Bytes of a backup that one message has.
+/// Number of backup bytes in one message.
 const CHUNK: usize = 64 * 1024;
-/// The path of a read that is made for its revision alone.
+/// The path for a read whose only purpose is to get the revision.
 const ANY_PATH: &str = "backup";
 
 impl Client {
-    /// The whole cluster database, with all durable values, as a file for [`restore`](Self::restore).
+    /// Returns the whole cluster database, with all durable values, as a file for [`restore`](Self::restore).
     ///
-    /// That can be more than 2 GiB: [`read_backup`](Self::read_backup) gives it in pieces. Disturbs nothing. Repeated when needed.
+    /// The file can exceed 2 GiB: [`read_backup`](Self::read_backup) returns it in chunks. Does not disturb the
+    /// cluster. Repeated when needed.
     /// Reasons: those of `read_backup`.
     pub async fn backup(&self) -> Result<Vec<u8>, Error> {
         let mut starts = 1;
@@ -39,13 +40,14 @@ impl Client {
         }
     }
 
-    /// Begins to read the whole cluster database, with all durable values, in pieces.
+    /// Starts to read the whole cluster database, with all durable values, in chunks.
     ///
-    /// Blocks until the first piece is there, which takes the longer the more values there are. Disturbs nothing. Only the beginning is
-    /// repeated when needed: see [`BackupReader::next`]. Reasons: `CLUSTER_STATE` when the cluster was never formed, or when there are
-    /// durable values and no endpoint votes; `QUORUM_LOST` at a node that does not vote.
+    /// Blocks until the first chunk arrives, which takes longer with more values. Does not disturb the cluster. Only
+    /// the start is repeated when needed: see [`BackupReader::next`]. Reasons: `CLUSTER_STATE` when the cluster was
+    /// never formed, or when there are durable values and no endpoint votes; `QUORUM_LOST` at a node that does not
+    /// vote.
     ///
-    /// If no endpoint has quorum, the backup comes from the one with the highest revision of the values.
+    /// If no endpoint has quorum, the backup comes from the endpoint with the highest revision of the values.
     pub async fn read_backup(&self) -> Result<BackupReader, Error> {
         let first = self.begin_backup_at_voter().await?;
         if !first.is_stale || self.pool.len() == 1 {
@@ -63,7 +65,7 @@ impl Client {
         }
     }
 
-    /// Only voters have the values, and the caller cannot know which endpoints vote.
+    /// Starts a backup at a voter. Only voters have the values, and the caller cannot know which endpoints vote.
     async fn begin_backup_at_voter(&self) -> Result<BackupReader, Error> {
         let refusal = match self.begin_backup().await {
             Err(Error::Refused(refusal)) if refusal.reason == Some(Reason::ClusterState) => refusal,
@@ -100,10 +102,10 @@ impl Client {
         })
     }
 
-    /// Restores what is in a backup: how voters are chosen, settings, evictions, history, services and durable values; or, with `dry_run`,
-    /// says whether it would be accepted.
+    /// Restores a backup: the voter policy, settings, evictions, history, services and durable values. With `dry_run`,
+    /// only checks whether the backup would be accepted.
     ///
-    /// `from_cluster` must name the cluster (a UUID) whose backup it is when that is not this one. Blocks until it is
+    /// For a backup of another cluster, `from_cluster` must give that cluster's UUID. Blocks until the restore is
     /// durable. An attempt that may have taken effect is not repeated, since that would discard later changes.
     /// Reasons: `BAD_REQUEST`, `BAD_BACKUP`, `QUORUM_LOST`, `OUTCOME_UNKNOWN`, `CONFLICT`.
     pub async fn restore(
@@ -120,10 +122,11 @@ impl Client {
         self.restore_from(pieces, from_cluster, dry_run).await
     }
 
-    /// Does what [`restore`](Self::restore) does with a backup that is given in pieces of at most 1 MiB.
+    /// Like [`restore`](Self::restore), for a backup that is supplied in chunks of at most 1 MiB.
     ///
-    /// `pieces` is called for each attempt, and gives the file from its beginning. Each piece must come within a minute. A stream that
-    /// cannot give the next one must not end, for what came could be a backup without values: drop the future of this call instead.
+    /// `pieces` is called for each attempt, and yields the file from its beginning. Each chunk must come within a
+    /// minute. A stream that cannot yield the next chunk must not end, because the part sent could pass for a backup
+    /// without values. Drop the future of this call instead.
     pub async fn restore_from<S>(
         &self,
         pieces: impl Fn() -> S,
@@ -134,7 +137,8 @@ impl Client {
         S: Stream<Item = Vec<u8>> + Send + 'static,
     {
         let from_cluster_uid = from_cluster.unwrap_or_default().to_owned();
-        // Only the first message says how to restore. It has no piece, so an empty file is refused by the agent, which knows why.
+        // Only the first message has the options. It has no chunk, so an empty file also reaches the agent, which
+        // refuses it with a reason.
         let first = v1::RestoreRequest { chunk: Vec::new(), from_cluster_uid, dry_run };
         let restore = |attempt: Attempt| {
             let rest = pieces().map(|chunk| v1::RestoreRequest { chunk, ..v1::RestoreRequest::default() });
@@ -144,8 +148,8 @@ impl Client {
         self.pool.call(Safety::Idempotent, self.patient(dry_run), restore).await.result
     }
 
-    /// An agent may take as long as it needs, and may be too busy for other calls: a restore that is repeated for that would only make it
-    /// busier. That the agent is gone shows at the connection.
+    /// Returns limits without a timeout or probes. The agent may be too busy for other calls, and a repeated restore
+    /// would only add load. The connection shows whether the agent is gone.
     fn patient(&self, is_read_only: bool) -> Limits {
         Limits {
             rounds: self.pool.options().rounds as usize,
@@ -157,7 +161,7 @@ impl Client {
     }
 }
 
-/// A backup that arrives in pieces. See [`Client::read_backup`].
+/// A backup that arrives in chunks. See [`Client::read_backup`].
 pub struct BackupReader {
     total_bytes: u64,
     is_stale: bool,
@@ -165,7 +169,7 @@ pub struct BackupReader {
     first: Option<Vec<u8>>,
     messages: Streaming<v1::BackupResponse>,
     pool: Pool,
-    /// The endpoint that sends it.
+    /// Index of the endpoint that sends the backup.
     index: usize,
 }
 
@@ -180,12 +184,12 @@ impl fmt::Debug for BackupReader {
 }
 
 impl BackupReader {
-    /// How many bytes the whole file has.
+    /// Returns the size of the whole file in bytes.
     pub fn total_bytes(&self) -> u64 {
         self.total_bytes
     }
 
-    /// The next piece of the file; `None` when it is complete.
+    /// Returns the next chunk of the file; `None` when the file is complete.
     ///
     /// Fails with [`Error::Unavailable`] when the agent goes away before that. Then begin again with another
     /// [`Client::read_backup`]: no other agent has exactly the same file.
@@ -213,7 +217,7 @@ impl BackupReader {
         match self.pool.cause(self.index, u64::MAX, status) {
             Cause::Refused(refusal) if !may_pass(&refusal) => Error::Refused(refusal),
             cause => {
-                // The endpoint may begin each backup, and finish none.
+                // Switches endpoints, because this endpoint may start every backup and finish none.
                 self.pool.prefer((self.index + 1) % self.pool.len());
                 Error::Unavailable { tried: vec![self.pool.tried(self.index, cause)] }
             }

@@ -1,4 +1,4 @@
-//! Barriers.
+//! Client methods for barriers.
 
 use quorate_proto::v1;
 
@@ -10,7 +10,7 @@ use crate::session::place::{Place, Queue};
 use crate::watch::{self, Watch};
 
 impl Session {
-    /// Arrives at a barrier. The answer has the generation that passed it.
+    /// Arrives at a barrier. The response has the generation that passed the barrier.
     ///
     /// Blocks without a limit until all participants have arrived. When the future is dropped, as by a timeout, the session leaves the
     /// barrier, and the plan of the barrier says what that means for the others. With [`keeping_places`](Self::keeping_places) it
@@ -22,10 +22,11 @@ impl Session {
             .await
     }
 
-    /// The same for a `participant` that may be restarted: it takes over the place of its earlier session. With a `generation` it passes
-    /// at once when all were there meanwhile. The session and the request id are filled in here.
+    /// Arrives at a barrier as a `participant` that may be restarted, and takes over the place of its earlier session.
+    /// With a `generation`, passes at once if all participants have arrived meanwhile. This method fills in the session
+    /// and the request id.
     ///
-    /// As [`enter_barrier`](Self::enter_barrier).
+    /// Otherwise like [`enter_barrier`](Self::enter_barrier).
     pub async fn enter_barrier_with(
         &self,
         request: v1::EnterBarrierRequest,
@@ -54,8 +55,8 @@ impl Session {
         left
     }
 
-    /// Aborts the current generation of a barrier at which the session waits: no participant passes, and all that wait get the
-    /// reason. Closes a barrier that stays open.
+    /// Aborts the current generation of a barrier at which the session waits: no participant passes, and all waiting
+    /// participants get the reason. Closes a barrier that stays open.
     ///
     /// `reason` is a text for users: at most 128 bytes. Does not wait for others. Repeated when needed. Reasons: `BAD_REQUEST`,
     /// the `SESSION` reasons, `BARRIER_NOT_THERE`, `NOT_SERVED`, `OUTCOME_UNKNOWN`.
@@ -71,7 +72,7 @@ impl Session {
 }
 
 impl Client {
-    /// The state of a barrier and its missing participants, as the answering agent knows them.
+    /// Returns the state of a barrier and its missing participants, as the answering agent knows them.
     ///
     /// Does not block. Repeated when needed. Reasons: `BAD_REQUEST`, `BARRIER_NOT_THERE`, `NOT_SERVED`.
     pub async fn barrier(&self, path: &str) -> Result<v1::GetBarrierResponse, Error> {
@@ -79,7 +80,7 @@ impl Client {
         self.ask(message, |a, r| async move { a.barriers().get_barrier(r).await }).await
     }
 
-    /// The barriers whose paths begin with a text, in the order of the paths; all pages as one answer.
+    /// Returns the barriers with a path prefix, sorted by path; all pages as one response.
     ///
     /// Does not block. Repeated when needed. Reasons: `BAD_REQUEST`, `NOT_SERVED`.
     pub async fn barriers(&self, prefix: &str) -> Result<v1::ListBarriersResponse, Error> {

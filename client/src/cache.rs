@@ -1,4 +1,4 @@
-//! Local copies of values and names that keep themselves current.
+//! Local caches of values and names, which a watch keeps current.
 
 mod feed;
 mod update;
@@ -16,7 +16,7 @@ use crate::client::Client;
 use crate::error::Error;
 use crate::watch::{NameWatchOptions, ValueWatchOptions, Watch, WatchStatus};
 
-/// A local copy of all entries with a prefix, by path. Reading it makes no call. Cheap to clone.
+/// A local copy of all entries with a prefix, keyed by path. Reads make no call. Cheap to clone.
 ///
 /// A task keeps it current through outages of any length, and applies each snapshot and transaction atomically. The task ends
 /// with [`close`](Self::close), with the last clone, or with an [`error`](Self::error).
@@ -29,14 +29,16 @@ pub struct Cache<T> {
 impl Client {
     /// Opens a cache of the durable values with a prefix.
     ///
-    /// Blocks until it has all of them, and fails with [`Error::Deadline`] after `timeout`. Reasons: `BAD_REQUEST`, `CLUSTER_STATE`.
+    /// Blocks until the cache has all values, and fails with [`Error::Deadline`] after `timeout`. Reasons:
+    /// `BAD_REQUEST`, `CLUSTER_STATE`.
     pub async fn cache_values(&self, prefix: &str, timeout: Duration) -> Result<Cache<v1::Value>, Error> {
         Cache::open(self.watch_values(ValueWatchOptions::new(prefix))?, timeout).await
     }
 
     /// Opens a cache of the names with a prefix. Each path has one binding, or several if it is shared.
     ///
-    /// Blocks until it has all of them, and fails with [`Error::Deadline`] after `timeout`. Reasons: `BAD_REQUEST`.
+    /// Blocks until the cache has all names, and fails with [`Error::Deadline`] after `timeout`. Reasons:
+    /// `BAD_REQUEST`.
     pub async fn cache_names(&self, prefix: &str, timeout: Duration) -> Result<Cache<Vec<v1::Binding>>, Error> {
         Cache::open(self.watch_names(NameWatchOptions::new(prefix))?, timeout).await
     }

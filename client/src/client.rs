@@ -15,18 +15,19 @@ use crate::reason::Reason;
 use crate::retry::{Limits, Outcome, Safety};
 use crate::watch::{self, EventWatchOptions, MembershipWatchOptions, Watch};
 
-/// Most events or nodes to ask for in one page; what the schema allows.
+/// Maximum number of events or nodes in one page, as the schema allows.
 pub(crate) const PAGE_SIZE: u32 = 1000;
-/// Least time for forming a new cluster.
+/// Minimum timeout for forming a new cluster.
 const FORCE_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// A client of one cluster, by any of its agents. Cheap to clone; clones share their connections.
+/// A client of one cluster, which can use any of its agents. Cheap to clone; clones share their connections.
 ///
 /// **Which agent answers.** The endpoint that answered last is asked first. When it cannot be reached, does not answer
 /// in its share of the time, or says `UNAVAILABLE`, the next one is asked, and so on round by round until the deadline
 /// or the last round ([`ClientOptions::rounds`]). The header of each answer names the node that gave it.
 ///
-/// **Retries.** A call that was sent is repeated only where the schema says that is safe, which each method here does.
+/// **Retries.** A call that was sent is repeated only if the schema declares that safe. The documentation of each
+/// method says so.
 ///
 /// **Time.** Every method ends within [`ClientOptions::call_timeout`], [`leave`](Self::leave) within
 /// [`ClientOptions::leave_timeout`]; those of a [`Session`](crate::Session) that wait for others say so, and take as long as
@@ -41,48 +42,50 @@ pub struct Client {
 }
 
 impl Client {
-    /// A client of these endpoints, each `host:port`, once one of them has answered.
+    /// Returns a client of these endpoints, each `host:port`, once one of them has answered.
     ///
     /// Blocks until then, with the default deadline of 5 s. Use [`Client::new`] when the agents may come later.
     pub async fn connect(endpoints: impl IntoIterator<Item = impl Into<String>>) -> Result<Self, Error> {
         let client = Self::new(ClientOptions::new(endpoints))?;
-        // An account without the right `see` has got an answer too.
+        // A refusal for lack of the right `see` also counts as an answer.
         match client.agent().await {
             Err(error) if error.reason() != Some(&Reason::AccessDenied) => Err(error),
             _ => Ok(client),
         }
     }
 
-    /// A client with these options. Reads the files for TLS, if any; connections are made when they are needed.
+    /// Returns a client with these options. Reads the TLS files, if any. Connections are made on demand.
     pub fn new(options: ClientOptions) -> Result<Self, OptionsError> {
         let call_timeout = options.call_timeout;
         Ok(Self { pool: Pool::new(options)?, call_timeout })
     }
 
-    /// The endpoints, each as `host:port`, in the order they were given.
+    /// Returns the endpoints, each as `host:port`, in the order they were given.
     pub fn endpoints(&self) -> impl Iterator<Item = &str> {
         self.pool.names()
     }
 
-    /// This client with one of its endpoints alone, over the same connection. `None` when it has no such endpoint.
+    /// Returns a client that uses only this endpoint, over the same connection. `None` if this client has no such
+    /// endpoint.
     pub fn at(&self, endpoint: &str) -> Option<Self> {
         let wanted = Address::parse(endpoint).ok()?.to_string();
         self.each().find(|client| client.endpoints().eq([wanted.as_str()]))
     }
 
-    /// A client for each endpoint alone, over the same connections.
+    /// Returns a single-endpoint client for each endpoint, over the same connections.
     pub fn each(&self) -> impl Iterator<Item = Self> {
         (0..self.pool.len()).map(|index| Self { pool: self.pool.only(index), ..self.clone() })
     }
 
-    /// The last installed view and how far it has come. In `VIEW_STATE_TRANSITION` nobody may act on the view.
+    /// Returns the last installed view and its state. In `VIEW_STATE_TRANSITION` nobody may act on the view.
     ///
     /// Does not block. Repeated when needed. Reasons: `NO_VIEW` when every agent asked is forming its first view.
     pub async fn view(&self) -> Result<v1::GetViewResponse, Error> {
         self.ask(v1::GetViewRequest {}, |a, r| async move { a.membership().get_view(r).await }).await
     }
 
-    /// All nodes the answering node knows, members first, each with its link and channels; all pages as one answer.
+    /// Returns all nodes that the answering node knows, members first, each with its link and channels; all pages as
+    /// one response.
     ///
     /// Does not block. Repeated when needed. The header is that of the first page.
     pub async fn nodes(&self) -> Result<v1::ListNodesResponse, Error> {
@@ -93,7 +96,7 @@ impl Client {
         .await
     }
 
-    /// What the answering node knows of one node; of itself when the name is empty.
+    /// Returns the answering node's information about a node; about itself if the name is empty.
     ///
     /// Does not block. Repeated when needed. Reasons: `BAD_REQUEST`, `NODE_NOT_FOUND`.
     pub async fn node(&self, name: &str) -> Result<v1::GetNodeResponse, Error> {
@@ -101,44 +104,44 @@ impl Client {
         self.ask(message, |a, r| async move { a.membership().get_node(r).await }).await
     }
 
-    /// Whether the answering node has quorum at this moment, and for how long surely.
+    /// Returns whether the answering node has quorum at this moment, and for how long that is guaranteed.
     ///
-    /// Having no quorum is an answer. Count [`valid_duration`](v1::Quorum::valid_duration) from before the call. Blocks for
-    /// less than a second, and only while quorum goes on from one epoch to the next. Repeated when needed.
+    /// Lack of quorum is not an error. Count [`valid_duration`](v1::Quorum::valid_duration) from before the call.
+    /// Blocks for less than a second, and only while quorum passes from one epoch to the next. Repeated when needed.
     pub async fn quorum(&self) -> Result<v1::GetQuorumResponse, Error> {
         self.ask(v1::GetQuorumRequest {}, |a, r| async move { a.quorum().get_quorum(r).await }).await
     }
 
-    /// Who votes, and how voters are chosen, as far as the answering node knows.
+    /// Returns the voters and the policy for choosing them, as far as the answering node knows.
     ///
     /// Does not block. Repeated when needed.
     pub async fn voters(&self) -> Result<v1::ListVotersResponse, Error> {
         self.ask(v1::ListVotersRequest {}, |a, r| async move { a.quorum().list_voters(r).await }).await
     }
 
-    /// Has voters chosen otherwise from now on: by the cluster, or by name.
+    /// Sets the policy for choosing voters: automatically by the cluster, or by name.
     ///
-    /// Blocks until that is durable; the voters change after that. Repeated when needed. Reasons: `BAD_REQUEST`,
+    /// Blocks until the policy is durable; the voters change afterwards. Repeated when needed. Reasons: `BAD_REQUEST`,
     /// `NODE_NOT_FOUND`, `QUORUM_LOST`, `OUTCOME_UNKNOWN`.
     pub async fn set_voters(&self, request: v1::SetVotersRequest) -> Result<v1::SetVotersResponse, Error> {
         self.ask(request, |a, r| async move { a.quorum().set_voters(r).await }).await
     }
 
-    /// What would happen to quorum if these nodes failed, and those left. Changes nothing.
+    /// Predicts the effect on quorum if the given nodes failed or left. Changes nothing.
     ///
     /// Does not block. Repeated when needed. Reasons: `BAD_REQUEST`, `NODE_NOT_FOUND`.
     pub async fn explain_quorum(&self, request: v1::ExplainQuorumRequest) -> Result<v1::ExplainQuorumResponse, Error> {
         self.ask(request, |a, r| async move { a.quorum().explain_quorum(r).await }).await
     }
 
-    /// The answering agent: version, identity, addresses, uptime, configuration in force.
+    /// Returns the answering agent's version, identity, addresses, uptime and effective configuration.
     ///
     /// Does not block. Repeated when needed.
     pub async fn agent(&self) -> Result<v1::GetAgentResponse, Error> {
         self.ask(v1::GetAgentRequest {}, |a, r| async move { a.admin().get_agent(r).await }).await
     }
 
-    /// The names of the answering agent's cluster and of the clusters of clusters above it, the next one first.
+    /// Returns the names of the answering agent's cluster and of the clusters of clusters above it, the nearest first.
     ///
     /// Does not block. Repeated when needed.
     pub async fn levels(&self) -> Result<Vec<String>, Error> {
@@ -146,7 +149,7 @@ impl Client {
         Ok(answer.await?.levels)
     }
 
-    /// All sites of a cluster of clusters, with what each has reported. The client needs the option
+    /// Returns all sites of a cluster of clusters, with the report of each. The client needs the option
     /// [`ClientOptions::at`].
     ///
     /// Does not block. Repeated when needed. Reasons: `BAD_REQUEST` when the client is not at a cluster of clusters.
@@ -163,7 +166,7 @@ impl Client {
         watch::sites(self.pool.clone())
     }
 
-    /// Has the node behind this client's one endpoint leave the cluster cleanly; its agent stops after that.
+    /// Makes the node at this client's single endpoint leave the cluster cleanly. Its agent stops afterwards.
     ///
     /// Never goes to another agent, which would make another node leave: a client of several endpoints gets
     /// [`Error::SeveralEndpoints`] and has to choose with [`at`](Self::at).
@@ -178,7 +181,7 @@ impl Client {
         self.leave_with(v1::LeaveRequest::default()).await
     }
 
-    /// Does what [`leave`](Self::leave) does. The request can accept the end of quorum.
+    /// Like [`leave`](Self::leave), but the request can accept the end of quorum.
     pub async fn leave_with(&self, request: v1::LeaveRequest) -> Result<v1::LeaveResponse, Error> {
         if self.pool.len() > 1 {
             return Err(Error::SeveralEndpoints(self.pool.len()));
@@ -189,13 +192,12 @@ impl Client {
         self.ask_within(limits, request, leave).await.result
     }
 
-    /// Removes a node from the cluster and has it refused from then on by every member, until
-    /// [`readmit`](Self::readmit).
+    /// Removes a node from the cluster. Every member refuses the node until [`readmit`](Self::readmit).
     ///
-    /// `reason` is a text for users: at most 256 bytes. Blocks until the answering node has recorded the eviction durably;
-    /// the view without the node follows. Repeated when needed; when an attempt without an answer had been carried out
-    /// after all, this is a success without a header. Reasons: `BAD_REQUEST`, `EVICTION_STATE` when the node was
-    /// evicted already, `LIMIT_REACHED`.
+    /// `reason` is a text for users: at most 256 bytes. Blocks until the answering node has recorded the eviction
+    /// durably; the view without the node follows. Repeated when needed. If an unanswered attempt took effect, the
+    /// result is a success without a header. Reasons: `BAD_REQUEST`, `EVICTION_STATE` when the node was evicted
+    /// already, `LIMIT_REACHED`.
     ///
     /// The cluster refuses with `CLUSTER_STATE` if the remaining nodes would lose quorum.
     pub async fn evict(&self, name: &str, reason: &str) -> Result<v1::EvictNodeResponse, Error> {
@@ -207,7 +209,7 @@ impl Client {
         .await
     }
 
-    /// Does what [`evict`](Self::evict) does. The request can accept the end of quorum.
+    /// Like [`evict`](Self::evict), but the request can accept the end of quorum.
     pub async fn evict_with(&self, message: v1::EvictNodeRequest) -> Result<v1::EvictNodeResponse, Error> {
         settled(self.ask_unsure(message, |a, r| async move { a.membership().evict_node(r).await }).await)
     }
@@ -221,10 +223,11 @@ impl Client {
         settled(self.ask_unsure(message, |a, r| async move { a.membership().readmit_node(r).await }).await)
     }
 
-    /// The history of views that the answering node keeps, oldest first; all pages as one answer.
+    /// Returns the history of views that the answering node stores, oldest first; all pages as one response.
     ///
-    /// `cursor` lists only what came after it, `since_time` only views committed at or after it, by the controllers'
-    /// wall clocks. `page_size` and `page_token` of the filter are not used. Does not block. Repeated when needed.
+    /// `cursor` selects only later events. `since_time` selects only views committed at or after that time, by the
+    /// controllers' wall clocks. `page_size` and `page_token` of the filter are not used. Does not block. Repeated when
+    /// needed.
     /// Reasons: `BAD_REQUEST`, `BAD_CURSOR`.
     pub async fn list_events(&self, filter: v1::ListEventsRequest) -> Result<v1::ListEventsResponse, Error> {
         self.pages(|a, page_size, page_token| {
@@ -234,8 +237,8 @@ impl Client {
         .await
     }
 
-    /// What the cluster database remembers, oldest first: views with their causes, grants of quorum with their epochs, what
-    /// operators did; all pages as one answer.
+    /// Returns the history in the cluster database, oldest first: views with their causes, grants of quorum with their
+    /// epochs, and operator actions; all pages as one response.
     ///
     /// `page_size` and `page_token` of the filter are not used. Does not block. Repeated when needed. Reasons:
     /// `BAD_REQUEST`, `CLUSTER_STATE` when the cluster was never formed, `QUORUM_LOST` at a node that does not vote.
@@ -247,7 +250,7 @@ impl Client {
         .await
     }
 
-    /// The settings that hold for the whole cluster.
+    /// Returns the cluster-wide settings.
     ///
     /// Does not block. Repeated when needed. Reasons: `CLUSTER_STATE` when the cluster was never formed, `QUORUM_LOST` at a
     /// node that does not vote.
@@ -257,14 +260,15 @@ impl Client {
 
     /// Changes a setting of the whole cluster; an empty value removes it.
     ///
-    /// Blocks until that is durable. Repeated when needed. Reasons: `BAD_REQUEST`, `QUORUM_LOST`, `OUTCOME_UNKNOWN`.
+    /// Blocks until the change is durable. Repeated when needed. Reasons: `BAD_REQUEST`, `QUORUM_LOST`,
+    /// `OUTCOME_UNKNOWN`.
     pub async fn set_setting(&self, name: &str, value: &str) -> Result<v1::SetSettingResponse, Error> {
         let message = v1::SetSettingRequest { name: name.to_owned(), value: value.to_owned() };
         self.ask(message, |a, r| async move { a.admin().set_setting(r).await }).await
     }
 
-    /// After a disaster: forms a new cluster from the data that the node behind this client's one endpoint has; or, with
-    /// `dry_run`, says what that would do and break. See the schema for when that is right.
+    /// Forms a new cluster after a disaster, from the data of the node at this client's single endpoint. With
+    /// `dry_run`, only reports the effects and losses. The schema says when this is appropriate.
     ///
     /// Never goes to another agent: a client of several endpoints gets [`Error::SeveralEndpoints`] and has to choose with
     /// [`at`](Self::at). Blocks until the new cluster has quorum, for 10 s at most. Not repeated once it was sent:
@@ -298,8 +302,8 @@ impl Client {
         watch::membership(self.pool.clone(), options)
     }
 
-    /// Watches what happens in the cluster, in one order, without gaps. See [`Watch`] for what the stream does on its
-    /// own.
+    /// Watches the events of the cluster, in a single order and without gaps. See [`Watch`] for what the stream does on
+    /// its own.
     ///
     /// Does no IO itself: the call is made when the stream is first polled. Reasons the stream can end with:
     /// `BAD_REQUEST`, `BAD_CURSOR`.
@@ -307,7 +311,7 @@ impl Client {
         watch::events(self.pool.clone(), options)
     }
 
-    /// Makes any call with this client's failover and deadline, for methods that have none here.
+    /// Makes any call with this client's failover and deadline, for API methods that the client does not wrap.
     ///
     /// `call` is run once for each attempt, with the stubs to use; make its request with [`Attempt::request`].
     ///
@@ -337,7 +341,7 @@ impl Client {
         self.ask_unsure(message, call).await.result
     }
 
-    /// Makes a call that is safe to repeat and waits for what others do, for as long as that takes.
+    /// Makes a call that is safe to repeat and that waits for other sessions, without a deadline.
     pub(crate) async fn wait<M, T, F, Fut>(&self, message: M, call: F) -> Result<T, Error>
     where
         M: Clone,
@@ -347,7 +351,7 @@ impl Client {
         self.ask_within(Limits::NONE, message, call).await.result
     }
 
-    /// As [`Self::ask`], for a call that makes its own request.
+    /// Like [`Self::ask`], for a call that builds its own request.
     pub(crate) async fn ask_by<T, Fut>(&self, call: impl FnMut(Attempt) -> Fut) -> Result<T, Error>
     where
         Fut: Future<Output = Result<Response<T>, Status>>,
@@ -355,7 +359,7 @@ impl Client {
         self.pool.call(Safety::Idempotent, self.pool.limits(self.call_timeout), call).await.result
     }
 
-    /// As [`Self::wait`], for a call that makes its own request.
+    /// Like [`Self::wait`], for a call that builds its own request.
     pub(crate) async fn wait_by<T, Fut>(&self, call: impl FnMut(Attempt) -> Fut) -> Result<T, Error>
     where
         Fut: Future<Output = Result<Response<T>, Status>>,
@@ -373,8 +377,8 @@ impl Client {
         self.pool.list(self.pool.limits(self.call_timeout), |a, token| list(a, PAGE_SIZE, token)).await
     }
 
-    /// Makes a call that is safe to repeat, within the client's deadline; tells also whether an attempt before the last one may
-    /// have been carried out.
+    /// Makes a call that is safe to repeat, within the client's deadline. Also reports whether an earlier attempt may
+    /// have taken effect.
     async fn ask_unsure<M, T, F, Fut>(&self, message: M, call: F) -> Outcome<T>
     where
         M: Clone,
@@ -403,7 +407,7 @@ impl Client {
     }
 }
 
-/// A change that found the state it was to bring about, after an attempt that may have been carried out, is done.
+/// Treats a retry as successful if it finds the eviction state that an earlier attempt may have brought about.
 fn settled<T: Default>(outcome: Outcome<T>) -> Result<T, Error> {
     match outcome.result {
         Err(_) if outcome.retry_refused == Some(Reason::EvictionState) => Ok(T::default()),

@@ -1,41 +1,42 @@
-//! Moments by a clock that goes on while the machine is suspended: whoever wakes up knows that time has passed.
+//! A monotonic clock that also counts suspend time, so that a program notices the elapsed time after it wakes up.
 
 use std::time::Duration;
 
-/// A moment.
+/// A reading of the clock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Moment(Duration);
 
 impl Moment {
-    /// This one.
+    /// Returns the current time.
     pub(crate) fn now() -> Self {
         Self(elapsed())
     }
 
-    /// Returns the time since then.
+    /// Returns the time since this moment.
     pub(crate) fn elapsed(self) -> Duration {
         elapsed().saturating_sub(self.0)
     }
 
-    /// That much later.
+    /// Returns this moment plus a duration.
     pub(crate) fn after(self, time: Duration) -> Self {
         Self(self.0.saturating_add(time))
     }
 
-    /// How long it is until then; zero when it has passed.
+    /// Returns the time until this moment; zero if it has passed.
     pub(crate) fn left(self) -> Duration {
         self.0.saturating_sub(elapsed())
     }
 }
 
-/// Time since the machine started, suspensions included.
+/// Returns the time since the machine started, including suspensions.
 #[cfg(any(target_os = "linux", target_os = "android"))]
 fn elapsed() -> Duration {
     let now = rustix::time::clock_gettime(rustix::time::ClockId::Boottime);
     Duration::new(now.tv_sec.unsigned_abs(), now.tv_nsec.try_into().unwrap_or_default())
 }
 
-/// Time since it was first asked for: the standard library's clock, which goes on during a suspension on macOS and Windows.
+/// Returns the time since the first call, by the standard library's clock, which counts suspend time on macOS and
+/// Windows.
 #[cfg(not(any(target_os = "linux", target_os = "android")))]
 fn elapsed() -> Duration {
     static START: std::sync::LazyLock<std::time::Instant> = std::sync::LazyLock::new(std::time::Instant::now);

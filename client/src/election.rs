@@ -1,4 +1,4 @@
-//! Elections.
+//! Client methods for leader elections.
 
 use quorate_proto::v1;
 
@@ -11,20 +11,21 @@ use crate::session::place::{Place, Queue};
 use crate::watch::{self, Watch};
 
 impl Session {
-    /// Joins an election with a value that others see (64 KiB at most), and leads until what this returns is released or dropped.
+    /// Joins an election with a value that others see (64 KiB at most), and leads until the returned guard is released
+    /// or dropped.
     ///
-    /// Blocks until the session leads, for as long as that takes. When the future is dropped, as by a timeout, it is no longer a
-    /// candidate. Tasks that share a session lead one after the other. Reasons: `BAD_REQUEST`, the `SESSION` reasons, `NAME_MISMATCH`,
-    /// `LIMIT_REACHED`.
+    /// Blocks without a limit until the session leads. If the future is dropped, as by a timeout, the session stops
+    /// being a candidate. Tasks that share a session lead one after the other. Reasons: `BAD_REQUEST`, the `SESSION`
+    /// reasons, `NAME_MISMATCH`, `LIMIT_REACHED`.
     pub async fn lead(&self, path: &str, value: impl Into<Vec<u8>>) -> Result<Held, Error> {
         let (place, answer) = self.stand_for(path, value.into()).await?;
         Ok(Held::new(place.held(), answer.token))
     }
 
-    /// Joins an election until it [resigns](Self::resign); the answer has the fencing token of the term.
+    /// Joins an election until the session [resigns](Self::resign). The response has the fencing token of the term.
     ///
-    /// As [`lead`](Self::lead), but the session is the leader: when another task of it joins the same election, it gets the same
-    /// token, and one resignation ends both.
+    /// Like [`lead`](Self::lead), but the leadership belongs to the session. Another task of the session that joins the
+    /// same election gets the same token, and one resignation ends both.
     pub async fn campaign(&self, path: &str, value: impl Into<Vec<u8>>) -> Result<v1::CampaignResponse, Error> {
         let (place, answer) = self.stand_for(path, value.into()).await?;
         place.settle();
@@ -69,7 +70,7 @@ impl Session {
 }
 
 impl Client {
-    /// The leader, at least as recent as in all earlier answers.
+    /// Returns the leader. The data is at least as recent as in all earlier responses.
     ///
     /// Repeated when needed. Reasons: `BAD_REQUEST`, `NAME_MISMATCH`, `NOT_SERVED`.
     pub async fn leader(&self, path: &str) -> Result<v1::GetLeaderResponse, Error> {

@@ -1,4 +1,4 @@
-//! What can go wrong with a call, and whose fault it is.
+//! Errors of calls and watches, and their causes at each endpoint.
 
 use std::error::Error as StdError;
 use std::fmt;
@@ -24,10 +24,10 @@ pub enum Error {
     /// [`Client::at`](crate::Client::at).
     #[error("the call acts on one agent, but {0} endpoints are given: give exactly one")]
     SeveralEndpoints(usize),
-    /// No endpoint answered, or every one that did said it cannot serve now.
+    /// No endpoint answered, or every endpoint that answered cannot serve at present.
     #[error("no endpoint could serve the call{}", Listed(tried))]
     Unavailable {
-        /// Each endpoint that was tried, with what went wrong there last.
+        /// Each endpoint that was tried, with its last failure.
         tried: Vec<Tried>,
     },
     /// The deadline passed.
@@ -35,22 +35,21 @@ pub enum Error {
     Deadline {
         /// The deadline of the call.
         limit: Duration,
-        /// Each endpoint that was tried, with what went wrong there last.
+        /// Each endpoint that was tried, with its last failure.
         tried: Vec<Tried>,
     },
-    /// The connection failed in the middle of a call that may not be repeated. It is not known whether it was carried
-    /// out.
+    /// The connection failed during a call that must not be repeated. The outcome of the call is unknown.
     #[error("{0}; the change may have been made")]
     Lost(Tried),
     /// The agent refused the call.
     #[error(transparent)]
     Refused(#[from] Refusal),
-    /// The answer breaks the contract of the API: a fault of the agent or of something in between.
+    /// The response breaks the contract of the API: a fault of the agent or of an intermediary.
     #[error("{endpoint} sent an invalid response: {what}")]
     Contract {
         /// The endpoint that answered.
         endpoint: String,
-        /// What was wrong.
+        /// Description of the violation.
         what: &'static str,
     },
     /// An agent of an earlier release ignored a part of the request, with this consequence.
@@ -83,12 +82,12 @@ impl Error {
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum OptionsError {
-    /// An endpoint cannot be read.
+    /// An endpoint cannot be parsed.
     #[error("{value:?} is no endpoint: {why}")]
     Endpoint {
-        /// What was given.
+        /// The given endpoint.
         value: String,
-        /// What is wrong with it.
+        /// The reason why it is invalid.
         why: &'static str,
     },
     /// The access key, or its file, cannot be used.
@@ -97,7 +96,7 @@ pub enum OptionsError {
     /// A file for TLS cannot be used.
     #[error(transparent)]
     Tls(#[from] FileError),
-    /// The name to look for in agents' certificates is none.
+    /// The server name to expect in agents' certificates is invalid.
     #[error("{0:?} is no name that a certificate can have")]
     ServerName(String),
     /// A value is outside its range.
@@ -105,9 +104,9 @@ pub enum OptionsError {
     OutOfRange {
         /// Name of the option.
         name: &'static str,
-        /// What was given.
+        /// The given value.
         value: String,
-        /// What is allowed, both ends included.
+        /// The allowed range, both ends included.
         allowed: String,
     },
     /// A deletion has an empty prefix.
@@ -115,22 +114,22 @@ pub enum OptionsError {
     EmptyPrefix,
 }
 
-/// An agent's answer that it will not do what was asked. Nothing was changed by the call, unless
-/// [`Error::outcome_unknown`] or the method says so.
+/// An agent's refusal of a request. The call changed nothing, unless [`Error::outcome_unknown`] or the method says
+/// otherwise.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Refusal {
     /// The endpoint that answered.
     pub endpoint: String,
     /// The canonical gRPC code.
     pub code: Code,
-    /// The documented reason; `None` when the answer came from something in between that is no agent.
+    /// The documented reason; `None` if the response came from an intermediary instead of an agent.
     pub reason: Option<Reason>,
     /// A text for users. Never match on it.
     pub message: String,
 }
 
 impl Refusal {
-    /// True when every agent would say the same, now and later.
+    /// Whether every agent would give the same refusal, now and later.
     pub(crate) fn is_final(&self) -> bool {
         matches!(
             self.code,
@@ -158,12 +157,12 @@ impl fmt::Display for Refusal {
     }
 }
 
-/// One endpoint that was tried, and what went wrong there.
+/// An endpoint that was tried, and its failure.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Tried {
     /// The endpoint as `host:port`.
     pub endpoint: String,
-    /// What went wrong.
+    /// The cause of the failure.
     pub cause: Cause,
 }
 
@@ -173,7 +172,7 @@ impl fmt::Display for Tried {
     }
 }
 
-/// What went wrong at one endpoint.
+/// Cause of a failure at one endpoint.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum Cause {
@@ -186,13 +185,13 @@ pub enum Cause {
     /// The connection failed before the answer was complete.
     #[error("connection lost: {0}")]
     Lost(String),
-    /// Nothing came for this long.
+    /// No response came for this long.
     #[error("silent for {:?}", to_millis(*.0))]
     Silent(Duration),
     /// The agent ended a stream that should never end.
     #[error("the stream was ended")]
     Ended,
-    /// The agent answered that it cannot.
+    /// The agent refused the request.
     #[error("{0}")]
     Refused(Refusal),
     /// An attempt at this endpoint may have made the change. This is an additional entry, the last of its list.
@@ -214,8 +213,8 @@ impl Cause {
         }
     }
 
-    /// Reads a failed attempt. A status that was made on this side has the error it was made from as its source; one
-    /// that came over the wire has none.
+    /// Classifies a failed attempt. A status that the client created has the underlying error as its source; a status
+    /// from the wire has no source.
     pub(crate) fn of(status: &Status, endpoint: &str) -> Self {
         let Some(source) = status.source() else {
             return Self::Refused(Refusal {
@@ -240,7 +239,7 @@ pub(crate) fn stream_ended() -> Status {
     Status::unavailable(Cause::Ended.to_string())
 }
 
-/// What an error says, without the number that the operating system has for it.
+/// Returns the text of an error without the operating system's error number.
 fn plain_text(error: &(dyn StdError + 'static)) -> String {
     let text = error.to_string();
     match text.split_once(" (os error ") {
@@ -249,17 +248,18 @@ fn plain_text(error: &(dyn StdError + 'static)) -> String {
     }
 }
 
-/// A duration with as much detail as a message needs.
+/// Truncates a duration to milliseconds, for messages.
 fn to_millis(duration: Duration) -> Duration {
     Duration::from_millis(duration.as_millis().try_into().unwrap_or(u64::MAX))
 }
 
-/// The endpoints tried by one call or since one outage began: the last cause of each, so it stays small.
+/// The endpoints tried by one call, or since an outage began. Only the last cause of each is stored, so the list stays
+/// small.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct TriedList(Vec<Tried>);
 
 impl TriedList {
-    /// Returns the refusal of a client that cannot send its key to any of so many endpoints.
+    /// Returns a refusal if the client cannot safely send its key to any of its `endpoints`.
     pub(crate) fn exposed_key(&self, endpoints: usize) -> Option<Refusal> {
         let faults = self.0.iter().filter_map(|Tried { endpoint, cause }| match cause {
             Cause::Untrusted(fault @ Fault::ExposedKey(_)) => Some((endpoint, fault)),
@@ -277,12 +277,12 @@ impl TriedList {
         }
     }
 
-    /// True when this endpoint has answered last, and refused.
+    /// Whether the last result of this endpoint was a refusal.
     pub(crate) fn has_refused(&self, endpoint: &str) -> bool {
         self.0.iter().any(|tried| tried.endpoint == endpoint && matches!(tried.cause, Cause::Refused(_)))
     }
 
-    /// True when some endpoint took a request and did not answer in time.
+    /// Whether some endpoint accepted a request and did not answer in time.
     pub(crate) fn any_silent(&self) -> bool {
         self.0.iter().any(|tried| matches!(tried.cause, Cause::Silent(_)))
     }

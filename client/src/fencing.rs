@@ -50,7 +50,8 @@ impl Client {
 
     /// Confirms that a lost node is off, so that its instances start elsewhere. If that is wrong, they run twice.
     ///
-    /// `epoch` is that of the recovery status in which the node was seen lost. Blocks until the record is durable. Repeated when needed.
+    /// `epoch` is the epoch of the recovery status that showed the node as lost. Blocks until the record is durable.
+    /// Repeated when needed.
     /// Reasons: `BAD_REQUEST`, `CLUSTER_STATE` for a member, `CONFLICT` under another epoch, `QUORUM_LOST`, `OUTCOME_UNKNOWN`.
     pub async fn confirm_fenced(&self, node_name: &str, epoch: u64) -> Result<v1::ConfirmFencedResponse, Error> {
         let request = v1::ConfirmFencedRequest { node_name: node_name.to_owned(), epoch };

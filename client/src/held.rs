@@ -1,4 +1,4 @@
-//! Locks, and leaderships of elections, that a program holds until it drops a guard.
+//! The guard that holds a lock or a leadership until it is dropped.
 
 use std::fmt;
 
@@ -11,8 +11,9 @@ use crate::session::place::Place;
 /// A lock, or the leadership of an election, that is held until this guard is [released](Self::release) or dropped, also
 /// by a panic or a cancelled task.
 ///
-/// Tasks that share a session hold it one after the other. It is lost together with the session, so check
-/// [`is_valid`](Self::is_valid) before you act, and have the protected resource refuse tokens below the highest one it has seen.
+/// Tasks that share a session hold the lock one after the other. The lock is lost together with the session, so check
+/// [`is_valid`](Self::is_valid) before you act, and make the protected resource refuse tokens below the highest that it
+/// has seen.
 #[must_use = "it is given up at once when it is dropped"]
 pub struct Held {
     place: Place,
@@ -34,17 +35,17 @@ impl Held {
         self.token
     }
 
-    /// Whether the program may act on the lock now. The answer is false before another session can get the lock.
+    /// Whether the program may act on the lock now. Becomes false before another session can get the lock.
     pub fn is_valid(&self) -> bool {
         self.session().is_live()
     }
 
-    /// The session that holds it.
+    /// The session that holds the lock or leadership.
     pub fn session(&self) -> &Session {
         self.place.session()
     }
 
-    /// Releases it, and waits until others can get it.
+    /// Releases the lock or leadership, and waits until other sessions can get it.
     ///
     /// Repeated when needed. If no agent answers, the attempts continue in the background. Reasons: the `SESSION` reasons,
     /// `NAME_NOT_HELD`, `NOT_SERVED`, `OUTCOME_UNKNOWN`.

@@ -17,12 +17,12 @@ const VARIABLE: &str = "QUORATE_KEY_FILE";
 const ALLOW_PLAIN_TEXT: &str = "QUORATE_ALLOW_PLAINTEXT_KEY";
 /// Time after which a key file is read again.
 pub(crate) const REREAD: Duration = Duration::from_secs(1);
-/// Most bytes of a key.
+/// Maximum size of a key, in bytes.
 const MAX_KEY: usize = 512;
-/// Most bytes that are read from a file.
+/// Maximum number of bytes read from a key file.
 const MAX_FILE: u64 = 4096;
 
-/// Where the key comes from.
+/// The source of the key.
 #[derive(Clone, Default)]
 pub(crate) enum KeySource {
     #[default]
@@ -31,11 +31,11 @@ pub(crate) enum KeySource {
     Text(String),
 }
 
-/// The present key of a client. A key from a file is read again, and the last good one stays (A16).
+/// The current key of a client. A key file is reread, and the last valid key stays in use (A16).
 pub(crate) struct Key {
-    /// The file that is read again. None for a pipe, which has its content only once.
+    /// The file to reread. None for a pipe, which can be read only once.
     file: Option<PathBuf>,
-    /// The last good key, and the time of the last reading.
+    /// The last valid key, and the time of the last read.
     last: Mutex<(Option<AsciiMetadataValue>, Instant)>,
 }
 
@@ -63,8 +63,8 @@ impl Key {
     }
 }
 
-/// Returns whether a key must not reach another machine in plain text. That of a service is worthless there, and a token of
-/// another form is meant for a proxy.
+/// Returns whether a key must not reach another machine in plain text. A service's key is worthless on other machines,
+/// and a token of another form is meant for a proxy.
 pub(crate) fn needs_tls(key: Option<&AsciiMetadataValue>) -> bool {
     key.is_some_and(|key| key.as_encoded_bytes().starts_with(b"Bearer qk."))
         && std::env::var_os(ALLOW_PLAIN_TEXT).is_none_or(|value| value != "1")
@@ -79,7 +79,7 @@ impl KeySource {
         }
     }
 
-    /// The value of the metadata `authorization`; none without a key.
+    /// Loads the value of the metadata `authorization`; none without a key.
     fn load(&self) -> Result<Option<AsciiMetadataValue>, OptionsError> {
         if let Self::Text(text) = self {
             return bearer(text.as_bytes()).map(Some).map_err(|why| OptionsError::Key(why.into()));

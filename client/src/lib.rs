@@ -15,8 +15,9 @@
 //! # }
 //! ```
 //!
-//! Requests and answers are the generated types of the schema, re-exported as [`v1`]; their comments are the contract.
-//! Programs that use what is shared take part in recovery after a change of the cluster with [`Client::participate`].
+//! Requests and responses are the generated types of the schema, re-exported as [`v1`]; their comments are the
+//! contract.
+//! Programs that use shared resources take part in recovery after a change of the cluster with [`Client::participate`].
 //!
 //! Everything runs on tokio. Dropping a future or a stream cancels its call. One task is spawned for each open [`Session`],
 //! which keeps it alive and ends with it, and one for each [`Cache`].

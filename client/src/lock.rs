@@ -1,4 +1,4 @@
-//! Locks.
+//! Client methods for locks.
 
 use quorate_proto::v1;
 use tonic::Code;
@@ -13,11 +13,13 @@ use crate::session::Session;
 use crate::session::place::{Place, Queue};
 
 impl Session {
-    /// Takes a lock, exclusive, shared or counted as `claim` says, and holds it until what this returns is released or dropped.
+    /// Takes an exclusive, shared or counted lock, as `claim` specifies, and holds it until the returned guard is
+    /// released or dropped.
     ///
-    /// Blocks until it is granted, for as long as that takes, or not at all with `no_wait`. When the future is dropped, as by a
-    /// timeout, the session leaves the queue. Tasks that share a session hold one lock one after the other. Reasons: `BAD_REQUEST`,
-    /// the `SESSION` reasons, `NAME_HELD` and `NAME_DELAYED` (with `no_wait`), `NAME_MISMATCH`, `LIMIT_REACHED`.
+    /// Blocks without a limit until the lock is granted, unless `no_wait` is set. If the future is dropped, as by a
+    /// timeout, the session leaves the queue. Tasks that share a session hold the same lock one after the other.
+    /// Reasons: `BAD_REQUEST`, the `SESSION` reasons, `NAME_HELD` and `NAME_DELAYED` (with `no_wait`), `NAME_MISMATCH`,
+    /// `LIMIT_REACHED`.
     pub async fn lock(&self, claim: v1::LockClaim) -> Result<Held, Error> {
         let (place, answer) = self.queue_for(claim).await?;
         Ok(Held::new(place.held(), answer.token))
@@ -25,8 +27,8 @@ impl Session {
 
     /// Takes a lock until it is [released](Self::release); the answer has its fencing token.
     ///
-    /// As [`lock`](Self::lock), but the session is the holder: when another task of it takes the same lock, it gets the same token, and
-    /// one release ends both.
+    /// Like [`lock`](Self::lock), but the session is the holder. Another task of the session that takes the same lock
+    /// gets the same token, and one release ends both.
     pub async fn acquire(&self, claim: v1::LockClaim) -> Result<v1::AcquireLockResponse, Error> {
         let (place, answer) = self.queue_for(claim).await?;
         place.settle();
@@ -46,7 +48,7 @@ impl Session {
         match answer {
             Ok(answer) => Ok((place, answer)),
             Err(error) => {
-                // Without an answer it may have been granted all the same.
+                // Without a response, the lock may still have been granted.
                 if error.is_certain_refusal() {
                     place.settle();
                 }
@@ -67,7 +69,8 @@ impl Session {
 }
 
 impl Client {
-    /// The holders of a lock and the sessions in its queue, at least as recent as all earlier answers.
+    /// Returns the holders of a lock and the sessions in its queue. The data is at least as recent as in all earlier
+    /// responses.
     ///
     /// Repeated when needed. Reasons: `BAD_REQUEST`, `NAME_MISMATCH`, `NOT_SERVED`.
     pub async fn lock(&self, path: &str) -> Result<v1::GetLockResponse, Error> {
@@ -80,7 +83,7 @@ impl Client {
     }
 }
 
-/// What an agent would say if this were another session.
+/// Returns the refusal that an agent would send if the holder were another session.
 fn held_here() -> Error {
     Error::Refused(Refusal {
         endpoint: String::new(),

@@ -1,4 +1,4 @@
-//! Names.
+//! Client methods for names: bind, unbind, list and watch.
 
 use quorate_proto::v1;
 
@@ -12,16 +12,16 @@ impl Session {
     /// Binds a path to a value (64 KiB at most) for this session alone, or changes the value of the session's binding. The
     /// answer has the token and the revision of the binding.
     ///
-    /// Does not wait for others. Repeated when needed: it is done once. Reasons: `BAD_REQUEST`, the `SESSION` reasons,
-    /// `NAME_HELD`, `NAME_MISMATCH`, `LIMIT_REACHED`, `NOT_SERVED`, `OUTCOME_UNKNOWN`.
+    /// Does not wait for others. Repeated when needed, and takes effect once. Reasons: `BAD_REQUEST`, the `SESSION`
+    /// reasons, `NAME_HELD`, `NAME_MISMATCH`, `LIMIT_REACHED`, `NOT_SERVED`, `OUTCOME_UNKNOWN`.
     pub async fn bind(&self, path: &str, value: impl Into<Vec<u8>>) -> Result<v1::BindNameResponse, Error> {
         self.bind_name(v1::BindNameRequest { path: path.to_owned(), value: value.into(), ..<_>::default() }).await
     }
 
-    /// The same, shared with others (`shared`), or only when it was last changed at `expected_revision`. The session and the
-    /// request id are filled in here.
+    /// Binds a path with options: shared with other sessions (`shared`), or only if it was last changed at
+    /// `expected_revision`. This method fills in the session and the request id.
     ///
-    /// As [`bind`](Self::bind), with one more reason: `NAME_CHANGED`.
+    /// Otherwise like [`bind`](Self::bind), with one more reason: `NAME_CHANGED`.
     pub async fn bind_name(&self, request: v1::BindNameRequest) -> Result<v1::BindNameResponse, Error> {
         let message = v1::BindNameRequest { session: self.token.to_string(), request_id: request_id(), ..request };
         self.client.ask_by(|a| a.bind_name(&message)).await
@@ -39,8 +39,8 @@ impl Session {
 }
 
 impl Client {
-    /// The bindings of one path, at least as recent as all earlier answers: none when it is free, several when it is
-    /// shared.
+    /// Returns the bindings of one path: none if it is free, several if it is shared. The data is at least as recent as
+    /// in all earlier responses.
     ///
     /// Repeated when needed. Reasons: `BAD_REQUEST`, `NOT_SERVED`.
     pub async fn name(&self, path: &str) -> Result<v1::GetNameResponse, Error> {
@@ -52,10 +52,9 @@ impl Client {
         self.ask(message, |a, r| async move { a.names().get_name(r).await }).await
     }
 
-    /// The bindings of all paths that begin with a text, as the answering agent has them, in the order of the paths; all
-    /// pages as one answer.
+    /// Returns the answering agent's bindings with a path prefix, sorted by path; all pages as one response.
     ///
-    /// Each page is as things are when it is asked for; for one moment's state and what follows use
+    /// Each page shows the state at the time of its request. For a consistent snapshot and later changes, use
     /// [`watch_names`](Self::watch_names). Repeated when needed. Reasons: `BAD_REQUEST`, `NOT_SERVED`.
     pub async fn names(&self, prefix: &str) -> Result<v1::ListNamesResponse, Error> {
         self.pages(|a, page_size, page_token| {
@@ -72,8 +71,9 @@ impl Client {
         .await
     }
 
-    /// Frees a name that is reserved because a former holder may still rely on it, or all that are when no path is given. For operators
-    /// who know that the former holders have ended: else two programs may act on one lock.
+    /// Frees a name that is reserved because a former holder may still rely on it. Without a path, frees all reserved
+    /// names. Meant for operators who know that the former holders have ended; otherwise two programs may act on one
+    /// lock.
     ///
     /// Repeated when needed. Reasons: `BAD_REQUEST`, `NAME_DELAYED` (all names are reserved: give no path), `NOT_SERVED`, `OUTCOME_UNKNOWN`.
     pub async fn end_reservation(&self, path: Option<&str>) -> Result<v1::EndReservationResponse, Error> {
@@ -81,8 +81,7 @@ impl Client {
         self.ask(message, |a, r| async move { a.names().end_reservation(r).await }).await
     }
 
-    /// Watches the bindings of all paths that begin with a text, without gaps. See [`Watch`] for what the stream does on its
-    /// own.
+    /// Watches the bindings with a path prefix, without gaps. See [`Watch`] for what the stream does on its own.
     ///
     /// Does no IO itself: the call is made when the stream is first polled. Reasons the stream can end with:
     /// `BAD_REQUEST`, `BAD_CURSOR`.

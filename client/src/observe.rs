@@ -1,4 +1,4 @@
-//! What a program sees of its calls: spans and events of [`tracing`], and an observer for metrics.
+//! Observability of calls: spans and events of [`tracing`], and an observer for metrics.
 
 use std::collections::HashMap;
 use std::fmt;
@@ -21,17 +21,17 @@ const PACKAGE: &str = "quorate.v1";
 #[derive(Debug, Clone, Copy)]
 #[non_exhaustive]
 pub struct AttemptReport<'a> {
-    /// The method, such as `AcquireLock`; `call` for a [`Client::call`](crate::Client::call) of something else.
+    /// The method, such as `AcquireLock`; `call` for a [`Client::call`](crate::Client::call) of an unknown method.
     pub method: &'static str,
     /// The endpoint, as `host:port`.
     pub endpoint: &'a str,
-    /// How long the attempt took.
+    /// Duration of the attempt.
     pub took: Duration,
-    /// Why it failed; `None` when the agent answered.
+    /// The cause of the failure; `None` if the agent answered.
     pub failure: Option<&'a Cause>,
 }
 
-/// What is told of each attempt.
+/// Callback that receives a report of each attempt.
 #[derive(Clone)]
 pub(crate) struct Observer(Arc<dyn Fn(&AttemptReport<'_>) + Send + Sync>);
 
@@ -40,7 +40,7 @@ impl Observer {
         Self(Arc::new(observer))
     }
 
-    /// Tells it. A panic in it is logged, and the call goes on.
+    /// Calls the observer. A panic in the observer is logged, and the call continues.
     fn tell(&self, report: &AttemptReport<'_>) {
         if catch_unwind(AssertUnwindSafe(|| (self.0)(report))).is_err() {
             tracing::error!("the observer of the client panicked");
@@ -54,7 +54,7 @@ impl fmt::Debug for Observer {
     }
 }
 
-/// The method that is answered with a message of this type.
+/// Returns the name of the method that has this response type.
 pub(crate) fn method<T>() -> &'static str {
     let name = std::any::type_name::<T>();
     name.rsplit("::").next().and_then(|name| name.strip_suffix("Response")).unwrap_or("call")
@@ -90,7 +90,7 @@ pub(crate) fn span<T>(endpoint: &str) -> Span {
     )
 }
 
-/// Tells of an attempt that has ended.
+/// Reports an attempt that has ended.
 pub(crate) fn attempted<T>(
     observer: Option<&Observer>,
     span: &Span,
@@ -120,7 +120,7 @@ pub(crate) fn attempted<T>(
 pub(crate) struct StaleHandler(pub(crate) Arc<dyn Fn(&str) + Send + Sync>);
 
 impl StaleHandler {
-    /// Calls it. A panic in it is logged, and the call goes on.
+    /// Calls the handler. A panic in the handler is logged, and the call continues.
     pub(crate) fn call(&self, endpoint: &str) {
         if catch_unwind(AssertUnwindSafe(|| (self.0)(endpoint))).is_err() {
             tracing::error!("the handler for stale data panicked");

@@ -1,4 +1,4 @@
-//! How a client connects and how long it waits, checked once.
+//! Options of a client: endpoints, credentials and timeouts, validated once.
 
 use std::ops::RangeInclusive;
 use std::path::PathBuf;
@@ -13,16 +13,15 @@ use crate::key::KeySource;
 use crate::observe::{AttemptReport, Observer, StaleHandler};
 use crate::tls::TlsOptions;
 
-/// Most endpoints a client takes.
+/// Maximum number of endpoints of a client.
 const MAX_ENDPOINTS: usize = 64;
 const MILLISECOND: Duration = Duration::from_millis(1);
 const MINUTE: Duration = Duration::from_secs(60);
 const HOUR: Duration = Duration::from_secs(3600);
 
-/// Where the agents are, how a client connects to them and how long it waits.
+/// The endpoints, connection settings and timeouts of a client.
 ///
-/// Values are checked when the client is made: [`Client::new`](crate::Client::new) names a bad one with what is
-/// allowed.
+/// [`Client::new`](crate::Client::new) checks the values, and reports an invalid value with its allowed range.
 #[derive(Debug, Clone)]
 pub struct ClientOptions {
     pub(crate) endpoints: Vec<String>,
@@ -43,11 +42,11 @@ pub struct ClientOptions {
 }
 
 impl ClientOptions {
-    /// Options for these endpoints, everything else at its default.
+    /// Returns default options for these endpoints.
     ///
-    /// An endpoint is `host:port`, `[v6]:port`, or the same after `http://` or `https://`; without either it is reached
-    /// in TLS when there are [`tls`](Self::tls) options. 1 to 64 of them; the first that answers is used until it fails,
-    /// then the next, in this order and round again.
+    /// An endpoint is `host:port` or `[v6]:port`, optionally after `http://` or `https://`. Without a scheme, it uses
+    /// TLS if there are [`tls`](Self::tls) options. Give 1 to 64 endpoints. The first that answers is used until it
+    /// fails, then the next, in cyclic order.
     /// `unix:PATH` is the socket of an agent on this machine, which needs no TLS.
     pub fn new(endpoints: impl IntoIterator<Item = impl Into<String>>) -> Self {
         Self {
@@ -85,7 +84,8 @@ impl ClientOptions {
         self
     }
 
-    /// Makes all calls in the cluster of clusters with this name, in which the agents' own cluster is a member. The agents pass them on.
+    /// Directs all calls to the cluster of clusters with this name, in which the agents' own cluster is a member. The
+    /// agents forward the calls.
     /// Default: their own cluster.
     #[must_use]
     pub fn at(mut self, level: impl Into<String>) -> Self {
@@ -93,53 +93,54 @@ impl ClientOptions {
         self
     }
 
-    /// Shows this access key. The client sends it to other machines only over TLS. Default: the key in the file that the
-    /// variable `QUORATE_KEY_FILE` names, if that file exists and may be read.
+    /// Authenticates with this access key. The client sends it to other machines only over TLS. Default: the key in the
+    /// file that the variable `QUORATE_KEY_FILE` names, if that file exists and is readable.
     #[must_use]
     pub fn key(mut self, key: impl Into<String>) -> Self {
         self.key = KeySource::Text(key.into());
         self
     }
 
-    /// Shows the access key in this file, which is read when the client is made, and again every second while calls are made.
+    /// Authenticates with the access key in this file. The file is read when the client is created, and every second
+    /// while calls are made.
     #[must_use]
     pub fn key_file(mut self, path: impl Into<PathBuf>) -> Self {
         self.key = KeySource::File(path.into());
         self
     }
 
-    /// Speaks TLS with all endpoints but those after `http://`. Default: plain text.
+    /// Uses TLS with all endpoints except those that begin with `http://`. Default: plain text.
     #[must_use]
     pub fn tls(mut self, tls: TlsOptions) -> Self {
         self.tls = Some(tls);
         self
     }
 
-    /// How long one connection attempt may take: 10 ms to 60 s, default 1 s.
+    /// Timeout of one connection attempt: 10 ms to 60 s, default 1 s.
     #[must_use]
     pub fn connect_timeout(mut self, timeout: Duration) -> Self {
         self.connect_timeout = timeout;
         self
     }
 
-    /// How long one call may take in all, over every endpoint and page: 10 ms to 1 h, default 5 s.
+    /// Total timeout of one call, over all endpoints and pages: 10 ms to 1 h, default 5 s.
     #[must_use]
     pub fn call_timeout(mut self, timeout: Duration) -> Self {
         self.call_timeout = timeout;
         self
     }
 
-    /// How long one endpoint may take over a call that is safe to retry before the next is asked: 10 ms to 1 h.
+    /// Timeout at one endpoint before a call that is safe to retry moves to the next: 10 ms to 1 h.
     ///
-    /// Default: an equal share of `call_timeout` for each endpoint, but no less than a third of it. With one endpoint
-    /// that is all of it.
+    /// Default: an equal share of `call_timeout` for each endpoint, but at least a third. A single endpoint gets the
+    /// whole timeout.
     #[must_use]
     pub fn attempt_timeout(mut self, timeout: Duration) -> Self {
         self.attempt_timeout = Some(timeout);
         self
     }
 
-    /// How long [`Client::leave`](crate::Client::leave) waits: 10 ms to 1 h, default 60 s.
+    /// Timeout of [`Client::leave`](crate::Client::leave): 10 ms to 1 h, default 60 s.
     ///
     /// Make it longer than the agent's own `leave_timeout`, so that the agent's answer comes first.
     #[must_use]
@@ -148,38 +149,39 @@ impl ClientOptions {
         self
     }
 
-    /// How often each endpoint is tried in one call before the call fails as unavailable: 1 to 100, default 3.
+    /// Number of attempts at each endpoint before a call fails as unavailable: 1 to 100, default 3.
     ///
-    /// Between two rounds there is a pause with jitter, 50 to 100 ms at first and 2 to 4 s at most. Watches are not
-    /// limited by it.
+    /// Between two rounds there is a pause with jitter, 50 to 100 ms at first and 2 to 4 s at most. The number of
+    /// rounds does not limit watches.
     #[must_use]
     pub fn rounds(mut self, rounds: u32) -> Self {
         self.rounds = rounds;
         self
     }
 
-    /// Largest message to take, in bytes: 64 KiB to 1 GiB, default 16 MiB.
+    /// Maximum size of a received message, in bytes: 64 KiB to 1 GiB, default 16 MiB.
     #[must_use]
     pub fn max_message_size(mut self, bytes: usize) -> Self {
         self.max_message_size = bytes;
         self
     }
 
-    /// How often a connection is probed with an HTTP/2 ping, also while idle: 1 s to 1 h, default 10 s.
+    /// Interval between HTTP/2 pings on a connection, also while idle: 1 s to 1 h, default 10 s.
     #[must_use]
     pub fn keep_alive_interval(mut self, interval: Duration) -> Self {
         self.keep_alive_interval = interval;
         self
     }
 
-    /// How long a ping may stay unanswered before the connection is given up: 100 ms to 1 h, default 5 s.
+    /// Timeout of a ping, after which the connection is closed: 100 ms to 1 h, default 5 s.
     #[must_use]
     pub fn keep_alive_timeout(mut self, timeout: Duration) -> Self {
         self.keep_alive_timeout = timeout;
         self
     }
 
-    /// Is told of each attempt of a call at an agent, for metrics. It must not block. Default: none.
+    /// Sets a callback for metrics, which receives a report of each attempt at an agent. The callback must not block.
+    /// Default: none.
     ///
     /// Watches and the keep-alives of sessions are not reported. The client also has `tracing`: a span for each attempt and an event
     /// for each failure, at debug level, and a warning when a session is lost.
@@ -189,7 +191,7 @@ impl ClientOptions {
         self
     }
 
-    /// Checks every value and reads the endpoints.
+    /// Checks every value and parses the endpoints.
     pub(crate) fn check(&self) -> Result<Vec<Address>, OptionsError> {
         check_duration("connect_timeout", self.connect_timeout, 10 * MILLISECOND..=MINUTE)?;
         check_duration("call_timeout", self.call_timeout, 10 * MILLISECOND..=HOUR)?;
@@ -205,7 +207,7 @@ impl ClientOptions {
         self.endpoints.iter().map(|text| self.endpoint(text)).collect()
     }
 
-    /// The level as calls name it.
+    /// Returns the level as request metadata.
     pub(crate) fn level(&self) -> Result<Option<AsciiMetadataValue>, OptionsError> {
         let Some(at) = &self.at else { return Ok(None) };
         let plain = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || matches!(byte, b'-' | b'.');
@@ -218,7 +220,7 @@ impl ClientOptions {
         value.map(Some).ok_or_else(bad)
     }
 
-    /// Reads the files for TLS, when it is wanted.
+    /// Reads the TLS files, if TLS is configured.
     pub(crate) fn load_tls(&self) -> Result<Option<ClientTls>, OptionsError> {
         self.tls.as_ref().map(TlsOptions::load).transpose()
     }
@@ -232,7 +234,7 @@ impl ClientOptions {
         Ok(address)
     }
 
-    /// How long one endpoint may take over a call of `limit`, when there are `endpoints` to share it.
+    /// Returns one endpoint's share of the call timeout `limit`, given the number of `endpoints`.
     pub(crate) fn share(&self, limit: Duration, endpoints: usize) -> Duration {
         let shares = endpoints.clamp(1, 3) as u32;
         self.attempt_timeout.unwrap_or(limit / shares).min(limit)

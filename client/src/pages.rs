@@ -1,7 +1,7 @@
-//! Listings that come in pages, put together into one answer.
+//! Pagination: combines the pages of a listing into one response.
 //!
-//! The pages of one listing are all asked of the agent that gave the first: each agent lists its own picture. When that
-//! agent goes away half way, the listing starts again at another one.
+//! All pages of a listing come from the agent that sent the first page, because each agent lists its own state. If that
+//! agent fails halfway, the listing starts again at another agent.
 
 use quorate_proto::v1::{
     ListBarriersResponse, ListEventsResponse, ListHistoryResponse, ListNamesResponse, ListNodesResponse,
@@ -15,12 +15,12 @@ use crate::pool::Pool;
 use crate::reason::Reason;
 use crate::retry::{Limits, Safety};
 
-/// How often what comes in several answers is begun before the failure is handed on.
+/// Maximum number of starts of a transfer with several responses, before the failure is returned.
 pub(crate) const MAX_STARTS: usize = 3;
 
-/// An answer that is one page of a listing.
+/// A response that is one page of a listing.
 pub(crate) trait Page: Sized {
-    /// What continues the listing; empty on the last page.
+    /// Returns the token for the next page; empty on the last page.
     fn next_page_token(&self) -> &str;
     /// Appends the page that follows.
     fn append(&mut self, next: Self);

@@ -12,7 +12,7 @@ pub use self::program::{Notice, Participant, ParticipantOptions, PhaseError};
 use crate::client::Client;
 use crate::error::Error;
 
-/// What may be told while the program is busy. More makes the agent wait.
+/// Capacity of the queue of events while the program is busy. A full queue makes the agent wait.
 const QUEUE: usize = 16;
 
 impl Client {

@@ -1,4 +1,4 @@
-//! Single keys from the terminal, for commands that fill the screen.
+//! Reads single key presses from the terminal, for full-screen commands.
 
 use std::io::{self, Read};
 
@@ -6,11 +6,12 @@ use rustix::process::getpgrp;
 use rustix::termios::{LocalModes, OptionalActions, Termios, tcgetattr, tcgetpgrp, tcsetattr};
 use tokio::sync::oneshot;
 
-/// The terminal on standard input, without lines and echo. It gets its settings back when this is dropped.
+/// The terminal on standard input, without line buffering and echo. Dropping this value restores the terminal's
+/// settings.
 pub struct Keyboard(Option<Termios>);
 
 impl Keyboard {
-    /// Takes the terminal, unless there is none or this program runs in the background.
+    /// Takes control of the terminal, unless there is none or this program runs in the background.
     pub fn open() -> Self {
         let before = tcgetattr(io::stdin()).ok().filter(|_| tcgetpgrp(io::stdin()) == Ok(getpgrp()));
         Self(before.filter(|before| {

@@ -1,4 +1,4 @@
-//! Standard output: tables and text, or JSON. Commands write by [`Output::show`].
+//! Standard output as text and tables, or as JSON. Commands write through [`Output::show`].
 
 use std::fmt::Display;
 use std::io::{self, BufWriter, IsTerminal, Write};
@@ -12,7 +12,7 @@ use crate::args::{Color, Format};
 use crate::hints::qualified;
 use crate::words::clean;
 
-/// Goes to the top left corner of the screen; clears the rest of a line, and the rest of the screen.
+/// Escape sequences: move to the top left corner, clear the rest of a line, clear the rest of the screen.
 const HOME: &str = "\u{1b}[H";
 const CLEAR_LINE: &str = "\u{1b}[K\n";
 const CLEAR_REST: &str = "\u{1b}[J";
@@ -39,7 +39,7 @@ impl Output {
         self.has_hints = true;
     }
 
-    /// Writes output that contains the text of users, so nothing is added to it.
+    /// Writes output without rewriting hints, because it contains user text.
     pub fn verbatim<T>(&mut self, write: impl FnOnce(&mut Self) -> T) -> T {
         let has_hints = std::mem::take(&mut self.has_hints);
         let result = write(self);
@@ -101,8 +101,8 @@ impl Output {
         self.text("\n")
     }
 
-    /// Writes a text over the text before, as far as the terminal has lines. Without a terminal, the whole text follows an
-    /// empty line.
+    /// Redraws the screen with a text, cut to the terminal's height. Without a terminal, writes an empty line and the
+    /// whole text.
     pub fn screen(&mut self, text: &str, first: bool) -> io::Result<()> {
         if !self.terminal {
             let gap = if first { "" } else { "\n" };
@@ -116,7 +116,7 @@ impl Output {
     }
 }
 
-/// Warns on standard error. JSON has these fields beside the message.
+/// Warns on standard error. JSON output has `fields` beside the message.
 pub fn warn(format: Format, message: &str, mut fields: serde_json::Value) {
     let message = qualified(message);
     fields["message"] = message.as_ref().into();
@@ -128,7 +128,7 @@ pub fn warn(format: Format, message: &str, mut fields: serde_json::Value) {
     let _ = io::stderr().write_all(format!("{line}\n").as_bytes());
 }
 
-/// Colour, or none.
+/// Text styling, with colour on or off.
 #[derive(Debug, Clone, Copy)]
 pub struct Paint {
     on: bool,
@@ -171,7 +171,7 @@ impl Paint {
         }
     }
 
-    /// A table without lines, so that it can be cut and searched. It is as wide as it needs to be.
+    /// Returns a table without borders, so that its output can be cut and searched. Its width is not limited.
     pub fn table<'a>(self, header: impl IntoIterator<Item = &'a str>) -> Table {
         let mut table = Table::new();
         table.load_style(presets::NOTHING).set_content_arrangement(ContentArrangement::Disabled);
@@ -188,16 +188,16 @@ impl Paint {
     }
 }
 
-/// How good a piece of news is.
+/// Severity of a status, which selects its colour.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Tone {
-    /// Neither.
+    /// Neutral.
     Plain,
-    /// As it should be.
+    /// Healthy.
     Good,
-    /// On its way.
+    /// In progress.
     Middling,
-    /// Not as it should be.
+    /// Faulty.
     Bad,
 }
 
@@ -211,7 +211,7 @@ impl Tone {
         }
     }
 
-    /// The tone of a state's word.
+    /// Returns the tone for the name of a state.
     pub fn of(word: &str) -> Self {
         match word {
             "stable" | "up" | "member" | "yes" | "ready" | "recovered" => Self::Good,
@@ -223,7 +223,7 @@ impl Tone {
     }
 }
 
-/// A finished table as text.
+/// Renders a finished table as text.
 pub fn lines(table: &Table) -> String {
     let mut text = table.trim_fmt();
     text.push('\n');

@@ -1,4 +1,4 @@
-//! Signals to this program, and the exit codes of processes that it runs.
+//! Signal handling of this program, and the exit codes of its child processes.
 
 use std::io;
 use std::os::unix::process::ExitStatusExt;
@@ -15,18 +15,19 @@ pub fn exit_code(status: ExitStatus) -> u8 {
     code.and_then(|code| u8::try_from(code).ok()).unwrap_or(u8::MAX)
 }
 
-/// Makes sure that the system keeps the exit codes of child processes: the parent of this program may have had it ignore SIGCHLD.
+/// Makes sure that the system keeps the exit codes of child processes. The parent of this program may have set SIGCHLD
+/// to be ignored.
 pub fn keep_exit_codes() -> io::Result<()> {
     signal(SignalKind::child()).map(drop)
 }
 
-/// Keeps job control, such as Ctrl-Z, from stopping this process. It still stops the commands.
+/// Keeps job control, such as Ctrl-Z, from stopping this process. Job control still stops the commands.
 pub fn prevent_stops() -> io::Result<()> {
     let mut stops = [Signal::TSTP, Signal::TTIN, Signal::TTOU].into_iter().filter(|stop| !is_ignored(*stop));
     stops.try_for_each(|stop| signal(SignalKind::from_raw(stop.as_raw())).map(drop))
 }
 
-/// Returns whether this process ignores a signal. A handler would end that, also for its commands.
+/// Returns whether this process ignores a signal. Installing a handler would undo that, also for child commands.
 fn is_ignored(signal: Signal) -> bool {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     let mask = status.lines().find_map(|line| u64::from_str_radix(line.strip_prefix("SigIgn:")?.trim(), 16).ok());
@@ -42,7 +43,7 @@ pub struct Signals {
 }
 
 impl Signals {
-    /// Takes them from now on, instead of ending at once.
+    /// Installs handlers, so that these signals do not end the program at once.
     pub fn take() -> io::Result<Self> {
         Ok(Self {
             interrupt: signal(SignalKind::interrupt())?,
@@ -51,7 +52,7 @@ impl Signals {
         })
     }
 
-    /// The next one.
+    /// Waits for the next signal.
     pub async fn next(&mut self) -> Signal {
         tokio::select! {
             _ = self.interrupt.recv() => Signal::INT,
@@ -61,7 +62,7 @@ impl Signals {
     }
 }
 
-/// Runs something endless until Ctrl-C, which is no failure then.
+/// Runs an endless future until Ctrl-C, which counts as success.
 pub async fn until_interrupted(endless: impl Future<Output = Result<(), Failure>>) -> Result<(), Failure> {
     tokio::select! {
         result = endless => result,

@@ -1,22 +1,22 @@
-//! Where a listing of events begins.
+//! The `--since` argument: the start of a listing of events.
 
 use std::convert::Infallible;
 use std::str::FromStr;
 use std::time::{Duration, SystemTime};
 
-/// What `--since` says.
+/// The value of `--since`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Since {
     /// After the event with this cursor.
     Cursor(String),
-    /// So long ago, by this machine's clock.
+    /// This duration ago, by this machine's clock.
     Ago(Duration),
     /// At this time.
     At(SystemTime),
 }
 
 impl Since {
-    /// The time, if this is one. `None` also for a time before the system's earliest.
+    /// Returns the start time; `None` for a cursor, and for a time before the system's earliest.
     pub fn time(&self, now: SystemTime) -> Option<SystemTime> {
         match self {
             Self::Cursor(_) => None,
@@ -25,7 +25,7 @@ impl Since {
         }
     }
 
-    /// The cursor, when it is one.
+    /// Returns the cursor, if the value is a cursor.
     pub fn cursor(&self) -> Option<&str> {
         match self {
             Self::Cursor(cursor) => Some(cursor),
@@ -35,7 +35,7 @@ impl Since {
 }
 
 impl Since {
-    /// A duration or a time, where a cursor makes no sense.
+    /// Parses a duration or a time, for commands that take no cursor.
     pub fn parse_time(text: &str) -> Result<Self, String> {
         match text.parse() {
             Ok(Self::Cursor(_)) => {
@@ -49,7 +49,7 @@ impl Since {
 impl FromStr for Since {
     type Err = Infallible;
 
-    /// A duration, else a time, else a cursor: only the agent knows what a good cursor is.
+    /// Parses a duration, else a time, else a cursor. Only the agent can validate a cursor.
     fn from_str(text: &str) -> Result<Self, Infallible> {
         if let Some(cursor) = text.strip_prefix("cursor:") {
             return Ok(Self::Cursor(cursor.to_owned()));

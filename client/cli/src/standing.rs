@@ -14,7 +14,7 @@ pub struct Services {
 }
 
 impl Services {
-    /// The state of each service.
+    /// Returns the state of each service.
     pub fn standings(&self) -> Vec<Standing<'_>> {
         self.defined.services.iter().map(|one| Standing::new(one, &self.recovery)).collect()
     }
@@ -23,27 +23,28 @@ impl Services {
 /// The state of one service.
 #[derive(Debug)]
 pub struct Standing<'a> {
-    /// Its definition.
+    /// The definition of the service.
     pub defined: &'a v1::DefinedService,
-    /// Its instances, also those that are about to end.
+    /// The instances, including those that are about to end.
     pub instances: Vec<&'a v1::ServiceInstance>,
-    /// Those that can run nowhere.
+    /// The instances that fit on no node.
     pub unplaced: Vec<&'a v1::UnplacedInstance>,
-    /// What it requires, and what runs nowhere.
+    /// The required services that run nowhere.
     pub blocked_by: Vec<&'a str>,
-    /// The lost nodes on which it may still run.
+    /// The lost nodes on which the service may still run.
     pub unfenced: Vec<&'a v1::NodeFencing>,
-    /// Its instances that fail to stop.
+    /// The instances that fail to stop.
     pub failed_stops: Vec<&'a v1::ServiceInstance>,
-    /// The failed stops of other services on nodes that it is to leave.
+    /// The failed stops of other services on nodes that this service must leave.
     pub other_failed_stops: Vec<&'a v1::ServiceInstance>,
-    /// Its rolling change.
+    /// The rolling change of the service.
     pub rollout: Option<&'a v1::Rollout>,
-    /// Whether it does not run here because another site has its ticket, or none.
+    /// Whether the service does not run here because another site, or no site, has its ticket.
     pub is_standby: bool,
-    /// How many are to run.
+    /// Number of instances that should run.
     pub wanted: usize,
-    /// How many are ready, also those that wait for their turn in a rolling change, or for the end of a maintenance.
+    /// Number of ready instances, including those that wait for their turn in a rolling change, or for the end of a
+    /// maintenance.
     pub ready: usize,
 }
 
@@ -91,24 +92,24 @@ impl<'a> Standing<'a> {
         name_of(self.defined)
     }
 
-    /// Whether all that are to run do.
+    /// Whether all wanted instances run.
     pub fn runs(&self) -> bool {
         let current = self.instances.iter().filter(|one| self.is_ready(one)).count();
         self.wanted > 0 && current >= self.wanted && self.unplaced.is_empty() && self.blocked_by.is_empty()
     }
 
-    /// The nodes where it is to run, and those where it runs on until its turn in a rolling change.
+    /// Returns the nodes where the service should run, or runs on until its turn in a rolling change.
     pub fn nodes(&self) -> Vec<&'a str> {
         let wanted = self.instances.iter().filter(|one| one.wanted).map(|one| &one.node_name);
         let queued = self.rollout.into_iter().flat_map(|rollout| &rollout.queued_nodes);
         wanted.chain(queued).map(String::as_str).collect::<BTreeSet<_>>().into_iter().collect()
     }
 
-    /// Its state in one word.
+    /// Returns the state of the service as one word.
     pub fn state(&self) -> &'static str {
         let any = |states: &[InstanceState]| self.instances.iter().any(|one| states.contains(&one.state()));
         let fails = self.instances.iter().any(|one| one.wanted && is_failing(one));
-        // That one has failed there is remembered for a while.
+        // A failed instance stays listed for a while, but does not run.
         let runs_still =
             !self.unfenced.is_empty() || self.instances.iter().any(|one| one.state() != InstanceState::Failed);
         match self.defined.intent() {
@@ -135,7 +136,7 @@ impl<'a> Standing<'a> {
         }
     }
 
-    /// What it requires and does not run, where that keeps it.
+    /// Returns the required services that do not run, if they keep this service from starting.
     fn lacks(&self, services: &'a [v1::DefinedService], recovery: &'a v1::Recovery) -> Vec<&'a str> {
         let waits = self.instances.iter().any(|one| one.wanted && one.state() == InstanceState::Waiting);
         if !self.blocked_by.is_empty() || !waits {
@@ -146,7 +147,8 @@ impl<'a> Standing<'a> {
         required.filter_map(other).filter(|one| !Standing::new(one, recovery).runs()).map(name_of).collect()
     }
 
-    /// Returns whether an instance is a ticket whose services do not work in its site. Only then does a start have a reason.
+    /// Returns whether an instance is a ticket whose services do not work in its site. Only then does a starting ticket
+    /// have a reason.
     fn is_degraded_ticket(&self, one: &v1::ServiceInstance) -> bool {
         let kind = self.defined.service.as_ref().and_then(|service| service.kind.as_ref());
         matches!(kind, Some(v1::service::Kind::SiteGroup(_)))
@@ -159,7 +161,8 @@ impl<'a> Standing<'a> {
     }
 }
 
-/// Returns whether the end of an instance on a member is not on record yet. After a loss of power it would need a proof.
+/// Returns whether the end of an instance on a member is not recorded yet. After a power loss, that instance would need
+/// a fencing proof.
 pub fn has_unrecorded_end(recovery: &v1::Recovery) -> bool {
     let instances: BTreeSet<_> =
         recovery.instances.iter().map(|one| (&one.node_name, format!("{}/{}", one.service, one.instance))).collect();
@@ -172,7 +175,7 @@ pub fn awaits_operator(one: &v1::ServiceInstance) -> bool {
     one.state() == InstanceState::Claiming && one.reason.contains("`quorate free ")
 }
 
-/// Whether it has failed, and is to be started again.
+/// Whether an instance has failed, and will be started again.
 fn is_failing(one: &v1::ServiceInstance) -> bool {
     matches!(one.state(), InstanceState::Failed | InstanceState::Backoff)
 }
@@ -189,16 +192,16 @@ fn wanted(defined: &v1::DefinedService, placed: usize) -> usize {
     }
 }
 
-/// Why a service does not run.
+/// One cause why a service does not run.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Cause {
-    /// What kind of cause it is: a word for programs.
+    /// Machine-readable kind of the cause.
     pub kind: &'static str,
-    /// The service, which may be one that is required.
+    /// The affected service, which may be a required service.
     pub service: String,
-    /// The instance, if it is about one.
+    /// The affected instance, if any.
     pub instance: Option<u32>,
-    /// The node, if it is about one.
+    /// The affected node, if any.
     pub node_name: Option<String>,
     /// The cause as text.
     pub text: String,
@@ -207,15 +210,15 @@ pub struct Cause {
 /// The answer to the question why a service does not run.
 #[derive(Debug)]
 pub struct Why {
-    /// Whether it does.
+    /// Whether the service runs.
     pub runs: bool,
-    /// What keeps it; nothing when it runs.
+    /// The causes; empty if the service runs.
     pub causes: Vec<Cause>,
-    /// Commands that help, or tell more.
+    /// Commands that help, or show more details.
     pub advice: Vec<String>,
 }
 
-/// Why a service does not run.
+/// Explains why a service does not run.
 pub fn why(name: &str, services: &[v1::DefinedService], recovery: &v1::Recovery) -> Option<Why> {
     let defined = services.iter().find(|one| name_of(one) == name)?;
     let standing = Standing::new(defined, recovery);
@@ -374,19 +377,20 @@ fn waiting(name: &str, wait: &v1::RecoveryWait) -> Cause {
     Cause { kind: "recovery", service: name.to_owned(), instance: None, node_name: Some(wait.node_name.clone()), text }
 }
 
-/// Why an instance can run nowhere, node by node.
+/// Describes, node by node, why an instance can run nowhere.
 pub fn obstacles(one: &v1::UnplacedInstance) -> String {
     let all: Vec<_> = one.obstacles.iter().map(|at| format!("{}: {}", at.node_name, at.reason)).collect();
     if all.is_empty() { "there are no nodes".to_owned() } else { all.join("; ") }
 }
 
-/// How far recovery is, in a few words.
+/// Describes the progress of recovery in a few words.
 pub fn stage(recovery: &v1::Recovery) -> String {
     let lacks_proof = recovery.stage() == RecoveryStage::Recovered && missing_proofs(recovery).next().is_some();
     if lacks_proof { "incomplete".to_owned() } else { stage_at(recovery.stage, recovery.level) }
 }
 
-/// Returns the lost nodes for whose proofs instances without a place wait. The stage of the API goes on without these instances.
+/// Returns the lost nodes whose fencing proofs unplaced instances wait for. The stage in the API advances without these
+/// instances.
 pub fn missing_proofs(recovery: &v1::Recovery) -> impl Iterator<Item = &v1::NodeFencing> {
     let unplaced: BTreeSet<_> =
         recovery.unplaced.iter().map(|one| format!("{}/{}", one.service, one.instance)).collect();
@@ -394,7 +398,7 @@ pub fn missing_proofs(recovery: &v1::Recovery) -> impl Iterator<Item = &v1::Node
     lost.filter(move |node| node.instances.iter().any(|one| unplaced.contains(one)))
 }
 
-/// A stage, on which the level counts only where it has one.
+/// Returns the name of a stage. Only the stage `Level` shows the level.
 pub fn stage_at(stage: i32, level: u32) -> String {
     match RecoveryStage::try_from(stage) {
         Ok(RecoveryStage::Level) => format!("level {level}"),
@@ -402,7 +406,7 @@ pub fn stage_at(stage: i32, level: u32) -> String {
     }
 }
 
-/// What it waits for, in a few words.
+/// Describes an item that recovery waits for, in a few words.
 pub fn wait(wait: &v1::RecoveryWait) -> String {
     let what = if wait.what.is_empty() { String::new() } else { format!("{} on ", clean(&wait.what)) };
     format!("{what}{} ({})", clean(&wait.node_name), clean(&wait.reason))

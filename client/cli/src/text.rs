@@ -1,4 +1,4 @@
-//! Texts and tables, made from the answers of agents.
+//! Human-readable output: formats the responses of agents as text and tables.
 
 pub mod access;
 pub mod admission;

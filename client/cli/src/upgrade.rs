@@ -7,17 +7,17 @@ use serde::Serialize;
 
 use crate::args::UpgradeArgs;
 
-/// What an upgrade would do.
+/// The plan of an upgrade.
 #[derive(Debug, Serialize)]
 pub struct Plan {
-    /// All members: first those that restart, in their order.
+    /// All members. The members that restart come first, in restart order.
     pub nodes: Vec<Step>,
     pub features: Vec<Feature>,
-    /// Why the upgrade cannot run; empty if it can.
+    /// Reasons why the upgrade cannot run; empty if it can.
     pub obstacles: Vec<String>,
 }
 
-/// What happens to one member.
+/// The planned action for one member.
 #[derive(Debug, Serialize)]
 pub struct Step {
     pub node_name: String,
@@ -27,7 +27,7 @@ pub struct Step {
     pub restarts: bool,
     /// Services that run on while the agent restarts.
     pub kept_services: BTreeSet<String>,
-    /// Services that move to another node, since maintenance does not cover those with a ticket.
+    /// Services that move to another node, since maintenance does not cover services with a ticket.
     pub moved_services: BTreeSet<String>,
     /// Services that run nowhere in this cluster until the agent is back.
     pub stopped_services: BTreeSet<String>,
@@ -35,7 +35,7 @@ pub struct Step {
     pub boot_id: String,
 }
 
-/// The part of a member in quorum, in the order of restarts: the leader goes last, so it changes only once.
+/// The quorum role of a member, in restart order. The leader restarts last, so leadership changes only once.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Role {
@@ -82,7 +82,7 @@ impl Plan {
 }
 
 impl Step {
-    /// Notes services that stop during this restart, and all that require them. `running` are the services that run.
+    /// Records services that stop during this restart, and all their dependents. `running` lists the running services.
     pub fn stop(&mut self, services: &BTreeSet<String>, running: &[v1::Service]) {
         let mut next = Vec::from_iter(services.iter().cloned());
         while let Some(name) = next.pop() {
@@ -116,7 +116,7 @@ impl Facts<'_> {
         services.filter(runs).cloned().collect()
     }
 
-    /// Returns those of them with a ticket. They stop without quorum, also in maintenance.
+    /// Returns the running services with a ticket. They stop without quorum, also in maintenance.
     pub fn running_with_ticket(&self) -> BTreeSet<String> {
         self.running().into_iter().filter(|service| !service.ticket.is_empty()).map(|service| service.name).collect()
     }

@@ -1,4 +1,4 @@
-//! Warnings of a watch that reaches no agent. Its silence would look like the absence of changes.
+//! Warns when a watch reaches no agent. Otherwise an outage would look like an absence of changes.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! The schema's enums, durations and times as words.
+//! Formats protobuf enums, durations, times and names as text.
 
 use std::time::{Duration, SystemTime};
 
@@ -7,10 +7,10 @@ use quorate::v1;
 
 /// An enum of the schema whose names begin with the name of the enum.
 pub trait Named: TryFrom<i32> {
-    /// What all its names begin with.
+    /// Common prefix of all value names.
     const PREFIX: &'static str;
 
-    /// The name as the schema has it.
+    /// Returns the name of the value in the schema.
     fn name(&self) -> &'static str;
 }
 
@@ -71,7 +71,7 @@ pub fn time(timestamp: &Timestamp) -> Option<String> {
     Some(humantime::format_rfc3339_millis(time).to_string())
 }
 
-/// A time as the standard library has it.
+/// Converts a timestamp to a `SystemTime`.
 pub fn system_time(timestamp: &Timestamp) -> Option<SystemTime> {
     SystemTime::try_from(*timestamp).ok().filter(|time| *time >= SystemTime::UNIX_EPOCH)
 }
@@ -102,13 +102,13 @@ pub fn view_id(id: Option<&v1::ViewId>) -> String {
     id.map_or_else(|| "-".to_owned(), |id| format!("{}@{}", id.incarnation, clean(&id.controller)))
 }
 
-/// A text from elsewhere, safe to write to a terminal and on one line.
+/// Escapes control characters, so that untrusted text is safe for a terminal and stays on one line.
 pub fn clean(text: &str) -> String {
     let escape = |c: char| if c.is_control() { c.escape_default().to_string() } else { c.to_string() };
     text.chars().map(escape).collect()
 }
 
-/// Returns the lines of a text from elsewhere, safe to write to a terminal. TOML leaves the control characters above 127 as they are.
+/// Escapes each line of untrusted text for a terminal. TOML does not escape the control characters above 127.
 pub fn clean_lines(text: &str) -> String {
     text.lines().map(|line| clean(line) + "\n").collect()
 }
@@ -118,12 +118,12 @@ pub fn or_dash(text: &str) -> String {
     if text.is_empty() { "-".to_owned() } else { clean(text) }
 }
 
-/// "1 member", "2 members".
+/// Formats a count with its noun, as in "1 member" or "2 members".
 pub fn count(number: usize, one: &str) -> String {
     if number == 1 { format!("1 {one}") } else { format!("{number} {one}s") }
 }
 
-/// "n1, n2 and n3".
+/// Joins names, as in "n1, n2 and n3".
 pub fn names(names: &[&str]) -> String {
     match names {
         [] => String::new(),
@@ -132,7 +132,7 @@ pub fn names(names: &[&str]) -> String {
     }
 }
 
-/// "once", "3 times".
+/// Formats a number of repetitions, as in "once" or "3 times".
 pub fn times(number: u32) -> String {
     if number == 1 { "once".to_owned() } else { format!("{number} times") }
 }

@@ -1,4 +1,4 @@
-//! The way to the agents: takes part at one after the other, and hands on what they tell.
+//! Connection of a recovery participant to the agents: joins at one agent after another, and forwards their orders.
 
 use futures_util::stream::poll_fn;
 use quorate_proto::v1::{
@@ -15,10 +15,10 @@ use crate::error::{Cause, Error};
 use crate::pool::Pool;
 use crate::watch::GOOD_AFTER;
 
-/// Acknowledgements on their way. There is one for each order, so more than a few mean that the agent does not read.
+/// Capacity of the queue of acknowledgements. Each order has one, so more than a few mean that the agent does not read.
 const ACKNOWLEDGEMENTS: usize = 16;
 
-/// What takes part.
+/// The agent-facing side of a participant.
 pub(super) struct Link {
     pub(super) pool: Pool,
     pub(super) options: ParticipantOptions,
@@ -34,7 +34,7 @@ struct Stream {
 }
 
 impl Link {
-    /// Takes part until that is of no use.
+    /// Participates until an agent sends a final refusal.
     pub(super) async fn run(self) -> Error {
         let mut rotation = self.pool.rotation();
         loop {
@@ -63,7 +63,7 @@ impl Link {
         }
     }
 
-    /// Takes part at one agent until that fails; `heard` says whether it ever told anything.
+    /// Participates at one agent until the stream fails. Sets `heard` if the agent sent any message.
     async fn take_part(&self, index: usize, heard: &mut bool) -> Cause {
         let mut stream = match self.open(index).await {
             Ok(stream) => stream,
@@ -87,7 +87,7 @@ impl Link {
                 Some(Told::Isolated(isolated)) => {
                     self.tell(Event::Notice(Notice::Isolated(isolated.phase()))).await;
                 }
-                // A phase of a later version cannot be done, so it is not acknowledged.
+                // An unknown phase of a later version cannot be run, so it is not acknowledged.
                 Some(Told::Order(_) | Told::Bookmark(_)) | None => {}
             }
         }
@@ -126,7 +126,7 @@ impl Link {
         }
     }
 
-    /// The other end goes only together with this one.
+    /// Sends an event to the program's side. The receiver is dropped only together with this sender.
     async fn tell(&self, event: Event) {
         let _ = self.events.send(event).await;
     }

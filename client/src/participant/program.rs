@@ -1,4 +1,4 @@
-//! What a program implements to take part in recovery, and its options.
+//! The trait that a program implements to take part in recovery, and its options.
 
 use std::error::Error as StdError;
 use std::fmt;
@@ -11,7 +11,7 @@ use crate::options::check_duration;
 
 const MIN_DEADLINE: Duration = Duration::from_millis(100);
 const HOUR: Duration = Duration::from_secs(3600);
-/// What a program that takes part is.
+/// Options of a recovery participant.
 #[derive(Debug, Clone)]
 pub struct ParticipantOptions {
     name: String,
@@ -23,7 +23,7 @@ pub struct ParticipantOptions {
 }
 
 impl ParticipantOptions {
-    /// A program of this name (1 to 128 bytes) on level 0 that requires nothing.
+    /// Returns options for a participant of this name (1 to 128 bytes), on level 0 and without requirements.
     pub fn new(name: impl Into<String>) -> Self {
         Self {
             name: name.into(),
@@ -35,36 +35,37 @@ impl ParticipantOptions {
         }
     }
 
-    /// Its level, 0 to 1,000: it recovers when everything on lower levels has, on all members. Default: 0.
+    /// Sets the level, 0 to 1,000. The participant recovers after everything on lower levels, on all members. Default:
+    /// 0.
     #[must_use]
     pub fn level(mut self, level: u32) -> Self {
         self.level = level;
         self
     }
 
-    /// Services that must be ready before it recovers: at most 64. Default: none.
+    /// Sets the services that must be ready before the participant recovers: at most 64. Default: none.
     #[must_use]
     pub fn requires(mut self, services: impl IntoIterator<Item = impl Into<String>>) -> Self {
         self.requires = services.into_iter().map(Into::into).collect();
         self
     }
 
-    /// How long it has for each phase: 100 ms to 1 h. Default: 30 s.
+    /// Sets the deadline for each phase: 100 ms to 1 h. Default: 30 s.
     #[must_use]
     pub fn deadline(mut self, deadline: Duration) -> Self {
         self.deadline = Some(deadline);
         self
     }
 
-    /// What happens when the program exceeds the deadline. Default: the cluster continues without it.
+    /// Sets the policy for a program that exceeds the deadline. Default: the cluster continues without the program.
     #[must_use]
     pub fn late(mut self, policy: LatePolicy) -> Self {
         self.late = policy;
         self
     }
 
-    /// How long an agent can be silent before it counts as failed: 100 ms to 1 h, default 15 s. Agents send something every
-    /// 5 s.
+    /// Sets the time of silence after which an agent counts as failed: 100 ms to 1 h, default 15 s. Agents send a
+    /// message every 5 s.
     #[must_use]
     pub fn idle_timeout(mut self, timeout: Duration) -> Self {
         self.idle_timeout = timeout;
@@ -76,7 +77,7 @@ impl ParticipantOptions {
         self.deadline.map_or(Ok(()), |deadline| check_duration("deadline", deadline, MIN_DEADLINE..=HOUR))
     }
 
-    /// What an agent is told first.
+    /// Returns the first message to an agent.
     pub(super) fn introduction(&self) -> v1::Participant {
         v1::Participant {
             name: self.name.clone(),
@@ -88,7 +89,7 @@ impl ParticipantOptions {
     }
 }
 
-/// Why a program could not do what it was told; whatever it likes.
+/// Error of a failed phase. Any error type is allowed.
 pub type PhaseError = Box<dyn StdError + Send + Sync>;
 
 /// A program that takes part in recovery; see [`Client::participate`](crate::Client::participate).
@@ -121,22 +122,22 @@ pub trait Participant: Sync {
     /// [`prepare`](Self::prepare) follows.
     fn resume(&self, epoch: u64) -> impl Future<Output = Result<(), PhaseError>> + Send;
 
-    /// Something worth a line in a log. Must not block. Default: does nothing.
+    /// Receives a notice that is worth logging. Must not block. Default: does nothing.
     fn notice(&self, notice: Notice) {
         drop(notice);
     }
 }
 
-/// What happened to a program that takes part, for its log.
+/// An event of a participant, for its log.
 #[derive(Debug)]
 #[non_exhaustive]
 pub enum Notice {
-    /// It takes part at this agent from now on.
+    /// The program has joined at this agent.
     Joined {
         /// The endpoint as `host:port`.
         endpoint: String,
     },
-    /// The agent failed, or could not be reached. The next one is tried.
+    /// The agent failed, or could not be reached. The next agent is tried.
     Away(Tried),
     /// The program exceeded the deadline of this phase. The cluster continues without it until it has finished the phase.
     Isolated(Phase),
@@ -144,9 +145,9 @@ pub enum Notice {
     Failed {
         /// The phase.
         phase: Phase,
-        /// The epoch by which it was told; none when the agent was gone.
+        /// The epoch of the order; none if the agent was gone.
         epoch: Option<u64>,
-        /// What it said itself.
+        /// The error that the phase returned.
         error: PhaseError,
     },
 }

@@ -1,4 +1,4 @@
-//! The program's side: one phase after the other, the newest order first.
+//! Runs the recovery phases of a participant one at a time. The newest order takes precedence.
 
 use std::pin::pin;
 
@@ -7,25 +7,25 @@ use tokio::sync::mpsc;
 
 use super::program::{Notice, Participant, PhaseError};
 
-/// What comes from the agents.
+/// An event from the connection to the agents.
 pub(super) enum Event {
-    /// The program is to do this.
+    /// An order to run a phase.
     Order(Order),
-    /// The program is to know this.
+    /// A notice for the program.
     Notice(Notice),
 }
 
-/// What a program is to do.
+/// An order to run a recovery phase.
 pub(super) struct Order {
-    /// By which epoch; none when no agent says so.
+    /// The epoch of the order; none if the order does not come from an agent.
     pub(super) epoch: Option<u64>,
     pub(super) phase: Phase,
-    /// Where it is acknowledged; nowhere when no agent says so.
+    /// Channel for the acknowledgement; none if the order does not come from an agent.
     pub(super) says: Option<mpsc::Sender<ParticipateRequest>>,
 }
 
 impl Order {
-    /// Says that it was done; an agent that has gone, or does not read, is not told.
+    /// Acknowledges the phase, unless the agent is gone or does not read.
     fn acknowledge(&self) {
         if let (Some(says), Some(epoch)) = (&self.says, self.epoch) {
             let done = PhaseDone { epoch, phase: self.phase.into() };
@@ -34,7 +34,7 @@ impl Order {
     }
 }
 
-/// Does what is told until nobody can tell anything any more, and all that was told is done.
+/// Runs orders until the channel is closed and all received orders are done.
 pub(super) async fn run(program: &impl Participant, mut events: mpsc::Receiver<Event>) {
     let mut next = None;
     loop {
@@ -54,7 +54,7 @@ pub(super) async fn run(program: &impl Participant, mut events: mpsc::Receiver<E
     }
 }
 
-/// Of this order and those that have come meanwhile, the last.
+/// Returns the newest of this order and the queued orders.
 fn newest(program: &impl Participant, events: &mut mpsc::Receiver<Event>, mut order: Order) -> Order {
     while let Ok(event) = events.try_recv() {
         match event {
@@ -65,7 +65,7 @@ fn newest(program: &impl Participant, events: &mut mpsc::Receiver<Event>, mut or
     order
 }
 
-/// Does what an order says; returns the one that came meanwhile.
+/// Runs the phase of an order. Returns a newer order that arrived meanwhile.
 async fn perform(program: &impl Participant, events: &mut mpsc::Receiver<Event>, order: Order) -> Option<Order> {
     let mut phase = pin!(phase(program, &order));
     let mut newer = None;
@@ -97,7 +97,7 @@ async fn phase(program: &impl Participant, order: &Order) -> Result<(), PhaseErr
     match (order.phase, order.epoch) {
         (Phase::Recover, Some(epoch)) => program.recover(epoch).await,
         (Phase::Resume, Some(epoch)) => program.resume(epoch).await,
-        // What cannot be understood is a reason to stop.
+        // An order that is not understood also makes the program stop.
         _ => program.prepare(order.epoch).await,
     }
 }
@@ -112,7 +112,7 @@ mod tests {
 
     use super::*;
 
-    /// Writes down what it is told; recovers only when it is let.
+    /// A test program that records its calls, and recovers only when the test allows it.
     #[derive(Default)]
     struct Program {
         told: Mutex<Vec<String>>,
@@ -170,7 +170,7 @@ mod tests {
         }
     }
 
-    /// Lets everything else run that can.
+    /// Yields until all other ready tasks have run.
     async fn settle() {
         for _ in 0..10 {
             tokio::task::yield_now().await;

@@ -1,4 +1,4 @@
-//! Durable values.
+//! JSON output for durable values.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -12,7 +12,7 @@ use crate::words::{seconds, time};
 #[derive(Debug, Serialize)]
 pub struct Value {
     path: String,
-    /// As text; null when it is none.
+    /// The value as text; null if it is not text.
     value: Option<String>,
     value_base64: String,
     created_revision: u64,
@@ -126,7 +126,7 @@ pub struct ValueChange<'a> {
     pub values: Option<Vec<Value>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub value: Option<Value>,
-    /// Of what was deleted.
+    /// Path of the deleted value.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub path: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -15,7 +15,7 @@ fn table<const N: usize>(header: [&str; N], rows: impl Iterator<Item = [String; 
     lines(&table)
 }
 
-/// Who made a call, in one line.
+/// Formats a caller on one line.
 pub fn caller(v1::Caller { account, credential, address, node_name }: &v1::Caller) -> String {
     let credential = if credential.is_empty() { String::new() } else { format!(" ({credential})") };
     let address = if address.is_empty() { String::new() } else { format!(" from {address}") };
@@ -39,7 +39,7 @@ pub fn whoami(answer: &v1::GetCallerResponse) -> String {
     rows.map(|(name, value)| format!("{name:<9}{}\n", clean(&or_dash(&value)))).collect()
 }
 
-/// A mode, and what it means.
+/// Formats an access mode with its meaning.
 pub fn mode(mode: i32, trial_end: Option<&Timestamp>) -> String {
     match (v1::AccessMode::try_from(mode), trial_end) {
         (Ok(v1::AccessMode::Open), _) => "open: everybody may do everything".to_owned(),
@@ -82,7 +82,7 @@ pub fn keys(keys: &[v1::AccessKey], paint: Paint) -> String {
     table(["KEY", "ACCOUNT", "EXPIRES"], rows, paint)
 }
 
-/// Which calls a report covers.
+/// Describes the calls that a report covers.
 fn coverage(answer: &v1::GetAccessReportResponse) -> Vec<String> {
     let mut all = vec![format!("The report covers calls since {}.", when(answer.since_time.as_ref()))];
     all.extend(

@@ -1,4 +1,4 @@
-//! The keys of the nodes, and the open invitations.
+//! Text output for node keys and open invitations.
 
 use prost_types::Timestamp;
 use quorate::v1;
@@ -6,7 +6,7 @@ use quorate::v1;
 use crate::output::{Paint, Tone, lines};
 use crate::words::{clean, time};
 
-/// How many digits of a fingerprint are shown.
+/// Number of digits shown of a fingerprint.
 const DIGITS: usize = 16;
 
 /// The output of `node keys`.

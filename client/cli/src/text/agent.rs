@@ -1,4 +1,4 @@
-//! One agent as a list of its properties.
+//! Text output for the properties of one agent.
 
 use quorate::v1;
 
@@ -6,7 +6,7 @@ use crate::output::{Paint, Tone, lines};
 use crate::text::nodes::addresses;
 use crate::words::{clean, or_dash, short, time};
 
-/// One row a property, then the configuration in force.
+/// Formats one row per property, then the effective configuration.
 pub fn agent(agent: &v1::Agent, paint: Paint) -> String {
     let rows = [
         ("version", agent.version.clone()),
@@ -34,7 +34,7 @@ pub fn agent(agent: &v1::Agent, paint: Paint) -> String {
     format!("{}\n{}\n{}", lines(&table), paint.bold("Configuration in force"), config(agent))
 }
 
-/// The configuration as it is, with a line break at its end.
+/// Returns the agent's configuration, with a final line break.
 pub fn config(agent: &v1::Agent) -> String {
     let mut text: String = agent.config_toml.lines().map(|line| clean(line) + "\n").collect();
     if text.is_empty() {

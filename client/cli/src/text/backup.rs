@@ -1,4 +1,4 @@
-//! Backup files.
+//! Text output and warnings for backup files.
 
 use std::time::Duration;
 

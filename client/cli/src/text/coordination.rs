@@ -1,16 +1,16 @@
-//! Sessions, names, locks, elections and barriers.
+//! Text output for sessions, names, locks, elections and barriers.
 
 use quorate::v1::{self, SnapshotReason, name_change, session_change::Change};
 
 use crate::output::{Paint, Tone, lines};
 use crate::words::{clean, count, or_dash, short, word};
 
-/// Most characters of a value in a table.
+/// Maximum number of characters of a value in a table.
 const VALUE: usize = 40;
-/// Most paths of a session in a sentence.
+/// Maximum number of a session's paths in a sentence.
 const PATHS: usize = 5;
 
-/// Why a lock that nobody holds cannot be had.
+/// Explanation for a lock that has no holder but is unavailable.
 const RESERVED: &str = "reserved because its former holder may still be running";
 
 /// A fencing token.
@@ -18,7 +18,7 @@ pub fn token(token: Option<&v1::Token>) -> String {
     token.map_or_else(|| "-".to_owned(), |token| format!("{}.{}", token.epoch, token.counter))
 }
 
-/// A value on one line: as text when it is one, and not all of a long one.
+/// Formats a value on one line: as text if possible, and truncated if long.
 pub fn value(bytes: &[u8]) -> String {
     match std::str::from_utf8(bytes) {
         Ok(text) if text.chars().count() > VALUE => {
@@ -29,7 +29,7 @@ pub fn value(bytes: &[u8]) -> String {
     }
 }
 
-/// Bindings, one a row.
+/// Formats bindings, one per row.
 pub fn bindings<'a>(bindings: impl IntoIterator<Item = &'a v1::Binding>, paint: Paint) -> String {
     let mut table = paint.table(["PATH", "KIND", "MODE", "SESSION", "LABEL", "TOKEN", "VALUE"]);
     for binding in bindings {
@@ -49,7 +49,7 @@ pub fn bindings<'a>(bindings: impl IntoIterator<Item = &'a v1::Binding>, paint: 
     lines(&table)
 }
 
-/// A session in a few words: its id, its label, and what it holds.
+/// Describes a session in a few words: its id, its label, and what it holds.
 pub fn session(session: &v1::Session) -> String {
     let label = if session.label.is_empty() { String::new() } else { format!(" ({})", clean(&session.label)) };
     let held = [session.paths.as_slice(), &session.barrier_paths].concat();
@@ -63,12 +63,12 @@ pub fn session(session: &v1::Session) -> String {
     format!("session {}{label}{holds}", clean(&session.session_id))
 }
 
-/// Why a lock that nobody holds cannot be had.
+/// Explains why a lock without a holder is unavailable.
 fn reserved(left: Option<&prost_types::Duration>) -> String {
     left.map_or_else(|| RESERVED.to_owned(), |left| format!("{RESERVED}; free in {}", short(left)))
 }
 
-/// A lock: who holds it, and who waits.
+/// Formats a lock with its holders and waiters.
 pub fn lock(answer: &v1::GetLockResponse, paint: Paint) -> String {
     let mut text = match (answer.holders.is_empty(), answer.delayed) {
         (true, true) => format!("not held; {}\n", reserved(answer.reserved_for.as_ref())),
@@ -86,7 +86,7 @@ pub fn lock(answer: &v1::GetLockResponse, paint: Paint) -> String {
     text
 }
 
-/// Why a lock has to be waited for.
+/// Explains why a lock cannot be granted yet.
 pub fn why_locked(answer: &v1::GetLockResponse) -> String {
     let holder = |held: &v1::Binding| match held.session_label.as_str() {
         "" => held.session_id.clone(),
@@ -137,7 +137,7 @@ pub fn change(binding: &v1::Binding, unbound: Option<&str>, paint: Paint) -> Str
     )
 }
 
-/// A line that says that changes are missing before a snapshot; none when the snapshot has another reason.
+/// Returns a line about changes that are missing before a snapshot; none if the snapshot has another reason.
 pub fn gap(reason: i32, of: &str) -> Option<String> {
     let is_gap = matches!(
         SnapshotReason::try_from(reason),
@@ -196,7 +196,7 @@ pub fn barrier_step(step: &v1::BarrierStep, paint: Paint) -> String {
     format!("barrier {}  {path}, generation {}{who}{why}", paint.text(what, tone), step.generation)
 }
 
-/// Sessions, one a row.
+/// Formats sessions, one per row.
 pub fn sessions(answer: &v1::ListSessionsResponse, paint: Paint) -> String {
     let mut table = paint.table(["SESSION", "ACCOUNT", "LABEL", "GROUP", "NODE", "TTL", "LEFT", "NAMES", "BARRIERS"]);
     for session in &answer.sessions {
@@ -217,7 +217,7 @@ pub fn sessions(answer: &v1::ListSessionsResponse, paint: Paint) -> String {
     lines(&table)
 }
 
-/// Barriers, one a row.
+/// Formats barriers, one per row.
 pub fn barriers<'a>(barriers: impl IntoIterator<Item = &'a v1::Barrier>, paint: Paint) -> String {
     let mut table = paint.table(["PATH", "GENERATION", "PHASE", "ARRIVED", "MISSING", "LAST"]);
     for barrier in barriers {
@@ -237,7 +237,7 @@ pub fn barriers<'a>(barriers: impl IntoIterator<Item = &'a v1::Barrier>, paint: 
             barrier.path.clone(),
             barrier.generation.to_string(),
             phase.to_owned(),
-            // Agents may leave out ids, and earlier ones do not count them.
+            // Agents may omit ids, and agents of earlier releases send no count.
             barrier.arrived_session_ids.len().max(barrier.arrived_count as usize).to_string(),
             missing(barrier),
             last,
@@ -247,7 +247,7 @@ pub fn barriers<'a>(barriers: impl IntoIterator<Item = &'a v1::Barrier>, paint: 
     lines(&table)
 }
 
-/// How many are missing, and which as far as that is known.
+/// Formats the number of missing participants, and their names as far as they are known.
 pub fn missing(barrier: &v1::Barrier) -> String {
     let known = [barrier.missing_nodes.as_slice(), &barrier.missing_session_ids].concat();
     match (barrier.missing, known.is_empty()) {

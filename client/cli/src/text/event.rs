@@ -8,7 +8,7 @@ use crate::words::{clean, count, short, time, view_id, word};
 
 const INDENT: &str = "    ";
 
-/// The event over one or more lines.
+/// Formats an event on one or more lines.
 pub fn event(event: &v1::Event, paint: Paint) -> String {
     let when = event.observed_time.as_ref().and_then(time).unwrap_or_else(|| "-".to_owned());
     let (head, details) = match &event.kind {
@@ -74,7 +74,7 @@ fn view_details(view: &v1::View) -> Vec<String> {
     details
 }
 
-/// "- lost n3: n1 over default: connection reset; n2 over default: silent for 1.0 s".
+/// Formats a cause, as in "- lost n3: n1 over default: connection reset; n2 over default: silent for 1.0 s".
 fn cause(cause: &v1::Cause) -> String {
     let seen = |one: &v1::Observation| match one.network.is_empty() {
         true => format!("{}: {}", clean(&one.observer), clean(&one.text)),
@@ -89,7 +89,7 @@ fn cause(cause: &v1::Cause) -> String {
     }
 }
 
-/// "settled in 52 ms, prepared in 3.0 ms, 1 attempt, after view 11@n1".
+/// Formats the phases of a transition, as in "settled in 52 ms, prepared in 3.0 ms, 1 attempt, after view 11@n1".
 fn phases(transition: &v1::Transition, parents: &[v1::ViewId]) -> String {
     let mut parts = Vec::new();
     parts.extend(transition.settle_duration.as_ref().map(|duration| format!("settled in {}", short(duration))));

@@ -1,11 +1,11 @@
-//! The status of fencing.
+//! Text output for the status of fencing.
 
 use quorate::v1::{self, FenceCheckResult, FenceStage};
 
 use crate::output::{Paint, Tone, lines};
 use crate::words::{clean, or_dash, short, time, word};
 
-/// Returns the table of all nodes, with what waits and what is wrong.
+/// Returns the table of all nodes, with notes on pending fencing and problems.
 pub fn list(now: &v1::Recovery, is_above: bool, paint: Paint) -> String {
     let mut table = paint.table(["NODE", "STATE", "DEVICES", "WATCHDOG", "INSTANCES", "LAST PROOF"]);
     let mut notes = String::new();

@@ -1,11 +1,11 @@
-//! What the cluster database remembers, and what operators do to it, as text.
+//! Text output for the cluster database: history, settings, restores and forced clusters.
 
 use quorate::v1::{self, history_record::Kind};
 
 use crate::output::{Paint, Tone, lines};
 use crate::words::{clean, count, time, view_id};
 
-/// One record: a line that says what happened, then why.
+/// Formats a record: a line for the event, then its causes.
 pub fn record(record: &v1::HistoryRecord, paint: Paint) -> String {
     let when = when(record.time.as_ref());
     let mut why = Vec::new();
@@ -67,7 +67,7 @@ pub fn settings(answer: &v1::ListSettingsResponse, paint: Paint) -> String {
     lines(&table)
 }
 
-/// What is asked before a restore.
+/// Returns the confirmation prompt for a restore.
 pub fn restore_question(answer: &v1::RestoreResponse) -> String {
     format!(
         "The backup made {} by quorated {} at epoch {} with {} and {} will be restored.{}",
@@ -84,7 +84,7 @@ pub fn restore_question(answer: &v1::RestoreResponse) -> String {
     )
 }
 
-/// What was restored, or would be.
+/// Formats the result of a restore or of its dry run.
 pub fn restored(answer: &v1::RestoreResponse, done: bool) -> String {
     let mut text =
         format!("Backup   made {}, by quorated {}\n", when(answer.made_time.as_ref()), clean(&answer.program_version));
@@ -95,7 +95,7 @@ pub fn restored(answer: &v1::RestoreResponse, done: bool) -> String {
     text + if done { "Restored\n" } else { "Nothing was done: the backup can be restored\n" }
 }
 
-/// What `force-new-cluster` did or would do, and its consequences.
+/// Formats the result or the preview of `force-new-cluster`, and its consequences.
 pub fn forced(answer: &v1::ForceNewClusterResponse, done: bool, paint: Paint) -> String {
     let list = |names: &[String]| if names.is_empty() { "-".to_owned() } else { clean(&names.join(", ")) };
     let mut text = format!("Members  {}\n", list(&answer.members));

@@ -19,7 +19,7 @@ const COLUMNS: [&str; 11] = [
     "LAST FAILURE",
 ];
 
-/// One row a channel; a link without channels gets one row of its own.
+/// Formats one row per channel. A link without channels gets a single row.
 pub fn links<'a>(nodes: impl IntoIterator<Item = &'a v1::Node>, paint: Paint) -> String {
     let mut table = paint.table(COLUMNS);
     for node in nodes {
@@ -44,12 +44,12 @@ fn cells(channel: &v1::Channel, known: bool) -> [String; 9] {
     if !known {
         return std::array::from_fn(|_| "-".to_owned());
     }
-    // A channel that is down has not begun to be good again.
+    // The hold time of a channel starts only when the channel is up again.
     let is_held = !channel.trusted && channel.state() == v1::ChannelState::Up;
     let hold = channel.hold.as_ref().filter(|_| is_held).map(|hold| format!("in {}", short(hold)));
     let trusted = match hold {
         _ if channel.trusted => "yes".to_owned(),
-        // A way through others is used only while there is no other.
+        // A relayed channel is used only while there is no other channel.
         _ if !channel.relayed_by.is_empty() => "-".to_owned(),
         hold => hold.unwrap_or_else(|| "no".to_owned()),
     };

@@ -5,7 +5,8 @@ use quorate::v1;
 use crate::output::{Paint, Tone, lines};
 use crate::words::{clean, or_dash, view_id, word};
 
-/// One row a node, then what is wrong with the agent that answered: it may refuse a node that is missing here.
+/// Formats one row per node, then the problems of the answering agent, which may refuse a node that is missing from the
+/// table.
 pub fn nodes(answer: &v1::ListNodesResponse, problems: &[v1::AgentProblem], paint: Paint) -> String {
     let mut table = paint.table(["NODE", "STATE", "LINK", "TRUSTED", "VIEW", "SINCE", "ADDRESSES", "NOTE"]);
     for node in &answer.nodes {

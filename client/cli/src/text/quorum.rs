@@ -5,7 +5,7 @@ use quorate::v1;
 use crate::output::{Paint, Tone, lines};
 use crate::words::{clean, short, view_id};
 
-/// Whether the answering node has quorum, and why not.
+/// Formats whether the answering node has quorum, and if not, why.
 pub fn quorum(answer: &v1::GetQuorumResponse, paint: Paint) -> String {
     let quorum = answer.quorum.clone().unwrap_or_default();
     let node = answer.header.as_ref().map_or("", |header| header.node_name.as_str());
@@ -76,7 +76,7 @@ pub fn voters(answer: &v1::ListVotersResponse, paint: Paint) -> String {
     head + &lines(&table) + &copies
 }
 
-/// What would happen, and what would help.
+/// Formats the forecast for quorum, with advice.
 pub fn explanation(answer: &v1::ExplainQuorumResponse, paint: Paint) -> String {
     let (word, tone) = if answer.kept { ("kept", Tone::Good) } else { ("lost", Tone::Bad) };
     let list = |names: &[String]| if names.is_empty() { "-".to_owned() } else { clean(&names.join(", ")) };

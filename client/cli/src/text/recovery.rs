@@ -10,10 +10,11 @@ use crate::output::{Paint, Tone, lines};
 use crate::standing::{missing_proofs, obstacles, stage, stage_at, wait};
 use crate::words::{clean, count, or_dash, short, times, word};
 
-/// Most things that are listed of what recovery waits for.
+/// Maximum number of listed items that recovery waits for.
 const FEW: usize = 5;
 
-/// The whole: stage, levels with services and instances, what cannot run, programs, drained nodes, what is waited for.
+/// Formats the whole state: stage, levels with services and instances, services that cannot run, participants, drained
+/// nodes and waits.
 pub fn recovery(recovery: &v1::Recovery, paint: Paint) -> String {
     let mut text = head(recovery, paint);
     if !recovery.instances.is_empty() || !recovery.unplaced.is_empty() {
@@ -30,7 +31,7 @@ fn head(recovery: &v1::Recovery, paint: Paint) -> String {
     let has_proofs = missing_proofs(recovery).next().is_none();
     let tone = if has_proofs { tone(recovery.stage()) } else { Tone::Middling };
     let mut text = format!("Recovery     {}\n", paint.text(&word, tone));
-    // These times are of the epoch: services may have failed or moved since then, and recovered again.
+    // These times refer to the epoch. Services may have failed or moved since then, and recovered again.
     let since = recovery.since.as_ref().map(|since| format!(", for {}", short(since))).unwrap_or_default();
     let took = recovery.took.as_ref().map(|took| format!("; first recovered after {}", short(took)));
     let took = took.filter(|_| has_proofs).unwrap_or_default();
@@ -42,7 +43,7 @@ fn head(recovery: &v1::Recovery, paint: Paint) -> String {
     text
 }
 
-/// What it waits for: the first few, and how many there are beside them.
+/// Lists the first few items that recovery waits for, and the number of the others.
 fn waits(recovery: &v1::Recovery) -> Vec<String> {
     let more = recovery.waits.len().saturating_sub(FEW);
     let first = recovery.waits.iter().take(FEW).map(wait);
@@ -50,7 +51,7 @@ fn waits(recovery: &v1::Recovery) -> Vec<String> {
     first.chain((more > 0).then(|| format!("{more} more"))).chain(proofs).collect()
 }
 
-/// Levels, services, instances.
+/// Formats the tree of levels, services and instances.
 fn tree(recovery: &v1::Recovery, paint: Paint) -> String {
     let mut levels: BTreeMap<u32, BTreeMap<&str, Vec<&v1::ServiceInstance>>> = BTreeMap::new();
     for one in &recovery.instances {
@@ -85,7 +86,7 @@ fn tree(recovery: &v1::Recovery, paint: Paint) -> String {
     lines(&table)
 }
 
-/// A row for an instance.
+/// Adds a row for an instance.
 pub fn add_instance(table: &mut comfy_table::Table, one: &v1::ServiceInstance, before: &str, paint: Paint) {
     let state = word::<InstanceState>(one.state);
     let mut notes = Vec::new();
@@ -108,7 +109,7 @@ pub fn add_instance(table: &mut comfy_table::Table, one: &v1::ServiceInstance, b
     ]);
 }
 
-/// Programs that take part, and drained nodes.
+/// Formats the participants and the drained nodes.
 fn nodes(recovery: &v1::Recovery, paint: Paint) -> String {
     let mut table = paint.table(["PROGRAM", "NODE", "LEVEL", "PHASE", "NOTE"]);
     for (node, program) in recovery.nodes.iter().flat_map(|node| node.participants.iter().map(move |one| (node, one))) {
@@ -132,10 +133,10 @@ fn nodes(recovery: &v1::Recovery, paint: Paint) -> String {
     text
 }
 
-/// What an instance is known by.
+/// Identity of an instance: service, index and node.
 type Key<'a> = (&'a str, u32, &'a str);
 
-/// What changed, a line each. Before there was anything, how far recovery is.
+/// Returns one line per change. Without a previous state, returns the progress of recovery.
 pub fn changes(before: Option<&v1::Recovery>, now: &v1::Recovery) -> Vec<String> {
     let mut told = Vec::new();
     if before.is_none_or(|before| before.epoch != now.epoch) {
@@ -152,7 +153,7 @@ pub fn changes(before: Option<&v1::Recovery>, now: &v1::Recovery) -> Vec<String>
             told.push(instance_line(one, was.copied()));
         }
     }
-    // A new primary knows no instances of a member until that has reported.
+    // A new primary knows no instances of a member until the member has reported.
     let is_silent = |node: &str| now.waits.iter().any(|wait| wait.what.is_empty() && wait.node_name == node);
     let gone = states.keys().filter(|key| !present.contains_key(*key) && !is_silent(key.2));
     told.extend(gone.map(gone_line));
@@ -193,7 +194,7 @@ fn tone(stage: RecoveryStage) -> Tone {
     if stage == RecoveryStage::Recovered { Tone::Good } else { Tone::Middling }
 }
 
-/// What an event says of a service, or of recovery.
+/// Formats an event about a service, or about recovery.
 pub fn change(change: &v1::RecoveryChange, paint: Paint) -> String {
     let titled = |title: &str, tone, text: String| format!("{}  {text}", paint.text(title, tone));
     match &change.change {
@@ -218,7 +219,7 @@ pub fn change(change: &v1::RecoveryChange, paint: Paint) -> String {
     }
 }
 
-/// The state of an instance, and its state before.
+/// Formats the state of an instance, and its previous state.
 pub fn instance_line(one: &v1::ServiceInstance, was: Option<i32>) -> String {
     let was = was.map(|was| format!("{} -> ", word::<InstanceState>(was))).unwrap_or_default();
     let reason = if one.reason.is_empty() { String::new() } else { format!(" ({})", clean(&one.reason)) };
@@ -226,7 +227,7 @@ pub fn instance_line(one: &v1::ServiceInstance, was: Option<i32>) -> String {
     format!("{service}/{} on {node}: {was}{}{reason}", one.instance, word::<InstanceState>(one.state))
 }
 
-/// How far it is; the time it took only where everything is recovered for the first time.
+/// Formats the stage. The duration appears only when everything is recovered for the first time.
 fn stage_line(now: &v1::Recovery, first: bool) -> String {
     let waits = waits(now);
     match (now.stage(), &now.took) {
@@ -238,7 +239,7 @@ fn stage_line(now: &v1::Recovery, first: bool) -> String {
     }
 }
 
-/// What would run elsewhere.
+/// Formats the instances that would move to other nodes.
 pub fn shifts(shifts: &[v1::Shift], paint: Paint) -> String {
     if shifts.is_empty() {
         return "nothing would run elsewhere\n".to_owned();

@@ -1,4 +1,4 @@
-//! Services: the list, one of them, plans, and why one does not run.
+//! Text output for services: the list, details, plans, and the reasons why a service does not run.
 
 use std::collections::BTreeMap;
 
@@ -9,10 +9,10 @@ use crate::output::{Paint, Tone, lines};
 use crate::standing::{Services, Standing, Why};
 use crate::words::{clean, count, or_dash, short, time, word};
 
-/// Fields of a definition with their values, by their paths.
+/// The fields of a definition with their values, keyed by path.
 pub type Fields = BTreeMap<String, String>;
 
-/// All services, one a row.
+/// Formats all services, one per row.
 pub fn list(all: &Services, paint: Paint) -> String {
     let standings = all.standings();
     let mut table = paint.table(["NAME", "LEVEL", "READY", "STATE", "NODES", "INTENT", "NOTE"]);
@@ -69,7 +69,7 @@ fn is_leaving(one: &v1::ServiceInstance) -> bool {
     !one.wanted && matches!(one.state(), InstanceState::Ready | InstanceState::Stopping)
 }
 
-/// What maintenance is about.
+/// Describes the scope of a maintenance.
 pub fn scope(node: &str, service: &str) -> String {
     match (node, service) {
         ("", "") => "the cluster".to_owned(),
@@ -104,7 +104,7 @@ pub fn one(standing: &Standing<'_>, answer: &Why, paint: Paint) -> String {
     text
 }
 
-/// Why a service does not run.
+/// Formats the reasons why a service does not run.
 pub fn why(standing: &Standing<'_>, answer: &Why, paint: Paint) -> String {
     let name = clean(standing.name());
     let some = format!("{} of {}", standing.ready, count(standing.wanted, "instance"));
@@ -125,13 +125,13 @@ pub fn why(standing: &Standing<'_>, answer: &Why, paint: Paint) -> String {
     format!("{head}\n{}", causes(answer))
 }
 
-/// The last lines, below why a service does not run.
+/// Formats the last lines of output, shown below the reasons why a service does not run.
 pub fn printed(lines: &[v1::OutputLine]) -> String {
     let lines: String = lines.iter().map(|one| format!("  {}", line(one))).collect();
     if lines.is_empty() { lines } else { format!("It printed last:\n{lines}") }
 }
 
-/// A line that a service has printed. Tabs stay; nothing else in it acts on the terminal.
+/// Formats a line of a service's output. Control characters other than tabs are escaped.
 pub fn line(line: &v1::OutputLine) -> String {
     let when = line.time.as_ref().and_then(time).unwrap_or_else(|| "-".to_owned());
     let text: Vec<String> = line.text.split('\t').map(clean).collect();
@@ -147,13 +147,13 @@ fn causes(answer: &Why) -> String {
     text
 }
 
-/// The names of resource agents, one a line.
+/// Formats the names of resource agents, one per line.
 pub fn agents(agents: &[v1::ServiceAgent]) -> String {
     let names: String = agents.iter().map(|agent| format!("{}\n", clean(&agent.name))).collect();
     if names.is_empty() { "no resource agents are installed on this node\n".to_owned() } else { names }
 }
 
-/// What a resource agent says of itself.
+/// Formats the description that a resource agent gives of itself.
 pub fn agent(agent: &v1::ServiceAgent, paint: Paint) -> String {
     let mut text = format!("{}  {}\n", paint.bold(clean(&agent.name)), clean(&agent.summary));
     if !agent.description.is_empty() {
@@ -180,7 +180,7 @@ pub fn agent(agent: &v1::ServiceAgent, paint: Paint) -> String {
     text + &lines(&table)
 }
 
-/// What would change, with the values of before and after where they are known.
+/// Formats the planned changes, with the old and new values where they are known.
 pub fn plan(
     answer: &v1::ApplyServicesResponse,
     known: &BTreeMap<String, Fields>,
@@ -226,7 +226,7 @@ pub fn plan(
     text
 }
 
-/// The fields that differ, with their values; as the agent names them when the values are not known.
+/// Formats the fields that differ, with their values. If the values are unknown, lists the field names from the agent.
 fn differences(change: &v1::ServiceChange, known: Option<&Fields>, given: Option<&Fields>) -> String {
     let (Some(known), Some(given)) = (known, given) else {
         return format!("    {}\n", clean(&change.fields.join(", ")));

@@ -7,7 +7,7 @@ use quorate::v1;
 use crate::output::{Paint, Tone, lines};
 use crate::words::{clean, or_dash, short_duration, system_time, word};
 
-/// One row a site, then what is wrong in each.
+/// Formats one row per site, then the problems of each site.
 pub fn sites(answer: &v1::ListSitesResponse, paint: Paint) -> String {
     let mut table = paint.table(["SITE", "STATE", "MEMBERS", "SERVICES", "TICKETS", "REPORTED", "AGENT", "API"]);
     let mut problems = String::new();
@@ -35,7 +35,7 @@ pub fn sites(answer: &v1::ListSitesResponse, paint: Paint) -> String {
     lines(&table) + &problems
 }
 
-/// How long ago a site reported. The clocks of two sites may differ.
+/// Formats the age of a site's report. The clocks of two sites may differ.
 fn age(report: Option<&v1::SiteReport>) -> String {
     let at = report.and_then(|report| system_time(report.report_time.as_ref()?));
     let Some(at) = at else { return "-".to_owned() };

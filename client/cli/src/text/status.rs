@@ -1,4 +1,4 @@
-//! The state of a cluster on one screen.
+//! Text output of `quorate status`: the state of a cluster on one screen.
 
 use quorate::v1::Maintenance;
 
@@ -7,7 +7,7 @@ use crate::health::{AgentView, Health, Report, short_error};
 use crate::output::{Paint, Tone, lines};
 use crate::words::{clean, count, short, time, view_id};
 
-/// The summary, then what is wrong, then one row an endpoint.
+/// Formats the summary, then the problems, then one row per endpoint.
 pub fn status(health: &Health, paint: Paint) -> String {
     let mut text = head(health, paint);
     for problem in &health.problems {
@@ -55,7 +55,7 @@ fn head(health: &Health, paint: Paint) -> String {
     rows.iter().map(|(name, value)| format!("{}{value}\n", paint.bold(format!("{name:<13}")))).collect()
 }
 
-/// Whether there is quorum, under which epoch, and who has none.
+/// Formats whether there is quorum, its epoch, and the nodes without quorum.
 fn quorum(health: &Health, paint: Paint) -> String {
     let Some(quorum) = health.best().quorum() else { return paint.text("unknown", Tone::Middling) };
     if !quorum.granted {
@@ -91,7 +91,7 @@ fn row(report: &Report, paint: Paint) -> [comfy_table::Cell; 7] {
             plain(reaches(agent)),
             plain(String::new()),
         ],
-        // The agent may run all the same: only the way to it may be cut.
+        // The agent may still run: perhaps only the route to it is broken.
         Err(error) => {
             let note = paint.cell(format!("no answer: {}", short_error(error)), Tone::Bad);
             [endpoint, dash(), dash(), toned("unknown"), toned("unknown"), dash(), note]

@@ -1,4 +1,4 @@
-//! The plan of an upgrade.
+//! Text output for the plan of an upgrade.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! Durable values.
+//! Text output for durable values.
 
 use std::time::SystemTime;
 
@@ -8,7 +8,7 @@ use super::coordination::{gap, value as shown};
 use crate::output::{Paint, Tone, lines};
 use crate::words::{clean, count, short, short_duration, system_time, time};
 
-/// Values, one a row.
+/// Formats values, one per row.
 pub fn values<'a>(values: impl IntoIterator<Item = &'a v1::Value>, paint: Paint) -> String {
     let mut table = paint.table(["PATH", "REVISION", "CHANGED", "BYTES", "VALUE"]);
     for value in values {
@@ -30,14 +30,14 @@ pub fn snapshot(snapshot: &v1::ValueSnapshot, paint: Paint) -> String {
     gap.into_iter().chain(snapshot.values.iter().map(|value| put(value, None, paint))).collect()
 }
 
-/// A value was set.
+/// Formats the event for a value that was set.
 pub fn put(value: &v1::Value, previous: Option<&v1::Value>, paint: Paint) -> String {
     let what = paint.text("set    ", Tone::Good);
     let (path, revision) = (paint.bold(clean(&value.path)), value.modified_revision);
     format!("{what}  {path}  revision {revision}, value {}{}\n", shown(&value.value), replaced(previous))
 }
 
-/// A value was deleted.
+/// Formats the event for a value that was deleted.
 pub fn deleted(deleted: &v1::ValueDeleted, previous: Option<&v1::Value>, paint: Paint) -> String {
     let what = paint.text("deleted", Tone::Middling);
     format!("{what}  {}  revision {}{}\n", paint.bold(clean(&deleted.path)), deleted.revision, replaced(previous))
@@ -47,7 +47,7 @@ fn replaced(previous: Option<&v1::Value>) -> String {
     previous.map(|value| format!(", was {}", shown(&value.value))).unwrap_or_default()
 }
 
-/// Paths, one a line.
+/// Formats paths, one per line.
 pub fn paths(values: &[v1::Value]) -> String {
     values.iter().map(|value| clean(&value.path) + "\n").collect()
 }
@@ -67,7 +67,7 @@ pub fn lease(lease: &v1::ValueLease) -> String {
     format!("lease {} expires in {remaining}; its time to live is {ttl}", lease.id)
 }
 
-/// Why a job is not run.
+/// Explains why a job is skipped.
 pub fn ran_before(name: &str, before: Option<&v1::Value>) -> String {
     let when = before.and_then(|value| value.modified_time.as_ref()).and_then(system_time);
     let ago = when.and_then(|when| SystemTime::now().duration_since(when).ok());

@@ -1,4 +1,4 @@
-//! `quorate backup` and `restore`, which pass files on in pieces.
+//! Tests of `quorate backup` and `restore`, which transfer files in chunks.
 
 use std::fs;
 use std::os::unix::fs::MetadataExt;
@@ -13,7 +13,7 @@ use tonic::Status;
 use crate::runner::{Following, command, failure, json, run, stdout};
 use crate::support::{MockAgent, Step};
 
-/// A backup of this cluster, with no values. It is stale if that is the name of the cluster.
+/// Returns a backup of this cluster, with no values. The backup is stale if the cluster is named "stale".
 fn file(cluster: &str) -> Vec<u8> {
     let head = Backup { values: Some(BackupValues::default()), stale: cluster == "stale", ..head(cluster) };
     [encode_head(&head), VALUES_MARKER.to_vec(), encode_block(&[])].concat()
@@ -23,7 +23,7 @@ fn head(cluster: &str) -> Backup {
     Backup { cluster_id: cluster.to_owned(), cluster_uid: vec![7; 16], made_unix_millis: 1000, ..Backup::default() }
 }
 
-/// A file in two pieces, as an agent sends it.
+/// Splits a file into two chunks, as an agent sends it.
 fn pieces(file: &[u8]) -> Vec<Step<v1::BackupResponse>> {
     let total_bytes = file.len() as u64;
     let piece =
@@ -32,7 +32,7 @@ fn pieces(file: &[u8]) -> Vec<Step<v1::BackupResponse>> {
     vec![piece(one), piece(other), Step::End]
 }
 
-/// The same, when the agent ends between the two.
+/// Returns a transfer in which the agent stops after the first chunk.
 fn cut() -> Vec<Step<v1::BackupResponse>> {
     let mut steps = pieces(&file("longer than the others"));
     steps.truncate(1);
@@ -52,7 +52,7 @@ async fn a_backup_is_whole_under_its_name_or_not_there() {
     let path = folder.path().join("q.backup");
     let backup = format!("backup {}", path.display());
 
-    // What the first attempt has written is not in the file.
+    // The file must not contain the bytes of the first attempt.
     agent.backup(cut());
     agent.backup(pieces(&file("one")));
     let done = json(&endpoints, &backup).await;
@@ -96,7 +96,7 @@ async fn backups_go_through_pipes() {
     let endpoints = [agent.address.as_str()];
     agent.backup(pieces(&file("one")));
     assert_eq!(run(&endpoints, "backup -").await.stdout, file("one"));
-    // What has begun cannot be taken back.
+    // Output to a pipe cannot be taken back, so the backup is not retried.
     agent.backup(cut());
     let (code, line) = failure(&endpoints, "backup -").await;
     assert!(code == 3 && line.contains("the agent stops"), "{line}");

@@ -1,4 +1,4 @@
-//! The binary against a mock agent: what it prints, what it asks for, and how it exits.
+//! Tests of the binary against a mock agent: its output, requests and exit codes.
 
 use std::process::Stdio;
 

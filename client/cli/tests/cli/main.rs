@@ -1,4 +1,4 @@
-//! The CLI with mock agents.
+//! Tests of the CLI against mock agents.
 
 #![allow(clippy::unwrap_used)]
 

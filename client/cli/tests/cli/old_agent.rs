@@ -1,4 +1,4 @@
-//! Flags that an agent before 0.4.0 would ignore.
+//! Tests of flags that an agent before 0.4.0 would ignore.
 
 use quorate::v1::{self, watch_values_response::Message};
 

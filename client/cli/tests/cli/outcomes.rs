@@ -1,4 +1,4 @@
-//! No error says that nothing was changed when something may have been (C1).
+//! Tests that no error claims that nothing was changed when the outcome is unknown (C1).
 
 use serde_json::Value;
 use tonic::{Code, Status};

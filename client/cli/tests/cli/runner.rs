@@ -41,7 +41,7 @@ pub async fn failure(endpoints: &[&str], args: &str) -> (i32, String) {
     (output.status.code().unwrap(), stderr.trim_end().to_owned())
 }
 
-/// A command that goes on until it is interrupted.
+/// A command that runs until it is interrupted.
 pub struct Following {
     child: Child,
     lines: Lines<BufReader<ChildStdout>>,
@@ -62,7 +62,7 @@ impl Following {
         serde_json::from_str(&self.line().await).unwrap()
     }
 
-    /// Interrupts it as Ctrl-C does and returns its exit code.
+    /// Interrupts the command as Ctrl-C does, and returns its exit code.
     pub async fn interrupt(mut self) -> Option<i32> {
         let pid = self.child.id().unwrap().to_string();
         let sent = Command::new("kill").args(["-INT", &pid]).status().await.unwrap();

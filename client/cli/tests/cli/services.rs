@@ -1,4 +1,4 @@
-//! Services and recovery: what the binary prints, what it asks for, and how it exits.
+//! Tests of the service and recovery commands: their output, requests and exit codes.
 
 use std::fs;
 use std::process::Stdio;
@@ -10,7 +10,7 @@ use serde_json::Value;
 use tokio::io::AsyncWriteExt;
 use tonic::Code;
 
-/// web with one field changed, and a new one.
+/// Definitions of `web` with one field changed, and of a new service.
 const SERVICES: &str = "\
 [services.web]
 command = [\"/bin/web\"]
