@@ -270,10 +270,10 @@ impl Client {
     /// Forms a new cluster after a disaster, from the data of the node at this client's single endpoint. With
     /// `dry_run`, only reports the effects and losses. The schema says when this is appropriate.
     ///
-    /// Never goes to another agent: a client of several endpoints gets [`Error::SeveralEndpoints`] and has to choose with
-    /// [`at`](Self::at). Blocks until the new cluster has quorum, for 10 s at most. Not repeated once it was sent:
-    /// look at the uid that [`quorum`](Self::quorum) tells. Reasons: `BAD_REQUEST` when `cluster_uid` is not the present
-    /// cluster's, `CLUSTER_STATE`.
+    /// Never fails over to another agent: a client of several endpoints gets [`Error::SeveralEndpoints`], and must
+    /// choose one with [`at`](Self::at). Blocks until the new cluster has quorum, for 10 s at most. Not repeated once
+    /// it was sent: check the uid that [`quorum`](Self::quorum) returns. Reasons: `BAD_REQUEST` when `cluster_uid` is
+    /// not the present cluster's, `CLUSTER_STATE`.
     pub async fn force_new_cluster(
         &self,
         cluster_uid: &str,

@@ -1,4 +1,4 @@
-//! The endpoints of a client and the connection to each.
+//! Connection pool: the endpoints of a client and the connection to each.
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -27,20 +27,20 @@ pub(crate) struct Pool {
     /// The endpoint that answered last.
     preferred: Arc<AtomicUsize>,
     options: Arc<ClientOptions>,
-    /// The level that all calls name.
+    /// The level that all calls address.
     at: Option<AsciiMetadataValue>,
-    /// The access key that all calls show.
+    /// The access key that all calls send.
     key: Arc<Key>,
 }
 
-/// One endpoint and its connection, made when it is first used and replaced when it is found stuck.
+/// One endpoint and its connection. The connection is created on first use, and replaced when it is stuck.
 struct Slot {
     name: String,
     endpoint: Endpoint,
     /// None for a Unix socket, which tonic connects to by itself.
     connector: Option<Connector>,
     faults: Faults,
-    /// Whether its last data was stale.
+    /// Whether the endpoint's last data was stale.
     is_stale: AtomicBool,
     connection: Mutex<Connection>,
 }
@@ -49,7 +49,7 @@ struct Slot {
 struct Connection {
     generation: u64,
     open: Option<(Channel, Arc<Streams>)>,
-    /// The key of its calls, and the first generation that had it.
+    /// The key that the connection's calls use, and the first generation that used this key.
     key: (Option<AsciiMetadataValue>, u64),
 }
 
@@ -80,7 +80,7 @@ impl Pool {
         &self.slots[index].name
     }
 
-    /// A pool of this one endpoint alone, over the same connection.
+    /// Returns a pool of this endpoint alone, over the same connection.
     pub(crate) fn only(&self, index: usize) -> Self {
         let slots = Arc::from([Arc::clone(&self.slots[index])]);
         Self {
@@ -92,7 +92,7 @@ impl Pool {
         }
     }
 
-    /// The order to try endpoints in: first the one that answered last.
+    /// Returns the order in which to try endpoints, starting with the endpoint that answered last.
     pub(crate) fn rotation(&self) -> Rotation {
         Rotation::new(self.len(), self.preferred.load(Ordering::Relaxed))
     }
@@ -101,7 +101,7 @@ impl Pool {
         self.preferred.store(index, Ordering::Relaxed);
     }
 
-    /// What one attempt at this endpoint needs. It connects when the first request is sent.
+    /// Prepares an attempt at this endpoint. The connection opens when the first request is sent.
     pub(crate) fn attempt(&self, index: usize, limit: Option<Duration>) -> Attempt {
         let (generation, (channel, streams), key) = self.slots[index].connect(&self.key, REREAD);
         Attempt {
@@ -117,7 +117,7 @@ impl Pool {
         }
     }
 
-    /// Takes note of whether data from this endpoint is stale, and says so when it begins to be.
+    /// Records whether this endpoint's data is stale, and reports when it becomes stale.
     pub(crate) fn note_staleness(&self, index: usize, is_stale: bool) {
         let Slot { name, is_stale: known, .. } = &*self.slots[index];
         if known.load(Ordering::Relaxed) != is_stale && !known.swap(is_stale, Ordering::Relaxed) && is_stale {
@@ -126,7 +126,7 @@ impl Pool {
         }
     }
 
-    /// Has the next attempt make a new connection, unless somebody else saw to that since `generation`.
+    /// Makes the next attempt open a new connection, unless the connection was already replaced since `generation`.
     pub(crate) fn renew(&self, index: usize, generation: u64) {
         let mut connection = self.slots[index].lock();
         if connection.generation == generation {
@@ -134,8 +134,8 @@ impl Pool {
         }
     }
 
-    /// What went wrong with an attempt at this endpoint. That an end was not trusted is known to the connection alone
-    /// when it showed only after the handshake. The refusal of a key that was replaced since `generation` is not final.
+    /// Returns the cause of a failed attempt at this endpoint. Only the connection knows of a TLS fault that appeared
+    /// after the handshake. The refusal of a key that was replaced since `generation` is not final.
     pub(crate) fn cause(&self, index: usize, generation: u64, status: &Status) -> Cause {
         let cause = Cause::of(status, self.name(index));
         if cause.reason() == Some(&Reason::BadKey) {
@@ -160,7 +160,7 @@ impl Slot {
         let bad = || OptionsError::Endpoint { value: address.to_string(), why: "it makes no valid URI" };
         let tls = tls.filter(|_| address.is_secure(true)).cloned();
         let origin = address.origin(tls.is_some()).parse().map_err(|_| bad())?;
-        // The connector sees to TLS: for the library below it the way is plain.
+        // The connector handles TLS, so tonic sees a plain-text connection.
         let endpoint = Endpoint::from_shared(address.target())
             .and_then(|endpoint| endpoint.user_agent(USER_AGENT))
             .map_err(|_| bad())?
@@ -176,7 +176,7 @@ impl Slot {
         Ok(Self { name: address.to_string(), endpoint, connector, faults, is_stale, connection })
     }
 
-    /// Returns the connection with its generation, and a key of at most this age. Another key gets another connection.
+    /// Returns the connection with its generation, and a key of at most this age. A changed key gets a new connection.
     fn connect(&self, key: &Key, age: Duration) -> (u64, (Channel, Arc<Streams>), Option<AsciiMetadataValue>) {
         let mut connection = self.lock();
         let key = key.get(age);
@@ -196,7 +196,7 @@ impl Slot {
         (connection.generation, connection.open.insert((channel, Arc::default())).clone(), key)
     }
 
-    /// Nothing under the lock can leave it half changed, so a panic elsewhere does no harm.
+    /// Ignores poisoning: no code under the lock can leave the connection half changed.
     fn lock(&self) -> MutexGuard<'_, Connection> {
         self.connection.lock().unwrap_or_else(PoisonError::into_inner)
     }

@@ -1,4 +1,4 @@
-//! Why an agent refused a call, as a type.
+//! Typed reasons for which an agent refuses a call.
 
 use std::fmt;
 
@@ -6,7 +6,7 @@ use quorate_proto::ERROR_DOMAIN;
 use quorate_proto::v1::ErrorReason;
 use tonic_types::StatusExt;
 
-/// What [`ErrorReason`] puts before each of its names.
+/// Prefix of each name in [`ErrorReason`].
 const PREFIX: &str = "ERROR_REASON_";
 
 /// The documented reason of an error, from the `google.rpc.ErrorInfo` that every error of an agent carries.
@@ -33,52 +33,55 @@ pub enum Reason {
     EvictionState,
     /// The view changed before the call was done. Retry after reading the new view.
     ViewChanged,
-    /// A fault of the agent itself; its log has more.
+    /// A fault of the agent itself; its log has details.
     Internal,
     /// No leader of the cluster database could be reached. Nothing was changed. Retry when there is quorum.
     QuorumLost,
-    /// The change may have been made or not. A new call is a new request, so read first unless the change can be made twice.
+    /// The change may or may not have been made. A new call is a new request, so read first unless the change is
+    /// idempotent.
     OutcomeUnknown,
-    /// The state of the cluster does not allow it: it has a majority, is in transition, was never formed, or the node does
-    /// not vote. Nothing was changed.
+    /// The state of the cluster does not allow the call: the cluster has a majority, is in transition or was never
+    /// formed, or the node does not vote. Nothing was changed.
     ClusterState,
-    /// It cannot be restored: it is no backup, is damaged, of a later version or of another cluster. Nothing was changed.
+    /// The file cannot be restored: it is not a backup, is damaged, or is of a later version or another cluster.
+    /// Nothing was changed.
     BadBackup,
-    /// Somebody else did the same at the same time. Nothing was changed. Retry.
+    /// Another caller made a conflicting change at the same time. Nothing was changed. Retry.
     Conflict,
-    /// Nobody leads sessions, names and barriers for now. Nothing was changed. Retry, or ask another node.
+    /// Sessions, names and barriers have no leader at present. Nothing was changed. Retry, or ask another node.
     NotServed,
     /// The call needs a session.
     SessionRequired,
-    /// There never was such a session in this cluster.
+    /// The session never existed in this cluster.
     SessionUnknown,
-    /// The session is over: it was closed, or it expired. Open another one.
+    /// The session was closed, or it expired. Open a new session.
     SessionEnded,
-    /// The session was lost when a majority of the voters lost their memory. Open another one.
+    /// The session was lost when a majority of the voters lost their memory. Open a new session.
     SessionLost,
-    /// The text that should prove that the session is the caller's own is not that of the session.
+    /// The token that proves ownership of the session is wrong.
     SessionTokenWrong,
-    /// Somebody else holds the name. Nothing was changed.
+    /// Another session holds the name. Nothing was changed.
     NameHeld,
     /// A condition on a value does not hold; the metadata says which value was changed, and when.
     ValueChanged,
-    /// The name is kept free for a while after its holder expired. Retry later, or queue.
+    /// The name is reserved for a while after its holder expired. Retry later, or queue.
     NameDelayed,
     /// The session does not hold the name, or not by that token. Nothing was changed.
     NameNotHeld,
     /// The binding was last changed at another revision than expected. Nothing was changed. Read it and retry.
     NameChanged,
-    /// The name is used as something else, or in another mode. Nothing was changed.
+    /// The name has another use (binding, lock or election), or another mode. Nothing was changed.
     NameMismatch,
-    /// The barrier is something else for those who wait there. Nothing was changed.
+    /// The barrier exists with different settings, or waits for a group that the session is not in. Nothing was
+    /// changed.
     BarrierMismatch,
-    /// Nobody is at the barrier, or the session is not.
+    /// The barrier has no participants, or the session is not one of them.
     BarrierNotThere,
     /// The generation of the barrier ended without passing.
     BarrierBroken,
     /// The request id was used for another request of the session. Nothing was changed.
     RequestIdUsed,
-    /// Services cannot be defined so; the message says all that is wrong. Nothing was changed. Do not retry.
+    /// The service definitions are invalid; the message lists all errors. Nothing was changed. Do not retry.
     ServiceInvalid,
     /// There is no service or instance of that name. Nothing was changed.
     ServiceNotFound,
@@ -92,7 +95,7 @@ pub enum Reason {
     BadKey,
     /// The agent is cut off or has not joined, and the call requires quorum. Nothing was changed. Ask another agent.
     Stale,
-    /// The history of durable values no longer has this revision. Read the current one instead.
+    /// The history of durable values no longer has this revision. Read the current revision instead.
     RevisionCompacted,
     /// The lease has ended, never existed, or belongs to another account. Nothing was changed.
     LeaseNotFound,
@@ -103,7 +106,7 @@ pub enum Reason {
 }
 
 impl Reason {
-    /// The reason as it goes over the wire, as in `NO_VIEW`.
+    /// Returns the wire form of the reason, such as `NO_VIEW`.
     pub fn as_str(&self) -> &str {
         let known = match self {
             Self::BadRequest => ErrorReason::BadRequest,
@@ -152,7 +155,7 @@ impl Reason {
         known.as_str_name().trim_start_matches(PREFIX)
     }
 
-    /// Reads a reason as it goes over the wire.
+    /// Parses the wire form of a reason.
     pub(crate) fn parse(text: &str) -> Self {
         match ErrorReason::from_str_name(&format!("{PREFIX}{text}")) {
             Some(ErrorReason::BadRequest) => Self::BadRequest,
@@ -200,7 +203,8 @@ impl Reason {
         }
     }
 
-    /// The reason in a status; `None` when it carries no `ErrorInfo` of this API, so it came from something in between.
+    /// Returns the reason in a status. `None` if the status has no `ErrorInfo` of this API, and so came from an
+    /// intermediary.
     pub(crate) fn of(status: &tonic::Status) -> Option<Self> {
         let info = status.get_details_error_info()?;
         (info.domain == ERROR_DOMAIN).then(|| Self::parse(&info.reason))

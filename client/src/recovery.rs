@@ -1,4 +1,4 @@
-//! Services, and their recovery after a change of the cluster.
+//! Client methods for services, and for their recovery after a change of the cluster.
 
 use quorate_proto::v1::{self, control_service_request::Action};
 
@@ -22,7 +22,7 @@ impl Client {
         let outcome = self.ask_within(self.limits(request.dry_run), request.clone(), apply).await;
         match outcome.result {
             Err(error) if outcome.retry_refused == Some(Reason::Conflict) => {
-                // Another revision than expected: is that our own doing?
+                // After a revision conflict, a dry run shows whether this call's own earlier attempt made the change.
                 let look = v1::ApplyServicesRequest { dry_run: true, expected_revision: 0, ..request };
                 self.ask(look, apply).await.ok().filter(|seen| seen.changes.is_empty()).ok_or(error)
             }
@@ -30,7 +30,7 @@ impl Client {
         }
     }
 
-    /// The definitions of all services, the operators' decisions about them, and the drained nodes.
+    /// Returns the definitions of all services, the operators' decisions about them, and the drained nodes.
     ///
     /// Does not block. Repeated when needed. Reasons: `QUORUM_LOST`.
     pub async fn services(&self) -> Result<v1::ListServicesResponse, Error> {
@@ -43,15 +43,15 @@ impl Client {
 
     /// Starts a service that was stopped.
     ///
-    /// Blocks until that is durable, not until it runs. Repeated when needed. Reasons: `BAD_REQUEST`, `SERVICE_NOT_FOUND`,
-    /// `CLUSTER_STATE` when it is disabled, `QUORUM_LOST`, `OUTCOME_UNKNOWN`.
+    /// Blocks until the decision is durable, not until the service runs. Repeated when needed. Reasons: `BAD_REQUEST`,
+    /// `SERVICE_NOT_FOUND`, `CLUSTER_STATE` when the service is disabled, `QUORUM_LOST`, `OUTCOME_UNKNOWN`.
     pub async fn start_service(&self, name: &str) -> Result<v1::ControlServiceResponse, Error> {
         self.decide(Action::Start(name.to_owned())).await
     }
 
     /// Stops a service until it is [started](Self::start_service).
     ///
-    /// Blocks until that is durable, not until it has ended. Repeated when needed. Reasons: as
+    /// Blocks until the decision is durable, not until the service has ended. Repeated when needed. Reasons: as
     /// [`start_service`](Self::start_service).
     pub async fn stop_service(&self, name: &str) -> Result<v1::ControlServiceResponse, Error> {
         self.decide(Action::Stop(name.to_owned())).await
@@ -81,8 +81,8 @@ impl Client {
 
     /// Returns a service to its previous definition. `expected_revision` comes from [`services`](Self::services).
     ///
-    /// Blocks until that is durable. Not repeated once it was sent. Reasons: `SERVICE_NOT_FOUND`, `CLUSTER_STATE` without a previous
-    /// definition, and those of [`apply_services`](Self::apply_services).
+    /// Blocks until the change is durable. Not repeated once it was sent. Reasons: `SERVICE_NOT_FOUND`, `CLUSTER_STATE`
+    /// without a previous definition, and those of [`apply_services`](Self::apply_services).
     pub async fn roll_back_service(
         &self,
         name: &str,
@@ -105,8 +105,8 @@ impl Client {
 
     /// Stops all services in order, and then all agents.
     ///
-    /// Blocks until that is decided, not until it is done. Repeated when needed. Reasons: `CLUSTER_STATE` during maintenance,
-    /// `QUORUM_LOST`, `OUTCOME_UNKNOWN`.
+    /// Blocks until the shutdown is decided, not until it is done. Repeated when needed. Reasons: `CLUSTER_STATE`
+    /// during maintenance, `QUORUM_LOST`, `OUTCOME_UNKNOWN`.
     pub async fn shut_down_cluster(&self) -> Result<v1::ControlServiceResponse, Error> {
         self.decide(Action::ShutDown(v1::ShutDownCluster {})).await
     }
@@ -120,10 +120,10 @@ impl Client {
         .await
     }
 
-    /// Moves an instance (counted from 0) of a service to another node. It does not return by itself.
+    /// Moves an instance (counted from 0) of a service to another node. The instance does not move back by itself.
     ///
     /// Blocks until the move is decided, not until the instance runs there. Repeated when needed. Reasons: `BAD_REQUEST`,
-    /// `SERVICE_NOT_FOUND`, `NODE_NOT_FOUND`, `CANNOT_MOVE` with why in the message, `QUORUM_LOST`.
+    /// `SERVICE_NOT_FOUND`, `NODE_NOT_FOUND`, `CANNOT_MOVE` with the cause in the message, `QUORUM_LOST`.
     pub async fn move_service(
         &self,
         name: &str,
@@ -136,8 +136,8 @@ impl Client {
 
     /// Keeps a service from running until it is [enabled](Self::enable_service).
     ///
-    /// `reason` is a text for users: at most 256 bytes. Blocks until that is durable. Repeated when needed. Reasons: as
-    /// [`start_service`](Self::start_service).
+    /// `reason` is a text for users: at most 256 bytes. Blocks until the decision is durable. Repeated when needed.
+    /// Reasons: as [`start_service`](Self::start_service).
     pub async fn disable_service(&self, name: &str, reason: &str) -> Result<v1::ControlServiceResponse, Error> {
         let (service, reason) = (name.to_owned(), reason.to_owned());
         self.decide(Action::Disable(v1::DisableService { service, reason })).await
@@ -145,15 +145,15 @@ impl Client {
 
     /// Lets a service run again.
     ///
-    /// Blocks until that is durable. Repeated when needed. Reasons: as [`start_service`](Self::start_service).
+    /// Blocks until the decision is durable. Repeated when needed. Reasons: as [`start_service`](Self::start_service).
     pub async fn enable_service(&self, name: &str) -> Result<v1::ControlServiceResponse, Error> {
         self.decide(Action::Enable(name.to_owned())).await
     }
 
     /// Drains a node: its services move to other nodes, in the order of their dependencies, and none runs there.
     ///
-    /// `reason` is a text for users: at most 256 bytes. Blocks until that is durable, not until the node is empty. Repeated when
-    /// needed. Reasons: `BAD_REQUEST`, `NODE_NOT_FOUND`, `QUORUM_LOST`, `OUTCOME_UNKNOWN`.
+    /// `reason` is a text for users: at most 256 bytes. Blocks until the decision is durable, not until the node is
+    /// empty. Repeated when needed. Reasons: `BAD_REQUEST`, `NODE_NOT_FOUND`, `QUORUM_LOST`, `OUTCOME_UNKNOWN`.
     pub async fn drain_node(&self, node_name: &str, reason: &str) -> Result<v1::ControlServiceResponse, Error> {
         let (node_name, reason) = (node_name.to_owned(), reason.to_owned());
         self.decide(Action::Drain(v1::DrainNode { node_name, reason })).await
@@ -161,7 +161,7 @@ impl Client {
 
     /// Lets services run on a node again.
     ///
-    /// Blocks until that is durable. Repeated when needed. Reasons: as [`drain_node`](Self::drain_node).
+    /// Blocks until the decision is durable. Repeated when needed. Reasons: as [`drain_node`](Self::drain_node).
     pub async fn undrain_node(&self, node_name: &str) -> Result<v1::ControlServiceResponse, Error> {
         self.decide(Action::Undrain(node_name.to_owned())).await
     }
@@ -169,15 +169,15 @@ impl Client {
     /// Begins maintenance of a node, of a service, or of the whole cluster when neither is named. Services are then not started, stopped
     /// or checked, and continue to run even while their agent is stopped.
     ///
-    /// Blocks until that is durable. Repeated when needed. Reasons: `BAD_REQUEST`, `NODE_NOT_FOUND`, `SERVICE_NOT_FOUND`, `QUORUM_LOST`,
-    /// `OUTCOME_UNKNOWN`.
+    /// Blocks until the decision is durable. Repeated when needed. Reasons: `BAD_REQUEST`, `NODE_NOT_FOUND`,
+    /// `SERVICE_NOT_FOUND`, `QUORUM_LOST`, `OUTCOME_UNKNOWN`.
     pub async fn maintain(&self, what: v1::Maintenance) -> Result<v1::ControlServiceResponse, Error> {
         self.decide(Action::Maintain(what)).await
     }
 
     /// Ends maintenance. Services that may still run on an absent node start on no other node until that node is back.
     ///
-    /// Blocks until that is durable. Repeated when needed. Reasons: as [`maintain`](Self::maintain).
+    /// Blocks until the decision is durable. Repeated when needed. Reasons: as [`maintain`](Self::maintain).
     pub async fn end_maintenance(&self, what: v1::Maintenance) -> Result<v1::ControlServiceResponse, Error> {
         self.decide(Action::EndMaintenance(what)).await
     }
@@ -185,20 +185,22 @@ impl Client {
     /// Confirms that the services that ran in maintenance on an absent node have stopped. They then start on other nodes, and run twice
     /// if that is wrong.
     ///
-    /// Blocks until that is durable. Repeated when needed. Reasons: `BAD_REQUEST`, `CLUSTER_STATE` (the node is a member), `QUORUM_LOST`,
-    /// `OUTCOME_UNKNOWN`.
+    /// Blocks until the confirmation is durable. Repeated when needed. Reasons: `BAD_REQUEST`, `CLUSTER_STATE` (the
+    /// node is a member), `QUORUM_LOST`, `OUTCOME_UNKNOWN`.
     pub async fn confirm_stopped(&self, node_name: &str) -> Result<v1::ControlServiceResponse, Error> {
         self.decide(Action::ConfirmStopped(node_name.to_owned())).await
     }
 
-    /// The status of recovery: its stage, all instances and their nodes, what the stage waits for, and what cannot run and why.
+    /// Returns the status of recovery: its stage, all instances and their nodes, what the stage waits for, and what
+    /// cannot run and why.
     ///
     /// Blocks for some seconds at most, and only while no node leads recovery. Repeated when needed. Reasons: `QUORUM_LOST`.
     pub async fn recovery(&self) -> Result<v1::GetRecoveryResponse, Error> {
         self.ask(v1::GetRecoveryRequest {}, |a, r| async move { a.recovery().get_recovery(r).await }).await
     }
 
-    /// The instances that would move to another node, or could not run, if nodes failed or were drained. Changes nothing.
+    /// Returns the instances that would move to another node, or could not run, if nodes failed or were drained.
+    /// Changes nothing.
     ///
     /// Repeated when needed. Reasons: `BAD_REQUEST`, `NODE_NOT_FOUND`, `QUORUM_LOST`.
     pub async fn explain_recovery(
@@ -208,10 +210,10 @@ impl Client {
         self.ask(request, |a, r| async move { a.recovery().explain_recovery(r).await }).await
     }
 
-    /// What the instances of a service have printed, from all nodes on which they run or ran.
+    /// Returns the output of a service's instances, from all nodes on which they run or ran.
     ///
-    /// With `wait` it blocks for so long, until there is something. Needs no quorum. Repeated when needed. Reasons: `BAD_REQUEST`,
-    /// `SERVICE_NOT_FOUND`, `NODE_NOT_FOUND`.
+    /// With `wait`, blocks for up to that time until there is output. Needs no quorum. Repeated when needed. Reasons:
+    /// `BAD_REQUEST`, `SERVICE_NOT_FOUND`, `NODE_NOT_FOUND`.
     pub async fn service_output(
         &self,
         request: v1::ReadServiceOutputRequest,
@@ -222,7 +224,8 @@ impl Client {
         self.wait(request, |a, r| async move { a.recovery().read_service_output(r).await }).await
     }
 
-    /// The resource agents that are installed on the answering node, or the description of one if `agent` names it.
+    /// Returns the resource agents that are installed on the answering node, or the description of the resource agent
+    /// that `agent` names.
     ///
     /// Blocks for 10 s at most. Repeated when needed. Reasons: `BAD_REQUEST`.
     pub async fn service_agents(&self, agent: &str) -> Result<v1::ListServiceAgentsResponse, Error> {
@@ -239,7 +242,7 @@ impl Client {
         watch::recovery(self.pool.clone())
     }
 
-    /// Makes a decision that is the same however often it is made.
+    /// Sends an idempotent decision.
     async fn decide(&self, action: Action) -> Result<v1::ControlServiceResponse, Error> {
         let message = v1::ControlServiceRequest { action: Some(action) };
         self.ask(message, |a, r| async move { a.recovery().control_service(r).await }).await

@@ -1,6 +1,6 @@
-//! Ids of requests.
+//! Generates request ids, which make retries safe.
 
-/// An id for one request, so that agents carry it out once, however often it is sent.
+/// Returns a new request id. Agents execute a request once, however often it is sent under this id.
 pub(crate) fn request_id() -> String {
     uuid::Uuid::new_v4().simple().to_string()
 }

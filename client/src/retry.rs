@@ -1,4 +1,5 @@
-//! One call over several endpoints: which failure ends it, and which only ends the attempt.
+//! Retries and failover of one call over several endpoints. Decides which failures end the call, and which only end the
+//! attempt.
 
 use std::time::Duration;
 
@@ -24,21 +25,20 @@ pub enum Safety {
     /// The schema says that a retry is safe: the call is tried elsewhere after any lost connection, silence or
     /// `UNAVAILABLE`.
     Idempotent,
-    /// The call must reach an agent once at most: it is tried elsewhere only when there was no connection to send it
-    /// on.
+    /// The call must reach an agent at most once. It is tried elsewhere only if there was no connection to send it on.
     AtMostOnce,
 }
 
-/// The time a call has, in all and at one endpoint.
+/// The time limits of a call, in total and per endpoint.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Limits {
-    /// The deadline as it was given, for messages, and when it passes.
+    /// The total timeout, for messages, and the time at which it expires.
     pub(crate) deadline: Option<(Duration, Instant)>,
-    /// How long one endpoint may take.
+    /// Timeout at one endpoint.
     pub(crate) share: Option<Duration>,
-    /// How often each endpoint is tried.
+    /// Number of attempts at each endpoint.
     pub(crate) rounds: usize,
-    /// Whether an agent that lets the call wait has to answer other questions at once meanwhile.
+    /// Whether to probe the agent while the call waits. The agent must answer probes at once.
     pub(crate) looks: bool,
     /// Whether the call changes nothing, whatever the name of its method says.
     pub(crate) is_read_only: bool,
@@ -47,7 +47,7 @@ pub(crate) struct Limits {
 }
 
 impl Limits {
-    /// As long as it takes: it is looked meanwhile whether the agent is still there.
+    /// No time limits. Probes check that the agent is still alive.
     pub(crate) const NONE: Self = Self {
         deadline: None,
         share: None,
@@ -65,18 +65,18 @@ impl Limits {
         self.deadline.map(|(_, end)| end.saturating_duration_since(Instant::now()))
     }
 
-    /// The deadline as it was given.
+    /// Returns the total timeout.
     fn total(&self) -> Duration {
         self.deadline.map_or(Duration::MAX, |(total, _)| total)
     }
 }
 
-/// How a call came out.
+/// The outcome of a call.
 pub(crate) struct Outcome<T> {
     pub(crate) result: Result<T, Error>,
     /// The endpoint asked last.
     pub(crate) index: usize,
-    /// The reason that an agent gave after an attempt that may have been carried out. `result` may have another one.
+    /// The reason that an agent gave after an attempt that may have taken effect. `result` may have a different reason.
     pub(crate) retry_refused: Option<Reason>,
 }
 
@@ -91,22 +91,22 @@ struct Call<'a> {
     requirement: Requirement,
 }
 
-/// Why an attempt has no response.
+/// The reason why an attempt has no response.
 enum Failure {
     Failed(Cause),
-    /// It waited at a stale agent, and this endpoint is current.
+    /// The attempt waited at a stale agent, and this endpoint is current.
     Found(usize),
 }
 
 /// The metadata of a response from stale data.
 const STALE: &str = "quorate-stale";
-/// How often it is looked whether an agent is still there that lets a call wait, and what the answer may take.
+/// Interval and timeout of the probes that check an agent while a call waits.
 const LOOK: Duration = Duration::from_secs(1);
-/// The least time for another attempt at an endpoint that has refused one.
+/// Minimum remaining time for another attempt at an endpoint that has refused the call.
 const SHORTEST: Duration = Duration::from_millis(300);
 
 impl Pool {
-    /// Limits of a call that starts now.
+    /// Returns the limits of a call that starts now.
     pub(crate) fn limits(&self, total: Duration) -> Limits {
         let options = self.options();
         let share = Some(options.share(total, self.len()));
@@ -159,7 +159,8 @@ impl Pool {
                 Err(cause) => cause,
             };
             state.note_if_uncertain(index, &cause, started);
-            // A call that waits without a limit begins anew after each long attempt, as behind a proxy that cuts it.
+            // A call without a limit restarts its rounds after each long attempt, such as an attempt that a proxy has
+            // cut.
             if limits.is_endless() && began.elapsed() >= GOOD_AFTER {
                 rotation.reset();
                 state.requirement = requirement;
@@ -175,11 +176,11 @@ impl Pool {
 }
 
 impl Call<'_> {
-    /// Waits for the step's turn; false when the rounds are used up or the time is too short for it.
+    /// Waits for the pause before a step. Returns false if the rounds are used up or too little time is left.
     async fn wait_for(&self, step: &Step) -> bool {
         let spent = step.rounds_done >= self.limits.rounds;
-        // An endpoint that has said why it cannot answer is not asked again when it has no time for more: to have been silent
-        // would hide the reason.
+        // An endpoint that has refused is not asked again if too little time is left: a timeout would hide the reason
+        // of the refusal.
         let needed =
             if !step.is_move && self.tried.has_refused(self.pool.name(step.index)) { SHORTEST } else { Duration::ZERO };
         if spent || self.limits.left().is_some_and(|left| left <= step.pause + needed) {
@@ -217,7 +218,7 @@ impl Call<'_> {
             biased;
             answer = timeout(limit, call(attempt)) => match answer {
                 Ok(Ok(answer)) => {
-                    // These two are about the agent itself.
+                    // These two methods report on the agent itself.
                     if !matches!(observe::method::<T>(), "GetQuorum" | "GetAgent") {
                         self.pool.note_staleness(index, answer.metadata().contains_key(STALE));
                     }
@@ -240,8 +241,8 @@ impl Call<'_> {
         Err(Failure::Failed(Cause::Silent(silence)))
     }
 
-    /// Asks an agent again and again what it knows at once. Returns none when it does not answer, and a current endpoint when the
-    /// call has fallen back to this agent and it is still stale.
+    /// Probes an agent periodically with a call that does not block. Returns none if the agent does not answer. Returns
+    /// a current endpoint if the call has fallen back to this agent and the agent is still stale.
     async fn look(&self, index: usize, attempt: &Attempt) -> Option<usize> {
         loop {
             sleep(LOOK).await;
@@ -257,7 +258,7 @@ impl Call<'_> {
         }
     }
 
-    /// Takes note of a failed attempt; returns the error when it ends the call.
+    /// Records a failed attempt. Returns the error if it ends the call.
     fn end(&mut self, index: usize, cause: Cause) -> Option<Error> {
         let tried = self.pool.tried(index, cause);
         let is_last = self.limits.ends_when_uncertain && uncertainty::is_uncertain(&tried.cause);
@@ -306,7 +307,7 @@ fn is_from_proxy(refusal: &Refusal) -> bool {
     refusal.reason.is_none() && matches!(refusal.code, Unavailable | Cancelled | Internal | Unknown | DeadlineExceeded)
 }
 
-/// True when another agent, or the same one a little later, may well answer.
+/// Whether another agent, or the same agent a little later, may accept the call.
 pub(crate) fn may_pass(refusal: &Refusal) -> bool {
     refusal.code == Code::Unavailable || is_from_proxy(refusal)
 }

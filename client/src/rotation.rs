@@ -1,7 +1,7 @@
-//! Which endpoint comes next, and how long to pause before it.
+//! Endpoint rotation with backoff: selects the next endpoint, and the pause before it.
 //!
-//! Within a round over all endpoints there is no pause: another agent may well answer at once. Between rounds there is
-//! one that grows and has jitter, so that many clients do not come back to a restarted cluster in step.
+//! There is no pause within a round over all endpoints, because another agent may answer at once. The pause between
+//! rounds grows and has jitter, so that many clients do not return to a restarted cluster at the same time.
 
 use std::time::Duration;
 
@@ -19,15 +19,15 @@ pub(crate) struct Rotation {
     pauses: ExponentialBackoff,
 }
 
-/// What to do next.
+/// The next attempt to make.
 pub(crate) struct Step {
     /// The endpoint to try.
     pub(crate) index: usize,
-    /// How long to wait before it.
+    /// Pause before the attempt.
     pub(crate) pause: Duration,
-    /// How many rounds over all endpoints are complete.
+    /// Number of complete rounds over all endpoints.
     pub(crate) rounds_done: usize,
-    /// Whether it follows a refusal by a stale agent, outside the rounds.
+    /// Whether the step follows a refusal by a stale agent, outside the rounds.
     pub(crate) is_move: bool,
 }
 
@@ -39,7 +39,7 @@ impl Step {
 }
 
 impl Rotation {
-    /// An order that begins with endpoint `first` of `endpoints`.
+    /// Returns a rotation over `endpoints` that begins with endpoint `first`.
     pub(crate) fn new(endpoints: usize, first: usize) -> Self {
         Self { endpoints, next: first % endpoints, attempts: 0, pauses: pauses() }
     }

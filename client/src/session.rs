@@ -1,4 +1,4 @@
-//! Sessions: what a program holds in the cluster rests on one.
+//! Sessions: the leases that own a program's locks, names and other holdings in the cluster.
 
 mod keep;
 mod options;
@@ -26,7 +26,7 @@ use crate::clock::Moment;
 use crate::error::{Error, stream_ended};
 use crate::request::request_id;
 
-/// After a suspension of the machine, timers are late by as long; the clock is looked at this often at least.
+/// Maximum interval between checks of the clock. Timers fire late by the duration of a suspension of the machine.
 const LOOK: Duration = Duration::from_secs(1);
 
 /// A session that is kept alive at whichever agent answers. Cheap to clone.
@@ -50,12 +50,12 @@ pub struct Session {
     standing: watch::Receiver<Standing>,
     pub(crate) pending: Pending,
     pub(crate) turns: Turns,
-    /// Whether it stays in queues when a call that waits is given up.
+    /// Whether the session stays in queues when a waiting call is cancelled.
     keeps_places: bool,
     _keeper: Arc<Guard>,
 }
 
-/// Ends the task with the last clone.
+/// Ends the keepalive task when the last clone is dropped.
 #[derive(Debug)]
 struct Guard(AbortHandle);
 
@@ -65,7 +65,7 @@ impl Drop for Guard {
     }
 }
 
-/// Why a program must no longer act on what its session holds.
+/// The reason why a program must stop acting on what its session holds.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum Loss {
@@ -81,8 +81,8 @@ pub enum Loss {
 impl Client {
     /// Opens a session, and keeps it alive from then on.
     ///
-    /// Blocks until it is open. Repeated when needed: it is opened once. Reasons: `BAD_REQUEST`, `LIMIT_REACHED`,
-    /// `NOT_SERVED`.
+    /// Blocks until the session is open. Repeated when needed, and opens only one session. Reasons: `BAD_REQUEST`,
+    /// `LIMIT_REACHED`, `NOT_SERVED`.
     pub async fn open_session(&self, options: SessionOptions) -> Result<Session, Error> {
         options.check()?;
         let SessionOptions { ttl, label, group, process } = options;
@@ -101,8 +101,8 @@ impl Client {
     /// Resumes a session that was opened elsewhere, or by this program before a restart, by its [token](Session::token), and
     /// keeps it alive from then on. The session still holds its locks: the same call returns the same fencing token.
     ///
-    /// Blocks until it is kept alive. Repeated when needed. Reasons: `BAD_REQUEST`, `SESSION_UNKNOWN`, `SESSION_ENDED`,
-    /// `SESSION_LOST`, `SESSION_TOKEN_WRONG`, `NOT_SERVED`.
+    /// Blocks until a keepalive has succeeded. Repeated when needed. Reasons: `BAD_REQUEST`, `SESSION_UNKNOWN`,
+    /// `SESSION_ENDED`, `SESSION_LOST`, `SESSION_TOKEN_WRONG`, `NOT_SERVED`.
     pub async fn resume_session(&self, token: &str) -> Result<Session, Error> {
         let sent = Moment::now();
         let sign = v1::KeepAliveRequest { session: token.to_owned() };
@@ -127,7 +127,8 @@ impl Client {
         Session { client, token, id, ttl, standing, pending, turns, keeps_places: false, _keeper: keeper }
     }
 
-    /// The sessions that the answering agent knows, in the order in which they were opened; all pages as one answer.
+    /// Returns the sessions that the answering agent knows, in the order in which they were opened; all pages as one
+    /// response.
     ///
     /// Does not block. Repeated when needed. Reasons: `NOT_SERVED`.
     pub async fn sessions(&self) -> Result<v1::ListSessionsResponse, Error> {
@@ -138,7 +139,7 @@ impl Client {
         .await
     }
 
-    /// One session, as the answering agent knows it.
+    /// Returns one session, as the answering agent knows it.
     ///
     /// Does not block. Repeated when needed. Reasons: `BAD_REQUEST`, `SESSION_UNKNOWN`, `SESSION_ENDED`, `SESSION_LOST`,
     /// `NOT_SERVED`.
@@ -152,8 +153,8 @@ impl Client {
     /// Ends the session of another program, for operators. The program learns so from the answer to its next keepalive, and its locks
     /// stay reserved until then. With `release_now` they are free at once: use it only if the program has certainly ended.
     ///
-    /// Blocks until the session is over. Repeated when needed. Reasons: `BAD_REQUEST`, `SESSION_UNKNOWN`, `SESSION_LOST`,
-    /// `CLUSTER_STATE` (it is that of an agent), `NOT_SERVED`, `OUTCOME_UNKNOWN`.
+    /// Blocks until the session has ended. Repeated when needed. Reasons: `BAD_REQUEST`, `SESSION_UNKNOWN`,
+    /// `SESSION_LOST`, `CLUSTER_STATE` (the session belongs to an agent), `NOT_SERVED`, `OUTCOME_UNKNOWN`.
     pub async fn end_session(&self, session_id: &str, release_now: bool) -> Result<v1::EndSessionResponse, Error> {
         let message = v1::EndSessionRequest { session_id: session_id.to_owned(), release_now };
         self.ask(message, |a, r| async move { a.sessions().end_session(r).await }).await
@@ -172,14 +173,15 @@ impl Session {
         &self.token
     }
 
-    /// The same session, which stays in queues: when a waiting call is cancelled, its place at the lock, the election or the barrier is
-    /// kept, and the same call continues from there. Meanwhile the session may acquire what it waited for.
+    /// Returns a handle to the same session that stays in queues. A cancelled call keeps its place at the lock,
+    /// election or barrier, and the same call continues from there. Meanwhile the session may acquire what it waited
+    /// for.
     #[must_use]
     pub fn keeping_places(&self) -> Self {
         Self { keeps_places: true, ..self.clone() }
     }
 
-    /// How long the session lasts without a keepalive.
+    /// Returns the time for which the session lasts without a keepalive.
     pub fn ttl(&self) -> Duration {
         self.ttl
     }
@@ -189,7 +191,8 @@ impl Session {
         !self.left().is_zero()
     }
 
-    /// How long the session certainly still lasts if no further keepalive is answered; zero if that is not known.
+    /// Returns the guaranteed remaining time of the session if no further keepalive is answered; zero if that is
+    /// unknown.
     pub fn left(&self) -> Duration {
         match &*self.standing.borrow() {
             Standing::Until(end) => end.left(),

@@ -1,7 +1,8 @@
 //! Moves a call or a watch away from an agent that is cut off or has not joined.
 //!
-//! A client with several endpoints asks each agent to refuse while its data is stale. After such a refusal it looks for a current
-//! agent. If there is none, it falls back to the stale one, and looks again while that stays stale.
+//! A client with several endpoints asks each agent to refuse while its data is stale. After such a refusal, the client
+//! searches for a current agent. If there is none, the client falls back to the stale agent, and keeps searching while
+//! that agent stays stale.
 
 use std::time::Duration;
 
@@ -14,7 +15,7 @@ use crate::error::Cause;
 use crate::pool::Pool;
 use crate::reason::Reason;
 
-/// Longest search for a current agent, and least time between two searches.
+/// Maximum duration of a search for a current agent, and minimum time between two searches.
 pub(crate) const SEARCH: Duration = Duration::from_secs(1);
 
 /// Whether the attempts of one call, or of one outage of a watch, require quorum.
@@ -22,9 +23,9 @@ pub(crate) const SEARCH: Duration = Duration::from_secs(1);
 pub(crate) enum Requirement {
     /// The client has one endpoint, and takes stale data.
     Never,
-    /// The options forbid stale data. The number is that of the searches that are left.
+    /// The options forbid stale data. Holds the number of searches left.
     Always(usize),
-    /// The attempts require quorum for as long as there may be a current agent. The number is that of the searches that are left.
+    /// The attempts require quorum for as long as there may be a current agent. Holds the number of searches left.
     Preferred(usize),
     /// No current agent was found.
     Waived,
@@ -43,7 +44,8 @@ impl Requirement {
         matches!(self, Self::Always(_) | Self::Preferred(_))
     }
 
-    /// Takes a failure at an endpoint. Returns the endpoint to try at once; none if the failure is to be handled as any other.
+    /// Handles a failure at an endpoint. Returns the endpoint to try at once; none if the failure needs the usual
+    /// handling.
     pub(crate) async fn after(&mut self, pool: &Pool, index: usize, cause: &Cause, limit: Duration) -> Option<usize> {
         let (Self::Always(searches) | Self::Preferred(searches)) = self else { return None };
         if cause.reason() != Some(&Reason::Stale) {

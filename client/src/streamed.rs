@@ -1,6 +1,7 @@
-//! The most frequent calls go as messages on streams that stay open, which is faster than a new call each time.
+//! Sends the most frequent calls as messages on long-lived streams, which is faster than a new gRPC call each time.
 //!
-//! A stream carries one call at a time, so a call that waits holds up no other one, and dropping the stream cancels only its call.
+//! A stream carries one call at a time, so a waiting call blocks no other call, and dropping the stream cancels only
+//! its call.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -19,16 +20,17 @@ use tonic::{Code, Response, Status, Streaming};
 use crate::attempt::Attempt;
 use crate::error::stream_ended;
 
-/// Most unused streams that a connection keeps.
+/// Maximum number of idle streams per connection.
 const IDLE: usize = 64;
-/// Most bytes of a request on a stream. A larger one gains nothing, and both ends would keep a buffer of its size.
+/// Maximum size of a request on a stream, in bytes. A larger request gains nothing, and both ends would keep a buffer
+/// of its size.
 const LARGEST: usize = 16 * 1024;
 
 /// The streams of one connection that no call uses at the moment.
 #[derive(Debug, Default)]
 pub(crate) struct Streams {
     idle: Mutex<Vec<CallStream>>,
-    /// The agent, or a proxy before it, does not know `CallService`.
+    /// Whether the agent, or a proxy in front of it, does not know `CallService`.
     are_unknown: AtomicBool,
 }
 
@@ -39,7 +41,7 @@ struct CallStream {
 }
 
 impl Streams {
-    /// The stream that was used last, of those that have not ended since.
+    /// Takes the most recently used stream that is still open.
     fn take(&self) -> Option<CallStream> {
         std::iter::from_fn(|| self.lock().pop())
             .find_map(|mut stream| stream.responses.message().now_or_never().is_none().then_some(stream))

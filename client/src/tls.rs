@@ -1,4 +1,4 @@
-//! How a client speaks TLS.
+//! TLS options of a client.
 
 use std::path::PathBuf;
 
@@ -7,8 +7,8 @@ use rustls::pki_types::ServerName;
 
 use crate::error::OptionsError;
 
-/// Whom a client trusts, and how it shows who it is. All files are PEM; those that change are read again for the next
-/// connection, and while the new ones cannot be used the last good ones stay.
+/// The authorities that a client trusts, and its own certificate. All files are PEM. Changed files are reread for the
+/// next connection; while they are unusable, the last valid content stays in use.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TlsOptions {
     ca: PathBuf,
@@ -22,15 +22,15 @@ impl TlsOptions {
         Self { ca: ca.into(), pair: None, server_name: None }
     }
 
-    /// Shows this certificate to agents that ask for one. The file may also have what is between it and the authority;
-    /// the key must have no password.
+    /// Presents this certificate to agents that ask for one. The file may also contain intermediate certificates. The
+    /// key must have no password.
     #[must_use]
     pub fn certificate(mut self, certificate: impl Into<PathBuf>, key: impl Into<PathBuf>) -> Self {
         self.pair = Some(Pair { certificate: certificate.into(), key: key.into() });
         self
     }
 
-    /// Looks for this name in the agents' certificates. Default: the host of the endpoint.
+    /// Expects this name in the agents' certificates. Default: the host of the endpoint.
     #[must_use]
     pub fn server_name(mut self, name: impl Into<String>) -> Self {
         self.server_name = Some(name.into());

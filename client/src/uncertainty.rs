@@ -39,14 +39,14 @@ pub(crate) fn is_read_only(method: &str) -> bool {
 pub(crate) fn is_uncertain(cause: &Cause) -> bool {
     match cause {
         Cause::Connect(_) => false,
-        // The other faults end a handshake. This one can also end a connection that is in use.
+        // The other faults end a handshake. A protocol fault can also end a connection that is in use.
         Cause::Untrusted(fault) => matches!(fault, Fault::Protocol(_)),
         Cause::Refused(refusal) => leaves_outcome_open(refusal),
         Cause::Lost(_) | Cause::Silent(_) | Cause::Ended | Cause::OutcomeUnknown => true,
     }
 }
 
-/// Whether a refusal makes no promise about its own attempt.
+/// Whether a refusal leaves the outcome of its own attempt unknown.
 fn leaves_outcome_open(refusal: &Refusal) -> bool {
     match &refusal.reason {
         Some(reason) => matches!(reason, Reason::OutcomeUnknown | Reason::Internal | Reason::RequestForgotten),
@@ -54,7 +54,8 @@ fn leaves_outcome_open(refusal: &Refusal) -> bool {
     }
 }
 
-/// Whether a refusal also holds for earlier attempts, because the cluster looks for them before it gives this one.
+/// Whether a refusal also holds for earlier attempts, because the cluster checks for earlier attempts before it refuses
+/// this way.
 fn covers_earlier_attempts(refusal: &Refusal) -> bool {
     refusal.code == Code::InvalidArgument
         || refusal.reason.as_ref().is_some_and(|reason| {
@@ -94,7 +95,7 @@ pub(crate) fn mark(mut error: Error, first: Tried) -> Error {
     error
 }
 
-/// An agent speaks for one attempt only.
+/// Removes "nothing was changed" from a refusal, because an agent knows only the outcome of one attempt.
 fn remove_promise(refusal: &mut Refusal) {
     let rest = refusal.message.replace("nothing was changed", "").replace("Nothing was changed", "");
     rest.trim_end_matches([' ', ';', ':', ',', '.']).clone_into(&mut refusal.message);

@@ -1,4 +1,4 @@
-//! The programs of the members, and restarts for an upgrade.
+//! Client methods for upgrades: the program versions of the members, and agent restarts.
 
 use quorate_proto::v1;
 
@@ -6,7 +6,7 @@ use crate::client::Client;
 use crate::error::Error;
 
 impl Client {
-    /// The programs that the members run and have installed, or that of one member, and the features of the cluster.
+    /// Returns the running and installed programs of all members, or of one member, and the features of the cluster.
     ///
     /// Blocks for up to 4 s for a silent member. Repeated when needed. Reasons: `NO_VIEW`, `NODE_NOT_FOUND`.
     pub async fn programs(&self, node: Option<&str>) -> Result<v1::GetUpgradeResponse, Error> {
@@ -14,7 +14,7 @@ impl Client {
         self.ask(message, |a, r| async move { a.admin().get_upgrade(r).await }).await
     }
 
-    /// Has a member leave the cluster and start again with its installed program, if it still has this boot id.
+    /// Makes a member leave the cluster and start again with its installed program, if it still has this boot id.
     ///
     /// Returns when the restart begins. Repeated when needed. Reasons: `BAD_REQUEST`, `NO_VIEW`, `NODE_NOT_FOUND` (also
     /// while the member restarts), `CLUSTER_STATE` (also if quorum would end), `NOT_SERVED`, `OUTCOME_UNKNOWN`.
@@ -23,7 +23,7 @@ impl Client {
         self.restart_agent_with(v1::RestartAgentRequest { node_name, boot_id, end_quorum: false }).await
     }
 
-    /// Does what [`restart_agent`](Self::restart_agent) does. The request can accept the end of quorum.
+    /// Like [`restart_agent`](Self::restart_agent), but the request can accept the end of quorum.
     pub async fn restart_agent_with(
         &self,
         message: v1::RestartAgentRequest,

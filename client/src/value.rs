@@ -1,4 +1,4 @@
-//! Durable values.
+//! Client methods for durable values.
 
 mod change;
 mod lease;

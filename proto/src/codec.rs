@@ -1,8 +1,8 @@
-//! Messages between agents. They are read only when what they would become is in proportion to what they are.
+//! Codec for messages between agents. It rejects a message whose decoded form would take too much memory.
 //!
-//! Two bytes on the wire can be an empty entry of a list that takes hundreds of bytes in memory, so a limit of the bytes
-//! of a message is none of what it costs. [`PeerCodec`] counts the parts of a message before it is unpacked. The schema says which
-//! fields are messages: what clients have put into a field of bytes is one part, whatever it looks like.
+//! Two bytes on the wire can be an empty list entry that takes hundreds of bytes in memory, so a limit on a message's
+//! size does not limit its cost. [`PeerCodec`] counts the parts of a message before decoding it. The schema says which
+//! fields are messages: client data in a bytes field counts as one part, whatever it contains.
 
 use std::{collections::HashMap, marker::PhantomData, sync::LazyLock};
 
@@ -15,18 +15,18 @@ use tonic::{
 };
 use tonic_prost::{ProstCodec, ProstEncoder};
 
-/// Most parts of one message: texts, bytes and messages, at all depths. A view of 10,000 members with all their causes
-/// has fewer; unpacked, they take 128 MiB at most.
+/// Maximum number of parts in one message: strings, bytes and messages, at all depths. A view of 10,000 members with
+/// all their causes has fewer. Decoded, that many parts take at most 128 MiB.
 pub const MAX_PARTS: usize = 262_144;
-/// Deeper messages are not unpacked by prost either.
+/// Maximum nesting depth. prost does not decode deeper messages either.
 const MAX_DEPTH: usize = 100;
 
-/// Most bytes of one frame.
+/// Maximum size of one frame, in bytes.
 pub const MAX_BYTES: usize = 16 * 1024 * 1024;
 
-/// Bytes of a new buffer. It grows for a larger message.
+/// Initial size of a buffer, in bytes. The buffer grows for a larger message.
 const BUFFER: usize = 8 * 1024;
-/// Messages that are ready together are sent in pieces of about so many bytes. This is the default of tonic.
+/// Messages that are ready together are sent in chunks of about this many bytes. This is the default of tonic.
 const PIECE: usize = 32 * 1024;
 
 /// Codec of the stubs of `PeerService`: encodes `T`, and decodes `U` with [`decode`].
@@ -74,7 +74,7 @@ pub fn decode<M: Name + Default>(message: Bytes) -> Result<M, String> {
     M::decode(message).map_err(|why| why.to_string())
 }
 
-/// For each message of the schema its fields that are messages: their numbers, and which messages they are.
+/// For each message of the schema, its message-typed fields: their numbers and their types.
 struct Shapes {
     names: HashMap<String, usize>,
     fields: Vec<Vec<(u64, usize)>>,
@@ -109,7 +109,7 @@ fn gather<'a>(scope: &str, messages: &'a [DescriptorProto], all: &mut Vec<(Strin
 /// Whether an encoded message has more than [`MAX_PARTS`] parts.
 #[must_use]
 pub fn has_too_many_parts<M: Name>(message: &[u8]) -> bool {
-    // Each part has at least two bytes before it, so short messages need not be looked through.
+    // Each part takes at least two bytes, so short messages need no scan.
     if message.len() / 2 < MAX_PARTS {
         return false;
     }
@@ -119,7 +119,7 @@ pub fn has_too_many_parts<M: Name>(message: &[u8]) -> bool {
     left == 0
 }
 
-/// Takes the parts of `message` off what is left, as far as it can be read.
+/// Subtracts the parts of `message` from `left`, as far as the message can be parsed.
 fn count(mut message: &[u8], shape: Option<usize>, depth: usize, left: &mut usize) {
     let fields = shape.and_then(|shape| SHAPES.fields.get(shape));
     while let Some(part) = next(&mut message) {
@@ -137,7 +137,8 @@ fn count(mut message: &[u8], shape: Option<usize>, depth: usize, left: &mut usiz
     }
 }
 
-/// The next field: its number and its bytes when it has a length. None at the end, or where no field can be read.
+/// Parses the next field. Returns its number and bytes if it is length-delimited. None at the end, or if no field can
+/// be parsed.
 fn next<'a>(message: &mut &'a [u8]) -> Option<Option<(u64, &'a [u8])>> {
     let tag = varint(message)?;
     let length = match tag & 7 {
@@ -145,7 +146,7 @@ fn next<'a>(message: &mut &'a [u8]) -> Option<Option<(u64, &'a [u8])>> {
         1 => 8,
         2 => usize::try_from(varint(message)?).ok()?,
         5 => 4,
-        // Groups, which proto3 has not: prost skips them, and what is in them is not kept.
+        // Groups, which proto3 lacks: prost skips them and discards their content.
         3 | 4 => return Some(None),
         _ => return None,
     };
@@ -210,7 +211,7 @@ mod tests {
 
     #[test]
     fn bytes_of_clients_are_one_part_whatever_they_look_like() {
-        // Lines that are empty read as very many fields.
+        // These empty lines would parse as a very large number of fields.
         let request = pb::Request { number: 1, body: vec![b'\n'; 2 * MAX_PARTS + 2] };
         assert!(!has_too_many_parts::<pb::Request>(&request.encode_to_vec()));
     }

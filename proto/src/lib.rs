@@ -1,7 +1,8 @@
 //! The gRPC schema of Quorate and its Rust stubs.
 //!
-//! [`v1`] is the public API, [`peer::v1`] is what agents say to each other, [`store::v1`] what they keep. The stubs in `src/gen` are written by
-//! `cargo run -p quorate-codegen` and committed, so that building needs neither protoc nor a generator.
+//! [`v1`] is the public API, [`peer::v1`] is the protocol between agents, and [`store::v1`] is their stored state. The
+//! stubs in `src/gen` are written by `cargo run -p quorate-codegen` and committed, so that building needs neither
+//! protoc nor a generator.
 
 pub mod codec;
 mod public_codec;
@@ -18,7 +19,7 @@ pub mod v1 {
     include!("gen/quorate.v1.rs");
 }
 
-/// What agents say to each other.
+/// The protocol between agents.
 pub mod peer {
     /// Package `quorate.peer.v1`.
     #[allow(missing_docs, clippy::all, clippy::pedantic, unused_qualifications, rustdoc::all)]
@@ -27,7 +28,7 @@ pub mod peer {
     }
 }
 
-/// What the cluster database looks like in files.
+/// The file format of the cluster database.
 pub mod store {
     /// Package `quorate.store.v1`.
     #[allow(missing_docs, clippy::all, clippy::pedantic, unused_qualifications, rustdoc::all)]

@@ -1,4 +1,4 @@
-//! The codec of the public stubs: that of tonic with smaller buffers.
+//! The codec of the public stubs: tonic's codec with smaller buffers.
 //!
 //! tonic gives each direction of each call 8 KiB. Most messages have less than 300 bytes, and an agent has thousands of streams open.
 //! A buffer grows for a larger message.
@@ -9,9 +9,9 @@ use prost::Message;
 use tonic::codec::{BufferSettings, Codec};
 use tonic_prost::{ProstCodec, ProstDecoder, ProstEncoder};
 
-/// Bytes of a new buffer.
+/// Initial size of a buffer, in bytes.
 const BUFFER: usize = 512;
-/// Messages that are ready together are sent in pieces of about so many bytes. This is the default of tonic.
+/// Messages that are ready together are sent in chunks of about this many bytes. This is the default of tonic.
 const PIECE: usize = 32 * 1024;
 
 /// Encodes `T` and decodes `U`.

@@ -1,4 +1,4 @@
-//! Keeping a session alive, at whichever agent answers.
+//! The background task that sends a session's keepalives to any agent that answers.
 
 use std::convert::Infallible;
 use std::time::Duration;
@@ -18,13 +18,13 @@ use crate::rotation::{Rotation, Step};
 /// The state of a session.
 #[derive(Debug, Clone)]
 pub(super) enum Standing {
-    /// It surely lives until then.
+    /// The session is guaranteed to live until this moment.
     Until(Moment),
-    /// The cluster has said that it is over.
+    /// The cluster has reported that the session has ended.
     Ended(Error),
 }
 
-/// What keeps a session alive.
+/// The keepalive task of a session.
 pub(super) struct Keeper {
     pub(super) pool: Pool,
     pub(super) session: String,
@@ -32,7 +32,7 @@ pub(super) struct Keeper {
     pub(super) standing: watch::Sender<Standing>,
 }
 
-/// A stream of signs of life at one agent.
+/// A keepalive stream to one agent.
 struct Pulse {
     index: usize,
     /// The generation of its connection.
@@ -42,7 +42,7 @@ struct Pulse {
 }
 
 impl Keeper {
-    /// Gives signs of life until the cluster says that the session is over.
+    /// Sends keepalives until the cluster reports that the session has ended.
     pub(super) async fn keep(self) {
         let Err(refusal) = self.keep_until_refused().await;
         tracing::warn!(why = %refusal, "a session is over");
@@ -57,7 +57,7 @@ impl Keeper {
             rotation = Rotation::new(self.pool.len(), pulse.index + 1);
             open = tokio::select! {
                 () = sleep(self.pace()) => Some(pulse),
-                // Nothing was asked: the agent says that the session is over, or that it is stopping.
+                // An unsolicited message: the session has ended, or the agent is stopping.
                 unasked = pulse.answers.message() => {
                     let cause = unasked.map_or_else(|status| self.pool.cause(pulse.index, pulse.generation, &status), |_| Cause::Ended);
                     self.check(pulse.index, cause)?;
@@ -67,13 +67,13 @@ impl Keeper {
         }
     }
 
-    /// Time from one sign of life to the next, and what an answer may take: two may fail before the session is in doubt.
+    /// Returns the interval and timeout of keepalives. Two keepalives may fail before the session is in doubt.
     fn pace(&self) -> Duration {
         self.ttl / 3
     }
 
-    /// Renews the session once, first through the open stream. While an answer is late, the next agent is asked as well: the
-    /// first one may hang or be cut off, or only be slow.
+    /// Renews the session once, first through the open stream. If the response is late, the next agent is asked as
+    /// well: the first agent may hang, be cut off, or only be slow.
     async fn renew(&self, mut rotation: Rotation, open: Option<Pulse>) -> Result<Pulse, Refusal> {
         let first = open.as_ref().map_or_else(|| rotation.step(), |pulse| Step::at_once(pulse.index));
         let mut attempts = FuturesUnordered::from_iter([self.renew_at(first, open)]);
@@ -105,7 +105,7 @@ impl Keeper {
         }
     }
 
-    /// Takes a failure at one agent. Returns it as an error if every other agent would say the same.
+    /// Handles a failure at one agent. Returns it as an error if every other agent would refuse too.
     fn check(&self, index: usize, cause: Cause) -> Result<(), Refusal> {
         match cause {
             Cause::Refused(refusal) if refusal.is_final() => Err(refusal),
@@ -116,7 +116,7 @@ impl Keeper {
         }
     }
 
-    /// One sign of life, answered.
+    /// Sends one keepalive, and waits for its response.
     async fn beat(&self, index: usize, open: Option<Pulse>) -> Result<Pulse, Status> {
         let sign = KeepAliveRequest { session: self.session.clone() };
         let mut pulse = match open {

@@ -1,11 +1,11 @@
-//! What a session is to be.
+//! Options for opening a session.
 
 use std::time::Duration;
 
 use crate::error::OptionsError;
 use crate::options::check_duration;
 
-/// What a session is to be.
+/// Options of a session.
 #[derive(Debug, Clone)]
 pub struct SessionOptions {
     pub(super) ttl: Duration,
@@ -21,15 +21,15 @@ impl Default for SessionOptions {
 }
 
 impl SessionOptions {
-    /// A session of 10 s without a label, which belongs to no group.
+    /// Returns options for a session with a TTL of 10 s, no label and no group.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// How long it lives without a sign of life: 1 s to 1 h, default 10 s.
+    /// Sets the time for which the session lives without a keepalive: 1 s to 1 h, default 10 s.
     ///
-    /// That is also how long others wait for what it holds when this program dies, and the longest pause that this program
-    /// survives.
+    /// The TTL is also how long other sessions wait for this session's holdings if the program dies, and the longest
+    /// pause of the program that the session survives.
     #[must_use]
     pub fn ttl(mut self, ttl: Duration) -> Self {
         self.ttl = ttl;
@@ -43,17 +43,18 @@ impl SessionOptions {
         self
     }
 
-    /// The group it belongs to, for barriers that wait for a group: at most 128 bytes.
+    /// Sets the session's group, for barriers that wait for a group: at most 128 bytes.
     #[must_use]
     pub fn group(mut self, group: impl Into<String>) -> Self {
         self.group = group.into();
         self
     }
 
-    /// Has the agent close it as soon as this process dies, as [`std::process::id`] tells one's own. Default: none.
+    /// Makes the agent close the session as soon as this process dies. [`std::process::id`] returns the program's own
+    /// id. Default: none.
     ///
-    /// Only by an agent of the same machine, which is reached by its loopback and sees the same processes; while that agent
-    /// lives.
+    /// Works only with an agent on the same machine that is reached over loopback and sees the same processes, and only
+    /// while that agent runs.
     #[must_use]
     pub fn tied_to_process(mut self, process: u32) -> Self {
         self.process = process;

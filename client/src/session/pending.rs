@@ -1,4 +1,4 @@
-//! Requests that wait for others and had no answer yet: who makes the same one again takes it up, under its id.
+//! Unanswered barrier requests. A repeated call resumes such a request under the same request id.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -8,7 +8,7 @@ use quorate_proto::v1::EnterBarrierRequest;
 use crate::error::Error;
 use crate::request::request_id;
 
-/// The ids of such requests, by the path of the barrier and whether it is to be left, each as it was made.
+/// Each pending request and its id, keyed by the barrier's path and by whether the request leaves the barrier.
 type Known = BTreeMap<(String, bool), (Option<EnterBarrierRequest>, String)>;
 
 /// The requests of a session at barriers.
@@ -16,8 +16,8 @@ type Known = BTreeMap<(String, bool), (Option<EnterBarrierRequest>, String)>;
 pub(crate) struct Pending(Arc<Mutex<Known>>);
 
 impl Pending {
-    /// The id of a request to come to a barrier, or without a request to leave it: that of the one before, when that had no
-    /// answer and the same content.
+    /// Returns the id for a request to enter a barrier, or to leave it if `request` is none. Reuses the id of an
+    /// unanswered request with the same content.
     pub(crate) fn id(&self, path: &str, request: Option<&EnterBarrierRequest>) -> String {
         let mut known = self.lock();
         let entry = known.entry((path.to_owned(), request.is_none()));
@@ -28,14 +28,14 @@ impl Pending {
         id.clone()
     }
 
-    /// A request has an answer, or none.
+    /// Forgets a request if its result is certain.
     pub(crate) fn settle<T>(&self, path: &str, leaves: bool, result: &Result<T, Error>) {
         if result.as_ref().err().is_none_or(Error::is_certain_refusal) {
             self.lock().remove(&(path.to_owned(), leaves));
         }
     }
 
-    /// A place was given up: who comes to this barrier again makes a new request.
+    /// Forgets the requests of a barrier that the session has left, so that the next call makes a new request.
     pub(crate) fn forget(&self, path: &str) {
         self.lock().retain(|(known, _), _| known != path);
     }

@@ -1,4 +1,4 @@
-//! A place in a queue: who gives up waiting leaves it.
+//! A session's place in the queue of a lock, election or barrier. Cancelling the wait leaves the queue.
 
 use std::time::Duration;
 
@@ -11,10 +11,10 @@ use crate::error::Error;
 use crate::reason::Reason;
 use crate::session::Session;
 
-/// From one try to leave to the next while no agent answers.
+/// Pause between attempts to leave while no agent answers.
 const AGAIN: Duration = Duration::from_secs(1);
 
-/// What a session queues for, or has; with the request for it, as long as that has no answer.
+/// The kind of object that a session waits for or holds, with the request while it is unanswered.
 #[derive(Debug, Clone)]
 pub(crate) enum Queue {
     Lock(Option<v1::AcquireLockRequest>),
@@ -22,8 +22,8 @@ pub(crate) enum Queue {
     Barrier,
 }
 
-/// A session's place for something, or the thing itself. When it is dropped it is given up, in the background; the session asks
-/// for nothing else of that path before.
+/// A session's place in a queue, or the grant itself. Dropping it releases the place in the background. Until then, the
+/// session sends no other request for that path.
 #[derive(Debug)]
 pub(crate) struct Place {
     session: Session,
@@ -39,12 +39,12 @@ impl Place {
         Self { session: session.clone(), path: path.to_owned(), queue, turn: Some(turn), gives_up }
     }
 
-    /// There is nothing to be given up: the turn is over.
+    /// Ends the turn without releasing anything.
     pub(crate) fn settle(mut self) {
         self.gives_up = false;
     }
 
-    /// What was waited for is had, and is given up when this is dropped.
+    /// Marks the place as granted. The grant is released when this value is dropped.
     pub(crate) fn held(mut self) -> Self {
         self.gives_up = true;
         match &mut self.queue {
@@ -63,7 +63,7 @@ impl Place {
         &self.path
     }
 
-    /// Gives it up at once.
+    /// Releases the place or grant at once.
     pub(crate) async fn give_up(self) -> Result<(), Error> {
         let result = self.session.leave(&self.path, &self.queue).await;
         if result.as_ref().err().is_none_or(Error::is_certain_refusal) {
@@ -124,13 +124,13 @@ impl Session {
     }
 }
 
-/// An agent that is silent may have a request that the cluster does not know, and pass it on later. Made again, it is known: then it
-/// is carried out once, now.
+/// Resends a request that a silent agent may still hold and forward later. The cluster then knows the request, and
+/// executes it once, at this point.
 async fn repeat(request: impl Future) {
     let _ = timeout(AGAIN, request).await;
 }
 
-/// Whether the session neither had it nor queued for it.
+/// Whether the session neither held the name nor queued for it.
 fn is_unknown(left: &Result<(), Error>) -> bool {
     matches!(left, Err(error) if error.reason() == Some(&Reason::NameNotHeld))
 }

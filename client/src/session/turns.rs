@@ -1,4 +1,5 @@
-//! Turns: of all that one session asks for under one path, one request at a time goes to the cluster, which sees the session alone.
+//! Serializes the requests of a session's tasks for each path, because the cluster sees only the session and not its
+//! tasks.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -7,27 +8,27 @@ use tokio::sync::{Mutex as Gate, OwnedMutexGuard, watch};
 
 use crate::error::Error;
 
-/// The paths that a session asks for at this moment.
+/// The paths for which a session currently has requests.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Turns(Arc<Mutex<HashMap<String, Line>>>);
 
-/// Those who want a turn at one path.
+/// The queue of tasks that want a turn at one path.
 #[derive(Debug, Default)]
 struct Line {
     gate: Arc<Gate<()>>,
     stage: watch::Sender<Stage>,
 }
 
-/// What becomes of the turn that somebody has.
+/// The state of the current turn.
 #[derive(Debug, Clone, Default)]
 enum Stage {
     #[default]
     Used,
-    /// What it was taken for is being given up; with the error of the last try.
+    /// The turn's place or grant is being released; with the error of the last attempt.
     Ending(Option<Error>),
 }
 
-/// A turn; the next one comes when this is dropped.
+/// A task's turn at a path. Dropping it starts the next turn.
 #[derive(Debug)]
 pub(crate) struct Turn {
     turns: Turns,
@@ -36,16 +37,17 @@ pub(crate) struct Turn {
 }
 
 impl Turns {
-    /// Waits for the turns that came before.
+    /// Waits for earlier turns to end, and takes the next turn.
     pub(crate) async fn take(&self, path: &str) -> Turn {
-        // It is there first, so that it cleans up when this is given up.
+        // The turn is created first, so that its drop cleans up if this future is cancelled.
         let mut turn = self.wanted(path);
         let gate = self.lock().entry(path.to_owned()).or_default().gate.clone();
         turn.passed = Some(gate.lock_owned().await);
         turn
     }
 
-    /// A turn, when nobody of this session wants one. Waits only for one that is being given up; its error when no agent can be told.
+    /// Takes a turn if no other task of this session wants one. Waits only for a release in progress, and returns its
+    /// error if no agent is reachable.
     pub(crate) async fn take_free(&self, path: &str) -> Result<Option<Turn>, Error> {
         let mut turn = self.wanted(path);
         loop {
@@ -61,7 +63,7 @@ impl Turns {
             if matches!(*stage.borrow_and_update(), Stage::Used) {
                 return Ok(None);
             }
-            // When the line is gone, the turn is free.
+            // If the queue is gone, the turn is free.
             if stage.changed().await.is_ok()
                 && let Stage::Ending(Some(error)) = &*stage.borrow()
             {
@@ -80,7 +82,7 @@ impl Turns {
 }
 
 impl Turn {
-    /// What it was taken for is being given up; `failed` says why that did not work so far.
+    /// Marks the turn's place or grant as being released. `failed` is the error of the last attempt.
     pub(crate) fn ends(&self, failed: Option<Error>) {
         self.set(&self.turns.lock(), Stage::Ending(failed));
     }

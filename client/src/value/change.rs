@@ -1,4 +1,4 @@
-//! Changes of durable values.
+//! Client methods that change durable values: put, delete and transactions.
 
 use std::time::Duration;
 
@@ -92,8 +92,8 @@ impl Client {
         self.ask_by(|a| a.change_values(&message)).await
     }
 
-    /// Whether this caller is the first in the current period, of all that share the path. Use it for a job that several machines
-    /// start once an hour or once a day. The first caller stores `who` at `path`.
+    /// Returns whether this caller is the first in the current period, among all callers that share the path. Use it
+    /// for a job that several machines start once an hour or once a day. The first caller stores `who` at `path`.
     ///
     /// Periods go by the clock, as [`new_period`] says, so a late run does not cancel the next one. If the job fails, delete the
     /// value: then the next caller is the first. As [`put_value`](Self::put_value).
@@ -121,8 +121,8 @@ pub fn new_period(path: &str, period: Duration) -> v1::ChangeValuesRequest {
 }
 
 impl Held {
-    /// The condition under which values are changed only while this is held: a program that was suspended, and lost it meanwhile, changes
-    /// nothing.
+    /// Returns a condition that allows a change of values only while this grant is held. A program that lost the grant
+    /// during a suspension then changes nothing.
     pub fn condition(&self) -> v1::ValueCondition {
         let condition = Some(Condition::HeldUnder(self.token()));
         v1::ValueCondition { path: self.path().to_owned(), condition }

@@ -1,4 +1,4 @@
-//! Reads of durable values.
+//! Client methods that read and watch durable values.
 
 use futures_util::{Stream, stream};
 use quorate_proto::v1;
@@ -11,14 +11,14 @@ use crate::error::{Error, OptionsError};
 use crate::watch::{self, ValueWatchOptions, Watch};
 
 impl Client {
-    /// One durable value, at least as new as all that was answered before.
+    /// Returns one durable value. The data is at least as recent as in all earlier responses.
     ///
     /// Repeated when needed. Reasons: `BAD_REQUEST`, `CLUSTER_STATE`, `QUORUM_LOST`.
     pub async fn value(&self, path: &str) -> Result<Option<v1::Value>, Error> {
         Ok(self.value_with(path, ReadOptions::new()).await?.value)
     }
 
-    /// Does what [`value`](Self::value) does, at an older revision or from the agent's own copy.
+    /// Like [`value`](Self::value), but can read at an older revision or from the agent's own copy.
     pub async fn value_with(&self, path: &str, options: ReadOptions) -> Result<v1::GetValueResponse, Error> {
         let (path, consistency, revision) = (path.to_owned(), options.consistency(), options.revision);
         let message = v1::GetValueRequest { path, consistency, revision, require_quorum: false };
@@ -26,7 +26,7 @@ impl Client {
         options.confirm(answer.header.as_ref()).map(|()| answer)
     }
 
-    /// The values with a prefix, sorted by path, at one revision; all pages as one answer.
+    /// Returns the values with a prefix, sorted by path, at one revision; all pages as one response.
     ///
     /// Repeated when needed, also if its revision is compacted meanwhile. Reasons: `BAD_REQUEST`, `CLUSTER_STATE`, `QUORUM_LOST`,
     /// `REVISION_COMPACTED`.
@@ -34,12 +34,12 @@ impl Client {
         self.values_in(&ValueRange::prefix(prefix), ReadOptions::new()).await
     }
 
-    /// The same without the bytes of the values.
+    /// Lists the values with a prefix, without their bytes.
     pub async fn value_paths(&self, prefix: &str) -> Result<v1::ListValuesResponse, Error> {
         self.values_in(&ValueRange::prefix(prefix), ReadOptions::new().paths_only(true)).await
     }
 
-    /// Does what [`values`](Self::values) does, for a range and with options.
+    /// Like [`values`](Self::values), for a range and with options.
     pub async fn values_in(&self, range: &ValueRange, options: ReadOptions) -> Result<v1::ListValuesResponse, Error> {
         let answer = self.pages(|a, _, token| page(a, range, options, token)).await?;
         options.confirm(answer.header.as_ref()).map(|()| answer)
@@ -85,7 +85,7 @@ impl Client {
         options.confirm(answer.header.as_ref()).map(|()| answer)
     }
 
-    /// Watches the values of all paths that begin with a text, without gaps. See [`Watch`] for what the stream does on its own.
+    /// Watches the values with a path prefix, without gaps. See [`Watch`] for what the stream does on its own.
     ///
     /// Does no IO itself: the call is made when the stream is first polled. Reasons the stream can end with: `BAD_REQUEST`, `BAD_CURSOR`,
     /// `CLUSTER_STATE`, `REVISION_COMPACTED`.

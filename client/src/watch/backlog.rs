@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 use super::message::{Message, Part};
 
-/// Messages of one stream that the program has not got yet. They are dropped with the stream.
+/// Messages of one stream that the program has not received yet. They are dropped with the stream.
 pub(super) struct Backlog<M> {
     messages: VecDeque<M>,
     is_complete: bool,
@@ -16,11 +16,11 @@ impl<M: Message> Backlog<M> {
         Self { messages: VecDeque::new(), is_complete: false, is_in_snapshot: false }
     }
 
-    /// Takes a message, after [`pop`](Self::pop) has returned none. Returns it if it stands alone.
+    /// Adds a message, after [`pop`](Self::pop) has returned none. Returns the message if it is complete by itself.
     pub(super) fn push(&mut self, mut message: M, has_cursor: bool) -> Option<M> {
         self.is_complete = match message.part() {
             Part::Snapshot { first, more } => {
-                // Agents before 0.4.0 do not set it.
+                // Agents before 0.4.0 do not set `first`.
                 *first |= !self.is_in_snapshot;
                 if *first {
                     self.messages.clear();

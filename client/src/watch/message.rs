@@ -4,10 +4,10 @@ use quorate_proto::v1::{self, watch_names_response::Message as Names, watch_valu
 
 /// A message of a watch.
 pub(super) trait Message: Send + 'static {
-    /// Whether it comes from stale data.
+    /// Whether the message comes from stale data.
     fn is_stale(&self) -> bool;
 
-    /// Returns its role in a snapshot or a transaction.
+    /// Returns the message's role in a snapshot or a transaction.
     fn part(&mut self) -> Part<'_> {
         Part::Other
     }

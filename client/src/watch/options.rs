@@ -1,4 +1,4 @@
-//! What a watch is asked for.
+//! Options of watches: filters, cursors and reconnection.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use crate::options::check_duration;
 const MIN_WAIT: Duration = Duration::from_millis(100);
 const HOUR: Duration = Duration::from_secs(3600);
 
-/// When a watch reconnects, and when it gives up.
+/// Timeouts after which a watch reconnects or gives up.
 #[derive(Debug, Clone)]
 pub(crate) struct ResumeOptions {
     pub(crate) idle_timeout: Duration,
@@ -42,13 +42,13 @@ pub struct MembershipWatchOptions {
 }
 
 impl MembershipWatchOptions {
-    /// Starts with the present state, without figures, and reconnects for ever.
+    /// Starts with the present state, without statistics, and reconnects for ever.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// Has the figures of all nodes and links sent again at this interval: 100 ms to 1 h. Default: only changes of
-    /// state are sent.
+    /// Resends the statistics of all nodes and links at this interval: 100 ms to 1 h. Default: only changes of state
+    /// are sent.
     #[must_use]
     pub fn figures_interval(mut self, interval: Duration) -> Self {
         self.figures_interval = Some(interval);
@@ -78,14 +78,14 @@ impl EventWatchOptions {
         Self::default()
     }
 
-    /// Sends only events of these kinds; all when there are none. Snapshots of views and bookmarks come whatever is chosen.
+    /// Sends only events of these kinds; empty means all. Snapshots of views and bookmarks are always sent.
     #[must_use]
     pub fn kinds(mut self, kinds: impl IntoIterator<Item = EventKind>) -> Self {
         self.kinds = kinds.into_iter().collect();
         self
     }
 
-    /// Of names and barriers, sends only those whose paths begin with this; all when it is empty.
+    /// Sends events of names and barriers only for this path prefix; empty means all.
     #[must_use]
     pub fn path_prefix(mut self, prefix: impl Into<String>) -> Self {
         self.path_prefix = prefix.into();
@@ -102,7 +102,7 @@ pub struct NameWatchOptions {
 }
 
 impl NameWatchOptions {
-    /// Starts with the present bindings of all paths that begin with a text, and reconnects for ever.
+    /// Starts with the present bindings under a path prefix, and reconnects for ever.
     pub fn new(prefix: impl Into<String>) -> Self {
         Self { prefix: prefix.into(), ..Self::default() }
     }
@@ -120,7 +120,7 @@ pub struct ValueWatchOptions {
 }
 
 impl ValueWatchOptions {
-    /// Starts with the present values of all paths that begin with a text, and reconnects for ever.
+    /// Starts with the present values under a path prefix, and reconnects for ever.
     pub fn new(prefix: impl Into<String>) -> Self {
         Self { prefix: prefix.into(), ..Self::default() }
     }
@@ -131,7 +131,7 @@ impl ValueWatchOptions {
         Self { exact, ..self }
     }
 
-    /// Has each change come with the value that it replaced.
+    /// Includes the replaced value with each change.
     #[must_use]
     pub fn with_previous(self, with_previous: bool) -> Self {
         Self { with_previous, ..self }
@@ -145,7 +145,7 @@ impl ValueWatchOptions {
     }
 }
 
-/// What all watches with a cursor can be told.
+/// Adds the option methods that all watches with a cursor share.
 macro_rules! resumable {
     ($($options:ident)*) => {
         $(impl $options {            /// Resumes after this cursor, which any agent of the cluster gave out.

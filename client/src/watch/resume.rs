@@ -1,7 +1,8 @@
-//! The loop of a watch: open, read until the stream fails, open again after the last message.
+//! The reconnection loop of a watch: opens a stream, reads until it fails, and resumes after the last message.
 //!
-//! It runs only while the watch is polled, so dropping the watch drops the call with it. It is no generator, because a generator
-//! copies each message into its state: with many watches, that memory is not in the processor's cache.
+//! The loop runs only while the watch is polled, so dropping the watch drops the call. The loop is not a generator,
+//! because a generator copies each message into its state: with many watches, that memory is not in the processor's
+//! cache.
 
 use std::task::{Context, Poll, ready};
 
@@ -27,7 +28,7 @@ enum State<M, O> {
     Ended,
 }
 
-/// A watch that `open` opens after a cursor and whose messages have the cursor that `cursor_of` finds.
+/// Creates a watch. `open` opens a stream after a cursor, and `cursor_of` returns the cursor of a message.
 pub(super) fn watch<M, O, F>(
     pool: Pool,
     options: ResumeOptions,

@@ -1,4 +1,4 @@
-//! What a watch knows across its connections: where it got to, whom to ask next, and since when it has been cut off.
+//! State of a watch across its connections: its cursor, the next endpoint, and the start of the current outage.
 //!
 //! The states are connected and cut off (`outage`); a message ends an outage, a failed stream begins one.
 
@@ -20,7 +20,7 @@ use crate::pool::Pool;
 use crate::rotation::{Rotation, Step};
 use crate::staleness::{Requirement, SEARCH};
 
-/// A stream that held this long was a good one: what follows it is tried without a pause.
+/// A stream that lasted this long counts as healthy, so the next stream is opened without a pause.
 pub(crate) const GOOD_AFTER: Duration = Duration::from_secs(2);
 
 pub(super) struct Session {
@@ -31,14 +31,14 @@ pub(super) struct Session {
     outage: Option<Outage>,
     state: watch::Sender<State>,
     requirement: Requirement,
-    /// The endpoint of the last message, and whether that was stale; none after a stream has ended.
+    /// The endpoint of the last message, and whether the message was stale; none after a stream has ended.
     source: Option<(usize, bool)>,
 }
 
-/// Why a stream was given up.
+/// The reason why a stream was abandoned.
 pub(super) enum End {
     Failed(Cause),
-    /// Its agent is stale, and this endpoint is current.
+    /// The stream's agent is stale, and this endpoint is current.
     Found(usize),
 }
 
@@ -54,11 +54,11 @@ pub(super) struct Inbound<M> {
     generation: u64,
     opened: Instant,
     stream: Streaming<M>,
-    /// Moved on with each message, which costs less than a new timer.
+    /// The idle timer. It is reset with each message, which costs less than a new timer.
     silence: Pin<Box<Sleep>>,
     /// Whether the wait for the next message has begun.
     is_waiting: bool,
-    /// The search for a current agent, while this one is stale.
+    /// The search for a current agent, while this stream's agent is stale.
     search: Option<BoxFuture<'static, Option<usize>>>,
 }
 
@@ -72,8 +72,8 @@ impl Session {
         (Self { pool, options, cursor, rotation, outage, state, requirement, source: None }, reader)
     }
 
-    /// Opens the stream at one endpoint after the other until one takes it. `last` is the stream before it, and how that ended.
-    /// Fails when nothing more can help.
+    /// Tries one endpoint after another until the stream opens. `last` is the previous stream, and how it ended. Fails
+    /// when further attempts cannot help.
     pub(super) async fn open<M, O, F>(
         &mut self,
         open: &O,
@@ -117,7 +117,7 @@ impl Session {
         }
     }
 
-    /// The next message, or why there will be none.
+    /// Polls for the next message, or for the reason why the stream has ended.
     pub(super) fn poll_next<M>(&self, inbound: &mut Inbound<M>, cx: &mut Context<'_>) -> Poll<Result<M, End>> {
         if let Some(Poll::Ready(found)) = inbound.search.as_mut().map(|search| search.poll_unpin(cx)) {
             inbound.search = None;
@@ -142,7 +142,7 @@ impl Session {
         Poll::Ready(Err(End::Failed(Cause::Silent(idle))))
     }
 
-    /// Takes note of a message.
+    /// Records a received message.
     pub(super) fn received<M>(&mut self, inbound: &mut Inbound<M>, cursor: &str, is_stale: bool) {
         let index = inbound.index;
         if !cursor.is_empty() {
@@ -170,7 +170,7 @@ impl Session {
         }
     }
 
-    /// Takes note of the end of a stream. Returns the endpoint to try at once, or an error when there is no use in another stream.
+    /// Handles the end of a stream. Returns the endpoint to try at once, or an error if another stream cannot help.
     async fn lost(&mut self, index: usize, opened: Instant, end: End) -> Result<Option<usize>, Error> {
         // A move to another agent changes no status, but a cache is stale meanwhile.
         self.state.send_modify(|_| {});
@@ -186,7 +186,7 @@ impl Session {
         }
     }
 
-    /// Takes note of a failure. A move away from a stale agent is no outage.
+    /// Records a failure. A move away from a stale agent is not an outage.
     async fn failed(&mut self, index: usize, cause: Cause) -> Result<Option<usize>, Error> {
         match self.requirement.after(&self.pool, index, &cause, SEARCH).await {
             None => self.note(index, cause).map(|()| None),
@@ -210,7 +210,7 @@ impl Session {
         Ok(())
     }
 
-    /// When to stop waiting for something that may take `limit`.
+    /// Returns the deadline of an operation: after `limit`, or when the watch gives up if that is earlier.
     fn patience(&self, limit: Duration) -> Instant {
         let limit = Instant::now() + limit;
         self.give_up_at().map_or(limit, |end| end.min(limit))
@@ -220,7 +220,7 @@ impl Session {
         Some(self.outage.as_ref()?.since + self.options.give_up_after?)
     }
 
-    /// True once something was tried in this outage: even the shortest patience allows one attempt.
+    /// Whether an attempt has failed in this outage. Even the shortest `give_up_after` allows one attempt.
     fn has_failed(&self) -> bool {
         self.outage.as_ref().is_some_and(|outage| !outage.tried.is_empty())
     }

@@ -1,4 +1,4 @@
-//! The stream that a caller reads.
+//! The public type `Watch`: a stream of updates that reconnects by itself.
 
 use std::pin::Pin;
 use std::task::{Context, Poll};
@@ -12,16 +12,17 @@ use crate::error::{Error, Tried};
 
 /// A stream of what an agent sends, which reconnects and resumes by itself.
 ///
-/// **What comes.** Everything the agent sends, unchanged: a snapshot first, then changes, and bookmarks while all is
-/// quiet. Each message has a cursor that resumes after it, also in another watch or another process.
+/// **Messages.** The watch yields everything that the agent sends, unchanged: a snapshot first, then changes, and
+/// bookmarks while nothing changes. Each message has a cursor that resumes after it, also in another watch or another
+/// process.
 ///
-/// **Whole snapshots and transactions.** Of values and names, these can have several messages, and only the last has a cursor.
-/// The watch holds them back until that has arrived. So a program never gets half of one, nor a part twice.
+/// **Whole snapshots and transactions.** For values and names, these can span several messages, and only the last has a
+/// cursor. The watch holds them back until the last has arrived, so a program never gets only a part, or a part twice.
 ///
-/// **What it does on its own.** When the stream breaks, ends, or is silent for `idle_timeout`, the same watch is opened
-/// after the last message, at the next endpoint, round and round with growing pauses (with jitter, 4 s at most). The
-/// agent then sends a snapshot that says how it went on: `RESUMED` means that there is no gap, `LAGGED` and
-/// `HISTORY_DROPPED` mean that there is one and that this snapshot bridges it. All three are passed on.
+/// **What it does on its own.** When the stream breaks, ends, or is silent for `idle_timeout`, the watch resumes after
+/// the last message. It tries the endpoints in turn, with growing pauses (with jitter, 4 s at most). The agent then
+/// sends a snapshot with a reason: `RESUMED` means no gap, while `LAGGED` and `HISTORY_DROPPED` mean a gap that this
+/// snapshot bridges. The watch yields all three.
 ///
 /// **Stale data.** When its agent is cut off, the watch moves to one that has quorum. If there is none, it stays, and
 /// [`is_stale`](Self::is_stale) says so. Watches of membership always stay, since they report the loss.
@@ -44,15 +45,15 @@ pub(crate) struct State {
     pub(super) is_stale: bool,
 }
 
-/// Whether a watch is connected now. What it sent last may be out of date while it is not.
+/// Connection status of a watch. While the watch is disconnected, its last message may be out of date.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum WatchStatus {
-    /// Looking for an agent that answers, since this moment.
+    /// The watch is searching for an agent that answers.
     Connecting {
-        /// When the last connection ended or, before the first, the watch was made.
+        /// Time at which the last connection ended or, before the first connection, the watch was created.
         since: Instant,
-        /// What failed last, if anything did.
+        /// The last failure, if any.
         failed: Option<Tried>,
     },
     /// Messages come from this endpoint.

@@ -1,4 +1,4 @@
-//! Calls: failover, what is repeated and what is not, deadlines, typed reasons, pages.
+//! Tests of calls: failover, retries, deadlines, typed reasons and pagination.
 
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
@@ -10,7 +10,7 @@ pub fn client(endpoints: &[&str]) -> Client {
     Client::new(options(endpoints)).unwrap()
 }
 
-/// Waits far longer than a busy machine needs, so that only tests about time depend on it.
+/// Returns options with timeouts far longer than a busy machine needs, so that only tests about time depend on timing.
 pub fn options(endpoints: &[&str]) -> ClientOptions {
     ClientOptions::new(endpoints.iter().copied())
         .connect_timeout(Duration::from_secs(30))

@@ -1,4 +1,4 @@
-//! The SDK with mock agents.
+//! Tests of the SDK against mock agents.
 
 #![allow(clippy::unwrap_used)]
 

@@ -1,4 +1,4 @@
-//! Errors say whether a change may have been made (C1), and retries say how old they are (C2).
+//! Tests that errors say whether a change may have been made (C1), and that retries report their age (C2).
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Services and their recovery: what is repeated, the watch, and programs that take part.
+//! Tests of services and recovery: retries, the watch, and participants.
 
 use std::sync::Mutex;
 use std::time::Duration;
@@ -102,7 +102,8 @@ async fn a_conflict_with_ones_own_lost_attempt_is_none() {
     assert!(answer.changes.is_empty());
     assert_eq!(agent.calls(), ["ApplyServices api false 7", "ApplyServices api true 0"]);
 
-    // Somebody else's change may have followed the lost attempt. Without a lost attempt, a conflict is one.
+    // Another client's change may have followed the lost attempt. Without a lost attempt, a conflict is a real
+    // conflict.
     agent.services(|known| drop(known.services.pop()));
     agent.answer([conflict()]);
     let error = client(&[&rude, &agent.address]).apply_services(apply(7)).await.unwrap_err();
@@ -131,7 +132,7 @@ async fn the_watch_goes_on_at_another_agent() {
     assert_eq!((first.calls().len(), second.calls().len()), (1, 1));
 }
 
-/// Writes down what it is told.
+/// A participant that records its calls.
 #[derive(Default)]
 struct Program {
     told: Mutex<Vec<String>>,

@@ -1,4 +1,4 @@
-//! Watches and caches of values over streams that break (C4), and values at agents of earlier releases.
+//! Tests of watches and caches of values over streams that break (C4), and of values at agents of earlier releases.
 
 use std::time::Duration;
 
@@ -22,7 +22,7 @@ fn snapshot(path: &str, first: bool, more: bool) -> Message {
     Message::Snapshot(v1::ValueSnapshot { values: vec![value(path)], first, more, reason: 0 })
 }
 
-/// The cursor is the revision too.
+/// Returns a step that sends a message. The cursor also serves as the revision.
 fn send(message: Message, cursor: &str) -> Step<v1::WatchValuesResponse> {
     let header = Some(v1::ResponseHeader { revision: cursor.parse().unwrap_or(0), ..<_>::default() });
     Step::Send(v1::WatchValuesResponse { header, cursor: cursor.to_owned(), message: Some(message), previous: None })

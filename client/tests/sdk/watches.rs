@@ -1,4 +1,4 @@
-//! Watches: resuming with the cursor, failover, silence, giving up, dropping.
+//! Tests of watches: resuming with the cursor, failover, idle timeouts, giving up and dropping.
 
 use std::time::Duration;
 

@@ -1,5 +1,4 @@
-//! A certificate authority of one's own, for trying out and for tests: it lives in memory and nobody should trust it
-//! for long.
+//! An in-memory certificate authority for experiments and tests. It is not meant for long-term trust.
 
 use std::{
     fs::{self, OpenOptions},
@@ -16,37 +15,37 @@ use rcgen::{
 
 use crate::Pair;
 
-/// How long certificates hold unless the subject says otherwise.
+/// Validity period of certificates, unless the subject sets another.
 const VALIDITY: Duration = Duration::from_secs(30 * 24 * 3600);
-/// How long before now they begin: clocks differ.
+/// Time by which certificates are backdated, because clocks differ.
 const SLACK: Duration = Duration::from_secs(3600);
 
-/// An authority.
+/// A certificate authority.
 #[derive(Debug)]
 pub struct Authority {
     issuer: Issuer<'static, KeyPair>,
     pem: String,
 }
 
-/// Whom a certificate is for.
+/// The subject of a certificate.
 #[derive(Debug, Clone)]
 pub struct Subject {
-    /// Its common name and first DNS name.
+    /// The common name and first DNS name.
     pub name: String,
     /// More DNS names and IP addresses.
     pub hosts: Vec<String>,
-    /// What it may do.
+    /// The allowed use of the certificate.
     pub usage: Usage,
-    /// From when on it is valid.
+    /// Start of the validity period.
     pub from: SystemTime,
-    /// Until when it is valid.
+    /// End of the validity period.
     pub until: SystemTime,
 }
 
-/// What a certificate is for.
+/// The purpose of a certificate.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Usage {
-    /// A node: it dials and is dialled.
+    /// A node, which both opens and accepts connections.
     Node,
     /// A client of the API.
     Client,
@@ -62,7 +61,7 @@ pub struct Issued {
 }
 
 impl Subject {
-    /// A node of this name, also reached as `hosts`, for thirty days.
+    /// Returns the subject for a node of this name, also reachable as `hosts`, valid for thirty days.
     #[must_use]
     pub fn node(name: &str, hosts: &[&str]) -> Self {
         let hosts = hosts.iter().map(|&host| host.to_owned()).collect();
@@ -70,7 +69,7 @@ impl Subject {
         Self { name: name.to_owned(), hosts, usage: Usage::Node, from: now - SLACK, until: now + VALIDITY }
     }
 
-    /// A client of this name, for thirty days.
+    /// Returns the subject for a client of this name, valid for thirty days.
     #[must_use]
     pub fn client(name: &str) -> Self {
         Self { usage: Usage::Client, ..Self::node(name, &[]) }
@@ -78,10 +77,10 @@ impl Subject {
 }
 
 impl Authority {
-    /// A new authority with a key of its own.
+    /// Creates an authority with a new key.
     ///
     /// # Errors
-    /// When the system gives no random numbers.
+    /// Fails if the system provides no random numbers.
     pub fn new(name: &str) -> Result<Self, Error> {
         let mut params = CertificateParams::new(Vec::new())?;
         params.distinguished_name = called(name);
@@ -94,7 +93,7 @@ impl Authority {
         Ok(Self { issuer: Issuer::new(params, key), pem })
     }
 
-    /// Its certificate as PEM.
+    /// Returns the authority's certificate as PEM.
     #[must_use]
     pub fn pem(&self) -> &str {
         &self.pem
@@ -103,7 +102,7 @@ impl Authority {
     /// Signs a certificate.
     ///
     /// # Errors
-    /// When a name is none.
+    /// Fails if a name is invalid.
     pub fn issue(&self, subject: &Subject) -> Result<Issued, Error> {
         let names: Vec<_> = std::iter::once(&subject.name).chain(&subject.hosts).cloned().collect();
         let mut params = CertificateParams::new(names)?;
@@ -123,10 +122,10 @@ impl Authority {
 }
 
 impl Issued {
-    /// Writes `stem.pem` and `stem.key` into a folder, in place of what is there.
+    /// Writes `stem.pem` and `stem.key` into a folder, and replaces existing files.
     ///
     /// # Errors
-    /// What the system says.
+    /// Returns the I/O error of the system.
     pub fn write(&self, folder: &Path, stem: &str) -> io::Result<Pair> {
         let pair = Pair { certificate: folder.join(format!("{stem}.pem")), key: folder.join(format!("{stem}.key")) };
         fs::write(&pair.certificate, &self.certificate)?;

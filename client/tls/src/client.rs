@@ -1,4 +1,4 @@
-//! How a client trusts an agent, and how it shows who it is.
+//! TLS configuration of a client: the authority that it trusts, and its own certificate.
 
 use std::{path::PathBuf, sync::Arc};
 
@@ -10,8 +10,8 @@ use rustls::{
 
 use crate::{FileError, Pair, Renewed, certified, provider, roots};
 
-/// What a client needs to speak TLS: the authority it trusts and, when agents ask for one, its own certificate. Files
-/// that change are read anew for the next connection. Clones share what was read.
+/// TLS configuration of a client: the trusted authority and, for agents that ask for one, the client's certificate.
+/// Changed files are reread for the next connection. Clones share the loaded data.
 #[derive(Debug, Clone)]
 pub struct ClientTls {
     config: Renewed<Arc<ClientConfig>>,
@@ -19,7 +19,7 @@ pub struct ClientTls {
 }
 
 impl ClientTls {
-    /// Reads the files. `server_name` is looked for in agents' certificates instead of the host that is dialled.
+    /// Reads the files. `server_name` is expected in agents' certificates instead of the dialled host.
     ///
     /// # Errors
     /// [`FileError`] for the first file that cannot be used.
@@ -37,7 +37,7 @@ impl ClientTls {
         self.config.current()
     }
 
-    /// The name to look for at `host`.
+    /// Returns the name to expect in the certificate of `host`.
     #[must_use]
     pub fn name(&self, host: &str) -> Option<ServerName<'static>> {
         let host = host.trim_start_matches('[').trim_end_matches(']');
@@ -61,7 +61,7 @@ fn configure(ca: &std::path::Path, pair: Option<&Pair>) -> Result<Arc<ClientConf
         }
     };
     config.alpn_protocols = vec![b"h2".to_vec()];
-    // A resumed session would go on with what was checked long ago.
+    // A resumed session would rely on certificate checks from long ago.
     config.resumption = Resumption::disabled();
     Ok(Arc::new(config))
 }

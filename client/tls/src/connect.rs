@@ -26,7 +26,8 @@ pub struct Connector {
 }
 
 impl Connector {
-    /// With TLS when `tls` is given. `faults` learns why the newest connection failed, and that it did not.
+    /// Returns a connector that uses TLS if `tls` is given. `faults` receives the fault of the newest connection, or
+    /// none.
     #[must_use]
     pub fn new(tls: Option<ClientTls>, connect_timeout: Option<Duration>, faults: Faults) -> Self {
         let mut http = HttpConnector::new();

@@ -1,74 +1,74 @@
-//! What can be wrong with the other end of a connection.
+//! TLS faults of the peer of a connection, with readable messages.
 
 use std::io;
 
 use rustls::{AlertDescription, CertificateError, Error, InvalidMessage};
 use thiserror::Error as ThisError;
 
-/// The kinds of keys that the TLS library takes.
+/// The key types that the TLS library accepts.
 pub(crate) const ALGORITHMS: &str =
     "supported are RSA of 2048 bits or more, ECDSA P-256 and P-384, and Ed25519, but not P-521 or SHA-1";
 
-/// Why a connection was not taken. The words are about the other end ("it").
+/// The reason why a connection was rejected. In the messages, "it" is the peer.
 #[derive(Debug, Clone, PartialEq, Eq, ThisError)]
 #[non_exhaustive]
 pub enum Fault {
-    /// No trusted authority has signed its certificate.
+    /// No trusted authority has signed the peer's certificate.
     #[error("its certificate is not signed by the cluster's CA")]
     UnknownIssuer,
-    /// Its certificate is over.
+    /// The peer's certificate has expired.
     #[error("its certificate is expired")]
     Expired,
-    /// Its certificate has not begun.
+    /// The peer's certificate is not valid yet.
     #[error("its certificate is not valid yet")]
     NotYetValid,
-    /// Its certificate is for something else, such as for a client where a node is needed.
+    /// The peer's certificate has another purpose, such as client use where a node is needed.
     #[error("its certificate is not meant for this use (extended key usage)")]
     WrongUsage,
-    /// Its certificate does not have the host that was dialled.
+    /// The peer's certificate does not name the host that was dialled.
     #[error("its certificate is for {}, not for {wanted}", listed(names))]
     WrongHost {
-        /// The host that was dialled, or the name asked for instead.
+        /// The host that was dialled, or the server name expected instead.
         wanted: String,
         /// The names in the certificate.
         names: Vec<String>,
     },
-    /// Its certificate does not have the node that it says it is.
+    /// The peer's certificate does not name the node that the peer claims to be.
     #[error("the certificate is for node {}, the peer says {said}", listed(names))]
     WrongNode {
-        /// The node it says it is.
+        /// The node name that the peer claims.
         said: String,
         /// The names in the certificate.
         names: Vec<String>,
     },
-    /// Its node was evicted, or has another key now.
+    /// The peer's node was evicted, or its key was replaced.
     #[error("its certificate is revoked")]
     Revoked,
     /// This end needs a certificate, and the cluster has given it none.
     #[error("this side has no certificate yet")]
     NotAdmitted,
-    /// It showed no certificate.
+    /// The peer presented no certificate.
     #[error("it has no certificate")]
     NoCertificate,
-    /// Its certificate cannot be used for another reason.
+    /// The peer's certificate is unusable for another reason.
     #[error("its certificate cannot be used: {0}")]
     BadCertificate(String),
-    /// It does not speak TLS, this end does.
+    /// This end uses TLS, but the peer does not.
     #[error("it speaks plain text, this side speaks TLS")]
     PlainText,
-    /// It speaks TLS, this end does not.
+    /// The peer uses TLS, but this end does not.
     #[error("it speaks TLS, this side speaks plain text")]
     SpeaksTls,
-    /// It did not take the certificate of this end, and said why.
+    /// The peer rejected the certificate of this end, for this reason.
     #[error("it refused this side's certificate: {0}")]
     Refused(&'static str),
-    /// It is on another machine, and this end would have to send an access key without TLS.
+    /// The peer is on another machine, and this end would have to send an access key without TLS.
     #[error(
         "the access key is not sent to {0}, because that is another machine and the connection has no TLS; use TLS, or set \
          QUORATE_ALLOW_PLAINTEXT_KEY=1 if a proxy encrypts the connection"
     )]
     ExposedKey(String),
-    /// The two do not understand each other.
+    /// A TLS protocol error between the two ends.
     #[error("TLS failed: {0}")]
     Protocol(String),
 }
@@ -85,7 +85,7 @@ impl Fault {
         }
     }
 
-    /// A word for it that does not change, for counting.
+    /// Returns a stable name of the fault's kind, for counters.
     #[must_use]
     pub fn kind(&self) -> &'static str {
         match self {
@@ -107,7 +107,7 @@ impl Fault {
         }
     }
 
-    /// Reads an error of the TLS library.
+    /// Converts an error of the TLS library.
     #[must_use]
     pub fn of(error: &Error) -> Self {
         match error {
@@ -153,7 +153,7 @@ impl Fault {
     }
 }
 
-/// `DnsName("n1")` and `IpAddress(127.0.0.1)` without what is around the name.
+/// Extracts the name from a text such as `DnsName("n1")` or `IpAddress(127.0.0.1)`.
 fn bare(presented: &str) -> String {
     let inner = presented.split_once('(').and_then(|(_, rest)| rest.strip_suffix(')')).unwrap_or(presented);
     inner.trim_matches('"').to_owned()

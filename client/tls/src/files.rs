@@ -1,4 +1,4 @@
-//! Certificates and keys as PEM files, and what can be wrong with them.
+//! Reads certificates and keys from PEM files, and reports unusable files.
 
 use std::{
     fs,
@@ -19,46 +19,46 @@ use thiserror::Error;
 
 use crate::{fault::ALGORITHMS, provider};
 
-/// Largest file that is read, in bytes: a bundle of a few hundred certificates.
+/// Maximum size of a file, in bytes: enough for a bundle of a few hundred certificates.
 const MAX_BYTES: u64 = 1 << 20;
 
-/// A certificate (with what is between it and the authority, if anything) and its private key.
+/// The files of a certificate (with any intermediate certificates) and of its private key.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Pair {
-    /// PEM file: first the certificate itself.
+    /// PEM file with the certificate itself first.
     pub certificate: PathBuf,
     /// PEM file: PKCS #8, SEC 1 or PKCS #1, without a password.
     pub key: PathBuf,
 }
 
-/// A file that cannot be used. Whose files they are, the caller knows.
+/// Error for an unusable file. The caller knows what the file is used for.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum FileError {
-    /// It cannot be read.
+    /// The file cannot be read.
     #[error("cannot read {}: {why}", path.display())]
     Read {
         /// The file.
         path: PathBuf,
-        /// What the system says.
+        /// The error of the system.
         why: String,
     },
-    /// It holds nothing of the kind needed, or is cut off.
+    /// The file has no item of the needed kind, or is truncated.
     #[error("{} holds no {what} in PEM form: {why}", path.display())]
     NotPem {
         /// The file.
         path: PathBuf,
-        /// What was looked for.
+        /// The kind of item that was expected.
         what: &'static str,
-        /// What is wrong.
+        /// Description of the error.
         why: String,
     },
-    /// What it holds cannot be used.
+    /// The content of the file is unusable.
     #[error("{} cannot be used: {why}", path.display())]
     Unusable {
         /// The file.
         path: PathBuf,
-        /// Why.
+        /// Description of the error.
         why: String,
     },
     /// Certificate and key do not belong together.
@@ -71,10 +71,10 @@ pub enum FileError {
     },
 }
 
-/// The authorities in a PEM file.
+/// Loads the trusted authorities from a PEM file.
 ///
 /// # Errors
-/// [`FileError`] when it cannot be read, or holds no certificate that can sign others.
+/// [`FileError`] if the file cannot be read, or holds no certificate that can sign others.
 pub fn roots(path: &Path) -> Result<RootCertStore, FileError> {
     let mut roots = RootCertStore::empty();
     for certificate in certificates(path)? {
@@ -83,7 +83,7 @@ pub fn roots(path: &Path) -> Result<RootCertStore, FileError> {
     Ok(roots)
 }
 
-/// A certificate with its key, which fits. Warns when others than the owner and the group can use the key.
+/// Loads a certificate with its matching key. Warns if users other than the owner and the group can use the key.
 ///
 /// # Errors
 /// [`FileError`] for the first file that cannot be used.
@@ -104,7 +104,7 @@ pub fn certified(pair: &Pair) -> Result<Arc<CertifiedKey>, FileError> {
 /// Returns the certificates in a PEM file.
 ///
 /// # Errors
-/// [`FileError`] when it cannot be read, or holds none.
+/// [`FileError`] if the file cannot be read, or holds no certificate.
 pub fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, FileError> {
     let text = read(path)?;
     let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&text).collect();
@@ -135,7 +135,7 @@ fn read(path: &Path) -> Result<Vec<u8>, FileError> {
 }
 
 fn not_pem(path: &Path, what: &'static str, why: &pem::Error) -> FileError {
-    // The library shows the line it stumbled over byte by byte, and with a key that would be the key.
+    // The library's error quotes the faulty line byte by byte, which could reveal a private key.
     let why = match why {
         pem::Error::NoItemsFound => "none is in it",
         pem::Error::MissingSectionEnd { .. } => "it is cut off",

@@ -1,4 +1,4 @@
-//! TLS as agents and clients share it, below gRPC and the messages between agents.
+//! TLS code that agents and clients share, below gRPC and the messages between agents.
 //!
 //! Owns how certificates are read from files and taken anew when the files change ([`Renewed`]), what can be wrong with
 //! them ([`FileError`]), what can be wrong with the other end ([`Fault`]), and the connection that remembers it
@@ -36,7 +36,7 @@ pub use names::{dns_names, has_extended_key_usage, identities, is_issuer, key_ha
 pub use renewed::Renewed;
 pub use stream::{Faults, SPEAKS_TLS, Stream};
 
-/// The cryptography in use: one for the whole program, and not one that a process can set.
+/// Returns the cryptography provider. It is the same for the whole program, and independent of the process default.
 #[must_use]
 pub fn provider() -> Arc<CryptoProvider> {
     Arc::new(rustls::crypto::ring::default_provider())

@@ -1,11 +1,12 @@
-//! Who a certificate is for, and when.
+//! Reads the names, identities, validity period and issuer of a certificate.
 
 use std::ops::RangeInclusive;
 
 use rustls::pki_types::CertificateDer;
 use webpki::EndEntityCert;
 
-/// The DNS names in a certificate's subject alternative names, in lower case; none when it cannot be read.
+/// Returns the DNS names in a certificate's subject alternative names, in lower case; empty if the certificate cannot
+/// be parsed.
 #[must_use]
 pub fn dns_names(certificate: &CertificateDer<'_>) -> Vec<String> {
     EndEntityCert::try_from(certificate)
@@ -13,8 +14,9 @@ pub fn dns_names(certificate: &CertificateDer<'_>) -> Vec<String> {
         .unwrap_or_default()
 }
 
-/// What identifies the owner of a certificate: `uri:` and `dns:` for its subject alternative names, then `sha256:` for the
-/// fingerprint of its public key. The common name never counts, since authorities often sign any that a request has.
+/// Returns the identities of a certificate's owner: `uri:` and `dns:` for its subject alternative names, then `sha256:`
+/// for the fingerprint of its public key. The common name never counts, since authorities often sign whichever common
+/// name is requested.
 #[must_use]
 pub fn identities(certificate: &CertificateDer<'_>) -> Vec<String> {
     let Ok(parsed) = EndEntityCert::try_from(certificate) else { return Vec::new() };
@@ -31,7 +33,7 @@ pub fn key_hash(certificate: &CertificateDer<'_>) -> Option<[u8; 32]> {
     ring::digest::digest(&ring::digest::SHA256, &key).as_ref().try_into().ok()
 }
 
-/// From when until when a certificate is valid, in seconds of Unix time; none when it cannot be read.
+/// Returns the validity period of a certificate, in seconds of Unix time; none if the certificate cannot be parsed.
 #[must_use]
 pub fn validity(certificate: &CertificateDer<'_>) -> Option<RangeInclusive<i64>> {
     let (_, parsed) = x509_parser::parse_x509_certificate(certificate).ok()?;
@@ -39,7 +41,7 @@ pub fn validity(certificate: &CertificateDer<'_>) -> Option<RangeInclusive<i64>>
     Some(validity.not_before.timestamp()..=validity.not_after.timestamp())
 }
 
-/// Returns whether a certificate names its purposes. One that names none passes the check for every purpose.
+/// Returns whether a certificate names its purposes. A certificate that names none passes the check for every purpose.
 #[must_use]
 pub fn has_extended_key_usage(certificate: &CertificateDer<'_>) -> bool {
     x509_parser::parse_x509_certificate(certificate)

@@ -1,4 +1,4 @@
-//! What is made from files, and made anew when they change.
+//! Reloads a value, such as a TLS configuration, when its files change.
 
 use std::{
     fmt, fs,
@@ -10,14 +10,14 @@ use std::{
 
 use crate::FileError;
 
-/// Pause before files that cannot be used are read again. A certificate may become valid meanwhile.
+/// Pause before unusable files are read again. A certificate may become valid meanwhile.
 const RETRY: Duration = Duration::from_secs(1);
 
 type Load<T> = dyn Fn() -> Result<T, FileError> + Send + Sync;
 
-/// A value made from files. Whoever needs it asks for it each time: when a file has changed since, it is made anew.
-/// While the new files cannot be used (half written, only one of two in place), the last good value stays, with a
-/// warning for each state of the files. Clones share it.
+/// A value that is loaded from files. Callers fetch it for each use, and it is reloaded if a file has changed. While
+/// the new files are unusable (half written, or only one of two in place), the last valid value stays, with a warning
+/// for each state of the files. Clones share the value.
 pub struct Renewed<T> {
     files: Arc<[PathBuf]>,
     load: Arc<Load<T>>,
@@ -26,27 +26,27 @@ pub struct Renewed<T> {
 
 struct State<T> {
     seen: Vec<Stamp>,
-    /// The time of the last reading.
+    /// The time of the last read.
     read_at: Instant,
     value: T,
-    /// Why the files as they were seen last cannot be used.
+    /// The error of the files in their last seen state.
     fault: Option<FileError>,
 }
 
-/// What tells a file from an earlier state of it: where it is, its size, and when it was changed; none when it is gone.
+/// Identifies the state of a file: device, inode, size and change time; none if the file is missing.
 type Stamp = Option<(u64, u64, u64, i64, i64)>;
 
 impl<T: Clone> Renewed<T> {
-    /// Makes the value for the first time. `load` reads `files`.
+    /// Loads the value for the first time. `load` reads `files`.
     ///
     /// # Errors
-    /// What `load` says.
+    /// Returns the error of `load`.
     pub fn new(
         files: impl IntoIterator<Item = PathBuf>,
         load: impl Fn() -> Result<T, FileError> + Send + Sync + 'static,
     ) -> Result<Self, FileError> {
         let files: Arc<[_]> = files.into_iter().collect();
-        // Looked at before they are read: what changes in between is seen as a change next time.
+        // The stamps are taken before the read, so that a change in between is detected next time.
         let seen = stamps(&files);
         let value = load()?;
         Ok(Self {
@@ -56,13 +56,13 @@ impl<T: Clone> Renewed<T> {
         })
     }
 
-    /// The value as the files have it now, or the last good one.
+    /// Returns the value from the current files, or the last valid value.
     #[must_use]
     pub fn current(&self) -> T {
         self.look().0
     }
 
-    /// The same, and why the files as they are now cannot be used, if that is so.
+    /// Returns the value, and the error of the current files if they are unusable.
     #[must_use]
     pub fn look(&self) -> (T, Option<FileError>) {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);

@@ -1,7 +1,7 @@
-//! A connection, in plain text or in TLS, that keeps in mind why it failed.
+//! A plain-text or TLS connection that records why it failed.
 //!
-//! With TLS 1.3 a certificate can be refused after the handshake is over at the end that showed it. What the HTTP/2
-//! library makes of such an error has lost the reason, so it is kept here.
+//! With TLS 1.3, a certificate can be refused after its sender has finished the handshake. The HTTP/2 library loses the
+//! reason of such an error, so the connection records it.
 
 use std::{
     io,
@@ -15,24 +15,24 @@ use tokio_rustls::TlsStream;
 
 use crate::Fault;
 
-/// What an end that speaks TLS answers to HTTP/2 in plain text: empty SETTINGS, then GOAWAY with INADEQUATE_SECURITY
-/// and a text, so that any gRPC client shows it.
+/// The response of a TLS port to HTTP/2 in plain text: empty SETTINGS, then GOAWAY with INADEQUATE_SECURITY and a
+/// message that any gRPC client shows.
 pub const SPEAKS_TLS: &[u8] = b"\0\0\0\x04\0\0\0\0\0\
     \0\0\x21\x07\0\0\0\0\0\
     \0\0\0\0\0\0\0\x0cthis port speaks only TLS";
 
-/// Why a connection failed, shared between it and whoever uses it.
+/// The fault of a connection, shared between the connection and its user.
 #[derive(Debug, Clone, Default)]
 pub struct Faults(Arc<Mutex<Option<Fault>>>);
 
 impl Faults {
-    /// The fault that was noted last.
+    /// Returns the last recorded fault.
     #[must_use]
     pub fn last(&self) -> Option<Fault> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// Notes how the newest connection stands.
+    /// Records the fault of the newest connection, or clears it.
     pub fn note(&self, fault: Option<Fault>) {
         *self.0.lock().unwrap_or_else(PoisonError::into_inner) = fault;
     }
@@ -47,7 +47,7 @@ pub struct Stream<S> {
 
 #[derive(Debug)]
 enum Io<S> {
-    /// In plain text; `heard` counts the bytes of [`SPEAKS_TLS`] that came in, while nothing else did.
+    /// Plain text. `heard` counts the received bytes of [`SPEAKS_TLS`], as long as nothing else has arrived.
     Plain {
         io: S,
         heard: Option<usize>,
@@ -66,7 +66,7 @@ impl<S> Stream<S> {
         Self { io: Io::Tls(Box::new(io.into())), faults }
     }
 
-    /// The connection below.
+    /// Returns the underlying connection.
     pub fn get_ref(&self) -> &S {
         match &self.io {
             Io::Plain { io, .. } => io,
@@ -80,7 +80,7 @@ impl<S> Stream<S> {
         self.peer_certificate().map(crate::dns_names)
     }
 
-    /// The other end's certificate; none in plain text, or when it showed none.
+    /// Returns the peer's certificate; none in plain text, or if the peer presented none.
     #[must_use]
     pub fn peer_certificate(&self) -> Option<&rustls::pki_types::CertificateDer<'static>> {
         let Io::Tls(io) = &self.io else { return None };
@@ -93,7 +93,7 @@ impl<S> Stream<S> {
         matches!(self.io, Io::Tls(_))
     }
 
-    /// Notes the fault behind an error, and gives the error on with its words.
+    /// Records the fault behind an error, and returns an error with the fault's message.
     fn noted(&self, error: io::Error) -> io::Error {
         match Fault::of_io(&error) {
             Some(fault) => self.fault(fault),
@@ -107,7 +107,7 @@ impl<S> Stream<S> {
     }
 }
 
-/// How many bytes of [`SPEAKS_TLS`] were heard after these; none when it is something else.
+/// Returns the number of matched bytes of [`SPEAKS_TLS`] after `bytes`; none if they do not match.
 fn listen(heard: usize, bytes: &[u8]) -> Option<usize> {
     SPEAKS_TLS[heard..].starts_with(bytes).then_some(heard + bytes.len())
 }

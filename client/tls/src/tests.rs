@@ -1,4 +1,4 @@
-//! Files that cannot be used, files that change, and what each end says of the other.
+//! Tests of unusable files, of reloading, and of the faults that each end of a connection reports.
 
 #![allow(clippy::unwrap_used)]
 
@@ -20,7 +20,7 @@ use tokio_rustls::{TlsAcceptor, TlsConnector};
 
 use crate::{Authority, ClientTls, Fault, Faults, FileError, Pair, Renewed, SPEAKS_TLS, Stream, Subject, certified};
 
-/// More than any machine needs.
+/// Timeout that is long enough for any machine.
 const LIMIT: Duration = Duration::from_secs(60);
 
 /// A folder with an authority's certificate in it.
@@ -117,7 +117,7 @@ fn server(folder: &Path, pair: &Pair, want_client: bool) -> Arc<ServerConfig> {
     Arc::new(builder.with_cert_resolver(Arc::new(SingleCertAndKey::from(certified(pair).unwrap()))))
 }
 
-/// What the client and the server make of each other, when the client looks for `host`.
+/// Connects a client that expects `host` to a server. Returns the fault that each end sees.
 async fn meet(client: &ClientTls, server: Arc<ServerConfig>, host: &str) -> (Option<Fault>, Option<Fault>) {
     let (near, far) = duplex(1 << 16);
     let serving = tokio::spawn(serve(server, far));
@@ -133,7 +133,7 @@ async fn meet(client: &ClientTls, server: Arc<ServerConfig>, host: &str) -> (Opt
     (fault, timeout(LIMIT, serving).await.unwrap().unwrap())
 }
 
-/// Says one byte to whoever is trusted.
+/// Sends one byte to a trusted client.
 async fn serve(config: Arc<ServerConfig>, far: DuplexStream) -> Option<Fault> {
     match TlsAcceptor::from(config).accept(far).await {
         Err(error) => Fault::of_io(&error),

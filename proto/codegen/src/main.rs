@@ -42,8 +42,8 @@ const FILES: &[&str] = &[
     "quorate/store/v1/admission.proto",
 ];
 
-/// The packages that are not public: their messages come from anybody who knows the port, and are read with care, or lie
-/// in files.
+/// The packages that are not public. Their messages are stored in files, or can come from any sender that knows the
+/// port and so are decoded with limits.
 const INTERNAL: [&str; 2] = ["quorate.peer.v1", "quorate.store.v1"];
 
 fn main() -> Result<()> {
@@ -56,7 +56,7 @@ fn main() -> Result<()> {
     Ok(())
 }
 
-/// `proto/`: read when it runs, not when it was built, for a target folder may be shared by several copies of the tree.
+/// Returns the path of `proto/`. It is read at run time, because several copies of the tree may share a target folder.
 fn root() -> Result<PathBuf> {
     let own = env::var_os("CARGO_MANIFEST_DIR").map(PathBuf::from).context("run it through cargo")?;
     Ok(own.parent().context("codegen lies in proto/")?.to_owned())
@@ -66,7 +66,7 @@ fn committed(root: &Path) -> PathBuf {
     root.join("src/gen")
 }
 
-/// The stubs and the descriptor set of the schema under `root`, by the names of their files.
+/// Generates the stubs and the descriptor set of the schema under `root`, keyed by file name.
 fn generate(root: &Path) -> Result<BTreeMap<PathBuf, Vec<u8>>> {
     let fresh = tempfile::tempdir()?;
     let out = fresh.path();
@@ -78,7 +78,7 @@ fn generate(root: &Path) -> Result<BTreeMap<PathBuf, Vec<u8>>> {
     public.file.retain(|file| !INTERNAL.contains(&file.package()));
     peer.file.retain(|file| INTERNAL.contains(&file.package()));
     let stubs = || tonic_prost_build::configure().out_dir(out);
-    // Of two fencing tokens the later one is the greater: by epoch, then by counter, as their fields are ordered.
+    // The later of two fencing tokens compares greater: by epoch, then by counter, in the order of their fields.
     let ordered = stubs().type_attribute("quorate.v1.Token", "#[derive(PartialOrd, Ord)]");
     ordered
         .codec_path("crate::public_codec::PublicCodec")

@@ -1,4 +1,4 @@
-//! What the mock agent answers: a small cluster of n1, n2 and n3 in which n3 was lost once and came back.
+//! Default responses of the mock agent: a small cluster of n1, n2 and n3 in which n3 was lost once and came back.
 
 use std::time::Duration;
 
@@ -175,7 +175,7 @@ pub fn proto(duration: Duration) -> prost_types::Duration {
     duration.try_into().unwrap()
 }
 
-/// A program that is run so.
+/// Returns a service that runs the program `/bin/NAME`.
 pub fn service(name: &str, requires: &[&str]) -> v1::Service {
     let program = v1::Program { command: vec![format!("/bin/{name}")], ..v1::Program::default() };
     v1::Service {
@@ -270,7 +270,7 @@ pub fn recovery() -> v1::Recovery {
     }
 }
 
-/// The same a little later.
+/// Returns the same recovery after it has completed.
 pub fn recovered() -> v1::Recovery {
     let mut recovery = recovery();
     recovery.stage = v1::RecoveryStage::Recovered.into();
@@ -298,7 +298,7 @@ pub fn shifts() -> Vec<v1::Shift> {
     vec![shift(0, "n1", "n2", ""), shift(1, "n2", "", "n1: is drained")]
 }
 
-/// What an agent answers to definitions, with the same order of things as a real one.
+/// Returns the response to ApplyServices, in the same order as a real agent's.
 pub fn applied(
     header: Option<v1::ResponseHeader>,
     known: &v1::ListServicesResponse,

@@ -23,27 +23,27 @@ use tonic_types::{ErrorDetails, StatusExt};
 /// Longer than anything here takes on a busy machine.
 pub const PATIENCE: Duration = Duration::from_secs(60);
 
-/// What a unary call gets.
+/// The scripted response to a unary call.
 pub enum Answer {
-    /// The usual answer.
+    /// The default response.
     Usual,
-    /// An answer with nothing in it.
+    /// An empty response.
     Empty,
-    /// This status.
+    /// An error with this status.
     Refuse(Status),
-    /// None, until the caller gives up.
+    /// No response, until the caller gives up.
     Hang,
 }
 
-/// What a watch does next.
+/// The next scripted step of a watch.
 pub enum Step<M> {
     /// Sends a message.
     Send(M),
     /// Ends the stream with this status.
     Fail(Status),
-    /// Ends the stream as if all were well.
+    /// Ends the stream without an error.
     End,
-    /// Waits until the caller has said one more thing, where callers can.
+    /// Waits for one more message from the caller, on bidirectional streams.
     Hear,
     /// Stays open and silent.
     Hang,
@@ -51,12 +51,12 @@ pub enum Step<M> {
 
 /// One mock agent.
 pub struct MockAgent {
-    /// Where it listens, as `host:port`.
+    /// The listening address, as `host:port`.
     pub address: String,
     state: Arc<State>,
 }
 
-/// What the services share.
+/// State that the mock's gRPC services share.
 pub struct State {
     name: String,
     calls: Mutex<Vec<String>>,
@@ -104,7 +104,7 @@ impl MockAgent {
         Self { address, state }
     }
 
-    /// What it was asked so far.
+    /// Returns the calls received so far.
     pub fn calls(&self) -> Vec<String> {
         self.state.calls.lock().unwrap().clone()
     }
@@ -149,17 +149,17 @@ impl MockAgent {
         self.state.participate.lock().unwrap().push_back(steps);
     }
 
-    /// What services there are.
+    /// Changes the service definitions that the mock reports.
     pub fn services(&self, change: impl FnOnce(&mut v1::ListServicesResponse)) {
         change(&mut self.state.services.lock().unwrap());
     }
 
-    /// How recovery stands.
+    /// Changes the state of recovery that the mock reports.
     pub fn recovery(&self, change: impl FnOnce(&mut v1::Recovery)) {
         change(&mut self.state.stands.lock().unwrap());
     }
 
-    /// What was to be applied so far.
+    /// Returns the requests of ApplyServices so far.
     pub fn applied(&self) -> Vec<v1::ApplyServicesRequest> {
         self.state.applied.lock().unwrap().clone()
     }
@@ -169,12 +169,12 @@ impl MockAgent {
         self.state.backups.lock().unwrap().push_back(steps);
     }
 
-    /// What was to be restored so far, each in one piece.
+    /// Returns the requests of Restore so far, each with its chunks joined.
     pub fn restored(&self) -> Vec<v1::RestoreRequest> {
         self.state.restored.lock().unwrap().clone()
     }
 
-    /// Waits until it was asked so often.
+    /// Waits until the mock has received this many calls.
     pub async fn asked(&self, times: usize) -> Vec<String> {
         let waiting = async {
             while self.calls().len() < times {
@@ -191,13 +191,14 @@ impl MockAgent {
     }
 }
 
-/// A status as agents make it.
+/// Returns an error status in the form that agents use.
 pub fn refusal(code: Code, reason: &str, message: &str) -> Status {
     let details = ErrorDetails::with_error_info(reason, quorate::ERROR_DOMAIN, HashMap::new());
     Status::with_error_details(code, message, details)
 }
 
-/// An address where nothing listens. Its port stays taken for as long as the process lives, so that nobody else gets it.
+/// Returns an address where nothing listens. The port stays bound for the life of the process, so that no other socket
+/// gets it.
 pub async fn refusing() -> String {
     let socket = TcpSocket::new_v4().unwrap();
     socket.bind("127.0.0.1:0".parse().unwrap()).unwrap();
@@ -205,13 +206,14 @@ pub async fn refusing() -> String {
     bound.local_addr().unwrap().to_string()
 }
 
-/// An address that takes connections and never says anything. Lives as long as the listener.
+/// Returns an address that accepts connections and never responds, for as long as the listener lives.
 pub async fn silent() -> (String, TcpListener) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     (listener.local_addr().unwrap().to_string(), listener)
 }
 
-/// An address that takes connections and the first bytes of a request, then hangs up. Counts the connections.
+/// Returns an address that accepts connections, reads the first bytes of a request, and hangs up. Counts the
+/// connections.
 pub async fn hanging_up() -> (String, Arc<Mutex<usize>>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap().to_string();

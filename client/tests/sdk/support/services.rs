@@ -1,4 +1,4 @@
-//! The services of the mock agent.
+//! The gRPC services of the mock agent.
 
 use std::collections::VecDeque;
 use std::pin::Pin;
@@ -24,7 +24,7 @@ pub type Messages<M> = Pin<Box<dyn Stream<Item = Result<M, Status>> + Send>>;
 
 pub struct Mock(pub Arc<State>);
 
-/// The cluster database has whole-system tests.
+/// Returns the error for calls to the cluster database, which whole-system tests cover.
 pub fn not_mocked() -> Status {
     Status::unimplemented("the mock has no cluster database")
 }
@@ -40,7 +40,7 @@ pub fn router(state: &Arc<State>) -> Router {
 }
 
 impl Mock {
-    /// Writes the call down and does what the script says.
+    /// Records the call, and responds as the script says.
     pub async fn unary<T: Default>(&self, call: String, usual: impl FnOnce(&State) -> Result<T, Status>) -> Reply<T> {
         self.0.calls.lock().unwrap().push(call);
         let answer = self.0.answers.lock().unwrap().pop_front().unwrap_or(Answer::Usual);

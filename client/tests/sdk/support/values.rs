@@ -22,7 +22,7 @@ impl ValueService for Mock {
         self.unary("ChangeValues".to_owned(), |_| Ok(<_>::default())).await
     }
 
-    /// Has two pages, of different revisions.
+    /// Returns two pages, of different revisions.
     async fn list_values(&self, request: Request<v1::ListValuesRequest>) -> Reply<v1::ListValuesResponse> {
         let (path, next, revision) = if request.get_ref().page_token.is_empty() { ("a", "b", 1) } else { ("b", "", 2) };
         let page = v1::ListValuesResponse {

@@ -1,4 +1,4 @@
-//! Calls of clients for the cluster above: answered by the seat, wherever it is.
+//! Routes client calls for the cluster above to the seat, on this agent or on another.
 
 use std::{convert::Infallible, io, sync::Arc};
 
@@ -20,9 +20,9 @@ use crate::{
     api::{ApiError, Calls, Passed, client_of},
 };
 
-/// Tells the agent that has the seat who asks.
+/// Header that identifies the client to the agent that has the seat.
 const CLIENT: &str = "quorate-client";
-/// Tells it what this agent has checked about the caller.
+/// Header with the caller's credentials, as this agent has verified them.
 const CREDENTIALS: &str = "quorate-credentials";
 
 /// The connection over which calls go to the agent that has the seat.
@@ -30,7 +30,7 @@ const CREDENTIALS: &str = "quorate-credentials";
 pub(super) struct Way(Arc<Mutex<Option<http2::SendRequest<Body>>>>);
 
 impl Above {
-    /// The API of the seat.
+    /// Returns the API of the seat as a service.
     #[must_use]
     pub fn calls(&self) -> Calls {
         let above = self.clone();
@@ -76,7 +76,7 @@ impl Above {
     }
 }
 
-/// Serves the calls that another agent passes on.
+/// Serves the calls that another agent forwards.
 pub(super) async fn serve(
     above: &Above,
     stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
@@ -93,7 +93,7 @@ pub(super) async fn serve(
     });
     let builder = hyper::server::conn::http2::Builder::new(TokioExecutor::new());
     let serving = builder.serve_connection(TokioIo::new(stream), TowerToHyperService::new(calls));
-    // It ends with the seat: those who wait there have to find the next one.
+    // The connection ends with the seat, so that waiting callers find the next seat.
     let mut seats = above.0.seat.subscribe();
     tokio::select! {
         served = serving => served.map_err(io::Error::other),

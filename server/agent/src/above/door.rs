@@ -1,4 +1,5 @@
-//! Where other clusters come in. Every agent listens; those that do not have the seat pass connections on to the one that has it.
+//! Listeners for connections from other clusters. Every agent listens, and forwards the connections to the agent that
+//! has the seat.
 
 use std::{io, time::Duration};
 
@@ -13,7 +14,7 @@ use tokio::{
 use super::{Above, calls};
 use crate::{config::NetworkConfig, problems::Subject, transport::Tunnel};
 
-/// How often an address that was taken is tried again.
+/// Interval between attempts to bind an address that is in use.
 const RETRY: Duration = Duration::from_secs(2);
 
 /// Listens on one network, for ever.
@@ -57,7 +58,7 @@ async fn pass(above: &Above, network: &Network, tcp: TcpStream) -> io::Result<()
     splice(tcp, above.tunnel(Some(network)).await?).await
 }
 
-/// Brings a connection to the seat, which is here.
+/// Forwards a connection to the seat on this agent.
 async fn bring(above: &Above, network: &Network, from: impl AsyncRead + AsyncWrite + Unpin) -> io::Result<()> {
     let door = above.seat().and_then(|seat| seat.doors.get(network).copied());
     let door = door.ok_or_else(|| io::Error::new(io::ErrorKind::NotFound, "the seat has no such network"))?;
@@ -73,10 +74,10 @@ async fn splice(
     copy_bidirectional(&mut one, &mut other).await.map(drop)
 }
 
-/// Answers those who come from other agents of this cluster, for as long as there are any.
+/// Accepts tunnels from other agents of this cluster, until the channel closes.
 pub(super) async fn receive(above: Above, mut tunnels: mpsc::Receiver<Tunnel>) {
     while let Some(Tunnel { asked, answer }) = tunnels.recv().await {
-        // Whoever hears nothing knows that the seat is not here.
+        // A request that gets no response shows its sender that the seat is not here.
         if asked.cluster_id != above.0.config.cluster || above.seat().is_none() {
             continue;
         }

@@ -1,6 +1,7 @@
-//! The durable values of a cluster, as the seat of the cluster writes to them: only while its agent leads.
+//! Storage of the seat in the durable values of its cluster. The seat can write only while its agent leads.
 //!
-//! Each change has the present grant as its condition. So whoever led before changes nothing any more, however late its last change comes.
+//! Each change is conditional on the current grant. So a former leader changes nothing, however late its last change
+//! arrives.
 
 use std::{
     io,
@@ -25,36 +26,37 @@ use crate::{
     requests::{self, Response, ValuesRequest, ValuesResponse},
 };
 
-/// Pause before a change is made again of which nobody knows whether it was.
+/// Pause before the retry of a change whose outcome is unknown.
 const PAUSE: Duration = Duration::from_millis(50);
-/// Paths that are looked up at once.
+/// Number of paths that are listed in one request.
 const PAGE: u32 = 4096;
 
-/// The durable values of a cluster, for one reign.
+/// Access to the durable values of a cluster, for one term of leadership.
 #[derive(Clone, Debug)]
 pub struct Ground {
     values: Values,
     reign: Reign,
     runtime: Runtime,
-    /// Ends with the agent.
+    /// Cancelled when the agent stops.
     cancel: CancellationToken,
-    /// Whether a write has failed: there is no other one then.
+    /// Whether a write has failed. No further write follows a failure.
     has_failed: Arc<AtomicBool>,
 }
 
 impl Ground {
-    /// For this reign. Nothing is read before all that was confirmed earlier is here.
+    /// Opens the values for this term of leadership. Waits until all changes that were confirmed earlier are applied
+    /// here.
     ///
     /// # Errors
-    /// When the reign ends before.
+    /// Fails if the leadership ends first.
     pub async fn enter(values: Values, reign: Reign, runtime: Runtime, cancel: CancellationToken) -> io::Result<Self> {
         let ground = Self { values, reign, runtime, cancel, has_failed: Arc::default() };
-        // A change that changes nothing is applied after all earlier ones.
+        // An empty change is applied after all earlier changes.
         ground.change(Vec::new()).await?;
         Ok(ground)
     }
 
-    /// Waits until the agent leads. Whoever leads next changes the values: what is read then may not fit together.
+    /// Waits until the agent leads. The next leader changes the values, so later reads may be inconsistent.
     fn check(&self) -> io::Result<()> {
         if self.reign.lasts() {
             return Ok(());
@@ -64,17 +66,17 @@ impl Ground {
 
     /// Blocks this thread until the work is done.
     fn wait(&self, work: impl Future<Output = io::Result<()>>) -> io::Result<()> {
-        // Files that are closed when all is over write once more, from a thread that must not wait.
+        // Files that are closed at the end write once more, from a thread that must not block.
         if self.has_failed.load(Ordering::Relaxed) || self.cancel.is_cancelled() || self.reign.is_over() {
             return Err(over());
         }
-        // A database that grows writes in the middle of a change, on a thread of its consensus.
+        // A growing database writes in the middle of a change, on a thread of its consensus.
         let done = block_in_place(|| self.runtime.block_on(work));
         self.has_failed.fetch_or(done.is_err(), Ordering::Relaxed);
         done
     }
 
-    /// Sets and deletes values: all of them, or none when the reign is over.
+    /// Sets and deletes values: all of them, or none if the leadership has ended.
     async fn change(&self, edits: Vec<Change>) -> io::Result<()> {
         while let Some(epoch) = self.reign.grant().await {
             let change = ValuesChange { edits: edits.clone(), fence: Some(epoch), ..ValuesChange::default() };
@@ -91,7 +93,7 @@ impl Ground {
                     }
                     other => return Err(io::Error::other(format!("the values were not changed: {other:?}"))),
                 },
-                // Whether it was made is not known, or it was not: the next try decides, or the end of the reign.
+                // The change failed, or its outcome is unknown. Retries continue until the leadership ends.
                 _ => sleep(PAUSE).await,
             }
         }

@@ -1,4 +1,4 @@
-//! What a cluster stores of its seat, as values below one path.
+//! The stored state of a cluster's seat, as durable values below one path.
 //!
 //! ```text
 //!   identity, promises, halted, views, peers     one value each
@@ -8,7 +8,7 @@
 //!   log/<number>/<revision>                      entries from this revision on
 //! ```
 //!
-//! What changes together is written together. A new log is written beside the old one before it takes its place.
+//! Related changes are written together. A new log is written beside the old log before it replaces that log.
 
 use std::{collections::BTreeMap, io, sync::Arc};
 
@@ -26,24 +26,24 @@ use quorate_volume::{Edit, MAX_BYTES, MAX_EDITS, Shelf};
 
 use crate::wire::{WireError, parts};
 
-/// Bytes of a value, about; one entry or record may be larger.
+/// Approximate size of one value, in bytes. A single entry or record may be larger.
 const PIECE: usize = 512 * 1024;
-/// Most entries or records of a value, as of any list.
+/// Maximum number of entries or records in one value, as in any list.
 const LIST: usize = 5000;
 
-/// Writes what changes of it.
+/// Writes the changes of the seat's stored state.
 pub struct Ledger {
     shelf: Arc<dyn Shelf>,
     prefix: String,
-    /// The present log.
+    /// Number of the current log.
     log: u64,
 }
 
 impl Ledger {
-    /// Reads what there is.
+    /// Reads the stored state.
     ///
     /// # Errors
-    /// Those of the shelf, and [`io::ErrorKind::InvalidData`] for what is damaged or of a later version.
+    /// The errors of the `Shelf`, and [`io::ErrorKind::InvalidData`] for data that is damaged or of a later version.
     pub fn open(shelf: Arc<dyn Shelf>, prefix: String) -> io::Result<(Self, Kept)> {
         let mut ledger = Self { shelf, prefix, log: 0 };
         let mut kept = Kept::default();
@@ -69,17 +69,17 @@ impl Ledger {
     /// Stores and returns the number of a seat that begins under this epoch of the cluster.
     ///
     /// # Errors
-    /// Those of the shelf.
+    /// The errors of the `Shelf`.
     pub fn number_seat(&self, epoch: Epoch) -> io::Result<Epoch> {
         let number = next_number(Epoch(self.get("number")?.unwrap_or_default()), epoch);
         self.put([(self.path("number"), Some(number.0.encode_to_vec().into()))])?;
         Ok(number)
     }
 
-    /// Makes changes, in order. After an error some of the first may be made.
+    /// Writes changes, in order. After an error, some of the first changes may have been written.
     ///
     /// # Errors
-    /// Those of the shelf.
+    /// The errors of the `Shelf`.
     pub fn write(&mut self, changes: Vec<Change>) -> io::Result<()> {
         let before = self.log;
         let mut edits = BTreeMap::new();
@@ -165,7 +165,7 @@ impl Ledger {
         Ok(log)
     }
 
-    /// Removes logs that are not the present one.
+    /// Removes all logs except the current log.
     fn tidy(&self) -> io::Result<()> {
         let present = self.path(&format!("log/{}/", self.log));
         let mut old = self.shelf.paths(&self.path("log/"))?;
@@ -205,7 +205,7 @@ fn size(edits: &BTreeMap<String, Option<Arc<[u8]>>>) -> usize {
     size
 }
 
-/// Messages in lists that a value can have each.
+/// Splits messages into lists that each fit into one value.
 fn pieces<M: Message>(all: impl Iterator<Item = M>) -> Vec<Vec<M>> {
     let (mut pieces, mut bytes) = (Vec::<Vec<M>>::new(), usize::MAX);
     for one in all {
@@ -240,7 +240,7 @@ fn promises(from: pb::SeatPromises) -> Result<Durable, WireError> {
     })
 }
 
-/// As many of the newest views as fit one value: the peers know the others.
+/// Encodes as many of the newest views as fit into one value. The peers know the other views.
 fn views_out(saved: &SavedViews) -> pb::SeatViews {
     let (mut views, mut room) = (Vec::new(), PIECE);
     let present = |view: &&Arc<ViewRecord>| Some(&view.id) == saved.mark.view.as_ref();

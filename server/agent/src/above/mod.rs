@@ -5,7 +5,8 @@
 //!   client, at=eu ----> API of any agent --way--> seat's API       whose disk are the durable values of the cluster
 //! ```
 //!
-//! When another agent leads the cluster, it continues the seat. Its peers notice a new connection only.
+//! When another agent becomes the leader of the cluster, that agent continues the seat. The seat's peers notice only a
+//! new connection.
 
 mod calls;
 mod door;
@@ -45,30 +46,30 @@ use crate::{
 /// Pause before the seat is taken again after it failed.
 const PAUSE: Duration = Duration::from_secs(1);
 
-/// What the agent has of its own cluster for this.
+/// The parts of the agent's own cluster that the seat uses.
 #[derive(Clone, Debug)]
 pub struct Below {
-    /// Name of the node there.
+    /// Name of this node in its own cluster.
     pub name: NodeName,
-    /// The way to its driver.
+    /// Handle of the node's driver.
     pub handle: Handle,
-    /// Opens connections to the other agents there.
+    /// Opens connections to the other agents of the cluster.
     pub connector: Connector,
-    /// Where clients are served.
+    /// Runtime that serves clients.
     pub serving: Runtime,
-    /// Where consensus runs.
+    /// Runtime that runs consensus.
     pub consensus: Runtime,
-    /// What is wrong with the agent.
+    /// The problems of the agent.
     pub problems: Problems,
-    /// The figures of the node there.
+    /// The metrics of the node.
     pub metrics: Metrics,
-    /// Where clients reach the agent.
+    /// Address at which clients reach the agent.
     pub api_address: String,
-    /// Where others reach its HTTP endpoint; empty if it is off.
+    /// Address of the agent's HTTP endpoint; empty if the endpoint is off.
     pub http_address: String,
 }
 
-/// An agent's part in the cluster above. Clones are the same one.
+/// An agent's part in the cluster above. Clones share their state.
 #[derive(Clone, Debug)]
 pub struct Above(Arc<Inner>);
 
@@ -78,20 +79,21 @@ struct Inner {
     below: Below,
     /// The seat, while this agent has it.
     seat: watch::Sender<Option<Arc<Seat>>>,
-    /// The way to the agent that has it, once a client has asked for it.
+    /// The connection to the agent that has the seat, opened for the first client call.
     way: calls::Way,
 }
 
-/// The seat, as others reach it.
+/// The entry points of a running seat.
 struct Seat {
-    /// Its API.
+    /// The API of the seat.
     calls: Calls,
-    /// Where it listens on this machine, for each network.
+    /// The seat's listening address on this machine, for each network.
     doors: BTreeMap<Network, SocketAddr>,
 }
 
 impl Above {
-    /// Takes part until `cancel`. `tunnels` has those who come from other agents of this cluster.
+    /// Takes part in the cluster above until `cancel`. `tunnels` delivers the connections from other agents of this
+    /// cluster.
     #[must_use]
     pub fn start(
         config: Config,
@@ -115,7 +117,7 @@ impl Above {
         above
     }
 
-    /// Has the seat whenever this agent leads the cluster below.
+    /// Runs the seat whenever this agent leads the cluster below.
     async fn take_seats(&self, cancel: CancellationToken) {
         let Inner { config, below, .. } = &*self.0;
         while let Some(Some(reign)) = cancel.run_until_cancelled(Reign::begin(below.handle.watch_leading())).await {
@@ -126,7 +128,7 @@ impl Above {
                 let text = format!("this cluster cannot take part in the cluster '{}': {why}", config.cluster);
                 below.problems.begin(Subject::Above, &config.cluster, text);
             }
-            // Whoever leads next takes the seat at once, and says whether it goes better.
+            // The next leader takes the seat at once, and reports its own problems.
             if timeout(PAUSE, reign.over()).await.is_ok() {
                 below.problems.end(Subject::Above, &config.cluster);
             }
@@ -134,7 +136,7 @@ impl Above {
         }
     }
 
-    /// The names of the clusters above, the next one first.
+    /// Returns the names of the clusters above, the nearest first.
     #[must_use]
     pub fn names(&self) -> Vec<String> {
         self.0.config.levels()
@@ -144,7 +146,7 @@ impl Above {
         self.0.seat.borrow().clone()
     }
 
-    /// A way to the agent that leads the cluster below.
+    /// Opens a tunnel to the agent that leads the cluster below.
     async fn tunnel(&self, network: Option<&Network>) -> io::Result<ByteStream> {
         let Below { handle, connector, .. } = &self.0.below;
         let gone = |_| io::Error::from(io::ErrorKind::NotConnected);

@@ -1,4 +1,4 @@
-//! What a site reports of itself to the cluster above, where `HierarchyService` lists it.
+//! Reports the status of a site to the cluster above, where `HierarchyService` lists it.
 
 use std::{net::SocketAddr, time::Duration};
 
@@ -23,16 +23,16 @@ use crate::{
     driver::Handle,
 };
 
-/// How often the site is looked at.
+/// Interval between checks of the site's status.
 const LOOK: Duration = Duration::from_secs(1);
-/// Most tickets in a report.
+/// Maximum number of tickets in a report.
 const TICKET_COUNT: usize = 20;
-/// Most problems in a report.
+/// Maximum number of problems in a report.
 const PROBLEM_COUNT: usize = 8;
-/// Most characters of a problem.
+/// Maximum number of characters of a problem.
 const PROBLEM_LENGTH: usize = 160;
 
-/// Reports for as long as the seat is here.
+/// Sends reports for as long as this agent has the seat.
 pub(super) async fn run(below: Below, above: Handle, site: NodeName, secret: Secret) {
     let Ok(path) = Path::new(&format!("{REPORTS}{site}")) else { return };
     let known = above.look(move |access| left(access.state()?, secret).map(|session| (session.id, session.ttl)));
@@ -60,7 +60,7 @@ pub(super) async fn run(below: Below, above: Handle, site: NodeName, secret: Sec
         }
         session.set_ttl(ttl).await;
         let now = SiteReport { report_time: Some(timestamp(wall())), ..report.clone() };
-        // Shared, so that a report never waits for that of an earlier session.
+        // The binding is shared, so that a report never waits for the report of an earlier session.
         let bind = Act::Bind { path: path.clone(), value: now.encode_to_vec().into(), shared: true, expected: None };
         if session.ask(Act::Renew).await && session.ask(bind).await {
             last = Some((Instant::now(), report));
@@ -104,7 +104,7 @@ async fn look(below: &Below) -> Option<SiteReport> {
     })
 }
 
-/// Where others reach the HTTP endpoint: at the host of the API when it listens on all addresses.
+/// Returns the address of the HTTP endpoint. If the endpoint listens on all addresses, uses the host of the API.
 #[must_use]
 pub fn http_address(listen: Option<SocketAddr>, api: &str) -> String {
     match listen {
