@@ -2,7 +2,7 @@
 
 use std::{borrow::Borrow, ops::Deref};
 
-/// A box that is `Send` and `Sync` without a look at its content.
+/// A box that is `Send` and `Sync` without the compiler inspecting its content.
 ///
 /// The compiler proves these traits field by field, and again in each `async_trait` method. For openraft's types that took
 /// more than half of the agent's compile time.

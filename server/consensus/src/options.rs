@@ -1,16 +1,17 @@
-//! What can be set.
+//! The options of consensus: timing, snapshots and storage.
 
 use std::{ops::RangeInclusive, time::Duration};
 
 use openraft::{Config, SnapshotPolicy};
 
-/// What can be set.
+/// The options of consensus.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Options {
-    /// The least time between two heartbeats of a leader; 10 ms to 10 s. A heartbeat follows a fifth of it later.
+    /// Minimum time between two heartbeats of a leader; 10 ms to 10 s. The actual interval is a fifth longer.
     pub heartbeat: Duration,
-    /// How long a leader leads on without hearing from a majority, and how long the others refuse a new one after its
-    /// last sign; at least three heartbeats, at most 60 s. Elections time out between two thirds of it and the whole.
+    /// How long a leader continues without hearing from a majority, and how long the others refuse a new leader after
+    /// its last message; at least three heartbeats, at most 60 s. Elections time out between two thirds of the lease
+    /// and the whole.
     pub lease: Duration,
     /// Entries after which a snapshot is made; 1 to 1,000,000.
     pub snapshot_every: u64,
@@ -24,17 +25,17 @@ pub struct Options {
     pub journal_bytes: u64,
     /// Bytes of a snapshot in one message; 1 KiB to 1 MiB.
     pub chunk: usize,
-    /// How long an answer of another node, and the outcome of a proposal, is awaited; 10 ms to 60 s.
+    /// Timeout for a response of another node, and for the outcome of a proposal; 10 ms to 60 s.
     pub request_timeout: Duration,
     /// How long sending a whole snapshot may take, and how long a new voter has to catch up; 100 ms to 1 h.
     pub snapshot_timeout: Duration,
-    /// Whether writing to disk happens on threads of its own. In seeded tests it must not: off, all of it happens on
-    /// the runtime, in an order that repeats.
+    /// Whether disk writes run on separate threads. Seeded tests turn this off, so that all writes run on the runtime,
+    /// in a repeatable order.
     pub blocking: bool,
-    /// How much longer each write to disk takes than it does: for seeded tests, in which writing takes no time, and others
-    /// know of an entry before it is on the disk here. Zero otherwise.
+    /// Artificial delay of each disk write. It is for seeded tests, in which writes take no time, so that other nodes
+    /// know of an entry before it is on this disk. Zero otherwise.
     pub write_delay: Duration,
-    /// Whether there must be a file: this node may have voted, and must not forget how.
+    /// Whether the file must exist: this node may have voted, and must not forget its vote.
     pub must_exist: bool,
     /// An earlier result of [`watermark_in`](crate::watermark_in). A database that ends before it counts as damaged.
     pub watermark: (u64, u32),
@@ -69,7 +70,7 @@ pub struct OptionsError {
     pub name: &'static str,
     /// Its value.
     pub found: String,
-    /// What it may be.
+    /// The allowed range.
     pub allowed: String,
 }
 
@@ -91,7 +92,7 @@ impl Options {
         within("snapshot_timeout", self.snapshot_timeout, ms(100)..=s(3600))
     }
 
-    /// The same for the library.
+    /// Converts the options to the library's configuration.
     pub(crate) fn config(&self) -> Config {
         let lease = millis(self.lease);
         Config {
@@ -102,11 +103,10 @@ impl Options {
             snapshot_policy: SnapshotPolicy::LogsSinceLast(self.snapshot_every),
             max_in_snapshot_log_to_keep: self.keep,
             enable_pre_vote: Some(true),
-            // The caller decides who campaigns and when. Heartbeats come from `beat`.
+            // The caller decides which node campaigns, and when. Heartbeats come from `beat`.
             enable_elect: false,
             enable_tick: false,
-            // Nor does a leader lead on after a restart as if nothing had been: its machine may lack what it had
-            // acknowledged.
+            // A leader does not simply resume after a restart: its machine may lack changes that it had acknowledged.
             enable_leader_restore: Some(false),
             // openraft warns of this setting, because a voter that forgot entries can help to elect a leader without them. The
             // setting neither causes nor prevents that: it only has the leader send the entries again instead of a panic. The

@@ -1,6 +1,7 @@
-//! The state machine as the library wants it: the caller's machine, how far it is, and who was a member then.
+//! Adapts the caller's machine to the library's state machine interface, with its log position and the membership at
+//! that position.
 //!
-//! It lives in memory. Its last snapshot is on the disk, and the log from there on brings it back.
+//! The state is in memory. It is rebuilt from the last snapshot on the disk, and the log after that snapshot.
 
 use std::{
     io,
@@ -23,10 +24,10 @@ use crate::{
     store::Pass,
 };
 
-/// What whoever comes too late is told.
+/// The error for a task of an earlier era.
 const OVER: &str = "this part in the cluster has ended";
 
-/// The machine and how far it is.
+/// The machine and its position in the log.
 pub(crate) struct Replica<M> {
     seat: RwLock<Seat<M>>,
     /// Bytes that were applied and are in no snapshot.
@@ -38,7 +39,7 @@ pub(crate) struct Replica<M> {
 struct Seat<M> {
     machine: M,
     position: SnapshotMeta,
-    /// Whose turn it is to apply: the library's tasks may outlive what they belonged to.
+    /// The era that may apply entries. Tasks of the library may outlive their Raft instance.
     era: u64,
     /// During a replay: the index that the machine had reached before.
     replay_end: Option<u64>,
@@ -68,7 +69,7 @@ impl<M: Machine> Replica<M> {
         Self { seat: RwLock::new(seat), grown: AtomicU64::new(0), arrived: Mutex::new(None) }
     }
 
-    /// Whether so much was applied since this was so last.
+    /// Whether more than `bytes` were applied since the last call that returned true.
     pub(crate) fn grown_by(&self, bytes: u64) -> bool {
         let is_so = self.grown.load(Ordering::Relaxed) > bytes;
         if is_so {
@@ -77,7 +78,7 @@ impl<M: Machine> Replica<M> {
         is_so
     }
 
-    /// The bulk of the snapshot that is installed next.
+    /// Sets the bulk of the snapshot that is installed next.
     pub(crate) fn bring(&self, bulk: Option<Box<dyn IncomingBulk>>) {
         *lock(&self.arrived) = bulk;
     }
@@ -91,7 +92,7 @@ impl<M: Machine> Replica<M> {
         change(&mut self.change().machine)
     }
 
-    /// Tells the machine that it will go back to a snapshot, and apply the entries up to its present position again.
+    /// Notifies the machine that it will go back to a snapshot, and apply the entries up to its current position again.
     pub(crate) fn begin_replay(&self) {
         let mut seat = self.change();
         seat.replay_end = seat.replay_end.max(seat.index());
@@ -104,12 +105,12 @@ impl<M: Machine> Replica<M> {
         self.change().end_replay();
     }
 
-    /// How far it is.
+    /// Returns the position of the machine in the log.
     pub(crate) fn position(&self) -> SnapshotMeta {
         self.look().position.clone()
     }
 
-    /// From now on only who has the new era applies anything.
+    /// Starts a new era. From now on, only callers with that era can apply anything.
     pub(crate) fn new_era(&self) -> u64 {
         let mut seat = self.change();
         seat.era += 1;
@@ -128,7 +129,7 @@ impl<M: Machine> Replica<M> {
         Ok(())
     }
 
-    /// Applies one entry; answers what the machine answers.
+    /// Applies one entry, and returns the machine's response.
     pub(crate) fn apply(&self, era: u64, entry: &Entry) -> io::Result<Answer> {
         let mut seat = self.change();
         if seat.era != era {
@@ -151,7 +152,7 @@ impl<M: Machine> Replica<M> {
         Ok(answer)
     }
 
-    /// State and position that belong together.
+    /// Returns a consistent pair of state and position.
     fn capture(&self) -> Snapshot {
         let seat = self.look();
         Snapshot { meta: seat.position.clone(), snapshot: seat.machine.snapshot() }
@@ -166,7 +167,7 @@ impl<M: Machine> Replica<M> {
     }
 }
 
-/// The replica and where its snapshots go.
+/// The state machine for the library: the replica, and the storage for its snapshots.
 pub(crate) struct Applier<M> {
     pub replica: Arc<Replica<M>>,
     pub era: u64,
@@ -175,7 +176,7 @@ pub(crate) struct Applier<M> {
     pub bulk: Option<Arc<dyn Bulk>>,
 }
 
-/// A snapshot that is on its way to the disk, while the machine goes on.
+/// Writes a snapshot to the disk, while the machine continues.
 pub(crate) struct Builder {
     snapshot: Snapshot,
     pass: Pass,

@@ -1,6 +1,6 @@
-//! Warnings about what other nodes send.
+//! One-time warnings about invalid messages from other nodes.
 
-/// Warns, but only once from each place: whoever sends nonsense sends more of it.
+/// Logs a warning only once for each call site: a node that sends an invalid message will send more.
 macro_rules! warn_once {
     ($($text:tt)*) => {{
         static TOLD: std::sync::atomic::AtomicBool = std::sync::atomic::AtomicBool::new(false);

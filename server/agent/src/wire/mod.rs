@@ -24,7 +24,7 @@ mod words;
 
 pub use bounds::WireError;
 
-/// The words that the records of the database share with what nodes say to each other.
+/// The conversions that the records of the database share with the messages between nodes.
 pub(crate) mod parts {
     pub(crate) use super::{
         bounds::{name, names},

@@ -1,7 +1,7 @@
-//! Requests of other nodes.
+//! Handles the incoming consensus requests of other nodes.
 //!
-//! Each node has a queue and a task of its own. Entries of a leader are taken one message after the other, in the order
-//! in which they came; everything else is worked on beside them, so many at once.
+//! Each node has its own queue and task. Messages with entries of a leader are handled one after the other, in the
+//! order of their arrival. All other requests are handled concurrently, up to a limit.
 
 use std::{
     collections::BTreeMap,
@@ -39,16 +39,16 @@ use crate::{
     warn::warn_once,
 };
 
-/// Messages of one node that wait.
+/// Maximum number of queued messages of one node.
 const QUEUE: usize = 256;
-/// Requests of one node that are worked on at once.
+/// Maximum number of concurrently handled requests of one node.
 const AT_ONCE: usize = 64;
-/// Nodes that have a queue.
+/// Maximum number of nodes with a queue.
 const NODES: usize = 256;
-/// Bytes of missed entries that are taken on any disk, so that deletions reach a full one.
+/// Bytes of missed entries that are accepted regardless of disk space, so that deletions reach a full disk.
 const SMALL_BACKLOG: u64 = 16 * 1024;
 
-/// Requests of other nodes.
+/// The queues for the requests of other nodes.
 pub(crate) struct Inbox<M: Machine> {
     desk: Arc<Desk<M>>,
     runtime: Handle,
@@ -56,7 +56,7 @@ pub(crate) struct Inbox<M: Machine> {
     signs: Signs,
 }
 
-/// When each node spoke last as one that leads; clones share it.
+/// When each node last sent a message as a leader. Clones share the state.
 #[derive(Clone, Default)]
 pub(crate) struct Signs(Arc<Mutex<BTreeMap<NodeId, Instant>>>);
 
@@ -71,7 +71,7 @@ struct Queue {
     _task: AbortOnDropHandle<()>,
 }
 
-/// What requests are worked on with.
+/// The shared context for handling requests.
 struct Desk<M: Machine> {
     cluster: ClusterUid,
     raft: Opaque<Raft<Types, Applier<M>>>,
@@ -104,7 +104,7 @@ impl<M: Machine> Inbox<M> {
         self.desk.missing_index()
     }
 
-    /// A request came in. When too many wait already it is dropped: whoever asked asks again.
+    /// Queues a request. If the queue is full, the request is dropped, and its sender retries.
     pub(crate) fn put(&self, from: NodeId, number: u64, body: Vec<u8>) {
         let mut queues = lock(&self.queues);
         if !queues.contains_key(&from) {
@@ -121,7 +121,7 @@ impl<M: Machine> Inbox<M> {
         }
     }
 
-    /// The link to a node went down: its requests are not worth an answer any more.
+    /// Drops the queued requests of a node whose link went down.
     pub(crate) fn unreachable(&self, peer: NodeId) {
         lock(&self.queues).remove(&peer);
         lock(&self.signs.0).remove(&peer);
@@ -134,7 +134,7 @@ impl<M: Machine> Inbox<M> {
     }
 }
 
-/// Works on the requests of one node.
+/// Handles the requests of one node.
 async fn work<M: Machine>(desk: Arc<Desk<M>>, signs: Signs, from: NodeId, mut queue: mpsc::Receiver<(u64, Vec<u8>)>) {
     let places = Arc::new(Semaphore::new(AT_ONCE));
     let mut beside = JoinSet::new();
@@ -178,7 +178,7 @@ impl<M: Machine> Desk<M> {
         (self.raft.metrics().borrow_watched().last_log_index.unwrap_or(0) < applied).then_some(applied)
     }
 
-    /// Works on a request and answers it. When the library has stopped there is no answer.
+    /// Handles a request, and responds. There is no response if the library has stopped.
     async fn handle(&self, from: NodeId, number: u64, request: Request) {
         if let Request::Vote(candidate) | Request::PreVote(candidate) = &request {
             // An applied entry is committed, so no leader may lack it (D2).
@@ -231,7 +231,8 @@ impl<M: Machine> Desk<M> {
             || bulk::with(&self.bulk, self.blocking, move |bulk| bulk.admit_backlog(bytes)).await.is_ok()
     }
 
-    /// A leader that asks for votes has started again. It need not wait until its own lease has ended.
+    /// Ends the lease of a leader that asks for votes. Such a leader has restarted, and need not wait until its own
+    /// lease expires.
     async fn end_lease_of(&self, candidate: NodeId) {
         let vote = self.raft.metrics().borrow_watched().vote;
         if vote.committed && vote.leader_id.voted_for == candidate.into() {
@@ -240,10 +241,10 @@ impl<M: Machine> Desk<M> {
         }
     }
 
-    /// What takes the bulk of a snapshot.
+    /// Returns the receiver for the bulk of a snapshot.
     async fn prepare(&self, has_bulk: bool) -> io::Result<Option<Box<dyn IncomingBulk>>> {
         match self.bulk.clone().filter(|_| has_bulk) {
-            // What was begun before is given up first: both would be in one place.
+            // Abandon an earlier transfer first: both would write to the same place.
             Some(bulk) => {
                 drop(lock(&self.arriving).take());
                 bulk::run(self.blocking, move || bulk.receive()).await.map(Some)

@@ -1,4 +1,4 @@
-//! Another node, as the library asks it.
+//! The network client through which the Raft library sends requests to another node.
 
 use std::{future::Future, pin::pin, sync::Arc, time::Duration};
 
@@ -36,11 +36,11 @@ pub(crate) struct Links {
     pub bulk: Option<Arc<dyn Bulk>>,
 }
 
-/// Another node.
+/// The client for one other node.
 pub(crate) struct Link {
     links: Links,
     to: Peer,
-    /// Whether the node has taken entries that it is known to have lacked. It lacks all later ones too.
+    /// Whether the node has accepted entries that it is known to have lacked. It lacks all later ones too.
     has_taken_news: bool,
 }
 
@@ -63,7 +63,7 @@ impl Link {
         }
     }
 
-    /// Asks what is answered at once.
+    /// Sends a request with the normal request timeout.
     async fn call(&self, action: RPCTypes, request: &Request) -> Result<Reply, RPCError<Types>> {
         self.ask(action, request, self.links.options.request_timeout).await
     }
@@ -84,7 +84,7 @@ impl Link {
         }
     }
 
-    /// One step of sending a snapshot; where it stands then.
+    /// Sends one step of a snapshot, and returns the progress of the receiver.
     async fn step(&self, request: &Request, limit: Duration) -> Result<Receipt, StreamingError<Types>> {
         match self.ask(RPCTypes::InstallSnapshot, request, limit).await? {
             Reply::Snapshot(Receipt::Lost) => Err(network("the receiver lost the snapshot").into()),
@@ -94,7 +94,7 @@ impl Link {
         }
     }
 
-    /// The next piece of the bulk, without bytes after the last one.
+    /// Reads the next piece of the bulk. After the last piece, the result is empty.
     async fn next_piece(&self, mut pieces: BulkPieces) -> Result<(BulkPieces, Vec<u8>), StreamingError<Types>> {
         let read = move || {
             let piece = pieces.next().transpose()?.unwrap_or_default();
@@ -103,12 +103,12 @@ impl Link {
         Ok(bulk::run(self.links.options.blocking, read).await.map_err(disk)?)
     }
 
-    /// Sends a snapshot piece by piece, the next when the last has come; the vote that counts there in the end.
+    /// Sends a snapshot, each piece after the previous one is confirmed. Returns the final vote of the receiver.
     async fn send_snapshot(&self, vote: Vote, snapshot: &Snapshot) -> Result<Vote, StreamingError<Types>> {
         let Options { request_timeout, snapshot_timeout, chunk, .. } = *self.links.options;
         let bytes = &snapshot.snapshot;
         let (size, checksum) = (bytes.len() as u64, crc32fast::hash(bytes));
-        // What was applied after the snapshot may be in it, too.
+        // The bulk may also contain changes that were applied after the snapshot.
         let mut pieces = match self.links.bulk.clone() {
             Some(bulk) => Some(bulk::run(self.links.options.blocking, move || bulk.pieces()).await.map_err(disk)?),
             None => None,
@@ -134,7 +134,7 @@ impl Link {
             let start = usize::try_from(offset).unwrap_or(usize::MAX).min(bytes.len());
             let end = bytes.len().min(start + chunk);
             let piece = Request::SnapshotPiece { offset, bytes: bytes[start..end].to_vec() };
-            // With the last piece the snapshot is installed, which takes as long as it takes.
+            // The last piece triggers the installation, which may take long.
             let limit = if end == bytes.len() { snapshot_timeout } else { request_timeout };
             receipt = self.step(&piece, limit).await?;
         }
@@ -212,7 +212,7 @@ impl RaftNetworkV2<Types> for Link {
         tokio::select! {
             biased;
             closed = &mut cancel => Err(closed.into()),
-            // Each step has its own time.
+            // Each step has its own timeout.
             vote = self.send_snapshot(vote, &snapshot) => Ok(SnapshotResponse::new(vote?)),
         }
     }
@@ -229,7 +229,8 @@ impl RaftNetworkV2<Types> for Link {
     }
 }
 
-/// Returns the place of the entry after which the changes have at most `limit` bytes; none if all together have no more.
+/// Returns the position of the entry after which the changes have at most `limit` bytes. Returns `None` if all changes
+/// together are within the limit.
 fn end_of_bulk(entries: &[Entry], limit: usize) -> Option<usize> {
     let mut bytes = 0;
     entries.iter().rposition(|entry| {

@@ -1,4 +1,4 @@
-//! What is asked and answered.
+//! The requests and replies that consensus nodes exchange.
 
 use openraft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, TransferLeaderRequest, TransferLeaderResponse, VoteRequest,
@@ -9,16 +9,16 @@ use serde::{Deserialize, Serialize};
 
 use crate::raft::{Entry, Peer, SnapshotMeta, Types, Vote};
 
-/// What is asked of another node.
+/// A request to another node.
 #[derive(Serialize, Deserialize)]
 pub(crate) enum Request {
-    /// Take these entries, or just know that I lead.
+    /// Appends entries, or is only a heartbeat of the leader.
     Append(AppendEntriesRequest<Types>),
-    /// Vote for me.
+    /// Asks for a vote.
     Vote(VoteRequest<Types>),
-    /// Would you?
+    /// Asks whether the node would grant its vote.
     PreVote(VoteRequest<Types>),
-    /// Somebody else is to lead.
+    /// Transfers the leadership to another node.
     Transfer(TransferLeaderRequest<Types>),
     /// A snapshot follows.
     SnapshotHead {
@@ -29,7 +29,7 @@ pub(crate) enum Request {
         /// Whether pieces of the machine's bulk follow.
         bulk: bool,
     },
-    /// Its bytes from here on.
+    /// The bytes of the snapshot from this offset on.
     SnapshotPiece {
         offset: u64,
         #[serde(with = "serde_bytes")]
@@ -43,7 +43,7 @@ pub(crate) enum Request {
     },
 }
 
-/// What is answered.
+/// The reply to a request.
 #[derive(Serialize, Deserialize)]
 pub(crate) enum Reply {
     Append(AppendEntriesResponse<Types>),
@@ -52,23 +52,24 @@ pub(crate) enum Reply {
     Snapshot(Receipt),
 }
 
-/// Where a snapshot stands.
+/// The receiver's progress with a snapshot.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub(crate) enum Receipt {
-    /// Everything up to here has come.
+    /// All bytes up to this offset have arrived.
     Upto(u64),
-    /// The snapshot has come, and so many pieces of the bulk.
+    /// The snapshot has arrived, and this many pieces of the bulk.
     Bulk(u64),
-    /// All of it was installed, or not needed, or its sender leads no more; this is the vote that counts here.
+    /// The snapshot was installed, or was not needed, or its sender no longer leads. Has the current vote of the
+    /// receiver.
     Over(Vote),
-    /// Nothing is known of it here. It has to begin anew.
+    /// The receiver knows nothing of the snapshot. The transfer must start again.
     Lost,
-    /// It cannot be taken.
+    /// The receiver cannot accept the snapshot.
     Refused(String),
 }
 
 impl Request {
-    /// Whether it makes sense as something that `from` asks. What does not would be an impossible state further on,
+    /// Whether this is a valid request from the node `from`. An invalid request would later cause an impossible state,
     /// and would stop this node.
     pub(crate) fn is_sound(&self, from: NodeId) -> bool {
         match self {
@@ -88,7 +89,7 @@ fn is_of(vote: &Vote, from: NodeId) -> bool {
     vote.leader_id.voted_for == Peer::from(from)
 }
 
-/// Whether entries follow each other, and none is of a later term than the vote.
+/// Whether the entries are consecutive, and none is of a later term than the vote.
 fn is_row(append: &AppendEntriesRequest<Types>) -> bool {
     let mut before = append.prev_log_id;
     append.entries.iter().all(|Entry { log_id, .. }| {

@@ -1,4 +1,4 @@
-//! Requests and answers over messages that somebody else carries.
+//! The network layer of consensus: requests and responses in messages that the caller carries.
 //!
 //! ```text
 //!   link.rs   the library asks another node        inbox.rs   another node asks the library

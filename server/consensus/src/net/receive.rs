@@ -1,6 +1,7 @@
-//! A snapshot that comes in, piece by piece.
+//! Receives a snapshot from the leader, piece by piece.
 //!
-//! There is one at a time: the one of the leader with the highest vote. It is in memory until it is complete.
+//! Only one snapshot is received at a time: that of the leader with the highest vote. It stays in memory until it is
+//! complete.
 
 use crate::{
     bulk::IncomingBulk,
@@ -9,7 +10,7 @@ use crate::{
     raft::{Snapshot, SnapshotMeta, Vote},
 };
 
-/// A snapshot that comes in.
+/// An incoming snapshot.
 pub(crate) struct Arriving {
     vote: Vote,
     meta: SnapshotMeta,
@@ -18,21 +19,21 @@ pub(crate) struct Arriving {
     bytes: Vec<u8>,
     /// Whether a bulk follows.
     has_bulk: bool,
-    /// So many pieces of it have come.
+    /// Number of received pieces of the bulk.
     pieces: u64,
-    /// What takes them; not here while it is at work.
+    /// The receiver of the bulk. `None` while it processes a piece.
     pub bulk: Option<Box<dyn IncomingBulk>>,
 }
 
-/// What to do after a piece.
+/// The next step after a piece.
 pub(crate) enum Next {
-    /// Tell the sender where it stands.
+    /// Report the progress to the sender.
     Tell(Receipt),
-    /// It is complete: install it, under this vote, with the bulk, and tell the sender then.
+    /// The snapshot is complete: install it under this vote, with the bulk, and then respond to the sender.
     Install(Vote, Snapshot, Option<Box<dyn IncomingBulk>>),
 }
 
-/// A snapshot begins. `vote` is the one that counts here.
+/// Starts to receive a snapshot. `current` is the vote of this node.
 pub(crate) fn begin(
     slot: &mut Option<Arriving>,
     current: Vote,
@@ -54,7 +55,7 @@ pub(crate) fn begin(
     if arriving.size == 0 { finish(slot) } else { Next::Tell(Receipt::Upto(0)) }
 }
 
-/// A piece of it has come from whoever `voted` for, judging by `current`, the vote that counts here.
+/// Handles a piece of the snapshot from the node `from`. `current` is the vote of this node.
 pub(crate) fn piece(
     slot: &mut Option<Arriving>,
     from: crate::raft::Peer,
@@ -81,10 +82,10 @@ pub(crate) fn piece(
     Next::Tell(Receipt::Upto(arriving.bytes.len() as u64))
 }
 
-/// A piece of the bulk has come: who takes it is handed out, to be [given back](took) afterwards.
+/// Handles a piece of the bulk: returns the receiver of the bulk, which must be [given back](took) afterwards.
 ///
 /// # Errors
-/// What the sender is told when the piece does not fit.
+/// The receipt for the sender if the piece is unexpected.
 pub(crate) fn bulk_piece(
     slot: &mut Option<Arriving>,
     from: crate::raft::Peer,
@@ -105,7 +106,7 @@ pub(crate) fn bulk_piece(
     arriving.bulk.take().ok_or(Receipt::Lost)
 }
 
-/// A piece of the bulk was taken, or there was none left.
+/// Takes the receiver of the bulk back, after it has processed a piece or the end.
 pub(crate) fn took(
     slot: &mut Option<Arriving>,
     from: crate::raft::Peer,

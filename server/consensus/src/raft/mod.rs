@@ -1,7 +1,7 @@
-//! The library behind it: its types, filled in, and how they are written as bytes.
+//! The type configuration for openraft, and the serialization of its types.
 //!
-//! Terms have one leader each (the classic form), not several: identical first entries, made by several founders, are
-//! then the same entry, and whoever campaigns first can win.
+//! Each term has one leader (the classic form), not several. So identical first entries of several founders are the
+//! same entry, and the node that campaigns first can win.
 
 pub(crate) mod codec;
 mod runtime;
@@ -31,7 +31,7 @@ pub(crate) type StoredMembership = StoredMembershipOf<Types>;
 pub(crate) type SnapshotMeta = SnapshotMetaOf<Types>;
 pub(crate) type Snapshot = SnapshotOf<Types, Vec<u8>>;
 
-/// A node, to the library.
+/// A node id, as the library uses it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize)]
 pub(crate) struct Peer(#[serde(with = "serde_bytes")] pub [u8; 16]);
 
@@ -59,13 +59,13 @@ impl fmt::Debug for Peer {
     }
 }
 
-/// What the log knows of a node besides its identity.
+/// The data that the log stores about a node besides its id.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Label {
     pub name: String,
 }
 
-/// One change, as the machine is given it.
+/// An encoded change for the machine.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Change(#[serde(with = "serde_bytes")] pub Vec<u8>);
 
@@ -81,7 +81,7 @@ impl fmt::Debug for Change {
     }
 }
 
-/// What the machine answered.
+/// The machine's response to a change.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Answer(#[serde(with = "serde_bytes")] pub Vec<u8>);
 
@@ -90,7 +90,7 @@ pub(crate) fn term(id: &LogId) -> u64 {
     id.committed_leader_id().term
 }
 
-/// The library's tests number nodes.
+/// The library's tests identify nodes by numbers.
 #[cfg(test)]
 impl From<u64> for Peer {
     fn from(number: u64) -> Self {

@@ -1,21 +1,23 @@
-//! Tokio, as the library uses it, but without chance and with more patience.
+//! The async runtime for openraft: Tokio, without randomness and with longer timeouts.
 //!
-//! The library wants random numbers so that nodes do not all campaign at once, which none of them does by itself here. What
-//! is left is the phase of its clock ticks, and with a random one no simulation would repeat: so they are always the same.
+//! The library uses random numbers so that nodes do not all campaign at once, but no node campaigns by itself here. The
+//! only other use is the phase of its clock ticks. With a random phase no simulation would repeat, so the numbers are
+//! always the same.
 
 use std::{future::Future, time::Duration};
 
-// The library would rather have it taken from another crate of its own; here that is one thing less to depend on.
+// The library prefers an import from another of its crates. This import saves a dependency.
 #[allow(deprecated)]
 use openraft::impls::TokioRuntime as Tokio;
 use openraft::{OptionalSend, async_runtime::AsyncRuntime};
 use rand::{SeedableRng, rngs::SmallRng};
 
-/// The library gives an election and a heartbeat a fraction of its lease to be answered. Among distant nodes, or on busy
-/// machines, that takes longer, and nobody would ever be elected. Who cannot answer any more is told by the link.
+/// Minimum timeout. The library allows only a fraction of its lease for the response to an election or a heartbeat.
+/// Among distant nodes, or on busy machines, that takes longer, and no node would ever be elected. The link reports a
+/// node that can no longer respond.
 const PATIENCE: Duration = Duration::from_secs(2);
 
-/// Tokio without chance.
+/// Tokio without randomness.
 #[derive(Debug)]
 pub(crate) struct Runtime(Tokio);
 

@@ -1,7 +1,8 @@
-//! Entries that are in the journal and not in the database yet.
+//! An in-memory buffer of the entries that are in the journal and not in the database yet.
 //!
-//! A write to the database takes more of the processor than one to the journal, and many entries take little more than one. So they are
-//! gathered here, and go to the database together: with the next write to it, or when there are many. Until then they are read here.
+//! A write to the database takes more processor time than one to the journal, and many entries take little more than
+//! one. So entries are buffered here, and go to the database together: with the next write to it, or when there are
+//! many. Until then they are read from here.
 
 use std::{ops::RangeBounds, sync::Mutex};
 
@@ -15,7 +16,7 @@ use crate::{
     raft::{Entry, LogId},
 };
 
-/// As many entries, or bytes, go to the database together.
+/// Number of entries, or of bytes, at which the buffer goes to the database.
 const MANY: usize = 1024;
 const LARGE: usize = 1 << 20;
 
@@ -30,7 +31,7 @@ struct Gathered {
 }
 
 impl Ahead {
-    /// Takes more entries; whether it is time to write them to the database.
+    /// Adds entries. Returns whether it is time to write them to the database.
     pub(super) fn take(&self, entries: Vec<journal::Entry>) -> bool {
         let mut gathered = lock(&self.0);
         gathered.bytes += entries.iter().map(|(_, bytes)| bytes.len()).sum::<usize>();
@@ -38,12 +39,12 @@ impl Ahead {
         gathered.entries.len() >= MANY || gathered.bytes >= LARGE
     }
 
-    /// All of them.
+    /// Returns all buffered entries.
     pub(super) fn all(&self) -> Vec<journal::Entry> {
         lock(&self.0).entries.clone()
     }
 
-    /// The database has all of them.
+    /// Empties the buffer, once the database has all its entries.
     pub(super) fn clear(&self) {
         *lock(&self.0) = Gathered::default();
     }
@@ -61,7 +62,7 @@ impl Ahead {
         last.map(|(index, bytes)| Ok(table::entry_of::<Entry>(index, &bytes)?.log_id)).transpose()
     }
 
-    /// Up to where the log is committed, when it was noted.
+    /// Returns the committed position of the log, if the buffer has a record of it.
     pub(super) fn committed(&self) -> Result<Option<LogId>, Fault> {
         let noted = lock(&self.0).entries.iter().rfind(|(index, _)| *index == COMMITTED).cloned();
         noted.map(|(_, bytes)| table::meta_of(table::COMMITTED, &bytes)).transpose()

@@ -1,4 +1,5 @@
-//! Whether a file holds what was written: every checksum, no hole in the log, nothing older than what it follows.
+//! Integrity check of the database file: all checksums match, the log has no gap, and snapshot, log and vote are in
+//! order.
 
 use quorate_core::types::NodeId;
 use redb::{Database, ReadTransaction, ReadableDatabase, ReadableTable, TableHandle};
@@ -14,19 +15,19 @@ use crate::{
     raft::{Entry, LogId, Peer, Snapshot, Vote, term},
 };
 
-/// What the caller has to know of a file.
+/// The facts about a file that the caller needs.
 #[derive(Default)]
 pub(crate) struct Contents {
-    /// The cluster taken part in.
+    /// The cluster that the node takes part in.
     pub cluster: Option<ClusterUid>,
 }
 
-/// Whether something was written to it yet.
+/// Whether nothing was written to the database yet.
 pub(super) fn is_blank(read: &ReadTransaction) -> Result<bool, Fault> {
     Ok(read.list_tables()?.next().is_none())
 }
 
-/// Reads all of it. `restore` tries whether the state machine takes the snapshot.
+/// Reads and checks the whole database. `restore` tests whether the state machine accepts the snapshot.
 pub(super) fn contents(database: &Database, restore: &mut dyn FnMut(&[u8]) -> Result<(), String>) -> Result<(), Fault> {
     let read = database.begin_read()?;
     let snapshot = snapshot::load(&read)?;
@@ -36,7 +37,7 @@ pub(super) fn contents(database: &Database, restore: &mut dyn FnMut(&[u8]) -> Re
     order(&read, snapshot.as_ref())
 }
 
-/// The format and whose it is; the cluster.
+/// Checks the format and the owner of the database, and returns its cluster.
 pub(super) fn owner(read: &ReadTransaction, me: NodeId) -> Result<Option<ClusterUid>, Fault> {
     if !read.list_tables()?.any(|table| table.name() == "meta") {
         return Err(Fault::Damaged("it is not a cluster database".into()));
@@ -56,7 +57,7 @@ pub(super) fn owner(read: &ReadTransaction, me: NodeId) -> Result<Option<Cluster
     Ok(cluster.map(|uid| ClusterUid(uid.0)))
 }
 
-/// Snapshot, log and vote follow each other without a hole.
+/// Checks that snapshot, log and vote follow each other without a gap.
 fn order(read: &ReadTransaction, snapshot: Option<&Snapshot>) -> Result<(), Fault> {
     let wrong = |what: String| Err(Fault::Damaged(what));
     let meta = read.open_table(META)?;
@@ -67,7 +68,7 @@ fn order(read: &ReadTransaction, snapshot: Option<&Snapshot>) -> Result<(), Faul
         return wrong(format!("the log was cut off at {}, but the snapshot ends before", index(purged)));
     }
     let last = log(read, purged)?;
-    // A snapshot that was taken over, but the log before it was not removed yet: fine, if all of it is before.
+    // A snapshot may have been installed before the older log was removed. That is fine if the whole log precedes it.
     if last < kept && last.map(|id| id.index) >= kept.map(|id| id.index) {
         return wrong(format!("the log and the snapshot disagree about entry {}", index(kept)));
     }
@@ -79,7 +80,7 @@ fn order(read: &ReadTransaction, snapshot: Option<&Snapshot>) -> Result<(), Faul
     }
 }
 
-/// Reads the log; its last id.
+/// Checks the log, and returns its last id.
 fn log(read: &ReadTransaction, purged: Option<LogId>) -> Result<Option<LogId>, Fault> {
     let mut last = purged;
     for item in read.open_table(LOG)?.iter()? {

@@ -1,4 +1,4 @@
-//! What can go wrong inside the store, before it is known whether a file is being opened or used.
+//! Internal errors of the store, and their conversion for a file that is being opened or is in use.
 
 use std::{io, path::Path};
 
@@ -8,25 +8,25 @@ use redb::Error as Redb;
 use super::format::VERSION;
 use crate::error::OpenError;
 
-/// What went wrong.
+/// An internal error of the store.
 #[derive(Debug)]
 pub(crate) enum Fault {
-    /// The database says so.
+    /// An error of the database.
     Redb(Redb),
-    /// The file system says so.
+    /// An error of the file system.
     Io(io::Error),
-    /// A value is not what was written; or cannot be.
+    /// A value differs from what was written, or is impossible.
     Damaged(String),
-    /// A later version wrote it.
+    /// A later version wrote the file.
     Newer(u32),
-    /// It belongs to this other node.
+    /// The file belongs to this other node.
     OtherNode(NodeId),
-    /// It was closed.
+    /// The file was closed.
     Closed,
 }
 
 impl Fault {
-    /// For a file that was being opened, before anything in it was changed.
+    /// Converts the error for a file that was being opened, before anything in it was changed.
     pub(super) fn at(self, path: &Path, me: NodeId) -> OpenError {
         let path = path.into();
         let damaged = |path, what: String| OpenError::Damaged { path, what };
@@ -48,7 +48,7 @@ impl Fault {
         }
     }
 
-    /// For a file in use.
+    /// Converts the error for a file in use.
     pub(crate) fn during(self, action: &str, path: &Path) -> io::Error {
         let path = path.display();
         match self {

@@ -1,6 +1,6 @@
 //! Names and formats of the files.
 
-/// Name of the file.
+/// Name of the database file.
 pub const FILE: &str = "database.redb";
 /// Name of its journal.
 pub const JOURNAL: &str = "database.journal";

@@ -1,16 +1,16 @@
-//! The shell around every value in the file: a checksum over the value and the place it belongs to.
+//! The frame around every value in the file: a checksum over the value, its table and its key.
 //!
 //! ```text
 //!   0       4
 //!   | crc32 | body ...|
 //! ```
 //!
-//! The database has checksums of its own, but looks at them only after a crash; and they do not notice a value that was
-//! put in the wrong place.
+//! The database has checksums of its own, but verifies them only after a crash. Nor do they detect a value that was put
+//! in the wrong place.
 
 const HEADER: usize = 4;
 
-/// Puts the shell around a body that belongs to `key` in `table`.
+/// Adds the checksum to a body that belongs to `key` in `table`.
 pub(super) fn pack(table: &str, key: &[u8], body: &[u8]) -> Vec<u8> {
     let mut bytes = Vec::with_capacity(HEADER + body.len());
     bytes.extend_from_slice(&checksum(table, key, body).to_le_bytes());
@@ -18,7 +18,7 @@ pub(super) fn pack(table: &str, key: &[u8], body: &[u8]) -> Vec<u8> {
     bytes
 }
 
-/// Takes the shell off, when all of it fits.
+/// Verifies the checksum, and returns the body.
 pub(super) fn unpack<'a>(table: &str, key: &[u8], bytes: &'a [u8]) -> Result<&'a [u8], String> {
     let Some((header, body)) = bytes.split_first_chunk::<HEADER>() else {
         return Err(format!("it ends after {} bytes", bytes.len()));

@@ -1,4 +1,4 @@
-//! The newest entries of the log, in a file that is only written from its beginning to its end.
+//! The write-ahead journal: the newest entries of the log, in a file that is only written sequentially.
 //!
 //! One synced write to this file makes entries durable; the database needs two in a row. The entries are in the database as well, but
 //! only synced there when the journal is full, or when something else is written. Then the journal begins again, with the next
@@ -18,29 +18,29 @@ use serde::{Deserialize, Serialize};
 
 use super::{fault::Fault, format::JOURNAL, watermark::Watermark};
 
-/// Where frames begin: at a multiple of this.
+/// Frames begin at a multiple of this many bytes.
 const BLOCK: u64 = 4096;
 const HEADER: usize = 20;
-/// Which bytes of the header the checksum is about.
+/// The bytes of the header that the checksum covers.
 const CHECKED: Range<usize> = 0..16;
 static ZEROS: [u8; 64 * 1024] = [0; 64 * 1024];
 
 /// Entries with their indices, as the log keeps them.
 pub(super) type Entries = [Entry];
 pub(super) type Entry = (u64, Arc<[u8]>);
-/// In the place of an index: up to where the log is committed, as `meta` keeps it.
+/// A pseudo index for the record of the committed position, encoded as in `meta`.
 pub(super) const COMMITTED: u64 = u64::MAX;
 
-/// What the database says about the journal.
+/// The database's record of the journal's state.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Mark {
     /// The generation whose entries the database may lack.
     pub generation: u64,
-    /// Whether there may be any.
+    /// Whether there may be such entries.
     pub in_use: bool,
 }
 
-/// Where new entries are written, if anywhere, and what the database says about it.
+/// The journal file, if there is one, and the database's record of its state.
 #[derive(Default)]
 pub(super) struct Journal {
     file: Option<Arc<dyn StorageBackend>>,
@@ -54,29 +54,29 @@ pub(super) struct Journal {
 }
 
 impl Journal {
-    /// None yet, after a database that says this.
+    /// Creates a journal without a file yet, for a database with this mark.
     pub(super) fn after(mark: Mark) -> Self {
         Self { mark, ..Self::default() }
     }
 
-    /// New entries are written to this file, once the database says so.
+    /// Sets the file for new entries. It is used once the database has recorded that.
     pub(super) fn open(&mut self, file: Arc<dyn StorageBackend>, capacity: u64) {
         (self.file, self.capacity) = (Some(file), capacity);
     }
 
-    /// New entries are synced in the database itself.
+    /// Stops using the file. New entries are then synced in the database itself.
     pub(super) fn close(&mut self) {
         self.file = None;
     }
 
-    /// What the database has to say from its next sync on, if it does not yet.
+    /// Returns the mark that the database must store with its next sync, if a new one is due.
     pub(super) fn next(&self) -> Option<Mark> {
         let in_use = self.file.is_some();
         let is_due = self.watermark.is_some() || self.at > 0 || in_use != self.mark.in_use;
         is_due.then(|| Mark { generation: self.mark.generation + 1, in_use })
     }
 
-    /// The database was synced, and says this.
+    /// Records that the database was synced with this mark.
     pub(super) fn synced(&mut self, next: Option<Mark>) {
         if let Some(next) = next {
             (self.mark, self.at, self.number) = (next, 0, 0);
@@ -99,7 +99,7 @@ impl Journal {
             self.close();
             return Ok(false);
         }
-        // What is large is not worth to be written twice.
+        // A large frame is not worth writing twice.
         if size as u64 > (capacity - self.at.min(capacity)).min(capacity / 4) {
             return Ok(false);
         }
@@ -131,7 +131,7 @@ fn checksum(header: &[u8], body: &[u8]) -> u32 {
     hasher.finalize()
 }
 
-/// Makes an empty journal. Its bytes are written, so that no later write has to find room for them.
+/// Creates an empty journal. All its bytes are written, so that no later write has to allocate space.
 pub(super) fn make(file: &dyn StorageBackend, capacity: u64) -> io::Result<()> {
     file.set_len(capacity)?;
     for at in (0..capacity).step_by(ZEROS.len()) {
@@ -142,8 +142,8 @@ pub(super) fn make(file: &dyn StorageBackend, capacity: u64) -> io::Result<()> {
 
 /// The entries of a generation, in the order in which they were written, and the number of their frames.
 ///
-/// The last frame may be incomplete after a power cut: nobody was told of it. A later frame was written only after the ones before it
-/// were on the disk, so a gap is damage.
+/// The last frame may be incomplete after a power cut: it was never acknowledged. A later frame was written only after
+/// the ones before it were on the disk, so a gap is damage.
 pub(super) fn read(file: &dyn StorageBackend, generation: u64) -> Result<(Vec<Entry>, u32), Fault> {
     let capacity = file.len()?;
     let (mut entries, mut at, mut number) = (Vec::new(), 0, 0);
@@ -167,7 +167,7 @@ pub(super) fn read(file: &dyn StorageBackend, generation: u64) -> Result<(Vec<En
     Ok((entries, number))
 }
 
-/// The frame that begins here, if there is a whole one of this generation: its number and its entries.
+/// Returns the number and the entries of the frame at this offset, if there is a complete one of this generation.
 fn frame(file: &dyn StorageBackend, at: u64, end: u64, generation: u64) -> io::Result<Option<(u32, Vec<u8>)>> {
     let mut header = [0; HEADER];
     file.read(at, &mut header)?;

@@ -1,4 +1,4 @@
-//! Beginning, ending and beginning anew: each in one transaction.
+//! Resets the store when the node enters or leaves a cluster, each time in one transaction.
 
 use std::io;
 
@@ -17,23 +17,23 @@ use crate::{
 };
 
 impl Disk {
-    /// The cluster taken part in.
+    /// Returns the cluster that the node takes part in.
     pub(crate) fn cluster(&self) -> io::Result<Option<ClusterUid>> {
         let cluster = self.read(|read| table::get_meta::<Peer>(&read.open_table(META)?, CLUSTER))?;
         Ok(cluster.map(|uid| ClusterUid(uid.0)))
     }
 
-    /// Takes part in a cluster from now on, with an empty log.
+    /// Enters a cluster, with an empty log.
     pub(crate) fn enter(&self, era: u64, cluster: ClusterUid) -> io::Result<()> {
         self.begin_anew(era, |write| name(write, cluster))
     }
 
-    /// Takes part in nothing from now on.
+    /// Leaves the cluster.
     pub(crate) fn leave(&self, era: u64) -> io::Result<()> {
         self.begin_anew(era, |_| Ok(()))
     }
 
-    /// Takes part in a new cluster from now on, which begins with this snapshot and this vote.
+    /// Enters a new cluster, which begins with this snapshot and this vote.
     pub(crate) fn enter_with(
         &self,
         era: u64,

@@ -1,8 +1,8 @@
-//! The log as the library wants it.
+//! Implements the library's log storage interface.
 //!
-//! Reading happens where it is asked for: it comes from memory nearly always. Writing waits for the disk, on a thread
-//! of its own unless that is switched off, and what was written is on the disk when the library is told. New entries are on
-//! their way for a while (`tail`); everything else waits until they are there.
+//! Reads run on the caller's thread, since they nearly always come from memory. Writes wait for the disk, on a separate
+//! thread unless that is switched off. The library is notified only when the data is on the disk. New entries are in
+//! flight for a while (`tail`). All other writes wait until those entries are on the disk.
 
 use std::{
     fmt::Debug,
@@ -28,19 +28,20 @@ use crate::{
     raft::{Entry, LogId, Types, Vote},
 };
 
-/// The log as the library wants it.
+/// The log storage for the library.
 #[derive(Clone)]
 pub(crate) struct Log(pub Pass);
 
 impl Disk {
-    /// The last entry there is, or was before the log was cut off.
+    /// Returns the id of the last entry, or of the last purged entry if the log is empty.
     pub(crate) fn last(&self) -> io::Result<Option<LogId>> {
-        // What is not ahead any more when this is looked at is in the database.
+        // Read `ahead` first: an entry that has left it by then is in the database.
         let ahead = self.ahead.last();
         self.read(|read| ahead?.map_or_else(|| last(read), |id| Ok(Some(id))))
     }
 
-    /// The last entry without which the log has at least `bytes` all the same; none when it has less.
+    /// Returns the last entry that can be purged so that the log keeps at least `bytes`. Returns `None` if the log is
+    /// smaller.
     pub(crate) fn surplus(&self, bytes: u64) -> io::Result<Option<u64>> {
         self.read(|read| {
             let mut size = 0;
@@ -55,7 +56,7 @@ impl Disk {
         })
     }
 
-    /// Up to where the log was known to be committed.
+    /// Returns the last known committed position of the log.
     fn committed(&self) -> io::Result<Option<LogId>> {
         let ahead = self.ahead.committed();
         self.read(|read| match ahead? {
@@ -81,7 +82,7 @@ impl Disk {
 
     fn read_into(&self, portion: &mut Portion, range: impl RangeBounds<u64>) -> io::Result<()> {
         let start = range.start_bound().cloned();
-        // What is not ahead any more when this is looked at is in the database.
+        // Read `ahead` first: an entry that has left it by then is in the database.
         let ahead = self.ahead.entries((start, range.end_bound().cloned()));
         let ahead = ahead.map_err(|fault| self.failing("read", fault))?;
         let first = ahead.first().map(|(entry, _)| entry.log_id.index);
@@ -105,12 +106,12 @@ impl Disk {
         self.write_in(era, |write| table::put_meta(&mut write.open_table(META)?, VOTE, vote))
     }
 
-    /// Removes what comes from `index` on.
+    /// Removes the entries from `index` on.
     fn truncate(&self, era: u64, index: u64) -> io::Result<()> {
         self.write_in(era, |write| Ok(write.open_table(LOG)?.retain_in(index.., |_, _| false)?))
     }
 
-    /// Removes what comes up to `id`, and notes that it was there.
+    /// Removes the entries up to `id`, and records `id` as purged.
     fn purge(&self, era: u64, id: &LogId) -> io::Result<()> {
         self.write_in(era, |write| {
             table::put_meta(&mut write.open_table(META)?, PURGED, id)?;
@@ -126,7 +127,7 @@ fn last(read: &ReadTransaction) -> Result<Option<LogId>, Fault> {
     }
 }
 
-/// Entries that follow each other, up to so many bytes but at least one.
+/// Consecutive entries, up to a limit in bytes, but at least one.
 struct Portion {
     entries: Vec<Entry>,
     room: usize,
@@ -163,7 +164,7 @@ impl Log {
     /// The entries in a range, up to `limit` bytes but at least one.
     fn entries(&self, range: impl RangeBounds<u64>, limit: usize) -> io::Result<Vec<Entry>> {
         let (start, end) = (range.start_bound().cloned(), range.end_bound().cloned());
-        // What is not on its way any more when this is looked at is on the disk.
+        // Read the tail first: an entry that has left it by then is on the disk.
         let tail = self.0.tail.entries((start, end));
         let first = tail.first().map(|(entry, _)| entry.log_id.index);
         let (disk, mut portion) = (&self.0.disk, Portion::new(limit));

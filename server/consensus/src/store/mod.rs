@@ -1,8 +1,9 @@
-//! The log, the votes and the last snapshot, in a database; new entries of the log are in its journal first.
+//! The storage of consensus: the log, the votes and the last snapshot in a database, with a journal for new entries.
 //!
-//! Everything acknowledged is on the disk before it is. New entries are written to the journal, with one sync. Everything else is a
-//! commit of the database, on a disk in two phases, so that not even a damaged page can bring back an older state. Every value carries a
-//! checksum. A file that does not fit is named and refused, and stays as it is: it may be all that is left of a cluster.
+//! Everything is on the disk before it is acknowledged. New entries are written to the journal, with one sync.
+//! Everything else is a commit of the database. On a disk, a commit has two phases, so that not even a damaged page can
+//! bring back an older state. Every value carries a checksum. An invalid file is refused with an error that names it,
+//! and stays unchanged: it may be all that is left of a cluster.
 //!
 //! This module knows what the library wants to keep, not what entries mean.
 
@@ -59,17 +60,17 @@ pub(crate) struct Disk {
     me: NodeId,
     source: Arc<dyn Source>,
     pace: Pace,
-    /// Gone once it was closed, also for those who still have the disk.
+    /// `None` after the file was closed, also for tasks that still hold the disk.
     database: RwLock<Option<Database>>,
-    /// Changed only by whoever writes to the database.
+    /// Changed only by the writer of the database.
     journal: Mutex<Journal>,
     ahead: Ahead,
-    /// Known to be committed, but not written yet: this goes along with the next write, for it only saves time after a
+    /// The committed position, if it is not written yet. It goes along with the next write: it only saves time after a
     /// restart, and is not worth a sync of its own.
     committed: Mutex<Option<LogId>>,
-    /// Whose turn it is to write, as far as the library is concerned.
+    /// The era whose writes from the library are accepted.
     era: AtomicU64,
-    /// What failed first. After that the database refuses everything until it is opened anew.
+    /// The first failure. After it, the database refuses everything until it is reopened.
     failed: Mutex<Option<Failure>>,
     usage: Mutex<DiskUse>,
     compaction: Mutex<Compaction>,
@@ -84,11 +85,12 @@ pub(crate) struct Pace {
     journal: u64,
     /// Bytes of memory for pages.
     cache: usize,
-    /// Whether a commit takes two syncs, the second for the place where the database says which pages count.
+    /// Whether a commit takes two syncs. The second one is for the record of which pages are valid.
     in_two_phases: bool,
 }
 
-/// Most bytes of a journal in a volume: each of its pages is read when the database is opened, one at a time.
+/// Maximum size of a journal in a volume, in bytes: each of its pages is read when the database is opened, one at a
+/// time.
 const VOLUME_JOURNAL: u64 = 1024 * 1024;
 
 impl From<&Options> for Pace {
@@ -99,8 +101,8 @@ impl From<&Options> for Pace {
 }
 
 impl Pace {
-    /// The same for these files. A volume keeps that place for the end of a sync, and shows no damaged page as a good one, so that one
-    /// phase is as safe as two.
+    /// Returns the settings for these files. A volume writes the record of valid pages at the end of a sync, and never
+    /// shows a damaged page as a good one. So one phase is as safe as two.
     fn among(files: &Files, options: &Options) -> Self {
         let pace = Self::from(options);
         match files {
@@ -119,11 +121,11 @@ struct Failure {
 /// How long writes have taken since the start.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct DiskUse {
-    /// Writes that have ended.
+    /// Number of finished writes.
     pub writes: u64,
-    /// How long they took, all together.
+    /// Their total duration.
     pub took: Duration,
-    /// Since when one has been under way.
+    /// The start of the write that is under way.
     pub since: Option<Instant>,
 }
 
@@ -153,12 +155,12 @@ impl Disk {
         &self.path
     }
 
-    /// What failed, if something did.
+    /// Returns the first failure, if there was one.
     pub(crate) fn failure(&self) -> Option<String> {
         lock(&self.failed).as_ref().map(|failure| failure.why.clone())
     }
 
-    /// Returns the same with its kind.
+    /// Returns the first failure as an error with its kind.
     pub(crate) fn first_error(&self) -> Option<io::Error> {
         lock(&self.failed).as_ref().map(|failure| io::Error::new(failure.kind, failure.why.clone()))
     }
@@ -168,7 +170,7 @@ impl Disk {
         *lock(&self.usage)
     }
 
-    /// Waits for whatever is being written now.
+    /// Waits for the current write.
     pub(crate) fn wait(&self) -> io::Result<()> {
         let result = self.open().and_then(|database| match database.as_ref() {
             Some(database) => Ok(database.begin_write()?.abort()?),
@@ -177,8 +179,8 @@ impl Disk {
         result.map_err(|fault| self.failing("write", fault))
     }
 
-    /// Puts everything into the database, so that after an orderly end nothing has to be learnt again, and agents without journals can
-    /// read it.
+    /// Moves everything into the database. After an orderly end, nothing then has to be learned again, and agents
+    /// without journals can read the file.
     pub(crate) fn settle(&self) -> io::Result<()> {
         if self.failure().is_some() {
             return Ok(());
@@ -187,7 +189,8 @@ impl Disk {
         self.write(|_| Ok(()))
     }
 
-    /// New entries go to the journal from now on. After a failure it is made anew. Without room for one, all goes on without it.
+    /// Sends new entries to the journal from now on. After a failure, the journal is recreated. Without room for a
+    /// journal, the store works without one.
     fn use_journal(&self, anew: bool) -> io::Result<()> {
         let known =
             self.source.journal()?.filter(|file| !anew && file.len().is_ok_and(|size| size == self.pace.journal));
@@ -214,19 +217,19 @@ impl Disk {
         compacted.transpose().map(|_| true).map_err(|why| self.failing("compact", why.into()))
     }
 
-    /// Closes the file, after what is being written now.
+    /// Closes the file, after the current write.
     pub(crate) fn close(&self) {
         drop(self.database.write().unwrap_or_else(PoisonError::into_inner).take());
     }
 
-    /// Waits for as long as each write is to take longer.
+    /// Waits for the artificial delay of a write.
     async fn delay(&self) {
         if !self.pace.delay.is_zero() {
             tokio::time::sleep(self.pace.delay).await;
         }
     }
 
-    /// Does work that waits for the disk where it may wait.
+    /// Runs disk work on a blocking thread, unless that is switched off.
     pub(crate) async fn run<T: Send + 'static>(
         self: &Arc<Self>,
         work: impl FnOnce(&Self) -> io::Result<T> + Send + 'static,
@@ -239,7 +242,7 @@ impl Disk {
         tokio::task::spawn_blocking(move || work(&disk)).await?
     }
 
-    /// Looks something up.
+    /// Runs a read transaction.
     fn read<T>(&self, look: impl FnOnce(&ReadTransaction) -> Result<T, Fault>) -> io::Result<T> {
         let result = self.open().and_then(|database| match database.as_ref() {
             Some(database) => look(&database.begin_read()?),
@@ -248,7 +251,8 @@ impl Disk {
         result.map_err(|fault| self.failing("read", fault))
     }
 
-    /// Changes something: all of it is on the disk on return, or none of it, or (after an error) that is unknown.
+    /// Runs a write transaction. On return, all of the change is on the disk or none of it. After an error, it is
+    /// unknown which.
     fn write<T>(&self, change: impl FnOnce(&WriteTransaction) -> Result<T, Fault>) -> io::Result<T> {
         self.timed(|database| self.transact(database.begin_write()?, change))
     }
@@ -268,16 +272,17 @@ impl Disk {
         result.map_err(|fault| self.failing("write", fault))
     }
 
-    /// The same, for whoever has the pass of this era; another one comes too late. The change may also remove entries.
+    /// Like `write`, but fails unless `era` is the current era. The change may also remove entries.
     fn write_in<T>(&self, era: u64, change: impl FnOnce(&WriteTransaction) -> Result<T, Fault>) -> io::Result<T> {
         self.timed(|database| {
-            // Readers look for entries ahead of the database, too: there must be none that the change removes.
+            // Readers also find entries in `ahead`, so it must have none that the change removes.
             self.merge(database)?;
             self.transact(database.begin_write()?, |write| self.is_valid(era).and_then(|()| change(write)))
         })
     }
 
-    /// Whether this era lasts on. There is one transaction at a time, so whatever begins a new era and then writes finds all of the old.
+    /// Fails unless this era is the current one. There is one transaction at a time, so a writer that begins a new era
+    /// sees all writes of the old one.
     fn is_valid(&self, era: u64) -> Result<(), Fault> {
         if self.era.load(Ordering::SeqCst) == era { Ok(()) } else { Err(Fault::Closed) }
     }
@@ -310,16 +315,16 @@ impl Disk {
         })
     }
 
-    /// Puts into the database what only the journal has, so that memory need not keep it.
+    /// Moves the entries that only the journal has into the database, to free their memory.
     fn gather(&self) -> io::Result<()> {
         self.timed(|database| self.merge(database))
     }
 
-    /// Puts into the database what only the journal has, unsynced.
+    /// Writes the entries that only the journal has to the database, without a sync.
     fn merge(&self, database: &Database) -> Result<(), Fault> {
         let mut write = database.begin_write()?;
         write.set_durability(Durability::None)?;
-        // Nothing is added meanwhile.
+        // The lock prevents new entries meanwhile.
         let _journal = lock(&self.journal);
         let entries = self.ahead.all();
         if entries.is_empty() {
@@ -331,7 +336,7 @@ impl Disk {
         Ok(())
     }
 
-    /// Makes a change, and syncs it with all that was not synced yet. The journal can begin again then.
+    /// Makes a change, and syncs it with all unsynced data. The journal can then start its next generation.
     fn transact<T>(
         &self,
         mut write: WriteTransaction,
@@ -366,14 +371,14 @@ impl Disk {
         let closed = matches!(fault, Fault::Closed);
         let why = fault.during(action, &self.path);
         if !closed {
-            // Only the first one says what happened; those after it say that the database refuses.
+            // Only the first error has the cause. Later ones only say that the database refuses.
             lock(&self.failed).get_or_insert_with(|| Failure { why: why.to_string(), kind: why.kind() });
         }
         why
     }
 }
 
-/// Puts into the database what the journal has.
+/// Inserts entries of the journal into the database.
 fn insert(write: &WriteTransaction, entries: &Entries) -> Result<(), Fault> {
     let (mut log, mut meta) = (write.open_table(table::LOG)?, write.open_table(table::META)?);
     for (index, bytes) in entries {

@@ -1,8 +1,8 @@
-//! Opening: look first, and only then let the database have the file.
+//! Opens the database file: checks it first, and only then lets the database write to it.
 //!
-//! The first look goes through an overlay, for the database writes to a file while it opens it. What does not fit is
-//! found there, when nothing has been changed yet. A new file is made under another name and moved into place when it
-//! is complete, so that there is no half-made one.
+//! The check goes through an overlay, because the database writes to a file while it opens it. So a defect is found
+//! before anything has changed. A new file is created under another name and renamed when it is complete, so that there
+//! is never a partial one.
 
 use std::{
     io,
@@ -29,27 +29,27 @@ use super::{
 };
 use crate::{error::OpenError, ids::ClusterUid, lock::lock, options::Options, raft::Peer};
 
-/// What was found in a file that was opened.
+/// An opened database, and the facts found in it.
 pub(crate) struct Opened {
     pub disk: Disk,
-    /// How often it was opened, this time included.
+    /// How often the file was opened, this time included.
     pub times: u32,
     pub contents: Contents,
 }
 
-/// Where it is opened from.
+/// The parameters for opening the database.
 pub(super) struct Door<'a> {
     pub path: PathBuf,
     pub me: NodeId,
     pub pace: Pace,
     /// The caller's copy of the watermark.
     pub watermark: Position,
-    /// Tries whether the state machine takes a snapshot.
+    /// Tests whether the state machine accepts a snapshot.
     pub restore: &'a mut dyn FnMut(&[u8]) -> Result<(), String>,
 }
 
 impl Opened {
-    /// Opens the file among those of the node, and makes it when there is none and there may be none. Blocks.
+    /// Opens the database among the files of the node. Creates it if it is missing, unless it must exist. Blocks.
     pub(crate) fn among(
         files: Files,
         me: NodeId,
@@ -115,13 +115,13 @@ impl Door<'_> {
         builder
     }
 
-    /// Reads all of it without changing it.
+    /// Reads and checks the whole database without changing it.
     fn look(&mut self, source: &dyn Source, storage: Checked) -> Result<Contents, Fault> {
         if storage.len()? == 0 {
             return Ok(Contents::default());
         }
         let over = Overlay::over(Arc::new(storage))?;
-        // The database says that it reports what is damaged; it has checks that panic all the same.
+        // The database claims to report damage as errors, but some of its checks panic.
         let look = AssertUnwindSafe(|| {
             let database = self.builder().set_check_integrity_on_open(true).create_with_backend(over)?;
             let read = database.begin_read()?;
@@ -136,7 +136,7 @@ impl Door<'_> {
         catch_unwind(look).unwrap_or_else(|_| Err(Fault::Damaged("the database cannot read it".into())))
     }
 
-    /// Adds what only the journal has, unsynced; what the database says about the journal.
+    /// Replays the journal into the database, without a sync. Returns the database's mark of the journal.
     fn replay(&self, database: &Database, source: &dyn Source) -> Result<Mark, Fault> {
         let read = database.begin_read()?;
         if check::is_blank(&read)? {
@@ -166,7 +166,7 @@ impl Door<'_> {
     }
 }
 
-/// The cluster that the file among those of a node belongs to, if that can be read. Nothing is changed.
+/// Returns the cluster of the database among the files of a node, if that can be read. Changes nothing.
 #[must_use]
 pub fn cluster_in(files: impl Into<Files>) -> Option<ClusterUid> {
     let over = Overlay::over(files.into().storage().ok()?).ok()?;
@@ -179,18 +179,18 @@ pub fn cluster_in(files: impl Into<Files>) -> Option<ClusterUid> {
 }
 
 impl Disk {
-    /// Opens the file anew after a failure. Blocks.
+    /// Reopens the file after a failure. Blocks.
     pub(crate) fn mend(&self) -> Result<(), OpenError> {
         self.close();
         self.source.folder().into_iter().for_each(Files::use_reserve);
-        // After other failures, the system may take something for written that has not reached the disk.
+        // After a failure other than a full disk, the system may treat data as written that has not reached the disk.
         let unsure = self.first_error().is_some_and(|why| why.kind() != io::ErrorKind::StorageFull);
         if unsure {
             let failed = |source| OpenError::Io { action: "rewrite", path: self.path.clone(), source };
             self.source.rewrite().map_err(failed)?;
         }
         let path = self.path.clone();
-        // Whoever starts from the snapshot says so when it cannot be restored.
+        // The later start from the snapshot reports if the snapshot cannot be restored.
         let mut door =
             Door { path, me: self.me, pace: self.pace, watermark: Position::default(), restore: &mut |_| Ok(()) };
         let (_, database, mark) = door.enter(&*self.source)?;
@@ -199,7 +199,7 @@ impl Disk {
         self.use_watermark();
         self.ahead.clear();
         *lock(&self.failed) = None;
-        // It is not only read: what was broken may still be so.
+        // Test a write too: the fault may still be there.
         let written = self.write(|_| Ok(())).and_then(|()| self.use_journal(unsure));
         written.map_err(|source| OpenError::Io { action: "write", path: self.path.clone(), source })
     }
@@ -211,7 +211,7 @@ impl Disk {
             self.source.folder().and_then(open).map(|file| Watermark { file, node: self.me });
     }
 
-    /// Notes that it was opened once more; makes the tables in a new file.
+    /// Counts this opening, and creates the tables in a new file.
     fn begin(&self, me: NodeId) -> io::Result<u32> {
         self.write(|write| {
             let mut meta = write.open_table(META)?;
@@ -228,7 +228,7 @@ impl Disk {
     }
 }
 
-/// Makes a new file, complete or not at all.
+/// Creates a new file atomically.
 fn make(files: &Files, me: NodeId, pace: Pace) -> io::Result<()> {
     files.remove(WATERMARK)?;
     let new = spare(FILE);

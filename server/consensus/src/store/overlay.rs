@@ -1,5 +1,5 @@
-//! Storage for looking at a file without changing it: what the database writes while it opens, to repair itself or to
-//! note that it is in use, stays in memory.
+//! A copy-on-write overlay for inspecting a file without changing it. The writes that the database makes while it
+//! opens, to repair itself or to mark itself as in use, stay in memory.
 
 use std::{
     collections::{BTreeMap, btree_map::Entry},
@@ -14,8 +14,8 @@ use crate::lock::lock;
 
 const PAGE: u64 = 4096;
 
-/// Storage under which another one stays as it is. Locks are taken on that one, so that no other process writes it
-/// meanwhile.
+/// Storage that leaves the underlying storage unchanged. Locks are taken on the underlying storage, so that no other
+/// process writes it meanwhile.
 pub(super) struct Overlay {
     below: Arc<dyn StorageBackend>,
     above: Mutex<Above>,
@@ -33,7 +33,7 @@ impl Overlay {
         Ok(Self { below, above: Mutex::new(above) })
     }
 
-    /// One page as it is below; what is behind its end is zero.
+    /// Reads a page of the underlying storage. Bytes beyond its end are zero.
     fn page_below(&self, page: u64) -> io::Result<Box<[u8]>> {
         let mut bytes = vec![0; PAGE as usize].into_boxed_slice();
         let (start, end) = (page * PAGE, self.below.len()?.min((page + 1) * PAGE));
@@ -48,7 +48,7 @@ impl Overlay {
     }
 }
 
-/// The parts of `len` bytes at `offset` that lie in one page each: page, where in it, and where in the bytes.
+/// Splits `len` bytes at `offset` by page. Each part has the page, the offset in that page, and the range in the bytes.
 fn parts(offset: u64, len: usize) -> impl Iterator<Item = (u64, usize, std::ops::Range<usize>)> {
     let mut at = 0;
     std::iter::from_fn(move || {
@@ -83,7 +83,7 @@ impl StorageBackend for Overlay {
 
     fn set_len(&self, len: u64) -> io::Result<()> {
         let mut above = lock(&self.above);
-        // What is cut off and comes back again must be zero, also where it is not below.
+        // Bytes that are truncated and later regrown must be zero, also where the underlying storage has other data.
         let (first, last) = (len.min(above.len) / PAGE, above.len.div_ceil(PAGE));
         for page in first..last {
             let mut bytes = match above.pages.remove(&page) {

@@ -1,4 +1,4 @@
-//! The last snapshot, in pieces.
+//! Stores the last snapshot in the database, in pieces.
 
 use redb::{ReadTransaction, WriteTransaction};
 use serde::{Deserialize, Serialize};
@@ -13,7 +13,7 @@ use crate::raft::{Snapshot, SnapshotMeta, codec};
 /// Bytes in one piece: few enough that the database finds a place for them.
 const PIECE: usize = 256 * 1024;
 
-/// What stands before the pieces.
+/// The header that precedes the pieces.
 #[derive(Serialize, Deserialize)]
 struct Head {
     meta: SnapshotMeta,
@@ -27,7 +27,7 @@ impl Disk {
         self.read(load)
     }
 
-    /// Puts this snapshot in place of the last one.
+    /// Replaces the last snapshot.
     pub(crate) fn save_snapshot(&self, era: u64, meta: &SnapshotMeta, bytes: &[u8]) -> std::io::Result<()> {
         self.write_in(era, |write| save(write, meta, bytes))
     }

@@ -1,5 +1,5 @@
-//! Where the database and its journal are: in files of the node, or in other storage for tests. The store gets both from here each time
-//! it opens the database.
+//! The storage backends of the database and its journal: files of the node, or other storage for tests. The store gets
+//! both from here each time it opens the database.
 
 use std::{io, sync::Arc};
 
@@ -12,18 +12,18 @@ use super::{
     journal,
 };
 
-/// Where the database and its journal are.
+/// Provides the storage of the database and its journal.
 pub(super) trait Source: Send + Sync {
-    /// The bytes of the database, for one who opens it.
+    /// Opens the storage of the database.
     fn storage(&self) -> Result<Arc<dyn StorageBackend>, Fault>;
 
-    /// Those of the journal, if there is one.
+    /// Opens the storage of the journal, if there is one.
     fn journal(&self) -> io::Result<Option<Arc<dyn StorageBackend>>>;
 
-    /// An empty journal in the place of the one there is, if any.
+    /// Creates an empty journal, which replaces any existing one.
     fn make_journal(&self, capacity: u64) -> io::Result<Arc<dyn StorageBackend>>;
 
-    /// Writes all of it once more, while nobody has it open.
+    /// Rewrites the whole database, which must not be open.
     fn rewrite(&self) -> io::Result<()>;
 
     /// Returns the files, if they are in a folder.
@@ -47,7 +47,7 @@ impl Source for Files {
         let file = self.make(&new)?;
         let made = journal::make(&*file, capacity).and_then(|()| self.rename(&new, JOURNAL));
         if made.is_err() {
-            // It may have taken the last room on the disk.
+            // The new file may have taken the last space on the disk.
             let _ = self.remove(&new);
         }
         made.map(|()| file)
@@ -62,12 +62,12 @@ impl Source for Files {
     }
 }
 
-/// Storage that is not in files: for tests and simulations. It lasts as long as this.
+/// Storage that is not in files, for tests and simulations. It lives as long as this value.
 #[derive(Clone, Debug)]
 pub struct Backends {
-    /// That of the database.
+    /// The storage of the database.
     pub database: Arc<dyn StorageBackend>,
-    /// That of its journal; empty at first.
+    /// The storage of the journal; empty at first.
     pub journal: Arc<dyn StorageBackend>,
 }
 

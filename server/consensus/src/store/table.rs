@@ -23,15 +23,15 @@ pub(super) const FORMAT: &str = "format";
 pub(super) const NODE: &str = "node";
 /// How often the file was opened.
 pub(super) const OPENED: &str = "opened";
-/// The cluster taken part in.
+/// The cluster that the node takes part in.
 pub(super) const CLUSTER: &str = "cluster";
 /// The last vote given.
 pub(super) const VOTE: &str = "vote";
-/// Up to where the log was cut off at the beginning.
+/// The last entry that was purged from the start of the log.
 pub(super) const PURGED: &str = "purged";
-/// Up to where the log was known to be committed, some while ago.
+/// A position up to which the log was known to be committed. It may be outdated.
 pub(super) const COMMITTED: &str = "committed";
-/// What the database says about its journal: a [`Mark`](super::journal::Mark).
+/// The state of the journal: a [`Mark`](super::journal::Mark).
 pub(super) const JOURNAL: &str = "journal";
 
 pub(super) fn get_meta<T: DeserializeOwned>(
@@ -52,7 +52,7 @@ pub(super) fn put_meta<T: Serialize>(table: &mut Table<&str, &[u8]>, key: &str, 
     Ok(())
 }
 
-/// How a value of `meta` is written.
+/// Encodes a value of `meta`.
 pub(super) fn meta_bytes(key: &str, value: &impl Serialize) -> Result<Vec<u8>, Fault> {
     Ok(frame::pack("meta", key.as_bytes(), &codec::encode(value)?))
 }

@@ -1,8 +1,8 @@
-//! The end of the log that is on its way to the disk.
+//! The tail of the log: entries that are appended but not yet on the disk.
 //!
-//! Whoever leads sends entries to the others while its own disk still writes them, and what comes meanwhile is gathered for
-//! the next write: so a write costs one wait for a disk, not two, and the disk is never idle while there is something to
-//! write. What is here is readable, and told as written only when it is on the disk.
+//! The leader sends entries to the others while its own disk still writes them. Entries that arrive meanwhile are
+//! gathered for the next write. So a write costs one wait for a disk, not two, and the disk is never idle while there
+//! is something to write. Entries in the tail are readable, but are reported as written only when they are on the disk.
 //!
 //! ```text
 //!   append --> gathered --> one write at a time --> on the disk: the library is told
@@ -25,10 +25,10 @@ use crate::{
     raft::{Entry, Types},
 };
 
-/// Most bytes on their way before whoever brings more has to wait, as for a disk that hangs (L1).
+/// Maximum number of unwritten bytes before an append has to wait, as when the disk hangs (L1).
 pub(super) const MOST: usize = if cfg!(test) { 1 << 16 } else { 64 << 20 };
 
-/// Allows to write, until there is a newer one.
+/// A permit to write, valid until there is a newer one.
 #[derive(Clone)]
 pub(crate) struct Pass {
     pub disk: Arc<Disk>,
@@ -36,7 +36,7 @@ pub(crate) struct Pass {
     pub(super) tail: Arc<Tail>,
 }
 
-/// What is on its way, of one pass.
+/// The unwritten entries of one pass.
 pub(super) struct Tail {
     state: Mutex<State>,
     /// Whether a write is under way. Receivers also wake between two writes.
@@ -53,13 +53,13 @@ struct State {
     flushed: Vec<IOFlushed<Types>>,
 }
 
-/// What one write takes.
+/// The entries of one write, and their callbacks.
 struct Batch {
     entries: Vec<journal::Entry>,
     flushed: Vec<IOFlushed<Types>>,
 }
 
-/// An entry, and how it will stand in the file.
+/// An entry, and its encoding for the file.
 struct Waiting {
     entry: Entry,
     bytes: Arc<[u8]>,
@@ -70,7 +70,7 @@ impl Tail {
         Self { state: Mutex::default(), writing: watch::Sender::new(false) }
     }
 
-    /// The entries of a range that are on their way, each with its size.
+    /// Returns the unwritten entries of a range, each with its size.
     pub(super) fn entries(&self, range: impl RangeBounds<u64>) -> Vec<(Entry, usize)> {
         let state = lock(&self.state);
         state.entries.range(range).map(|(_, waiting)| (waiting.entry.clone(), waiting.bytes.len())).collect()
@@ -78,8 +78,8 @@ impl Tail {
 }
 
 impl Disk {
-    /// From now on only the new pass allows to write: the library's tasks may outlive what they belonged to, and must
-    /// not write into what came after it.
+    /// Returns a new pass, and invalidates all earlier ones. The library's tasks may outlive their Raft instance, and
+    /// must not write into the state of its successor.
     pub(crate) fn new_pass(self: &Arc<Self>) -> Pass {
         let era = self.era.fetch_add(1, Ordering::SeqCst) + 1;
         Pass { disk: self.clone(), era, tail: Arc::new(Tail::new()) }
@@ -92,7 +92,7 @@ impl Pass {
         self.disk.pace.blocking
     }
 
-    /// Does work that waits for the disk where it may wait.
+    /// Runs disk work on a blocking thread, unless that is switched off.
     pub(crate) async fn run<T: Send + 'static>(
         &self,
         work: impl FnOnce(&Disk, u64) -> io::Result<T> + Send + 'static,
@@ -101,7 +101,7 @@ impl Pass {
         self.disk.run(move |disk| work(disk, era)).await
     }
 
-    /// Takes entries that follow the last one: they are readable on return, and `flushed` is told when they are on the disk.
+    /// Appends entries. They are readable on return, and `flushed` is called when they are on the disk.
     pub(super) fn append(&self, entries: Vec<Entry>, flushed: IOFlushed<Types>) -> io::Result<()> {
         let mut state = lock(&self.tail.state);
         for entry in entries {
@@ -140,7 +140,7 @@ impl Pass {
         }
     }
 
-    /// What the next write takes; none when there is nothing.
+    /// Takes the batch for the next write. Returns `None` if there is nothing to write.
     fn next_batch(&self) -> Option<Batch> {
         let mut state = lock(&self.tail.state);
         self.tail.writing.send_replace(!state.flushed.is_empty());
@@ -153,7 +153,7 @@ impl Pass {
         Some(Batch { entries, flushed: std::mem::take(&mut state.flushed) })
     }
 
-    /// Writes a batch, and tells whoever waits for it.
+    /// Writes a batch, and calls its callbacks.
     fn write(&self, Batch { entries, flushed }: Batch) {
         let written = self.disk.add(self.era, &entries);
         if let (Ok(_), Some((last, _))) = (&written, entries.last()) {
@@ -166,7 +166,7 @@ impl Pass {
             told.io_completed(result.map_err(|why| io::Error::new(why.kind(), why.to_string())));
         }
         if let Ok(true) = written {
-            // When this fails, the next write says so.
+            // If this fails, the next write reports it.
             let _ = self.disk.gather();
         }
     }
@@ -188,9 +188,9 @@ impl Pass {
         }
     }
 
-    /// Waits until nothing is on its way. The caller must keep new entries away, or the wait may never end.
+    /// Waits until no write is pending. The caller must keep new entries away, or the wait may never end.
     pub(crate) async fn settled(&self) {
-        // It lives as long as this pass.
+        // The sender lives as long as this pass.
         let _ = self.tail.writing.subscribe().wait_for(|writing| !writing).await;
     }
 }

@@ -1,4 +1,4 @@
-//! The library's own tests of what it is stored in.
+//! Tests of the store, including the library's own storage test suite.
 
 use std::{sync::Arc, time::Duration};
 
@@ -21,7 +21,7 @@ use crate::{
     replica::{Applier, Replica},
 };
 
-/// Keeps nothing but how many changes there were.
+/// A machine that only counts changes.
 struct Counter(u64);
 
 impl Machine for Counter {
@@ -44,7 +44,7 @@ fn backends(database: Arc<InMemoryBackend>) -> Backends {
     Backends { database, journal: Arc::new(InMemoryBackend::new()) }
 }
 
-/// Writes where it is asked to.
+/// Returns options with which writes run on the caller's thread.
 fn direct() -> Options {
     Options { blocking: false, ..Options::default() }
 }
@@ -90,7 +90,7 @@ async fn who_comes_too_late_writes_nothing() {
     assert_eq!((disk.failure(), replica.read(|counter| counter.0)), (None, 9));
 }
 
-/// As after a power cut: others had told that an entry was committed before it was on this disk.
+/// As after a power cut: other nodes had reported an entry as committed before it was on this disk.
 #[tokio::test]
 async fn a_log_that_ends_before_what_was_committed_is_whole() {
     let backend = Arc::new(InMemoryBackend::new());
@@ -128,7 +128,7 @@ async fn entries_are_readable_while_they_are_on_their_way_and_told_as_written_wh
         log.append(indices.map(entry), IOFlushed::signal(flushed)).await.unwrap();
         told.push(when);
     }
-    // Nothing of this waited for anything, so nothing else has run.
+    // None of these calls waited, so no other task has run.
     assert_eq!(disk.last().unwrap(), None);
     let indices = |entries: Vec<Entry>| entries.iter().map(|entry| entry.log_id.index).collect::<Vec<_>>();
     assert_eq!(indices(log.try_get_log_entries(1..4).await.unwrap()), [1, 2, 3]);
@@ -137,7 +137,7 @@ async fn entries_are_readable_while_they_are_on_their_way_and_told_as_written_wh
         when.await.unwrap().unwrap();
     }
     assert_eq!(disk.last().unwrap().map(|id| id.index), Some(4));
-    // What comes now follows what is on the disk.
+    // The next entry follows those on the disk.
     log.append([entry(5)], IOFlushed::noop()).await.unwrap();
     assert_eq!(indices(log.try_get_log_entries(3..).await.unwrap()), [3, 4, 5]);
     log.truncate_after(Some(entry(3).log_id)).await.unwrap();

@@ -1,8 +1,9 @@
 //! The position of the last durable write, in a file of its own (D2).
 //!
-//! A journal that ends early looks the same after a torn write, which nobody was told of, and after the loss of an acknowledged one. The
-//! watermark is written after each sync, so it is never ahead of intact files. It needs no sync itself: an old one only proves less.
-//! The caller may keep a second copy elsewhere, which shows when all files of the database are replaced together.
+//! A journal that ends early looks the same after a torn write, which was never acknowledged, and after the loss of an
+//! acknowledged one. The watermark is written after each sync, so it is never ahead of intact files. It needs no sync
+//! itself: an old one only proves less. The caller may keep a second copy elsewhere, which shows when all files of the
+//! database are replaced together.
 
 use std::sync::Arc;
 

@@ -1,7 +1,7 @@
-//! Takes the place of the crate `base2histogram` under the consensus library, and keeps nothing.
+//! A no-op replacement for the crate `base2histogram`, on which the consensus library depends.
 //!
-//! The library counts how it works in histograms, which the agent never reads. The tables of the original crate take 26 MB in each
-//! agent, half of its memory. `Cargo.toml` of the workspace puts this one in its place.
+//! The library records statistics in histograms, which the agent never reads. The tables of the original crate take 26
+//! MB in each agent, half of its memory. `Cargo.toml` of the workspace substitutes this crate.
 
 use std::{fmt, marker::PhantomData};
 
@@ -10,7 +10,7 @@ use std::{fmt, marker::PhantomData};
 pub struct Histogram<T = ()>(PhantomData<T>);
 
 impl<T> Histogram<T> {
-    /// An empty one.
+    /// Returns an empty histogram.
     #[must_use]
     pub fn new() -> Self {
         Self(PhantomData)
@@ -22,14 +22,14 @@ impl<T> Histogram<T> {
     /// Does nothing.
     pub fn record_n(&mut self, _: u64, _: u64) {}
 
-    /// That nothing was counted.
+    /// Returns statistics that are all zero.
     #[must_use]
     pub fn percentile_stats(&self) -> PercentileStats {
         PercentileStats::default()
     }
 }
 
-/// What a histogram says: nothing but zeros.
+/// The statistics of a histogram: always zero.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 #[expect(missing_docs, reason = "the names say it")]
 pub struct PercentileStats {
@@ -55,7 +55,7 @@ impl fmt::Display for PercentileStats {
 pub struct AsciiChart;
 
 impl AsciiChart {
-    /// An empty one.
+    /// Returns an empty chart.
     #[must_use]
     pub fn new() -> Self {
         Self

@@ -1,4 +1,4 @@
-//! Three nodes and a few more: elections, proposals, voters, disasters.
+//! Tests with three or more nodes: elections, proposals, changes of voters, and disaster recovery.
 
 use std::{collections::BTreeMap, future::Future, time::Duration};
 
@@ -35,7 +35,7 @@ async fn founders_agree_and_changes_come_in_the_same_order_everywhere() {
     assert_eq!(cluster.propose(2, "no").await, Err(ProposeError::NotLeader { leader: Some(id(1)) }));
     cluster.nodes[&1].confirm().await.unwrap();
     assert!(matches!(cluster.nodes[&3].confirm().await, Err(ProposeError::NotLeader { .. })));
-    // Few states are told for many changes.
+    // Many changes cause only a few state events.
     assert!(cluster.network.seen(3).states < 10, "{}", cluster.network.seen(3).states);
     assert_eq!(
         State { last: (0, 0), ..cluster.network.seen(1).state },
@@ -124,7 +124,7 @@ async fn a_leader_that_is_cut_off_confirms_nothing() {
     cluster.network.cut(1, 2);
     cluster.network.cut(1, 3);
     assert_eq!(cluster.propose(1, "lost").await, Err(ProposeError::Unknown));
-    // The lease has ended by now, so the next one is refused at once and was surely not made.
+    // The lease has ended by now, so the next proposal is refused at once and was surely not made.
     assert_eq!(cluster.propose(1, "refused").await, Err(ProposeError::NoQuorum));
     assert_eq!(soon("a read ends", cluster.nodes[&1].confirm()).await, Err(ProposeError::NoQuorum));
     cluster.lead(2).await;
@@ -154,7 +154,7 @@ async fn everything_acknowledged_is_there_after_a_restart_of_all() {
         for number in 1..=3 {
             cluster.open(number).await;
         }
-        // Nobody leads who did not campaign, not even whoever led before.
+        // No node leads without a campaign, not even the former leader.
         assert!((1..=3).all(|number| !cluster.nodes[&number].state().leading));
         leader = cluster.lead_any().await;
         assert_eq!(cluster.changes(leader), changes);
@@ -243,7 +243,7 @@ async fn of_two_foundings_the_lower_goes_on_unless_a_leader_may_have_been_electe
     for number in 1..=3 {
         cluster.open(number).await;
     }
-    // Each is formed by one node, and one of them has campaigned, for nothing.
+    // One node founds each of two clusters, and one of the founders campaigns without success.
     cluster.nodes[&1].found(CLUSTER, voters(&[1, 2, 3])).await.unwrap();
     cluster.nodes[&2].found(OTHER, voters(&[1, 2, 3])).await.unwrap();
     cluster.nodes[&2].campaign();
@@ -257,7 +257,7 @@ async fn of_two_foundings_the_lower_goes_on_unless_a_leader_may_have_been_electe
     cluster.propose(2, "together").await.unwrap();
     cluster.same(2, &[1, 3]).await;
 
-    // A cluster that had a leader gives way to nothing.
+    // A cluster that had a leader yields to no other founding.
     cluster.open(4).await;
     cluster.nodes[&4].found(OTHER, voters(&[4])).await.unwrap();
     cluster.lead(4).await;
@@ -284,7 +284,7 @@ async fn a_survivor_founds_anew_and_does_not_hear_the_old_ones() {
     assert!(state.last.0 > term && state.last.1 > index);
     cluster.lead(3).await;
     cluster.propose(3, "after").await.unwrap();
-    // The old majority comes back and goes on in its world.
+    // The old majority comes back, and continues in the old cluster.
     cluster.open(1).await;
     cluster.open(2).await;
     cluster.lead(1).await;
@@ -294,7 +294,7 @@ async fn a_survivor_founds_anew_and_does_not_hear_the_old_ones() {
     let (old, new) = (cluster.changes(1), cluster.changes(3));
     assert_eq!((old.len(), new.len()), (11, 13));
     assert_eq!(new[10..], [b"mended".to_vec(), b"after".to_vec(), b"here".to_vec()]);
-    // It survives a restart, and grows again.
+    // The new cluster survives a restart, and grows again.
     cluster.kill(3);
     cluster.open(3).await;
     cluster.lead(3).await;
@@ -340,7 +340,7 @@ async fn whoever_gives_up_half_way_leaves_nothing_half_done() {
     cluster.propose(1, "kept").await.unwrap();
     let node = &cluster.nodes[&1];
     for polls in 1..6 {
-        // Gives up after so many steps.
+        // Cancels the call after `polls` steps.
         let mut steps = 0;
         let mut refounding = Box::pin(node.refound(OTHER, |diary| diary.changes.push(b"mended".to_vec())));
         std::future::poll_fn(|context| {

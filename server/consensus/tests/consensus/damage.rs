@@ -1,4 +1,4 @@
-//! Files that are not what was written: each is named, refused, and left as it is.
+//! Tests with damaged files: each is refused with an error that names it, and stays unchanged.
 
 use std::{fs, path::PathBuf};
 
@@ -11,7 +11,7 @@ const META: TableDefinition<'static, &str, &[u8]> = TableDefinition::new("meta")
 const LOG: TableDefinition<'static, u64, &[u8]> = TableDefinition::new("log");
 const SNAPSHOT: TableDefinition<'static, u32, &[u8]> = TableDefinition::new("snapshot");
 
-/// A node that led alone for a while and was closed, and its file. It has a snapshot and a log behind it.
+/// Returns a closed node that led alone for a while, and its file. The file has a snapshot, and a log after it.
 async fn closed() -> (Cluster, PathBuf) {
     let options = Options { snapshot_every: 10, keep: 4, ..options() };
     let mut cluster = Cluster::led(1, options).await;
@@ -26,7 +26,7 @@ async fn closed() -> (Cluster, PathBuf) {
     (cluster, file)
 }
 
-/// Tries to open it; what is said, when the file is still what it was.
+/// Opens the node, and returns the expected error. Checks that the file is unchanged.
 async fn refused(cluster: &mut Cluster, file: &PathBuf) -> OpenError {
     let before = fs::read(file).unwrap();
     let why = cluster.try_open(1).await.expect_err("it was opened");
@@ -174,7 +174,7 @@ async fn later_formats_and_other_nodes_are_named() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_snapshot_that_the_machine_does_not_take_is_named() {
-    /// Takes nothing.
+    /// A machine that refuses every snapshot.
     struct Picky;
     impl quorate_consensus::Machine for Picky {
         fn apply(&mut self, _: u64, _: &[u8]) -> std::io::Result<Vec<u8>> {
@@ -210,7 +210,7 @@ async fn what_is_no_database_is_named() {
     write.commit().unwrap();
     drop(database);
     is_damaged(&refused(&mut cluster, &file).await, "not a cluster database");
-    // A file without a byte is a new one; so is none.
+    // An empty file counts as a new one, as does a missing file.
     for _ in 0..2 {
         fs::write(&file, []).unwrap();
         cluster.open(1).await;

@@ -1,4 +1,4 @@
-//! Disks that fail while they are used and work again, and power that is lost.
+//! Tests with disks that fail during use and recover, and with power losses.
 
 use std::{future::Future, time::Duration};
 
@@ -12,7 +12,7 @@ use crate::support::{
     simulated, soon, until, voter, voters,
 };
 
-/// Where an answer is awaited that may never come.
+/// Returns options with a shorter timeout, for tests that wait for a response that may never come.
 fn hasty() -> Options {
     Options { request_timeout: Duration::from_secs(5), ..options() }
 }
@@ -85,7 +85,7 @@ async fn a_leader_whose_disk_fails_counts_as_none_and_follows_when_it_works_agai
     cluster.lead(1).await;
     cluster.propose(1, "before").await.unwrap();
     disk.break_down();
-    // The others have it on their disks; whether they were told to count it is a matter of chance.
+    // The others have the entry on their disks. Whether they learned of its commit is a matter of chance.
     let _ = cluster.propose(1, "with the failure").await;
     let knows_none = |number: u8| cluster.network.seen(number).state.leader.is_none();
     until("nobody counts as leader", || [1, 2, 3].into_iter().all(knows_none)).await;
@@ -114,13 +114,13 @@ async fn a_leader_whose_disk_fails_for_a_moment_leads_no_more() {
     until("it is mended", || cluster.network.seen(1).mended > 0).await;
     let knows_none = |number: u8| cluster.network.seen(number).state.leader.is_none();
     until("nobody counts as leader", || [1, 2, 3].into_iter().all(knows_none)).await;
-    // The others may have an entry that it lacks.
+    // The others may have an entry that the former leader lacks.
     let leader = cluster.lead_any().await;
     cluster.propose(leader, "after").await.unwrap();
     cluster.same(leader, &[1, 2, 3]).await;
 }
 
-/// A life of a single voter: starts, proposes until the power goes, loses what was not synced, starts again. How many
+/// Runs a single voter repeatedly: it starts, proposes until the power fails, and loses unsynced data. Returns how many
 /// acknowledged changes were lost, or why the file could not be opened.
 async fn life(number: u64, lies: bool) -> Result<usize, String> {
     let mut seed = Seed(number);
@@ -152,7 +152,7 @@ async fn life(number: u64, lies: bool) -> Result<usize, String> {
         listening.abort();
         disk.lose_power(&mut seed);
         for _ in 0..seed.below(3) {
-            // The power goes again while it is being opened.
+            // The power fails again while the file is being opened.
             disk.light_fuse(seed.below(30));
             drop(start(disk.clone()).await);
             disk.lose_power(&mut seed);
@@ -192,8 +192,8 @@ fn a_disk_that_lies_about_its_syncs_is_found_out() {
     assert!(bad > 10, "{bad} of 20");
 }
 
-/// Loses the power somewhere in `work` on a single voter with a few changes, each time a little later, until it is
-/// through; `check` sees what is left, and whether the work had ended.
+/// Cuts the power during `work` on a single voter with a few changes, each time a little later, until the work
+/// completes. `check` gets the reopened node, and whether the work had completed.
 async fn interrupted<F: Future<Output = Result<(), quorate_consensus::Error>>>(
     work: impl Fn(Node) -> F,
     check: impl Fn(&Node, bool),

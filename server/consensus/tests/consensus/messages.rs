@@ -1,4 +1,4 @@
-//! Messages that nobody meant to send.
+//! Tests with random, corrupted and repeated messages.
 
 use quorate_consensus::MAX_CHANGE;
 
@@ -34,7 +34,7 @@ async fn nonsense_breaks_nothing() {
             tokio::task::yield_now().await;
         }
     }
-    // Messages that came once, again.
+    // Replay messages that were already delivered.
     for sample in &samples {
         cluster.nodes[&2].deliver(id(1), sample.clone());
         cluster.nodes[&3].deliver(id(9), sample.clone());
@@ -48,7 +48,7 @@ async fn nonsense_breaks_nothing() {
     }
 }
 
-/// A message with a spoiled body under a checksum that fits.
+/// Returns a message with a corrupted body and a valid checksum.
 fn reframed(sample: &[u8], seed: &mut Seed) -> Vec<u8> {
     let mut message = sample.to_vec();
     if message.len() > 30 {

@@ -1,5 +1,5 @@
-//! Random lives of a small cluster: nodes lose power, links go down, voters change, leaders come and go. What was
-//! acknowledged must be there in the end, once, and in the same order everywhere.
+//! Random runs of a small cluster: nodes lose power, links go down, voters change, leaders come and go. In the end,
+//! each acknowledged change must be there exactly once, and in the same order everywhere.
 //!
 //! The clock is simulated and everything runs on one thread. A seed that failed is run again with
 //! `SEED=<number> cargo test --test consensus soak`.
@@ -69,7 +69,7 @@ impl World {
         self.nodes.insert(number, node);
     }
 
-    /// The power goes, perhaps in the middle of a write.
+    /// Cuts the power, perhaps in the middle of a write.
     async fn crash(&mut self, number: u8) {
         let Some(node) = self.nodes.remove(&number) else { return };
         let disk = self.disks[&number].clone();
@@ -137,7 +137,7 @@ impl World {
         tokio::spawn(async move { node.set_voters(voters(&chosen)).await });
     }
 
-    /// Everything comes back, and somebody leads.
+    /// Repairs all faults, and returns the leader once there is one.
     async fn recover(&mut self) -> u8 {
         self.network.heal();
         for number in 1..=NODES {
@@ -158,7 +158,7 @@ impl World {
         panic!("nobody leads: {}", self.report());
     }
 
-    /// A change of the voters that was interrupted is finished by whoever leads when it is asked for again.
+    /// Repeats the last change of the voters, so that the current leader finishes it if it was interrupted.
     async fn finish(&self) {
         for _ in 0..20 {
             let Some(leader) = self.leader().map(|number| &self.nodes[&number]) else { continue };
@@ -172,7 +172,7 @@ impl World {
         panic!("the voters cannot be changed: {}", self.report());
     }
 
-    /// What each node says of itself.
+    /// Describes the state of each node.
     fn report(&self) -> String {
         let one = |(number, node): (&u8, &Node)| {
             let failed = self.network.seen(*number).failed;
@@ -186,7 +186,7 @@ impl World {
     }
 }
 
-/// How many changes were acknowledged, and made in all; and a trace of what was sent.
+/// Executes one run. Returns the numbers of acknowledged and of proposed changes, and a checksum of all that was sent.
 async fn life(number: u64) -> (usize, usize, u64) {
     let mut world = World::new(number).await;
     for _ in 0..100 {
@@ -203,7 +203,7 @@ async fn life(number: u64) -> (usize, usize, u64) {
         );
     }
     world.finish().await;
-    // A change of voters may end only now, so it is those of the moment that count.
+    // A change of voters may end only now, so the current voters count.
     let has_all = |id: &NodeId| world.changes(id.0[0]).starts_with(&changes);
     let all_have_all = || {
         let voters = world.leader().map(|leader| world.nodes[&leader].state().voters);
@@ -225,7 +225,7 @@ async fn life(number: u64) -> (usize, usize, u64) {
 
 fn run(number: u64) -> (usize, usize, u64) {
     let mut runtime = tokio::runtime::Builder::new_current_thread();
-    // Tokio wakes those who wait for the same thing in a random order.
+    // Tokio wakes the tasks that wait for the same event in a random order.
     #[cfg(tokio_unstable)]
     runtime.rng_seed(tokio::runtime::RngSeed::from_bytes(&number.to_le_bytes()));
     runtime.enable_all().start_paused(true).build().unwrap().block_on(life(number))
@@ -250,7 +250,7 @@ fn what_was_acknowledged_is_there_in_the_end() {
     assert!(acknowledged * 4 > proposed);
 }
 
-/// Message by message; what chance Tokio leaves can only be taken from it with
+/// Two runs must match in every message. Tokio's own randomness can only be removed with
 /// `RUSTFLAGS="--cfg tokio_unstable" cargo test --test consensus soak`.
 #[cfg(tokio_unstable)]
 #[test]

@@ -1,4 +1,4 @@
-//! Disks that fail, are full, or lose power.
+//! Simulated disks that fail, are full, or lose power.
 
 use std::{
     io,
@@ -21,26 +21,26 @@ pub struct Content {
     pending: Vec<Step>,
 }
 
-/// How a disk is.
+/// The state of a disk.
 #[derive(Debug, Default)]
 pub struct Inner {
     /// The database, and its journal.
     files: [Content; 2],
-    /// Steps until the power goes.
+    /// Steps until the power fails.
     fuse: Option<u64>,
-    /// Bytes there is room for.
+    /// The capacity in bytes.
     room: Option<u64>,
     /// Every sync fails.
     broken: bool,
-    /// Says that it synced, but did not.
+    /// Whether syncs report success without syncing.
     lies: bool,
 }
 
-/// A disk in memory. Clones are the same one.
+/// A disk in memory. Clones share it.
 #[derive(Debug, Clone, Default)]
 pub struct Disk(Arc<Mutex<Inner>>);
 
-/// A file on it.
+/// A file on a disk.
 #[derive(Debug)]
 struct File(Disk, usize);
 
@@ -50,7 +50,7 @@ impl From<Disk> for Backends {
     }
 }
 
-/// A small generator, the same on every machine.
+/// A small random number generator, the same on every machine.
 pub struct Seed(pub u64);
 
 impl Seed {
@@ -81,7 +81,7 @@ impl Step {
         }
     }
 
-    /// As it reaches the disk: in sectors.
+    /// Splits a step into the sectors in which it reaches the disk.
     fn sectors(self) -> Vec<Self> {
         match self {
             Self::Len(_) => vec![self],
@@ -115,7 +115,7 @@ impl Content {
         self.pending.push(step);
     }
 
-    /// Of what was not synced, some sectors are there and others not, in any order.
+    /// Keeps a random subset of the unsynced sectors, in any order.
     fn lose_power(&mut self, seed: &mut Seed) {
         let mut steps: Vec<Step> = self.pending.drain(..).flat_map(Step::sectors).collect();
         let keep = seed.below(101);
@@ -143,7 +143,7 @@ impl Disk {
         disk
     }
 
-    /// Another disk, with what this one has now.
+    /// Returns a new disk with the current content of this one.
     pub fn copy(&self) -> Self {
         let files = self.0.lock().unwrap().files.clone().map(|file| Content::with(file.now));
         let copy = Self::default();
@@ -159,12 +159,12 @@ impl Disk {
         self.0.lock().unwrap().files[0].now.clone()
     }
 
-    /// The power goes after so many steps.
+    /// Makes the power fail after this many steps.
     pub fn light_fuse(&self, steps: u64) {
         self.set(|inner| inner.fuse = Some(steps));
     }
 
-    /// There is no room beyond what is used.
+    /// Makes the disk full.
     pub fn fill(&self) {
         self.set(|inner| inner.room = Some(inner.files[0].now.len() as u64));
     }
@@ -184,7 +184,7 @@ impl Disk {
         });
     }
 
-    /// Of what was not synced, anything may be there or not.
+    /// Simulates a power loss: any unsynced data may survive or not.
     pub fn lose_power(&self, seed: &mut Seed) {
         self.set(|inner| {
             inner.files.iter_mut().for_each(|file| file.lose_power(seed));

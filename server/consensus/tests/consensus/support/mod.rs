@@ -1,4 +1,4 @@
-//! A few nodes in one process: a machine that remembers, and a network that can be cut.
+//! Test support for a few nodes in one process: a machine that records its changes, and a network that can be cut.
 
 #![allow(dead_code)]
 
@@ -72,7 +72,8 @@ pub fn voters(numbers: &[u8]) -> Vec<Voter> {
     numbers.iter().copied().map(voter).collect()
 }
 
-/// For nodes that may have to wait for a processor: nobody loses the lead, and no answer is given up, because of that.
+/// Returns options for nodes that may have to wait for a processor: such a wait ends no leadership, and times out no
+/// request.
 pub fn options() -> Options {
     Options {
         heartbeat: Duration::from_millis(100),
@@ -82,7 +83,7 @@ pub fn options() -> Options {
     }
 }
 
-/// For nodes whose clock is simulated.
+/// Returns options for nodes whose clock is simulated.
 pub fn simulated() -> Options {
     Options {
         heartbeat: Duration::from_millis(50),
@@ -92,7 +93,7 @@ pub fn simulated() -> Options {
     }
 }
 
-/// Waits for something, but not for ever; whether it came.
+/// Waits for a condition, with a timeout. Returns whether it became true.
 pub async fn holds(mut is_so: impl FnMut() -> bool) -> bool {
     let wait = async {
         while !is_so() {
@@ -102,7 +103,7 @@ pub async fn holds(mut is_so: impl FnMut() -> bool) -> bool {
     tokio::time::timeout(Duration::from_secs(30), wait).await.is_ok()
 }
 
-/// The same, and it must come.
+/// Waits for a condition, and panics at the timeout.
 pub async fn until(what: &str, is_so: impl FnMut() -> bool) {
     assert!(holds(is_so).await, "never: {what}");
 }
@@ -118,7 +119,7 @@ struct Wires {
     seen: BTreeMap<NodeId, Seen>,
 }
 
-/// What a node told.
+/// The events that a node has reported.
 #[derive(Default, Clone)]
 pub struct Seen {
     pub state: State,
@@ -133,9 +134,9 @@ pub struct Network {
     wires: Arc<Mutex<Wires>>,
     /// Bytes of the largest message.
     pub largest: Arc<AtomicU64>,
-    /// All that was sent, as one number: the same in two runs that went the same way.
+    /// A checksum of all that was sent. It is the same for two identical runs.
     pub trace: Arc<AtomicU64>,
-    /// Messages that were carried, for whoever wants to spoil some.
+    /// Samples of delivered messages, for tests that corrupt them.
     pub carried: Arc<Mutex<Vec<Vec<u8>>>>,
 }
 
@@ -293,7 +294,7 @@ impl Cluster {
         .await;
     }
 
-    /// Which of them leads, when one does.
+    /// Waits until one of these nodes leads, and returns it.
     pub async fn leader(&self, numbers: &[u8]) -> u8 {
         let mut found = None;
         let leads = |number: &u8| self.nodes[number].state().leading;
