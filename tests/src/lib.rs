@@ -1,9 +1,10 @@
 //! Harness of the whole-system tests: agents as real processes, with real sockets and disks.
 //!
-//! [`Cluster`] starts and ends `quorated` processes and asks them what they agree on, [`Agent`] is one of them,
-//! [`Probe`] asks all of them for quorum all the time, [`StreamChecker`] writes down every event stream and checks it against
-//! what all agents know, [`history`] does so with what clients asked for and were told, [`Cli`] runs `quorate`, and [`Lab`] puts agents on networks of their own that can be cut. Nothing here sleeps to let things happen: tests
-//! wait for a condition ([`wait_for`]) and say what they saw when it does not come.
+//! [`Cluster`] starts and ends `quorated` processes and queries their views; [`Agent`] is one such process. [`Probe`]
+//! polls all agents for quorum. [`StreamChecker`] records every event stream, and checks it against the history of all
+//! agents. [`history`] records and checks the requests and responses of clients. [`Cli`] runs `quorate`, and [`Lab`]
+//! puts agents on private networks that can be cut. Nothing here sleeps to let things happen: tests wait for a
+//! condition ([`wait_for`]), and report what they saw on a timeout.
 //!
 //! Agents on a busy machine may lose quorum or each other for a moment. Where a test would notice that, and is not about the
 //! defaults, its agents have the flags [`PATIENT`](services::PATIENT).

@@ -1,7 +1,8 @@
-//! Names with compare-and-set, locks with tokens, durable values, and barriers, under clients at all agents, while agents are killed, frozen,
-//! cut off and started anew: all that was answered can have come about one after the other (S1, S2, B1, D1).
+//! Linearizability test of names with compare-and-set, locks with tokens, durable values, and barriers (S1, S2, B1,
+//! D1). Clients call all agents, while agents are killed, frozen, cut off and restarted.
 //!
-//! `QUORATE_TEST_SECONDS=1800 cargo test --workspace --test linearizable -- --nocapture` does so for half an hour.
+//! `QUORATE_TEST_SECONDS=1800 cargo test --workspace --test linearizable -- --nocapture` runs the test for half an
+//! hour.
 
 #![allow(clippy::unwrap_used)]
 
@@ -35,26 +36,27 @@ use tokio::{
 
 /// Clients of names and locks.
 const CLIENTS: usize = 6;
-/// Those who only read, each at one agent.
+/// Number of read-only clients, each at one agent.
 const READERS: usize = 3;
 /// Participants of the barrier.
 const PARTIES: usize = 3;
-/// Names, and locks, at a time: others after each fault, so that no history gets too long to search.
+/// Number of names, and of locks, in use at a time. The paths change after each fault, so that no history gets too long
+/// to search.
 const NAMES: u64 = 2;
-/// Of sessions: shorter than some faults.
+/// Time to live of sessions; shorter than some faults.
 const TTL: Duration = Duration::from_secs(2);
-/// After that a participant goes away.
+/// Time after which a participant gives up at the barrier.
 const MEETING: Duration = Duration::from_secs(5);
 
-/// What all clients share.
+/// State that all clients share.
 struct Shared {
     recorder: Recorder,
     meetings: Mutex<Vec<Meeting>>,
-    /// Rises before the state may be lost: generations begin anew then.
+    /// Rises before the state may be lost, because generations restart after a loss.
     era: AtomicU64,
-    /// How many faults there were: part of all paths.
+    /// Number of faults so far; part of every path.
     round: AtomicU64,
-    /// For each client of names and locks, the round before which it has nothing more to note.
+    /// For each client of names and locks: the client records no more calls for rounds before this one.
     rounds: Vec<AtomicU64>,
     over: AtomicBool,
     counts: Mutex<BTreeMap<&'static str, usize>>,
@@ -70,10 +72,10 @@ impl Shared {
     }
 }
 
-/// How a call came out, as far as the history is concerned.
+/// Outcome of a call, for the history.
 enum Came {
     Answered(Answer),
-    /// Carried out or not.
+    /// The call may or may not have taken effect.
     Unknown,
     /// The session is over. An attempt before the last one may have been carried out before that.
     SessionOver,
@@ -84,7 +86,7 @@ enum Came {
 fn failed(error: &Error) -> Came {
     match error.reason() {
         _ if !matches!(error, Error::Refused(_)) => Came::Unknown,
-        // Whether or not somebody has it: after a loss of the state, nobody is given anything for a while.
+        // This says nothing about a holder: after a loss of the state, no name is granted for a while.
         Some(Reason::NameDelayed) => Came::Refused,
         Some(Reason::NameHeld) => Came::Answered(Answer::Busy),
         Some(Reason::NameChanged | Reason::ValueChanged) => Came::Answered(Answer::Changed),
@@ -105,17 +107,17 @@ fn token(token: Option<Token>) -> (u64, u64) {
 struct Worker {
     number: usize,
     round: u64,
-    /// When it went on to that one.
+    /// Time at which the worker entered `round`.
     since: Duration,
     shared: Arc<Shared>,
     client: Client,
     rng: Rng,
     session: Option<Session>,
-    /// When it was surely there.
+    /// Last time at which the session certainly existed.
     seen: Duration,
-    /// What the session may have had, with the revisions of its bindings.
+    /// Paths that the session may have held, with the revisions of its bindings.
     revisions: BTreeMap<String, Option<u64>>,
-    /// At which revision it saw durable values change last.
+    /// Last seen revision of each durable value.
     modified: BTreeMap<String, u64>,
     value: u32,
 }
@@ -123,7 +125,7 @@ struct Worker {
 impl Worker {
     async fn run(mut self) {
         while !self.shared.is_over() {
-            // As busy as the checker can take.
+            // The pause keeps the load within what the checker can handle.
             sleep(Duration::from_millis(self.rng.u64(..8))).await;
             self.keep_up();
             if self.rng.u8(..4) == 0 {
@@ -153,8 +155,8 @@ impl Worker {
         format!("{}/{kind}/{}", self.round, self.rng.u64(..NAMES))
     }
 
-    /// Goes on to the names of this round. It has done with those before once its session was surely there in this one: from
-    /// then on it may lose them unnoticed.
+    /// Moves on to the names of the current round. The worker is done with earlier names once its session has certainly
+    /// existed in this round. From then on, the session may lose them unnoticed.
     fn keep_up(&mut self) {
         let round = self.shared.round.load(Ordering::Relaxed);
         if std::mem::replace(&mut self.round, round) != round {
@@ -185,7 +187,7 @@ impl Worker {
         self.session.clone()
     }
 
-    /// The session is closed, or left to expire.
+    /// Closes the session, or leaves it to expire.
     async fn end(&mut self, session: Session) {
         self.session = None;
         self.ends(&session);
@@ -195,7 +197,8 @@ impl Worker {
         self.shared.count("session ended");
     }
 
-    /// Since it was surely there last, it may be over: with the state, when all agents were killed.
+    /// Records that the session may have ended at any time since `seen`. It is lost with the state when all agents are
+    /// killed.
     fn ends(&self, session: &Session) {
         for path in self.revisions.keys() {
             self.shared.recorder.note(path, Ask::End { session: session.id().to_owned() }, self.seen, None);
@@ -313,7 +316,7 @@ impl Worker {
         (Ask::Leave { session: session.id().to_owned() }, came)
     }
 
-    /// Asks for what is as new as all that was answered before.
+    /// Reads a name or a lock linearizably.
     async fn read(&self, path: &str, is_lock: bool) -> Came {
         let bindings = match is_lock {
             true => self.client.lock(path).await.map(|lock| lock.holders),
@@ -329,7 +332,7 @@ impl Worker {
     }
 }
 
-/// Reads at one agent only, whatever becomes of that.
+/// Reads at one agent only, also while that agent fails.
 async fn watch_over(mut worker: Worker) {
     while !worker.shared.is_over() {
         worker.keep_up();
@@ -345,12 +348,12 @@ async fn watch_over(mut worker: Worker) {
             worker.shared.count("read at one agent");
             worker.shared.recorder.note(&path, Ask::Read, began, Some(answer));
         }
-        // Few are enough.
+        // A few reads are enough.
         sleep(Duration::from_millis(worker.rng.u64(1..40))).await;
     }
 }
 
-/// Comes to the barrier again and again.
+/// Enters the barrier in a loop.
 async fn meet(shared: Arc<Shared>, client: Client) {
     let mut kept = None;
     while !shared.is_over() {
@@ -374,14 +377,14 @@ async fn meet(shared: Arc<Shared>, client: Client) {
         shared.count(if passed.is_some() { "barrier passed" } else { "barrier: not told" });
         let id = session.id().to_owned();
         shared.meetings.lock().unwrap().push(Meeting { path, session: id, came, passed });
-        // Who was not told goes away, and comes back as somebody else.
+        // A participant without a response drops its session, and returns with a new one.
         if passed.is_some() {
             kept = Some(session);
         }
     }
 }
 
-/// What is done to the agents.
+/// Fault of the agents.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Fault {
     KillOne,
@@ -412,7 +415,7 @@ impl Fault {
         Self::CutOne,
     ];
 
-    /// Does it, for `time`, and mends it.
+    /// Injects the fault for `time`, and then repairs it.
     async fn befall(self, cluster: &mut Cluster, shared: &Shared, rng: &mut Rng, time: Duration) {
         let names = ["n1", "n2", "n3"];
         let leader = cluster.holder().await;
@@ -451,16 +454,16 @@ impl Fault {
     }
 }
 
-/// Of how many names the calls were found to fit.
+/// Statistics of the names whose histories passed the check.
 #[derive(Debug, Default)]
 struct Searched {
     names: usize,
-    /// Calls of one name at most.
+    /// Highest number of calls on one name.
     longest: usize,
 }
 
 impl Searched {
-    /// Looks at all names of the rounds before `round`, while the clients go on.
+    /// Checks all names of the rounds before `round`, while the clients continue.
     async fn of(&mut self, shared: &Shared, round: u64) {
         let calls = shared.recorder.take(|path| {
             let (of, _) = path.split_once('/').expect("a path begins with its round");

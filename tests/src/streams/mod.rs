@@ -1,8 +1,8 @@
 //! Records event streams throughout a test, and checks them at the end (E1, V2, V3, V4).
 //!
-//! [`tape`] is what one stream said, [`check`] the rules for one tape, [`cursors`] resumes from every cursor on every
-//! agent. Streams by the SDK fail over to other agents; a pinned one comes back to its own agent each time; a roaming one
-//! goes on at another agent after every event.
+//! [`tape`] records one stream, [`check`] has the rules for one tape, and [`cursors`] resumes from every cursor on
+//! every agent. SDK streams fail over to other agents. A pinned stream always returns to its own agent. A roaming
+//! stream moves to another agent after every event.
 
 mod check;
 mod cursors;

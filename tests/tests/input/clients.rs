@@ -34,7 +34,7 @@ fn raise_open_files() {
     setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, ..limit }).unwrap();
 }
 
-/// Returns the code of an error, its documented reason, and the subject that the reason names.
+/// Returns the code of an error, its documented reason, and the field or limit that it names.
 fn reason(status: &Status) -> (Code, String, Option<String>) {
     let info = status.get_details_error_info().unwrap_or_else(|| panic!("no reason: {status:?}"));
     assert_eq!(info.domain, "quorate.v1");
@@ -113,7 +113,7 @@ async fn bad_requests_are_named() {
 async fn a_request_that_is_no_message_is_named() {
     let cluster = Plan::new(1).form().await;
     let n1 = cluster.agent("n1");
-    // A text that is longer than the message; a message that is compressed, in no known way.
+    // A string that is longer than its message, and messages with an unknown compression.
     for body in [&b"\0\0\0\0\x02\x0a\x7f"[..], b"\x01\0\0\0\x02\x0a\x7f", b"\x07\0\0\0\0"] {
         let answer = grpc_web(n1, body, body.len()).await;
         assert!(answer.contains("grpc-status: 3") && answer.contains("request:%20cannot%20be%20read"), "{answer}");

@@ -1,7 +1,8 @@
-//! What is wrong or too much of sessions, names, locks and barriers: each is refused with its reason, and nobody else is hurt (L1).
+//! Tests with invalid or excessive requests for sessions, names, locks and barriers: each is refused with its reason,
+//! and other clients are unharmed (L1).
 //!
-//! `QUORATE_TEST_FLOOD=100000 cargo test --workspace --test input coordination::` has a client ask for so many sessions, of
-//! which it may have a tenth.
+//! `QUORATE_TEST_FLOOD=100000 cargo test --workspace --test input coordination::` makes a client request that many
+//! sessions. The client's limit is a tenth of the number.
 
 use std::time::{Duration, Instant};
 
@@ -18,7 +19,7 @@ use quorate_tests::{Agent, Calm, Cluster, LIMIT, Plan, services::PATIENT};
 use tonic::{Code, Status, transport::Channel};
 use tonic_types::StatusExt;
 
-/// Requests of a flood that are under way at once.
+/// Number of concurrent requests in a flood.
 const AT_ONCE: usize = 256;
 
 async fn cluster(flags: &[&str]) -> Cluster {
@@ -48,7 +49,7 @@ fn refused<T: std::fmt::Debug>(result: Result<T, Error>) -> Reason {
     result.unwrap_err().reason().unwrap_or_else(|| panic!("no reason")).clone()
 }
 
-/// Somebody else goes on with what it does; the longest that it waited.
+/// Lets another client acquire and release a lock in a loop during `while_there`. Returns its longest wait.
 async fn others_go_on(agent: &Agent, while_there: impl Future<Output = ()>) -> Duration {
     let client = Client::new(ClientOptions::new([agent.api()]).call_timeout(LIMIT)).unwrap();
     let session = client.open_session(SessionOptions::new()).await.unwrap();
@@ -95,12 +96,12 @@ async fn l1_a_client_that_opens_too_many_sessions_hurts_nobody_else() {
             }
         }
         println!("{opened} sessions were opened, {limited} refused");
-        // The probe beside it is of the same address.
+        // The other client has the same address, so it shares the limit.
         assert!((allowed - 10..=allowed).contains(&opened), "as many as one client may have: {opened}");
     };
     let longest = others_go_on(other, flood).await;
     println!("somebody else waited {longest:?} for a lock at most");
-    // Whoever has too many has room again when they are over; others never lacked any.
+    // A client at its limit has room again when its sessions end. Other clients always had room.
     calm.after(&cluster).await;
 }
 
@@ -112,7 +113,7 @@ async fn l1_a_lock_that_is_flooded_hurts_nobody_else() {
     holder.acquire(claim("flooded")).await.unwrap();
     let flood = async {
         let wait = |_| async { refused(open(cluster.agent("n1")).await.acquire(claim("flooded")).await) };
-        // Those for whom there is room wait on.
+        // The requests that fit into the queue keep waiting.
         let mut answers = stream::iter(0..200).map(wait).buffer_unordered(200);
         for _ in 0..150 {
             assert_eq!(answers.next().await, Some(Reason::LimitReached));
@@ -137,7 +138,7 @@ async fn what_is_wrong_is_named() {
     assert_eq!(refused(session.bind("a", vec![0; 64 * 1024 + 1]).await), Reason::LimitReached);
     session.bind("a", vec![0; 64 * 1024]).await.unwrap();
 
-    // Sessions that are none, or not one's own.
+    // Sessions that are invalid, or belong to another client.
     let mut locks = LockServiceClient::new(connect(n1).await);
     let token = session.token().to_owned();
     let (id, secret) = token.split_once('.').unwrap();
@@ -165,7 +166,7 @@ async fn what_is_wrong_is_named() {
         assert_eq!(reason(&status), (Code::InvalidArgument, "BAD_REQUEST".to_owned()), "{status}");
     }
 
-    // As many as are configured, and no more.
+    // The configured number of names is allowed, and no more.
     for number in 1..20 {
         session.bind(&format!("n/{number}"), "").await.unwrap();
     }
@@ -178,11 +179,11 @@ async fn what_is_wrong_is_named() {
     session.unbind("n/1").await.unwrap();
     let plan = BarrierPlan { parties: Some(Parties::Count(4)), ..BarrierPlan::default() };
     assert_eq!(refused(session.enter_barrier("gate", plan).await), Reason::LimitReached, "so many could never come");
-    // What is used as one thing is no other.
+    // A path that is used as one kind of name cannot be used as another kind.
     assert_eq!(refused(session.release("n/2").await), Reason::NameMismatch);
     assert_eq!(refused(session.resign("n/2").await), Reason::NameMismatch);
     assert_eq!(refused(session.proclaim("n/2", "").await), Reason::NameMismatch);
-    // All that was refused has changed nothing.
+    // The refused requests have changed nothing.
     let names = n1.client().names("").await.unwrap().bindings;
     assert_eq!(names.len(), 39);
     assert!(names.iter().all(|binding| binding.kind() == v1::NameKind::Binding));

@@ -1,6 +1,6 @@
-//! Files of the cluster database that are not what was written: damaged, cut short, empty, gone, somebody else's, of a later
-//! version, in use. The agent names the file and what is wrong, and the others are not disturbed. What cannot be of use is set
-//! aside, and the node votes as a new one.
+//! Tests with bad files of the cluster database: damaged, truncated, empty, missing, of another node, of a later
+//! version, or in use. The agent names the file and the problem, and the other agents are not disturbed. An unusable
+//! file is set aside, and the node votes as a new node.
 
 use std::{
     fs,
@@ -13,7 +13,7 @@ use redb::{Database, TableDefinition};
 const FILE: &str = "database.redb";
 const META: TableDefinition<'static, &str, &[u8]> = TableDefinition::new("meta");
 
-/// Three voters, the last of which was killed; its file of the database.
+/// Starts three voters, and kills the last. Also returns the path of that voter's database file.
 async fn with_one_stopped() -> (Cluster, Probe, PathBuf) {
     let mut cluster = Plan::new(3).quorate().flags(&PATIENT).flags(&["--damping-min", "1s"]).start();
     cluster.quorum_all().await;
@@ -24,7 +24,7 @@ async fn with_one_stopped() -> (Cluster, Probe, PathBuf) {
     (cluster, probe, file)
 }
 
-/// n3 is started, names the file and says this, and ends; the file is as it was before.
+/// Checks that n3 starts, logs the file's name and `words`, and exits. The file must be unchanged.
 async fn is_refused(cluster: &mut Cluster, file: &Path, words: &str) {
     let before = fs::read(file).ok();
     let n3 = cluster.agent_mut("n3");
@@ -37,7 +37,7 @@ async fn is_refused(cluster: &mut Cluster, file: &Path, words: &str) {
     assert!(fs::read(file).ok() == before, "a refused file is left alone: {last}");
 }
 
-/// n3 gets its own file back and votes again; those who went on without it have noticed nothing of its tries.
+/// Checks that n3 votes again with its own file, and that its failed starts did not disturb the other voters.
 async fn is_well_again(mut cluster: Cluster, probe: Probe, epoch: u64) {
     assert_eq!(cluster.quorum_of(&["n1", "n2"]).await, epoch, "the others were disturbed");
     cluster.agent_mut("n3").restart();
@@ -45,7 +45,7 @@ async fn is_well_again(mut cluster: Cluster, probe: Probe, epoch: u64) {
     println!("{}", probe.check());
 }
 
-/// n3 is started on a file that is of no use: it says so, keeps it beside its new one, and votes again as a new node.
+/// Checks that n3 reports an unusable file, keeps it beside a new file, and votes again as a new node.
 async fn is_set_aside(cluster: &mut Cluster, file: &Path, words: &str) {
     let before = fs::read(file).ok().filter(|bytes| !bytes.is_empty());
     let n3 = cluster.agent_mut("n3");
@@ -82,8 +82,8 @@ async fn what_is_damaged_is_set_aside() {
         good[..good.len() - 1].to_vec(),
         good[..100].to_vec(),
     ];
-    // A bit here and there, but for the first page: what no page uses is not looked at, and may be damaged. Of the first
-    // one, a bit of what says that it is a database.
+    // Flip many bits after the first page, because damage in unused space goes unnoticed. In the first page, flip one
+    // bit of the magic number.
     let mut flipped = good.clone();
     flipped[4096..].chunks_mut(64).for_each(|part| part[chance.usize(..part.len())] ^= 1 << chance.u8(..8));
     damaged.push(flipped);
@@ -97,7 +97,7 @@ async fn what_is_damaged_is_set_aside() {
     probe.without_a_gap(&["n1", "n2"]);
 }
 
-/// A voter that forgot how it voted could vote again, and what others count on would be lost.
+/// A voter that forgot its vote could vote twice, and data that others rely on would be lost.
 #[tokio::test]
 async fn d1_a_node_whose_file_is_gone_or_empty_or_that_of_another_votes_as_a_new_one() {
     let (mut cluster, probe, file) = with_one_stopped().await;
@@ -115,7 +115,7 @@ async fn the_file_of_a_later_version_is_refused() {
     let (mut cluster, probe, file) = with_one_stopped().await;
     let epoch = cluster.quorum_of(&["n1", "n2"]).await;
     let good = fs::read(&file).unwrap();
-    // The form of this one value never changes: a checksum of where it belongs and of what it is, and a number.
+    // The format of this value never changes: a checksum of its location and its content, and then the version number.
     let mut hasher = crc32fast::Hasher::new();
     for part in [b"meta".as_slice(), b"format"] {
         hasher.update(&(part.len() as u64).to_le_bytes());

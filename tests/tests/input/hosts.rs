@@ -1,4 +1,4 @@
-//! Web pages that call an agent under a host name of their own (DNS rebinding), and clients that may use any name.
+//! Tests against DNS rebinding: web pages that call an agent under their own host name. Other clients may use any name.
 
 use prost::Message as _;
 use quorate::v1::{self, GetViewRequest, membership_service_client::MembershipServiceClient};
@@ -14,7 +14,7 @@ const APPLY: &str = "quorate.v1.RecoveryService/ApplyServices";
 const GET_VIEW: &str = "quorate.v1.MembershipService/GetView";
 const PERMISSION_DENIED: Option<u32> = Some(7);
 
-/// What a browser sends for a page at `http://name`, which resolves to the address of the agent.
+/// Calls the agent as a browser does for a page at `http://name`, where the name resolves to the agent's address.
 async fn call_from_page(agent: &Agent, name: &str, method: &str, message: &[u8]) -> web::WebAnswer {
     let port = agent.api().rsplit_once(':').unwrap().1;
     let host = format!("{name}:{port}");
@@ -41,7 +41,7 @@ async fn a_page_that_rebinds_its_name_cannot_run_programs() {
     assert!(defined.services.is_empty(), "{defined:?}");
     assert!(metrics(n1).await.unwrap().contains("quorate_requests_refused_total{reason=\"host\"} 1"));
 
-    // The same request is good when it comes from a page of this node: it was the name that was refused.
+    // The same request succeeds from a page of this node, so the host name caused the refusal.
     let accepted = call_from_page(n1, "localhost", APPLY, &request).await;
     assert_eq!(accepted.status(), Some(0), "{accepted:?}");
     let runs = async || if stage.lines() == ["run"] { Ok(()) } else { Err("it does not run yet") };

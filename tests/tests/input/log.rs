@@ -1,4 +1,4 @@
-//! A log that nobody reads.
+//! Tests of an agent whose log output is not read.
 
 use std::io::{BufRead, BufReader};
 

@@ -1,4 +1,4 @@
-//! Bad input of every kind, and too much of it: each gets a clear answer, and harms nobody else (L1).
+//! System tests with bad and excessive input of every kind: each gets a clear response, and harms no other client (L1).
 
 #![allow(clippy::unwrap_used)]
 

@@ -1,4 +1,4 @@
-//! Bad peers: whatever comes in on the port for peers, the agent names it, drops it and goes on, and nobody else notices.
+//! Tests with bad peers: the agent reports and drops any bad input on the peer port, and other nodes are unaffected.
 
 use futures_util::StreamExt;
 use quorate_proto::peer::v1::{
@@ -9,14 +9,14 @@ use tokio::{sync::mpsc, time::timeout};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Code, Streaming, transport::Channel};
 
-/// The protocol between agents.
+/// Version of the protocol between agents.
 const VERSION: u32 = 2;
 
 fn connect(agent: &Agent) -> PeerServiceClient<Channel> {
     PeerServiceClient::new(Channel::from_shared(format!("http://{}", agent.spec().peers[0].1)).unwrap().connect_lazy())
 }
 
-/// A peer in the hands of the test, which called an agent.
+/// A fake peer, controlled by the test, that has called an agent.
 struct Caller {
     say: mpsc::Sender<pb::Frame>,
     answers: Streaming<pb::ChannelResponse>,
@@ -32,7 +32,7 @@ impl Caller {
         Ok(Self { say, answers: answers.map_err(|why| why.to_string())?.into_inner(), frames: <_>::default() })
     }
 
-    /// A connection that the agent takes for a peer's.
+    /// Opens a connection that the agent accepts as a peer's.
     async fn introduced(agent: &Agent, name: &str) -> Self {
         let mut caller = Self::call(agent).await.unwrap();
         caller.say(Kind::Hello(hello(agent, name))).await;
@@ -42,11 +42,11 @@ impl Caller {
     }
 
     async fn say(&self, kind: Kind) {
-        // An agent that has hung up is seen by its answer.
+        // If the agent has closed the connection, its response shows that.
         let _ = self.say.send(pb::Frame { kind: Some(kind) }).await;
     }
 
-    /// The next frame, or how the call ended.
+    /// Returns the next frame, or the reason why the call ended.
     async fn answer(&mut self) -> Result<Kind, String> {
         loop {
             if let Some(frame) = self.frames.next() {
@@ -57,7 +57,7 @@ impl Caller {
         }
     }
 
-    /// How the agent ends the call.
+    /// Waits until the agent ends the call, and returns the reason.
     async fn end(&mut self) -> String {
         loop {
             if let Err(why) = self.answer().await {
@@ -67,7 +67,7 @@ impl Caller {
     }
 }
 
-/// What a new node of the agent's cluster says.
+/// Returns the `Hello` of a new node of the agent's cluster.
 fn hello(agent: &Agent, name: &str) -> pb::Hello {
     let identity = pb::Identity {
         name: name.to_owned(),
@@ -149,7 +149,7 @@ async fn a_caller_that_does_not_fit_is_told_why() {
     calm.after(&cluster).await;
 }
 
-/// What cannot be read ends the call with words, and is logged with the same words.
+/// An unreadable frame ends the call with an error message, and the log has the same message.
 #[tokio::test]
 async fn frames_that_cannot_be_read_are_named() {
     let cluster = Cluster::form(2).await;
@@ -180,7 +180,7 @@ fn reports(reports: Vec<pb::Report>) -> Kind {
 
 #[tokio::test]
 async fn l1_frames_that_are_too_large_are_refused() {
-    // So long that no caller counts as silent while it says so much.
+    // The timeout is long, so that no caller counts as silent while it sends large frames.
     let cluster = Plan::new(2).flags(&["--detect-timeout=30s"]).form().await;
     let calm = Calm::before(&cluster).await;
     let n1 = cluster.agent("n1");
@@ -189,7 +189,7 @@ async fn l1_frames_that_are_too_large_are_refused() {
     caller.say(reports(vec![pb::Report::default(); 300_000])).await;
     caller.end().await;
     n1.logged(&["WARN", "a frame cannot be read", "more than 262144 parts"]).await;
-    // Before it has introduced itself, a peer may not even say that much.
+    // Before its introduction, a peer has an even lower size limit.
     let mut caller = Caller::call(n1).await.unwrap();
     let endpoint = pb::Endpoint { network: "default".into(), address: "x".repeat(1000) };
     caller.say(Kind::Hello(pb::Hello { endpoints: vec![endpoint; 100], ..hello(n1, "x1") })).await;
@@ -197,7 +197,7 @@ async fn l1_frames_that_are_too_large_are_refused() {
     calm.after(&cluster).await;
 }
 
-/// It introduces itself, and then says what no sane peer says.
+/// The peer introduces itself, and then sends frames that no correct peer sends.
 #[tokio::test]
 async fn a_peer_that_makes_no_sense_changes_nothing() {
     let cluster = Cluster::form(3).await;
@@ -215,12 +215,12 @@ async fn a_peer_that_makes_no_sense_changes_nothing() {
         }))
     };
     let scripts: [Vec<Kind>; 7] = [
-        // Frames acknowledged that were never sent.
+        // Acknowledgements of frames that were never sent.
         vec![ack(last), beat(1, last), ack(last)],
         vec![reset.clone(), ack(last), reports(vec![]), reset],
         vec![beat(last, last), beat(last, 0), beat(0, 0)],
         vec![Kind::Welcome(hello(n1, "x1")), Kind::Hello(hello(n1, "x1")), Kind::Hello(hello(n1, "n2"))],
-        // In the name of others.
+        // Frames in the name of other nodes.
         vec![far("n3"), far("x1"), far("n2")],
         vec![Kind::Close(pb::Close { reason: pb::CloseReason::Leaving.into() }), beat(1, 0)],
         vec![
@@ -240,7 +240,7 @@ async fn a_peer_that_makes_no_sense_changes_nothing() {
     calm.after(&cluster).await;
 }
 
-/// It introduces itself and then says nothing more: it is silent, and its connection is ended.
+/// The peer introduces itself and then stays silent, so its connection is ended.
 #[tokio::test]
 async fn a_peer_that_never_answers_is_dropped() {
     let cluster = Cluster::form(2).await;
@@ -252,7 +252,7 @@ async fn a_peer_that_never_answers_is_dropped() {
 
 #[tokio::test]
 async fn l1_a_flood_of_introductions_is_bounded() {
-    // On a machine with much else to do, a thousand callers at once may keep an agent from its peer for a second.
+    // On a busy machine, a thousand concurrent callers may keep an agent from its peer for a second.
     let cluster = Plan::new(2).flags(&["--max-nodes=32", "--detect-timeout=3s"]).form().await;
     let calm = Calm::before(&cluster).await;
     let n1 = cluster.agent("n1");
@@ -261,7 +261,7 @@ async fn l1_a_flood_of_introductions_is_bounded() {
         let mut caller = Caller::call(n1).await?;
         caller.say(Kind::Hello(pb::Hello { cluster_id, ..hello(n1, &format!("x{number}")) })).await;
         let answer = caller.answer().await?;
-        // Who is let in stays; all of them at once would be more than the agent has room for.
+        // Admitted callers stay connected; together they would exceed the agent's limit.
         let stays = matches!(answer, Kind::Welcome(_)).then_some(caller);
         Ok::<_, String>((answer, stays))
     });
@@ -275,7 +275,7 @@ async fn l1_a_flood_of_introductions_is_bounded() {
     calm.after(&cluster).await;
 }
 
-/// The agent calls somebody who speaks another version: it refuses, and says so.
+/// The agent calls a peer with another protocol version: the agent refuses the peer, and reports that.
 #[tokio::test]
 async fn a_called_peer_of_another_version_is_refused() {
     let fake = fake::Answering::start().await;
@@ -300,7 +300,7 @@ async fn a_called_peer_of_another_version_is_refused() {
     calm.after(&cluster).await;
 }
 
-/// A peer that answers calls with what the test likes.
+/// A fake peer that responds to calls as the test dictates.
 mod fake {
     use std::sync::{Arc, Mutex};
 

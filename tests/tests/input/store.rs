@@ -1,5 +1,5 @@
-//! Bad data folders: not to be written, full, damaged, somebody else's. The agent says which and why, loses nothing that is in
-//! them, and never acts on what it could not write down.
+//! Tests with bad data folders: unwritable, full, damaged, or of another node. The agent names the folder and the
+//! problem, loses no stored data, and never acts on state that it could not store.
 
 use std::{fs, path::PathBuf};
 
@@ -10,7 +10,7 @@ use quorate_tests::{
 
 const FILE: &str = "identity.quorate";
 
-/// An agent beside the cluster that ends with the exit code of a refused data folder; what it said.
+/// Starts an extra agent that must end with the exit code of a refused data folder. Returns its output.
 async fn refused(cluster: &mut Cluster, label: &str, change: impl FnOnce(&mut Spec)) -> String {
     let mut agent = cluster.add(label, change);
     let status = agent.exit().await;
@@ -37,7 +37,7 @@ async fn a_folder_that_cannot_be_written_is_named() {
     calm.after(&cluster).await;
 }
 
-/// A file that is not whole is set aside as it is, and the node joins as a new one.
+/// A damaged file is set aside unchanged, and the node joins as a new node.
 #[tokio::test]
 async fn a_damaged_file_is_named_and_kept() {
     let mut cluster = Cluster::form(3).await;
@@ -107,8 +107,8 @@ fn newer() -> Vec<u8> {
     [&b"QUORATE\n"[..], &version, &length, &(!sum).to_le_bytes()].concat()
 }
 
-/// A member whose disk is broken cannot promise a view, so there is none with it until it works again: it says so, the others go
-/// on without it, and then it comes back.
+/// A member with a broken disk cannot promise a view, so no view includes it until the disk works again. The member
+/// reports the problem, the others continue without it, and it returns after the repair.
 #[tokio::test]
 async fn v2_nothing_is_promised_that_cannot_be_written() {
     let mut plan = Plan::new(3).flags(&PATIENT);
@@ -149,7 +149,7 @@ async fn v2_nothing_is_promised_that_cannot_be_written() {
     checker.verify(&cluster, &[]).await;
 }
 
-/// The one that would lead is no exception: it says that it cannot promise, and the next in rank leads without it.
+/// The would-be controller is no exception: it reports that it cannot promise, and the next in rank leads without it.
 #[tokio::test]
 async fn v5_nobody_waits_for_a_controller_whose_disk_is_broken() {
     let mut plan = Plan::new(3).flags(&PATIENT);
@@ -177,7 +177,7 @@ async fn v5_nobody_waits_for_a_controller_whose_disk_is_broken() {
 mod as_root {
     use super::*;
 
-    /// A disk that takes nothing for a while is waited for.
+    /// The agent waits while its disk is full.
     #[tokio::test]
     async fn an_agent_starts_as_soon_as_its_disk_has_room() {
         let mut cluster = Cluster::form(2).await;
@@ -198,7 +198,7 @@ mod as_root {
         .await;
     }
 
-    /// A member whose disk is full still keeps its promises: the room of the last one is there for the next.
+    /// A member with a full disk can still store promises: each promise reuses the space of the previous one.
     #[tokio::test]
     async fn a_member_whose_disk_is_full_takes_part_in_new_views() {
         let mut plan = Plan::new(3).flags(&PATIENT);

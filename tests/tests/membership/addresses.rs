@@ -1,4 +1,5 @@
-//! Addresses as containers have them: host names that only one DNS server knows, and addresses that change hands.
+//! Tests with container-style addresses: host names that only one DNS server knows, and addresses that pass to another
+//! node.
 
 use std::net::{Ipv4Addr, SocketAddr};
 

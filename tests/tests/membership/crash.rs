@@ -1,4 +1,4 @@
-//! Crashes: agents that are killed at once, members and the controller, one and two, and come back.
+//! Tests of crashes: one or two agents, members or the controller, are killed and restarted.
 
 use std::time::Instant;
 
@@ -13,8 +13,8 @@ fn incarnation(view: &v1::View) -> u64 {
     id_of(view).0
 }
 
-/// The cause names the node, what happened, and which of the others in the view before saw what: also one that was lost
-/// itself in the next moment.
+/// Checks the cause of a loss. The cause names the node, what happened, and the observations of other members of the
+/// previous view. An observer may itself have been lost a moment later.
 fn check_loss(before: &v1::View, view: &v1::View, node: &str) {
     let causes = causes_of(view, node);
     assert_eq!(causes.len(), 1, "{view:?}");
@@ -27,7 +27,7 @@ fn check_loss(before: &v1::View, view: &v1::View, node: &str) {
     assert!(view.transition.as_ref().unwrap().summary.contains(node), "{view:?}");
 }
 
-/// Kills a member and starts it again, with streams across all of it on every agent.
+/// Kills a member and restarts it, with streams open on every agent throughout.
 async fn crash_and_return(cluster: &mut Cluster, name: &str) {
     let mut checker = StreamChecker::follow(cluster).await;
     checker.pin(cluster.agent(name)).await;
@@ -52,11 +52,11 @@ async fn crash_and_return(cluster: &mut Cluster, name: &str) {
     let causes = causes_of(&with, name);
     assert!(causes.iter().all(|cause| cause.kind() == CauseKind::Restarted) && causes.len() == 1, "{with:?}");
     let history = cluster.history().await;
-    // On a busy machine the others may have formed without it at first.
+    // On a busy machine the others may at first have formed a view without this node.
     let later = history.iter().filter(|(_, view)| incarnation(view) > incarnation(&first));
     let alike: Vec<_> = later.filter(|(_, view)| names_of(view) == others).map(|(id, _)| id).collect();
     assert_eq!(alike, [&id_of(&without)], "V6: one crash is one view change, and no other follows until it is back");
-    // Its own stream starts anew: an agent that has just been started knows nothing of the past until it is let in.
+    // The node's own stream restarts: a freshly started agent knows no history until it is admitted.
     checker.verify(cluster, &[&format!("pinned {name}")]).await;
 }
 

@@ -1,4 +1,4 @@
-//! Evictions: a node that an operator has put out stays out, and is told why, until it is readmitted.
+//! Tests of evictions: an evicted node stays out, and learns the reason, until it is readmitted.
 
 use quorate::v1::{CauseKind, NodeState};
 use quorate_tests::{Cluster, StreamChecker, causes_of, id_of, names_of, wait_until};
@@ -27,7 +27,7 @@ async fn an_evicted_node_stays_out_until_it_is_readmitted() {
         refuses(&cluster, name, "n3").await;
     }
 
-    // A new start does not help: it is refused with the operator's reason, and both sides say so.
+    // A restart does not help: the node is refused with the operator's reason, and both sides log that.
     cluster.agent_mut("n3").kill_dash_nine();
     cluster.agent_mut("n3").restart();
     cluster.agent("n3").logged(&["WARN", "refused by a peer", "Evicted", REASON]).await;
@@ -43,11 +43,11 @@ async fn an_evicted_node_stays_out_until_it_is_readmitted() {
     let with = cluster.agree_all().await;
     let causes = causes_of(&with, "n3");
     assert_eq!(causes.len(), 1, "{with:?}");
-    // It was never seen to crash: its streams moved on when it was killed.
+    // n3 was never seen to crash: its streams moved on when it was killed.
     checker.verify(&cluster, &["n3"]).await;
 }
 
-/// An eviction is on the disks of those who know of it.
+/// An eviction is stored on the disk of every node that knows of it.
 #[tokio::test]
 async fn an_eviction_survives_a_stop_of_all() {
     let mut cluster = Cluster::form(3).await;
@@ -68,7 +68,7 @@ async fn an_eviction_survives_a_stop_of_all() {
     assert_eq!(id_of(&cluster.agree(&["n1", "n2"]).await), id_of(&view));
 }
 
-/// One that is not running can be evicted too.
+/// A node that is not running can be evicted too.
 #[tokio::test]
 async fn a_node_that_is_down_can_be_evicted() {
     let mut cluster = Cluster::form(3).await;

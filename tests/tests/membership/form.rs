@@ -1,10 +1,10 @@
-//! Forming: agents that start together end in one view, all of them, with few detours.
+//! Tests of cluster formation: agents that start together all reach one view, with few intermediate views.
 
 use std::{collections::BTreeSet, time::Instant};
 
 use quorate_tests::{Cluster, Plan, StreamChecker, id_of, names_of, services::PATIENT};
 
-/// How many different numbers of members each agent saw on the way to its first view of all.
+/// Returns the distinct view sizes that each agent saw on the way to its first view of all.
 async fn sizes_seen(cluster: &Cluster) -> Vec<BTreeSet<usize>> {
     let histories = cluster.histories().await;
     let installed = histories.values().map(|history| history.values().filter(|view| !view.missed));
@@ -19,8 +19,8 @@ async fn forms(size: usize) {
     assert_eq!(names_of(&view), names);
     let sizes = sizes_seen(&cluster).await;
     println!("{size} nodes: view {:?} after {:?}, sizes seen {sizes:?}", id_of(&view), started.elapsed());
-    // V7: those that start together come together. One that came late on a busy machine may have been alone at first,
-    // or found the others in a view already.
+    // V7: agents that start together join together. On a busy machine, a late agent may have been alone at first, or
+    // found the others in a view already.
     assert!(sizes.iter().all(|seen| seen.len() <= 3), "too many different sizes were seen: {sizes:?}");
 
     let checker = StreamChecker::follow(&cluster).await;

@@ -1,4 +1,5 @@
-//! The wire, without the SDK: reflection, health, error details, pages, cursors, gRPC-Web, and the HTTP endpoint.
+//! Tests of the API without the SDK: reflection, health, error details, pages, cursors, gRPC-Web, and the HTTP
+//! endpoint.
 
 use std::collections::BTreeSet;
 

@@ -1,11 +1,11 @@
-//! Leaving: on SIGTERM and on request, a node goes without anybody having to detect it.
+//! Tests of graceful departures: on SIGTERM and on request, a node leaves without failure detection.
 
 use std::time::{Duration, Instant};
 
 use quorate::v1::{self, CauseKind};
 use quorate_tests::{Cluster, Plan, StreamChecker, causes_of, id_of};
 
-/// A departure is seen long before silence would be: this is the detection time of the agents here.
+/// Detection timeout of the agents in these tests. A departure is seen much sooner.
 const DETECT: Duration = Duration::from_secs(30);
 
 fn patient() -> Plan {
@@ -48,7 +48,7 @@ async fn the_controller_leaves_by_command() {
     check_left(&view, &controller);
     checker.verify(&cluster, &[]).await;
 
-    // It may come back whenever it likes.
+    // The node may return at any time.
     cluster.agent_mut(&controller).restart();
     let view = cluster.agree_all().await;
     assert_eq!(view.members.len(), 3);
@@ -67,7 +67,7 @@ async fn all_leave_one_after_the_other() {
     }
 }
 
-/// All at once: nobody waits for somebody who is gone.
+/// All nodes leave at once, and none waits for a node that is gone.
 #[tokio::test]
 async fn all_leave_together() {
     let mut cluster = Cluster::form(3).await;

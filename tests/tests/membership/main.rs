@@ -1,4 +1,4 @@
-//! How clusters form, change and end, by agents that start, leave, crash and are put out.
+//! System tests of membership: clusters form, change and end as agents start, leave, crash and are evicted.
 
 #![allow(clippy::unwrap_used)]
 

@@ -1,4 +1,4 @@
-//! Pauses: an agent that is frozen for a while is out, and comes back as the same boot.
+//! Tests of pauses: an agent that is frozen for a while leaves the view, and returns with the same boot id.
 
 use std::time::{Duration, Instant};
 
@@ -34,7 +34,8 @@ async fn a_frozen_agent_leaves_and_comes_back() {
     assert!(causes.len() == 1 && causes[0].kind() == CauseKind::Returned, "{with:?}");
 
     checker.verify(&cluster, &[]).await;
-    // Both the stream that is pinned to the frozen agent and the SDK's tell of the view it missed, and mark it.
+    // Both the stream pinned to the frozen agent and the SDK's stream report the view that the agent missed, and mark
+    // it.
     let told = checker.views_told("pinned n3");
     let missed: Vec<_> = told.iter().filter(|view| view.missed).map(id_of).collect();
     assert!(missed.contains(&id_of(&without)), "V4: {missed:?}");

@@ -1,4 +1,4 @@
-//! Refusals: who does not belong here is told why, and disturbs nobody.
+//! Tests of refusals: a node that does not belong to the cluster learns the reason, and disturbs no member.
 
 use quorate_tests::{Cluster, StreamChecker, id_of, names_of, wait_until};
 
@@ -29,7 +29,7 @@ async fn a_name_that_is_taken_is_refused_on_the_newcomer() {
     assert!(line.contains("n2") && line.contains("set a different node_name"), "{line}");
     cluster.agent("n1").logged(&["WARN", "peer refused", "NameTaken"]).await;
     cluster.agent("n2").logged(&["WARN", "peer refused", "NameTaken"]).await;
-    // It is left to itself, and the others go on without a view change.
+    // The newcomer stays alone, and the others continue without a view change.
     wait_until("the newcomer to be alone", async || {
         let view = newcomer.view().await.ok().and_then(|answer| answer.view);
         view.is_some_and(|view| view.members.len() == 1 && names_of(&view) == ["n2"])
@@ -60,8 +60,8 @@ async fn a_copied_data_folder_is_refused() {
         spec.name = name;
         copy(&data, &spec.data);
     });
-    // The copy counts one start more than the original. So it is the original that is over: of the two only one is let
-    // in, the other is told why, and the name is in the view once.
+    // The copy counts one start more than the original, so the original is the stale node. Only one of the two is
+    // admitted, the other learns the reason, and the name is in the view once.
     let told = async || [cluster.agent("n2").log(), copy.log()].iter().any(|log| was_refused(log));
     wait_until("one of the two to be refused", told).await;
     wait_until("n1 to be in a view with one n2", async || {

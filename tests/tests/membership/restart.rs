@@ -1,8 +1,8 @@
-//! Restarts on purpose: one agent after the other, and all at once.
+//! Tests of planned restarts: one agent after the other, and all at once.
 
 use quorate_tests::{Cluster, StreamChecker, id_of};
 
-/// SIGTERM, end, start, for each of the three, with a stream on each agent across all of it.
+/// Each of the three agents gets SIGTERM, exits and restarts, with a stream open on each agent throughout.
 #[tokio::test]
 async fn e1_streams_survive_a_rolling_restart() {
     let mut cluster = Cluster::form(3).await;
@@ -23,7 +23,7 @@ async fn e1_streams_survive_a_rolling_restart() {
     checker.verify(&cluster, &[]).await;
 }
 
-/// The same without waiting for the streams: readers that are being moved around get everything all the same.
+/// A rolling restart that does not wait for the streams: readers that fail over still get every event.
 #[tokio::test]
 async fn e1_streams_survive_a_rolling_restart_in_haste() {
     let mut cluster = Cluster::form(3).await;
@@ -37,7 +37,7 @@ async fn e1_streams_survive_a_rolling_restart_in_haste() {
     checker.verify(&cluster, &[]).await;
 }
 
-/// What agents know of the past is gone when all of them stop, and streams say so; incarnations go on from the disks.
+/// The history is lost when all agents stop, and streams report that. Incarnations continue from the disks.
 #[tokio::test]
 async fn v2_incarnations_rise_over_a_stop_of_all() {
     let mut cluster = Cluster::form(3).await;
@@ -60,7 +60,7 @@ async fn v2_incarnations_rise_over_a_stop_of_all() {
     checker.verify(&cluster, &["n1", "n2", "n3"]).await;
 }
 
-/// The same after a power cut.
+/// Incarnations also continue after a power cut.
 #[tokio::test]
 async fn v2_incarnations_rise_over_a_crash_of_all() {
     let mut cluster = Cluster::form(3).await;

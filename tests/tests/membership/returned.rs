@@ -1,4 +1,5 @@
-//! Machines that come back with a data folder that is not what the cluster knows of them: they harm nobody (U5).
+//! Tests of machines that return with a data folder that differs from what the cluster knows: they harm no other node
+//! (U5).
 
 use std::fs;
 
@@ -64,7 +65,7 @@ async fn u5_a_copy_stays_out_while_its_node_runs() {
     votes(&cluster, "n1").await;
     assert_eq!(id_of(&cluster.agree_all().await), id_of(&view));
     probe.without_a_gap(&["n1", "n2", "n3"]);
-    // The clone takes the place of its node when that is gone. The node comes back when the clone is.
+    // The clone replaces the original node once that node is gone. The original returns once the clone is gone.
     cluster.agent_mut("n2").kill_dash_nine();
     wait_until("the clone to be in the view", async || {
         clone.view().await.is_ok_and(|answer| answer.view.is_some_and(|view| view.members.len() == 3))

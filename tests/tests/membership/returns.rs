@@ -1,5 +1,5 @@
-//! A cluster of five to which machines come back in all states that operators bring about, one after the other and at random:
-//! the others never notice (U5).
+//! Randomized test: machines return to a cluster of five, one after the other, in every state that operators produce.
+//! The other nodes never notice (U5).
 
 use std::{
     fs,
@@ -11,23 +11,23 @@ use quorate_tests::{Cluster, LIMIT, Plan, Probe, seeded, services::PATIENT, wait
 
 use super::copy;
 
-/// How many returns are tried, unless `QUORATE_RETURNS` says otherwise.
+/// Environment variable that overrides the number of returns.
 const RETURNS: &str = "QUORATE_RETURNS";
 const DAY: i64 = 24 * 3600;
 const NODES: [&str; 5] = ["n1", "n2", "n3", "n4", "n5"];
-/// What a data folder cannot do without.
+/// Essential files of a data folder.
 const FILES: [&str; 2] = ["identity.quorate", "database.redb"];
 
-/// What a machine comes back with.
+/// State in which a machine returns.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum With {
     /// Its folder as it was.
     Same,
-    /// A copy of it that is some starts old.
+    /// A copy of its folder that is some starts old.
     Restored,
     /// The folder of another node of the cluster.
     Swapped,
-    /// The folder of a node of its name, of another cluster of the same name.
+    /// The folder of a node with the same name, from another cluster with the same name.
     Foreign,
     /// Half of its folder.
     Half,
@@ -53,7 +53,7 @@ const ALL: [With; 9] = [
     With::Cloned,
 ];
 
-/// The machines, and what is kept to bring them back with.
+/// The machines, and the stored data that they return with.
 struct Machines {
     cluster: Cluster,
     /// Another cluster of the same name, which has ended.
@@ -96,7 +96,7 @@ impl Machines {
         Self { cluster, foreign, chance }
     }
 
-    /// A machine is lost and comes back, and votes again in the end.
+    /// Lets a machine fail and return, and waits until it votes again.
     async fn bring_back(&mut self, name: &str, with: With) {
         let data = self.cluster.agent(name).spec().data.clone();
         if with == With::Cloned {
@@ -146,7 +146,7 @@ impl Machines {
         }
     }
 
-    /// What cannot be repaired by itself is told in one line; the operator does what it says.
+    /// Acts as the operator: follows the one-line advice for a problem that the agent cannot repair itself.
     async fn help(&mut self, name: &str, data: &Path, with: With) {
         let agent = self.cluster.agent_mut(name);
         match with {
@@ -170,7 +170,7 @@ impl Machines {
     }
 }
 
-/// Waits until all vote, and are there.
+/// Waits until all nodes vote and are present.
 async fn all_vote(cluster: &Cluster, name: &str) {
     wait_for("all to vote", LIMIT, async || {
         let voters = cluster.agent(name).client().voters().await.map_err(|why| why.to_string())?.voters;

@@ -1,11 +1,11 @@
-//! Finding each other: seeds that come late, one seed for all, several networks.
+//! Tests of discovery: seeds that start late, one seed for all, and several networks.
 
 use std::fs;
 
 use quorate::v1::{ChannelState, LinkState, Node};
 use quorate_tests::{LIMIT, Plan, StreamChecker, services::PATIENT, wait_for, wait_until};
 
-/// The only seed is down when the others start; it tells them of each other when it comes.
+/// The only seed is down when the others start. Once up, it introduces them to each other.
 #[tokio::test]
 async fn a_seed_that_comes_late_brings_all_together() {
     let mut plan = Plan::new(3);
@@ -19,7 +19,7 @@ async fn a_seed_that_comes_late_brings_all_together() {
     let checker = StreamChecker::follow_some(&cluster, &["n1", "n2"]).await;
     cluster.agent_mut("n3").restart();
     cluster.agree_all().await;
-    // The streams of both sides tell of the other's past.
+    // The streams of each side report the other side's history.
     checker.verify(&cluster, &[]).await;
 }
 

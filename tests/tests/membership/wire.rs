@@ -1,4 +1,4 @@
-//! What nodes say to each other survives the way through bytes: shown with all that simulated nodes say under faults.
+//! Round-trip test of the wire encoding, with all frames that simulated nodes send under faults.
 
 use std::ops::RangeInclusive;
 
@@ -12,7 +12,7 @@ fn there_and_back(frame: &Frame) -> u64 {
     let bytes = encode(frame).encode_to_vec();
     let read = pb::Frame::decode(&*bytes).unwrap_or_else(|error| panic!("{frame:?} cannot be read: {error}"));
     let read = decode(read).unwrap_or_else(|error| panic!("{frame:?} is refused: {error}"));
-    // Beside these, a silence is told in milliseconds.
+    // Only these frames compare equal: others carry a silence in milliseconds.
     if matches!(frame, Frame::LinkData { payload: Payload::Coordination(_), .. }) {
         assert_eq!(read, *frame);
     }

@@ -1,5 +1,5 @@
-//! Crashes at the worst moments: the controller frozen in the middle of a transition, the controller and the next in rank
-//! killed together, and everything started again and again at random. On two networks each.
+//! Tests of crashes at the worst moments: the controller freezes in a transition, the controller and the next in rank
+//! are killed together, and all agents restart repeatedly at random. Each test uses two networks.
 
 use std::time::Instant;
 
@@ -17,8 +17,8 @@ async fn is_in_transition(agent: &Agent) -> bool {
     agent.view().await.is_ok_and(|answer| answer.state() == ViewState::Transition)
 }
 
-/// n5 crashes, and the view without it cannot be agreed on because n4 does not answer. In the middle of that n1, which
-/// stands as controller, is frozen and n4 goes on: the next in rank takes over.
+/// n5 crashes, and the view without it cannot be agreed on because n4 does not respond. During that transition, the
+/// controller n1 is frozen and n4 resumes. The next in rank takes over.
 #[tokio::test]
 async fn v5_a_controller_that_is_frozen_in_a_transition_is_passed_over() {
     let rest = ["n2", "n3", "n4"];
@@ -82,7 +82,7 @@ async fn v2_twenty_restarts_of_everything() {
         for name in down {
             trial.cluster.agent_mut(name).kill_dash_nine();
         }
-        // Those who have just been started anew, and have not met yet, find each other by way of a seed only.
+        // Freshly restarted agents that have not met yet find each other only through a seed.
         let a_seed_is_left = ALL[..3].iter().any(|seed| !down.contains(seed));
         if random.bool() && a_seed_is_left {
             trial.cluster.agree_all().await;
@@ -90,7 +90,7 @@ async fn v2_twenty_restarts_of_everything() {
         for name in down {
             trial.cluster.agent_mut(name).restart();
         }
-        // Half of the time the next round comes while this one is being mended.
+        // Half of the time, the next round begins while the cluster still recovers from this one.
         if random.bool() || round == 20 {
             let whole = trial.cluster.agree_all().await;
             assert!(id_of(&whole) > last, "V2: {:?} after {last:?} in round {round} of seed {seed}", id_of(&whole));
@@ -98,7 +98,7 @@ async fn v2_twenty_restarts_of_everything() {
             last = id_of(&whole);
         }
     }
-    // What was known is gone whenever all were down, and streams may say so.
+    // The history is lost whenever all agents were down, and streams may report that.
     let pinned = ALL.map(|name| format!("pinned {name}"));
     let dropped: Vec<_> = pinned.iter().map(String::as_str).chain(ALL).chain(["roaming"]).collect();
     trial.end(&format!("twenty restarts of everything with seed {seed}"), &dropped).await;

@@ -1,4 +1,5 @@
-//! Cuts that are no loss of a node, and one that is: a network, a pair of nodes, one node. On two networks each.
+//! Tests that cut off a network, a pair of nodes, or one node. Only the last is the loss of a node. Each test uses two
+//! networks.
 
 use std::time::Instant;
 
@@ -34,7 +35,7 @@ async fn v6_the_loss_of_a_network_is_no_loss_of_a_node() {
     trial.end("one network cut and back", &[]).await;
 }
 
-/// Two of so many nodes cannot reach each other on any network: another relays, and nobody leaves.
+/// Two of `size` nodes cannot reach each other on any network: a third node relays, and no node leaves.
 async fn one_bad_pair(size: usize) {
     let names: Vec<_> = (1..=size).map(|node| format!("n{node}")).collect();
     let names: Vec<_> = names.iter().map(String::as_str).collect();

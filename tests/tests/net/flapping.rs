@@ -1,4 +1,4 @@
-//! Networks of one node that come and go for two minutes.
+//! Test of a node whose networks flap for two minutes.
 
 use std::{
     ops::Range,
@@ -11,8 +11,8 @@ use super::CALM;
 
 /// How long a node flaps.
 const FLAPPING: Duration = Duration::from_secs(120);
-/// Frames between good nodes while the flapping one is away, and while it is there: each time between one and four times
-/// the silence after which a channel is down.
+/// Length of each down and up period, in frames between healthy nodes: one to four times the silence after which a
+/// channel is down.
 const SPELL: Range<u64> = 20..80;
 const ALL: [&str; 4] = ["n1", "n2", "n3", "n4"];
 const OTHERS: [&str; 3] = ["n1", "n2", "n3"];

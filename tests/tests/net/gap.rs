@@ -1,8 +1,8 @@
-//! No gap in quorum (Q4): whatever happens to a minority of the voters, their leader among them, every other node has quorum
-//! all the time, and nobody is disturbed when they return.
+//! Tests that quorum has no gap (Q4): whatever happens to a minority of the voters, including their leader, every other
+//! node has quorum all the time. Their return disturbs no node either.
 //!
-//! A cluster of each size suffers one fault after the other while a probe asks every agent and follows its stream. An answer
-//! may wait while one epoch follows the other, but must not be no.
+//! A cluster of each size suffers one fault after the other, while a probe polls every agent and follows its stream. A
+//! response may be delayed between two epochs, but must not deny quorum.
 //!
 //! ```sh
 //! cargo test --workspace --test net gap::q4_three -- --nocapture
@@ -10,8 +10,8 @@
 //! QUORATE_TEST_SECONDS=600 cargo test --workspace --test net gap:: -- --include-ignored --nocapture --test-threads 1
 //! ```
 //!
-//! The last one goes on with random faults, asks again a millisecond after each answer, and leaves all timers on their
-//! defaults: it wants the machine for itself.
+//! The last command continues with random faults, polls a millisecond after each response, and leaves all timers on
+//! their defaults. It needs an otherwise idle machine.
 
 use std::{
     env, fmt,
@@ -21,32 +21,32 @@ use std::{
 use fastrand::Rng;
 use quorate_tests::{Cluster, LIMIT, Lab, Plan, Probe, Told, exchange, seeded, services::PATIENT, wait_for};
 
-/// Who was silent may return a second after it is heard again, however often it was silent before.
+/// Flags that let a silent node return a second after it is heard again, however often it was silent before.
 const QUICK_RETURN: [&str; 3] = ["--damping-min=1s", "--damping-max=1s", "--redial-max=1s"];
 /// More than three times what the API promises.
 const LONGEST_ANSWER: Duration = Duration::from_secs(3);
-/// Most voters that a cluster chooses by itself.
+/// Maximum number of voters that a cluster chooses by itself.
 const MOST_VOTERS: usize = 5;
 /// Frames from each peer: about twice the silence after which a channel is down.
 const A_WHILE: u64 = 20;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Fault {
-    /// The agent does nothing for longer than a lease lasts, and goes on before it is missed.
+    /// The agent is frozen for longer than a lease lasts, and resumes before it is missed.
     Pause,
-    /// The agent does nothing until the others have a view without it.
+    /// The agent is frozen until the others have a view without it.
     Freeze,
-    /// All its cables are pulled until then.
+    /// All the node's cables are pulled until the others have a view without it.
     Cut,
-    /// The agent is killed, and started again then.
+    /// The agent is killed, and restarted when the others have a view without it.
     Kill,
     /// The agent is killed and started again at once.
     Restart,
-    /// The agent leaves the cluster, and is started again then.
+    /// The agent leaves the cluster, and is restarted when the others have a view without it.
     Leave,
 }
 
-/// One fault, at one moment, to so many nodes.
+/// One fault that hits `count` nodes at once.
 #[derive(Debug, Clone, Copy)]
 struct Blow {
     fault: Fault,
@@ -59,7 +59,7 @@ struct Trial {
     cluster: Cluster,
     probe: Probe,
     pause: Duration,
-    /// What was no answer, or not the right one.
+    /// Missing and wrong responses.
     gaps: Vec<String>,
 }
 
@@ -80,13 +80,14 @@ impl fmt::Display for Fault {
     }
 }
 
-/// A number in an environment variable.
+/// Returns the duration in `QUORATE_TEST_SECONDS`, if set.
 fn seconds() -> Option<Duration> {
     let given = env::var("QUORATE_TEST_SECONDS").ok()?;
     Some(Duration::from_secs(given.parse().expect("QUORATE_TEST_SECONDS is a number")))
 }
 
-/// The fault that is asked for, else some: between them, the sizes have all, and a long run has all at each size.
+/// Returns the fault in `QUORATE_TEST_FAULT`, or else `some`. Together the sizes cover all faults, and a long run has
+/// all faults at each size.
 fn faults(some: &[Fault]) -> Vec<Fault> {
     let Ok(asked) = env::var("QUORATE_TEST_FAULT") else {
         return if seconds().is_some() { Fault::ALL.to_vec() } else { some.to_vec() };
@@ -115,8 +116,8 @@ impl Trial {
         trial
     }
 
-    /// Waits until all have quorum in one view and know enough voters, all of which are there. Returns the voters, the one that
-    /// leads first.
+    /// Waits until all nodes have quorum in one view and know enough voters, all of them present. Returns the voters,
+    /// the leader first.
     async fn settled(&self) -> Vec<String> {
         self.cluster.quorum_all().await;
         let wanted = voters_of(self.cluster.agents().len());
@@ -137,7 +138,7 @@ impl Trial {
         .await
     }
 
-    /// Whom it happens to: voters first, then others, never so many that the rest has no majority of either.
+    /// Picks the victims: voters first, then other nodes. The rest keeps a majority of the voters and of the nodes.
     async fn victims(&self, blow: Blow) -> Vec<String> {
         let voters = self.settled().await;
         let all = self.cluster.agents().iter().map(|agent| agent.name().to_owned());
@@ -170,7 +171,7 @@ impl Trial {
         match fault {
             Fault::Pause => {
                 victims.iter().for_each(|name| cluster.agent(name).sigstop());
-                // The pause is the fault.
+                // This sleep is the pause under test.
                 tokio::time::sleep(self.pause).await;
                 victims.iter().for_each(|name| cluster.agent(name).sigcont());
             }
@@ -204,7 +205,7 @@ impl Trial {
         }
     }
 
-    /// What a node that nothing happened to has said meanwhile.
+    /// Checks the responses that an unharmed node has given meanwhile.
     fn judge(&mut self, name: &str, who: &str) {
         let Told { refusals, refusal, failures, failure, waited, no, .. } = self.probe.told(name);
         println!("    {name}: longest answer {waited:.0?}, {refusals} times no, for {no:.0?}");
@@ -226,7 +227,7 @@ fn number(name: &str) -> usize {
     name.trim_start_matches('n').parse().unwrap()
 }
 
-/// Any fault, to any number of nodes that leaves a majority.
+/// Picks a random fault, and a random number of victims that leaves a majority.
 fn any(faults: &[Fault], most: usize, chance: &mut Rng) -> Blow {
     Blow { fault: faults[chance.usize(..faults.len())], with_leader: chance.bool(), count: chance.usize(1..=most) }
 }

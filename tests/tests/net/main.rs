@@ -1,4 +1,4 @@
-//! Failing networks: real agents in network namespaces (root).
+//! System tests with failing networks: real agents in network namespaces (needs root).
 
 #![allow(clippy::unwrap_used)]
 
@@ -19,8 +19,8 @@ mod status;
 mod vip;
 mod weather;
 
-/// A node with bad networks is held back by the damping that is the default, but for its upper end: a test cannot wait
-/// for ten minutes.
+/// Flags that keep the default damping of a node with bad networks, except for its upper limit: a test cannot wait ten
+/// minutes.
 const CALM: [&str; 4] = ["--damping-max", "10s", "--redial-max", "1s"];
 
 /// A link that was bad is tried again soon, and agents on a busy machine do not lose each other: the last three are those of

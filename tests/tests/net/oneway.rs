@@ -1,4 +1,4 @@
-//! Networks that carry one way only: between two nodes, and for all that a node sends or receives.
+//! Tests of one-way networks: between two nodes, and for everything that a node sends or receives.
 
 use quorate_tests::{
     Trial, Weather, exchange,
@@ -11,7 +11,7 @@ use super::QUICK;
 const A_WHILE: u64 = 60;
 const ALL: [&str; 4] = ["n1", "n2", "n3", "n4"];
 
-/// What n2 sends to n3, or n3 to n2, is lost on every network: another relays, and nobody leaves.
+/// Frames from n2 to n3, or from n3 to n2, are lost on every network: a third node relays, and no node leaves.
 async fn one_way_between_two(what: &str, node: usize, deaf_to: usize) {
     let trial = Trial::of(4, &QUICK, &ALL).await;
     let lost = Weather::losing(1.0).for_peer(deaf_to);
@@ -36,7 +36,8 @@ async fn v6_a_pair_that_is_deaf_the_other_way_is_no_view_change() {
     one_way_between_two("n3 to n2 lost", 2, 3).await;
 }
 
-/// All that n4 sends, or all that it receives, is lost: it is out once and stays out until the networks are good.
+/// Everything that n4 sends, or everything that it receives, is lost. n4 leaves the view once, and stays out until the
+/// networks heal.
 async fn one_way_for_a_node(what: &str, weather: [Weather; 2]) {
     let others = ["n1", "n2", "n3"];
     let trial = Trial::of(4, &QUICK, &others).await;

@@ -1,4 +1,5 @@
-//! The agents of `quorated dev` speak gRPC to each other: a stock HTTP/2 server and gRPC decoder read their captured packets.
+//! Tests that the agents of `quorated dev` speak gRPC to each other: a stock HTTP/2 server and gRPC decoder read their
+//! captured packets.
 
 use std::{convert::Infallible, future::pending, io::Cursor, process::Stdio};
 

@@ -1,5 +1,5 @@
-//! Quorum on networks that fail: which side has it, that the other one said no before, and that no answers contradict each
-//! other. A probe asks every agent all the time.
+//! Tests of quorum on failing networks: which side has quorum, that the other side reported its loss first, and that no
+//! responses contradict each other. A probe polls every agent.
 
 use std::time::{Duration, Instant};
 
@@ -21,7 +21,7 @@ async fn quorate(plan: Plan) -> (Cluster, Probe) {
     (cluster, probe)
 }
 
-/// So many agents, each on one network.
+/// Starts `size` agents, each on one network.
 async fn quorate_of(size: usize) -> (Cluster, Probe) {
     quorate(Plan::inside(Lab::new(size, 1))).await
 }
@@ -37,7 +37,8 @@ fn number(name: &str) -> usize {
     name.trim_start_matches('n').parse().unwrap()
 }
 
-/// Those who lost the others know it, and knew it before the others had a new grant; returns the epoch of that.
+/// Checks that the losers report their loss of quorum, and did so before the winners had a new grant. Returns the new
+/// epoch.
 async fn lost(cluster: &Cluster, probe: &Probe, before: u64, winners: &[&str], losers: &[&str]) -> u64 {
     let cut = Instant::now();
     let epoch = cluster.quorum_of(winners).await;
@@ -50,12 +51,12 @@ async fn lost(cluster: &Cluster, probe: &Probe, before: u64, winners: &[&str], l
     if winners.len() > 1 {
         exchange(cluster, winners, A_WHILE).await;
     }
-    // Still so: nobody has changed their mind.
+    // Check again: no loser has reported quorum since.
     probe.told_first(losers, before);
     epoch
 }
 
-/// All networks are well again, and all agents have quorum in one view.
+/// Waits, after the networks have healed, until all agents have quorum in one view.
 async fn healed(cluster: &Cluster, probe: &Probe, before: u64) {
     let began = Instant::now();
     let epoch = cluster.quorum_all().await;
@@ -63,7 +64,7 @@ async fn healed(cluster: &Cluster, probe: &Probe, before: u64) {
     assert!(epoch > before, "Q2");
 }
 
-/// Five come apart into a side of two and one of three; `with_leader` says whether the leader is one of the two.
+/// Five nodes split into a side of two and a side of three. `with_leader` says whether the leader is among the two.
 async fn two_against_three(with_leader: bool) {
     let (cluster, probe) = quorate_of(5).await;
     let before = cluster.quorum_all().await;
@@ -102,7 +103,7 @@ async fn q3_a_leader_that_is_cut_off_says_no_before_the_others_say_yes() {
     healed(&cluster, &probe, epoch).await;
 }
 
-/// No side of three has a majority: nobody says yes until they are together again.
+/// None of three sides has a majority: no agent reports quorum until the sides rejoin.
 #[tokio::test]
 async fn q1_three_sides_have_no_quorum() {
     let (cluster, probe) = quorate_of(5).await;
@@ -127,7 +128,8 @@ async fn q1_three_sides_have_no_quorum() {
     healed(&cluster, &probe, before).await;
 }
 
-/// One of two machines and a witness is cut off: the other two have quorum, and the witness does not lead.
+/// In a cluster of two machines and a witness, one node is cut off. The other two have quorum, and the witness does not
+/// lead.
 async fn one_of_two_and_a_witness(cut: &str) {
     let (cluster, probe) = quorate_with_witness().await;
     let before = cluster.quorum_all().await;
@@ -168,8 +170,8 @@ async fn a_cable_between_two_machines_with_a_witness_is_no_loss() {
     println!("n1 and n2 apart, both with the witness: {seen}");
 }
 
-/// A tenth of all frames is lost and the others are late, everywhere; a leader is killed in that. Whatever is answered, no
-/// answers contradict each other.
+/// Everywhere, a tenth of all frames is lost and the others are delayed. The leader is killed meanwhile. No responses
+/// may contradict each other.
 #[tokio::test]
 async fn q1_answers_agree_on_bad_networks() {
     let (mut cluster, probe) = quorate_of(5).await;

@@ -1,4 +1,4 @@
-//! Ready means ready (C5): a rolling restart that waits for the readiness checks loses no lock and no quorum.
+//! Tests of the readiness checks (C5): a rolling restart that waits for them loses no lock and no quorum.
 
 use quorate::v1::{
     self, membership_service_client::MembershipServiceClient, quorum_service_client::QuorumServiceClient,
@@ -9,7 +9,8 @@ use tonic::Code;
 
 use super::{QUICK, staleness::assert_stale};
 
-/// Restarts all agents in turn, each as soon as `is_ready` says so of the one before, while a command runs under a lock.
+/// Restarts all agents in turn, each as soon as `is_ready` holds for the previous agent, while a command runs under a
+/// lock.
 async fn roll(is_network_late: bool, is_ready: impl AsyncFn(&Agent) -> bool) {
     let mut cluster = Plan::inside(Lab::new(3, 1)).quorate().flags(&QUICK).start();
     cluster.quorum_all().await;

@@ -1,5 +1,5 @@
-//! Quorum is back within five seconds once enough voters reach each other, whatever happened before (Q5). Damping is at its
-//! defaults here: after a few failures it holds a peer back for longer than that.
+//! Tests that quorum returns within five seconds once enough voters reach each other, whatever happened before (Q5).
+//! Damping has its defaults here, so after a few failures it holds a peer back for more than five seconds.
 
 use std::time::{Duration, Instant};
 
@@ -10,7 +10,8 @@ use quorate_tests::{
     wait_for,
 };
 
-/// Less than a hold that is not cut short: the simulator holds the agents to five seconds, here the machine may be slow.
+/// Deadline for quorum; shorter than a full damping hold. The simulator enforces five seconds, but this machine may be
+/// slow.
 const PROMPT: Duration = Duration::from_secs(15);
 const ALL: [&str; 3] = ["n1", "n2", "n3"];
 /// How often the switch fails.
@@ -50,8 +51,8 @@ async fn q5_quorum_is_back_soon_after_a_switch_has_flapped() {
     cluster.quorum_all().await;
 }
 
-/// n3 holds n1 back after its silence, and n2 starts with nothing in its memory: without n1 nobody knows whether n3 remembers
-/// all that was answered.
+/// n3 holds n1 back after n1's silence, and n2 restarts with empty memory. Without n1, no node knows whether n3 has all
+/// acknowledged changes.
 #[tokio::test]
 async fn q5_a_node_that_is_held_back_counts_when_it_is_needed() {
     let mut cluster = quorate().await;

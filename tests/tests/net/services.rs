@@ -1,7 +1,7 @@
-//! Services on healthy nodes do not notice what happens to another node (U1).
+//! Tests that services on healthy nodes are unaffected by the failure of another node (U1).
 //!
-//! Three services run on a node each. The node whose agent leads is frozen or loses both its networks: its service starts
-//! elsewhere, and the other two remain the processes that they were.
+//! Three services run on a node each. The leader's node is frozen or loses both its networks. Its service starts
+//! elsewhere, and the other two keep their processes.
 
 use std::time::Instant;
 
@@ -16,7 +16,7 @@ use quorate_tests::{
 const FLAGS: [&str; 3] = ["--damping-min=1s", "--damping-max=1s", "--redial-max=1s"];
 const ALL: [&str; 3] = ["n1", "n2", "n3"];
 
-/// A service that runs best on one node, and writes down where it starts, with its process id.
+/// Returns a service that prefers one node, and logs its node and its process id at each start.
 fn at(stage: &Stage, node: &str) -> v1::Service {
     let log = stage.file("log");
     let script = format!("echo start on-{node} $QUORATE_NODE $$ >> {log}; exec sleep 100000");
@@ -24,7 +24,7 @@ fn at(stage: &Stage, node: &str) -> v1::Service {
     v1::Service { placement: Some(placement), ..stage.script(&format!("on-{node}"), &script) }
 }
 
-/// Each service is ready once, and nowhere is one at these nodes.
+/// Returns a check that each of the three services is ready once, and none at the node `but`.
 fn three(but: &str) -> impl Fn(&Recovery) -> Result<(), String> {
     move |now| {
         let ready = ready(now);
@@ -69,8 +69,8 @@ async fn only_the_lost_node_s_service_moves(strike: impl FnOnce(&Cluster, &str),
     }
 }
 
-/// A service that needs a network follows it: from a node whose cable is pulled, and from one that reaches nobody over it any more,
-/// though the other network works everywhere. It is not started once more where the network is gone.
+/// A service that needs a network leaves a node whose cable is pulled, and a node that reaches no peer over that
+/// network, although the other network works everywhere. The service is not restarted where the network is gone.
 #[tokio::test]
 async fn u2_a_service_goes_where_its_network_works() {
     let stage = Stage::default();
@@ -93,10 +93,10 @@ async fn u2_a_service_goes_where_its_network_works() {
     cluster.lab().unplug(0, 1);
     cluster.recovered(&ALL, at("n2")).await;
     println!("the cable of n1 is pulled; the service runs elsewhere after {:.1?}", pulled.elapsed());
-    // It has written down its start and its end at n1, and its start here.
+    // The service has logged its start and its end at n1, and its start at this node.
     stage.wrote(3).await;
     cluster.lab().plug_in(0, 1);
-    // Else nobody reaches anybody over this network for a moment, and n2 is as good a place as any.
+    // Without this wait, the network would connect no nodes for a moment, and n2 would be as good a place as any.
     both_ways(&cluster, "net0 works again", ["n1", "n3"], |link| !is_dead(link, "net0")).await;
     let silent = Instant::now();
     cluster.lab().spoil(0, 2, [Weather::losing(1.0); 2]);

@@ -1,4 +1,4 @@
-//! Sites with a bad network between them. The agents of each site have a good one of their own.
+//! Tests of sites with a bad network between them. Within each site, the network is healthy.
 
 use std::{
     cell::Cell,
@@ -10,7 +10,8 @@ use quorate_tests::{Agent, LIMIT, Lab, Weather, shop::Shop, sites::Sites, wait_f
 
 const ALL: [(&str, usize); 3] = [("berlin", 3), ("paris", 3), ("rome", 3)];
 
-/// A round trip between two sites takes 200 ms, and of a hundred questions two get no answer.
+/// Returns impairments under which a round trip between two sites takes 200 ms, and two of a hundred requests get no
+/// response.
 fn far() -> [Weather; 2] {
     [Weather { delay: Duration::from_millis(50), loss: 0.005, ..Weather::default() }; 2]
 }
@@ -24,7 +25,7 @@ async fn kill_leader(sites: &mut Sites, site: &str) {
     sites.site(site).quorum_all().await;
 }
 
-/// Three sites, and a service whose ticket berlin has and paris may get.
+/// Starts three sites, and a service whose ticket berlin has and paris may get.
 async fn running_in_berlin() -> (Sites, Shop) {
     let (sites, shop) = (Sites::form_apart(&ALL).await, Shop::default());
     shop.open(&sites, &["berlin", "paris"]).await;
@@ -59,7 +60,7 @@ async fn h2_a_long_way_with_losses_is_no_reason_for_a_view() {
 async fn h3_h5_whatever_happens_to_sites_a_ticket_is_in_one_of_them() {
     let (mut sites, shop) = running_in_berlin().await;
 
-    // Cut off: the agents of berlin still have each other, and end the service before paris begins it.
+    // berlin is cut off: its agents still reach each other, and end the service before paris starts it.
     let process = shop.runs_in("berlin").await;
     sites.between("berlin", Lab::unplug);
     shop.runs_in("paris").await;
@@ -70,7 +71,7 @@ async fn h3_h5_whatever_happens_to_sites_a_ticket_is_in_one_of_them() {
     sites.between("berlin", Lab::plug_in);
     sites.quorum().await;
 
-    // Two of three sites are cut off: nobody may run it.
+    // Two of three sites are cut off: no site may run the service.
     let log = shop.log().display().to_string();
     let processes = |sites: &Sites| {
         let count = Cell::new(0);

@@ -1,4 +1,4 @@
-//! Networks that come apart into sides, all of them at once, and together again.
+//! Tests of network partitions: all networks split into sides at once, and heal again.
 
 use std::time::Instant;
 
@@ -12,7 +12,8 @@ const A_WHILE: u64 = 30;
 /// than the default.
 const SETTLE_TIME: &str = "--settle-time=500ms";
 
-/// Splits so many nodes into sides and mends it: one view for each side, then one of all that comes from each of them.
+/// Splits `size` nodes into sides, and heals the split. Expects one view for each side, and then one view of all that
+/// descends from each of them.
 async fn split_and_heal(what: &str, size: usize, sides: &[&[usize]]) {
     let name = |node: &usize| format!("n{node}");
     let named: Vec<Vec<String>> = sides.iter().map(|side| side.iter().map(name).collect()).collect();
@@ -39,13 +40,13 @@ async fn split_and_heal(what: &str, size: usize, sides: &[&[usize]]) {
     let history = trial.cluster.history().await;
     let before = ancestors(&history, &id_of(&whole));
     assert!(views.iter().all(|view| before.contains(view)), "V4: {views:?} are not all among {before:?}");
-    // Sides that meet one after the other may come together one after the other. None comes apart meanwhile.
+    // Sides that meet one after the other may merge one after the other. No side splits meanwhile.
     trial.only_grew(&trial.names());
     trial.installed_at_most(&trial.names(), sides.len());
     trial.end(what, &[]).await;
 }
 
-/// The views that lead to this one.
+/// Returns the ancestors of a view.
 fn ancestors(history: &quorate_tests::History, id: &Id) -> Vec<Id> {
     let mut open = vec![id.clone()];
     let mut found = Vec::new();
@@ -68,7 +69,7 @@ async fn v5_three_sides_heal() {
     split_and_heal("split 2|2|1", 5, &[&[1, 4], &[2, 5], &[3]]).await;
 }
 
-/// Every node is apart from every other.
+/// Every node is cut off from every other.
 #[tokio::test]
 async fn v5_a_network_that_fails_for_all_heals() {
     split_and_heal("split 1|1|1", 3, &[&[1], &[2], &[3]]).await;

@@ -1,4 +1,5 @@
-//! No silent staleness (C3), for generated stubs and the CLI. The conformance scenarios cover the SDKs.
+//! Tests that stale data is never served silently (C3), for generated stubs and the CLI. The conformance scenarios
+//! cover the SDKs.
 
 use std::{fmt::Debug, time::Duration};
 

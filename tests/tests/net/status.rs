@@ -1,4 +1,4 @@
-//! `quorate status` while the networks fail: it shows the side with quorum, and what to do next.
+//! Tests of `quorate status` on failing networks: it shows the side with quorum, and what to do next.
 
 use quorate_tests::{
     Cli, Cluster, LIMIT, Lab, Plan,
@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use super::QUICK;
 
-/// Waits until `status --check` exits with this code and tells of these kinds of problems.
+/// Waits until `status --check` exits with this code and reports these kinds of problems.
 async fn becomes(cli: &Cli, code: i32, kinds: &[&str]) -> Value {
     wait_for(format!("exit code {code} and {kinds:?}"), LIMIT, async || {
         let output = cli.run(&["status", "--check", "-o", "json"]).await;
@@ -25,7 +25,7 @@ async fn becomes(cli: &Cli, code: i32, kinds: &[&str]) -> Value {
     .await
 }
 
-/// Runs the next command of the first problem of this kind: it must be one that works.
+/// Runs the suggested command of the first problem of this kind. The command must succeed.
 async fn follow_advice(cluster: &Cluster, status: &Value, kind: &str) -> String {
     let problems = status["problems"].as_array().unwrap();
     let problem = problems.iter().find(|problem| problem["kind"] == kind).unwrap();
@@ -62,7 +62,7 @@ async fn a_partition_is_shown_from_the_side_that_has_quorum() {
         assert!(text.contains(expected), "{expected:?} is missing in:\n{text}");
     }
 
-    // Whoever asks the side without quorum alone is told that there is none.
+    // A client that asks only the side without quorum learns that there is no quorum.
     let alone = becomes(&cluster.cli(&["n3"]), 7, &["no_quorum"]).await;
     assert!(alone["problems"][0]["text"].as_str().unwrap().contains("n1"), "{alone}");
 

@@ -1,8 +1,8 @@
-//! A virtual address moves when its owner is lost, and no two nodes have it at once: the example `ip-failover`.
+//! Tests of the example `ip-failover`: a virtual address moves when its owner is lost, and no two nodes have it at
+//! once.
 //!
-//! A client on a machine of its own asks for the page at the address all the time, and it is looked all the time in the
-//! kernel of every node whether the address is there, also in that of a node that is cut off or of which all processes
-//! are frozen.
+//! A client on a separate machine continuously requests the page at the address. The test also polls the kernel of
+//! every node for the address, even if the node is cut off or all its processes are frozen.
 
 use std::{os::unix::process::ExitStatusExt, process::Stdio, time::Instant};
 
@@ -13,12 +13,12 @@ use quorate_tests::{
 };
 use rustix::process::Signal;
 
-/// So many looks at a node take half a second or more.
+/// Number of polls of a node that take half a second or more.
 const LOOKS: u64 = 250;
 
 async fn the_address_moves_and_is_never_twice(fault: Fault) {
-    // A program that fails may be tried again at the same place. Here it goes elsewhere at once, which is harder: what
-    // was killed has not removed the address.
+    // A failed program may be restarted on the same node. Here it moves at once, which is harder, because the killed
+    // program has not removed the address.
     let mut site = Site::start(if fault.is_of_the_node() { 3 } else { 0 }).await;
     let old = site.first_owner(None).await;
     let struck = Instant::now();
@@ -29,7 +29,7 @@ async fn the_address_moves_and_is_never_twice(fault: Fault) {
         site.recovered(&others).await;
     }
     site.mend(fault, &old).await;
-    // It stays where it is, also now that the first owner is back.
+    // The address stays with the new owner, also after the first owner is back.
     site.answers_after(&new, Instant::now()).await;
 
     let (client, kernel) = (site.visitor().seen(), site.residence().seen());
@@ -88,7 +88,7 @@ async fn an_address_survives_the_program_that_holds_it_being_frozen() {
     the_address_moves_and_is_never_twice(Fault::HolderFrozen).await;
 }
 
-/// Even if nothing else kills it: on its own, without an agent and a runner.
+/// The program runs alone, without an agent or a runner that could kill it.
 #[tokio::test]
 async fn a_program_that_was_frozen_does_not_renew_the_address() {
     let lab = Lab::new(1, 1);

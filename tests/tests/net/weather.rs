@@ -1,4 +1,4 @@
-//! Networks that lose, delay, double and reorder what they carry.
+//! Tests on networks that lose, delay, duplicate and reorder frames.
 
 use std::{fs, time::Duration};
 
@@ -16,13 +16,13 @@ use super::{CALM, QUICK};
 
 /// Frames between good nodes: about twenty times the silence after which a channel is down.
 const LONG: u64 = 400;
-/// About three times.
+/// About three times that silence.
 const A_WHILE: u64 = 60;
 const ALL: [&str; 4] = ["n1", "n2", "n3", "n4"];
 const OTHERS: [&str; 3] = ["n1", "n2", "n3"];
 
-/// n4 loses this share of what it sends and of what it receives, on every network: it is out once at most, then stays
-/// out; when the networks are good it is in.
+/// n4 loses this share of its sent and received frames, on every network. It leaves the view at most once and then
+/// stays out. It rejoins when the networks heal.
 async fn loss(what: &str, share: f64) {
     let trial = Trial::of(4, &CALM, &OTHERS).await;
     trial.lab().spoil_everywhere(4, [Weather::losing(share); 2]);
@@ -69,8 +69,8 @@ async fn v6_delay_with_jitter_is_no_view_change() {
     trial.end("300 ms delay with 100 ms jitter at n4", &[]).await;
 }
 
-/// Between the leader and another node long packets are lost, as behind a tunnel whose router says nothing: the third one
-/// relays, and what is large gets through. Heartbeats are short, so they alone would not tell.
+/// Long packets are lost between the leader and another node, as behind a tunnel whose router reports nothing. The
+/// third node relays, and large messages get through. Heartbeats are short, so they alone would not reveal the fault.
 #[tokio::test]
 async fn v6_a_path_that_loses_long_packets_is_bypassed() {
     let (trial, _session, [leader, far]) = without_long_packets(&OTHERS).await;
@@ -97,8 +97,8 @@ async fn v6_a_node_comes_back_behind_a_path_that_loses_long_packets() {
     trial.end("a restart while long packets are lost", &[&format!("pinned {far}")]).await;
 }
 
-/// Three nodes. The leader and another one, which are returned, lose long packets between them and use a relay. The session
-/// holds more than a short packet carries.
+/// Starts three nodes. The leader and another node, whose names are returned, lose long packets between them and use a
+/// relay. The session holds more data than fits into a short packet.
 async fn without_long_packets(together: &[&str]) -> (Trial, Session, [String; 2]) {
     let trial = Trial::of(3, &[&QUICK[..], &["--bootstrap-expect=3"]].concat(), together).await;
     trial.cluster.quorum_all().await;
@@ -117,7 +117,8 @@ async fn without_long_packets(together: &[&str]) -> (Trial, Session, [String; 2]
     (trial, session, [leader, far])
 }
 
-/// A round trip between any two takes 240 to 280 ms. Quorum comes, and the agents do not write of losing it again and again.
+/// A round trip between any two nodes takes 240 to 280 ms. The cluster gets quorum, and the agents do not log its loss
+/// repeatedly.
 #[tokio::test]
 async fn q5_distant_nodes_have_quorum_and_little_to_log() {
     let cluster = Plan::inside(Lab::new(3, 1)).quorate().form().await;
@@ -133,12 +134,12 @@ async fn q5_distant_nodes_have_quorum_and_little_to_log() {
     exchange(&cluster, &names, LONG / 2).await;
     cluster.quorum_all().await;
     let written: Vec<usize> = lines().zip(before).map(|(now, before)| now - before).collect();
-    // On a machine with too much to do quorum may be lost a few times.
+    // On a busy machine, quorum may be lost a few times.
     assert!(written.iter().all(|count| *count < 30), "lines in the logs: {written:?}");
 }
 
-/// n3 hears of everything 300 ms late, so for a while a reader who comes from another agent knows a view that n3 does not
-/// know yet. No history was dropped: nothing may be told twice, and no stream may start anew.
+/// n3 receives everything 300 ms late, so a reader that comes from another agent may know a view that n3 does not know
+/// yet. No history was dropped, so no event may be repeated, and no stream may restart.
 #[tokio::test]
 async fn e1_a_cursor_may_be_ahead_of_an_agent() {
     let mut trial = Trial::of(4, &CALM, &OTHERS).await;
@@ -155,8 +156,8 @@ async fn e1_a_cursor_may_be_ahead_of_an_agent() {
     trial.end("a crash with n3 300 ms late", &["pinned n4"]).await;
 }
 
-/// A third of all frames comes twice and a third overtakes others, everywhere: nobody leaves, and a crash is told as well
-/// as ever.
+/// Everywhere, a third of all frames is duplicated and a third overtakes others. No node leaves, and a crash is
+/// reported as usual.
 #[tokio::test]
 async fn v6_doubled_and_reordered_frames_are_no_view_change() {
     let mut trial = Trial::of(4, &CALM, &OTHERS).await;
@@ -172,6 +173,6 @@ async fn v6_doubled_and_reordered_frames_are_no_view_change() {
     trial.cluster.agent_mut("n4").restart();
     trial.cluster.agree_all().await;
     trial.installed_at_most(&OTHERS, 2);
-    // An agent that was started anew knows nothing of the past until it is let in.
+    // A restarted agent knows no history until it is admitted.
     trial.end("doubled and reordered frames everywhere", &["pinned n4"]).await;
 }

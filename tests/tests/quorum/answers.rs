@@ -1,5 +1,5 @@
-//! Quorum among real agents that are killed, stopped and started: what is lost and what is not, who says so, and that no
-//! two of them ever contradict each other.
+//! Tests of quorum while real agents are killed, stopped and started: when quorum is lost, which agents report the
+//! loss, and that no two agents ever contradict each other.
 
 use std::time::{Duration, Instant};
 
@@ -12,7 +12,7 @@ async fn quorate(size: usize) -> Cluster {
     cluster
 }
 
-/// Kills an agent, waits until the others have quorum without it, starts it again, and waits until all have.
+/// Kills an agent, waits until the others have quorum without it, restarts it, and waits until all have quorum.
 async fn kill_and_restart(cluster: &mut Cluster, name: &str, probe: &Probe) {
     let before = cluster.quorum_all().await;
     probe.check();
@@ -92,7 +92,7 @@ async fn q1_a_leader_that_was_stopped_past_its_lease_never_says_yes_again() {
     let stopped = Instant::now();
     let without = cluster.quorum_of(&cluster.others(&leader)).await;
     println!("SIGSTOP {leader}: epoch {before} -> {without} after {:?}; {}", stopped.elapsed(), probe.check());
-    // Its questions wait in its sockets, and are answered as soon as it runs.
+    // Requests to the frozen agent wait in its sockets, and are answered as soon as it resumes.
     cluster.agent(&leader).sigcont();
     let answer = cluster.agent(&leader).client().quorum().await.unwrap().quorum.unwrap();
     assert!(!answer.granted || answer.epoch > before, "Q1: {answer:?}");
@@ -132,7 +132,7 @@ async fn nobody_forms_a_cluster_before_enough_have_met() {
 #[tokio::test]
 async fn two_clusters_of_one_name_never_merge() {
     let one = quorate(1).await;
-    // The same name, formed apart: it finds the first one later.
+    // A second cluster with the same name forms separately, and finds the first cluster later.
     let seed = one.agents()[0].spec().peers[0].1.clone();
     let mut one = one;
     let mut other = one.add("m1", |spec| spec.seeds.clear());
@@ -154,7 +154,7 @@ async fn voters_are_changed_while_all_goes_on() {
     cluster.quorum_all().await;
     let probe = Probe::start(&cluster);
     assert_eq!(cluster.so_many_voters("n4", 5).await, ["n1", "n2", "n3", "n4", "n5"]);
-    // Any agent takes it, also one that does not lead and will not vote.
+    // Any agent accepts the command, even one that does not lead and will not vote.
     let said = cluster.cli(&["n5"]).run(&["voters", "pin", "n1", "n2", "n3"]).await;
     assert_eq!(said.code, 0, "{said:?}");
     wait_until("three to vote", async || cluster.voters("n4").await == ["n1", "n2", "n3"]).await;
@@ -227,7 +227,7 @@ async fn q1_answers_of_two_views_never_overlap_whatever_happens() {
     }
     cluster.quorum_all().await;
     let seen = probe.check();
-    // Asked for after all that the probe was told.
+    // Query the epoch after the probe's last checked response.
     let epoch = cluster.quorum_all().await;
     println!("{faults} faults, epoch {epoch} at last; {seen}");
     assert!(seen.epochs.last().is_some_and(|last| *last <= epoch));

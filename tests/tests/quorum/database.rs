@@ -1,4 +1,4 @@
-//! The cluster database of real agents: settings, history, backup and restore, and the cluster formed anew by force.
+//! Tests of the cluster database with real agents: settings, history, backup and restore, and forcing a new cluster.
 
 use std::{
     fs,
@@ -12,7 +12,7 @@ use quorate::{
 use quorate_tests::{Cluster, LIMIT, Plan, Probe, services::PATIENT, wait_for, wait_until};
 use tokio_stream::StreamExt;
 
-/// So many agents, of which an odd number votes.
+/// Starts `size` agents, of which an odd number votes.
 async fn quorate(size: usize) -> Cluster {
     let cluster = Plan::new(size).quorate().flags(&PATIENT).flags(&["--damping-min", "1s"]).start();
     cluster.quorum_all().await;
@@ -54,7 +54,7 @@ async fn d1_a_setting_holds_everywhere_and_survives_that_all_are_killed() {
     restart_all(&mut cluster);
     cluster.quorum_all().await;
     for agent in cluster.agents() {
-        // Its copy may be a moment behind.
+        // The agent's copy may be a moment behind.
         let answer = wait_for(format!("the setting at {}", agent.name()), LIMIT, async || {
             let answer = agent.client().settings().await.map_err(|why| why.to_string())?;
             if answer.settings[0].value == "1s" { Ok(answer) } else { Err(format!("{answer:?}")) }
@@ -62,7 +62,7 @@ async fn d1_a_setting_holds_everywhere_and_survives_that_all_are_killed() {
         .await;
         assert!(answer.header.unwrap().revision > 0);
     }
-    // It is obeyed: agents are configured to wait for a minute.
+    // The setting takes effect: the agents' own configuration would wait for a minute.
     let voting = cluster.so_many_voters("n1", 3).await;
     let gone = voting.iter().find(|name| *name != "n1").unwrap().clone();
     cluster.agent_mut(&gone).kill_dash_nine();
@@ -150,7 +150,7 @@ async fn q2_a_backup_is_restored_while_all_runs() {
     let probe = Probe::start(&cluster);
     let client = cluster.agent("n2").client();
     client.set_setting("voter_grace", "2m").await.unwrap();
-    // A backup is what the agent has that is asked, and its copy may be a moment behind.
+    // A backup has the copy of the queried agent, and that copy may be a moment behind.
     let third = cluster.agent("n3").client();
     wait_until("the setting at n3", async || third.settings().await.unwrap().settings[0].value == "2m").await;
     let folder = tempfile::tempdir().unwrap();
@@ -249,7 +249,7 @@ async fn q2_a_cluster_formed_on_empty_machines_gets_back_what_the_lost_one_had()
         if grants.iter().skip(1).any(|grant| grant.epoch == epoch) { Ok(()) } else { Err(format!("{grants:?}")) }
     })
     .await;
-    // A cursor of the lost cluster is no point in the history of this one, whatever its views are called.
+    // A cursor of the lost cluster is no position in the history of the new cluster, even if view ids match.
     assert_eq!(resumed(&cluster, "n1", cursor).await, SnapshotReason::HistoryDropped);
 }
 
@@ -258,7 +258,7 @@ async fn cluster_cursor(cluster: &Cluster, at: &str) -> String {
     listed.events.last().unwrap().cursor.clone()
 }
 
-/// How a stream begins that is resumed with this cursor.
+/// Resumes a stream with this cursor, and returns the reason of its first snapshot.
 async fn resumed(cluster: &Cluster, at: &str, cursor: String) -> SnapshotReason {
     let options = EventWatchOptions::new().cursor(cursor);
     let mut events = Box::pin(cluster.agent(at).client().watch_events(options).unwrap());
@@ -313,7 +313,7 @@ async fn a_cluster_is_formed_anew_from_a_minority_and_the_majority_stays_out() {
     }
     cluster.agree(&["n4", "n5"]).await;
 
-    // With an empty data folder they are welcome, and those whose voters were given up count no more.
+    // With empty data folders the old nodes are admitted, and their abandoned voter identities no longer count.
     for name in ["n1", "n2", "n3"] {
         fs::remove_dir_all(&cluster.agent(name).spec().data).unwrap();
         cluster.agent_mut(name).restart();
@@ -368,7 +368,7 @@ async fn of_two_machines_either_one_can_form_the_cluster_anew() {
     .await;
     let before = cluster.agent(&voter).client();
     before.put_value("kept", "1").await.unwrap();
-    // The copy may lack the last moment.
+    // The copy may lack the latest writes.
     for number in 0..20 {
         before.put_value("later", number.to_string()).await.unwrap();
     }

@@ -1,4 +1,4 @@
-//! The cluster guards its quorum (Q7) against callers who have only stubs, and who call at the same time.
+//! Tests that the cluster guards its quorum (Q7) against concurrent departure requests from raw stubs.
 
 use std::fs;
 

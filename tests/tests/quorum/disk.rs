@@ -1,6 +1,7 @@
-//! Voters whose disks fail while the cluster database is written to all the time: one that is full, one whose `fsync` fails.
-//! Nothing ends: all nodes have quorum on, whoever led the log is followed by another, the agent says what is wrong, and when
-//! its disk is well again it votes again by itself, with all that was acknowledged.
+//! Tests of voters whose disks fail under continuous writes to the cluster database: a full disk, and a failing
+//! `fsync`. Nothing ends: all nodes keep quorum, another voter takes over if the log's leader failed, and the agent
+//! reports the problem. When its disk is healthy again, the agent resumes voting by itself, with all acknowledged
+//! writes.
 
 use std::fs;
 
@@ -18,7 +19,7 @@ async fn quorate<D>(failing: usize, disk: impl FnOnce(&mut Spec) -> D) -> (Clust
     (cluster, disk)
 }
 
-/// Writes to the database. With three nodes, three vote whatever the most is.
+/// Writes to the database by setting the maximum of voters. With three nodes, three vote whatever `most` is.
 async fn write(cluster: &Cluster, through: &str, most: u32) {
     let set = async || {
         let request = SetVotersRequest { mode: VoterMode::Auto.into(), most, pinned_names: Vec::new() };
@@ -27,7 +28,7 @@ async fn write(cluster: &Cluster, through: &str, most: u32) {
     wait_for(format!("a write through {through}"), LIMIT, set).await;
 }
 
-/// Whether an agent says that nothing is wrong with its copy of the database.
+/// Whether an agent reports no problem with its copy of the database.
 async fn is_well(cluster: &Cluster, name: &str) -> bool {
     let agent = cluster.agent(name).client().agent().await.ok().and_then(|answer| answer.agent);
     agent.is_some_and(|agent| !agent.problems.iter().any(|problem| problem.subject == "database"))
@@ -44,7 +45,8 @@ async fn goes_on(mut cluster: Cluster, failing: &str, fail: impl FnOnce(), mend:
     cli.stdout(&["service", "apply", "--yes", "--wait", file.to_str().unwrap()]).await;
     let probe = Probe::start(&cluster);
     fail();
-    // On a full disk the file may find room in itself once it is opened anew: the problem is over then, until it fills up again.
+    // On a full disk, the reopened file may have free space inside. The problem then clears until the file is full
+    // again.
     let told = |agent: &Agent| agent.log().contains("WARN the cluster database fails");
     wait_until("the failure to be told", async || {
         most = if most == 3 { 5 } else { 3 };
@@ -60,7 +62,7 @@ async fn goes_on(mut cluster: Cluster, failing: &str, fail: impl FnOnce(), mend:
     assert!(cluster.agent(failing).is_running());
     probe.without_a_gap(&all);
     assert_eq!(fs::read_to_string(starts).unwrap(), "start\n");
-    // Another one is gone for good: what this one has is needed now.
+    // Another voter is lost for good, so the repaired voter's data is needed.
     let gone = if failing == "n1" { "n3" } else { "n1" };
     cluster.agent_mut(gone).kill_dash_nine();
     let left: Vec<&str> = all.into_iter().filter(|name| *name != gone).collect();

@@ -1,4 +1,4 @@
-//! Quorum and the cluster database of real agents.
+//! System tests of quorum and the cluster database, with real agents.
 
 #![allow(clippy::unwrap_used)]
 

@@ -1,16 +1,16 @@
-//! Safe operations (Q6): machines are replaced and taken away as fast as an operator types, and quorum stays. What would end it
-//! is said before, and done only when exactly that was confirmed.
+//! Tests of safe operations (Q6): machines are replaced and removed as fast as an operator types, and quorum stays. An
+//! operation that would end quorum is announced first, and runs only when exactly that loss was confirmed.
 
 use std::fs;
 
 use quorate_tests::{Agent, Cluster, LIMIT, Plan, Probe, services::PATIENT, wait_for, wait_until};
 
-/// What `explain` says of these, asked of one agent.
+/// Whether quorum is kept, according to `explain` at the agent `asked`.
 async fn forecast(cluster: &Cluster, asked: &str, how: &str, node: &str) -> bool {
     cluster.cli(&[asked]).json(&["explain", how, node]).await["kept"].as_bool().unwrap()
 }
 
-/// The ids of the voters, asked of one agent.
+/// Returns the ids of the voters, according to the agent `asked`.
 async fn voters(cluster: &Cluster, asked: &str) -> Vec<String> {
     let client = cluster.agent(asked).client();
     let answer = wait_for(format!("{asked} to name the voters"), LIMIT, async || client.voters().await).await;
@@ -38,7 +38,7 @@ async fn q6_old_machines_leave_after_new_ones_have_joined() {
     probe.without_a_gap(&["n4", "n5", "n6"]);
 }
 
-/// Each machine leaves first, and the one that takes its place joins then.
+/// Each machine leaves first, and then its replacement joins.
 #[tokio::test]
 async fn q6_old_machines_leave_before_new_ones_join() {
     let mut cluster = Plan::new(3).quorate().flags(&PATIENT).start();
@@ -46,7 +46,7 @@ async fn q6_old_machines_leave_before_new_ones_join() {
     let mut new: Vec<Agent> = Vec::new();
     for (old, name) in [("n1", "m1"), ("n2", "m2"), ("n3", "m3")] {
         leave(&mut cluster, old).await;
-        // The first machines are gone in the end.
+        // Add the new machines as seeds, because all original machines leave in the end.
         let there: Vec<String> = new.iter().map(|agent| agent.spec().peers[0].1.clone()).collect();
         new.push(cluster.add(name, |spec| spec.seeds.extend(there)));
         let joined = new.last().unwrap();
@@ -61,7 +61,7 @@ async fn q6_old_machines_leave_before_new_ones_join() {
     }
 }
 
-/// Machines get an empty disk and keep their name: the next one as soon as the one before votes again.
+/// Machines get an empty disk and keep their name, each as soon as the previous machine votes again.
 #[tokio::test]
 async fn q6_machines_are_imaged_anew_one_after_the_other() {
     let mut cluster = Plan::new(3).quorate().flags(&PATIENT).start();
@@ -97,13 +97,13 @@ async fn q6_a_cluster_shrinks_and_quorum_ends_only_when_that_is_confirmed() {
         assert!(said.stderr.contains("lose quorum") && said.stderr.contains("--end-quorum"), "{said:?}");
     }
     let epoch = cluster.quorum_of(&["n1", "n2"]).await;
-    // Who is gone for good votes no more: then the last but one may leave.
+    // An evicted node no longer votes, so the second to last node may leave.
     cluster.cli(&["n1"]).json(&["evict", "n3", "--reason", "gone", "--yes"]).await;
     wait_until("the others to vote alone", async || !cluster.voters("n1").await.contains(&"n3".to_owned())).await;
     assert!(forecast(&cluster, "n1", "--leave", "n2").await);
     leave(&mut cluster, "n2").await;
     assert!(cluster.quorum_of(&["n1"]).await > epoch);
-    // Nobody stays who could lose it.
+    // No node remains that could lose quorum.
     leave(&mut cluster, "n1").await;
 }
 

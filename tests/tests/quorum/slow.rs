@@ -1,10 +1,10 @@
-//! Quorum on slow disks (Q5): an election needs several synced writes, and must be given the time for them.
+//! Tests of quorum on slow disks (Q5): an election needs several synced writes, and must be given the time for them.
 
 use std::time::Duration;
 
 use quorate_tests::{Plan, slow_disk};
 
-/// What a hard disk needs that has other work.
+/// Sync time of a busy hard disk.
 const SYNC: Duration = Duration::from_millis(50);
 
 #[tokio::test]

@@ -1,5 +1,5 @@
-//! Who votes, when machines are lost for good: a witness beside two machines, a data folder that is gone, a voter whose place
-//! is taken under load; and what is refused when somebody says who is to vote.
+//! Tests of the voter set when machines are lost for good: a witness beside two machines, a lost data folder, and a
+//! voter that is replaced under load. Also tests which requests to set the voters are refused.
 
 use std::{fs, time::Duration};
 
@@ -50,7 +50,7 @@ async fn any_one_of_two_machines_and_a_witness_is_killed() {
         epoch = cluster.quorum_all().await;
         assert!(epoch > without, "Q2");
     }
-    // It is the first to start, and still does not lead.
+    // The witness starts first, and still does not lead.
     for name in ["n1", "n2", "n3"] {
         cluster.agent_mut(name).kill_dash_nine();
     }
@@ -63,14 +63,14 @@ async fn any_one_of_two_machines_and_a_witness_is_killed() {
     println!("{}", probe.check());
 }
 
-/// The ids of the voters by which an agent goes, by name.
+/// Returns the name and id of each voter, according to n1.
 async fn ids(cluster: &Cluster) -> Vec<(String, String)> {
     let listed = cluster.agent("n1").client().voters().await.unwrap();
     listed.voters.into_iter().map(|voter| (voter.node_name, voter.node_id)).collect()
 }
 
-/// A voter has lost its data folder, and with it how it voted. It comes back as another node of its name and takes its own
-/// place.
+/// A voter has lost its data folder, and with it its votes. It returns as a new node with the same name, and replaces
+/// its old identity.
 #[tokio::test]
 async fn a_voter_that_lost_its_disk_takes_its_own_place() {
     let mut cluster = Plan::new(3).quorate().flags(&SOON).start();
@@ -91,7 +91,7 @@ async fn a_voter_that_lost_its_disk_takes_its_own_place() {
     let mut new = Vec::new();
     wait_until("the new n3 to vote in place of the old one", async || {
         new = ids(&cluster).await;
-        // For a moment both do.
+        // For a moment, both the old and the new n3 vote.
         new.len() == 3 && new[2] != old[2]
     })
     .await;
@@ -99,7 +99,7 @@ async fn a_voter_that_lost_its_disk_takes_its_own_place() {
     println!("{}", probe.check());
     // An acknowledged write comes after the change of voters, which is durable then, too.
     cluster.agent("n1").client().set_voters(auto(3)).await.unwrap();
-    // Its vote counts, and it has what is needed.
+    // The new voter's vote counts, and it has the necessary data.
     cluster.agent_mut("n1").kill_dash_nine();
     cluster.quorum_of(&["n2", "n3"]).await;
     println!("{}", probe.check());
@@ -110,16 +110,16 @@ fn client(cluster: &Cluster, first: &str) -> Client {
     Client::new(ClientOptions::new(cluster.endpoints(first)).call_timeout(Duration::from_secs(10))).unwrap()
 }
 
-/// Has the database written to until it is told to stop, or there is no room for more: these values in turn, which of four
-/// nodes always let three vote. Returns what was acknowledged.
+/// Writes `values` in turn as the maximum of voters, until `stop` is set or the history would overflow. With four
+/// nodes, each value lets three vote. Returns the acknowledged values.
 async fn write(client: Client, values: &[u32], stop: watch::Receiver<bool>) -> Vec<u32> {
     let mut acknowledged = Vec::new();
-    // History keeps so many records, and there are four who write.
+    // The history keeps `MAX_RECORDS` records, and there are four writers.
     for &most in values.iter().cycle().take(MAX_RECORDS / 5) {
         if *stop.borrow() {
             break;
         }
-        // One that failed may have been done all the same; it is done again, so that the order stays.
+        // A failed write may still have taken effect. It is repeated, so that the order is preserved.
         while client.set_voters(auto(most)).await.is_err() {}
         acknowledged.push(most);
         tokio::time::sleep(Duration::from_millis(20)).await;
@@ -137,8 +137,8 @@ fn policies(database: &Database) -> Vec<u32> {
     most.collect()
 }
 
-/// While the database is written to all the time, a voter is killed for good and a non-voter takes its place; then the leader
-/// is. What was acknowledged is there.
+/// Under continuous writes to the database, a voter is killed for good and a non-voter takes its place. Then the leader
+/// is killed. All acknowledged writes survive.
 #[tokio::test]
 async fn d1_a_voter_is_replaced_under_load() {
     let mut cluster = Plan::new(4).flags(&["--bootstrap-expect", "3"]).flags(&SOON).start();
@@ -167,7 +167,7 @@ async fn d1_a_voter_is_replaced_under_load() {
     let replaced = cluster.quorum_of(&rest).await;
     println!("{gone} killed: epoch {before} -> {replaced}; {}", probe.check());
     assert!(replaced > before, "Q2");
-    // The lead may have gone on meanwhile.
+    // Leadership may have moved meanwhile.
     let leader = cluster.quorum(rest[0]).await.holder;
     cluster.agent_mut(&leader).kill_dash_nine();
     let last: Vec<_> = rest.into_iter().filter(|name| *name != leader).collect();
@@ -178,7 +178,7 @@ async fn d1_a_voter_is_replaced_under_load() {
     stop.send(true).unwrap();
     let (ordered, load) = (ordered.await.unwrap(), load.join_all().await.concat().len());
     println!("{} writes in order and {load} others were acknowledged; {}", ordered.len(), probe.check());
-    // Whoever knows this knows all that came before.
+    // An agent that has this last write has all earlier writes.
     let last: Vec<_> = last.into_iter().map(str::to_owned).collect();
     let both = || pinned(&[&last[0], &last[1]]);
     wait_for("the last write", LIMIT, async || cluster.agent(&last[0]).client().set_voters(both()).await).await;

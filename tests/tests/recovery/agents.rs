@@ -1,4 +1,4 @@
-//! Resource agents of the Open Cluster Framework: run as Pacemaker runs them.
+//! Tests that resource agents of the Open Cluster Framework (OCF) run as Pacemaker runs them.
 
 use std::{
     fs,
@@ -9,7 +9,8 @@ use std::{
 use quorate::v1::{self, InstanceState, placement::Count, service::Kind};
 use quorate_tests::{Cluster, LIMIT, Plan, services::*, wait_for, wait_until};
 
-/// An agent that writes down how it is called, runs while its file is there, and does as files beside that say.
+/// A resource agent that logs its calls, and counts as running while its state file exists. Files beside the state file
+/// control its behaviour.
 const AGENT: &str = r#"#!/bin/sh
 state="$OCF_RESKEY_folder/$(basename "$0")-$OCF_RESOURCE_INSTANCE-$OCF_RESKEY_CRM_meta_on_node"
 if [ "$1" = meta-data ]; then
@@ -95,7 +96,7 @@ async fn agents_get_what_pacemaker_gives_them_and_their_codes_are_understood() {
     assert_eq!(calls(folder).iter().filter(|call| call.starts_with("start")).count(), 2, "{:?}", calls(folder));
     fs::remove_file(folder.join("code")).unwrap();
 
-    // What is gone is started again.
+    // A resource that has disappeared is restarted.
     fs::remove_file(&states(folder)[0]).unwrap();
     wait_until("it is started again", async || states(folder).len() == 2).await;
     apply(n1, Vec::new()).await.unwrap();
@@ -110,7 +111,7 @@ async fn an_agent_is_started_when_its_command_has_ended_whatever_its_daemon_says
     let cluster = cluster(folder).await;
     let n1 = cluster.agent("n1");
     fs::write(folder.join("hasty"), "").unwrap();
-    // It lacks a parameter, and says so to every action.
+    // This resource agent lacks a parameter, and reports that for every action.
     let lacks = v1::OcfAgent { agent: "test:Lacks".to_owned(), ..<_>::default() };
     let lacks = v1::Service { kind: Some(Kind::Ocf(lacks)), ..thing(folder, "lacks", 1) };
     let agents = folder.join("ocf/resource.d/test");

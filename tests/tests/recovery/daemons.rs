@@ -1,4 +1,4 @@
-//! The needs of real daemons: secrets, groups, limits and signals.
+//! Tests of the features that real daemons need: secrets, groups, limits and signals.
 
 use std::fs;
 

@@ -1,4 +1,4 @@
-//! Groups move as a whole (U6), and forecasts say what will happen (U9).
+//! Tests that groups move as a whole (U6), and that forecasts say what will happen (U9).
 
 use std::fs;
 

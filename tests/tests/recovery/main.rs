@@ -1,4 +1,4 @@
-//! Recovery of real services: real agents, real runners, real processes.
+//! System tests of service recovery, with real agents, runners and processes.
 
 #![allow(clippy::unwrap_used)]
 

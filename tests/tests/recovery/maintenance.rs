@@ -1,4 +1,4 @@
-//! Maintenance: services run on while their agents are restarted, and nothing is started, stopped or checked.
+//! Tests of maintenance: services keep running while their agents restart, and nothing is started, stopped or checked.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ use quorate_tests::{
 
 const ALL: [&str; 3] = ["n1", "n2", "n3"];
 
-/// Where services run and how often each has started, by what they wrote.
+/// Counts the starts of each service in the services' log.
 fn starts(stage: &Stage) -> BTreeMap<String, usize> {
     let mut starts = BTreeMap::new();
     for line in stage.lines().iter().filter_map(|line| line.strip_prefix("start ")) {
@@ -20,7 +20,7 @@ fn starts(stage: &Stage) -> BTreeMap<String, usize> {
     starts
 }
 
-/// Everything is in maintenance, as an operator does that: agents can be stopped then.
+/// Puts the whole cluster into maintenance, as an operator does before stopping agents.
 async fn maintained(cluster: &Cluster) {
     cluster.cli(&ALL).json(&["maintenance", "on", "--reason", "upgrade"]).await;
 }
@@ -44,7 +44,7 @@ async fn services_run_on_while_all_agents_are_restarted() {
     let before = stage.wrote(5).await;
     maintained(&cluster).await;
 
-    // No agent is there any more, and so no quorum.
+    // Stop all agents, which also ends quorum.
     ALL.iter().for_each(|name| cluster.agent(name).sigterm());
     for name in ALL {
         assert!(cluster.agent_mut(name).exit().await.success());
@@ -66,7 +66,7 @@ async fn services_run_on_while_all_agents_are_restarted() {
         starts(&stage),
         [("agent", 3), ("db", 1), ("web", 1)].map(|(name, count)| (name.to_owned(), count)).into()
     );
-    // They have agents again: what ends is started.
+    // The services are managed again: an instance that ends is restarted.
     stage.kill();
     wait_until("all have started again", async || starts(&stage).values().sum::<usize>() == 10).await;
 }
@@ -94,7 +94,7 @@ async fn what_may_still_run_on_a_node_that_is_away_is_started_nowhere_else() {
     cluster.recovered(&others, nowhere).await;
     wait_until("it to run there alone", async || (stage.processes_named(&at), starts(&stage)["db"]) == (1, 1)).await;
 
-    // It has ended, as nobody but an operator knows.
+    // The service ends, which only an operator can know.
     stage.kill();
     wait_until("it has ended", async || stage.processes() == 0).await;
     control(other, Action::ConfirmStopped(at.clone())).await.unwrap();

@@ -1,4 +1,4 @@
-//! Many services, with a deep graph of dependencies.
+//! Test of many services with a deep graph of dependencies.
 
 use quorate::v1::{self, placement::Count};
 use quorate_tests::{Plan, services::*};
@@ -28,7 +28,7 @@ async fn two_hundred_services_in_a_deep_graph_follow_a_killed_node() {
     };
     let names = ["n1", "n2", "n3", "n4", "n5"];
     cluster.recovered(&names, all).await;
-    // On a busy machine quorum may be lost meanwhile, and they start again.
+    // On a busy machine quorum may be lost meanwhile, and then services restart.
     let lines = stage.lines();
     assert!(lines.len() >= 200, "{} started", lines.len());
     for service in &services {

@@ -1,5 +1,5 @@
-//! Services that hang, do not listen, end at once, flap, fork away or flood their log: each is named and tried again, and the
-//! cluster goes on.
+//! Tests of services that hang, do not listen, end at once, flap, fork away or flood their log. Each is reported and
+//! retried, and the cluster continues.
 
 use std::fs;
 
@@ -71,7 +71,7 @@ async fn u1_what_misbehaves_is_named_and_keeps_nothing_else_down() {
     stage.empty().await;
 }
 
-/// It is started again with growing pauses where it is, and then goes to the other node.
+/// A flapping service is restarted on its node with growing pauses, and then moves to the other node.
 #[tokio::test]
 async fn what_flaps_goes_elsewhere() {
     let stage = Stage::default();

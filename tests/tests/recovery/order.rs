@@ -1,4 +1,4 @@
-//! Services start level by level, follow their nodes, and do what operators ask for.
+//! Tests that services start level by level, follow their nodes, and obey operators' commands.
 
 use futures_util::StreamExt;
 use quorate::{
@@ -28,7 +28,7 @@ fn place(lines: &[String], begin: &str) -> usize {
     lines.iter().position(|line| line.starts_with(begin)).unwrap_or_else(|| panic!("no {begin:?} in {lines:?}"))
 }
 
-/// What is told of recovery from now on, after how it stands.
+/// Opens a watch of recovery events, and skips the initial status.
 async fn events(agent: &Agent) -> Watch<v1::WatchEventsResponse> {
     let options = EventWatchOptions::new().kinds([v1::EventKind::Recovery]);
     let mut events = agent.client().watch_events(options).unwrap();
@@ -41,7 +41,7 @@ async fn next(events: &mut Watch<v1::WatchEventsResponse>) -> Message {
     message.expect("the stream goes on").unwrap().message.unwrap()
 }
 
-/// What is told until all is recovered in an epoch, each change in few words.
+/// Reads events until recovery is complete in an epoch. Returns a short text for each change.
 async fn told_until_recovered(events: &mut Watch<v1::WatchEventsResponse>, epoch: u64) -> Vec<String> {
     let mut told = Vec::new();
     loop {

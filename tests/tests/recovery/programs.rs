@@ -1,4 +1,4 @@
-//! Programs that no agent has started take part in recovery.
+//! Tests of recovery participants: programs that no agent has started.
 
 use quorate::v1::{
     self, ParticipateRequest, ParticipateResponse, Phase, participate_request::Message as Said,
@@ -24,7 +24,7 @@ impl Program {
         Self { say, told }
     }
 
-    /// What it is told next, bookmarks aside.
+    /// Returns the participant's next message, skipping bookmarks.
     async fn next(&mut self) -> Told {
         loop {
             let told =
@@ -72,7 +72,7 @@ async fn r1_programs_recover_level_by_level_across_the_cluster() {
     high.does(Phase::Resume).await;
     cluster.recovered(&["n1", "n2", "n3"], |_| Ok(())).await;
 
-    // The cluster changes: all begin anew, and nobody recovers before all have stopped.
+    // The cluster changes: all participants begin again, and none recovers before all have stopped.
     cluster.agent_mut("n3").kill_dash_nine();
     let (first, second) = (low.is_told(Phase::Prepare).await, high.is_told(Phase::Prepare).await);
     low.done(first, Phase::Prepare).await;
@@ -86,7 +86,7 @@ async fn r1_programs_recover_level_by_level_across_the_cluster() {
     })
     .await;
     low.done(recover, Phase::Recover).await;
-    // This one is late: it is isolated, and the cluster goes on.
+    // This participant is late: it is isolated, and the cluster continues.
     high.is_told(Phase::Recover).await;
     low.does(Phase::Resume).await;
     assert!(matches!(high.next().await, Told::Isolated(_)));

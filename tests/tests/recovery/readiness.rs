@@ -1,11 +1,11 @@
-//! Services that say themselves that they are ready.
+//! Tests of services that report their own readiness.
 
 use std::{fs, os::unix::fs::PermissionsExt, path::Path};
 
 use quorate::v1::{self, check, readiness, service::Kind};
 use quorate_tests::{LIMIT, Plan, services::*, wait_for};
 
-/// The data folder is its owner's alone, and the socket can be reached all the same.
+/// Only its owner can access the data folder, but the service can still reach the socket.
 #[tokio::test]
 async fn a_service_of_another_user_says_that_it_is_ready() {
     let stage = Stage::default();
@@ -36,7 +36,7 @@ time.sleep(100000)"#;
     apply(cluster.agent("n1"), Vec::new()).await.unwrap();
 }
 
-/// A command that looks at a service must not be able to do more than the service.
+/// A check command must not have more rights than its service.
 #[tokio::test]
 async fn the_commands_that_look_at_a_service_run_as_its_user() {
     let stage = Stage::default();

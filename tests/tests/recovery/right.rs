@@ -1,4 +1,5 @@
-//! A service runs no longer than its node may act: agents that are killed or frozen, and services that may go on.
+//! Tests that a service runs no longer than its node has the right to act: killed and frozen agents, and services that
+//! may continue.
 
 use std::{
     collections::BTreeSet,
@@ -16,7 +17,7 @@ fn only(service: &'static str, not_at: String) -> impl Fn(&v1::Recovery) -> Resu
     }
 }
 
-/// The agent does nothing any more, and so cannot end its service: the runner does.
+/// The frozen agent cannot end its service, so the runner does.
 #[tokio::test]
 async fn s1_a_frozen_agent_s_service_is_over_before_the_next_one_starts() {
     let stage = Stage::default();
@@ -37,12 +38,13 @@ async fn s1_a_frozen_agent_s_service_is_over_before_the_next_one_starts() {
     assert_eq!(lines[1], format!("end db {at}"), "it was asked to end: {lines:?}");
 }
 
-/// For how long a service may go on without the right to act, and how long it may take to end then: far longer than a busy
-/// machine needs to start it again.
+/// How long a service may continue without the right to act, and how long it may then take to end. Both are far longer
+/// than a busy machine needs to restart the service.
 const GRACE: Duration = Duration::from_secs(2);
 const LOSS: Duration = Duration::from_secs(2);
 
-/// Its runner reports the end of the service, also over TLS. Without that, nobody could start it before both times are over.
+/// The runner reports the end of the service, also over TLS. Without that report, no node could start the service
+/// before both times are over.
 #[tokio::test]
 async fn s1_a_service_whose_agent_was_killed_is_not_waited_for() {
     let certificates = Certificates::new("test");
@@ -78,7 +80,7 @@ async fn s1_a_service_whose_agent_was_killed_is_not_waited_for() {
     }
 }
 
-/// Whether a runner of this agent has executed itself, to let go of what its agent was given.
+/// Whether a runner of this agent has re-executed itself, to drop what it inherited from its agent.
 fn executed_again(agent: &Agent) -> bool {
     fs::read_dir("/proc").unwrap().flatten().any(|process| {
         let folder = fs::read_link(process.path().join("cwd")).unwrap_or_default();
@@ -88,7 +90,7 @@ fn executed_again(agent: &Agent) -> bool {
     })
 }
 
-/// A service that is told to end has the time for it that its definition says, however short the right to act is.
+/// A service that is asked to end gets the time that its definition allows, however short the right to act is.
 #[tokio::test]
 async fn what_ends_takes_its_time() {
     let stage = Stage::default();
@@ -107,13 +109,13 @@ async fn what_ends_takes_its_time() {
     assert_eq!(stage.lines(), ["start slow", "end slow"]);
 }
 
-/// Neither the loss of whoever leads, nor of any other node, ends what runs where nothing happened.
+/// The loss of the leader, or of any other node, does not end a service on a healthy node.
 #[tokio::test]
 async fn a_service_outlives_the_loss_of_every_other_node() {
     let stage = Stage::default();
     let mut cluster = Plan::new(3).flags(&PATIENT).quorate().form().await;
     cluster.quorum_all().await;
-    // When whoever leads is lost, the next one waits for as long as anybody's right may last.
+    // When the leader is lost, the next leader waits as long as any node's right to act may last.
     let patient = v1::Service { grace: millis(3_000), ..stage.single("db") };
     apply(cluster.agent("n1"), vec![patient]).await.unwrap();
     let before = cluster.recovered(&["n1", "n2", "n3"], only("db", String::new())).await;
@@ -132,7 +134,7 @@ async fn a_service_outlives_the_loss_of_every_other_node() {
     assert!(lines[0].starts_with("start db"), "{lines:?}");
 }
 
-/// Nothing is orphaned; what may outlive its agent is taken over by the next one, and is the same process.
+/// No process is orphaned. A service that may outlive its agent is adopted by the next agent, and keeps its process.
 #[tokio::test]
 async fn a_killed_agent_leaves_nothing_behind_and_finds_what_outlived_it() {
     let stage = Stage::default();
@@ -156,7 +158,7 @@ async fn a_killed_agent_leaves_nothing_behind_and_finds_what_outlived_it() {
     };
     cluster.recovered(&["n1", "n2", "n3"], all(3)).await;
     wait_until("153 processes", async || stage.processes() == 153).await;
-    // What is late would be taken for what starts later.
+    // Wait for all log lines: a late line would be mistaken for a later start.
     stage.wrote(153).await;
     assert!(!cluster.agents().iter().any(executed_again), "each start costs one execution");
     stage.forget();
@@ -174,7 +176,8 @@ async fn a_killed_agent_leaves_nothing_behind_and_finds_what_outlived_it() {
     stage.empty().await;
 }
 
-/// What the runners of a killed agent still end when the next one starts its services is no failure of those.
+/// The runners of a killed agent may still be stopping instances when the next agent starts its services. That does not
+/// count as a failure of those services.
 #[tokio::test]
 async fn what_ends_still_is_waited_for() {
     let stage = Stage::default();
@@ -198,7 +201,7 @@ async fn what_ends_still_is_waited_for() {
     apply(cluster.agent("n1"), Vec::new()).await.unwrap();
 }
 
-/// Without quorum nothing runs but what may.
+/// Without quorum, only the services that are allowed to continue run.
 #[tokio::test]
 async fn without_quorum_services_end_freeze_or_carry_on() {
     let stage = Stage::default();

@@ -1,4 +1,4 @@
-//! Services stay up, whatever fails beside them (U1), are started again (U2), and are never given up (U3).
+//! Tests that services stay up whatever fails beside them (U1), are restarted (U2), and are never given up (U3).
 
 use std::{fs, time::Duration};
 
@@ -10,14 +10,14 @@ use rustix::process::{Pid, Signal, kill_process};
 
 const MINUTE: Duration = Duration::from_secs(60);
 
-/// The process of each start of a service that is a [`noted`] one.
+/// Returns the process id of each start of a [`noted`] service.
 fn starts(stage: &Stage, name: &str) -> Vec<i32> {
     let lines = stage.lines();
     let of = lines.iter().filter_map(|line| line.strip_prefix(&format!("{name} "))?.split(' ').next()?.parse().ok());
     of.collect()
 }
 
-/// A service that writes down its process and its node when it starts.
+/// Returns a service that logs its process and its node when it starts.
 fn noted(stage: &Stage, name: &str, then: &str) -> v1::Service {
     stage.script(name, &format!("echo {name} $$ $QUORATE_NODE >> {}; {then}", stage.file("log")))
 }
@@ -39,7 +39,7 @@ fn runs<'a>(services: &'a [&str]) -> impl Fn(&v1::Recovery) -> Result<(), String
     }
 }
 
-/// Ends all, and sees that nothing is left.
+/// Removes all services, and waits until no process is left.
 async fn end(stage: &Stage, cluster: &Cluster) {
     apply(cluster.agent("n1"), Vec::new()).await.unwrap();
     stage.empty().await;
@@ -56,10 +56,10 @@ async fn u1_a_crashed_service_waits_for_nothing_that_it_does_not_need() {
     apply(n1, vec![db(), web()]).await.unwrap();
     cluster.recovered(&["n1", "n2"], runs(&["db", "web"])).await;
     stage.wrote(2).await;
-    // Nobody listens where it is looked at.
+    // Nothing listens at the address of this readiness check.
     let check = v1::Check { kind: Some(check::Kind::Tcp("127.0.0.1:9".to_owned())), ..<_>::default() };
     let readiness = Some(v1::Readiness { kind: Some(readiness::Kind::Check(check)), ..<_>::default() });
-    // It does not end when it is told to.
+    // This service ignores SIGTERM.
     let deaf = v1::Service {
         stop_timeout: millis(600_000),
         ..stage.script("deaf", "trap '' TERM; while :; do sleep 0.1; done")
@@ -181,7 +181,7 @@ async fn u2_what_is_unwell_on_one_node_only_goes_to_another() {
     let service = v1::Service {
         health: Some(v1::HealthCheck { check: Some(check), interval: millis(200), failures: 1 }),
         placement: Some(v1::Placement { preferred: vec!["n1".to_owned()], ..<_>::default() }),
-        // Each try takes longer than failures used to count.
+        // Each try takes longer than the restart policy's window.
         restart: Some(v1::RestartPolicy { window: millis(500), pause: millis(300), ..<_>::default() }),
         ..noted(&stage, "web", "exec sleep 100000")
     };

@@ -1,4 +1,4 @@
-//! Units of systemd as services: a systemd for tests at each node, whose units are real processes.
+//! Tests of systemd units as services. Each node has a mock systemd, whose units are real processes.
 
 use std::fs;
 
@@ -16,7 +16,7 @@ fn best_on_n1(service: v1::Service) -> v1::Service {
     v1::Service { placement: Some(placement), ..service }
 }
 
-/// What cannot be started is isolated, with what systemd says of it; the other node has no system bus.
+/// A unit that cannot be started is isolated, with systemd's explanation. The other node has no system bus.
 #[tokio::test]
 async fn a_unit_is_ready_when_it_is_active_and_says_why_it_is_not() {
     let stage = Stage::default();
@@ -61,7 +61,7 @@ async fn a_unit_is_ready_when_it_is_active_and_says_why_it_is_not() {
     assert!(why("enabled", "n1").starts_with("enabled.service is enabled on this node"));
     assert!(why("exits", "n2").starts_with("the system bus at unix:path=/no/bus cannot be reached"));
 
-    // It ends by itself: it is started again.
+    // A unit that ends by itself is restarted.
     systemd.signal("good.service", Signal::KILL);
     let starts = || stage.lines().iter().filter(|line| line.starts_with("start good n1")).count();
     wait_until("it was started again", async || starts() == 2).await;
@@ -74,7 +74,8 @@ async fn a_unit_is_ready_when_it_is_active_and_says_why_it_is_not() {
     assert!(!stage.lines().iter().any(|line| line.starts_with("TWICE")), "{:?}", stage.lines());
 }
 
-/// systemd may have a unit wait for another one. When that takes too long, the unit must not start later, when it may run elsewhere.
+/// systemd may queue a unit behind another. If that takes too long, the unit must not start later, when it may already
+/// run elsewhere.
 #[tokio::test]
 async fn s1_a_unit_that_waits_for_another_one_is_not_started_later() {
     let stage = Stage::default();
@@ -109,7 +110,8 @@ fn runner(cluster: &Cluster, node: &str, instance: &str) -> Pid {
     Pid::from_raw(facts["runner"]["pid"].as_i64().unwrap().try_into().unwrap()).unwrap()
 }
 
-/// Whoever is killed, a unit is over before it is started elsewhere, by force if it must be; what may outlive its agent does.
+/// Whichever process is killed, a unit ends before it starts elsewhere, by force if necessary. A unit that may outlive
+/// its agent does so.
 #[tokio::test]
 async fn s1_a_unit_is_over_before_it_starts_elsewhere() {
     let stage = Stage::default();
@@ -135,7 +137,7 @@ async fn s1_a_unit_is_over_before_it_starts_elsewhere() {
     }
     let mut cluster = plan.form().await;
     cluster.quorum_all().await;
-    // It must have time to stop by itself, also on a busy machine.
+    // This unit must have time to stop by itself, also on a busy machine.
     let db = v1::Service { loss_timeout: millis(3_000), ..unit_service("db", "db.service") };
     let with = v1::Placement { with: "db".to_owned(), ..<_>::default() };
     let deaf = v1::Service { placement: Some(with), ..unit_service("deaf", "deaf.service") };

@@ -1,10 +1,10 @@
-//! How sites reach each other: TLS, any agent as the entry, addresses that change, and addresses that are wrong.
+//! Tests of the connections between sites: TLS, any agent as the entry point, changed addresses, and wrong addresses.
 
 use std::fs;
 
 use quorate_tests::{Cluster, free_address, names_of, sites::Sites, tls::Certificates};
 
-/// Changes the configuration of the agent of a site that has one, and restarts it.
+/// Changes the configuration of a site's only agent, and restarts the agent.
 fn reconfigure(site: &mut Cluster, change: impl Fn(&str) -> String) {
     let agent = site.agent_mut("n1");
     let file = agent.spec().data.with_extension("toml");

@@ -1,4 +1,4 @@
-//! A site that only votes, and three levels.
+//! Tests of a site that only votes, and of three levels of clusters.
 
 use quorate::{Client, ClientOptions, SessionOptions, v1};
 use quorate_tests::{
@@ -18,7 +18,7 @@ async fn an_arbitrator_decides_between_two_sites_and_runs_nothing() {
     shop.allow(&above, "").await;
     let at = shop.runs().await;
 
-    // Two sites are a majority without it.
+    // Two sites are a majority without the arbitrator.
     sites.site_mut(ARBITRATOR).agent_mut("n1").kill_dash_nine();
     sites.quorum().await;
     shop.runs_in(&at).await;
@@ -61,7 +61,7 @@ fn start() -> Vec<Place> {
     places
 }
 
-/// A client of one level, by way of the agents of these places.
+/// Returns a client of one level, through the agents of these places.
 fn client(places: &[Place], level: &str) -> Client {
     let endpoints = places.iter().map(|place| place.cluster.agent("n1").api().to_owned());
     Client::new(ClientOptions::new(endpoints).at(level).call_timeout(LIMIT).rounds(100)).unwrap()

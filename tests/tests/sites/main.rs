@@ -1,4 +1,5 @@
-//! Clusters of clusters with real agents: each cluster is one member, whichever of its agents represents it.
+//! System tests of clusters of clusters, with real agents. Each cluster is one member, whichever of its agents
+//! represents it.
 
 #![allow(clippy::unwrap_used)]
 
@@ -50,7 +51,7 @@ async fn h2_a_site_whose_leader_is_killed_keeps_its_place_and_its_locks() {
     for round in 0..3 {
         let leader = sites.site("berlin").holder().await;
         sites.site_mut("berlin").agent_mut(&leader).kill_dash_nine();
-        // Another agent continues: what is written by way of this site is there for all.
+        // Another agent takes over: a write through this site is visible to all sites.
         sites.client("berlin").put_value("round", round.to_string()).await.unwrap();
         let seen = sites.client("rome").value("round").await.unwrap().unwrap();
         assert_eq!(seen.value, round.to_string().into_bytes());
@@ -169,7 +170,7 @@ async fn h3_what_has_a_ticket_runs_in_one_site_at_a_time_and_outlives_its_leader
     let standby = sites.site("paris").cli(&["n1"]).stdout(&["service", "list"]).await;
     assert!(standby.contains("standby"), "{standby}");
 
-    // Another agent leads the site then, and continues what the cluster above knows as its process.
+    // After the kill, another agent leads the site, and continues the run that the cluster above knows.
     let leader = run_beside_the_seat(&sites).await;
     let process = shop.runs_in("berlin").await;
     let epoch = sites.client("rome").quorum().await.unwrap().quorum.unwrap().epoch;
@@ -247,7 +248,7 @@ async fn every_site_is_listed_with_what_it_reports() {
         expected.map(|(name, own, count)| (name.into(), own, count))
     );
 
-    // Whoever represents a site has the metrics of its node above, too.
+    // The agent that represents a site also has the metrics of the site's node above.
     let figures = quorate_tests::metrics(sites.site("rome").agent("n1")).await.unwrap();
     for line in ["quorate_view_members 1", "quorate_above_view_members 3"] {
         assert!(figures.lines().any(|known| known == line), "{line} is missing in {figures}");
@@ -264,7 +265,7 @@ async fn every_site_is_listed_with_what_it_reports() {
     .await;
     assert_eq!(lost.report.unwrap().agent_name, "n1");
 
-    // Without a level, the command takes the next one, and the call is refused.
+    // Without a level, the command uses the next level up, and the API call is refused.
     let shown = sites.site("rome").cli(&["n1"]).json(&["sites"]).await;
     assert_eq!(shown["sites"][0]["site_name"], "berlin");
     let agent = sites.site("rome").agent("n1").client();
@@ -278,7 +279,7 @@ async fn of_two_sites_an_operator_moves_the_ticket_when_one_is_lost() {
     let mut sites = Sites::form(&[("berlin", 1), ("paris", 1)]).await;
     let shop = Shop::default();
     shop.open(&sites, &["berlin", "paris"]).await;
-    // The site that votes alone is the one to be lost.
+    // The site to be lost is the only voter.
     let voter = sites.client("paris").voters().await.unwrap().voters[0].node_name.clone();
     let other = if voter == "berlin" { "paris" } else { "berlin" };
     let above = sites.site(other).cli(&["n1"]);
@@ -309,7 +310,7 @@ async fn of_two_sites_an_operator_moves_the_ticket_when_one_is_lost() {
     above.stdout(&["--at", LEVEL, "free", "--all-reserved", "--yes"]).await;
     shop.runs_in(other).await;
 
-    // The lost site comes back as a new member, and does not go on with what it had.
+    // The lost site returns as a new member, without its old state.
     sites.rejoin(&voter);
     sites.site_mut(&voter).agent_mut("n1").restart();
     sites.quorum().await;

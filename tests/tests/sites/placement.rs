@@ -1,4 +1,4 @@
-//! Tickets follow the state of their services and sites, and their tokens rise (H10, D4).
+//! Tests that tickets follow the state of their services and sites, and that their tokens rise (H10, D4).
 
 use std::fs;
 

@@ -1,4 +1,4 @@
-//! A ticket stays in its site until its processes have certainly ended (H3, H10).
+//! Tests that a ticket stays in its site until its processes have certainly ended (H3, H10).
 
 use std::{fs, os::unix::fs::PermissionsExt, path::PathBuf};
 

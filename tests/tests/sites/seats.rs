@@ -1,4 +1,4 @@
-//! Agents take over the representation of their site (H2).
+//! Tests that agents take over the representation of their site (H2).
 
 use std::fs;
 

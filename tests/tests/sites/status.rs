@@ -1,4 +1,4 @@
-//! Each site reports the state of the whole, and its hints work as printed.
+//! Tests that each site reports the status of the cluster of clusters, and that its hints work as printed.
 
 use std::fs;
 

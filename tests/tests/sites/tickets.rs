@@ -1,4 +1,4 @@
-//! What an operator does with a ticket.
+//! Tests of the operator commands for tickets.
 
 use quorate_tests::{
     LIMIT,

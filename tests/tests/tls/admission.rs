@@ -1,4 +1,4 @@
-//! Invitations, renewal and revocation with real agents (A9, A10, A11).
+//! Tests of invitations, renewal and revocation with real agents (A9, A10, A11).
 
 use std::{
     fs,
@@ -31,7 +31,7 @@ fn now() -> i64 {
     UNIX_EPOCH.elapsed().unwrap().as_secs().try_into().unwrap()
 }
 
-/// Kills all agents, and starts these with clocks that are so many seconds ahead.
+/// Kills all agents, and starts the agents in `clocks`, each with its clock ahead by the given seconds.
 fn power_cycle(cluster: &mut Cluster, clocks: &[(&str, i64)]) {
     for name in ["n1", "n2", "n3", "n4"] {
         if cluster.agent(name).is_running() {
@@ -113,7 +113,7 @@ async fn a9_a_node_without_an_invitation_gets_nothing() {
 #[tokio::test]
 async fn a10_a_cluster_forms_after_a_year_and_with_wrong_clocks() {
     let mut cluster = of_three().await;
-    // n3 never hears of n4, and meets it first.
+    // n3 is down while n4 is admitted, and n4 is the first node that n3 meets afterwards.
     cluster.agent_mut("n3").kill_dash_nine();
     admit(&mut cluster, "n1", "n4").await;
     power_cycle(&mut cluster, &[("n3", 365 * DAY), ("n4", 365 * DAY)]);
@@ -216,7 +216,7 @@ async fn the_first_node_forms_no_second_cluster_after_it_has_lost_its_disk() {
     assert_eq!(cluster.agent_mut("n1").exit().await.code(), Some(2));
     cluster.agent("n1").logged(&["a cluster exists", "quorate node invite n1"]).await;
 
-    // With its new certificate it forms none either, although it reaches nobody at first.
+    // With its new certificate, n1 forms no second cluster either, although it reaches no peer at first.
     let invitation = invite(cluster.agent("n2"), "n1", HOUR).await;
     assert_eq!(join(&invitation, &cluster.agent("n1").spec().data, &[]).await.code, 0);
     let others = ["n2", "n3"];

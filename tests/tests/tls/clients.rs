@@ -1,4 +1,5 @@
-//! TLS on the API: the SDK and the CLI with the right certificates work, and with any other they say what does not fit.
+//! Tests of TLS on the API: the SDK and the CLI work with the right certificates, and explain the mismatch with any
+//! other.
 
 use std::{fs, path::Path};
 
@@ -11,7 +12,7 @@ use quorate_tests::{
 };
 use quorate_tls::{Pair, Subject};
 
-/// So many agents that speak TLS everywhere and demand certificates of clients.
+/// Starts `size` agents that speak TLS everywhere and demand certificates of clients.
 async fn secure(size: usize, certificates: &Certificates) -> Cluster {
     let mut plan = Plan::new(size).flags(&PATIENT);
     certificates.secure(plan.specs());
@@ -22,7 +23,7 @@ fn shown(pair: &Pair, ca: &Path) -> TlsOptions {
     TlsOptions::new(ca).certificate(&pair.certificate, &pair.key)
 }
 
-/// Why a client with these options is not served.
+/// Returns the reason why a client with these options is not served.
 async fn refusal(endpoint: &str, tls: Option<TlsOptions>) -> Cause {
     let options = ClientOptions::new([endpoint]).rounds(1).connect_timeout(LIMIT).call_timeout(LIMIT);
     let options = if let Some(tls) = tls { options.tls(tls) } else { options };

@@ -1,4 +1,4 @@
-//! Damaged credentials are named, and never harm the other nodes (D2).
+//! Tests that damaged credentials are reported, and never harm the other nodes (D2).
 
 use std::fs;
 

@@ -1,4 +1,4 @@
-//! Certificate files as people get and change them, and the certificates of clients (A16).
+//! Tests of certificate files as users obtain and change them, and of client certificates (A16).
 
 use std::{
     fs,

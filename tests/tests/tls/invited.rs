@@ -1,4 +1,4 @@
-//! Clusters with their own CA, whose nodes joined by invitation.
+//! Helpers for clusters with their own CA, whose nodes join by invitation.
 
 use std::{path::Path, time::Duration};
 

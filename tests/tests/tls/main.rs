@@ -1,4 +1,4 @@
-//! TLS between real agents, and to them.
+//! System tests of TLS between real agents, and between clients and agents.
 
 #![allow(clippy::unwrap_used)]
 

@@ -1,4 +1,4 @@
-//! A running cluster moves from plain text to TLS, one agent after the other.
+//! Tests that a running cluster moves from plain text to TLS, one agent after the other.
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
-//! TLS between real agents: a cluster forms, who does not belong is told why and disturbs nobody, and certificates are
-//! renewed in place.
+//! Tests of TLS between real agents: a cluster forms, a foreign node learns why it is refused and disturbs no member,
+//! and certificates are renewed in place.
 
 use std::{
     fs,
@@ -16,9 +16,9 @@ use quorate_tests::{
 };
 use quorate_tls::Subject;
 
-/// How long a certificate is valid that expires while a test looks on.
+/// Validity of a certificate that expires during a test.
 const SHORT: Duration = Duration::from_secs(10);
-/// The same when agents with slow disks have to know each other by then.
+/// Validity when agents with slow disks must know each other before the expiry.
 const LONGER: Duration = Duration::from_secs(20);
 
 fn plan(size: usize, certificates: &Certificates) -> Plan {
@@ -27,7 +27,7 @@ fn plan(size: usize, certificates: &Certificates) -> Plan {
     plan
 }
 
-/// Whether the channels of an agent to a node say this of their last failure.
+/// Whether an agent's channels to `peer` report these words as their last failure.
 async fn says(agent: &Agent, peer: &str, words: &str) -> bool {
     let Ok(answer) = agent.client().node(peer).await else { return false };
     let link = answer.node.and_then(|node| node.link);
@@ -157,8 +157,8 @@ async fn an_expired_certificate_is_refused_until_it_is_renewed() {
     .await;
 }
 
-/// All certificates expire at once, as when they were made on one day and forgotten: nodes that froze, and nodes that were started
-/// anew, are still trusted by those that knew them, and everybody is told to renew.
+/// All certificates expire at once, as when they were made on one day and forgotten. Frozen and restarted nodes are
+/// still trusted by the nodes that knew them, and every node warns that a renewal is due.
 #[tokio::test]
 async fn a_cluster_stays_together_when_its_certificates_expire() {
     let certificates = Certificates::new("ours");
@@ -167,7 +167,7 @@ async fn a_cluster_stays_together_when_its_certificates_expire() {
     for spec in plan.specs() {
         spec.flags = certificates.peer_flags(&certificates.issue(&Subject { until, ..node(&spec.name) })).to_vec();
     }
-    // Its first looks at others come while it still writes what it knew before.
+    // With a slow disk, n1 meets its first peers while it is still writing its earlier known certificates.
     slow_disk(&mut plan.specs()[0], Duration::from_millis(300));
     let mut cluster = plan.form().await;
     let known = cluster.agent("n1").spec().data.join("known-certificates.txt");
@@ -232,7 +232,7 @@ async fn a_bad_new_file_changes_nothing_and_a_key_for_everybody_is_warned_of() {
         spec.flags.clear();
         certificates.secure_peers(spec);
     });
-    // It got as far as the handshake of the cluster, so the old certificate still serves.
+    // The connection got as far as the cluster's handshake, so the old certificate is still in use.
     fresh.logged(&["WARN", "refused by a peer", "WrongCluster"]).await;
     cluster.agent("n1").logged(&["WARN", "cannot be used: the last good ones stay", "it is cut off"]).await;
     calm.after(&cluster).await;

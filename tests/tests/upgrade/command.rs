@@ -1,4 +1,4 @@
-//! `quorate upgrade`.
+//! Tests of `quorate upgrade`.
 
 use std::fs;
 

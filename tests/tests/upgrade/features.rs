@@ -1,4 +1,5 @@
-//! A feature starts when all members support it. An agent with `--disable-feature` looks like one of an earlier release.
+//! Tests that a feature starts when all members support it. An agent with `--disable-feature` looks like one of an
+//! earlier release.
 
 use quorate::{Reason, v1};
 use quorate_tests::{

@@ -1,4 +1,4 @@
-//! Clients that work all the time, and check the promises of locks and watches.
+//! Background load for the upgrade tests: clients that run continuously, and check the guarantees of locks and watches.
 
 use std::sync::{
     Arc,
@@ -67,7 +67,7 @@ impl Load {
         Self { tasks, seen }
     }
 
-    /// Waits until the count has gone on. Fails if a client has failed.
+    /// Waits until the count has advanced. Fails if a client has failed.
     pub async fn goes_on(&mut self) {
         let before = self.seen.load(SeqCst);
         tokio::select! {

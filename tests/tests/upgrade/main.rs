@@ -1,4 +1,5 @@
-//! Upgrades and downgrades of running clusters, and features that start when all members support them.
+//! System tests of upgrades and downgrades of running clusters, and of features that start when all members support
+//! them.
 
 #![allow(clippy::unwrap_used)]
 

@@ -1,4 +1,4 @@
-//! The previous release and this one in one cluster.
+//! Tests with the previous release and the current release in one cluster.
 
 use std::path::Path;
 
@@ -143,7 +143,8 @@ async fn g1_each_previous_release_upgrades_with_tls_and_keeps_a_lock() {
     upgrade_each_release(Some(&Certificates::new("ours"))).await;
 }
 
-/// The way for agents of 0.1.0. `make check-upgrade FROM_COMMITS=b8a8264` runs it with those.
+/// The upgrade procedure for agents of 0.1.0. `make check-upgrade FROM_COMMITS=b8a8264` runs this test with those
+/// agents.
 #[tokio::test(flavor = "multi_thread")]
 async fn all_agents_stop_and_start_as_this_release_with_their_data() {
     let (previous, stage) = (Previous::latest(), Stage::default());

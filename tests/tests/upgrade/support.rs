@@ -1,11 +1,11 @@
-//! The programs of two releases, and clusters that run them.
+//! Helpers of the upgrade tests: the programs of two releases, and clusters that run them.
 
 use std::path::PathBuf;
 
 use quorate::{Client, ClientOptions};
 use quorate_tests::{Cli, Cluster, LIMIT, Plan, previous_programs, services::PATIENT};
 
-/// Restarts agents without a question.
+/// Arguments that restart agents without a confirmation prompt.
 pub const RUN: [&str; 4] = ["upgrade", "--run", "--yes", "--timeout=30s"];
 
 /// The programs of a previous release.
@@ -49,7 +49,7 @@ pub fn cli(cluster: &Cluster) -> Cli {
     Cli::new(endpoints(cluster))
 }
 
-/// A patient client of all agents.
+/// Returns a client of all agents, with long timeouts and many retries.
 pub fn client(cluster: &Cluster) -> Client {
     Client::new(ClientOptions::new(endpoints(cluster)).call_timeout(LIMIT).rounds(100)).unwrap()
 }

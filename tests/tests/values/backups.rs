@@ -1,4 +1,4 @@
-//! Backups are whole and current, and numbers never go back (D3, D4).
+//! Tests that backups are complete and current, and that numbers never go back (D3, D4).
 
 use quorate::{Client, ClientOptions, Reason, v1};
 use quorate_tests::wait_until;
@@ -86,7 +86,8 @@ async fn d3_backup_of_a_cut_off_voter_is_marked_and_d4_its_forced_cluster_skips_
     assert_eq!(all(survivor).await["a"], b"1");
     assert!(lost < forced && forced < put_all(survivor, ["a"], b"4").await);
 
-    // A lost voter that has met the new cluster stays down, also without it, until an operator wants its data.
+    // A lost voter that has met the new cluster stays down, even when that cluster is gone, until an operator asks for
+    // its data.
     cluster.agent_mut("n1").restart();
     assert_eq!(cluster.agent_mut("n1").exit().await.code(), Some(2));
     cluster.agent_mut("n3").kill_dash_nine();
@@ -103,7 +104,7 @@ async fn forced_minority_does_not_stop_agents_that_are_older_than_a_minute() {
     let cluster = start(plan(3)).await;
     let uid = cluster.quorum("n3").await.cluster_uid;
     put_all(&client(&cluster), ["a"], b"1").await;
-    // The age of the agents is the subject.
+    // This sleep ages the agents, which is what the test is about.
     tokio::time::sleep(std::time::Duration::from_secs(60)).await;
     let majority = ["n1", "n2"].map(|name| cluster.agent(name));
     majority.iter().for_each(|agent| agent.sigstop());

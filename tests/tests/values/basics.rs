@@ -1,4 +1,5 @@
-//! Durable values: they survive everything that the log does, and a writer that has lost its lock changes nothing.
+//! Basic tests of durable values: they survive everything that the log does, and a writer that has lost its lock
+//! changes nothing.
 
 use std::time::Duration;
 
@@ -21,7 +22,7 @@ async fn cluster() -> Cluster {
     cluster
 }
 
-/// A client that gives disks with other work the time for large values.
+/// Returns a client whose timeout lets busy disks write large values.
 async fn client(cluster: &Cluster, first: &str) -> Client {
     Client::new(ClientOptions::new(cluster.endpoints(first)).call_timeout(LIMIT)).unwrap()
 }
@@ -88,7 +89,7 @@ async fn several_values_change_together_or_not_at_all() {
 async fn s1_a_writer_that_was_paused_and_lost_its_lock_changes_nothing() {
     let cluster = cluster().await;
     let cli = cluster.cli(&ALL);
-    // The writer is a process of its own, and the machine takes it from the processor while it holds the lock.
+    // The writer is a separate process, which is suspended while it holds the lock.
     let mut writer = cli.follow(&["lock", "job", "--ttl", "5s"]);
     let token = writer.next().await["token"].clone();
     let held = format!("job={}.{}", token["epoch"], token["counter"]);
@@ -132,7 +133,7 @@ async fn e1_a_watch_of_values_goes_on_at_another_agent_without_a_gap() {
     assert_eq!(seen, all);
 }
 
-/// The log is too short by then: the node gets a copy of the values themselves.
+/// The log no longer reaches back far enough, so the node gets a copy of the values themselves.
 #[tokio::test]
 async fn a_node_with_an_empty_disk_gets_all_values() {
     let mut cluster = cluster().await;
@@ -154,7 +155,7 @@ async fn a_node_with_an_empty_disk_gets_all_values() {
         cluster.cli(&["n2"]).json(&["explain", "--fail", "n1"]).await["kept"] == true
     })
     .await;
-    // What the two others had is needed no more.
+    // Without n1, the new n3 is needed for quorum, and must have all values.
     cluster.agent_mut("n1").kill_dash_nine();
     let three = client(&cluster, "n3").await;
     wait_until("the two go on", async || three.put_value("after", "1").await.is_ok()).await;
@@ -225,7 +226,7 @@ async fn a_backup_has_all_values_and_brings_them_back() {
     assert_eq!(one.values("").await.unwrap().values.len(), 5);
 }
 
-/// Lines that are empty look like very many fields of a message.
+/// A value of empty lines looks like very many fields of a protobuf message.
 #[tokio::test]
 async fn what_values_look_like_does_not_matter_to_the_links() {
     let cluster = cluster().await;

@@ -1,4 +1,5 @@
-//! A stored file that is changed, cut short or old gives correct answers or a report, and the node repairs itself (D2).
+//! Tests with changed, truncated and outdated files: the node responds correctly or reports the damage, and repairs
+//! itself (D2).
 
 use std::{collections::BTreeMap, fs, os::unix::fs::FileExt, path::Path};
 

@@ -1,4 +1,4 @@
-//! Lists at one revision, ranges, and watches that feed a cache, with plain stubs (C4, D7).
+//! Tests of lists at one revision, ranges, and watches that feed a cache, with plain stubs (C4, D7).
 
 use quorate::v1::{self, watch_values_response::Message};
 use quorate_tests::{Plan, services::PATIENT};

@@ -1,4 +1,4 @@
-//! Values with a time to live (D6).
+//! Tests of values with a time to live (D6).
 
 use std::time::{Duration, Instant};
 
@@ -39,7 +39,7 @@ async fn d6_time_in_which_the_leader_serves_nothing_does_not_count() {
     let lease_id = stub.grant_lease(grant).await.unwrap().into_inner().lease.unwrap().id;
     stub.renew_lease(v1::RenewLeaseRequest { lease_id }).await.unwrap();
     agent.sigstop();
-    // The length of the pause is the fault.
+    // This sleep is the pause under test.
     tokio::time::sleep(pause).await;
     agent.sigcont();
     let remaining = client(&cluster).lease(lease_id).await.unwrap().lease.unwrap().remaining.unwrap();

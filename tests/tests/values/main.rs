@@ -1,4 +1,4 @@
-//! Durable values of real agents.
+//! System tests of durable values, with real agents.
 
 #![allow(clippy::unwrap_used)]
 

@@ -1,4 +1,4 @@
-//! A retry gets the first response (C2).
+//! Tests that a retry gets the response of the first attempt (C2).
 
 use quorate::{SessionOptions, v1};
 use quorate_tests::LIMIT;

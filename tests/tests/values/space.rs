@@ -1,4 +1,4 @@
-//! Disk and memory follow the data (D5).
+//! Tests that the use of disk and memory follows the amount of data (D5).
 
 use std::{fs, os::unix::fs::MetadataExt};
 

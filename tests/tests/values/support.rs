@@ -21,7 +21,7 @@ pub async fn start(plan: Plan) -> Cluster {
     cluster
 }
 
-/// Returns a client that gives disks with other work the time for large values.
+/// Returns a client whose timeout lets busy disks write large values.
 pub fn client(cluster: &Cluster) -> Client {
     Client::new(ClientOptions::new(cluster.endpoints("n1")).call_timeout(LIMIT)).unwrap()
 }
