@@ -1,4 +1,4 @@
-//! What enforced access rules add to a lock and its release.
+//! Benchmark of the overhead that enforced access rules add to a lock and its release.
 //!
 //! One cluster of three agents switches between no rules and enforced rules many times, since two clusters, or two
 //! minutes, differ by more than the rules cost. The result is the median of the ratios of neighbouring rounds.
@@ -17,7 +17,7 @@ use crate::{
 
 /// Accounts in the rules; each has a space.
 const ACCOUNTS: usize = 1000;
-/// Locks of one round. As many go before them without being measured.
+/// Number of measured locks in a round. As many unmeasured locks precede them.
 const LOCKS: usize = 150;
 const PATH: &str = "team0/jobs/lock";
 

@@ -1,4 +1,4 @@
-//! What Quorate aims at, and whether the figures show it.
+//! Quorate's performance targets, compared with the measured figures.
 
 use crate::{
     figures::{Figures, Time},
@@ -6,19 +6,19 @@ use crate::{
     systems::System,
 };
 
-/// An aim beside what was seen.
+/// A target with its measured result.
 #[derive(Debug)]
 pub(crate) struct Aim {
-    /// What is aimed at.
+    /// A description of the target.
     pub(crate) what: &'static str,
-    /// What was seen; nothing when it was not measured.
+    /// The measured result, or `None` if it was not measured.
     pub(crate) seen: Option<String>,
-    /// Whether that is good enough.
+    /// Whether the result meets the target.
     pub(crate) met: bool,
 }
 
 impl Aim {
-    /// In one or two words.
+    /// Returns the verdict, in one or two words.
     pub(crate) fn verdict(&self) -> &'static str {
         match (&self.seen, self.met) {
             (None, _) => "not measured",
@@ -27,7 +27,7 @@ impl Aim {
         }
     }
 
-    /// An aim for one figure: how it is shown, and when it is good enough.
+    /// Creates a target for one figure, with functions that format it and that decide whether it is met.
     pub(crate) fn new(
         what: &'static str,
         seen: Option<f64>,
@@ -38,7 +38,7 @@ impl Aim {
     }
 }
 
-/// All aims.
+/// Returns all targets.
 pub(crate) fn all(figures: &Figures) -> Vec<Aim> {
     let median = |system, time| figures.time(time, system, 3).map(|spread| spread.median);
     let kill = median(System::Quorate, Time::Notice(Fault::Kill));
@@ -63,7 +63,7 @@ pub(crate) fn all(figures: &Figures) -> Vec<Aim> {
     ]
 }
 
-/// Seconds as milliseconds, for people.
+/// Formats seconds as milliseconds.
 pub(crate) fn milliseconds(seconds: f64) -> String {
     format!("{:.0} ms", 1e3 * seconds)
 }

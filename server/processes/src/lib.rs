@@ -7,16 +7,17 @@
 //!   adopt, sweep, Remains  <--         facts.json, end.json, log          <--
 //! ```
 //!
-//! The agent may be killed or frozen at any moment. What it started is still not left alone: each start of a service has
-//! a [`runner`], a small process that is the parent of the service and of all that it forks, however often it forks
-//! away. The runner lets them run only until the moment that the agent allowed ([`Right`]), and acts by itself when that
-//! is over. It says that an instance is [`Event::Gone`] only when the kernel says that it has no child left.
+//! The agent may be killed or frozen at any moment, but its services stay supervised. Each run of a service has a
+//! [`runner`], a small process that is the ancestor of the service and of all its forks, including detached ones. The
+//! runner lets them run only until the moment that the agent allowed ([`Right`]), and acts on its own when that right
+//! expires. It reports [`Event::Gone`] only when the kernel confirms that the runner has no child left.
 //!
 //! This crate only manages processes. It knows nothing of clusters, placement or dependencies.
 //!
-//! What it cannot see: processes that somebody else starts on behalf of a service (`systemd-run`, `docker run`) are not
-//! its descendants: they need commands, of which one ends them by force ([`Kind::Commands`]). After a runner was killed, [`Remains`]
-//! misses a detached process that has reset both its environment and its resource limits.
+//! Limits: processes that another program starts on behalf of a service (`systemd-run`, `docker run`) are not
+//! descendants of the runner. They need commands, including one that ends them by force ([`Kind::Commands`]). After a
+//! runner was killed, [`Remains`] misses a detached process that has reset both its environment and its resource
+//! limits.
 
 mod account;
 mod call;

@@ -36,9 +36,9 @@ pub struct Snapshot {
     pub kept: bool,
     /// Why it is being ended, if it is.
     pub stopping: Option<Why>,
-    /// How its process ended, if it has.
+    /// The exit status of its process, if that has exited.
     pub exit: Option<Exit>,
-    /// How it ended, if nothing is left of it.
+    /// The end of the instance, if no process is left.
     pub end: Option<End>,
 }
 

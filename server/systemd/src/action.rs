@@ -1,4 +1,4 @@
-//! The start of a unit, and the watch over it.
+//! Starts, probes and monitors a systemd unit.
 
 use std::{collections::BTreeSet, io, time::Duration};
 
@@ -11,11 +11,11 @@ use crate::{
     systemd::{ANSWER, Systemd, Unit},
 };
 
-/// From one try to reach systemd to the next.
+/// Pause between two attempts to reach systemd.
 const AGAIN: Duration = Duration::from_millis(200);
 
-/// Starts a unit, and waits until it is active. One that is active already stays as it is. `begun` is called before it is started.
-/// With `needs_proof`, it refuses a unit that would leave others behind.
+/// Starts a unit, and waits until it is active. A unit that is already active stays as it is. Calls `begun` before the
+/// start. With `needs_proof`, refuses a unit that would leave other units behind.
 pub(crate) async fn start(
     name: &str,
     needs_proof: bool,
@@ -72,7 +72,8 @@ pub(crate) async fn start(
     }))
 }
 
-/// Resets the units whose failed start has left nothing. Only now is it known that no failed stop came before.
+/// Resets the units whose failed start has left nothing. Only at this point is it known that no failed stop came
+/// before.
 async fn reset_clean_failures(systemd: &Systemd, parts: &[String]) -> Result<(), Failure> {
     for part in parts {
         let unit = systemd.load(part).await?;
@@ -83,7 +84,7 @@ async fn reset_clean_failures(systemd: &Systemd, parts: &[String]) -> Result<(),
     Ok(())
 }
 
-/// Whether the cluster may start it.
+/// Checks that the cluster may start the unit.
 async fn check(unit: &Unit<'_>, name: &str) -> Result<(), Failure> {
     let state = unit.state().await?;
     match state.load.as_str() {
@@ -139,8 +140,8 @@ pub(crate) async fn probe(name: &str, needs_proof: bool) -> Result<(), Failure> 
     Err(Failure::State(format!("{name} is not active")))
 }
 
-/// Succeeds when it is active for so long. That systemd cannot be asked for a while is no failure of the unit: it may
-/// execute itself anew, as it does when it is upgraded.
+/// Succeeds if the unit stays active for `hold`. A short outage of systemd is not a failure of the unit: systemd may
+/// re-execute itself, as it does in an upgrade.
 pub(crate) async fn watch(name: &str, hold: Duration) -> Result<(), Failure> {
     let end = Instant::now() + hold;
     loop {

@@ -1,18 +1,18 @@
-//! The control group of a unit: its processes as the kernel knows them, whatever the bus does.
+//! Inspects and kills the processes of a unit through its control group, independently of the bus.
 
 use std::{
     fs,
     path::{Path, PathBuf},
 };
 
-/// Where control groups are mounted: alone, or beside those of the first version.
+/// Mount points of cgroup v2: alone, or beside cgroup v1.
 const ROOTS: [&str; 2] = ["/sys/fs/cgroup", "/sys/fs/cgroup/unified"];
 
-/// Where files of units are: a link to another file there is another name of that unit.
+/// The folders of unit files. A link to another file there is an alias of that unit.
 const FILES: [&str; 4] =
     ["/etc/systemd/system", "/run/systemd/system", "/usr/lib/systemd/system", "/lib/systemd/system"];
 
-/// The name by which systemd runs a unit, as far as files tell it.
+/// Returns the name under which systemd runs a unit, as far as the unit files show it.
 pub(crate) fn own_name(unit: &str) -> String {
     linked(&FILES.map(Path::new), unit).unwrap_or_else(|| unit.to_owned())
 }
@@ -23,10 +23,10 @@ fn linked(folders: &[&Path], unit: &str) -> Option<String> {
     (name != "null").then_some(name)
 }
 
-/// Kills all processes of a unit. Where there are no control groups of the second version, that is up to systemd.
+/// Kills all processes of a unit. Without cgroup v2, that is left to systemd.
 pub(crate) fn kill(unit: &str) {
     for folder in all(unit) {
-        // Whether it had an effect is seen by what is left.
+        // The remaining processes show whether this worked.
         let _ = fs::write(folder.join("cgroup.kill"), "1");
     }
 }
@@ -40,8 +40,8 @@ fn all(unit: &str) -> Vec<PathBuf> {
     ROOTS.iter().flat_map(|root| folders(Path::new(root), unit)).collect()
 }
 
-/// A unit's group lies in slices alone, which may lie in slices: what lies in anything else belongs to a user's own
-/// systemd, or to a container.
+/// Finds the control groups of a unit. Searches only in slices, which may be nested: groups elsewhere belong to a
+/// user's own systemd or to a container.
 fn folders(root: &Path, unit: &str) -> Vec<PathBuf> {
     let mut found = Vec::new();
     for entry in fs::read_dir(root).into_iter().flatten().flatten() {

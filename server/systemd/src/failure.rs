@@ -1,4 +1,4 @@
-//! What can go wrong, in words: they become the reason that people read.
+//! Errors of operations on systemd units. Their messages become the failure reasons that users read.
 
 use std::{io, path::Path};
 
@@ -7,85 +7,85 @@ pub(crate) fn is_booted() -> bool {
     Path::new("/run/systemd/system").is_dir()
 }
 
-/// Why it was not done.
+/// The reason why an operation on a unit failed.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum Failure {
-    /// The arguments make no sense.
+    /// The arguments are invalid.
     #[error("start, stop, kill or watch, the name of a unit and, to watch, for how long")]
     Usage,
-    /// Nothing can be run here.
+    /// The async runtime cannot be started.
     #[error("cannot start: {0}")]
     Runtime(io::Error),
     /// The system bus cannot be reached.
     #[error("the system bus at {address} cannot be reached: {why}")]
     NoBus {
-        /// Where it should be.
+        /// The address of the bus.
         address: String,
-        /// What happened.
+        /// The cause.
         why: String,
     },
     /// There is no systemd to start anything.
     #[error("{why}{}", if *.booted { "" } else { " (this machine was not booted with systemd)" })]
     NoSystemd {
-        /// What happened.
+        /// The cause.
         why: Box<Failure>,
         /// Whether systemd has started this machine.
         booted: bool,
     },
-    /// Nobody can be told that it is started, so it is not.
+    /// The runner cannot be notified of the start, so the unit is not started.
     #[error("its runner cannot be told that it is started: {0}")]
     Untold(io::Error),
-    /// systemd does not do what it is asked for.
+    /// systemd refuses a request.
     #[error("systemd, asked for {what}: {why}")]
     Refused {
-        /// What it was asked for.
+        /// The request.
         what: &'static str,
-        /// What it, or the bus, answered.
+        /// The error from systemd or the bus.
         why: zbus::Error,
     },
-    /// The connection broke, or nothing came over it in time.
+    /// The connection broke or timed out.
     #[error("the system bus does not answer any more")]
     Lost,
     /// There is no such unit.
     #[error("there is no unit {0} on this node")]
     Missing(String),
-    /// It is masked.
+    /// The unit is masked.
     #[error("{0} is masked on this node, so it cannot be started: systemctl unmask {0}")]
     Masked(String),
-    /// It cannot be loaded.
+    /// The unit cannot be loaded.
     #[error("{unit} cannot be loaded: {why}")]
     NotLoaded {
         /// The unit.
         unit: String,
-        /// What systemd says.
+        /// The error from systemd.
         why: String,
     },
-    /// systemd starts it by itself.
+    /// The unit is enabled, so systemd would start it on its own.
     #[error("{0} is enabled on this node, so systemd would start it without asking Quorate: systemctl disable {0}")]
     Enabled(String),
-    /// What its file demands of a node is not so here; in words.
+    /// A requirement in the unit's file is not met on this node. The text describes it.
     #[error("{0}")]
     Unmet(String),
-    /// It is not as it should be; in words.
+    /// The unit is not in the expected state. The text describes its state.
     #[error("{0}")]
     State(String),
 }
 
 impl Failure {
-    /// Whether it cannot be started on this node as the node is.
+    /// Whether the unit cannot be started on this node in its present configuration.
     #[must_use]
     pub fn is_unavailable(&self) -> bool {
         matches!(self, Self::NoSystemd { .. } | Self::Missing(_) | Self::Masked(_) | Self::Enabled(_) | Self::Unmet(_))
     }
 
-    /// Returns whether systemd runs this machine, and cannot be asked.
+    /// Returns whether systemd runs this machine, but cannot be queried.
     #[must_use]
     pub fn is_temporary(&self) -> bool {
         self.is_trouble() && is_booted()
     }
 
-    /// Whether nothing is known of the unit.
+    /// Whether the communication with systemd failed, so that the state of the unit is unknown.
     pub(crate) fn is_trouble(&self) -> bool {
         matches!(self, Self::NoBus { .. } | Self::Refused { .. } | Self::Lost)
     }

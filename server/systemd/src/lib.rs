@@ -1,14 +1,14 @@
-//! Units of systemd as services: what a runner runs to start, watch, stop and kill one.
+//! systemd units as services: the commands that a runner executes to start, watch, stop and kill a unit.
 //!
 //! ```text
 //!   runner  --start, watch, stop, kill-->  a process that runs main()  --system bus-->  systemd  -->  the unit
 //!                                                                      --cgroup.kill, where the bus does not help-->
 //! ```
 //!
-//! Each is a process of its own, which a runner can kill when the bus hangs. systemd's own idea of a unit is all that counts:
-//! it is ready when it is active, and has failed as soon as it is anything else.
+//! Each command is its own process, which a runner can kill when the bus hangs. Only systemd's state of the unit
+//! counts: the unit is ready when it is active, and has failed as soon as it has any other state.
 //!
-//! This crate knows nothing of runners and clusters. It keeps nothing: whatever it needs, it asks of systemd each time.
+//! This crate knows nothing of runners and clusters. It is stateless, and queries systemd each time.
 
 mod action;
 mod cgroup;
@@ -35,11 +35,11 @@ pub const TEMPORARY_FAILURE: u8 = 75;
 /// The environment variable that names a file. While that exists, a stop is judged as for a service with fencing.
 pub const FENCING_FILE: &str = "QUORATE_FENCING_FILE";
 
-/// Does what the arguments say, which are those of [`Verb::arguments`]. `begun` is called before a unit is started: when it fails,
-/// nothing is. `check` judges the stops of mounts.
+/// Runs the command that the arguments name, as [`Verb::arguments`] builds them. Calls `begun` before a unit is
+/// started, and starts nothing if that fails. `check` verifies the stops of mounts.
 ///
 /// # Errors
-/// [`Failure`], in words for people.
+/// [`Failure`], with a message for users.
 pub fn main(
     arguments: impl Iterator<Item = String>,
     begun: impl FnOnce() -> io::Result<()>,

@@ -62,7 +62,7 @@ pub trait MountCheck {
     /// Checks that this node no longer uses the recorded devices, nor the one with this name. Blocks.
     ///
     /// # Errors
-    /// A text that names the user.
+    /// A message that names the user of the device.
     fn check_unmounted(&self, device: &str, mount_point: &Path) -> Result<(), String>;
 }
 

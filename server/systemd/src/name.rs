@@ -1,14 +1,14 @@
-//! Names of units.
+//! Validation of unit names.
 
-/// Bytes of a name, as systemd has it.
+/// Maximum length of a name in bytes, as in systemd.
 const MAX: usize = 255;
-/// What can be started and stopped.
+/// The unit types that can be started and stopped.
 const KINDS: [&str; 7] = ["service", "socket", "mount", "swap", "target", "timer", "path"];
 
-/// Whether a unit of this name can be a service of the cluster.
+/// Checks that a unit of this name can be a service of the cluster.
 ///
 /// # Errors
-/// Why not.
+/// The reason why it cannot.
 pub fn check_name(name: &str) -> Result<(), String> {
     let plain = |c: u8| c.is_ascii_alphanumeric() || matches!(c, b':' | b'-' | b'_' | b'.' | b'\\' | b'@');
     let (stem, kind) = name.rsplit_once('.').unwrap_or_default();

@@ -1,13 +1,13 @@
-//! How a unit stands, in systemd's words and in ours.
+//! The state of a systemd unit: parsed from its D-Bus properties, and described for users.
 
 use std::{collections::HashMap, path::PathBuf};
 
 use zbus::{OwnedVariant, Variant};
 
-/// The properties of an object.
+/// The properties of a D-Bus object.
 pub(crate) type Properties = HashMap<String, OwnedVariant>;
 
-/// How a unit stands.
+/// The state of a unit.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
 pub(crate) struct State {
     /// `loaded`, `not-found`, `masked`, `bad-setting`, `error`, ...
@@ -18,13 +18,13 @@ pub(crate) struct State {
     pub file: String,
     /// `active`, `inactive`, `failed`, `activating`, ...
     pub active: String,
-    /// More of that, by the type of the unit: `running`, `auto-restart`, ...
+    /// The sub-state, which depends on the type of the unit: `running`, `auto-restart`, ...
     pub sub: String,
-    /// Its own name: it may be known by others, too.
+    /// Its primary name. It may also have aliases.
     pub id: String,
-    /// Whether something is to be done with it: it may wait for another unit.
+    /// Whether it has a queued job, which may be waiting for another unit.
     pub queued: bool,
-    /// The condition in its file that kept it from being started last, if one did.
+    /// The condition in its file that prevented its last start, if any.
     pub unmet: Option<String>,
     /// The units that start before it.
     pub after: Vec<String>,
@@ -36,7 +36,7 @@ pub(crate) struct State {
     pub triggers: Vec<String>,
 }
 
-/// How its last run ended.
+/// The outcome of a unit's last run.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
 pub(crate) struct Outcome {
     /// `success`, `exit-code`, `signal`, `timeout`, ...
@@ -44,7 +44,8 @@ pub(crate) struct Outcome {
     /// How the main process of a service ended: `si_code` and `si_status` of `SIGCHLD`.
     pub code: i32,
     pub status: i32,
-    /// Whether it is a service with `Type=oneshot` or `RemainAfterExit=`. Its work is no process, so only its stop command ends that.
+    /// Whether it is a service with `Type=oneshot` or `RemainAfterExit=`. Its work is not a process, so only its stop
+    /// command ends that work.
     pub is_oneshot: bool,
     /// Whether it has `RemainAfterExit=`.
     pub remains_active: bool,
@@ -72,7 +73,7 @@ pub struct Mount {
 impl State {
     pub(crate) fn of(properties: &Properties) -> Self {
         let load_error = match properties.get("LoadError").map(|value| &**value) {
-            // The name of an error, and what it says.
+            // The name of an error, and its message.
             Some(Variant::Structure(error)) => error.fields().get(1).map(string).unwrap_or_default(),
             _ => String::new(),
         };
@@ -93,12 +94,12 @@ impl State {
         }
     }
 
-    /// Whether it does its work.
+    /// Whether the unit is active.
     pub(crate) fn is_up(&self) -> bool {
         matches!(self.active.as_str(), "active" | "reloading" | "refreshing")
     }
 
-    /// Whether it has ended, and systemd does nothing with it by itself.
+    /// Whether the unit has ended, and has no queued job.
     pub(crate) fn is_down(&self) -> bool {
         matches!(self.active.as_str(), "inactive" | "failed") && !self.queued
     }
@@ -113,7 +114,7 @@ impl State {
         self.file.starts_with("enabled")
     }
 
-    /// What it is, when it should be up.
+    /// Describes the state of a unit that should be active.
     pub(crate) fn in_words(&self, unit: &str, outcome: &Outcome) -> String {
         match self.active.as_str() {
             "failed" => format!("{unit} failed: {}", outcome.in_words()),
@@ -168,12 +169,12 @@ impl Outcome {
         }
     }
 
-    /// Returns whether a failed service may have left something that is no process, now or earlier.
+    /// Returns whether a failed service may have left something other than a process, in this run or an earlier one.
     pub(crate) fn is_suspect(&self) -> bool {
         self.may_have_remains() || self.may_hide_stop_error
     }
 
-    /// Returns whether the last run of a failed service may have left something that is no process.
+    /// Returns whether the last run of a failed service may have left something other than a process.
     pub(crate) fn may_have_remains(&self) -> bool {
         self.has_stop_error || self.is_oneshot && (self.needs_stop || (self.code, self.status) == (1, 0))
     }
@@ -189,7 +190,7 @@ impl Outcome {
     }
 }
 
-/// A job of a unit is its number and its path; there is none of number 0.
+/// Whether the unit has a job. The property has the job's number and path, and the number 0 means none.
 fn is_queued(properties: &Properties) -> bool {
     match properties.get("Job").map(|value| &**value) {
         Some(Variant::Structure(job)) => job.fields().first().is_some_and(|id| !matches!(id, Variant::U32(0))),
@@ -197,14 +198,14 @@ fn is_queued(properties: &Properties) -> bool {
     }
 }
 
-/// Each condition is its kind, whether one of several is enough, whether it is negated, what it is about, and how it was found to be:
-/// below 0 when it was not met.
+/// Returns the condition that was not met. The fields of a condition are its kind, whether one of several is enough,
+/// whether it is negated, its parameter, and its result, which is negative if it was not met.
 fn unmet(properties: &Properties) -> Option<String> {
     if !matches!(properties.get("ConditionResult").map(|value| &**value), Some(Variant::Bool(false))) {
         return None;
     }
     let Some(Variant::Array(conditions)) = properties.get("Conditions").map(|value| &**value) else { return None };
-    // Before it was first tried to start it, the result is the same, and no condition was looked at.
+    // Before the first attempt to start the unit, the result is also false, but no condition was evaluated.
     conditions.iter().find_map(|condition| {
         let Variant::Structure(condition) = condition else { return None };
         let [kind, _, Variant::Bool(not), about, Variant::I32(..0)] = condition.fields() else { return None };

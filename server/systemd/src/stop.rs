@@ -1,4 +1,4 @@
-//! The end of a unit, and of the units that are its parts.
+//! Stops or kills a systemd unit and the units that are its parts.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use crate::{
     systemd::{Systemd, Unit},
 };
 
-/// From one look at what should be gone to the next.
+/// Interval between two checks whether a unit has ended.
 const ROUND: Duration = Duration::from_millis(20);
 /// Time in which a kill by systemd must have had its effect.
 const KILL_EFFECT: Duration = Duration::from_secs(1);
@@ -40,7 +40,7 @@ async fn await_end(systemd: &Systemd, name: &str) -> Result<(), Failure> {
     loop {
         let state = unit.state().await?;
         if state.is_down() {
-            // By its `KillMode` it may leave processes behind.
+            // Depending on its `KillMode`, the unit may leave processes behind.
             if !cgroup::is_populated(&state.id) {
                 return Ok(());
             }
@@ -86,7 +86,7 @@ pub(crate) async fn refuse_lazy_unmount(unit: &Unit<'_>, name: &str) -> Result<(
     Ok(())
 }
 
-/// Fails if one of these units may have left something that is no process.
+/// Fails if one of these units may have left something other than a process.
 pub(crate) async fn check_remains(systemd: &Systemd, names: &[String]) -> Result<(), Failure> {
     for name in names {
         if systemd.load(name).await?.is_suspect().await? {
@@ -98,7 +98,8 @@ pub(crate) async fn check_remains(systemd: &Systemd, names: &[String]) -> Result
     Ok(())
 }
 
-/// Kills those of a unit and its parts whose work is processes, and releases the others. Without an answer, it kills the unit.
+/// Kills the services among a unit and its parts whose work consists of processes, and releases the others. If systemd
+/// does not answer, kills the unit's control group.
 pub(crate) async fn release_or_kill(name: &str) -> Result<(), Failure> {
     let kill_daemons = async {
         let systemd = Systemd::connect().await?;

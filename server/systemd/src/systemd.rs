@@ -1,4 +1,4 @@
-//! systemd over the system bus: the few calls that are needed, and what it tells.
+//! D-Bus client for systemd: the method calls and signals that this crate needs.
 
 use std::time::Duration;
 
@@ -20,14 +20,14 @@ const NAME: &str = "org.freedesktop.systemd1";
 const PATH: &str = "/org/freedesktop/systemd1";
 const MANAGER: &str = "org.freedesktop.systemd1.Manager";
 const PROPERTIES: &str = "org.freedesktop.DBus.Properties";
-/// Where the system bus is, unless `DBUS_SYSTEM_BUS_ADDRESS` says something else.
+/// The address of the system bus, unless `DBUS_SYSTEM_BUS_ADDRESS` overrides it.
 const ADDRESS: &str = "unix:path=/var/run/dbus/system_bus_socket";
-/// How long bus and systemd may take to answer.
+/// Timeout for the responses of the bus and of systemd.
 pub(crate) const ANSWER: Duration = Duration::from_secs(5);
-/// How often it is looked whether a job is still there, in case its end was not told: systemd may have executed itself anew.
+/// Interval of checks whether a job still exists. The signal of its end may be lost if systemd re-executes itself.
 const LOOK: Duration = Duration::from_secs(1);
 
-/// systemd.
+/// A connection to systemd.
 pub(crate) struct Systemd {
     bus: Connection,
 }
@@ -39,10 +39,10 @@ pub(crate) struct Unit<'a> {
     path: OwnedObjectPath,
 }
 
-/// Jobs that are over, from when this was made on.
+/// The stream of jobs that have finished since its creation.
 pub(crate) struct Jobs(MessageStream);
 
-/// Changes of a unit, from when this was made on.
+/// The stream of a unit's changes since its creation.
 pub(crate) struct Changes(MessageStream);
 
 impl Systemd {
@@ -53,14 +53,14 @@ impl Systemd {
         };
         match timeout(ANSWER, Builder::system().method_timeout(ANSWER).build()).await {
             Ok(Ok(bus)) => Ok(Self { bus }),
-            // The address is there already.
+            // The message of `NoBus` already contains the address.
             Ok(Err(Error::Connection(why, _))) => Err(no_bus(why.to_string())),
             Ok(Err(why)) => Err(no_bus(why.to_string())),
             Err(_) => Err(no_bus("it does not answer".to_owned())),
         }
     }
 
-    /// The unit of this name, loaded if need be.
+    /// Returns the unit with this name, and loads it if necessary.
     pub(crate) async fn load<'a>(&'a self, name: &'a str) -> Result<Unit<'a>, Failure> {
         let answer = self.call(PATH, MANAGER, "LoadUnit", &name).await.map_err(refused("LoadUnit"))?;
         Ok(Unit { systemd: self, name, path: read(&answer, "LoadUnit")? })
@@ -81,7 +81,7 @@ impl Systemd {
         Ok(names)
     }
 
-    /// Has systemd tell of jobs and changes.
+    /// Subscribes to systemd's signals about jobs and changes.
     pub(crate) async fn subscribe(&self) -> Result<(), Failure> {
         self.call(PATH, MANAGER, "Subscribe", &()).await.map(drop).map_err(refused("Subscribe"))
     }
@@ -118,7 +118,7 @@ impl Unit<'_> {
         Ok(State::of(&properties))
     }
 
-    /// How its last run ended, as far as its type knows that.
+    /// Returns the outcome of the unit's last run, as far as its type records that.
     pub(crate) async fn outcome(&self) -> Result<Outcome, Failure> {
         let kind = self.name.rsplit_once('.').map_or("", |(_, kind)| kind);
         let (first, rest) = kind.split_at(kind.len().min(1));
@@ -135,7 +135,7 @@ impl Unit<'_> {
         })
     }
 
-    /// Returns whether it has failed, and may have left something that is no process.
+    /// Returns whether the unit has failed, and may have left something other than a process.
     pub(crate) async fn is_suspect(&self) -> Result<bool, Failure> {
         Ok(self.state().await?.active == "failed" && self.outcome().await?.is_suspect())
     }
@@ -162,18 +162,18 @@ impl Unit<'_> {
         self.systemd.signals(&self.path, PROPERTIES, "PropertiesChanged").await.map(Changes)
     }
 
-    /// Forgets that it failed, and how often it was started.
+    /// Resets the unit's failed state and its start counter.
     pub(crate) async fn reset_failed(&self) {
-        // Not every unit has something to be forgotten.
+        // Not every unit has a state to reset.
         let _ = self.systemd.call(PATH, MANAGER, "ResetFailedUnit", &self.name).await;
     }
 
-    /// Begins to start it.
+    /// Queues a start job, and returns its path.
     pub(crate) async fn start(&self) -> Result<OwnedObjectPath, Failure> {
         self.job("StartUnit", "replace").await
     }
 
-    /// Begins to stop it.
+    /// Queues a stop job, and returns its path.
     pub(crate) async fn stop(&self) -> Result<OwnedObjectPath, Failure> {
         // A shutdown has queued this stop behind that of the agent, which waits for it.
         let mode = if self.state().await?.queued { "ignore-dependencies" } else { "replace" };
@@ -210,13 +210,14 @@ impl Unit<'_> {
 
     /// Kills all its processes.
     pub(crate) async fn kill(&self) {
-        // Whether it had an effect is seen by what is left; that there is no process is an error to systemd.
+        // Ignore the result: the remaining processes show whether this worked, and systemd returns an error if there is
+        // no process.
         let _ = self.systemd.call(PATH, MANAGER, "KillUnit", &(self.name, "all", 9_i32)).await;
     }
 }
 
 impl Jobs {
-    /// Waits until a job is over, and returns how it ended; nothing when that was not told.
+    /// Waits until a job has finished, and returns its result, or `None` if no signal reported it.
     pub(crate) async fn end_of(&mut self, systemd: &Systemd, job: &OwnedObjectPath) -> Result<Option<String>, Failure> {
         loop {
             match timeout(LOOK, self.0.next()).await {
@@ -244,7 +245,7 @@ impl Jobs {
 }
 
 impl Changes {
-    /// Waits for the next one.
+    /// Waits for the next change.
     pub(crate) async fn next(&mut self) -> Result<(), Failure> {
         match self.0.next().await {
             Some(Ok(_)) => Ok(()),

@@ -1,21 +1,21 @@
-//! What can be done with a unit, as arguments.
+//! The operations on a unit, and their command-line arguments.
 
 use std::time::Duration;
 
-/// What is done with a unit.
+/// An operation on a unit.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Verb {
     /// Starts it, and waits until it is active.
     Start,
-    /// Succeeds when it is active for so long, and fails as soon as it is not.
+    /// Succeeds if the unit stays active for this long, and fails as soon as it is not active.
     Watch(Duration),
-    /// Succeeds if it or one of its parts is there.
+    /// Succeeds if the unit or one of its parts is active, starting or stopping.
     Probe,
     /// The same for a service with fencing, for which the remains of a unit count.
     StrictProbe,
     /// Stops it, and waits until nothing of it is left.
     Stop,
-    /// Kills all its processes, and sees to it that systemd does not start it again.
+    /// Kills all its processes, and keeps systemd from restarting it.
     Kill,
     /// Starts it for a service with fencing. Fails if that would start units which outlast it.
     Acquire,
@@ -26,7 +26,7 @@ pub enum Verb {
 }
 
 impl Verb {
-    /// The arguments that mean this.
+    /// Returns the command-line arguments for this operation.
     #[must_use]
     pub fn arguments(self, unit: &str) -> Vec<String> {
         let (word, more) = match self {

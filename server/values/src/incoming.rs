@@ -1,4 +1,4 @@
-//! The copy of another node's values, as it arrives.
+//! Receives a copy of another node's durable values.
 
 use std::io;
 
@@ -11,7 +11,8 @@ use crate::{
     tables::{Result, Writing, error},
 };
 
-/// A copy that arrives. It replaces the values when it is complete, and leaves nothing when it is dropped before.
+/// An incoming copy. It replaces the values when it is complete. If it is dropped before that, it leaves nothing
+/// behind.
 #[derive(Debug)]
 pub struct Incoming {
     store: Store,
@@ -22,10 +23,10 @@ pub struct Incoming {
 }
 
 impl Store {
-    /// Begins to take the copy of another node. Blocks.
+    /// Begins to receive a copy from another node. Blocks.
     ///
     /// # Errors
-    /// Those of the disk.
+    /// Disk errors.
     pub fn receive(&self) -> io::Result<Incoming> {
         let place = self.place().spare();
         let database =
@@ -35,10 +36,10 @@ impl Store {
 }
 
 impl Incoming {
-    /// Takes the next piece.
+    /// Stores the next piece.
     ///
     /// # Errors
-    /// Those of the disk; an invalid piece; [`io::ErrorKind::StorageFull`] before the copy would fill the disk.
+    /// Disk errors; an invalid piece; [`io::ErrorKind::StorageFull`] before the copy would fill the disk.
     pub fn take(&mut self, piece: &[u8]) -> io::Result<()> {
         self.write(piece).map_err(|why| self.place.named(why)).inspect_err(|why| self.store.note_copy_failure(why))
     }
@@ -64,7 +65,7 @@ impl Incoming {
     /// Replaces the values by the copy, which belongs to this cluster.
     ///
     /// # Errors
-    /// Those of the disk, and an incomplete copy. The values then stay as they are.
+    /// Disk errors, and an incomplete copy. The values then stay as they are.
     pub fn finish(self, cluster: [u8; 16]) -> io::Result<()> {
         if !self.is_complete {
             return Err(self.place.named(StorageError::Damaged("the copy is not complete".into())));

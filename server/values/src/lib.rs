@@ -1,4 +1,4 @@
-//! The file under the durable values. [`quorate_core::values`] decides what is in it.
+//! Disk storage of the durable values, in a redb file. [`quorate_core::values`] decides its contents.
 //!
 //! ```text
 //!   apply   -- the next entry of the log -->  Store  --> values.redb: on the disk after settle()
@@ -6,7 +6,8 @@
 //!   pieces  <-- a copy for another node ------+
 //! ```
 //!
-//! A change is readable at once, and the log has it until [`Store::settle`]. So a change does not wait for the disk here.
+//! A change is readable at once, and the log keeps it until [`Store::settle`]. So a change does not wait for the disk
+//! here.
 
 mod incoming;
 mod place;

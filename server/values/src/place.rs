@@ -1,4 +1,4 @@
-//! The location of the file, and how it is opened.
+//! Locates, opens and creates the database file of the values.
 
 use std::{
     io,

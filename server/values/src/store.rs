@@ -1,4 +1,4 @@
-//! The store: the life of the file, and access to it from several threads.
+//! The store of durable values: the lifecycle of its file, and access from several threads.
 
 #[cfg(test)]
 mod damage_tests;
@@ -35,9 +35,9 @@ use crate::{
 pub const FILE: &str = "values.redb";
 /// Key of the clusters to which the values belong, 16 bytes each. There are several while a cluster is formed anew.
 pub(crate) const CLUSTERS: &[u8] = b"clusters";
-/// Bytes of changes after which the store waits for the disk. Pages that they replaced are free only then.
+/// Bytes of changes after which the store syncs. The pages that they replaced become free only then.
 pub(crate) const UNSETTLED_BYTES: u64 = 8 * 1024 * 1024;
-/// Time for which closing the file waits for readers.
+/// Maximum time that closing the file waits for readers.
 const CLOSE_LIMIT: Duration = Duration::from_secs(5);
 
 /// Durable values. Clones are the same store.
@@ -127,11 +127,11 @@ impl Store {
         })
     }
 
-    /// Makes the values those of this cluster. Values of another cluster are removed.
+    /// Assigns the values to this cluster. Values of another cluster are removed.
     pub fn begin(&self, cluster: [u8; 16], now: WallTime) -> io::Result<()> {
         match self.clusters()?.as_slice() {
             [only] if *only == cluster => Ok(()),
-            // The lost majority may have given revisions that a forced cluster does not know (D4).
+            // The lost majority may have issued revisions that a forced cluster does not know (D4).
             known if known.contains(&cluster) => self.set_clusters(&[cluster], (known[0] != cluster).then_some(now)),
             _ => self.receive()?.install(cluster),
         }
@@ -153,7 +153,7 @@ impl Store {
         Ok(outcome)
     }
 
-    /// Calls the machine for a decision of the leader.
+    /// Calls the state machine for a decision of the leader.
     pub fn consult<T>(&self, call: impl FnOnce(&mut Machine, &dyn Tables) -> Result<T>) -> io::Result<T> {
         self.with_file(|file| file.consult(call))
     }
@@ -186,7 +186,7 @@ impl Store {
         }
     }
 
-    /// Returns the values at this moment.
+    /// Returns a snapshot of the values.
     pub fn view(&self) -> io::Result<View> {
         self.with_file(|file| {
             let revision = file.machine.usage().revision;
@@ -194,7 +194,7 @@ impl Store {
         })
     }
 
-    /// Returns everything at this moment, for another node.
+    /// Returns a complete snapshot in pieces, for another node.
     pub fn pieces(&self) -> io::Result<Pieces> {
         Ok(Arc::new(self.view()?).pieces(Export::for_peer()))
     }
@@ -205,13 +205,13 @@ impl Store {
         *self.0.usage.borrow()
     }
 
-    /// Returns the amount of data, as it changes.
+    /// Returns a receiver for changes of the amount of data.
     #[must_use]
     pub fn watch(&self) -> watch::Receiver<Usage> {
         self.0.usage.subscribe()
     }
 
-    /// Waits until the store must be mended, and returns the cause.
+    /// Waits until the store fails and needs repair, and returns the cause.
     pub async fn failure(&self) -> io::Error {
         let first = self.0.failure.subscribe().wait_for(Option::is_some).await.ok().and_then(|why| why.clone());
         first.map_or_else(|| io::ErrorKind::NotConnected.into(), |why| self.0.place.named(why))
@@ -227,7 +227,7 @@ impl Store {
         *self.0.copy_failure.lock().unwrap_or_else(PoisonError::into_inner) = Some(why.to_string());
     }
 
-    /// Returns about so many bytes of the changes after a revision.
+    /// Returns the changes after a revision, up to about `bytes` bytes.
     pub fn since(&self, revision: u64, bytes: usize) -> io::Result<Since> {
         self.with_file(|file| Ok(file.machine.since(revision, bytes)))?
             .map_or_else(|| self.view()?.since(revision, bytes), Ok)
@@ -239,7 +239,7 @@ impl Store {
         self.0.file.try_lock().ok()?.as_ref()?.machine.since(revision, bytes)
     }
 
-    /// Opens the file again if it has failed. Takes no disk space, and fails while somebody still reads.
+    /// Reopens the file if it has failed. Needs no disk space. Fails while a reader still uses the file.
     pub fn mend(&self) -> io::Result<()> {
         let (mut file, place) = (self.lock(), &self.0.place);
         let (Some(files), Some(failure)) = (&place.files, self.0.failure.borrow().clone()) else { return Ok(()) };

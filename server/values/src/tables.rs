@@ -1,4 +1,4 @@
-//! The tables of the core, in redb.
+//! Implements the core's tables of durable values on redb.
 
 use std::{collections::BTreeSet, io};
 

@@ -1,4 +1,4 @@
-//! The values at one moment, whatever is changed meanwhile.
+//! Read-only snapshots of the durable values, which later changes do not affect.
 
 use std::{fmt, io, sync::Arc};
 
@@ -10,7 +10,7 @@ use redb::Database;
 
 use crate::{Store, tables::Reading};
 
-/// The values at one moment. All calls block, and fail if the disk does or the file is damaged.
+/// A snapshot of the values. All calls block, and fail if the disk fails or the file is damaged.
 pub struct View {
     pub(crate) tables: Reading,
     pub(crate) revision: u64,

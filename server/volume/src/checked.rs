@@ -51,7 +51,7 @@ impl Checked {
         Ok(known)
     }
 
-    /// Locks the checksums, of which there are at least so many.
+    /// Locks the checksums, and extends them to at least `pages` entries.
     fn checksums(&self, pages: usize) -> MutexGuard<'_, Vec<u32>> {
         let mut checksums = self.checksums.lock().unwrap_or_else(PoisonError::into_inner);
         let pages = pages.max(checksums.len());

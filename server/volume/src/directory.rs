@@ -1,4 +1,4 @@
-//! Which files there are: one small value, so that names change all at once.
+//! The directory of a volume's files. It is one small value, so that changes of names are atomic.
 //!
 //! ```text
 //!   1                        the format
@@ -14,15 +14,15 @@ use std::{
 
 const FORMAT: &str = "1";
 
-/// Which files there are.
+/// The list of a volume's files.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Directory {
     pub files: BTreeMap<String, Entry>,
-    /// Files without a name, of which there may be pages.
+    /// Removed files whose pages may still exist.
     pub removed: BTreeSet<u64>,
 }
 
-/// A file.
+/// The directory entry of a file.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Entry {
     pub number: u64,
@@ -30,13 +30,13 @@ pub struct Entry {
 }
 
 impl Directory {
-    /// A number that no file has.
+    /// Returns an unused file number.
     pub fn next(&self) -> u64 {
         let named = self.files.values().map(|entry| entry.number);
         named.chain(self.removed.iter().copied()).max().map_or(1, |last| last + 1)
     }
 
-    /// Gives a file a name; the one that had it has none any more.
+    /// Gives a file a name. The file that had this name becomes a removed file.
     pub fn name(&mut self, name: &str, entry: Entry) {
         let before = self.files.insert(name.to_owned(), entry);
         self.removed.extend(before.map(|before| before.number));

@@ -1,4 +1,4 @@
-//! A file: what was written is gathered in memory, and goes to the shelf at a sync.
+//! A file in a volume. Writes are buffered in memory, and go to the shelf (the page store) at a sync.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -14,27 +14,27 @@ use redb::{BackendError, StorageBackend};
 
 use crate::volume::Inner;
 
-/// Bytes of a page: as many as databases and journals write at once.
+/// Size of a page in bytes: the unit in which databases and journals write.
 ///
-/// A page is kept without the zeros at its end, so an entry of a journal costs little more than its own bytes. In pages of 16 KiB it would
-/// cost those of the blocks before it again, 6 KiB on average. Larger pages only save edits where much is written: 1 MiB takes three
-/// changes of the shelf, and would take one.
+/// A page is stored without its trailing zeros, so a journal entry costs little more than its own bytes. With pages of
+/// 16 KiB it would also rewrite the blocks before it, 6 KiB on average. Larger pages only save edits for large writes:
+/// 1 MiB takes three changes of the shelf, and would take one.
 pub const PAGE: usize = 4096;
-/// As many pages are gathered before a sync; more go out early.
+/// Maximum number of buffered pages. Beyond it, pages are written before the sync.
 const GATHERED: usize = 4 * 1024 * 1024 / PAGE;
 
-/// A file that somebody has open.
+/// An open file.
 pub(crate) struct File {
     volume: Arc<Inner>,
     number: u64,
     state: Mutex<State>,
-    /// Held by whoever puts pages on the shelf.
+    /// Held while pages are written to the shelf.
     putting: Mutex<()>,
-    /// Whether a database has it for itself.
+    /// Whether a database holds the exclusive lock.
     is_locked: AtomicBool,
 }
 
-/// Pages are without the zeros at their ends; those that are all zeros are not on the shelf.
+/// The state of an open file. Pages have no trailing zeros, and pages of only zeros are not on the shelf.
 #[derive(Default)]
 struct State {
     len: u64,
@@ -42,15 +42,15 @@ struct State {
     known_len: u64,
     /// The pages on the shelf.
     known: BTreeSet<u64>,
-    /// Pages that have changed.
+    /// Changed pages that are buffered.
     gathered: BTreeMap<u64, Vec<u8>>,
-    /// Pages that are on their way to the shelf.
+    /// Pages that are being written to the shelf.
     leaving: BTreeMap<u64, Arc<[u8]>>,
     has_failed: bool,
 }
 
 impl State {
-    /// A page, unless only the shelf has it.
+    /// Returns a page, unless only the shelf has it.
     fn page(&self, page: u64) -> Option<&[u8]> {
         let here =
             self.gathered.get(&page).map(Vec::as_slice).or_else(|| self.leaving.get(&page).map(|bytes| &**bytes));
@@ -63,7 +63,7 @@ impl File {
         let state = State { len, known_len: len, known, ..State::default() };
         let (putting, is_locked) = (Mutex::default(), AtomicBool::new(false));
         let file = Self { volume, number, state: Mutex::new(state), putting, is_locked };
-        // Pages may have gone out before a length that never did.
+        // Pages may have been written without the new length that should have followed.
         file.cut(&mut *file.state()?, len)?;
         Ok(file)
     }
@@ -81,7 +81,7 @@ impl File {
         if state.has_failed { Err(io::Error::other("an earlier write failed")) } else { Ok(state) }
     }
 
-    /// A page that is on the shelf.
+    /// Reads a page from the shelf.
     fn fetch(&self, page: u64) -> io::Result<Option<Arc<[u8]>>> {
         self.volume.get(self.number, page)
     }
@@ -94,7 +94,7 @@ impl File {
         }
     }
 
-    /// Everything from `len` on is zero.
+    /// Zeroes everything from `len` on.
     fn cut(&self, state: &mut State, len: u64) -> io::Result<()> {
         let from = len / PAGE as u64..;
         let mut pages: BTreeSet<u64> = state.known.range(from.clone()).copied().collect();
@@ -111,8 +111,8 @@ impl File {
         Ok(())
     }
 
-    /// Puts on the shelf what was gathered; the length and the first page only at a sync. The first page goes last: it is where a
-    /// database says which other pages count, so that these are there by then.
+    /// Writes the buffered pages to the shelf; the length and the first page only at a sync. The first page goes last:
+    /// a database records there which other pages are valid, so those must be stored before.
     fn put(&self, is_sync: bool) -> io::Result<()> {
         let _putting = self.putting.lock().unwrap_or_else(PoisonError::into_inner);
         let mut state = self.state()?;
@@ -156,11 +156,11 @@ impl File {
                 copy(bytes, within, out);
                 continue;
             }
-            // Others go on meanwhile.
+            // Release the lock, so that other threads can continue during the read.
             drop(state);
             match self.fetch(page)? {
                 Some(bytes) => copy(&bytes, within, out),
-                // It may have become zero just now; or it is missing.
+                // The page has just become zero, or it is missing.
                 None => copy(&self.page(&*self.state()?, page)?, within, out),
             }
         }
@@ -186,13 +186,13 @@ impl File {
     }
 }
 
-/// A page without the zeros at its end.
+/// Returns a page without its trailing zeros.
 fn trimmed(page: &[u8]) -> &[u8] {
     let end = page.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1);
     &page[..end]
 }
 
-/// Copies a part of a page that may be without the zeros at its end.
+/// Copies a part of a page whose trailing zeros may be trimmed.
 fn copy(page: &[u8], within: usize, out: &mut [u8]) {
     let there = page.get(within..).unwrap_or_default();
     let size = there.len().min(out.len());
@@ -200,7 +200,8 @@ fn copy(page: &[u8], within: usize, out: &mut [u8]) {
     out[size..].fill(0);
 }
 
-/// The parts of `len` bytes at `offset` that lie in one page each: page, where in it, and where in the bytes.
+/// Splits `len` bytes at `offset` at page boundaries. Each part is the page, the offset in it, and the range in the
+/// bytes.
 fn parts(offset: u64, len: usize) -> impl Iterator<Item = (u64, usize, Range<usize>)> {
     let mut at = 0;
     std::iter::from_fn(move || {
@@ -213,10 +214,10 @@ fn parts(offset: u64, len: usize) -> impl Iterator<Item = (u64, usize, Range<usi
     })
 }
 
-/// A file as one of those who have it open sees it.
+/// One caller's handle to an open file.
 pub(crate) struct Handle {
     file: Arc<File>,
-    /// Whether it has the file for itself.
+    /// Whether this handle holds the exclusive lock.
     has_lock: AtomicBool,
 }
 
@@ -269,7 +270,7 @@ impl StorageBackend for Handle {
         Ok(())
     }
 
-    /// Only the whole file can be locked: that is what a database asks for when parts cannot.
+    /// Locks only the whole file. A database falls back to that when ranges cannot be locked.
     fn try_lock_range(&self, start: Bound<u64>, end: Bound<u64>) -> Result<bool, BackendError> {
         if (start, end) != (Bound::Unbounded, Bound::Unbounded) {
             return Err(BackendError::Unsupported);

@@ -1,4 +1,4 @@
-//! Where a node keeps its databases: in a folder of its machine, or in a volume.
+//! Common file operations for a node's databases, in a local folder or in a volume.
 
 use std::{
     fs::{self, File, OpenOptions},
@@ -17,7 +17,7 @@ use crate::volume::Volume;
 /// Bytes that are copied at once.
 const PIECE: usize = 1024 * 1024;
 
-/// Where a node keeps its databases. All calls may block.
+/// The location of a node's databases. All calls may block.
 #[derive(Clone, Debug)]
 pub enum Files {
     /// In a folder.
@@ -38,14 +38,14 @@ impl From<Volume> for Files {
     }
 }
 
-/// The name under which the next version of a file is made.
+/// Returns the temporary name under which the next version of a file is written.
 #[must_use]
 pub fn spare(name: &str) -> String {
     format!("{name}.new")
 }
 
 impl Files {
-    /// Where a file is, for messages.
+    /// Returns the path of a file, for messages.
     #[must_use]
     pub fn path(&self, name: &str) -> PathBuf {
         match self {
@@ -54,7 +54,7 @@ impl Files {
         }
     }
 
-    /// The bytes of a file, if there is one.
+    /// Opens a file, if it exists.
     ///
     /// # Errors
     /// When it cannot be opened.
@@ -69,7 +69,7 @@ impl Files {
         }
     }
 
-    /// An empty file, for its owner alone. What there was under this name is gone.
+    /// Creates an empty file that only its owner may access. Replaces any file with this name.
     ///
     /// # Errors
     /// When it cannot be made.
@@ -80,7 +80,7 @@ impl Files {
         }
     }
 
-    /// Gives a complete file another name, for good. It takes the place of the file that had this name.
+    /// Durably renames a complete file. Replaces any file with the new name.
     ///
     /// # Errors
     /// When that fails: the file may have the new name already.
@@ -94,7 +94,7 @@ impl Files {
     /// Removes a file, if there is one.
     ///
     /// # Errors
-    /// When it is still there.
+    /// When the file cannot be removed.
     pub fn remove(&self, name: &str) -> io::Result<()> {
         match self {
             Self::Folder(folder) => match fs::remove_file(folder.join(name)) {
@@ -105,12 +105,12 @@ impl Files {
         }
     }
 
-    /// Writes a file once more after a failure, while nobody has it open. After a failed write, the kernel still shows the data to
-    /// readers, but forgets that it is not on the disk. The bytes go to their old places, so this takes no space. A volume shows only
-    /// what is durable.
+    /// Rewrites a file after a failure, while it is not open. After a failed write, the kernel still shows the data to
+    /// readers, but forgets that it is not on the disk. The bytes go to their old places, so this takes no space. A
+    /// volume needs no rewrite, because it shows only durable data.
     ///
     /// # Errors
-    /// Those of the disk.
+    /// Disk errors.
     pub fn rewrite(&self, name: &str) -> io::Result<()> {
         let Self::Folder(folder) = self else { return Ok(()) };
         let file = OpenOptions::new().read(true).write(true).open(folder.join(name))?;

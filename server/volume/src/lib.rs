@@ -1,4 +1,4 @@
-//! Files for databases whose pages are kept somewhere else.
+//! Volumes: files for databases, whose pages are stored in a key-value store instead of on a local disk.
 //!
 //! ```text
 //!   database --write--> gathered pages --sync: few puts--> Shelf
@@ -6,9 +6,9 @@
 //!      +----------------------- read ------------------------+ <prefix>/<number>/<page>    one page of a file
 //! ```
 //!
-//! A [`Volume`] has named files, and each is storage for one database. A [`Shelf`] keeps its pages as small values, for example among
-//! the durable values of another cluster: whoever reaches these continues with the same files, on whichever machine. [`Files`] are those of
-//! a node, in a volume or in a folder.
+//! A [`Volume`] has named files, each the storage of one database. A [`Shelf`] stores its pages as small values, for
+//! example among the durable values of another cluster. So any machine that reaches these values can continue with the
+//! same files. [`Files`] are the files of a node, in a volume or in a folder.
 
 mod checked;
 mod directory;

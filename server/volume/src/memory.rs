@@ -1,4 +1,4 @@
-//! A shelf in memory: for tests and simulations.
+//! An in-memory shelf (page store) for tests and simulations.
 
 use std::{
     collections::BTreeMap,
@@ -12,7 +12,7 @@ use crate::shelf::{Edit, Shelf};
 #[derive(Clone, Debug, Default)]
 pub struct Memory {
     inner: Arc<Mutex<Inner>>,
-    /// Whose turn it is to change something: see [`take_over`](Self::take_over).
+    /// The generation of this handle. Only the newest may write: see [`take_over`](Self::take_over).
     turn: u64,
 }
 
@@ -21,16 +21,16 @@ struct Inner {
     values: BTreeMap<String, Arc<[u8]>>,
     turn: u64,
     used: Used,
-    /// How many edits are made before all fail, and whether those that fail first are made all the same.
+    /// The number of puts that succeed before all fail, and whether the first failing put is applied nevertheless.
     fuse: Option<(u64, bool)>,
 }
 
-/// How often a shelf was asked.
+/// Counters of the requests to a shelf.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Used {
     /// Values that were read.
     pub gets: u64,
-    /// How often something was changed.
+    /// Calls of `put`.
     pub puts: u64,
     /// Values that were set or deleted.
     pub edits: u64,
@@ -43,7 +43,7 @@ impl Memory {
         self.inner.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The same values for somebody else; from now on nobody else changes them.
+    /// Returns a new handle to the same values. Earlier handles can no longer change them.
     #[must_use]
     pub fn take_over(&self) -> Self {
         let mut inner = self.lock();
@@ -51,12 +51,12 @@ impl Memory {
         Self { inner: self.inner.clone(), turn: inner.turn }
     }
 
-    /// After so many more changes every one fails. The first of these may be made all the same.
+    /// Makes all puts fail after `puts` more. With `is_next_made`, the first failing put is applied nevertheless.
     pub fn break_after(&self, puts: u64, is_next_made: bool) {
         self.lock().fuse = Some((puts, is_next_made));
     }
 
-    /// It works again.
+    /// Ends the injected failures.
     pub fn repair(&self) {
         self.lock().fuse = None;
     }

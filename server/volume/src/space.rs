@@ -15,13 +15,13 @@ const MIB: u64 = 1024 * 1024;
 const MARGIN: u64 = 32 * MIB;
 const RESERVE_FILE: &str = "reserve";
 const RESERVE: u64 = 8 * MIB;
-/// A large file is only made where it fits so many times.
+/// A large file is created only if the free space is at least this multiple of its size.
 const FITS: u64 = 4;
 /// Shortest pause between two compactions. The pause is also as long as the last compaction took.
 const PAUSE: Duration = Duration::from_secs(2);
 
 impl Files {
-    /// Returns the free bytes and the margin; none if the file system does not tell.
+    /// Returns the free bytes and the margin, or `None` if the file system does not report them.
     fn space(&self) -> Option<(u64, u64)> {
         let Self::Folder(folder) = self else { return None };
         let disk = statvfs(folder).ok().filter(|disk| disk.f_blocks > 0)?;
@@ -34,7 +34,7 @@ impl Files {
         self.space().map_or(u64::MAX, |(free, margin)| free.saturating_sub(margin))
     }
 
-    /// Returns whether half of the margin stays free after so many more bytes.
+    /// Returns whether half of the margin stays free after `bytes` more bytes.
     #[must_use]
     pub fn keeps_half_margin(&self, bytes: u64) -> bool {
         self.space().is_none_or(|(free, margin)| free >= bytes + margin / 2)

@@ -1,4 +1,4 @@
-//! Volumes on shelves that fail, and under a real database.
+//! Tests of volumes on failing shelves, and under a real database.
 
 use std::{collections::BTreeMap, io, sync::Arc};
 
@@ -15,7 +15,7 @@ use crate::{
 
 const TABLE: TableDefinition<'static, u64, &[u8]> = TableDefinition::new("table");
 
-/// Takes only what durable values take.
+/// A shelf that accepts only changes that durable values accept.
 struct Strict(Memory);
 
 impl Shelf for Strict {
@@ -129,7 +129,7 @@ fn names_lead_to_files_and_pages_of_others_are_removed() {
     assert_eq!(bytes_of(&*new)[300 * PAGE - 1], 1);
     assert_eq!(shelf.values().len(), 601);
     drop(old);
-    // It goes along with other changes.
+    // The pages of the old file are removed along with other changes.
     for byte in 3..6 {
         new.write(0, &[byte]).unwrap();
         new.sync_data().unwrap();
@@ -194,7 +194,7 @@ fn life(shelf: &Memory, in_two_phases: bool, seed: u64) -> (u64, u64) {
         if let Some(file) = volume.open("db")? {
             return open(file).map_err(io::Error::other);
         }
-        // Half a database is none.
+        // Create the database under another name, so that a partial one never counts.
         let database = open(volume.make("new")?).map_err(io::Error::other)?;
         volume.rename("new", "db")?;
         Ok(database)
@@ -217,7 +217,7 @@ fn life(shelf: &Memory, in_two_phases: bool, seed: u64) -> (u64, u64) {
             let mut write = database.begin_write()?;
             write.set_two_phase_commit(in_two_phases);
             write.set_durability(if key % 4 == 3 { Durability::None } else { Durability::Immediate })?;
-            // Some are more than one `put` takes, and more than is gathered.
+            // Some values exceed one `put`, and also the write buffer.
             let size = if key.is_multiple_of(9) { 6_000_000 } else { (key * seed % 30_000) as usize };
             write.open_table(TABLE)?.insert(key, vec![key as u8; size].as_slice())?;
             write.open_table(TABLE)?.remove(key.saturating_sub(5))?;

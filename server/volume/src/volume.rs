@@ -1,4 +1,4 @@
-//! Named files on a shelf.
+//! A volume: named files whose pages are stored on a shelf (a key-value store).
 
 use std::{
     collections::BTreeMap,
@@ -14,9 +14,10 @@ use crate::{
     shelf::{Edit, MAX_BYTES, MAX_EDITS, Shelf},
 };
 
-/// Named files on a shelf, all below one prefix of its paths. Clones are the same one.
+/// Named files on a shelf, all below one path prefix. Clones refer to the same volume.
 ///
-/// Only one volume at a time may write to the same prefix: whoever makes another one has the shelf refuse the edits of the first.
+/// Only one volume at a time may write to a prefix. A caller that creates another one must make the shelf refuse the
+/// edits of the first.
 #[derive(Clone)]
 pub struct Volume(Arc<Inner>);
 
@@ -28,42 +29,42 @@ pub(crate) struct Inner {
 
 #[derive(Default)]
 struct State {
-    /// As it is on the shelf. None before it was read, and after a failure.
+    /// The directory as it is on the shelf. `None` before it was read, and after a failure.
     directory: Option<Directory>,
-    /// Files that somebody has open, by number. A name may lead to another one meanwhile.
+    /// The open files, by number. Their names may meanwhile refer to other files.
     open: BTreeMap<u64, Weak<File>>,
     /// The file without a name that is being removed, and the paths of its pages.
     leftover: Option<(u64, Vec<String>)>,
 }
 
 impl Volume {
-    /// The files below a prefix: a path without a `/` at its end. Nothing is read yet.
+    /// Creates the volume below a prefix, which is a path without a trailing `/`. Reads nothing yet.
     #[must_use]
     pub fn new(shelf: Arc<dyn Shelf>, prefix: impl Into<String>) -> Self {
         Self(Arc::new(Inner { shelf, prefix: prefix.into(), state: Mutex::default() }))
     }
 
-    /// What all its paths begin with.
+    /// Returns the prefix of all its paths.
     #[must_use]
     pub fn prefix(&self) -> &str {
         &self.0.prefix
     }
 
-    /// The bytes of a file, if it exists. All callers that open the same file share it. After a failed write the file must be opened
-    /// again, and then has the content of the shelf. Blocks.
+    /// Opens a file, if it exists. All callers that open the same file share it. After a failed write the file must be
+    /// opened again, and then has the content of the shelf. Blocks.
     ///
     /// # Errors
-    /// Those of the shelf.
+    /// Errors of the shelf.
     pub fn open(&self, name: &str) -> io::Result<Option<Arc<dyn StorageBackend>>> {
         let mut state = self.0.lock();
         let Some(entry) = self.0.directory(&mut state)?.files.get(name).copied() else { return Ok(None) };
         self.0.handle(&mut state, entry).map(Some)
     }
 
-    /// Makes an empty file in the place of the one with this name, if any. Blocks.
+    /// Creates an empty file, which replaces any file with this name. Blocks.
     ///
     /// # Errors
-    /// Those of the shelf. There may be an empty file then.
+    /// Errors of the shelf. An empty file may exist then.
     pub fn make(&self, name: &str) -> io::Result<Arc<dyn StorageBackend>> {
         let mut state = self.0.lock();
         let entry = Entry { number: self.0.directory(&mut state)?.next(), len: 0 };
@@ -74,10 +75,11 @@ impl Volume {
         file
     }
 
-    /// Gives a file another name, for good; it takes the place of the file that had this name. Whoever has that one open keeps it. Blocks.
+    /// Durably renames a file, and replaces any file with the new name. Open handles keep the replaced file. Blocks.
     ///
     /// # Errors
-    /// Those of the shelf: the file may have its new name then. [`io::ErrorKind::NotFound`] when there is none.
+    /// Errors of the shelf, after which the file may have its new name. [`io::ErrorKind::NotFound`] if the file does
+    /// not exist.
     pub fn rename(&self, from: &str, to: &str) -> io::Result<()> {
         let mut state = self.0.lock();
         let known = self.0.directory(&mut state)?.files.get(from).copied();
@@ -92,10 +94,10 @@ impl Volume {
         self.0.tidy()
     }
 
-    /// Removes a file, if there is one. Whoever has it open keeps it. Blocks.
+    /// Removes a file, if it exists. Open handles keep it. Blocks.
     ///
     /// # Errors
-    /// Those of the shelf.
+    /// Errors of the shelf.
     pub fn remove(&self, name: &str) -> io::Result<()> {
         let mut state = self.0.lock();
         let Some(entry) = self.0.directory(&mut state)?.files.get(name).copied() else { return Ok(()) };
@@ -113,7 +115,7 @@ impl Inner {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Where a page is; with an empty name, what the paths of all pages of a file begin with.
+    /// Returns the path of a page. With an empty `page`, returns the prefix of all pages of the file.
     fn path(&self, number: u64, page: &str) -> String {
         format!("{}/{number}/{page}", self.prefix)
     }
@@ -148,7 +150,7 @@ impl Inner {
         Ok(Arc::new(Handle::new(file)))
     }
 
-    /// One page of a file.
+    /// Reads one page of a file.
     pub fn get(&self, number: u64, page: u64) -> io::Result<Option<Arc<[u8]>>> {
         self.shelf.get(&self.path(number, &format!("{page:x}")))
     }
@@ -159,7 +161,7 @@ impl Inner {
         for (page, value) in pages {
             let path = self.path(number, &format!("{page:x}"));
             let size = path.len() + value.as_ref().map_or(0, |value| value.len());
-            // There is room for the list of files.
+            // Leave room for the list of files.
             if edits.len() + 1 == MAX_EDITS || bytes + size > MAX_BYTES {
                 self.shelf.put(std::mem::take(&mut edits))?;
                 bytes = 0;
@@ -167,7 +169,7 @@ impl Inner {
             bytes += size;
             edits.push((path, value));
         }
-        // Whoever does not change the length waits for no other file.
+        // A put that does not change the length waits for no other file.
         let state = if len.is_some() { Some(self.lock()) } else { self.state.try_lock().ok() };
         match state {
             Some(mut state) if len.is_some() || state.removable().is_some() => {
@@ -185,12 +187,13 @@ impl Inner {
         }
     }
 
-    /// Changes the list of files together with some pages. What is left of removed files goes along as far as there is room.
+    /// Changes the list of files together with some pages. Also deletes the pages of removed files, as far as there is
+    /// room.
     fn change(&self, state: &mut State, mut edits: Vec<Edit>, change: impl FnOnce(&mut Directory)) -> io::Result<()> {
         let before = self.directory(state)?.clone();
         let mut directory = before.clone();
         change(&mut directory);
-        // Those that lost their names just now may be open.
+        // Files that have only just lost their names may be open.
         if let Some(number) = state.removable() {
             let paths = match state.leftover.take() {
                 Some((known, paths)) if known == number => paths,
@@ -208,7 +211,7 @@ impl Inner {
             edits.push((format!("{}/files", self.prefix), Some(directory.encode().into_bytes().into())));
         }
         let put = if edits.is_empty() { Ok(()) } else { self.shelf.put(edits) };
-        // Whether it was made is seen when it is read again.
+        // After a failure, the next read shows whether the change was made.
         (state.directory, state.leftover) = match &put {
             Ok(()) => (Some(directory), state.leftover.take()),
             Err(_) => (None, None),
@@ -216,10 +219,10 @@ impl Inner {
         put
     }
 
-    /// Removes the pages of all files without a name that nobody has open.
+    /// Deletes the pages of all removed files that are not open.
     fn tidy(&self) -> io::Result<()> {
         loop {
-            // Others may change something in between.
+            // Lock for each round, so that other threads can make changes in between.
             let mut state = self.lock();
             if state.removable().is_none() {
                 return Ok(());
@@ -230,7 +233,7 @@ impl Inner {
 }
 
 impl State {
-    /// A file without a name that nobody has open.
+    /// Returns a removed file that is not open.
     fn removable(&self) -> Option<u64> {
         let is_closed = |number: &&u64| self.open.get(number).is_none_or(|file| file.strong_count() == 0);
         self.directory.as_ref()?.removed.iter().find(is_closed).copied()

@@ -109,7 +109,7 @@ impl State {
     /// Feeds the devices, unless an instance is overdue. Disarms those that are not needed.
     fn feed(&mut self) {
         let now = Moment::now();
-        // A folder that somebody has removed says nothing about its instance.
+        // A removed folder says nothing about its instance.
         let is_in_use = |folder: &String| Folder::new(Path::new(folder)).is_in_use() || !Path::new(SOCKET).exists();
         self.inherited.retain(|folder, deadline| *deadline > now || is_in_use(folder));
         let mut deadlines = self.request.iter().flat_map(|request| &request.deadlines).chain(&self.inherited);

@@ -1,4 +1,4 @@
-//! V5 to V8 in the cases that the design names, one by one.
+//! Simulator tests of the stability of views (V5 to V8), one for each case that the design names.
 
 use std::sync::Arc;
 
@@ -29,7 +29,7 @@ fn quorate(seed: u64, n: usize) -> World {
     world
 }
 
-/// How many views were installed by anybody while `act` runs and for half a minute after it.
+/// Returns the number of distinct views that are installed while `act` runs and for half a minute after it.
 fn views_during(world: &mut World, act: impl FnOnce(&mut World)) -> usize {
     let before = world.check.installed.len();
     act(world);
@@ -84,12 +84,12 @@ fn v6_a_flapping_node_costs_one_view_change() {
             }
             Fault::CutNetwork(4, 0).apply(world);
         });
-        // One view without it, and the one it makes of itself alone.
+        // One view without the node, and the node's view of itself alone.
         assert_eq!(views, 2, "down {down} s, up {up} s");
     }
 }
 
-/// An outage may end when the node has given the others up and they have not given it up yet.
+/// An outage may end after the node has given up on the others, but before they have given up on it.
 #[test]
 fn v6_a_node_that_flaps_for_about_the_time_of_a_silence_costs_one_view_change() {
     for down in (900..1500).step_by(10) {
@@ -107,13 +107,13 @@ fn v6_a_node_that_flaps_for_about_the_time_of_a_silence_costs_one_view_change() 
     }
 }
 
-/// An outage may end while the others are on their way to a view without the node, which has not given them up yet:
-/// that was a view of all and, at the next outage, one without it. The seeds are two for which it came about.
+/// An outage may end while the others are changing to a view without the node, which has not given up on them yet. The
+/// bug was a view of all nodes and, at the next outage, a view without the node. These two seeds triggered it.
 #[test]
 fn v6_a_node_that_is_back_while_the_others_agree_to_do_without_it_is_out() {
     for (seed, down) in [(376, 1076), (1298, 1098)] {
         let mut world = formed(seed, 4, 1);
-        // Who dials is told at once that no way leads there, so it may be back at any time.
+        // A connection attempt fails at once for lack of a route, so the node may be back at any time.
         world.network.connect = S / 50;
         let views = views_during(&mut world, |world| {
             Fault::CutNetwork(3, 0).apply(world);
@@ -126,7 +126,7 @@ fn v6_a_node_that_is_back_while_the_others_agree_to_do_without_it_is_out() {
     }
 }
 
-/// All but one know that a node is lost. The last one hears it for a while longer, and stays with the others.
+/// All nodes but one know that a node is lost. The last one hears it for a while longer, and stays with the others.
 #[test]
 fn v6_a_node_that_still_hears_a_lost_one_stays_with_the_others() {
     for (n, lost) in [4, 5, 7].into_iter().flat_map(|n| (0..n).map(move |lost| (n, lost))) {
@@ -140,7 +140,7 @@ fn v6_a_node_that_still_hears_a_lost_one_stays_with_the_others() {
                 world.run_for(late);
                 Fault::CutPair(lost, last, None).apply(world);
             });
-            // One view without it, and the one it makes of itself alone.
+            // One view without the lost node, and that node's view of itself alone.
             assert_eq!(views, 2, "{n} nodes, n{last} hears n{lost} for {late:?} longer");
         }
     }
@@ -171,7 +171,7 @@ fn v7_failures_that_come_together_are_one_transition() {
 fn v7_silent_failures_that_come_together_are_one_transition() {
     let mut world = formed(7, 9, 1);
     let views = views_during(&mut world, |world| Fault::Split(vec![2, 5]).apply(world));
-    // One on each side.
+    // One view on each side.
     assert_eq!(views, 2);
 }
 
@@ -199,7 +199,7 @@ fn v8_idle_cost_does_not_depend_on_the_size() {
     };
     let ((small, _), (large, busiest)) = (frames_of(9), frames_of(40));
     assert!(large < small * 1.1, "a node sends {small} frames in 30 s among 9, {large} among 40");
-    // Ten a second to each of eight watchers, and at most as much to all who merely keep a link.
+    // Ten frames a second to each of eight watchers, and at most as many to all nodes that merely keep a link.
     assert!(busiest < 2 * 8 * 10 * 30, "the busiest node sends {busiest} frames in 30 s");
 }
 
@@ -227,8 +227,8 @@ fn v5_a_cluster_that_was_split_in_three_comes_together_in_one_transition() {
     assert!(views <= 3, "{views} views to come together");
 }
 
-/// One of two is cut off when it is about to form the cluster. The other one forms it with the third, and takes the
-/// first in.
+/// One of two nodes is cut off when it is about to form the cluster. The other forms it with a third node, and later
+/// admits the first.
 #[test]
 fn q1_a_founder_that_nobody_heard_has_no_cluster_of_its_own() {
     for seed in 1..6 {
@@ -257,7 +257,7 @@ fn q1_a_founder_that_nobody_heard_has_no_cluster_of_its_own() {
     }
 }
 
-/// The longest hold is ten minutes here. That quorum is back in time, a checker sees (Q5).
+/// The longest hold is ten minutes here. A checker verifies that quorum returns in time (Q5).
 #[test]
 fn q5_a_switch_that_flaps_for_everybody_keeps_nobody_apart() {
     for (n, down, up) in [(3, 3, 3), (5, 2, 4), (4, 5, 1)] {
@@ -275,7 +275,8 @@ fn q5_a_switch_that_flaps_for_everybody_keeps_nobody_apart() {
     }
 }
 
-/// One is held back after its silence, one has forgotten everything: the third cannot tell alone what was answered.
+/// One node is held back after its silence, and one has lost its memory. The third alone cannot know which requests
+/// were answered.
 #[test]
 fn q5_a_node_that_is_held_back_counts_when_it_is_needed() {
     for seed in 14..24 {
@@ -292,8 +293,8 @@ fn q5_a_node_that_is_held_back_counts_when_it_is_needed() {
     }
 }
 
-/// One of two votes and is asked to leave while the other one comes back: before, during and after the change of the
-/// view.
+/// The only voter of two nodes is asked to leave while the other node returns: before, during and after the view
+/// change.
 #[test]
 fn q6_a_vote_is_handed_over_also_while_the_view_changes() {
     for step in 0..10 {
@@ -339,7 +340,7 @@ fn a_crashed_agent_is_noticed_at_once_and_a_silent_one_after_the_limit() {
     clean(&world);
 }
 
-/// The other voters still take it for the leader, and do not campaign.
+/// The other voters still regard the node as the leader, and do not campaign.
 #[test]
 fn q5_a_leader_that_has_stepped_down_campaigns_at_once_whatever_its_rank() {
     let time_to_leader = |seed| {
@@ -370,8 +371,8 @@ fn q5_a_leader_that_has_stepped_down_campaigns_at_once_whatever_its_rank() {
     assert!(times[5] < S * 2 / 5, "{times:?}");
 }
 
-/// Two of five voters are cut off just before the cluster is formed. Once they are back they have the log, too:
-/// otherwise nothing could be recorded any more when another voter loses its disk.
+/// Two of five voters are cut off just before the cluster is formed. After their return they must get the log too.
+/// Otherwise nothing could be committed once another voter loses its disk.
 #[test]
 fn q6_voters_that_missed_the_founding_count_once_they_are_back() {
     let mut world = World::new(10, 5, Network::new(1, Duration::from_micros(50), Duration::from_micros(100)), |_| ());
@@ -397,7 +398,7 @@ fn q6_voters_that_missed_the_founding_count_once_they_are_back() {
     clean(&world);
 }
 
-/// A round trip to one of three nodes takes 300 ms, give or take: nobody loses quorum, whether that one leads or not.
+/// A round trip to one of three nodes takes about 300 ms. No node loses quorum, whether or not the distant node leads.
 #[test]
 fn q4_a_node_far_away_costs_no_quorum() {
     let ms = Duration::from_millis;

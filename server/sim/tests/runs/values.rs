@@ -1,4 +1,4 @@
-//! Durable values under faults.
+//! Simulator tests of durable values under faults.
 
 use quorate_sim::values::{Coverage, run};
 

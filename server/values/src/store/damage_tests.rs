@@ -1,4 +1,4 @@
-//! A damaged file gives correct answers, or an error that names it (D2).
+//! Tests that a damaged file gives correct answers, or an error that names the file (D2).
 
 use std::{collections::BTreeMap, fs, io, os::unix::fs::FileExt};
 

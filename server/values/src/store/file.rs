@@ -1,4 +1,5 @@
-//! The open file with its machine. Changes share one transaction, until somebody reads or they are many.
+//! The open database file with its state machine. Changes share one transaction until a read needs them or the batch is
+//! full.
 
 use std::{
     sync::Arc,
@@ -14,9 +15,9 @@ use crate::{
     tables::{ChangedRows, Reading, Result, Writing, error},
 };
 
-/// Bytes of changes in one transaction.
+/// Maximum size of the changes in one transaction, in bytes.
 const BATCH_BYTES: u64 = 1024 * 1024;
-/// Bytes that an entry counts beside its paths and contents.
+/// Overhead in bytes that an entry counts in addition to its paths and contents.
 const ENTRY_BYTES: u64 = 256;
 
 pub struct File {
@@ -25,7 +26,7 @@ pub struct File {
     batch_bytes: u64,
     /// Bytes that were changed, and may not be on the disk.
     pub unsettled: u64,
-    /// The record for a rebuild. An open transaction has it instead.
+    /// The rows that changed during a rebuild. While a transaction is open, it holds this record instead.
     pub changed_rows: ChangedRows,
     pub machine: Machine,
     pub database: Arc<Database>,

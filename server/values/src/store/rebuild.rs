@@ -1,4 +1,5 @@
-//! Compaction beside reads and changes: the rows are copied to a new file, and those that changed meanwhile are copied again.
+//! Online compaction: copies the rows to a new file while reads and changes continue, and then copies the changed rows
+//! again.
 
 use std::{io, mem, sync::Arc};
 
@@ -13,7 +14,7 @@ use crate::{
 
 /// Rows that are read at once.
 const ROWS: usize = 1024;
-/// Rounds for changed rows, before the last one, during which changes wait.
+/// Number of rounds for changed rows before the final round, which blocks changes.
 const ROUNDS: usize = 4;
 
 /// The new file. It is removed unless it has replaced the old one.
@@ -46,7 +47,7 @@ impl<'a> Rebuild<'a> {
         written.map_err(|why| self.place.named(why))
     }
 
-    /// Copies all rows. They need not be of one moment.
+    /// Copies all rows. They need not come from one snapshot.
     pub fn copy_all(&self) -> io::Result<()> {
         let mut unsettled = 0;
         for table in ALL {
@@ -96,7 +97,7 @@ impl<'a> Rebuild<'a> {
 
 impl Drop for Rebuild<'_> {
     fn drop(&mut self) {
-        // A store that has failed is opened anew, without this record.
+        // A store that has failed is reopened without this record.
         let _ = self.store.with_file(|file| file.commit().map(|()| file.changed_rows = None));
         self.place.remove();
     }

@@ -1,4 +1,4 @@
-//! The disk space of the values (D5).
+//! Manages the disk space of the values: admission, reserve and compaction (D5).
 
 use std::{
     io,
@@ -16,7 +16,7 @@ const ROW_BYTES: u64 = 96;
 /// Disk bytes for each byte of a log entry, in the log and in the values together.
 const BACKLOG_FACTOR: u64 = 3;
 const SMALL_WRITE: u64 = 256 * 1024;
-/// From so many bytes on, a compaction in place would keep callers waiting for too long.
+/// Amount of data from which a compaction in place would block callers for too long.
 const REBUILD_FROM: u64 = 8 * 1024 * 1024;
 /// Time for which a compaction waits for readers. A backup or a copy for a peer postpones it.
 const READERS: Duration = Duration::from_millis(100);
@@ -29,7 +29,8 @@ impl Store {
         self.0.place.spare_bytes()
     }
 
-    /// Checks that the disk has room for a backlog of log entries with so many bytes. A refusal counts as a failed copy. Blocks.
+    /// Checks that the disk has room for a backlog of `bytes` bytes of log entries. A refusal counts as a failed copy.
+    /// Blocks.
     ///
     /// A backlog may use half of the margin, since its later entries may be deletions.
     pub fn admit_backlog(&self, bytes: u64) -> io::Result<()> {

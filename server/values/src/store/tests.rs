@@ -124,7 +124,7 @@ fn what_was_settled_is_there_again_and_the_log_brings_back_the_rest() {
     store.settle().unwrap();
     (6..=9).for_each(|index| drop(apply(&store, index, &change(index))));
     let known = (all(&store), store.usage());
-    // As after a power cut: what was not settled is gone.
+    // As after a power cut: the changes that were not settled are lost.
     let copy = tempfile::tempdir().unwrap();
     std::fs::copy(folder.path().join(FILE), copy.path().join(FILE)).unwrap();
     let again = Store::open(copy.path(), CACHE).unwrap();
@@ -149,7 +149,7 @@ fn a_closed_file_can_be_opened_at_once_whoever_still_has_the_store() {
     let view = store.view().unwrap();
     let closed = store.clone();
     let reader = thread::spawn(move || {
-        // It still reads when the file is closed.
+        // This thread still holds a view when the file is closed.
         while closed.view().is_ok() {
             thread::yield_now();
         }
@@ -204,7 +204,7 @@ fn a_backup_takes_the_place_of_the_values_as_a_whole() {
         stage(&to, 10 + number, 11, number, piece).unwrap();
         stage(&to, 10 + number, 11, number, piece).expect("the log is read once more");
     }
-    // A node that gets its copy now can go on.
+    // A node that gets its copy now can continue from it.
     let third = Store::in_memory().unwrap();
     let mut copy = third.receive().unwrap();
     to.pieces().unwrap().for_each(|piece| copy.take(&piece.unwrap()).unwrap());
@@ -229,7 +229,7 @@ fn pages_have_all_values_of_a_prefix() {
 }
 
 proptest! {
-    /// It is what a map would be.
+    /// The store behaves like a map.
     #[test]
     fn many_changes_come_to_the_same_as_in_a_map(steps in prop::collection::vec((0..6_u8, any::<Option<u8>>()), 0..60)) {
         let (store, mut map) = (Store::in_memory().unwrap(), BTreeMap::new());

@@ -1,4 +1,4 @@
-//! Values in a volume, whose pages may be values themselves.
+//! Tests of a store in a volume, whose pages may be durable values themselves.
 
 use std::{
     io,
@@ -88,7 +88,7 @@ fn after_a_failure_of_the_shelf_it_goes_on_and_after_a_change_of_hands_it_does_n
     let known = taken.values();
     apply(&store, 3, &set("a", Some(b"3")));
     store.settle().unwrap_err();
-    // It may be opened once more, as long as that changes nothing.
+    // The store may be reopened, as long as that changes nothing.
     if store.mend().is_ok() {
         apply(&store, 3, &set("a", Some(b"3")));
         store.settle().unwrap_err();

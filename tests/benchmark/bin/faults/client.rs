@@ -1,4 +1,5 @@
-//! A client on a fourth machine: it writes a row every tenth of a second, and takes note of those that were confirmed.
+//! The database client of the fault experiment. From a fourth machine it writes a row every 100 ms, and records the
+//! confirmed rows.
 
 use std::{
     path::{Path, PathBuf},
@@ -13,7 +14,7 @@ use tokio::{process::Command, task::JoinHandle, time::timeout};
 
 /// Time between two rows. The next one is written whether or not the last one was confirmed.
 const EVERY: Duration = Duration::from_millis(100);
-/// How long a row may take.
+/// Timeout for writing a row.
 const PATIENCE: Duration = Duration::from_secs(2);
 
 /// Rows, and when each was confirmed.
@@ -25,16 +26,16 @@ pub struct Client {
     writer: JoinHandle<()>,
 }
 
-/// How the database is spoken to.
+/// Runs `psql` against the database.
 #[derive(Clone)]
 struct Psql {
     programs: PathBuf,
-    /// What runs a program on the client's machine.
+    /// The command prefix that runs a program on the client's machine.
     launcher: Vec<String>,
 }
 
 impl Client {
-    /// Makes the table, and writes from now on.
+    /// Creates the table, and starts to write rows.
     pub async fn start(lab: &Lab, node: usize, programs: &Path) -> Result<Self> {
         let command = lab.command(node, "true");
         let words = std::iter::once(command.get_program()).chain(command.get_args());
@@ -55,7 +56,7 @@ impl Client {
         locked(&self.confirmed).len()
     }
 
-    /// The longest time without a confirmed row since then.
+    /// Returns the longest time without a confirmed row since `since`.
     pub fn silence(&self, since: Instant) -> Duration {
         let confirmed = locked(&self.confirmed);
         let times = confirmed.iter().map(|(at, _)| *at).filter(|at| *at > since);
@@ -64,7 +65,7 @@ impl Client {
         times.windows(2).map(|pair| pair[1] - pair[0]).max().unwrap_or_default()
     }
 
-    /// Ends, and makes sure that every confirmed row is there. Returns how many that are.
+    /// Stops writing, and checks that every confirmed row exists. Returns their number.
     pub async fn end(self) -> Result<usize> {
         self.writer.abort();
         let _ = self.writer.await;

@@ -1,4 +1,4 @@
-//! What can happen to one of the machines.
+//! The faults that the experiment injects into a machine.
 
 use std::fmt;
 
@@ -64,7 +64,7 @@ impl Fault {
         matches!(self, Self::OtherAgentKilled | Self::OtherPowerLost | Self::OtherIsolated | Self::Flapping)
     }
 
-    /// Whether other services of that node may end, for the node itself is lost or given up.
+    /// Whether other services of that node may end, because the node itself is lost or given up.
     pub fn is_of_the_node(self) -> bool {
         !matches!(
             self,

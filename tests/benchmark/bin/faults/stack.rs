@@ -1,4 +1,4 @@
-//! The services on three machines, and what a fault did to them.
+//! The service stack of the fault experiment on three machines, and the measured effects of a fault.
 
 use std::{
     collections::BTreeMap,
@@ -24,23 +24,23 @@ use crate::{client::Client, fault::Fault};
 const ALL: [&str; 3] = ["n1", "n2", "n3"];
 /// The machine of the client.
 const OUTSIDE: usize = 4;
-/// As in the example `ip-failover`: the address goes elsewhere after so many tries on a node.
+/// Number of tries on a node before the address moves elsewhere, as in the example `ip-failover`.
 const TRIES: u32 = 3;
-/// The user that PostgreSQL's packages make; it does not run as root.
+/// The user that PostgreSQL's packages create. PostgreSQL does not run as root.
 const USER: &str = "postgres";
 
 /// Three agents and a client, a database on a folder that all of them reach, and services beside it.
 pub struct Stack {
-    // It leaves the namespaces before they are removed.
+    // The client must leave the namespaces before they are removed.
     client: Client,
     stage: Stage,
     cluster: Cluster,
     _data: TempDir,
 }
 
-/// What a fault did.
+/// The effects of a fault.
 pub struct Seen {
-    /// Which node it struck.
+    /// The node that the fault struck.
     pub at: String,
     /// The longest time in which the database confirmed nothing.
     pub silence: Duration,
@@ -66,7 +66,7 @@ impl Stack {
         Ok(stack)
     }
 
-    /// Has this happen for so long, and waits until all is well again.
+    /// Injects a fault for `lasts`, and waits until all services have recovered.
     pub async fn suffer(&mut self, fault: Fault, lasts: Duration) -> Result<Seen> {
         let before = self.cluster.recovered(&ALL, all_run(&ALL)).await;
         let before = ready(&before);
@@ -86,7 +86,8 @@ impl Stack {
         self.answers().await;
         let silence = self.client.silence(struck);
         let lines = self.stage.lines();
-        // Nobody can end what is frozen with its machine. It ends when it goes on, and its token is out of date until then.
+        // A process that is frozen with its machine cannot be ended. It ends when it resumes, and its token is outdated
+        // until then.
         let twice = fault != Fault::AllFrozen && lines.iter().any(|line| line.starts_with("TWICE"));
         ensure!(!twice, "a service ran twice: {lines:?}");
         let is_healthy = |node: &str| !fault.is_of_the_node() || node != at;
@@ -98,14 +99,14 @@ impl Stack {
         Ok(Seen { at, silence, now: ready(&now)["database"].join(", "), ended })
     }
 
-    /// Waits until the database has confirmed a row that was written from now on.
+    /// Waits until the database has confirmed more than 20 further rows.
     async fn answers(&self) {
         let before = self.client.count();
         let more = async || if self.client.count() > before + 20 { Ok(()) } else { Err("no more rows".to_owned()) };
         wait_for("rows to be confirmed", LIMIT, more).await;
     }
 
-    /// Ends all, and returns how many rows were confirmed; all of them are there.
+    /// Stops everything, checks that all confirmed rows exist, and returns their number.
     pub async fn end(self) -> Result<usize> {
         let rows = self.client.end().await?;
         apply(self.cluster.agent("n1"), Vec::new()).await?;
@@ -120,7 +121,8 @@ fn unrelated(before: &BTreeMap<String, Vec<String>>) -> impl Iterator<Item = (&s
     others.flat_map(|(service, nodes)| nodes.iter().map(move |node| (service.as_str(), node.as_str())))
 }
 
-/// That all services run on these nodes: the address, the database, the web server, three others and one everywhere.
+/// Returns a check that all services run on these nodes: the address, the database, the web server, three others, and
+/// one on every node.
 fn all_run(nodes: &[&str]) -> impl Fn(&v1::Recovery) -> Result<(), String> {
     let wanted = 6 + nodes.len();
     move |now| match ready(now).values().map(Vec::len).sum::<usize>() {
@@ -153,13 +155,13 @@ fn services(stage: &Stage, programs: &Path, data: &Path) -> Vec<v1::Service> {
         }),
         readiness: Some(v1::Readiness { kind: Some(readiness::Kind::Check(answers.clone())), interval: millis(50) }),
         health: Some(v1::HealthCheck { check: Some(answers), interval: millis(1000), failures: 2 }),
-        // PostgreSQL ends at once by it, and leaves nothing to be recovered.
+        // On SIGINT, PostgreSQL exits at once and needs no recovery.
         stop_signal: "SIGINT".to_owned(),
         ..v1::Service::default()
     };
     let other = |node: &str| {
         let placement = v1::Placement { preferred: vec![node.to_owned()], ..v1::Placement::default() };
-        // What one writes down later would be taken for a new start.
+        // A start line that the service wrote later would be mistaken for a new start.
         let single = stage.ready_when_written(stage.single(&format!("other-{node}")));
         v1::Service { placement: Some(placement), ..single }
     };
@@ -168,7 +170,7 @@ fn services(stage: &Stage, programs: &Path, data: &Path) -> Vec<v1::Service> {
     services
 }
 
-/// A new database in a folder of its own.
+/// Creates a database in its own folder.
 fn database(programs: &Path) -> Result<TempDir> {
     let folder = tempfile::tempdir()?;
     fs::set_permissions(folder.path(), fs::Permissions::from_mode(0o755))?;
