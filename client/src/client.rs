@@ -168,8 +168,8 @@ impl Client {
 
     /// Makes the node at this client's single endpoint leave the cluster cleanly. Its agent stops afterwards.
     ///
-    /// Never goes to another agent, which would make another node leave: a client of several endpoints gets
-    /// [`Error::SeveralEndpoints`] and has to choose with [`at`](Self::at).
+    /// Never fails over to another agent, which would make another node leave. A client of several endpoints gets
+    /// [`Error::SeveralEndpoints`], and must choose one with [`at`](Self::at).
     ///
     /// Blocks until the other members have agreed on a view without the node, or the agent's own `leave_timeout` has
     /// passed, but no longer than [`ClientOptions::leave_timeout`]. Repeated when the connection is lost, which joins

@@ -1,8 +1,8 @@
 //! Service definitions as TOML: the input of `service apply` and the output of `service show --toml`.
 //!
-//! [`form`] has the tables with their keys, [`message`] turns them into messages of the schema and back, [`value`] has what a
-//! single value can be, [`fault`] says what is wrong with a text, and [`source`] reads files. What the agents check - ranges,
-//! what services name - is not checked here.
+//! [`form`] defines the tables and their keys, [`message`] converts them to and from protobuf messages, [`value`]
+//! defines the types of single values, [`fault`] describes parse errors, and [`source`] reads files. This module does
+//! not repeat the agents' checks, such as ranges and references between services.
 
 pub mod devices;
 mod fault;

@@ -1,9 +1,9 @@
 //! TLS code that agents and clients share, below gRPC and the messages between agents.
 //!
-//! Owns how certificates are read from files and taken anew when the files change ([`Renewed`]), what can be wrong with
-//! them ([`FileError`]), what can be wrong with the other end ([`Fault`]), and the connection that remembers it
-//! ([`Stream`]). Whom to trust is the caller's business: agents have rules of their own for each other, clients use
-//! [`ClientTls`]. Knows nothing of what is said on a connection.
+//! This crate reads certificates from files and reloads them when the files change ([`Renewed`]). It defines the errors
+//! of those files ([`FileError`]), the faults of a peer ([`Fault`]), and a connection that records such a fault
+//! ([`Stream`]). The caller decides whom to trust: agents have their own rules for each other, and clients use
+//! [`ClientTls`]. The crate knows nothing of the data on a connection.
 //!
 //! ```text
 //!   files --Renewed--> rustls configuration --handshake--> Stream --> gRPC, messages between agents

@@ -1,8 +1,8 @@
 //! The seat of a site: the node that represents a cluster in a cluster of clusters.
 //!
-//! A seat is a [`Node`] that the primary of the site runs. When the primary changes, the next one continues the
-//! same seat, and its peers notice a new connection only. For that the site stores whatever the seat has told others that
-//! binds it ([`Kept`]). The rest is lost with the old node, and comes back from the peers.
+//! A seat is a [`Node`] that the primary of the site runs. When the primary changes, the next primary continues the
+//! same seat, and its peers notice only a new connection. For that, the site stores every commitment that the seat has
+//! made to others ([`Kept`]). All other state is lost with the old node, and comes back from the peers.
 //!
 //! ```text
 //!   effects of one event --> Outlet --> what may be carried out at once

@@ -1,7 +1,7 @@
 //! Messages between agents, in the types of the core. The agent maps each of them to `quorate.peer.v1`.
 //!
 //! All layers define their messages here, so a lower layer can carry messages of an upper layer without importing it.
-//! `channel` reads the first rows of [`Frame`], `link` reads the link rows, and neither looks into a [`Payload`].
+//! `channel` reads the first variants of [`Frame`], `link` reads the link variants, and neither decodes a [`Payload`].
 
 mod coordination;
 mod entry;
@@ -116,8 +116,7 @@ pub struct Hello {
     pub features: Features,
     /// Highest incarnation that the agent has ever promised; zero if unknown.
     pub promised: Incarnation,
-    /// Set for the seat of a site: the epoch of the site's grant. Of two seats with one identity, the seat with the
-    /// higher value counts.
+    /// Number of the seat, if the sender represents a site. Of two seats with one identity, the higher number counts.
     pub seat: Option<Epoch>,
 }
 

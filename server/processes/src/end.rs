@@ -48,7 +48,8 @@ pub enum Why {
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum StopOutcome {
-    /// The command exited with 0, or it failed and the kill command ended what was left.
+    /// The stop command reported success or a resource that never started, or the kill command removed what a failed
+    /// stop left.
     Done,
     /// The command timed out, and the kill command ended what was left.
     Killed,

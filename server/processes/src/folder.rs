@@ -3,11 +3,11 @@
 //! All users may traverse the folder (a service of another user has to reach `notify.sock`), but only its owner may
 //! read the contents. The service's user must be able to traverse the parent folders, too.
 //!
-//! Nothing here is forced to the disk. What counts of it counts in one boot of the machine: whoever is told of by facts of
-//! an earlier one is not there any more. And a disk that is slow or hangs must hold up neither a runner whose service has
-//! been started, for it has to act when the right to run is over, nor the word that nothing is left of one. So a power cut
-//! may leave a file empty or torn, which is no reason never to start the service again: see [`Folder::facts`] and
-//! [`Folder::end`].
+//! Nothing here is synced to disk. The files matter only within one boot of the machine: processes recorded in an
+//! earlier boot no longer exist. Also, a slow or hanging disk must not block a runner whose service has started, since
+//! the runner has to act when the right to run expires. Nor may the disk delay the report that nothing is left of a
+//! service. So a power cut may leave a file empty or torn, which must not prevent later starts of the service: see
+//! [`Folder::facts`] and [`Folder::end`].
 
 use std::{
     fs::{self, DirBuilder, File, OpenOptions, Permissions},

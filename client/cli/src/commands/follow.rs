@@ -1,9 +1,9 @@
 //! Follows live events after the history, without a gap or a duplicate at the boundary.
 //!
-//! With a cursor the watch goes on after it. Without one (there was no history yet) the watch starts now, and the
-//! history is read once more up to its first snapshot. A snapshot after a reconnection may hold a view that follows as
-//! an event too, or does not: it is held back ([`Held`]) until the next message tells. Agents do not repeat
-//! changes of quorum, so a snapshot with another quorum becomes an event ([`LastQuorum`]).
+//! With a cursor, the watch resumes after the cursor. Without a cursor (there was no history yet), the watch starts at
+//! the present, and the history is read again up to the first snapshot. After a reconnection, the view in a snapshot
+//! may or may not also arrive as an event, so it is held back ([`Held`]) until the next message. Agents do not repeat
+//! changes of quorum, so a snapshot with a different quorum becomes an event ([`LastQuorum`]).
 
 use std::time::SystemTime;
 

@@ -1,7 +1,7 @@
 //! A mock of one agent, served by a real gRPC server in the test's own process.
 //!
-//! What it answers is scripted: each unary call takes the next [`Answer`], each watch the next list of [`Step`]s. With
-//! nothing scripted it answers what [`data`] has. Everything it is asked is written down.
+//! Its responses are scripted: each unary call takes the next [`Answer`], each watch the next list of [`Step`]s.
+//! Without a script, it responds with the content of [`data`]. It records every request.
 
 #![allow(dead_code, clippy::unwrap_used)]
 
