@@ -1,4 +1,4 @@
-//! What to run, from the command line.
+//! The command line of the benchmark.
 
 use std::{path::PathBuf, time::Duration};
 
@@ -40,7 +40,7 @@ pub(crate) struct Args {
     pub(crate) serve_floor: bool,
 }
 
-/// What can be measured by itself.
+/// The measurements that can run separately.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub(crate) enum Part {
     /// Views, and what members cost.
@@ -49,11 +49,11 @@ pub(crate) enum Part {
     Quorum,
     /// The same without the faults.
     Writes,
-    /// What a million durable values cost.
+    /// The cost of a million durable values.
     Values,
     /// Locks, names, barriers and watches.
     Coordination,
-    /// What access rules add to a lock.
+    /// The time that access rules add to a lock.
     Access,
     /// A virtual address that moves.
     Failover,
@@ -68,7 +68,7 @@ impl Part {
         [Self::Membership, Self::Quorum, Self::Coordination, Self::Access, Self::Failover, Self::Recovery, Self::Sites];
 }
 
-/// What to run, and how much of it.
+/// The measurements to run, and their sizes.
 #[derive(Debug, Clone)]
 pub(crate) struct Plan {
     /// Numbers of members.

@@ -54,7 +54,7 @@ struct Args {
 /// Between these the table stands.
 const TABLE: [&str; 2] = ["<!-- table -->\n", "<!-- end of the table -->"];
 
-/// What came of a scenario with a driver: nothing but good, or why not.
+/// Result of a scenario with a driver: success, or the reason of its failure.
 type Outcome = std::result::Result<(), String>;
 
 #[tokio::main]

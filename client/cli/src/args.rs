@@ -1,4 +1,4 @@
-//! What can be asked on the command line.
+//! The command line of `quorate`: global flags and subcommands.
 
 mod access;
 mod admission;
@@ -63,7 +63,7 @@ pub struct Cli {
     /// Flags of every command.
     #[command(flatten)]
     pub global: Global,
-    /// What to do.
+    /// The subcommand.
     #[command(subcommand)]
     pub command: Command,
 }
@@ -155,7 +155,7 @@ pub enum Color {
     Never,
 }
 
-/// What to do.
+/// The subcommands of `quorate`.
 #[derive(Debug, Subcommand)]
 pub enum Command {
     /// Show the cluster on one screen, as every given agent sees it
@@ -383,7 +383,7 @@ impl From<Kind> for EventKind {
     }
 }
 
-/// What to do with voters.
+/// Arguments of `quorate voters`.
 #[derive(Debug, Args)]
 pub struct VotersArgs {
     /// Lists them when nothing else is asked for.
@@ -472,7 +472,7 @@ impl From<RecordKind> for HistoryKind {
     }
 }
 
-/// What to do with settings.
+/// Arguments of `quorate settings`.
 #[derive(Debug, Args)]
 pub struct SettingsArgs {
     /// Lists them when nothing else is asked for.

@@ -48,7 +48,7 @@ struct Space {
     others: Others,
 }
 
-/// What other accounts may do in a space.
+/// Access of other accounts to a space.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize, ValueEnum)]
 #[serde(rename_all = "lowercase")]
 pub enum Others {

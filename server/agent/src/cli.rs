@@ -33,7 +33,7 @@ Run the same command on every machine. Examples:
     max_term_width = 120
 )]
 pub struct Cli {
-    /// What to do; without it the agent runs.
+    /// The subcommand; without one the agent runs.
     #[command(subcommand)]
     pub command: Option<Command>,
     /// For running the agent.
@@ -41,7 +41,7 @@ pub struct Cli {
     pub run: RunArgs,
 }
 
-/// What to do.
+/// The subcommands of `quorated`.
 #[derive(Subcommand, Debug)]
 pub enum Command {
     /// Run the agent (the same as without a command)

@@ -157,7 +157,7 @@ pub enum SpaceAction {
         /// A group that may use it
         #[arg(long)]
         group: Option<String>,
-        /// What other accounts may do
+        /// Access of other accounts
         #[arg(long, value_enum, default_value_t)]
         others: Others,
     },

@@ -15,7 +15,7 @@ Examples:
 /// Arguments of `node`.
 #[derive(Debug, Args)]
 pub struct NodeArgs {
-    /// What to do.
+    /// The subcommand.
     #[command(subcommand)]
     pub action: NodeAction,
 }

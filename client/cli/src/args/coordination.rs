@@ -1,4 +1,4 @@
-//! What can be asked about sessions, names, locks, elections and barriers.
+//! Arguments of the commands for sessions, names, locks, elections and barriers.
 
 use std::ffi::OsString;
 use std::time::Duration;
@@ -115,7 +115,7 @@ pub struct SessionsArgs {
     pub change: Option<SessionsChange>,
 }
 
-/// What to do with sessions.
+/// The subcommands of `quorate sessions`.
 #[derive(Debug, Subcommand)]
 pub enum SessionsChange {
     /// End the session of a program that is stuck
@@ -148,7 +148,7 @@ pub struct FreeArgs {
     pub yes: bool,
 }
 
-/// What a session of this program is to be.
+/// Options of the session that a command opens.
 #[derive(Debug, Args)]
 pub struct SessionArgs {
     /// How long the session survives when this program is killed or paused: 1s to 1h
@@ -262,15 +262,15 @@ pub struct PrefixArgs {
     pub prefix: String,
 }
 
-/// What to do with barriers.
+/// Arguments of `quorate barrier`.
 #[derive(Debug, Args)]
 pub struct BarrierArgs {
-    /// What to do.
+    /// The subcommand.
     #[command(subcommand)]
     pub action: BarrierAction,
 }
 
-/// What to do with barriers.
+/// The subcommands of `quorate barrier`.
 #[derive(Debug, Subcommand)]
 pub enum BarrierAction {
     /// Join a barrier, and wait until all participants are there
@@ -323,7 +323,7 @@ pub struct EnterArgs {
     /// Name of this participant, as in worker-3: after a restart it takes over its own place
     #[arg(long, value_name = "NAME", default_value = "")]
     pub participant: String,
-    /// What happens when a participant leaves before all have arrived
+    /// Effect of a participant that leaves before all have arrived
     #[arg(long, value_enum, default_value_t = Departure::Abort)]
     pub departure: Departure,
     /// Time limit from the first arrival until all have arrived; after that, nobody passes
@@ -351,7 +351,7 @@ fn label(text: &str) -> Result<Label, String> {
     Ok(Some((name.to_owned(), value.to_owned())))
 }
 
-/// What happens when a participant goes before all are there.
+/// Effect of a participant that leaves before all have arrived.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Departure {
     /// Nobody passes

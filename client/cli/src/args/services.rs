@@ -1,4 +1,4 @@
-//! What can be asked about services and their recovery.
+//! Arguments of the commands for services and their recovery.
 
 use std::path::PathBuf;
 use std::str::FromStr;
@@ -119,15 +119,15 @@ Examples:
   quorate maintenance on --node n2 --reason 'new disk'
   quorate maintenance off --node n2 --wait";
 
-/// What to do with services.
+/// Arguments of `quorate service`.
 #[derive(Debug, Args)]
 pub struct ServiceArgs {
-    /// What to do.
+    /// The subcommand.
     #[command(subcommand)]
     pub action: ServiceAction,
 }
 
-/// What to do with services.
+/// The subcommands of `quorate service`.
 #[derive(Debug, Subcommand)]
 pub enum ServiceAction {
     /// Define services from TOML files: shows the plan, asks, and applies all of it or nothing
@@ -373,17 +373,17 @@ pub struct DrainArgs {
 /// Flags of `maintenance`.
 #[derive(Debug, Args)]
 pub struct MaintenanceArgs {
-    /// What to do.
+    /// The subcommand.
     #[command(subcommand)]
     pub action: MaintenanceAction,
 }
 
-/// What to do with maintenance.
+/// The subcommands of `quorate maintenance`.
 #[derive(Debug, Subcommand)]
 pub enum MaintenanceAction {
     /// Start maintenance
     On {
-        /// What it is about.
+        /// The scope of the maintenance.
         #[command(flatten)]
         scope: ScopeArgs,
         /// Reason, shown to other operators: at most 256 bytes
@@ -392,7 +392,7 @@ pub enum MaintenanceAction {
     },
     /// End maintenance
     Off {
-        /// What it is about.
+        /// The scope of the maintenance.
         #[command(flatten)]
         scope: ScopeArgs,
         /// Whether to wait.
@@ -412,7 +412,7 @@ pub enum MaintenanceAction {
     },
 }
 
-/// What maintenance is about.
+/// The scope of a maintenance.
 #[derive(Debug, Args)]
 pub struct ScopeArgs {
     /// Only what runs on this node

@@ -1,4 +1,4 @@
-//! What can be asked about durable values.
+//! Arguments of the commands for durable values.
 
 use std::ffi::OsString;
 use std::path::PathBuf;
@@ -79,15 +79,15 @@ Examples:
   quorate once backup --every 1day -- ./backup.sh
   quorate once report --every 1h --retry -- ./report";
 
-/// What to do with durable values.
+/// Arguments of `quorate value`.
 #[derive(Debug, Args)]
 pub struct ValueArgs {
-    /// What to do.
+    /// The subcommand.
     #[command(subcommand)]
     pub action: ValueAction,
 }
 
-/// What to do with durable values.
+/// The subcommands of `quorate value`.
 #[derive(Debug, Subcommand)]
 pub enum ValueAction {
     /// Write a value to standard output, unchanged
@@ -303,7 +303,7 @@ pub struct PutArgs {
     /// Delete the value when this lease ends
     #[arg(long, value_name = "ID", value_parser = value_parser!(u64).range(1..))]
     pub lease: Option<u64>,
-    /// What else must hold.
+    /// Further conditions of the change.
     #[command(flatten)]
     pub conditions: ConditionArgs,
 }
@@ -341,7 +341,7 @@ pub struct TxnArgs {
     /// Delete the values that are set when this lease ends
     #[arg(long, value_name = "ID", value_parser = value_parser!(u64).range(1..))]
     pub lease: Option<u64>,
-    /// What else must hold.
+    /// Further conditions of the change.
     #[command(flatten)]
     pub conditions: ConditionArgs,
 }

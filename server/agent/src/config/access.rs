@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::value::{Slot, Text, Value};
 
-/// What this node decides about access by itself.
+/// This node's local access settings.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct AccessConfig {
     /// The least strict mode that this agent uses.

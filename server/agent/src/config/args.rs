@@ -65,19 +65,19 @@ pub struct SettingsArgs {
     /// Where to look for peers.
     #[command(flatten)]
     pub discovery: DiscoveryArgs,
-    /// Who is trusted.
+    /// TLS settings.
     #[command(flatten)]
     pub tls: TlsArgs,
-    /// What this node decides about access by itself.
+    /// This node's local access settings.
     #[command(flatten)]
     pub access: AccessArgs,
-    /// Who votes.
+    /// Settings of voters and quorum.
     #[command(flatten)]
     pub quorum: QuorumArgs,
     /// Times of the core.
     #[command(flatten)]
     pub timing: TimingArgs,
-    /// What keeps memory bounded.
+    /// Limits on memory.
     #[command(flatten)]
     pub limits: LimitsArgs,
     /// How much clients may have.
@@ -119,7 +119,7 @@ pub struct DiscoveryArgs {
     pub multicast_interval: Option<String>,
 }
 
-/// Who is trusted, and how this node shows who it is.
+/// TLS settings: the trusted CAs, and this node's certificates.
 #[derive(Args, Debug)]
 #[command(next_help_heading = "TLS")]
 pub struct TlsArgs {
@@ -155,7 +155,7 @@ pub struct TlsArgs {
     pub api_tls_authority: Option<String>,
 }
 
-/// Who votes, and what an operator says of this node.
+/// Settings of voters and quorum, and this node's part in them.
 #[derive(Args, Debug)]
 #[command(next_help_heading = "Quorum")]
 pub struct QuorumArgs {
@@ -220,7 +220,7 @@ pub struct TimingArgs {
     pub busy_poll: Option<String>,
 }
 
-/// What keeps memory bounded.
+/// Limits on memory.
 #[derive(Args, Debug)]
 #[command(next_help_heading = "Limits")]
 pub struct LimitsArgs {

@@ -27,7 +27,7 @@ pub enum Which {
     FlipFlop,
     /// One in a hundred loses 80 % of what it sends.
     Loss,
-    /// What a quiet node costs, in a cluster of ten and in one of all.
+    /// The cost of an idle node, in a cluster of ten and in one of all nodes.
     Idle,
 }
 
