@@ -194,3 +194,15 @@ async fn check_never_passes_without_the_tickets() {
     })
     .await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn check_fails_while_a_ticket_has_not_started() {
+    let (sites, shop) = (Sites::form(&THREE).await, Shop::default());
+    let keys = "start_timeout = '1h'\nreadiness = { command = ['false'] }\n";
+    for site in ["berlin", "paris"] {
+        shop.define(&sites, site, &shop.script(site), keys).await;
+    }
+    let rome = cli(&sites, "rome");
+    shop.allow(&rome, TICKET).await;
+    says(&rome, &["status"], "next: quorate --at eu service why shop").await;
+}

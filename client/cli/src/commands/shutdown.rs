@@ -123,7 +123,7 @@ async fn site_warnings(app: &App, global: Global) -> Option<Vec<(&'static str, S
         } else if is_manual(&one.service) {
             "is manual, so it will wait for an operator, also when this site returns".to_owned()
         } else {
-            "will move if another site can take it: check that with `quorate status` there".to_owned()
+            "will move if this site reaches one that can take it: check that with `quorate status` there".to_owned()
         };
         ("ticket", format!("the ticket {} {effect}", one.service))
     });

@@ -56,8 +56,8 @@ impl Level {
             Ticket {
                 name: one.name().to_owned(),
                 state: one.state(),
+                standby: takeover.map(|shift| shift.to_node.clone()).filter(|site| Some(site) != site_name.as_ref()),
                 site_name,
-                standby: takeover.map(|shift| shift.to_node.clone()),
             }
         });
         Self {
@@ -110,6 +110,7 @@ pub(super) fn problems(name: &str, view: Result<&LevelView, &str>, endpoint: &st
     if let Some(Services { defined, recovery }) = &view.tickets {
         found.extend(services::fencing(endpoint, recovery));
         found.extend(services::down(endpoint, &defined.services, recovery));
+        found.extend(services::waiting_tickets(endpoint, &defined.services, recovery));
         let has_other_sites = |shift: &&v1::Shift| {
             let mut tickets = defined.services.iter().filter_map(|one| one.service.as_ref());
             let placement = tickets.find(|one| one.name == shift.service).and_then(|one| one.placement.as_ref());

@@ -31,6 +31,13 @@ pub fn down(endpoint: &str, defined: &[v1::DefinedService], recovery: &v1::Recov
     found
 }
 
+/// Returns the tickets that are to run, and have not started in any site.
+pub fn waiting_tickets(endpoint: &str, defined: &[v1::DefinedService], recovery: &v1::Recovery) -> Vec<Problem> {
+    let all = defined.iter().map(|one| Standing::new(one, recovery));
+    let waiting = all.filter(|one| matches!(one.state(), "starting" | "waiting")).take(NAMED);
+    waiting.map(|one| describe(endpoint, &one, defined, recovery)).collect()
+}
+
 /// Returns the nodes that wait for an operator, the faults of fence devices, and failed stops.
 pub fn fencing(endpoint: &str, recovery: &v1::Recovery) -> Vec<Problem> {
     let blocked = recovery.fencing.iter().filter(|node| node.stage() == v1::FenceStage::Blocked);

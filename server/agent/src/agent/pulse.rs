@@ -106,7 +106,7 @@ impl Pulse {
             self.problems.end(Subject::DataFolder, "behind");
         } else if current_at.elapsed() >= LAG_LIMIT {
             let text = "this voter lacks recent changes, so the cluster has one copy fewer: if that lasts, check its disk. \
-                 If the disk stays full while the other voters are healthy, stop this agent and empty its data folder";
+                 If the disk stays full while a majority of other voters is healthy, stop this agent and empty its data folder";
             self.problems.begin(Subject::DataFolder, "behind", text.to_owned());
         }
         if let Some(why) = self.handle.own_values().and_then(|values| values.store().take_copy_failure()) {

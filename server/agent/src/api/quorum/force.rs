@@ -34,7 +34,12 @@ pub async fn force(context: &Context, request: ForceNewClusterRequest) -> Result
         let problem = format!("must be the uid of the cluster that this node is in now, {present}");
         return Err(ApiError::bad_request("cluster_uid", problem));
     }
-    context.handle.may_refound().await?.map_err(refused)?;
+    let may_force = context.handle.may_refound().await?;
+    // A failing disk also keeps a transition from ending.
+    if matches!(may_force, Err(NotRefounded::Transition)) {
+        check_disk(context).await?;
+    }
+    may_force.map_err(refused)?;
     let uses_proofs = context.stale_database().await?.uses_proofs();
     if !request.dry_run {
         sleep(delay_before_skip(context.stale_database().await?.epoch, wall())).await;
