@@ -71,6 +71,12 @@ fn states(folder: &Path) -> Vec<PathBuf> {
     files.filter(|path| path.to_string_lossy().contains("/Thing-")).collect()
 }
 
+/// Sets the exit code of `monitor`. A monitor that runs meanwhile must not read an empty file.
+fn set_exit_code(folder: &Path, code: &str) {
+    fs::write(folder.join("next-code"), code).unwrap();
+    fs::rename(folder.join("next-code"), folder.join("code")).unwrap();
+}
+
 #[tokio::test]
 async fn agents_get_what_pacemaker_gives_them_and_their_codes_are_understood() {
     let folder = tempfile::tempdir().unwrap();
@@ -89,7 +95,7 @@ async fn agents_get_what_pacemaker_gives_them_and_their_codes_are_understood() {
     wait_until("it is monitored", async || has("monitor one 15000 1000")).await;
 
     // Degraded, but active.
-    fs::write(folder.join("code"), "190").unwrap();
+    set_exit_code(folder, "190");
     let looks = || calls(folder).iter().filter(|call| call.starts_with("monitor one ")).count();
     let before = looks();
     wait_until("it is monitored again", async || looks() > before + 1).await;
@@ -170,7 +176,7 @@ async fn monitor_has_its_own_timeout_and_may_fail_as_often_as_defined() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
     let cluster = cluster(folder).await;
-    fs::write(folder.join("code"), "1").unwrap();
+    set_exit_code(folder, "1");
     let health = v1::HealthCheck { check: None, interval: millis(100), failures: 3 };
     let service = v1::Service { health: Some(health), monitor_timeout: millis(44_000), ..thing(folder, "one", 1) };
     apply(cluster.agent("n1"), vec![service]).await.unwrap();

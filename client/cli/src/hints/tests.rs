@@ -53,6 +53,8 @@ fn every_hint_is_a_whole_command_and_gets_the_level() {
     let all: Vec<_> = files.iter().flat_map(|file| hints(&fs::read_to_string(file).unwrap())).collect();
     assert!(all.len() > 60, "only {} hints were found", all.len());
     let is_wrong = |(before, command): &&(String, String)| {
+        // A hint in a site names the level above itself.
+        let command = command.replace("--at {level}", "--at eu").replace("--at {above}", "--at eu");
         let printed = at_level(&format!("{before}{command}"), "eu");
         let words = printed[before.len()..].split(' ').map(|word| if word.contains('{') { "1" } else { word });
         !Cli::try_parse_from(words).is_ok_and(|cli| cli.global.at.as_deref() == Some("eu"))
