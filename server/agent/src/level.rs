@@ -167,7 +167,7 @@ impl Level {
         let context = Context::new(handle.clone(), gate, about, metrics, config.limits.max_watchers, stopping.clone());
         let context = Arc::new(context.with(problems));
         let restart = CancellationToken::new();
-        let seat = config.above.as_deref().map(crate::above::seat_prefix);
+        let seat = config.above.as_deref().map(Config::seat_prefix);
         from.serving.spawn(upgrade::serve(context.clone(), config.into(), seat, program_questions, restart.clone()));
         Self { handle, driver, context, traffic, ended, tunnels, admissions, findings, restart }
     }

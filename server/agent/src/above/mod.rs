@@ -20,7 +20,6 @@ mod threads;
 mod tickets;
 
 pub use report::http_address;
-pub use seat::seat_prefix;
 pub use standby::SeatTls;
 
 use std::{collections::BTreeMap, fmt, io, net::SocketAddr, sync::Arc, time::Duration};

@@ -38,22 +38,12 @@ use crate::{
     transport::Entrance,
 };
 
-/// Path prefix under which a cluster stores its seat. Clients cannot change these paths.
-const PREFIX: &str = "_quorate/above";
-/// Path segment for a seat that has rejoined as a new member. The number of the rejoin follows.
-const AGAIN: &str = "again/";
 /// Error text for a site that has left and no longer takes part.
 const LEFT: &str = "it has left, or a forced cluster has replaced its cluster; to have it join again, change above.rejoin on all its agents";
 /// Maximum bytes of a connection up to its first frame.
 const FIRST_FRAME: usize = 64 * 1024;
 /// Maximum number of changes in one write.
 const CHANGES: usize = 64;
-
-/// Returns the path below which a site stores the seat with this configuration.
-#[must_use]
-pub fn seat_prefix(Config { cluster, rejoin, .. }: &Config) -> String {
-    if *rejoin == 0 { format!("{PREFIX}/{cluster}") } else { format!("{PREFIX}/{cluster}/{AGAIN}{rejoin}") }
-}
 
 /// Runs the seat until this agent's leadership ends, or `cancel` is cancelled.
 pub(super) async fn take(above: &Above, reign: Reign, cancel: &CancellationToken) -> Result<(), String> {
@@ -70,7 +60,7 @@ pub(super) async fn take(above: &Above, reign: Reign, cancel: &CancellationToken
         entered => entered.map_err(in_words)?,
     };
     let shelf: Arc<dyn Shelf> = Arc::new(ground);
-    let (root, prefix) = (format!("{PREFIX}/{}", config.cluster), seat_prefix(config));
+    let (root, prefix) = (config.seat_root(), config.seat_prefix());
     let (shelf_too, prefix_too) = (shelf.clone(), prefix.clone());
     // A site that rejoins has forgotten its views and votes. Under its former id, the other sites would mistake it for
     // an old copy.
@@ -224,7 +214,7 @@ fn keep(mut ledger: Ledger, mut changes: mpsc::UnboundedReceiver<(u64, Change)>,
 
 /// Deletes the state that the site stored as a different member.
 fn forget_others(shelf: &dyn Shelf, root: &str, prefix: &str) -> io::Result<()> {
-    let again = format!("{root}/{AGAIN}");
+    let again = format!("{root}/{}", Config::REJOIN_SEGMENT);
     let is_present = |path: &str| match prefix == root {
         true => !path.starts_with(&again),
         false => path.starts_with(&format!("{prefix}/")),

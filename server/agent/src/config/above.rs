@@ -17,6 +17,22 @@ use super::{
     value::{Slot, Text},
 };
 
+impl Config {
+    /// Path segment for a seat that has rejoined as a new member. The number of the rejoin follows.
+    pub(crate) const REJOIN_SEGMENT: &str = "again/";
+
+    /// Returns the path below which a site stores all its seats in this cluster. Clients cannot change these paths.
+    pub(crate) fn seat_root(&self) -> String {
+        format!("_quorate/above/{}", self.cluster)
+    }
+
+    /// Returns the path below which a site stores the seat with this configuration.
+    pub(crate) fn seat_prefix(&self) -> String {
+        let (root, rejoin) = (self.seat_root(), self.rejoin);
+        if rejoin == 0 { root } else { format!("{root}/{}{rejoin}", Self::REJOIN_SEGMENT) }
+    }
+}
+
 /// `[above]`
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
