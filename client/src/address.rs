@@ -1,6 +1,7 @@
 //! Parses the address of an agent's API, as a user writes it.
 
 use std::fmt;
+use std::num::NonZeroU16;
 
 /// The address at which one agent listens.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -37,10 +38,7 @@ impl Address {
         let bare = bare.strip_suffix('/').unwrap_or(bare);
         let (host, port) = bare.rsplit_once(':').ok_or("the port is missing")?;
         check_host(host)?;
-        let port: u16 = port.parse().map_err(|_| "the port must be a number from 1 to 65535")?;
-        if port == 0 {
-            return Err("the port must be a number from 1 to 65535");
-        }
+        let port = port.parse::<NonZeroU16>().map_err(|_| "the port must be a number from 1 to 65535")?.get();
         Ok(Self::Tcp { host: host.to_owned(), port, secure })
     }
 

@@ -1,8 +1,10 @@
-//! One attempt of a call at one endpoint: gRPC stubs, request metadata and timeout.
+//! One attempt of a call at one endpoint: gRPC stubs, reusable call streams, request metadata and timeout.
 
-use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use futures_util::FutureExt;
 use quorate_proto::v1::access_service_client::AccessServiceClient;
 use quorate_proto::v1::admin_service_client::AdminServiceClient;
 use quorate_proto::v1::admission_service_client::AdmissionServiceClient;
@@ -18,14 +20,17 @@ use quorate_proto::v1::quorum_service_client::QuorumServiceClient;
 use quorate_proto::v1::recovery_service_client::RecoveryServiceClient;
 use quorate_proto::v1::session_service_client::SessionServiceClient;
 use quorate_proto::v1::value_service_client::ValueServiceClient;
+use quorate_proto::v1::{StreamCallsRequest, StreamCallsResponse};
+use tokio::sync::mpsc;
+use tonic::Streaming;
 use tonic::metadata::AsciiMetadataValue;
 use tonic::transport::Channel;
-
-use crate::streamed::Streams;
 
 /// Extra time in the timeout that is sent to the agent. The client times out first, so it always knows why a call
 /// ended.
 const GRACE: Duration = Duration::from_millis(200);
+/// Maximum number of idle streams per connection.
+const IDLE: usize = 64;
 
 /// The metadata that names the level of a call.
 const AT: &str = "quorate-at";
@@ -91,80 +96,83 @@ impl Attempt {
     pub fn channel(&self) -> Channel {
         self.channel.clone()
     }
+}
 
+/// Adds a method to [`Attempt`] for each gRPC stub.
+macro_rules! stubs {
+    ($($(#[$attribute:meta])* $method:ident: $stub:ident;)*) => {
+        impl Attempt {$(
+            $(#[$attribute])*
+            pub fn $method(&self) -> $stub<Channel> {
+                $stub::new(self.channel()).max_decoding_message_size(self.max_message_size)
+            }
+        )*}
+    };
+}
+
+stubs! {
     /// The stub of the membership service.
-    pub fn membership(&self) -> MembershipServiceClient<Channel> {
-        MembershipServiceClient::new(self.channel()).max_decoding_message_size(self.max_message_size)
-    }
-
+    membership: MembershipServiceClient;
     /// The stub of the quorum service.
-    pub fn quorum(&self) -> QuorumServiceClient<Channel> {
-        QuorumServiceClient::new(self.channel()).max_decoding_message_size(self.max_message_size)
-    }
-
+    quorum: QuorumServiceClient;
     /// The stub of the event service.
-    pub fn events(&self) -> EventServiceClient<Channel> {
-        EventServiceClient::new(self.channel()).max_decoding_message_size(self.max_message_size)
-    }
-
+    events: EventServiceClient;
     /// The stub of the admission service.
-    pub fn admission(&self) -> AdmissionServiceClient<Channel> {
-        AdmissionServiceClient::new(self.channel()).max_decoding_message_size(self.max_message_size)
-    }
-
+    admission: AdmissionServiceClient;
     /// The stub of the admin service, which concerns the agent itself.
-    pub fn admin(&self) -> AdminServiceClient<Channel> {
-        AdminServiceClient::new(self.channel()).max_decoding_message_size(self.max_message_size)
-    }
-
+    admin: AdminServiceClient;
     /// The stub of the access service.
-    pub fn access(&self) -> AccessServiceClient<Channel> {
-        AccessServiceClient::new(self.channel()).max_decoding_message_size(self.max_message_size)
-    }
-
+    access: AccessServiceClient;
     /// The stub of the hierarchy service, which concerns sites.
-    pub fn hierarchy(&self) -> HierarchyServiceClient<Channel> {
-        HierarchyServiceClient::new(self.channel()).max_decoding_message_size(self.max_message_size)
-    }
-
+    hierarchy: HierarchyServiceClient;
     /// Returns the stub of `FencingService`.
     #[must_use]
-    pub fn fencing(&self) -> FencingServiceClient<Channel> {
-        FencingServiceClient::new(self.channel()).max_decoding_message_size(self.max_message_size)
-    }
-
+    fencing: FencingServiceClient;
     /// The stub of the barrier service.
-    pub fn barriers(&self) -> BarrierServiceClient<Channel> {
-        BarrierServiceClient::new(self.channel()).max_decoding_message_size(self.max_message_size)
-    }
-
+    barriers: BarrierServiceClient;
     /// The stub of the election service.
-    pub fn elections(&self) -> ElectionServiceClient<Channel> {
-        ElectionServiceClient::new(self.channel()).max_decoding_message_size(self.max_message_size)
-    }
-
+    elections: ElectionServiceClient;
     /// The stub of the lock service.
-    pub fn locks(&self) -> LockServiceClient<Channel> {
-        LockServiceClient::new(self.channel()).max_decoding_message_size(self.max_message_size)
-    }
-
+    locks: LockServiceClient;
     /// The stub of the name service.
-    pub fn names(&self) -> NameServiceClient<Channel> {
-        NameServiceClient::new(self.channel()).max_decoding_message_size(self.max_message_size)
-    }
-
+    names: NameServiceClient;
     /// The stub of the recovery service.
-    pub fn recovery(&self) -> RecoveryServiceClient<Channel> {
-        RecoveryServiceClient::new(self.channel()).max_decoding_message_size(self.max_message_size)
-    }
-
+    recovery: RecoveryServiceClient;
     /// The stub of the value service.
-    pub fn values(&self) -> ValueServiceClient<Channel> {
-        ValueServiceClient::new(self.channel()).max_decoding_message_size(self.max_message_size)
+    values: ValueServiceClient;
+    /// The stub of the session service.
+    sessions: SessionServiceClient;
+}
+
+/// The streams of one connection that no call uses at the moment.
+#[derive(Debug, Default)]
+pub(crate) struct Streams {
+    idle: Mutex<Vec<CallStream>>,
+    /// Whether the agent, or a proxy in front of it, does not know `CallService`.
+    pub(crate) are_unknown: AtomicBool,
+}
+
+#[derive(Debug)]
+pub(crate) struct CallStream {
+    pub(crate) requests: mpsc::UnboundedSender<StreamCallsRequest>,
+    pub(crate) responses: Streaming<StreamCallsResponse>,
+}
+
+impl Streams {
+    /// Takes the most recently used stream that is still open.
+    pub(crate) fn take(&self) -> Option<CallStream> {
+        std::iter::from_fn(|| self.lock().pop())
+            .find_map(|mut stream| stream.responses.message().now_or_never().is_none().then_some(stream))
     }
 
-    /// The stub of the session service.
-    pub fn sessions(&self) -> SessionServiceClient<Channel> {
-        SessionServiceClient::new(self.channel()).max_decoding_message_size(self.max_message_size)
+    pub(crate) fn keep(&self, stream: CallStream) {
+        let mut idle = self.lock();
+        if idle.len() < IDLE {
+            idle.push(stream);
+        }
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Vec<CallStream>> {
+        self.idle.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

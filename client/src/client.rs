@@ -211,7 +211,8 @@ impl Client {
 
     /// Like [`evict`](Self::evict), but the request can accept the end of quorum.
     pub async fn evict_with(&self, message: v1::EvictNodeRequest) -> Result<v1::EvictNodeResponse, Error> {
-        settled(self.ask_unsure(message, |a, r| async move { a.membership().evict_node(r).await }).await)
+        let evict = |a: Attempt, r| async move { a.membership().evict_node(r).await };
+        settled(self.ask_within(self.limits(false), message, evict).await)
     }
 
     /// Lifts an eviction; the node comes back by itself when its agent runs.
@@ -220,7 +221,8 @@ impl Client {
     /// Reasons: `BAD_REQUEST`, `EVICTION_STATE` when the node is not evicted.
     pub async fn readmit(&self, name: &str) -> Result<v1::ReadmitNodeResponse, Error> {
         let message = v1::ReadmitNodeRequest { node_name: name.to_owned() };
-        settled(self.ask_unsure(message, |a, r| async move { a.membership().readmit_node(r).await }).await)
+        let readmit = |a: Attempt, r| async move { a.membership().readmit_node(r).await };
+        settled(self.ask_within(self.limits(false), message, readmit).await)
     }
 
     /// Returns the history of views that the answering node stores, oldest first; all pages as one response.
@@ -338,7 +340,7 @@ impl Client {
         F: Fn(Attempt, Request<M>) -> Fut,
         Fut: Future<Output = Result<Response<T>, Status>>,
     {
-        self.ask_unsure(message, call).await.result
+        self.ask_within(self.limits(false), message, call).await.result
     }
 
     /// Makes a call that is safe to repeat and that waits for other sessions, without a deadline.
@@ -356,7 +358,7 @@ impl Client {
     where
         Fut: Future<Output = Result<Response<T>, Status>>,
     {
-        self.pool.call(Safety::Idempotent, self.pool.limits(self.call_timeout), call).await.result
+        self.pool.call(Safety::Idempotent, self.limits(false), call).await.result
     }
 
     /// Like [`Self::wait`], for a call that builds its own request.
@@ -377,22 +379,13 @@ impl Client {
         self.pool.list(self.pool.limits(self.call_timeout), |a, token| list(a, PAGE_SIZE, token)).await
     }
 
-    /// Makes a call that is safe to repeat, within the client's deadline. Also reports whether an earlier attempt may
-    /// have taken effect.
-    async fn ask_unsure<M, T, F, Fut>(&self, message: M, call: F) -> Outcome<T>
-    where
-        M: Clone,
-        F: Fn(Attempt, Request<M>) -> Fut,
-        Fut: Future<Output = Result<Response<T>, Status>>,
-    {
-        self.ask_within(self.pool.limits(self.call_timeout), message, call).await
-    }
-
     /// Returns the limits of a call that can be a dry run.
     pub(crate) fn limits(&self, dry_run: bool) -> Limits {
         Limits { is_read_only: dry_run, ..self.pool.limits(self.call_timeout) }
     }
 
+    /// Makes a call that is safe to repeat, within these limits. Also reports whether an earlier attempt may have taken
+    /// effect.
     pub(crate) async fn ask_within<M, T, F, Fut>(&self, limits: Limits, message: M, call: F) -> Outcome<T>
     where
         M: Clone,

@@ -13,7 +13,7 @@ use crate::reason::Reason;
 /// Part of the text of every error with an unknown outcome.
 pub(crate) const MAY_BE_MADE: &str = "the change may have been made";
 
-/// Why a call or a watch failed. [`outcome_unknown`](Self::outcome_unknown) says whether it may have changed something.
+/// Error of a call or a watch. [`outcome_unknown`](Self::outcome_unknown) says whether it may have changed something.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum Error {

@@ -1,5 +1,6 @@
 //! Options of a client: endpoints, credentials and timeouts, validated once.
 
+use std::fmt::Debug;
 use std::ops::RangeInclusive;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -17,7 +18,7 @@ use crate::tls::TlsOptions;
 const MAX_ENDPOINTS: usize = 64;
 const MILLISECOND: Duration = Duration::from_millis(1);
 const MINUTE: Duration = Duration::from_secs(60);
-const HOUR: Duration = Duration::from_secs(3600);
+pub(crate) const HOUR: Duration = Duration::from_secs(3600);
 
 /// The endpoints, connection settings and timeouts of a client.
 ///
@@ -201,9 +202,9 @@ impl ClientOptions {
         check_duration("leave_timeout", self.leave_timeout, 10 * MILLISECOND..=HOUR)?;
         check_duration("keep_alive_interval", self.keep_alive_interval, 1000 * MILLISECOND..=HOUR)?;
         check_duration("keep_alive_timeout", self.keep_alive_timeout, 100 * MILLISECOND..=HOUR)?;
-        check_number("rounds", self.rounds as usize, 1..=100)?;
-        check_number("max_message_size", self.max_message_size, 64 << 10..=1 << 30)?;
-        check_number("number of endpoints", self.endpoints.len(), 1..=MAX_ENDPOINTS)?;
+        check_duration("rounds", self.rounds, 1..=100)?;
+        check_duration("max_message_size", self.max_message_size, 64 << 10..=1 << 30)?;
+        check_duration("number of endpoints", self.endpoints.len(), 1..=MAX_ENDPOINTS)?;
         self.endpoints.iter().map(|text| self.endpoint(text)).collect()
     }
 
@@ -241,25 +242,17 @@ impl ClientOptions {
     }
 }
 
-/// Checks that a duration is in its range.
-pub(crate) fn check_duration(
+/// Checks that the value of an option is in its range.
+pub(crate) fn check_duration<T: PartialOrd + Debug>(
     name: &'static str,
-    value: Duration,
-    allowed: RangeInclusive<Duration>,
+    value: T,
+    allowed: RangeInclusive<T>,
 ) -> Result<(), OptionsError> {
     if allowed.contains(&value) {
         return Ok(());
     }
     let allowed = format!("{:?} to {:?}", allowed.start(), allowed.end());
     Err(OptionsError::OutOfRange { name, value: format!("{value:?}"), allowed })
-}
-
-fn check_number(name: &'static str, value: usize, allowed: RangeInclusive<usize>) -> Result<(), OptionsError> {
-    if allowed.contains(&value) {
-        return Ok(());
-    }
-    let allowed = format!("{} to {}", allowed.start(), allowed.end());
-    Err(OptionsError::OutOfRange { name, value: value.to_string(), allowed })
 }
 
 #[cfg(test)]

@@ -10,13 +10,12 @@ use tonic::metadata::AsciiMetadataValue;
 use tonic::transport::{Channel, Endpoint};
 
 use crate::address::Address;
-use crate::attempt::Attempt;
+use crate::attempt::{Attempt, Streams};
 use crate::error::{Cause, OptionsError, Tried};
 use crate::key::{Key, REREAD, needs_tls};
 use crate::options::ClientOptions;
 use crate::reason::Reason;
 use crate::rotation::Rotation;
-use crate::streamed::Streams;
 
 const USER_AGENT: &str = concat!("quorate-rust/", env!("CARGO_PKG_VERSION"));
 
@@ -83,13 +82,7 @@ impl Pool {
     /// Returns a pool of this endpoint alone, over the same connection.
     pub(crate) fn only(&self, index: usize) -> Self {
         let slots = Arc::from([Arc::clone(&self.slots[index])]);
-        Self {
-            slots,
-            preferred: Arc::default(),
-            options: Arc::clone(&self.options),
-            at: self.at.clone(),
-            key: self.key.clone(),
-        }
+        Self { slots, preferred: Arc::default(), ..self.clone() }
     }
 
     /// Returns the order in which to try endpoints, starting with the endpoint that answered last.

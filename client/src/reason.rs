@@ -105,104 +105,39 @@ pub enum Reason {
     Unknown(String),
 }
 
-impl Reason {
-    /// Returns the wire form of the reason, such as `NO_VIEW`.
-    pub fn as_str(&self) -> &str {
-        let known = match self {
-            Self::BadRequest => ErrorReason::BadRequest,
-            Self::NodeNotFound => ErrorReason::NodeNotFound,
-            Self::NoView => ErrorReason::NoView,
-            Self::Stopping => ErrorReason::Stopping,
-            Self::BadCursor => ErrorReason::BadCursor,
-            Self::BadPageToken => ErrorReason::BadPageToken,
-            Self::LimitReached => ErrorReason::LimitReached,
-            Self::EvictionState => ErrorReason::EvictionState,
-            Self::ViewChanged => ErrorReason::ViewChanged,
-            Self::Internal => ErrorReason::Internal,
-            Self::QuorumLost => ErrorReason::QuorumLost,
-            Self::OutcomeUnknown => ErrorReason::OutcomeUnknown,
-            Self::ClusterState => ErrorReason::ClusterState,
-            Self::BadBackup => ErrorReason::BadBackup,
-            Self::Conflict => ErrorReason::Conflict,
-            Self::NotServed => ErrorReason::NotServed,
-            Self::SessionRequired => ErrorReason::SessionRequired,
-            Self::SessionUnknown => ErrorReason::SessionUnknown,
-            Self::SessionEnded => ErrorReason::SessionEnded,
-            Self::SessionLost => ErrorReason::SessionLost,
-            Self::SessionTokenWrong => ErrorReason::SessionTokenWrong,
-            Self::NameHeld => ErrorReason::NameHeld,
-            Self::ValueChanged => ErrorReason::ValueChanged,
-            Self::NameDelayed => ErrorReason::NameDelayed,
-            Self::NameNotHeld => ErrorReason::NameNotHeld,
-            Self::NameChanged => ErrorReason::NameChanged,
-            Self::NameMismatch => ErrorReason::NameMismatch,
-            Self::BarrierMismatch => ErrorReason::BarrierMismatch,
-            Self::BarrierNotThere => ErrorReason::BarrierNotThere,
-            Self::BarrierBroken => ErrorReason::BarrierBroken,
-            Self::RequestIdUsed => ErrorReason::RequestIdUsed,
-            Self::ServiceInvalid => ErrorReason::ServiceInvalid,
-            Self::ServiceNotFound => ErrorReason::ServiceNotFound,
-            Self::CannotMove => ErrorReason::CannotMove,
-            Self::HostNotAllowed => ErrorReason::HostNotAllowed,
-            Self::AccessDenied => ErrorReason::AccessDenied,
-            Self::BadKey => ErrorReason::BadKey,
-            Self::Stale => ErrorReason::Stale,
-            Self::RevisionCompacted => ErrorReason::RevisionCompacted,
-            Self::LeaseNotFound => ErrorReason::LeaseNotFound,
-            Self::RequestForgotten => ErrorReason::RequestForgotten,
-            Self::Unknown(text) => return text,
-        };
-        known.as_str_name().trim_start_matches(PREFIX)
-    }
+/// Converts between each listed variant and the [`ErrorReason`] of the same name.
+macro_rules! conversions {
+    ($($variant:ident)*) => {
+        impl Reason {
+            /// Returns the wire form of the reason, such as `NO_VIEW`.
+            pub fn as_str(&self) -> &str {
+                let known = match self {
+                    $(Self::$variant => ErrorReason::$variant,)*
+                    Self::Unknown(text) => return text,
+                };
+                known.as_str_name().trim_start_matches(PREFIX)
+            }
 
-    /// Parses the wire form of a reason.
-    pub(crate) fn parse(text: &str) -> Self {
-        match ErrorReason::from_str_name(&format!("{PREFIX}{text}")) {
-            Some(ErrorReason::BadRequest) => Self::BadRequest,
-            Some(ErrorReason::NodeNotFound) => Self::NodeNotFound,
-            Some(ErrorReason::NoView) => Self::NoView,
-            Some(ErrorReason::Stopping) => Self::Stopping,
-            Some(ErrorReason::BadCursor) => Self::BadCursor,
-            Some(ErrorReason::BadPageToken) => Self::BadPageToken,
-            Some(ErrorReason::LimitReached) => Self::LimitReached,
-            Some(ErrorReason::EvictionState) => Self::EvictionState,
-            Some(ErrorReason::ViewChanged) => Self::ViewChanged,
-            Some(ErrorReason::Internal) => Self::Internal,
-            Some(ErrorReason::QuorumLost) => Self::QuorumLost,
-            Some(ErrorReason::OutcomeUnknown) => Self::OutcomeUnknown,
-            Some(ErrorReason::ClusterState) => Self::ClusterState,
-            Some(ErrorReason::BadBackup) => Self::BadBackup,
-            Some(ErrorReason::Conflict) => Self::Conflict,
-            Some(ErrorReason::NotServed) => Self::NotServed,
-            Some(ErrorReason::SessionRequired) => Self::SessionRequired,
-            Some(ErrorReason::SessionUnknown) => Self::SessionUnknown,
-            Some(ErrorReason::SessionEnded) => Self::SessionEnded,
-            Some(ErrorReason::SessionLost) => Self::SessionLost,
-            Some(ErrorReason::SessionTokenWrong) => Self::SessionTokenWrong,
-            Some(ErrorReason::NameHeld) => Self::NameHeld,
-            Some(ErrorReason::ValueChanged) => Self::ValueChanged,
-            Some(ErrorReason::NameDelayed) => Self::NameDelayed,
-            Some(ErrorReason::NameNotHeld) => Self::NameNotHeld,
-            Some(ErrorReason::NameChanged) => Self::NameChanged,
-            Some(ErrorReason::NameMismatch) => Self::NameMismatch,
-            Some(ErrorReason::BarrierMismatch) => Self::BarrierMismatch,
-            Some(ErrorReason::BarrierNotThere) => Self::BarrierNotThere,
-            Some(ErrorReason::BarrierBroken) => Self::BarrierBroken,
-            Some(ErrorReason::RequestIdUsed) => Self::RequestIdUsed,
-            Some(ErrorReason::ServiceInvalid) => Self::ServiceInvalid,
-            Some(ErrorReason::ServiceNotFound) => Self::ServiceNotFound,
-            Some(ErrorReason::CannotMove) => Self::CannotMove,
-            Some(ErrorReason::HostNotAllowed) => Self::HostNotAllowed,
-            Some(ErrorReason::AccessDenied) => Self::AccessDenied,
-            Some(ErrorReason::BadKey) => Self::BadKey,
-            Some(ErrorReason::Stale) => Self::Stale,
-            Some(ErrorReason::RevisionCompacted) => Self::RevisionCompacted,
-            Some(ErrorReason::LeaseNotFound) => Self::LeaseNotFound,
-            Some(ErrorReason::RequestForgotten) => Self::RequestForgotten,
-            Some(ErrorReason::Unspecified) | None => Self::Unknown(text.to_owned()),
+            /// Parses the wire form of a reason.
+            pub(crate) fn parse(text: &str) -> Self {
+                match ErrorReason::from_str_name(&format!("{PREFIX}{text}")) {
+                    $(Some(ErrorReason::$variant) => Self::$variant,)*
+                    Some(ErrorReason::Unspecified) | None => Self::Unknown(text.to_owned()),
+                }
+            }
         }
-    }
+    };
+}
 
+conversions! {
+    BadRequest NodeNotFound NoView Stopping BadCursor BadPageToken LimitReached EvictionState ViewChanged Internal
+    QuorumLost OutcomeUnknown ClusterState BadBackup Conflict NotServed SessionRequired SessionUnknown SessionEnded
+    SessionLost SessionTokenWrong NameHeld ValueChanged NameDelayed NameNotHeld NameChanged NameMismatch BarrierMismatch
+    BarrierNotThere BarrierBroken RequestIdUsed ServiceInvalid ServiceNotFound CannotMove HostNotAllowed AccessDenied
+    BadKey Stale RevisionCompacted LeaseNotFound RequestForgotten
+}
+
+impl Reason {
     /// Returns the reason in a status. `None` if the status has no `ErrorInfo` of this API, and so came from an
     /// intermediary.
     pub(crate) fn of(status: &tonic::Status) -> Option<Self> {

@@ -110,14 +110,8 @@ impl Pool {
     pub(crate) fn limits(&self, total: Duration) -> Limits {
         let options = self.options();
         let share = Some(options.share(total, self.len()));
-        Limits {
-            deadline: Some((total, Instant::now() + total)),
-            share,
-            rounds: options.rounds as usize,
-            looks: false,
-            is_read_only: false,
-            ends_when_uncertain: false,
-        }
+        let deadline = Some((total, Instant::now() + total));
+        Limits { deadline, share, rounds: options.rounds as usize, looks: false, ..Limits::NONE }
     }
 
     /// Makes a call, at one endpoint after the other until one answers or the time is up.
@@ -192,7 +186,7 @@ impl Call<'_> {
         true
     }
 
-    /// Looks for a current agent after a refusal by a stale one, for at most half of the time that is left.
+    /// Searches for a current agent after a refusal by a stale one, for at most half of the time that is left.
     async fn search(&mut self, index: usize, cause: &Cause) -> Option<usize> {
         let limit = self.limits.left().map_or(SEARCH, |left| SEARCH.min(left / 2));
         self.requirement.after(self.pool, index, cause, limit).await

@@ -147,9 +147,7 @@ impl Client {
         let message = v1::GetSessionRequest { session_id: session_id.to_owned(), require_quorum: false };
         self.ask(message, |a, r| async move { a.sessions().get_session(r).await }).await
     }
-}
 
-impl Client {
     /// Ends the session of another program, for operators. The program learns so from the answer to its next keepalive, and its locks
     /// stay reserved until then. With `release_now` they are free at once: use it only if the program has certainly ended.
     ///

@@ -3,61 +3,24 @@
 //! A stream carries one call at a time, so a waiting call blocks no other call, and dropping the stream cancels only
 //! its call.
 
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::atomic::Ordering;
 use std::task::Poll;
 
-use futures_util::FutureExt;
 use futures_util::stream::poll_fn;
 use prost::Message;
 use quorate_proto::v1::call_service_client::CallServiceClient;
 use quorate_proto::v1::stream_calls_request::Call;
 use quorate_proto::v1::stream_calls_response::Call as Answer;
-use quorate_proto::v1::{self, StreamCallsRequest, StreamCallsResponse};
+use quorate_proto::v1::{self, StreamCallsRequest};
 use tokio::sync::mpsc;
-use tonic::{Code, Response, Status, Streaming};
+use tonic::{Code, Response, Status};
 
-use crate::attempt::Attempt;
+use crate::attempt::{Attempt, CallStream};
 use crate::error::stream_ended;
 
-/// Maximum number of idle streams per connection.
-const IDLE: usize = 64;
 /// Maximum size of a request on a stream, in bytes. A larger request gains nothing, and both ends would keep a buffer
 /// of its size.
 const LARGEST: usize = 16 * 1024;
-
-/// The streams of one connection that no call uses at the moment.
-#[derive(Debug, Default)]
-pub(crate) struct Streams {
-    idle: Mutex<Vec<CallStream>>,
-    /// Whether the agent, or a proxy in front of it, does not know `CallService`.
-    are_unknown: AtomicBool,
-}
-
-#[derive(Debug)]
-struct CallStream {
-    requests: mpsc::UnboundedSender<StreamCallsRequest>,
-    responses: Streaming<StreamCallsResponse>,
-}
-
-impl Streams {
-    /// Takes the most recently used stream that is still open.
-    fn take(&self) -> Option<CallStream> {
-        std::iter::from_fn(|| self.lock().pop())
-            .find_map(|mut stream| stream.responses.message().now_or_never().is_none().then_some(stream))
-    }
-
-    fn keep(&self, stream: CallStream) {
-        let mut idle = self.lock();
-        if idle.len() < IDLE {
-            idle.push(stream);
-        }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Vec<CallStream>> {
-        self.idle.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
 
 impl Attempt {
     fn may_stream(&self, message: &impl Message) -> bool {

@@ -10,7 +10,7 @@ use std::time::Duration;
 pub use self::change::new_period;
 pub use self::options::{ReadOptions, ValueRange};
 
-/// The longest time that the schema can express.
+/// Maximum duration that the schema can express.
 const LONGEST: Duration = Duration::from_secs(315_576_000_000);
 
 fn to_wire(duration: Duration) -> prost_types::Duration {

@@ -1,5 +1,7 @@
 //! Connection of a recovery participant to the agents: joins at one agent after another, and forwards their orders.
 
+use std::convert::Infallible;
+
 use futures_util::stream::poll_fn;
 use quorate_proto::v1::{
     ParticipateRequest, ParticipateResponse, Phase, participate_request::Message as Say,
@@ -44,7 +46,7 @@ impl Link {
             }
             let begun = Instant::now();
             let mut heard = false;
-            let cause = self.take_part(step.index, &mut heard).await;
+            let Err(cause) = self.take_part(step.index, &mut heard).await;
             let tried = self.pool.tried(step.index, cause);
             let last = match &tried.cause {
                 Cause::Refused(refusal) if refusal.is_final() => Some(Error::Refused(refusal.clone())),
@@ -64,16 +66,10 @@ impl Link {
     }
 
     /// Participates at one agent until the stream fails. Sets `heard` if the agent sent any message.
-    async fn take_part(&self, index: usize, heard: &mut bool) -> Cause {
-        let mut stream = match self.open(index).await {
-            Ok(stream) => stream,
-            Err(cause) => return cause,
-        };
+    async fn take_part(&self, index: usize, heard: &mut bool) -> Result<Infallible, Cause> {
+        let mut stream = self.open(index).await?;
         loop {
-            let told = match self.next(&mut stream).await {
-                Ok(told) => told,
-                Err(cause) => return cause,
-            };
+            let told = self.next(&mut stream).await?;
             if !std::mem::replace(heard, true) {
                 self.pool.prefer(index);
                 let endpoint = self.pool.name(index).to_owned();

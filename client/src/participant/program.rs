@@ -7,10 +7,10 @@ use std::time::Duration;
 use quorate_proto::v1::{self, LatePolicy, Phase};
 
 use crate::error::{OptionsError, Tried};
-use crate::options::check_duration;
+use crate::options::{HOUR, check_duration};
 
 const MIN_DEADLINE: Duration = Duration::from_millis(100);
-const HOUR: Duration = Duration::from_secs(3600);
+
 /// Options of a recovery participant.
 #[derive(Debug, Clone)]
 pub struct ParticipantOptions {

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::error::OptionsError;
-use crate::options::check_duration;
+use crate::options::{HOUR, check_duration};
 
 /// Options of a session.
 #[derive(Debug, Clone)]
@@ -62,6 +62,6 @@ impl SessionOptions {
     }
 
     pub(super) fn check(&self) -> Result<(), OptionsError> {
-        check_duration("ttl", self.ttl, Duration::from_secs(1)..=Duration::from_secs(3600))
+        check_duration("ttl", self.ttl, Duration::from_secs(1)..=HOUR)
     }
 }

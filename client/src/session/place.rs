@@ -39,7 +39,7 @@ impl Place {
         Self { session: session.clone(), path: path.to_owned(), queue, turn: Some(turn), gives_up }
     }
 
-    /// Ends the turn without releasing anything.
+    /// Unlocks the path's mutex without releasing the place or grant.
     pub(crate) fn settle(mut self) {
         self.gives_up = false;
     }

@@ -8,27 +8,27 @@ use tokio::sync::{Mutex as Gate, OwnedMutexGuard, watch};
 
 use crate::error::Error;
 
-/// The paths for which a session currently has requests.
+/// One mutex for each path for which a session currently has requests.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Turns(Arc<Mutex<HashMap<String, Line>>>);
 
-/// The queue of tasks that want a turn at one path.
+/// The mutex of one path, and the state of its holder.
 #[derive(Debug, Default)]
 struct Line {
     gate: Arc<Gate<()>>,
     stage: watch::Sender<Stage>,
 }
 
-/// The state of the current turn.
+/// The state of the task that holds a path's mutex.
 #[derive(Debug, Clone, Default)]
 enum Stage {
     #[default]
     Used,
-    /// The turn's place or grant is being released; with the error of the last attempt.
+    /// The holder's queue place or grant is being released; with the error of the last attempt.
     Ending(Option<Error>),
 }
 
-/// A task's turn at a path. Dropping it starts the next turn.
+/// Guard of a path's mutex. Dropping it lets the next task proceed.
 #[derive(Debug)]
 pub(crate) struct Turn {
     turns: Turns,
@@ -37,17 +37,17 @@ pub(crate) struct Turn {
 }
 
 impl Turns {
-    /// Waits for earlier turns to end, and takes the next turn.
+    /// Locks the path's mutex, after all tasks that came earlier.
     pub(crate) async fn take(&self, path: &str) -> Turn {
-        // The turn is created first, so that its drop cleans up if this future is cancelled.
+        // The guard is created first, so that its drop cleans up if this future is cancelled.
         let mut turn = self.wanted(path);
         let gate = self.lock().entry(path.to_owned()).or_default().gate.clone();
         turn.passed = Some(gate.lock_owned().await);
         turn
     }
 
-    /// Takes a turn if no other task of this session wants one. Waits only for a release in progress, and returns its
-    /// error if no agent is reachable.
+    /// Locks the path's mutex if no other task of this session wants it. Waits only for a release in progress, and
+    /// returns its error if no agent is reachable.
     pub(crate) async fn take_free(&self, path: &str) -> Result<Option<Turn>, Error> {
         let mut turn = self.wanted(path);
         loop {
@@ -63,7 +63,7 @@ impl Turns {
             if matches!(*stage.borrow_and_update(), Stage::Used) {
                 return Ok(None);
             }
-            // If the queue is gone, the turn is free.
+            // If the mutex was removed, the path is free.
             if stage.changed().await.is_ok()
                 && let Stage::Ending(Some(error)) = &*stage.borrow()
             {
@@ -82,7 +82,7 @@ impl Turns {
 }
 
 impl Turn {
-    /// Marks the turn's place or grant as being released. `failed` is the error of the last attempt.
+    /// Marks the holder's queue place or grant as being released. `failed` is the error of the last attempt.
     pub(crate) fn ends(&self, failed: Option<Error>) {
         self.set(&self.turns.lock(), Stage::Ending(failed));
     }

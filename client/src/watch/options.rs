@@ -5,10 +5,9 @@ use std::time::Duration;
 use quorate_proto::v1::EventKind;
 
 use crate::error::OptionsError;
-use crate::options::check_duration;
+use crate::options::{HOUR, check_duration};
 
 const MIN_WAIT: Duration = Duration::from_millis(100);
-const HOUR: Duration = Duration::from_secs(3600);
 
 /// Timeouts after which a watch reconnects or gives up.
 #[derive(Debug, Clone)]
@@ -148,7 +147,8 @@ impl ValueWatchOptions {
 /// Adds the option methods that all watches with a cursor share.
 macro_rules! resumable {
     ($($options:ident)*) => {
-        $(impl $options {            /// Resumes after this cursor, which any agent of the cluster gave out.
+        $(impl $options {
+            /// Resumes after this cursor, which any agent of the cluster gave out.
             #[must_use]
             pub fn cursor(mut self, cursor: impl Into<String>) -> Self {
                 self.cursor = Some(cursor.into());

@@ -61,29 +61,28 @@ where
 
     fn poll(&mut self, cx: &mut Context<'_>, cursor_of: fn(&M) -> &str) -> Poll<Option<Result<M, Error>>> {
         loop {
-            let went_on = match self {
-                Self::Opening(opening) => ready!(opening.poll_unpin(cx)).map(|reading| *self = reading),
+            match self {
+                Self::Opening(opening) => match ready!(opening.poll_unpin(cx)) {
+                    Ok(reading) => *self = reading,
+                    Err(error) => {
+                        *self = Self::Ended;
+                        return Poll::Ready(Some(Err(error)));
+                    }
+                },
                 Self::Reading(session, inbound, backlog, _) => {
                     match ready!(read(session, inbound, backlog, cx, cursor_of)) {
                         Ok(message) => return Poll::Ready(Some(Ok(message))),
-                        Err(end) => {
-                            self.reopen(end);
-                            Ok(())
-                        }
+                        Err(end) => self.reopen(end),
                     }
                 }
                 Self::Ended => return Poll::Ready(None),
-            };
-            if let Err(error) = went_on {
-                *self = Self::Ended;
-                return Poll::Ready(Some(Err(error)));
             }
         }
     }
 
     fn reopen(&mut self, end: End) {
         if let Self::Reading(session, inbound, _, open) = std::mem::replace(self, Self::Ended) {
-            *self = Self::opening(session, open, Some((inbound.index(), inbound.opened(), end)));
+            *self = Self::opening(session, open, Some((inbound.index, inbound.opened, end)));
         }
     }
 }

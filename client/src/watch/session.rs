@@ -50,9 +50,9 @@ struct Outage {
 
 /// One open stream.
 pub(super) struct Inbound<M> {
-    index: usize,
+    pub(super) index: usize,
     generation: u64,
-    opened: Instant,
+    pub(super) opened: Instant,
     stream: Streaming<M>,
     /// The idle timer. It is reset with each message, which costs less than a new timer.
     silence: Pin<Box<Sleep>>,
@@ -228,15 +228,5 @@ impl Session {
     fn unavailable(&mut self) -> Error {
         let tried = self.outage.take().map(|outage| outage.tried.into_vec()).unwrap_or_default();
         Error::Unavailable { tried }
-    }
-}
-
-impl<M> Inbound<M> {
-    pub(super) fn index(&self) -> usize {
-        self.index
-    }
-
-    pub(super) fn opened(&self) -> Instant {
-        self.opened
     }
 }

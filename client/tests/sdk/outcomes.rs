@@ -81,6 +81,7 @@ async fn deletion_with_empty_prefix_and_bound_is_not_sent() {
 #[tokio::test]
 async fn slow_attempts_of_restore_use_up_its_rounds() {
     let client = with_answers([no_quorum(), no_quorum()]).await;
+    // Each upload exceeds the 2 s after which a call without limits restarts its rounds.
     let slow = || {
         futures_util::stream::once(async {
             tokio::time::sleep(Duration::from_millis(2100)).await;

@@ -1,17 +1,13 @@
 //! Tests of services and recovery: retries, the watch, and participants.
 
-use std::sync::Mutex;
 use std::time::Duration;
 
+use crate::calls::client;
 use crate::support::{self, Answer, MockAgent, PATIENCE, Step, data, refusal};
 use futures_util::StreamExt;
 use quorate::v1::{self, Phase, participate_response::Message as Told, watch_recovery_response::Message};
-use quorate::{Client, ClientOptions, Code, Error, Notice, Participant, ParticipantOptions, PhaseError, Reason};
-
-fn client(endpoints: &[&str]) -> Client {
-    let options = ClientOptions::new(endpoints.iter().copied()).connect_timeout(Duration::from_secs(30));
-    Client::new(options.call_timeout(PATIENCE).attempt_timeout(PATIENCE)).unwrap()
-}
+use quorate::{Code, Error, Notice, Participant, ParticipantOptions, PhaseError, Reason};
+use tokio::sync::watch::Sender;
 
 fn apply(expected_revision: u64) -> v1::ApplyServicesRequest {
     let services = vec![data::service("api", &["web"])];
@@ -135,16 +131,16 @@ async fn the_watch_goes_on_at_another_agent() {
 /// A participant that records its calls.
 #[derive(Default)]
 struct Program {
-    told: Mutex<Vec<String>>,
+    told: Sender<Vec<String>>,
 }
 
 impl Program {
     fn note(&self, what: String) {
-        self.told.lock().unwrap().push(what);
+        self.told.send_modify(|calls| calls.push(what));
     }
 
     fn told(&self) -> Vec<String> {
-        self.told.lock().unwrap().clone()
+        self.told.borrow().clone()
     }
 }
 
@@ -196,12 +192,11 @@ async fn a_program_takes_part_and_goes_on_at_the_next_agent() {
     let client = client(&[&first.address, &second.address]);
     let options = ParticipantOptions::new("store").level(3);
     let seen = async {
-        let waiting = async {
-            while program.told().len() < 11 {
-                tokio::time::sleep(Duration::from_millis(10)).await;
-            }
-        };
-        tokio::time::timeout(PATIENCE, waiting).await.unwrap_or_else(|_| panic!("{:?}", program.told()));
+        let mut calls = program.told.subscribe();
+        let is_complete = tokio::time::timeout(PATIENCE, calls.wait_for(|calls| calls.len() >= 11)).await.is_ok();
+        assert!(is_complete, "{:?}", program.told());
+        // No acknowledgement of the failed phase may arrive in this time.
+        tokio::time::sleep(Duration::from_millis(20)).await;
     };
     tokio::select! {
         () = seen => {}

@@ -63,6 +63,8 @@ async fn cache_is_stale_until_new_snapshot_is_whole() {
     agent.watch_values(vec![send(snapshot("b", true, true), "")]);
     let cache = client(&[&agent.address]).cache_values("", PATIENCE).await.unwrap();
     agent.asked(2).await;
+    // The partial snapshot must not reach the cache in this time.
+    tokio::time::sleep(Duration::from_millis(20)).await;
     assert_eq!((cache.is_stale(), cache.get("a"), cache.get("b")), (true, Some(value("a")), None));
 }
 

@@ -2,15 +2,11 @@
 
 use std::time::Duration;
 
+use crate::calls::client;
 use crate::support::{self, MockAgent, PATIENCE, Step, data, refusal};
 use futures_util::{Stream, StreamExt};
 use quorate::v1::{self, SnapshotReason, watch_events_response, watch_membership_response};
 use quorate::{Client, ClientOptions, Code, Error, EventWatchOptions, MembershipWatchOptions, Reason, WatchStatus};
-
-fn client(endpoints: &[&str]) -> Client {
-    let options = ClientOptions::new(endpoints.iter().copied());
-    Client::new(options.connect_timeout(Duration::from_secs(30)).call_timeout(PATIENCE)).unwrap()
-}
 
 async fn next<T>(stream: &mut (impl Stream<Item = T> + Unpin)) -> T {
     tokio::time::timeout(PATIENCE, stream.next()).await.unwrap().unwrap()

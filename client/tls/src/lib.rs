@@ -7,7 +7,7 @@
 //!
 //! ```text
 //!   files --Renewed--> rustls configuration --handshake--> Stream --> gRPC, messages between agents
-//!                                               `--> Fault (words for people, a kind for programs)
+//!                                               `--> Fault (a text for people, a kind for programs)
 //! ```
 
 #[cfg(any(test, feature = "authority"))]

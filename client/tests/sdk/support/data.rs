@@ -9,15 +9,8 @@ use quorate::v1::{self, event, watch_events_response, watch_membership_response}
 pub const NOON: i64 = 1_795_348_800;
 
 pub fn header(name: &str) -> v1::ResponseHeader {
-    v1::ResponseHeader {
-        filtered: false,
-        cluster_id: "test".to_owned(),
-        node_name: name.to_owned(),
-        view_id: Some(view_id(12)),
-        epoch: 0,
-        revision: 0,
-        stale: false,
-    }
+    let (cluster_id, node_name) = ("test".to_owned(), name.to_owned());
+    v1::ResponseHeader { cluster_id, node_name, view_id: Some(view_id(12)), ..<_>::default() }
 }
 
 pub fn view_id(incarnation: u64) -> v1::ViewId {
@@ -250,7 +243,6 @@ pub fn recovery() -> v1::Recovery {
         level: 1,
         leader: "n1".to_owned(),
         since: Some(proto(Duration::from_millis(1500))),
-        took: None,
         revision: 7,
         nodes: vec![node("n1"), node("n2"), drained],
         instances: vec![
@@ -258,9 +250,6 @@ pub fn recovery() -> v1::Recovery {
             instance("web", 0, "n1", v1::InstanceState::Ready),
             starting,
         ],
-        unplaced: Vec::new(),
-        blocked: Vec::new(),
-        standby: Vec::new(),
         waits: vec![v1::RecoveryWait {
             node_name: "n2".to_owned(),
             what: "web/1".to_owned(),

@@ -15,12 +15,12 @@ use std::time::Duration;
 
 use quorate::v1;
 use tokio::net::{TcpListener, TcpSocket};
-use tokio::sync::Notify;
+use tokio::sync::{Notify, watch};
 use tokio_stream::wrappers::TcpListenerStream;
 use tonic::{Code, Status};
 use tonic_types::{ErrorDetails, StatusExt};
 
-/// Longer than anything here takes on a busy machine.
+/// Timeout that is longer than anything here takes on a busy machine.
 pub const PATIENCE: Duration = Duration::from_secs(60);
 
 /// The scripted response to a unary call.
@@ -57,9 +57,10 @@ pub struct MockAgent {
 }
 
 /// State that the mock's gRPC services share.
+#[derive(Default)]
 pub struct State {
     name: String,
-    calls: Mutex<Vec<String>>,
+    calls: watch::Sender<Vec<String>>,
     answers: Mutex<VecDeque<Answer>>,
     pages: Mutex<Vec<v1::ListEventsResponse>>,
     membership: Mutex<VecDeque<Vec<Step<v1::WatchMembershipResponse>>>>,
@@ -83,21 +84,9 @@ impl MockAgent {
         let address = listener.local_addr().unwrap().to_string();
         let state = Arc::new(State {
             name: name.to_owned(),
-            calls: Mutex::default(),
-            answers: Mutex::default(),
-            pages: Mutex::default(),
-            membership: Mutex::default(),
-            events: Mutex::default(),
-            recovery: Mutex::default(),
-            participate: Mutex::default(),
             services: Mutex::new(data::services()),
             stands: Mutex::new(data::recovery()),
-            applied: Mutex::default(),
-            backups: Mutex::default(),
-            restored: Mutex::default(),
-            values: Mutex::default(),
-            puts: Mutex::default(),
-            watch_dropped: Notify::new(),
+            ..State::default()
         });
         let router = services::router(&state);
         tokio::spawn(router.serve_with_incoming(TcpListenerStream::new(listener)));
@@ -106,7 +95,7 @@ impl MockAgent {
 
     /// Returns the calls received so far.
     pub fn calls(&self) -> Vec<String> {
-        self.state.calls.lock().unwrap().clone()
+        self.state.calls.borrow().clone()
     }
 
     /// Scripts the next unary calls.
@@ -176,13 +165,8 @@ impl MockAgent {
 
     /// Waits until the mock has received this many calls.
     pub async fn asked(&self, times: usize) -> Vec<String> {
-        let waiting = async {
-            while self.calls().len() < times {
-                tokio::time::sleep(Duration::from_millis(10)).await;
-            }
-            self.calls()
-        };
-        tokio::time::timeout(PATIENCE, waiting).await.unwrap()
+        let mut calls = self.state.calls.subscribe();
+        tokio::time::timeout(PATIENCE, calls.wait_for(|calls| calls.len() >= times)).await.unwrap().unwrap().clone()
     }
 
     /// Waits until the server end of a watch is dropped.

@@ -41,11 +41,11 @@ pub fn router(state: &Arc<State>) -> Router {
 
 impl Mock {
     /// Records the call, and responds as the script says.
-    pub async fn unary<T: Default>(&self, call: String, usual: impl FnOnce(&State) -> Result<T, Status>) -> Reply<T> {
-        self.0.calls.lock().unwrap().push(call);
+    pub async fn unary<T: Default>(&self, call: impl Into<String>, usual: T) -> Reply<T> {
+        self.0.calls.send_modify(|calls| calls.push(call.into()));
         let answer = self.0.answers.lock().unwrap().pop_front().unwrap_or(Answer::Usual);
         match answer {
-            Answer::Usual => usual(&self.0).map(Response::new),
+            Answer::Usual => Ok(Response::new(usual)),
             Answer::Empty => Ok(Response::new(T::default())),
             Answer::Refuse(status) => Err(status),
             Answer::Hang => std::future::pending().await,
@@ -57,7 +57,7 @@ impl Mock {
     }
 
     pub fn watch<M: Send + 'static>(&self, call: String, script: &Mutex<VecDeque<Vec<Step<M>>>>) -> Reply<Messages<M>> {
-        self.0.calls.lock().unwrap().push(call);
+        self.0.calls.send_modify(|calls| calls.push(call));
         let steps = script.lock().unwrap().pop_front().unwrap_or_default();
         let dropped = Dropped(Arc::clone(&self.0));
         Ok(Response::new(Box::pin(async_stream::stream! {
@@ -76,7 +76,7 @@ impl Mock {
     }
 }
 
-/// Tells the test that the server end of a watch is gone.
+/// Guard that notifies the test when the server end of a watch is dropped.
 struct Dropped(Arc<State>);
 
 impl Drop for Dropped {
@@ -90,31 +90,19 @@ impl MembershipService for Mock {
     type WatchMembershipStream = Messages<v1::WatchMembershipResponse>;
 
     async fn get_view(&self, _: Request<v1::GetViewRequest>) -> Reply<v1::GetViewResponse> {
-        let header = self.header();
-        self.unary("GetView".to_owned(), |_| {
-            let state = v1::ViewState::Stable.into();
-            Ok(v1::GetViewResponse { header, view: Some(data::view(12)), state })
-        })
-        .await
+        let (view, state) = (Some(data::view(12)), v1::ViewState::Stable.into());
+        self.unary("GetView", v1::GetViewResponse { header: self.header(), view, state }).await
     }
 
     async fn list_nodes(&self, _: Request<v1::ListNodesRequest>) -> Reply<v1::ListNodesResponse> {
-        let header = self.header();
-        self.unary("ListNodes".to_owned(), |state| {
-            let nodes = data::nodes(&state.name);
-            Ok(v1::ListNodesResponse { header, nodes, next_page_token: String::new() })
-        })
-        .await
+        let (header, nodes) = (self.header(), data::nodes(&self.0.name));
+        self.unary("ListNodes", v1::ListNodesResponse { header, nodes, next_page_token: String::new() }).await
     }
 
     async fn get_node(&self, request: Request<v1::GetNodeRequest>) -> Reply<v1::GetNodeResponse> {
-        let header = self.header();
         let name = request.into_inner().node_name;
-        self.unary(format!("GetNode {name}"), |state| {
-            let node = data::nodes(&state.name).into_iter().find(|node| node.node_name == name);
-            Ok(v1::GetNodeResponse { header, node })
-        })
-        .await
+        let node = data::nodes(&self.0.name).into_iter().find(|node| node.node_name == name);
+        self.unary(format!("GetNode {name}"), v1::GetNodeResponse { header: self.header(), node }).await
     }
 
     async fn watch_membership(
@@ -126,21 +114,18 @@ impl MembershipService for Mock {
     }
 
     async fn leave(&self, _: Request<v1::LeaveRequest>) -> Reply<v1::LeaveResponse> {
-        let header = self.header();
-        self.unary("Leave".to_owned(), |_| Ok(v1::LeaveResponse { header, confirmed: true, failed_stops: 0 })).await
+        self.unary("Leave", v1::LeaveResponse { header: self.header(), confirmed: true, failed_stops: 0 }).await
     }
 
     async fn evict_node(&self, request: Request<v1::EvictNodeRequest>) -> Reply<v1::EvictNodeResponse> {
-        let header = self.header();
         let request = request.into_inner();
         let call = format!("EvictNode {} {}", request.node_name, request.reason);
-        self.unary(call, |_| Ok(v1::EvictNodeResponse { header })).await
+        self.unary(call, v1::EvictNodeResponse { header: self.header() }).await
     }
 
     async fn readmit_node(&self, request: Request<v1::ReadmitNodeRequest>) -> Reply<v1::ReadmitNodeResponse> {
-        let header = self.header();
         let call = format!("ReadmitNode {}", request.into_inner().node_name);
-        self.unary(call, |_| Ok(v1::ReadmitNodeResponse { header })).await
+        self.unary(call, v1::ReadmitNodeResponse { header: self.header() }).await
     }
 }
 
@@ -158,19 +143,14 @@ impl EventService for Mock {
     }
 
     async fn list_events(&self, request: Request<v1::ListEventsRequest>) -> Reply<v1::ListEventsResponse> {
-        let request = request.into_inner();
-        let header = self.header();
-        let index: usize = request.page_token.parse().unwrap_or(0);
-        self.unary(format!("ListEvents {}", request.page_token), |state| {
-            let pages = state.pages.lock().unwrap();
-            let mut page = pages.get(index).cloned().unwrap_or_default();
-            page.header = header;
-            if index + 1 < pages.len() {
-                page.next_page_token = (index + 1).to_string();
-            }
-            Ok(page)
-        })
-        .await
+        let token = request.into_inner().page_token;
+        let index: usize = token.parse().unwrap_or(0);
+        let mut page = self.0.pages.lock().unwrap().get(index).cloned().unwrap_or_default();
+        page.header = self.header();
+        if index + 1 < self.0.pages.lock().unwrap().len() {
+            page.next_page_token = (index + 1).to_string();
+        }
+        self.unary(format!("ListEvents {token}"), page).await
     }
 }
 
@@ -205,16 +185,12 @@ impl AdminService for Mock {
             first.chunk.extend(message.chunk);
         }
         self.0.restored.lock().unwrap().push(first);
-        let header = self.header();
-        self.unary("Restore".to_owned(), |_| Ok(v1::RestoreResponse { header, ..Default::default() })).await
+        self.unary("Restore", v1::RestoreResponse { header: self.header(), ..Default::default() }).await
     }
 
     async fn get_agent(&self, _: Request<v1::GetAgentRequest>) -> Reply<v1::GetAgentResponse> {
-        let header = self.header();
-        self.unary("GetAgent".to_owned(), |state| {
-            Ok(v1::GetAgentResponse { header, agent: Some(data::agent(&state.name)) })
-        })
-        .await
+        let agent = Some(data::agent(&self.0.name));
+        self.unary("GetAgent", v1::GetAgentResponse { header: self.header(), agent }).await
     }
 }
 
@@ -243,13 +219,9 @@ impl QuorumService for Mock {
     }
 
     async fn explain_quorum(&self, request: Request<v1::ExplainQuorumRequest>) -> Reply<v1::ExplainQuorumResponse> {
-        let header = self.header();
         let v1::ExplainQuorumRequest { failing_nodes, leaving_nodes, .. } = request.into_inner();
-        let gone = [failing_nodes, leaving_nodes].concat().join(",");
-        self.unary(format!("ExplainQuorum {gone}"), |_| {
-            Ok(v1::ExplainQuorumResponse { header, kept: true, ..Default::default() })
-        })
-        .await
+        let call = format!("ExplainQuorum {}", [failing_nodes, leaving_nodes].concat().join(","));
+        self.unary(call, v1::ExplainQuorumResponse { header: self.header(), kept: true, ..Default::default() }).await
     }
 }
 
@@ -259,27 +231,19 @@ impl RecoveryService for Mock {
     type ParticipateStream = Messages<v1::ParticipateResponse>;
 
     async fn apply_services(&self, request: Request<v1::ApplyServicesRequest>) -> Reply<v1::ApplyServicesResponse> {
-        let header = self.header();
         let request = request.into_inner();
         let names: Vec<&str> = request.services.iter().map(|service| service.name.as_str()).collect();
         let call = format!("ApplyServices {} {} {}", names.join(","), request.dry_run, request.expected_revision);
-        self.unary(call, |state| {
-            state.applied.lock().unwrap().push(request.clone());
-            Ok(data::applied(header, &state.services.lock().unwrap(), &request))
-        })
-        .await
+        let response = data::applied(self.header(), &self.0.services.lock().unwrap(), &request);
+        self.unary(call, response).await.inspect(|_| self.0.applied.lock().unwrap().push(request.clone()))
     }
 
     async fn list_services(&self, _: Request<v1::ListServicesRequest>) -> Reply<v1::ListServicesResponse> {
-        let header = self.header();
-        self.unary("ListServices".to_owned(), |state| {
-            Ok(v1::ListServicesResponse { header, ..state.services.lock().unwrap().clone() })
-        })
-        .await
+        let services = self.0.services.lock().unwrap().clone();
+        self.unary("ListServices", v1::ListServicesResponse { header: self.header(), ..services }).await
     }
 
     async fn control_service(&self, request: Request<v1::ControlServiceRequest>) -> Reply<v1::ControlServiceResponse> {
-        let header = self.header();
         let call = match request.into_inner().action.unwrap() {
             Action::RestartInstance(_) | Action::RollBack(_) | Action::ShutDown(_) => {
                 return Err(Status::unimplemented("only real agents do this"));
@@ -296,19 +260,13 @@ impl RecoveryService for Mock {
             Action::EndMaintenance(asked) => format!("EndMaintenance {}/{}", asked.node_name, asked.service),
             Action::ConfirmStopped(name) => format!("ConfirmStopped {name}"),
         };
-        self.unary(call, |state| {
-            let revision = state.services.lock().unwrap().revision + 1;
-            Ok(v1::ControlServiceResponse { header, revision })
-        })
-        .await
+        let revision = self.0.services.lock().unwrap().revision + 1;
+        self.unary(call, v1::ControlServiceResponse { header: self.header(), revision }).await
     }
 
     async fn get_recovery(&self, _: Request<v1::GetRecoveryRequest>) -> Reply<v1::GetRecoveryResponse> {
-        let header = self.header();
-        self.unary("GetRecovery".to_owned(), |state| {
-            Ok(v1::GetRecoveryResponse { header, recovery: Some(state.stands.lock().unwrap().clone()) })
-        })
-        .await
+        let recovery = Some(self.0.stands.lock().unwrap().clone());
+        self.unary("GetRecovery", v1::GetRecoveryResponse { header: self.header(), recovery }).await
     }
 
     async fn watch_recovery(&self, _: Request<v1::WatchRecoveryRequest>) -> Reply<Self::WatchRecoveryStream> {
@@ -322,8 +280,7 @@ impl RecoveryService for Mock {
         let header = self.header();
         let request = request.into_inner();
         let call = format!("Explain {} {}", request.failed_nodes.join(","), request.drained_nodes.join(","));
-        self.unary(call, |_| Ok(v1::ExplainRecoveryResponse { header, shifts: data::shifts(), restarts: Vec::new() }))
-            .await
+        self.unary(call, v1::ExplainRecoveryResponse { header, shifts: data::shifts(), restarts: Vec::new() }).await
     }
 
     async fn read_service_output(
@@ -346,7 +303,7 @@ impl RecoveryService for Mock {
             return Err(Status::invalid_argument("the first message must say what it is"));
         };
         let state = Arc::clone(&self.0);
-        let note = move |call: String| state.calls.lock().unwrap().push(call);
+        let note = move |call: String| state.calls.send_modify(|calls| calls.push(call));
         note(format!("Participate {}", first.name));
         let steps = self.0.participate.lock().unwrap().pop_front().unwrap_or_default();
         Ok(Response::new(Box::pin(async_stream::stream! {

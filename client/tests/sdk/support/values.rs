@@ -10,16 +10,16 @@ impl ValueService for Mock {
     type WatchValuesStream = Messages<v1::WatchValuesResponse>;
 
     async fn get_value(&self, _: Request<v1::GetValueRequest>) -> Reply<v1::GetValueResponse> {
-        self.unary("GetValue".to_owned(), |_| Ok(v1::GetValueResponse { header: self.header(), value: None })).await
+        self.unary("GetValue", v1::GetValueResponse { header: self.header(), value: None }).await
     }
 
     async fn put_value(&self, request: Request<v1::PutValueRequest>) -> Reply<v1::PutValueResponse> {
         self.0.puts.lock().unwrap().push(request.into_inner());
-        self.unary("PutValue".to_owned(), |_| Ok(<_>::default())).await
+        self.unary("PutValue", v1::PutValueResponse::default()).await
     }
 
     async fn change_values(&self, _: Request<v1::ChangeValuesRequest>) -> Reply<v1::ChangeValuesResponse> {
-        self.unary("ChangeValues".to_owned(), |_| Ok(<_>::default())).await
+        self.unary("ChangeValues", v1::ChangeValuesResponse::default()).await
     }
 
     /// Returns two pages, of different revisions.
@@ -30,7 +30,7 @@ impl ValueService for Mock {
             values: vec![v1::Value { path: path.to_owned(), ..<_>::default() }],
             next_page_token: next.to_owned(),
         };
-        self.unary(format!("ListValues {path}"), |_| Ok(page)).await
+        self.unary(format!("ListValues {path}"), page).await
     }
 
     async fn watch_values(&self, request: Request<v1::WatchValuesRequest>) -> Reply<Self::WatchValuesStream> {
