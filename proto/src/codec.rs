@@ -30,14 +30,8 @@ const BUFFER: usize = 8 * 1024;
 const PIECE: usize = 32 * 1024;
 
 /// Codec of the stubs of `PeerService`: encodes `T`, and decodes `U` with [`decode`].
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct PeerCodec<T, U>(PhantomData<(T, U)>);
-
-impl<T, U> Default for PeerCodec<T, U> {
-    fn default() -> Self {
-        Self(PhantomData)
-    }
-}
 
 impl<T: Message + Send + 'static, U: Name + Default + Send + 'static> Codec for PeerCodec<T, U> {
     type Encode = T;
@@ -50,7 +44,7 @@ impl<T: Message + Send + 'static, U: Name + Default + Send + 'static> Codec for 
     }
 
     fn decoder(&mut self) -> Self {
-        Self::default()
+        Self(PhantomData)
     }
 }
 

@@ -15,13 +15,8 @@ const BUFFER: usize = 512;
 const PIECE: usize = 32 * 1024;
 
 /// Encodes `T` and decodes `U`.
+#[derive(Default)]
 pub(crate) struct PublicCodec<T, U>(PhantomData<(T, U)>);
-
-impl<T, U> Default for PublicCodec<T, U> {
-    fn default() -> Self {
-        Self(PhantomData)
-    }
-}
 
 impl<T: Message + Send + 'static, U: Message + Default + Send + 'static> Codec for PublicCodec<T, U> {
     type Encode = T;

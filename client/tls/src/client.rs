@@ -8,7 +8,7 @@ use rustls::{
     pki_types::ServerName,
 };
 
-use crate::{FileError, Pair, Renewed, certified, provider, roots};
+use crate::{FileError, Pair, Renewed, certified, files::unusable, provider, roots};
 
 /// TLS configuration of a client: the trusted authority and, for agents that ask for one, the client's certificate.
 /// Changed files are reread for the next connection. Clones share the loaded data.
@@ -46,13 +46,12 @@ impl ClientTls {
 }
 
 fn configure(ca: &std::path::Path, pair: Option<&Pair>) -> Result<Arc<ClientConfig>, FileError> {
-    let unusable = |why: &dyn std::fmt::Display| FileError::Unusable { path: ca.into(), why: why.to_string() };
     let verifier = WebPkiServerVerifier::builder_with_provider(Arc::new(roots(ca)?), provider())
         .build()
-        .map_err(|why| unusable(&why))?;
+        .map_err(|why| unusable(ca, &why))?;
     let builder = ClientConfig::builder_with_provider(provider())
         .with_safe_default_protocol_versions()
-        .map_err(|why| unusable(&why))?
+        .map_err(|why| unusable(ca, &why))?
         .with_webpki_verifier(verifier);
     let mut config = match pair {
         None => builder.with_no_client_auth(),

@@ -144,7 +144,7 @@ fn not_pem(path: &Path, what: &'static str, why: &pem::Error) -> FileError {
     FileError::NotPem { path: path.into(), what, why: why.to_owned() }
 }
 
-fn unusable(path: &Path, why: &dyn std::fmt::Display) -> FileError {
+pub(crate) fn unusable(path: &Path, why: &dyn std::fmt::Display) -> FileError {
     FileError::Unusable { path: path.into(), why: why.to_string() }
 }
 

@@ -46,13 +46,8 @@ impl Shell {
     #[must_use]
     pub fn pack(self, body: &[u8]) -> Vec<u8> {
         let length = u32::try_from(body.len()).expect("what is kept is bounded");
-        let mut bytes = Vec::with_capacity(HEADER + body.len());
-        bytes.extend_from_slice(self.magic);
-        bytes.extend_from_slice(&self.version.to_le_bytes());
-        bytes.extend_from_slice(&length.to_le_bytes());
-        bytes.extend_from_slice(&checksum(self.version, length, body).to_le_bytes());
-        bytes.extend_from_slice(body);
-        bytes
+        let numbers = [self.version, length, checksum(self.version, length, body)].map(u32::to_le_bytes);
+        [self.magic.as_slice(), numbers.as_flattened(), body].concat()
     }
 
     /// Returns the total length, with the header, of a file that starts with `begin`; none if the file is of another

@@ -5,8 +5,9 @@
 
 use std::{
     fs,
-    os::unix::fs::MetadataExt as _,
+    os::unix::{fs::MetadataExt as _, process::CommandExt as _},
     path::{Path, PathBuf},
+    process::Command,
 };
 
 use crate::refusal::Refusal;
@@ -39,6 +40,16 @@ impl Account {
             account.group = Some(id);
         }
         Ok(account)
+    }
+
+    /// Sets the user and the group of a command.
+    pub(crate) fn apply(&self, command: &mut Command) {
+        if let Some(group) = self.group {
+            command.gid(group);
+        }
+        if let Some(user) = self.user {
+            command.uid(user);
+        }
     }
 }
 
@@ -80,8 +91,7 @@ pub fn user_id(name: &str) -> Option<u32> {
 pub fn kept_out(folder: &Path, user: &str) -> Option<String> {
     let account = Account::of(Some(user), None).ok().filter(|account| account.user != Some(0))?;
     let closed = |above: &&Path| {
-        let about = fs::metadata(above).ok();
-        about.is_some_and(|about| {
+        fs::metadata(above).is_ok_and(|about| {
             let mine = if Some(about.uid()) == account.user {
                 0o100
             } else if Some(about.gid()) == account.group || account.groups.contains(&about.gid()) {

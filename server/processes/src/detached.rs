@@ -11,9 +11,10 @@ use crate::{
     facts::Facts,
     launch::RunId,
     process::{ProcessId, Table},
-    runner::NAME,
 };
 
+/// The runner's process name. It differs from the agent's, so that killing agents by name spares the runners.
+pub(crate) const NAME: &str = "quorate-runner";
 /// Environment variable of a runner that holds the original path of its folder.
 pub(crate) const FOLDER_VARIABLE: &str = "QUORATE_RUNNER_FOLDER";
 /// Environment variable of a runner that holds its run, as JSON.
@@ -33,7 +34,8 @@ pub(crate) fn runners_below(root: &Path) -> Vec<(PathBuf, Facts)> {
     Table::read().iter().flat_map(Table::all).filter_map(|stat| find(stat.id())).collect()
 }
 
-fn file_id(path: &Path) -> Option<(u64, u64)> {
+/// Returns the device and the inode of a file.
+pub(crate) fn file_id(path: &Path) -> Option<(u64, u64)> {
     path.metadata().ok().map(|file| (file.dev(), file.ino()))
 }
 

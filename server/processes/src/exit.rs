@@ -14,6 +14,12 @@ pub enum Exit {
     Signal(i32),
 }
 
+impl Exit {
+    pub(crate) fn new(code: Option<i32>, signal: Option<i32>) -> Self {
+        code.map_or(Self::Signal(signal.unwrap_or(0)), Self::Code)
+    }
+}
+
 impl fmt::Display for Exit {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

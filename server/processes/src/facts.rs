@@ -25,7 +25,7 @@ pub(crate) struct Facts {
 }
 
 impl Facts {
-    /// Returns the facts of this process, which is about to start a service.
+    /// Returns the run record of this process, which is about to start a service.
     pub(crate) fn new(launch: &Launch) -> io::Result<Self> {
         let commands = matches!(launch.program.kind, Kind::Commands { .. });
         Ok(Self {
@@ -34,12 +34,12 @@ impl Facts {
         })
     }
 
-    /// Returns the facts that are known of a runner without its folder.
+    /// Returns the part of the run record that is known without the folder.
     pub(crate) fn of_runner(run: RunId, runner: ProcessId) -> io::Result<Self> {
         Ok(Self { run, boot: boot()?, runner, service: None, launch: None })
     }
 
-    /// Whether the facts are from this boot, so that their processes can still exist.
+    /// Whether the record is from this boot, so that its processes can still exist.
     pub(crate) fn are_of_this_boot(&self) -> bool {
         boot().is_ok_and(|boot| boot == self.boot)
     }
@@ -57,12 +57,17 @@ pub(crate) fn boot() -> io::Result<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{moment::Right, program::Program};
+
+    impl Facts {
+        /// Returns the record of a new run whose runner is this process.
+        pub(crate) fn of_this_process() -> Self {
+            Self::of_runner(RunId::new(), ProcessId::own().unwrap()).unwrap()
+        }
+    }
 
     #[test]
     fn a_process_of_another_boot_is_not_there() {
-        let program = Program::new(Kind::Task { argv: vec!["true".to_owned()] });
-        let mut facts = Facts::new(&Launch { run: RunId::new(), program, right: Right::Forever, hook: None }).unwrap();
+        let mut facts = Facts::of_this_process();
         assert!(facts.has_runner());
         facts.boot.push('x');
         assert!(!facts.has_runner());

@@ -12,7 +12,7 @@
 use std::{
     fs::{self, DirBuilder, File, OpenOptions, Permissions},
     io,
-    os::unix::fs::{DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _, symlink},
+    os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _, PermissionsExt as _, symlink},
     path::{Path, PathBuf},
     time::{Duration, SystemTime},
 };
@@ -21,7 +21,7 @@ use rustix::fs::{FlockOperation, flock};
 use serde::{Serialize, de::DeserializeOwned};
 
 use crate::{
-    detached::runners_below,
+    detached::{file_id, runners_below},
     end::End,
     facts::{Facts, boot},
     launch::RunId,
@@ -36,7 +36,7 @@ use crate::{
 const MAX_PATH: usize = 95;
 /// Maximum number of bytes that are read from a file: somewhat more than a launch.
 const MAX_FILE: u64 = MAX_LAUNCH as u64 + 64 * 1024;
-/// A symbolic link to the id of the boot in which the facts were written. A power cut does not tear a link, and it needs no clock.
+/// A symbolic link to the id of the boot in which the run record was written. A power cut does not tear a link, and it needs no clock.
 const BOOT: &str = "boot";
 /// File that lists the run, and the children of its runner that have a session of their own.
 const DAEMONS: &str = "daemons.json";
@@ -67,8 +67,7 @@ impl Folder {
     /// Whether this folder is the working directory of this process. That directory may have been removed and replaced
     /// by another.
     pub(crate) fn is_working_folder(&self) -> bool {
-        let id = |path: &Path| fs::metadata(path).map(|facts| (facts.dev(), facts.ino())).ok();
-        id(Path::new(".")).is_some_and(|own| id(&self.0) == Some(own))
+        file_id(Path::new(".")).is_some_and(|own| file_id(&self.0) == Some(own))
     }
 
     pub(crate) fn path(&self) -> &Path {
@@ -103,8 +102,8 @@ impl Folder {
         }
     }
 
-    /// Reads the facts. Invalid facts from an earlier boot count as none, since their processes no longer exist.
-    /// Invalid facts from this boot are an error: no runner leaves such facts, and unknown processes may be running.
+    /// Reads the run record. An invalid one from an earlier boot counts as none, since its processes no longer exist.
+    /// An invalid one from this boot is an error: no runner leaves such a record, and unknown processes may be running.
     pub(crate) fn facts(&self) -> io::Result<Option<Facts>> {
         let why = match self.read("facts.json") {
             Err(why) if why.kind() == io::ErrorKind::InvalidData => why,
@@ -147,7 +146,7 @@ impl Folder {
         remove(&self.0.join("facts.json"))
     }
 
-    /// Writes the facts of a runner again, unless the folder has them or the facts of another live runner.
+    /// Writes the run record of a runner again, unless the folder has it or that of another live runner.
     pub(crate) fn repair(&self, facts: &Facts) -> io::Result<()> {
         if matches!(self.facts(), Ok(Some(known)) if known.run == facts.run || known.has_runner()) {
             return Ok(());
@@ -179,7 +178,7 @@ impl Folder {
         }
     }
 
-    /// Writes the end record. If that fails, removes the facts instead, since nothing is left of the instance.
+    /// Writes the end record. If that fails, removes the run record instead, since nothing is left of the instance.
     pub(crate) fn write_end(&self, end: &End) -> io::Result<()> {
         self.write("end.json", end).or_else(|_| self.remove_facts())?;
         // The launch may have secrets, which only a stop needs.
@@ -234,7 +233,12 @@ fn is_of_earlier_boot(path: &Path) -> io::Result<bool> {
 }
 
 fn remove(path: &Path) -> io::Result<()> {
-    match fs::remove_file(path) {
+    ignore_missing(fs::remove_file(path))
+}
+
+/// Treats a file that does not exist as a success.
+pub(crate) fn ignore_missing(result: io::Result<()>) -> io::Result<()> {
+    match result {
         Err(why) if why.kind() != io::ErrorKind::NotFound => Err(why),
         _ => Ok(()),
     }
@@ -250,7 +254,7 @@ pub(crate) fn numbered(log: &Path, number: u32) -> PathBuf {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{end::Why, launch::RunId};
+    use crate::end::Why;
 
     #[test]
     fn what_is_written_comes_back_and_is_cleared() {

@@ -16,7 +16,7 @@ const STAMP: usize = "2026-01-01T00:00:00.000000Z".len();
 /// A line of a log.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Line {
-    /// When it was printed.
+    /// The time at which it was printed.
     pub at: SystemTime,
     /// The stream that it came from.
     pub source: Source,
@@ -159,15 +159,14 @@ fn parse(bytes: &[u8]) -> Vec<Line> {
     let mut at = SystemTime::UNIX_EPOCH;
     let line = |line: &str| {
         let mut words = line.splitn(3, ' ');
-        let (time, source) = (words.next().unwrap_or_default(), words.next().unwrap_or_default());
-        let text = words.next();
-        let known = humantime::parse_rfc3339(time).ok().zip(match source {
-            "stdout" => Some(Source::Stdout),
-            "stderr" => Some(Source::Stderr),
-            _ => Some(Source::Runner),
-        });
-        match (known, text) {
-            (Some((time, source)), Some(text)) => {
+        let time = words.next().and_then(|time| humantime::parse_rfc3339(time).ok());
+        let source = match words.next() {
+            Some("stdout") => Source::Stdout,
+            Some("stderr") => Source::Stderr,
+            _ => Source::Runner,
+        };
+        match (time, words.next()) {
+            (Some(time), Some(text)) => {
                 at = time;
                 Line { at, source, text: text.to_owned() }
             }

@@ -57,7 +57,7 @@ pub struct Program {
     /// The action when the agent is gone.
     #[serde(default)]
     pub orphan: Orphan,
-    /// How long it keeps running without an agent, if `orphan` allows that and its right to run is unlimited.
+    /// Time for which it keeps running without an agent, if `orphan` allows that and its right to run is unlimited.
     #[serde(default = "seconds::<300>")]
     pub orphan_timeout: Duration,
     /// Watchdog interval. Once a daemon has begun, it is unhealthy if it sends `WATCHDOG=1` less often.

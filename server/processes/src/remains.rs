@@ -19,7 +19,7 @@ use crate::{
     end::{End, StopOutcome, Why, time_now},
     facts::Facts,
     folder::Folder,
-    launch::{Launch, RunId},
+    launch::Launch,
     mark,
     process::{ProcessId, Stat, Table},
     program::Kind,
@@ -56,12 +56,6 @@ pub enum RemainsError {
 impl Remains {
     pub(crate) fn new(folder: Folder, facts: Facts) -> Self {
         Self { folder, facts }
-    }
-
-    /// Returns the id of the run.
-    #[must_use]
-    pub fn run(&self) -> RunId {
-        self.facts.run
     }
 
     /// Returns the remaining processes, if any.

@@ -34,7 +34,7 @@ pub struct Snapshot {
     /// versions do not know the field.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub kept: bool,
-    /// Why it is being ended, if it is.
+    /// The reason of the stop, if one has begun.
     pub stopping: Option<Why>,
     /// The exit status of its process, if that has exited.
     pub exit: Option<Exit>,
@@ -46,13 +46,12 @@ impl Snapshot {
     /// Converts the snapshot to events, for a new subscriber. Their original order is not known.
     pub(crate) fn events(&self) -> Vec<Event> {
         let started = self.service.map(|service| Event::Started { pid: service.pid });
-        let if_so = |is: bool, event: Event| is.then_some(event);
         let events = [
             started,
             self.status.clone().map(|status| Event::Notify(Notice::Status(status))),
-            if_so(self.ready, Event::Ready),
-            if_so(self.lapsed, Event::Lapsed),
-            if_so(self.frozen, Event::Frozen),
+            self.ready.then_some(Event::Ready),
+            self.lapsed.then_some(Event::Lapsed),
+            self.frozen.then_some(Event::Frozen),
             self.exit.map(Event::Exited),
             self.stopping.clone().map(Event::Stopping),
             self.end.clone().map(Event::Gone),

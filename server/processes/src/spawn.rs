@@ -64,12 +64,7 @@ impl Spawner {
         command.args(arguments).current_dir(working).process_group(0);
         command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
         self.environment(&mut command, launch);
-        if let Some(group) = self.account.group {
-            command.gid(group);
-        }
-        if let Some(user) = self.account.user {
-            command.uid(user);
-        }
+        self.account.apply(&mut command);
         Ok(command)
     }
 

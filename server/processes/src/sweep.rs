@@ -111,25 +111,19 @@ mod tests {
     use super::*;
     use crate::{
         facts::Facts,
-        folder::Folder,
-        launch::{Launch, RunId},
-        moment::Right,
-        process::ProcessId,
-        program::{Kind, Program},
         snapshot::Snapshot,
         wire::{self, Report, VERSION},
     };
 
     /// Returns the hello message of a runner in this folder, with this process as the runner.
     fn hello(folder: &Path) -> Vec<u8> {
-        let program = Program::new(Kind::Task { argv: vec!["true".to_owned()] });
-        let launch = Launch { run: RunId::new(), program, right: Right::Forever, hook: None };
-        Folder::make(folder).unwrap().write_facts(&Facts::new(&launch).unwrap()).unwrap();
+        let facts = Facts::of_this_process();
+        Folder::make(folder).unwrap().write_facts(&facts).unwrap();
         let snapshot = Snapshot {
             version: VERSION,
             kept: false,
-            run: launch.run,
-            runner: ProcessId::own().unwrap(),
+            run: facts.run,
+            runner: facts.runner,
             service: None,
             ready: true,
             status: None,
@@ -142,7 +136,7 @@ mod tests {
         wire::encode(&Report::Hello(Box::new(snapshot))).unwrap()
     }
 
-    /// Each runner answers only when all of them were asked.
+    /// Each runner responds only when all of them have a connection.
     #[tokio::test]
     async fn all_are_looked_at_at_once_and_one_that_cannot_be_read_costs_nobody_else() {
         const RUNNERS: usize = 3;

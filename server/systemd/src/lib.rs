@@ -53,12 +53,10 @@ pub fn main(
             Verb::Start | Verb::Acquire => action::start(&unit, verb == Verb::Acquire, begun).await,
             Verb::Watch(hold) => action::watch(&unit, hold).await,
             Verb::Probe | Verb::StrictProbe => action::probe(&unit, verb == Verb::StrictProbe).await,
-            Verb::Stop if has_fencing => stop::release(&unit).await,
-            Verb::Kill if has_fencing => stop::release_or_kill(&unit).await,
-            Verb::Stop => stop::stop(&systemd::Systemd::connect().await?, &unit).await,
-            Verb::Kill => stop::kill(&unit).await,
-            Verb::Release => stop::release(&unit).await,
-            Verb::ReleaseOrKill => stop::release_or_kill(&unit).await,
+            Verb::Stop if !has_fencing => stop::stop(&systemd::Systemd::connect().await?, &unit).await,
+            Verb::Kill if !has_fencing => stop::kill(&unit).await,
+            Verb::Stop | Verb::Release => stop::release(&unit).await,
+            Verb::Kill | Verb::ReleaseOrKill => stop::release_or_kill(&unit).await,
         }
     };
     runtime.block_on(async {

@@ -12,7 +12,7 @@ pub(crate) type Properties = HashMap<String, OwnedVariant>;
 pub(crate) struct State {
     /// `loaded`, `not-found`, `masked`, `bad-setting`, `error`, ...
     pub load: String,
-    /// Why it cannot be loaded.
+    /// The reason why it cannot be loaded.
     pub load_error: String,
     /// `enabled`, `disabled`, `static`, ...
     pub file: String,
@@ -41,7 +41,7 @@ pub(crate) struct State {
 pub(crate) struct Outcome {
     /// `success`, `exit-code`, `signal`, `timeout`, ...
     pub result: String,
-    /// How the main process of a service ended: `si_code` and `si_status` of `SIGCHLD`.
+    /// The exit status of the main process of a service: `si_code` and `si_status` of `SIGCHLD`.
     pub code: i32,
     pub status: i32,
     /// Whether it is a service with `Type=oneshot` or `RemainAfterExit=`. Its work is not a process, so only its stop

@@ -62,8 +62,7 @@ impl Systemd {
 
     /// Returns the unit with this name, and loads it if necessary.
     pub(crate) async fn load<'a>(&'a self, name: &'a str) -> Result<Unit<'a>, Failure> {
-        let answer = self.call(PATH, MANAGER, "LoadUnit", &name).await.map_err(refused("LoadUnit"))?;
-        Ok(Unit { systemd: self, name, path: read(&answer, "LoadUnit")? })
+        Ok(Unit { systemd: self, name, path: self.query(PATH, MANAGER, "LoadUnit", &name).await? })
     }
 
     /// Returns a unit, and then its parts and theirs.
@@ -106,9 +105,17 @@ impl Systemd {
         Ok(self.bus.call_method(Some(NAME), path, Some(interface), method, body).await?.body())
     }
 
+    /// Calls a method, and decodes its response.
+    async fn query<B, T>(&self, path: &str, interface: &str, method: &'static str, body: &B) -> Result<T, Failure>
+    where
+        B: serde::Serialize + DynamicType,
+        T: for<'a> zbus::wire::DynamicDeserialize<'a>,
+    {
+        self.call(path, interface, method, body).await.and_then(|body| body.deserialize()).map_err(refused(method))
+    }
+
     async fn properties(&self, path: &str, interface: &str) -> Result<Properties, Failure> {
-        let answer = self.call(path, PROPERTIES, "GetAll", &interface).await.map_err(refused("GetAll"))?;
-        read(&answer, "GetAll")
+        self.query(path, PROPERTIES, "GetAll", &interface).await
     }
 }
 
@@ -143,7 +150,6 @@ impl Unit<'_> {
     /// Returns the services of a socket with `Accept=yes`, and an unused one that stands for those to come. systemd forgets in a reload that
     /// the socket has triggered them.
     async fn connections(&self) -> Result<Vec<String>, Failure> {
-        const METHOD: &str = "ListUnitsByPatterns";
         type Row = (String, String, String, String, String, String, OwnedObjectPath, u32, String, OwnedObjectPath);
         let Some(prefix) = self.name.strip_suffix(".socket").and_then(|stem| stem.split('@').next()) else {
             return Ok(Vec::new());
@@ -153,9 +159,8 @@ impl Unit<'_> {
             return Ok(Vec::new());
         }
         let filter = (Vec::<&str>::new(), vec![format!("{prefix}@*.service")]);
-        let answer = self.systemd.call(PATH, MANAGER, METHOD, &filter).await.map_err(refused(METHOD))?;
-        let names = read::<Vec<Row>>(&answer, METHOD)?.into_iter().map(|row| row.0);
-        Ok(names.chain([format!("{prefix}@quorate.service")]).collect())
+        let rows: Vec<Row> = self.systemd.query(PATH, MANAGER, "ListUnitsByPatterns", &filter).await?;
+        Ok(rows.into_iter().map(|row| row.0).chain([format!("{prefix}@quorate.service")]).collect())
     }
 
     pub(crate) async fn changes(&self) -> Result<Changes, Failure> {
@@ -184,9 +189,8 @@ impl Unit<'_> {
     /// no effect when only the agent stops.
     pub(crate) async fn order_before_agent(&self) -> Result<(), Failure> {
         let systemd = self.systemd;
-        let answer =
-            systemd.call(PATH, MANAGER, "GetUnitByPID", &std::process::id()).await.map_err(refused("GetUnitByPID"))?;
-        let agent = Unit { systemd, name: "", path: read(&answer, "GetUnitByPID")? }.state().await?.id;
+        let path = systemd.query(PATH, MANAGER, "GetUnitByPID", &std::process::id()).await?;
+        let agent = Unit { systemd, name: "", path }.state().await?.id;
         // systemd would break a cycle by dropping any of its jobs.
         let is_later = self.state().await?.after.iter().any(|unit| *unit == agent || unit == "multi-user.target");
         let after: Vec<_> =
@@ -204,8 +208,7 @@ impl Unit<'_> {
     }
 
     async fn job(&self, method: &'static str, mode: &str) -> Result<OwnedObjectPath, Failure> {
-        let answer = self.systemd.call(PATH, MANAGER, method, &(self.name, mode)).await;
-        read(&answer.map_err(refused(method))?, method)
+        self.systemd.query(PATH, MANAGER, method, &(self.name, mode)).await
     }
 
     /// Kills all its processes.
@@ -256,11 +259,4 @@ impl Changes {
 
 fn refused(what: &'static str) -> impl Fn(Error) -> Failure {
     move |why| Failure::Refused { what, why }
-}
-
-fn read<T>(body: &Body, what: &'static str) -> Result<T, Failure>
-where
-    T: for<'a> zbus::wire::DynamicDeserialize<'a>,
-{
-    body.deserialize().map_err(refused(what))
 }

@@ -45,16 +45,11 @@ impl Verb {
 }
 
 pub(crate) fn parse(arguments: &[String]) -> Option<(Verb, String)> {
+    use Verb::{Acquire, Kill, Probe, Release, ReleaseOrKill, Start, Stop, StrictProbe};
+    let plain = [Start, Probe, StrictProbe, Stop, Kill, Acquire, Release, ReleaseOrKill];
     let (verb, unit) = match arguments {
-        [word, unit] if word == "start" => (Verb::Start, unit),
         [word, unit, hold] if word == "watch" => (Verb::Watch(humantime::parse_duration(hold).ok()?), unit),
-        [word, unit] if word == "probe" => (Verb::Probe, unit),
-        [word, unit] if word == "strict-probe" => (Verb::StrictProbe, unit),
-        [word, unit] if word == "stop" => (Verb::Stop, unit),
-        [word, unit] if word == "kill" => (Verb::Kill, unit),
-        [word, unit] if word == "acquire" => (Verb::Acquire, unit),
-        [word, unit] if word == "release" => (Verb::Release, unit),
-        [word, unit] if word == "release-or-kill" => (Verb::ReleaseOrKill, unit),
+        [_, unit] => (plain.into_iter().find(|verb| verb.arguments(unit) == arguments)?, unit),
         _ => return None,
     };
     Some((verb, unit.clone()))

@@ -1,4 +1,4 @@
-//! A volume: named files whose pages are stored on a shelf (a key-value store).
+//! A paged store: named files whose pages are values in a key-value store, the backend.
 
 use std::{
     collections::BTreeMap,
@@ -14,9 +14,9 @@ use crate::{
     shelf::{Edit, MAX_BYTES, MAX_EDITS, Shelf},
 };
 
-/// Named files on a shelf, all below one path prefix. Clones refer to the same volume.
+/// Named files in a backend, all below one path prefix. Clones refer to the same store.
 ///
-/// Only one volume at a time may write to a prefix. A caller that creates another one must make the shelf refuse the
+/// Only one store at a time may write to a prefix. A caller that creates another one must make the backend refuse the
 /// edits of the first.
 #[derive(Clone)]
 pub struct Volume(Arc<Inner>);
@@ -29,7 +29,7 @@ pub(crate) struct Inner {
 
 #[derive(Default)]
 struct State {
-    /// The directory as it is on the shelf. `None` before it was read, and after a failure.
+    /// The directory as it is in the backend. `None` before it was read, and after a failure.
     directory: Option<Directory>,
     /// The open files, by number. Their names may meanwhile refer to other files.
     open: BTreeMap<u64, Weak<File>>,
@@ -38,7 +38,7 @@ struct State {
 }
 
 impl Volume {
-    /// Creates the volume below a prefix, which is a path without a trailing `/`. Reads nothing yet.
+    /// Creates the store below a prefix, which is a path without a trailing `/`. Reads nothing yet.
     #[must_use]
     pub fn new(shelf: Arc<dyn Shelf>, prefix: impl Into<String>) -> Self {
         Self(Arc::new(Inner { shelf, prefix: prefix.into(), state: Mutex::default() }))
@@ -51,10 +51,10 @@ impl Volume {
     }
 
     /// Opens a file, if it exists. All callers that open the same file share it. After a failed write the file must be
-    /// opened again, and then has the content of the shelf. Blocks.
+    /// opened again, and then has the content of the backend. Blocks.
     ///
     /// # Errors
-    /// Errors of the shelf.
+    /// Errors of the backend.
     pub fn open(&self, name: &str) -> io::Result<Option<Arc<dyn StorageBackend>>> {
         let mut state = self.0.lock();
         let Some(entry) = self.0.directory(&mut state)?.files.get(name).copied() else { return Ok(None) };
@@ -64,7 +64,7 @@ impl Volume {
     /// Creates an empty file, which replaces any file with this name. Blocks.
     ///
     /// # Errors
-    /// Errors of the shelf. An empty file may exist then.
+    /// Errors of the backend. An empty file may exist then.
     pub fn make(&self, name: &str) -> io::Result<Arc<dyn StorageBackend>> {
         let mut state = self.0.lock();
         let entry = Entry { number: self.0.directory(&mut state)?.next(), len: 0 };
@@ -78,7 +78,7 @@ impl Volume {
     /// Durably renames a file, and replaces any file with the new name. Open handles keep the replaced file. Blocks.
     ///
     /// # Errors
-    /// Errors of the shelf, after which the file may have its new name. [`io::ErrorKind::NotFound`] if the file does
+    /// Errors of the backend, after which the file may have its new name. [`io::ErrorKind::NotFound`] if the file does
     /// not exist.
     pub fn rename(&self, from: &str, to: &str) -> io::Result<()> {
         let mut state = self.0.lock();
@@ -97,7 +97,7 @@ impl Volume {
     /// Removes a file, if it exists. Open handles keep it. Blocks.
     ///
     /// # Errors
-    /// Errors of the shelf.
+    /// Errors of the backend.
     pub fn remove(&self, name: &str) -> io::Result<()> {
         let mut state = self.0.lock();
         let Some(entry) = self.0.directory(&mut state)?.files.get(name).copied() else { return Ok(()) };
@@ -242,6 +242,6 @@ impl State {
 
 impl fmt::Debug for Volume {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Volume").field("prefix", &self.0.prefix).finish_non_exhaustive()
+        f.debug_struct("PagedStore").field("prefix", &self.0.prefix).finish_non_exhaustive()
     }
 }

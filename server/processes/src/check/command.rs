@@ -42,12 +42,10 @@ pub(super) async fn probe(argv: &[String], run_as: Option<&RunAs>) -> Result<(),
     let mut group = Group::of(&child);
     let status = child.wait().await.map_err(|why| Unwell::Check(format!("{program}: {why}")))?;
     group.0 = None;
-    let exit = match (status.code(), status.signal()) {
-        (Some(0), _) => return Ok(()),
-        (Some(code), _) => Exit::Code(code),
-        (None, signal) => Exit::Signal(signal.unwrap_or(0)),
-    };
-    Err(Unwell::Answer(format!("`{program}` {exit}")))
+    match Exit::new(status.code(), status.signal()) {
+        Exit::Code(0) => Ok(()),
+        exit => Err(Unwell::Answer(format!("`{program}` {exit}"))),
+    }
 }
 
 /// Makes the command run under another account, which can read the command's environment.
@@ -60,11 +58,6 @@ fn become_other(command: &mut Command, run_as: &RunAs) -> Result<Account, Unwell
         command.env("HOME", account.home.as_deref().unwrap_or(Path::new("/")));
     }
     command.envs(&run_as.variables);
-    if let Some(group) = account.group {
-        command.gid(group);
-    }
-    if let Some(user) = account.user {
-        command.uid(user);
-    }
+    account.apply(command.as_std_mut());
     Ok(account)
 }

@@ -1,4 +1,4 @@
-//! Error type of health checks: why a service is unhealthy.
+//! Error type of health checks.
 
 use std::time::Duration;
 

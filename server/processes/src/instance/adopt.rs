@@ -83,7 +83,7 @@ pub async fn adopt(folder: &Path) -> Result<Found, AdoptError> {
             facts => facts.map_err(AdoptError::Folder)?,
         };
         let Some(facts) = facts else {
-            // The facts file may have been removed while its runner is still alive.
+            // The run record may have been removed while its runner is still alive.
             let Ok((instance, events)) = connect(&folder.socket()).await else { return Ok(Found::Nothing) };
             return Ok(found(instance, events).await);
         };
@@ -100,7 +100,7 @@ pub async fn adopt(folder: &Path) -> Result<Found, AdoptError> {
             Err(why) => why,
         };
         looks += 1;
-        // A runner creates its socket before its facts file, and keeps the socket until it has recorded the end.
+        // A runner creates its socket before its run record, and keeps the socket until it has recorded the end.
         let has_lost_socket = why.kind() == io::ErrorKind::NotFound && looks > 1 && folder.is_in_use();
         if looks == LOOKS.0 || has_lost_socket || why.kind() == io::ErrorKind::TimedOut {
             return Err(AdoptError::Silent { runner: facts.runner, why });
@@ -128,13 +128,7 @@ mod tests {
     use std::fs;
 
     use super::*;
-    use crate::{
-        end::Why,
-        facts::Facts,
-        launch::{Launch, RunId},
-        moment::Right,
-        program::{Kind, Program},
-    };
+    use crate::end::Why;
 
     #[tokio::test]
     async fn operator_confirms_the_end_of_an_instance_with_damaged_facts() {
@@ -153,9 +147,7 @@ mod tests {
         for torn in [None, Some(""), Some("{\"run\":")] {
             let root = tempfile::tempdir().unwrap();
             let folder = Folder::make(root.path()).unwrap();
-            let program = Program::new(Kind::Task { argv: vec!["true".to_owned()] });
-            let launch = Launch { run: RunId::new(), program, right: Right::Forever, hook: None };
-            let mut facts = Facts::new(&launch).unwrap();
+            let mut facts = Facts::of_this_process();
             facts.boot.push('x');
             folder.write_facts(&facts).unwrap();
             if let Some(torn) = torn {
@@ -163,7 +155,7 @@ mod tests {
             }
             let Ok(Found::Remains(remains)) = adopt(root.path()).await else { panic!("no remains: {torn:?}") };
             let end = remains.clean(Duration::ZERO).await.unwrap();
-            assert_eq!((end.run, end.why), (launch.run, Why::RunnerDied));
+            assert_eq!((end.run, end.why), (facts.run, Why::RunnerDied));
             assert!(matches!(adopt(root.path()).await, Ok(Found::Gone(_))));
         }
     }

@@ -15,7 +15,6 @@ use tokio::sync::{
 };
 
 use crate::{
-    launch::RunId,
     moment::Right,
     process::ProcessId,
     program::{Kind, Program},
@@ -50,12 +49,6 @@ pub enum InstanceError {
 }
 
 impl Instance {
-    /// Returns the id of the run.
-    #[must_use]
-    pub fn run(&self) -> RunId {
-        self.snapshot.run
-    }
-
     /// Returns the process of the runner.
     #[must_use]
     pub fn runner(&self) -> ProcessId {

@@ -16,7 +16,7 @@ use super::stat::Stat;
 pub struct ProcessId {
     /// The pid.
     pub pid: i32,
-    /// When it started, in ticks of the kernel since boot.
+    /// The start time, in ticks of the kernel since boot.
     pub start: u64,
 }
 

@@ -25,7 +25,7 @@ impl Machine {
             Err(why) => return complain(format_args!("a connection cannot be taken: {why}")),
         };
         connection.say(&Report::Hello(Box::new(self.snapshot())));
-        if let Some(old) = self.agent.take() {
+        if let Some(old) = self.agent.connection.take() {
             old.close();
         }
         self.agent = Agent { connection: Some(connection), number, awaited: false, missed_at: None, bye: false };
@@ -37,7 +37,7 @@ impl Machine {
         if !self.agent.is(number) {
             return;
         }
-        if let Some(connection) = self.agent.take() {
+        if let Some(connection) = self.agent.connection.take() {
             connection.close();
         }
         self.on_alone();

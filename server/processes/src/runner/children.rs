@@ -11,8 +11,8 @@ use std::{
 };
 
 use rustix::{
-    io::Errno,
-    process::{WaitId, WaitIdOptions, WaitOptions, WaitStatus, wait, waitid},
+    io::retry_on_intr,
+    process::{WaitId, WaitIdOptions, WaitOptions, wait, waitid},
 };
 
 use super::{input::Input, thread::thread};
@@ -38,12 +38,7 @@ impl Children {
         let (look, looks) = sync_channel(1);
         thread("children", move || {
             for () in looks {
-                let ended = loop {
-                    match waitid(WaitId::All, WaitIdOptions::EXITED | WaitIdOptions::NOWAIT) {
-                        Err(Errno::INTR) => {}
-                        other => break other,
-                    }
-                };
+                let ended = retry_on_intr(|| waitid(WaitId::All, WaitIdOptions::EXITED | WaitIdOptions::NOWAIT));
                 // Without children there is nothing to wait for until the next one is started.
                 if ended.is_ok() && inputs.send(Input::Child).is_err() {
                     return;
@@ -60,20 +55,12 @@ impl Children {
 
     /// Reaps one child that has exited, without blocking.
     pub(super) fn next(&self) -> Next {
-        loop {
-            match wait(WaitOptions::NOHANG) {
-                Ok(Some((pid, status))) => return Next::Ended(pid.as_raw_pid(), exit(status)),
-                Ok(None) => return Next::Running,
-                Err(Errno::INTR) => {}
-                Err(_) => return Next::None,
+        match retry_on_intr(|| wait(WaitOptions::NOHANG)) {
+            Ok(Some((pid, status))) => {
+                Next::Ended(pid.as_raw_pid(), Exit::new(status.exit_status(), status.terminating_signal()))
             }
+            Ok(None) => Next::Running,
+            Err(_) => Next::None,
         }
-    }
-}
-
-fn exit(status: WaitStatus) -> Exit {
-    match (status.exit_status(), status.terminating_signal()) {
-        (Some(code), _) => Exit::Code(code),
-        (None, signal) => Exit::Signal(signal.unwrap_or(0)),
     }
 }

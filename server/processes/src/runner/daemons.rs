@@ -10,7 +10,7 @@ use crate::{
     process::{ProcessId, Stat, own_children},
 };
 
-/// Time between two readings. The kernel does not tell a subreaper of a new child.
+/// Time between two readings. The kernel does not notify a subreaper of a new child.
 const INTERVAL: Duration = Duration::from_millis(500);
 
 /// Starts the thread that keeps the record.

@@ -18,7 +18,7 @@ use crate::{
     program::Kind,
 };
 
-/// How long a runner stays after the end of its instance, to report that end to an agent.
+/// Time for which a runner stays after the end of its instance, to report that end to an agent.
 const LINGER: Duration = Duration::from_secs(10);
 /// Initial and maximum pause between two rounds of killing.
 const ROUNDS: (Duration, Duration) = (Duration::from_millis(10), Duration::from_secs(1));
@@ -320,7 +320,7 @@ impl Machine {
         self.phase = Phase::Gone(Box::new(end.clone()), Moment::now().after(LINGER));
         self.tell(Event::Gone(end));
         let is_unreachable =
-            self.agent.connection().is_none() && self.own_folder().is_none_or(|folder| !folder.socket().exists());
+            self.agent.connection.is_none() && self.own_folder().is_none_or(|folder| !folder.socket().exists());
         if self.agent.bye || is_unreachable {
             self.phase = Phase::Left;
         }

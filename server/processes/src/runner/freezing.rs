@@ -15,23 +15,8 @@ use crate::{event::Event, moment::Moment, process::Stat};
 const AGAIN: (Duration, Duration) = (Duration::from_millis(10), Duration::from_millis(500));
 
 impl Machine {
-    pub(super) fn on_freeze(&mut self) {
-        self.begin_freezing(|frozen| frozen.by_agent = true);
-    }
-
-    pub(super) fn freeze_for_lapse(&mut self) {
-        self.begin_freezing(|frozen| frozen.by_lapse = true);
-    }
-
-    pub(super) fn on_thaw(&mut self) {
-        self.thaw_if(|frozen| frozen.by_agent = false);
-    }
-
-    pub(super) fn thaw_after_lapse(&mut self) {
-        self.thaw_if(|frozen| frozen.by_lapse = false);
-    }
-
-    fn begin_freezing(&mut self, note: impl FnOnce(&mut Frozen)) {
+    /// Sets one reason to be frozen, and freezes the instance unless it is ending.
+    pub(super) fn begin_freezing(&mut self, note: impl FnOnce(&mut Frozen)) {
         if matches!(self.phase, Phase::Ending(_) | Phase::Gone(..) | Phase::Left) {
             return;
         }
@@ -49,7 +34,7 @@ impl Machine {
         for walk in 0..WALKS {
             let all = self.processes();
             let running: Vec<_> = all.iter().filter(|stat| !stat.is_still()).collect();
-            // A held process got its signal in an earlier walk, and stops before it runs again.
+            // A process that `vfork` blocks got its signal in an earlier walk, and stops before it runs again.
             if !running.iter().all(|stat| walk > 0 && is_held(stat, &all)) {
                 send_all(running.into_iter().map(Stat::id), Signal::STOP);
                 before = None;
@@ -69,7 +54,8 @@ impl Machine {
         }
     }
 
-    fn thaw_if(&mut self, note: impl FnOnce(&mut Frozen)) {
+    /// Clears one reason to be frozen, and thaws the instance if none is left.
+    pub(super) fn thaw_if(&mut self, note: impl FnOnce(&mut Frozen)) {
         let Some(frozen) = &mut self.frozen else { return };
         note(frozen);
         if frozen.by_agent || frozen.by_lapse {

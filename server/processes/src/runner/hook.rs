@@ -15,7 +15,7 @@ impl Machine {
     /// Starts the hook of the launch when no agent is connected and the instance has ended without a failure.
     pub(super) fn report_end(&mut self, end: &End) {
         let is_left = matches!(end.stop, Some(StopOutcome::Failed(_)));
-        let Some(hook) = self.launch.hook.take().filter(|_| self.agent.connection().is_none() && !is_left) else {
+        let Some(hook) = self.launch.hook.take().filter(|_| self.agent.connection.is_none() && !is_left) else {
             return;
         };
         if let Err(why) = start(&hook) {

@@ -35,21 +35,8 @@ use crate::{
 
 /// Timeout for writing the last reports to the agent.
 const LAST_WORDS: Duration = Duration::from_secs(1);
-/// Maximum time that a start waits until its process is recorded in the facts file.
+/// Maximum time that a start waits until its process is recorded in the run record.
 const FIRST_FACTS: Duration = Duration::from_secs(1);
-
-/// The components from which a runner is built.
-pub(super) struct Parts {
-    pub launch: Launch,
-    pub spawner: Spawner,
-    pub log: Log,
-    pub children: Children,
-    pub notices: Notices,
-    pub timer: Timer,
-    pub lock: File,
-    pub sender: SyncSender<Input>,
-    pub inputs: Receiver<Input>,
-}
 
 /// The state machine of the runner.
 pub(super) struct Machine {
@@ -77,7 +64,7 @@ pub(super) struct Machine {
     pub(super) exit: Option<Exit>,
     /// Whether the stop command has something to undo.
     pub(super) undo: bool,
-    /// When the monitor command is to run next.
+    /// The time of the next run of the monitor command.
     pub(super) look_at: Option<Moment>,
     /// The deadline for the next watchdog notification.
     pub(super) silent_at: Option<Moment>,
@@ -89,22 +76,28 @@ pub(super) struct Machine {
 }
 
 impl Machine {
-    pub(super) fn new(parts: Parts) -> io::Result<Self> {
-        let Parts { launch, spawner, log, children, notices, timer, lock, sender, inputs } = parts;
-        let facts = Facts::new(&launch)?;
+    /// Starts the threads of the log, the children and the timer.
+    pub(super) fn new(
+        launch: Launch,
+        spawner: Spawner,
+        lock: File,
+        notices: Notices,
+        sender: SyncSender<Input>,
+        inputs: Receiver<Input>,
+    ) -> io::Result<Self> {
         let says_begun = matches!(launch.program.kind, crate::Kind::Commands { says_begun: true, .. });
         Ok(Self {
+            log: Some(Log::start(spawner.folder(), launch.program.log)?),
+            children: Children::start(sender.clone())?,
+            timer: Timer::start(sender.clone())?,
+            facts: Facts::new(&launch)?,
             right: launch.right,
             launch,
             spawner,
-            log: Some(log),
-            children,
             notices,
-            timer,
             _lock: lock,
             sender,
             inputs,
-            facts,
             phase: Phase::Starting,
             job: None,
             agent: Agent::expected(),
@@ -123,11 +116,7 @@ impl Machine {
         })
     }
 
-    pub(super) fn id(&self) -> ProcessId {
-        self.facts.runner
-    }
-
-    /// Records the runner in the facts file, starts the program, and records its process too.
+    /// Records the runner in the run record, starts the program, and records its process too.
     pub(super) fn start(mut self) -> Result<Self, Refusal> {
         let system = |why: io::Error| Refusal::System(why.to_string());
         self.spawner.folder().write_facts(&self.facts).map_err(system)?;
@@ -142,7 +131,7 @@ impl Machine {
         Ok(self)
     }
 
-    /// Rewrites the facts file in the background. If that fails, the processes of the instance are still found by their
+    /// Rewrites the run record in the background. If that fails, the processes of the instance are still found by their
     /// environment.
     pub(super) fn update_facts(&self) -> Receiver<()> {
         let (folder, facts) = (self.spawner.folder().clone(), self.facts.clone());
@@ -175,7 +164,7 @@ impl Machine {
         if let Some(folder) = self.own_folder() {
             folder.close();
         }
-        if let Some(connection) = self.agent.take() {
+        if let Some(connection) = self.agent.connection.take() {
             connection.finish(LAST_WORDS);
         }
     }
@@ -218,8 +207,8 @@ impl Machine {
             // A restarted agent does not know the sequence in which the instances must end.
             Order::Stop { timeout: None } if self.awaits_dependents => {}
             Order::Stop { timeout } => self.end(Why::Stopped, timeout.unwrap_or(self.launch.program.stop_timeout)),
-            Order::Freeze => self.on_freeze(),
-            Order::Thaw => self.on_thaw(),
+            Order::Freeze => self.begin_freezing(|frozen| frozen.by_agent = true),
+            Order::Thaw => self.thaw_if(|frozen| frozen.by_agent = false),
             Order::Signal(signal) => self.send(signal),
             Order::Keep(keep) => self.on_keep(keep),
             Order::Bye => {
@@ -268,7 +257,7 @@ impl Machine {
 
     /// A service reports its failure only once, so the report waits for an agent.
     pub(super) fn tell_failure(&mut self) {
-        if let Some(connection) = self.agent.connection().filter(|_| self.untold_failure) {
+        if let Some(connection) = self.agent.connection.as_ref().filter(|_| self.untold_failure) {
             let why = "the service reported a failure (WATCHDOG=trigger)".to_owned();
             self.untold_failure = !connection.say(&Report::Event(Event::Monitor(Health::Failed(why))));
         }
@@ -351,7 +340,7 @@ impl Machine {
     /// Sends an event to the agent, if one is connected.
     pub(super) fn tell(&mut self, event: Event) {
         let lossy = event.is_lossy();
-        let Some(connection) = self.agent.connection() else { return };
+        let Some(connection) = self.agent.connection.as_ref() else { return };
         if !connection.say(&Report::Event(event)) && !lossy {
             // The agent would miss an essential event. When it reconnects, it gets a snapshot of the instance.
             let number = connection.number;
@@ -391,7 +380,7 @@ impl Machine {
         match self.launch.program.lapse {
             Lapse::CarryOn => {}
             // An instance that is ending cannot be frozen as well, so it ends sooner instead.
-            Lapse::Freeze if !ending => self.freeze_for_lapse(),
+            Lapse::Freeze if !ending => self.begin_freezing(|frozen| frozen.by_lapse = true),
             Lapse::Freeze | Lapse::Stop => self.end(Why::Lapsed, self.launch.program.loss_timeout),
         }
     }
@@ -414,7 +403,7 @@ impl Machine {
         self.right = right;
         if !right.is_over(Moment::now()) && self.lapsed {
             self.lapsed = false;
-            self.thaw_after_lapse();
+            self.thaw_if(|frozen| frozen.by_lapse = false);
         }
     }
 }

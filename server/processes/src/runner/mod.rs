@@ -1,16 +1,16 @@
 //! The runner: a small process that is the parent of one start of a service, and outlives the agent.
 //!
 //! ```text
-//!   mod.rs       begins: reads the launch, takes the folder, starts the program, answers
-//!   state.rs     what the loop remembers: how far the instance is, which program runs, who is connected
-//!   machine.rs   the loop: one input after the other; what is due comes first
-//!     job.rs        what a service's programs did: ready, failed, looked at
-//!     agent.rs      who is connected, the right to run, what happens when either is gone
-//!     ending.rs     asked, then killed, until the kernel says that nothing is left
-//!     freezing.rs   stopped where they are, and on again
-//!     signals.rs    to some processes of the instance, or to all
-//!     hook.rs       the end is reported when no agent is connected
-//!   children.rs, timer.rs, connection.rs, notify.rs: a thread each, which waits and tells the loop
+//!   mod.rs       start-up: reads the launch request, locks the folder, starts the program, responds
+//!   state.rs     state of the loop: phase of the instance, current job, connected agent
+//!   machine.rs   the event loop: one input at a time, expired deadlines first
+//!     job.rs        starts the programs of a service, and handles their exits and timeouts
+//!     agent.rs      agents that connect and disconnect, and the orphan policy
+//!     stopping.rs   stop signal, then SIGKILL, until the kernel reports that no child is left
+//!     freezing.rs   SIGSTOP and SIGCONT to all processes
+//!     signals.rs    signals to some or all processes of the instance
+//!     hook.rs       reports the end when no agent is connected
+//!   children.rs, timer.rs, connection.rs, notify.rs: a thread each, which waits and wakes the loop
 //!   daemons.rs   a thread that records detached children, in case the runner is killed
 //!   writer.rs    a thread that changes files while the instance has processes
 //!   log/         the output, in threads of its own
@@ -50,19 +50,17 @@ use std::{
     sync::mpsc::{SyncSender, sync_channel},
 };
 
-use children::Children;
 pub use descriptors::pass_nothing_on;
 use input::{Input, QUEUE};
-use log::Log;
-use machine::{Machine, Parts};
+use machine::Machine;
 use signal_hook::{
     consts::{SIGHUP, SIGINT, SIGTERM},
     iterator::Signals,
 };
 use thread::thread;
-use timer::Timer;
 
 use crate::{
+    detached::NAME,
     folder::Folder,
     launch::{Answer, Launch},
     process::become_subreaper,
@@ -70,9 +68,6 @@ use crate::{
     spawn::Spawner,
     wire::{self, MAX_LAUNCH},
 };
-
-/// The runner's process name. It differs from the agent's, so that killing agents by name spares the runners.
-pub(crate) const NAME: &str = "quorate-runner";
 
 /// Entry point of the runner: reads a launch from stdin, answers on stdout, and returns when no process of the service
 /// is left.
@@ -107,7 +102,7 @@ fn begin() -> Result<Machine, Refusal> {
     match started {
         Ok(machine) => {
             // The launcher may be gone. Then no agent connects, and the runner notices that.
-            let _ = answer(&Answer::Running { runner: machine.id() });
+            let _ = answer(&Answer::Running { runner: machine.facts.runner });
             Ok(machine)
         }
         Err(refusal) => {
@@ -141,17 +136,7 @@ fn prepare(launch: Launch, spawner: Spawner, lock: File) -> io::Result<Machine> 
     let notices = notify::Notices::start(spawner.folder(), spawner.account(), sender.clone())?;
     listen_to_signals(sender.clone())?;
     daemons::record(spawner.folder().clone(), launch.run)?;
-    Machine::new(Parts {
-        log: Log::start(spawner.folder(), launch.program.log)?,
-        children: Children::start(sender.clone())?,
-        timer: Timer::start(sender.clone())?,
-        notices,
-        spawner,
-        launch,
-        lock,
-        sender,
-        inputs,
-    })
+    Machine::new(launch, spawner, lock, notices, sender, inputs)
 }
 
 fn listen_to_signals(inputs: SyncSender<Input>) -> io::Result<()> {

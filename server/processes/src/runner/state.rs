@@ -15,9 +15,9 @@ const FIRST: Duration = Duration::from_secs(30);
 /// The lifecycle phase of an instance.
 ///
 /// ```text
-///   Starting --exit 0 of a task--> Clearing --nothing left--> Up
-///      |  \--exit 0 of a start command----------------------> Up      (a daemon is up at once)
-///      +--------- any of them: stop, lapse, orphaned, exit ---------> Ending --nothing left--> Gone --Bye, 10 s--> Left
+///   Starting --exit 0 of a task--> Cleanup --no children--> Up
+///      |  \--exit 0 of a start command--------------------> Up      (a daemon is up at once)
+///      +------- any of them: stop, lapse, orphaned, exit -------> Stopping --no children--> Gone --Bye, 10 s--> Done
 /// ```
 pub(super) enum Phase {
     /// A task or a start command runs.
@@ -72,14 +72,6 @@ pub(super) struct Agent {
 impl Agent {
     pub(super) fn expected() -> Self {
         Self { connection: None, number: 0, awaited: true, missed_at: Some(Moment::now().after(FIRST)), bye: false }
-    }
-
-    pub(super) fn connection(&self) -> Option<&Connection> {
-        self.connection.as_ref()
-    }
-
-    pub(super) fn take(&mut self) -> Option<Connection> {
-        self.connection.take()
     }
 
     pub(super) fn is(&self, number: u64) -> bool {

@@ -6,8 +6,9 @@ use std::{
     sync::{Arc, mpsc::SyncSender},
 };
 
-use rustix::time::{
-    Itimerspec, TimerfdClockId, TimerfdFlags, TimerfdTimerFlags, Timespec, timerfd_create, timerfd_settime,
+use rustix::{
+    io::retry_on_intr,
+    time::{Itimerspec, TimerfdClockId, TimerfdFlags, TimerfdTimerFlags, Timespec, timerfd_create, timerfd_settime},
 };
 
 use super::{input::Input, thread::thread};
@@ -23,13 +24,9 @@ impl Timer {
         let clock = Arc::new(timerfd_create(TimerfdClockId::Boottime, TimerfdFlags::CLOEXEC)?);
         let read = clock.clone();
         thread("timer", move || {
-            let mut times = [0; 8];
-            loop {
-                match rustix::io::read(&*read, &mut times) {
-                    Err(rustix::io::Errno::INTR) => {}
-                    Err(_) => return,
-                    Ok(_) if inputs.send(Input::Timer).is_err() => return,
-                    Ok(_) => {}
+            while retry_on_intr(|| rustix::io::read(&*read, &mut [0; 8])).is_ok() {
+                if inputs.send(Input::Timer).is_err() {
+                    return;
                 }
             }
         })?;

@@ -9,7 +9,7 @@ use tokio::{
 };
 use tokio_stream::wrappers::TcpListenerStream;
 
-use crate::support::{LIMIT, state, wait_for};
+use crate::support::{LIMIT, sh, state, wait_for};
 
 const SHORT: Duration = Duration::from_millis(500);
 
@@ -84,7 +84,7 @@ async fn grpc() {
 
 #[tokio::test]
 async fn command() {
-    let check = |script: &str| Check::Command { argv: ["sh", "-c", script].map(str::to_owned).to_vec(), run_as: None };
+    let check = |script: &str| Check::Command { argv: sh(script), run_as: None };
     assert_eq!(check("exit 0").probe(LIMIT).await, Ok(()));
     assert_eq!(check("exit 3").probe(LIMIT).await, Err(Unwell::Answer("`sh` exited with 3".into())));
     let missing = Check::Command { argv: vec!["quorate-no-such-program".into()], run_as: None };
@@ -114,7 +114,7 @@ async fn a_command_runs_as_the_user_of_the_service() {
     let check = |script: &str, user: &str| {
         let variables = [("PORT".to_owned(), "5432".to_owned())].into();
         let run_as = Some(RunAs { user: Some(user.to_owned()), group: None, variables });
-        Check::Command { argv: ["sh", "-c", script].map(str::to_owned).to_vec(), run_as }
+        Check::Command { argv: sh(script), run_as }
     };
     // The check has only one group, and inherits nothing from the environment of this process.
     for script in [

@@ -6,7 +6,7 @@ use quorate_processes::{Event, Exit, Health, Kind, Lapse, Moment, Program, Right
 
 use crate::support::{LIMIT, Place, sh, state, wait_for};
 
-fn commands(place: &Place, start: &str, monitor: &str, stop: &str) -> Program {
+pub(crate) fn commands(place: &Place, start: &str, monitor: &str, stop: &str) -> Program {
     let (interval, timeout) = (Duration::from_millis(100), Duration::from_secs(30));
     let (start, monitor, stop) = (sh(start), sh(monitor), sh(stop));
     place.program(Kind::Commands {
@@ -36,8 +36,7 @@ async fn they_start_are_looked_at_and_stop() {
     let stop = "test -e there && rm there";
     fs::write(place.file("health"), "0").unwrap();
     let program = commands(&place, "sleep 1000 & echo $! > left; touch there", monitor, stop);
-    let mut live = place.launch(program, Right::Forever).await;
-    live.event(Event::Ready).await;
+    let mut live = place.start_ready(program).await;
     live.event(Event::Monitor(Health::Good)).await;
     fs::write(place.file("health"), "7").unwrap();
     live.event(Event::Monitor(Health::NotRunning)).await;
@@ -54,7 +53,7 @@ async fn they_start_are_looked_at_and_stop() {
 #[tokio::test]
 async fn a_start_that_fails_is_undone() {
     let place = Place::new();
-    let mut live = place.launch(commands(&place, "exit 5", "exit 0", "touch undone; exit 1"), Right::Forever).await;
+    let mut live = place.start(commands(&place, "exit 5", "exit 0", "touch undone; exit 1")).await;
     let end = live.gone().await;
     assert_eq!(end.why, Why::StartFailed("the start command exited with 5".into()));
     assert_eq!(end.stop, Some(StopOutcome::Failed("it exited with 1".into())));
@@ -73,7 +72,7 @@ fn says_begun(place: &Place, start: &str) -> Program {
 async fn only_what_a_start_has_begun_is_undone() {
     for (start, begun) in [("exit 69", false), ("$TOOL say BEGUN=1; exit 69", true)] {
         let place = Place::new();
-        let end = place.launch(says_begun(&place, start), Right::Forever).await.gone().await;
+        let end = place.start(says_begun(&place, start)).await.gone().await;
         assert_eq!(end.why, Why::StartFailed("the start command exited with 69".into()));
         assert_eq!((end.stop, place.file("undone").exists()), (begun.then_some(StopOutcome::Done), begun));
     }
@@ -81,7 +80,7 @@ async fn only_what_a_start_has_begun_is_undone() {
     let hears_nothing = "trap '' TERM; touch up; until test -e go; do sleep 0.05; done; $TOOL say BEGUN=1; sleep 1000";
     for (start, begun) in [("touch up; sleep 1000", false), (hears_nothing, true)] {
         let place = Place::new();
-        let mut live = place.launch(says_begun(&place, start), Right::Forever).await;
+        let mut live = place.start(says_begun(&place, start)).await;
         wait_for("the start", || place.file("up").exists().then_some(())).await;
         live.instance.stop(None).unwrap();
         live.event(Event::Stopping(Why::Stopped)).await;
@@ -98,7 +97,7 @@ async fn what_hangs_is_killed_and_told_of() {
     if let Kind::Commands { timeout, start_timeout, .. } = &mut program.kind {
         (*timeout, *start_timeout) = (Duration::from_secs(2), Some(LIMIT));
     }
-    let mut live = place.launch(program, Right::Forever).await;
+    let mut live = place.start(program).await;
     live.event(Event::Monitor(Health::Failed("the monitor command took too long".into()))).await;
     let end = live.stop().await;
     assert_eq!(end.stop, Some(StopOutcome::Failed("it took too long".into())));
@@ -108,7 +107,7 @@ async fn what_hangs_is_killed_and_told_of() {
     if let Kind::Commands { start_timeout, .. } = &mut program.kind {
         *start_timeout = Some(Duration::from_secs(2));
     }
-    let mut live = place.launch(program, Right::Forever).await;
+    let mut live = place.start(program).await;
     let end = live.gone().await;
     assert_eq!(end.why, Why::StartFailed("the start command took too long".into()));
     assert_eq!(end.stop, Some(StopOutcome::Done));
@@ -118,13 +117,13 @@ async fn what_hangs_is_killed_and_told_of() {
 async fn what_they_said_last_is_the_reason() {
     let place = Place::new();
     let says = |text: &str| format!("$TOOL notify STATUS=once; $TOOL say 'STATUS={text}'; exit 1");
-    let mut live = place.launch(commands(&place, "exit 0", &says("it is full"), "exit 0"), Right::Forever).await;
+    let mut live = place.start(commands(&place, "exit 0", &says("it is full"), "exit 0")).await;
     live.event(Event::Monitor(Health::Failed("it is full".into()))).await;
     live.stop().await;
 
     let place = Place::new();
     let program = commands(&place, &says("no such disk"), "exit 0", &says("busy"));
-    let end = place.launch(program, Right::Forever).await.gone().await;
+    let end = place.start(program).await.gone().await;
     assert_eq!(end.why, Why::StartFailed("no such disk".into()));
     assert_eq!(end.stop, Some(StopOutcome::Failed("busy".into())));
 }
@@ -136,8 +135,7 @@ async fn exit_reasons_arrive_while_the_log_hangs() {
     let kill = format!("test -e free && exit 0; {}", fails("$(cat holder)"));
     let monitor = format!("test -e sick || exit 0; test -e silent && exit 1; {}", fails("full"));
     let program = with_kill(commands(&place, "exit 0", &monitor, "exit 1"), &kill);
-    let mut live = place.launch(program, Right::Forever).await;
-    live.event(Event::Ready).await;
+    let mut live = place.start_ready(program).await;
     // The runner opens its log for the first line, and a FIFO without a reader blocks that call.
     assert!(Command::new("mkfifo").arg(place.folder().join("log")).status().unwrap().success());
     fs::write(place.file("sick"), "").unwrap();
@@ -153,7 +151,7 @@ async fn exit_reasons_arrive_while_the_log_hangs() {
     live.gone().await;
 
     let place = Place::new();
-    let end = place.launch(commands(&place, &fails("second"), "exit 0", "exit 0"), Right::Forever).await.gone().await;
+    let end = place.start(commands(&place, &fails("second"), "exit 0", "exit 0")).await.gone().await;
     assert_eq!(end.why, Why::StartFailed("the start command exited with 1: first".into()));
 }
 
@@ -165,8 +163,7 @@ async fn the_kill_command_runs_until_it_succeeds() {
     let mut program = with_kill(commands(&place, "exit 0", "exit 0", "echo 1 > asked; exec sleep 1000"), kill);
     // Long enough for the process to report the stop signal.
     program.stop_timeout = Duration::from_secs(3);
-    let mut live = place.launch(program, Right::Forever).await;
-    live.event(Event::Ready).await;
+    let mut live = place.start_ready(program).await;
     live.instance.stop(None).unwrap();
     live.event(Event::NotKilled("it does not go".into())).await;
     fs::write(place.file("may-go"), "").unwrap();
@@ -177,8 +174,7 @@ async fn the_kill_command_runs_until_it_succeeds() {
 
     // The kill command does not run when the stop command succeeds.
     let place = Place::new();
-    let mut live = place.launch(with_kill(commands(&place, "exit 0", "exit 0", "exit 0"), kill), Right::Forever).await;
-    live.event(Event::Ready).await;
+    let mut live = place.start_ready(with_kill(commands(&place, "exit 0", "exit 0", "exit 0"), kill)).await;
     live.stop().await;
     assert!(!place.file("kills").exists());
 }
@@ -195,8 +191,7 @@ async fn what_they_left_that_is_frozen_without_a_right_is_killed_before_it_is_un
     let place = Place::new();
     let mut program = commands(&place, "sleep 1000 & echo $! > left", "exit 0", WAIT_FOR_LEFT);
     program.lapse = Lapse::Freeze;
-    let mut live = place.launch(program, Right::Forever).await;
-    live.event(Event::Ready).await;
+    let mut live = place.start_ready(program).await;
     live.instance.renew(Right::Until(Moment::now())).unwrap();
     live.event(Event::Frozen).await;
     assert_eq!(state(place.number("left").await), Some('T'));
@@ -211,8 +206,7 @@ async fn the_kill_command_may_take_its_time_when_the_processes_are_gone() {
     let place = Place::new();
     let start = "sh -c 'trap \"\" TERM; while :; do sleep 1; done' & echo $! > left";
     let kill = format!("({WAIT_FOR_LEFT}) && echo 1 > alone && sleep 6");
-    let mut live = place.launch(with_kill(commands(&place, start, "exit 0", "exit 1"), &kill), Right::Forever).await;
-    live.event(Event::Ready).await;
+    let mut live = place.start_ready(with_kill(commands(&place, start, "exit 0", "exit 1"), &kill)).await;
     let end = live.stop().await;
     assert_eq!((end.why, end.stop), (Why::Stopped, Some(StopOutcome::Done)));
     assert!(!live.seen.iter().any(|event| matches!(event, Event::NotKilled(_))), "{:?}", live.seen);
@@ -222,8 +216,7 @@ async fn the_kill_command_may_take_its_time_when_the_processes_are_gone() {
 #[tokio::test]
 async fn without_an_agent_their_stop_command_runs_too() {
     let place = Place::new();
-    let mut live = place.launch(commands(&place, "exit 0", "exit 0", "echo 1 > stopped"), Right::Forever).await;
-    live.event(Event::Ready).await;
+    let live = place.start_ready(commands(&place, "exit 0", "exit 0", "echo 1 > stopped")).await;
     drop(live);
     assert_eq!(place.number("stopped").await, 1);
     place.nothing_left().await;

@@ -5,7 +5,7 @@ use std::{
     time::Duration,
 };
 
-use quorate_processes::{Event, Exit, Right, Why};
+use quorate_processes::{Event, Exit, Why};
 use rustix::process::Signal;
 
 use crate::support::{Place, signal, state, wait_for};
@@ -20,8 +20,7 @@ const ESCAPES: &str = r#"
 async fn one_that_ignores_the_signal_is_killed_in_the_end() {
     let place = Place::new();
     let script = r#"trap '' TERM; "$TOOL" notify READY=1; while :; do sleep 1; done"#;
-    let mut live = place.launch(place.daemon(script), Right::Forever).await;
-    live.event(Event::Ready).await;
+    let mut live = place.start_ready(place.daemon(script)).await;
     live.instance.stop(Some(Duration::from_secs(1))).unwrap();
     let end = live.gone().await;
     assert_eq!((end.why, end.exit), (Why::Stopped, Some(Exit::Signal(9))));
@@ -30,7 +29,7 @@ async fn one_that_ignores_the_signal_is_killed_in_the_end() {
 #[tokio::test]
 async fn one_that_forks_away_leaves_nothing_when_it_is_stopped() {
     let place = Place::new();
-    let mut live = place.launch(place.daemon(&format!("{ESCAPES} exec sleep 1000")), Right::Forever).await;
+    let mut live = place.start(place.daemon(&format!("{ESCAPES} exec sleep 1000"))).await;
     let (first, second) = (place.number("first").await, place.number("second").await);
     assert!(state(first).is_some() && state(second).is_some());
     live.instance.stop(Some(Duration::from_secs(1))).unwrap();
@@ -44,7 +43,7 @@ async fn one_that_ends_by_itself_leaves_nothing_either() {
     let wait = "while [ ! -s first ] || [ ! -s second ]; do sleep 0.05; done";
     let mut program = place.daemon(&format!("{ESCAPES} {wait}; exit 0"));
     program.stop_timeout = Duration::from_secs(1);
-    let mut live = place.launch(program, Right::Forever).await;
+    let mut live = place.start(program).await;
     let end = live.gone().await;
     assert_eq!((end.why, end.exit), (Why::Exited, Some(Exit::Code(0))));
     assert_eq!((state(place.number("first").await), state(place.number("second").await)), (None, None));
@@ -54,7 +53,7 @@ async fn one_that_ends_by_itself_leaves_nothing_either() {
 async fn one_that_forks_all_the_time_is_caught_up_with() {
     let place = Place::new();
     let script = r#"trap '' TERM; fork() { (sleep 0.02; fork) & }; fork; fork; fork; echo 1 > begun; exec sleep 1000"#;
-    let mut live = place.launch(place.daemon(script), Right::Forever).await;
+    let mut live = place.start(place.daemon(script)).await;
     place.number("begun").await;
     live.instance.stop(Some(Duration::ZERO)).unwrap();
     live.gone().await;
@@ -65,8 +64,7 @@ async fn one_that_forks_all_the_time_is_caught_up_with() {
 async fn a_frozen_one_ends_in_order() {
     let place = Place::new();
     let script = r#"trap 'echo 1 > ended; exit 0' TERM; "$TOOL" notify READY=1; while :; do sleep 0.1; done"#;
-    let mut live = place.launch(place.daemon(script), Right::Forever).await;
-    live.event(Event::Ready).await;
+    let mut live = place.start_ready(place.daemon(script)).await;
     live.instance.freeze().unwrap();
     live.event(Event::Frozen).await;
     let end = live.stop().await;
@@ -85,7 +83,7 @@ os.posix_spawn("/bin/sh", ["sh", "-c", "echo 1 > executed; exec sleep 1000"], os
                file_actions=[(os.POSIX_SPAWN_OPEN, 0, "held", os.O_RDONLY, 0)])
 open("returned", "w").write("1\n")
 os.wait()'"#;
-    let mut live = place.launch(place.daemon(script), Right::Forever).await;
+    let mut live = place.start(place.daemon(script)).await;
     let parent = live.started().await;
     let has_child =
         || fs::read_to_string(format!("/proc/{parent}/task/{parent}/children")).is_ok_and(|all| !all.is_empty());
@@ -102,7 +100,7 @@ os.wait()'"#;
 #[tokio::test]
 async fn a_runner_that_is_asked_to_end_ends_its_service_first() {
     let place = Place::new();
-    let mut live = place.launch(place.daemon("exec sleep 1000"), Right::Forever).await;
+    let mut live = place.start(place.daemon("exec sleep 1000")).await;
     live.started().await;
     signal(live.instance.runner().pid, Signal::TERM);
     assert_eq!(live.gone().await.why, Why::Terminated);

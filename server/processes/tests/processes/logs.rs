@@ -2,14 +2,14 @@
 
 use std::fs;
 
-use quorate_processes::{Event, Kind, Right};
+use quorate_processes::Kind;
 
 use crate::support::{Place, sh};
 
 #[tokio::test]
 async fn lines_have_a_stamp_and_a_stream() {
     let place = Place::new();
-    let mut live = place.launch(place.daemon("echo to out; echo to err >&2; printf rest"), Right::Forever).await;
+    let mut live = place.start(place.daemon("echo to out; echo to err >&2; printf rest")).await;
     live.gone().await;
     let text = fs::read_to_string(place.folder().join("log")).unwrap();
     let mut lines: Vec<_> = text.lines().map(|line| line.split_once(' ').unwrap()).collect();
@@ -28,8 +28,7 @@ async fn a_flood_neither_blocks_nor_fills_the_disk() {
     let mut program = place.program(Kind::Task { argv: sh(script) });
     program.log.bytes = 64 * 1024;
     program.log.files = 2;
-    let mut live = place.launch(program, Right::Forever).await;
-    live.event(Event::Ready).await;
+    let mut live = place.start_ready(program).await;
     live.stop().await;
     let files = fs::read_dir(place.folder()).unwrap().filter_map(Result::ok);
     let logs: Vec<_> = files.filter(|entry| entry.file_name().to_string_lossy().starts_with("log")).collect();

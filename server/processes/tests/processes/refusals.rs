@@ -50,7 +50,7 @@ async fn what_may_not_be_run_is_named() {
 #[tokio::test]
 async fn there_is_one_runner_in_a_folder() {
     let place = Place::new();
-    let mut live = place.launch(place.daemon("exec sleep 1000"), Right::Forever).await;
+    let mut live = place.start(place.daemon("exec sleep 1000")).await;
     let second = place.try_launch(place.daemon("exec sleep 1000"), Right::Forever).await;
     assert!(matches!(second, Err(LaunchError::InUse(_))));
     let pid = live.started().await;

@@ -2,10 +2,12 @@
 
 use std::{fs, time::Duration};
 
-use quorate_processes::{Event, Found, Kind, LaunchError, RemainsError, Right, StopOutcome, Swept, Why, adopt, sweep};
-use rustix::process::Signal;
+use quorate_processes::{Found, Kind, LaunchError, RemainsError, Right, StopOutcome, Swept, Why, adopt, sweep};
 
-use crate::support::{Place, sh, signal, state, wait_for};
+use crate::{
+    commands::commands,
+    support::{Place, sh, state, wait_for},
+};
 
 #[tokio::test]
 async fn what_a_killed_runner_leaves_is_swept_away() {
@@ -16,16 +18,13 @@ async fn what_a_killed_runner_leaves_is_swept_away() {
         env -i setsid --fork sh -c 'echo $$ > third; exec sleep 1000' &
         env -i prlimit --locks=unlimited: setsid --fork sh -c 'echo $$ > unmarked; exec sleep 1000' &
         exec sleep 1000"#;
-    let mut live = place.launch(place.daemon(script), Right::Forever).await;
+    let mut live = place.start(place.daemon(script)).await;
     let unmarked = place.number("unmarked").await;
     let pids = [live.started().await, place.number("first").await, place.number("second").await, unmarked];
     let record = || fs::read_to_string(place.folder().join("daemons.json")).ok();
     wait_for("the record", || record().filter(|text| text.contains(&format!("\"pid\":{unmarked},")))).await;
     let third = place.number("third").await;
-    signal(live.instance.runner().pid, Signal::KILL);
-    live.event(Event::Lost).await;
-    let runner = live.instance.runner();
-    wait_for("the end of the runner", || (!runner.is_alive()).then_some(())).await;
+    live.kill_runner().await;
     assert!(pids.map(state).iter().all(Option::is_some), "they outlive it, which is the problem");
     let Ok(Found::Remains(remains)) = adopt(&place.folder()).await else { panic!("no remains") };
     let found: Vec<_> = remains.processes().unwrap().iter().map(|process| process.pid).collect();
@@ -48,25 +47,12 @@ async fn what_commands_of_a_killed_runner_have_done_is_undone() {
     const UNDO: &str = "sleep 1; echo 1 > undone";
     for kill in [None, Some(sh(&format!("test -e may-go || exit 1; {UNDO}")))] {
         let place = Place::new();
-        let (start, monitor, stop) = (sh("exit 0"), sh("exit 0"), sh(UNDO));
-        let (interval, timeout) = (Duration::from_secs(10), Duration::from_secs(10));
-        let program = place.program(Kind::Commands {
-            says_begun: false,
-            start,
-            monitor,
-            stop,
-            kill: kill.clone(),
-            interval,
-            timeout,
-            start_timeout: None,
-            monitor_timeout: None,
-        });
-        let mut live = place.launch(program, Right::Forever).await;
-        live.event(Event::Ready).await;
-        signal(live.instance.runner().pid, Signal::KILL);
-        live.event(Event::Lost).await;
-        let runner = live.instance.runner();
-        wait_for("the end of the runner", || (!runner.is_alive()).then_some(())).await;
+        let mut program = commands(&place, "exit 0", "exit 0", UNDO);
+        if let Kind::Commands { kill: command, interval, timeout, .. } = &mut program.kind {
+            (*command, *interval, *timeout) = (kill.clone(), Duration::from_secs(10), Duration::from_secs(10));
+        }
+        let mut live = place.start_ready(program).await;
+        live.kill_runner().await;
         let remains = async || match adopt(&place.folder()).await {
             Ok(Found::Remains(remains)) => remains,
             other => panic!("no remains: {other:?}"),
@@ -85,7 +71,7 @@ async fn what_commands_of_a_killed_runner_have_done_is_undone() {
 async fn a_sweep_takes_over_what_runs_and_leaves_out_what_never_was() {
     let place = Place::new();
     fs::create_dir_all(place.root().join("instances/empty")).unwrap();
-    let mut live = place.launch(place.daemon("exec sleep 1000"), Right::Forever).await;
+    let mut live = place.start(place.daemon("exec sleep 1000")).await;
     let pid = live.started().await;
     let mut swept = sweep(&place.root().join("instances")).await.unwrap();
     let Some((_, Swept::Running(instance, events))) = swept.pop() else { panic!("{swept:?}") };

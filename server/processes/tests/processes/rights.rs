@@ -106,8 +106,7 @@ async fn what_is_frozen_without_a_right_is_killed_where_it_is() {
         let script = format!(r#"trap 'echo 1 > ended; exit 0' TERM; "$TOOL" notify READY=1; {COUNTS}"#);
         let mut program = place.daemon(&script);
         program.lapse = if matches!(ends, Ends::Lapse) { Lapse::Stop } else { Lapse::Freeze };
-        let mut live = place.launch(program, Right::Forever).await;
-        live.event(Event::Ready).await;
+        let mut live = place.start_ready(program).await;
         place.number("count").await;
         if matches!(ends, Ends::Lapse) {
             live.instance.freeze().unwrap();
@@ -137,7 +136,7 @@ async fn what_is_frozen_without_a_right_is_killed_where_it_is() {
 async fn freeze_stops_everybody_and_thaw_lets_them_go_on() {
     let place = Place::new();
     let script = format!("sleep 1000 & echo $! > first; setsid sleep 1000 & echo $! > second; {COUNTS}");
-    let mut live = place.launch(place.daemon(&script), Right::Forever).await;
+    let mut live = place.start(place.daemon(&script)).await;
     let pids = [live.started().await, place.number("first").await, place.number("second").await];
     place.number("count").await;
     live.instance.freeze().unwrap();
@@ -158,7 +157,7 @@ async fn freeze_stops_everybody_and_thaw_lets_them_go_on() {
 async fn one_that_forks_all_the_time_is_frozen_whole() {
     let place = Place::new();
     let script = "fork() { (sleep 0.02; fork) & }; fork; fork; fork; echo 1 > begun; exec sleep 1000";
-    let mut live = place.launch(place.daemon(script), Right::Forever).await;
+    let mut live = place.start(place.daemon(script)).await;
     place.number("begun").await;
     let runner = live.instance.runner().pid;
     for _ in 0..20 {
@@ -175,7 +174,7 @@ async fn one_that_forks_all_the_time_is_frozen_whole() {
 #[tokio::test]
 async fn without_an_agent_it_is_stopped() {
     let place = Place::new();
-    let mut live = place.launch(place.daemon("exec sleep 1000"), Right::Forever).await;
+    let mut live = place.start(place.daemon("exec sleep 1000")).await;
     let (pid, runner) = (live.started().await, live.instance.runner());
     drop(live);
     wait_for("its end", || state(pid).is_none().then_some(())).await;
@@ -192,7 +191,7 @@ fn carries_on(place: &Place) -> Program {
 #[tokio::test]
 async fn one_that_carries_on_is_adopted() {
     let place = Place::new();
-    let mut live = place.launch(carries_on(&place), Right::Forever).await;
+    let mut live = place.start(carries_on(&place)).await;
     let pid = live.started().await;
     live.event(Event::Ready).await;
     drop(live);
@@ -240,7 +239,7 @@ async fn an_end_is_reported_only_when_no_agent_hears_of_it() {
 #[tokio::test]
 async fn the_newest_connection_takes_over() {
     let place = Place::new();
-    let mut old = place.launch(place.daemon("exec sleep 1000"), Right::Forever).await;
+    let mut old = place.start(place.daemon("exec sleep 1000")).await;
     let mut new = place.adopt().await;
     old.event(Event::Lost).await;
     let pid = new.started().await;

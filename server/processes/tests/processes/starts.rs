@@ -2,17 +2,17 @@
 
 use std::{fs, os::unix::fs::PermissionsExt as _, time::Duration};
 
-use quorate_processes::{Event, Exit, Found, Health, Kind, Notice, Orphan, Right, Why, adopt};
+use quorate_processes::{Event, Exit, Found, Health, Kind, Notice, Orphan, Why, adopt};
 
 use rustix::io::{FdFlags, fcntl_setfd};
 
-use crate::support::{Place, TOOL, hup, sh, state, wait_for};
+use crate::support::{Place, TOOL, sh, state, wait_for};
 
 #[tokio::test]
 async fn a_daemon_that_says_so_is_ready() {
     let place = Place::new();
     let script = r#""$TOOL" notify "STATUS=warming up"; "$TOOL" notify READY=1; exec sleep 1000"#;
-    let mut live = place.launch(place.daemon(script), Right::Forever).await;
+    let mut live = place.start(place.daemon(script)).await;
     let pid = live.started().await;
     live.event(Event::Ready).await;
     assert!(state(pid).is_some());
@@ -21,8 +21,7 @@ async fn a_daemon_that_says_so_is_ready() {
     assert_eq!(again.instance.snapshot().status.as_deref(), Some("warming up"));
     assert_eq!(again.instance.snapshot().service.map(|service| service.pid), Some(pid));
     live = again;
-    live.instance.stop(None).unwrap();
-    let end = live.gone().await;
+    let end = live.stop().await;
     assert_eq!((end.why, end.exit), (Why::Stopped, Some(Exit::Signal(15))));
     place.nothing_left().await;
 }
@@ -30,21 +29,21 @@ async fn a_daemon_that_says_so_is_ready() {
 #[tokio::test]
 async fn one_that_ends_at_once_has_ended_and_is_remembered() {
     let place = Place::new();
-    let mut live = place.launch(place.daemon("exit 3"), Right::Forever).await;
+    let mut live = place.start(place.daemon("exit 3")).await;
     live.event(Event::Exited(Exit::Code(3))).await;
     let end = live.gone().await;
     assert_eq!((&end.why, end.exit, end.run), (&Why::Exited, Some(Exit::Code(3)), place.run));
     let Ok(Found::Gone(remembered)) = adopt(&place.folder()).await else { panic!("it is not remembered") };
     assert_eq!(remembered, end);
     // The folder can be used again.
-    let mut live = place.launch(place.daemon("exit 4"), Right::Forever).await;
+    let mut live = place.start(place.daemon("exit 4")).await;
     assert_eq!(live.gone().await.exit, Some(Exit::Code(4)));
 }
 
 #[tokio::test]
 async fn one_that_never_gets_ready_can_be_stopped() {
     let place = Place::new();
-    let mut live = place.launch(place.daemon("exec sleep 1000"), Right::Forever).await;
+    let mut live = place.start(place.daemon("exec sleep 1000")).await;
     live.started().await;
     live.stop().await;
     assert!(!live.seen.contains(&Event::Ready));
@@ -57,7 +56,7 @@ async fn the_runner_stands_apart_from_the_agent() {
     // Simulates a descriptor that the agent inherited without close-on-exec.
     let given = fs::File::create(place.file("given")).unwrap();
     fcntl_setfd(&given, FdFlags::empty()).unwrap();
-    let mut live = place.launch(place.daemon("exec sleep 1000"), Right::Forever).await;
+    let mut live = place.start(place.daemon("exec sleep 1000")).await;
     let (runner, service) = (live.instance.runner().pid, live.started().await);
     assert_eq!(fs::read_to_string(format!("/proc/{runner}/comm")).unwrap(), "quorate-runner\n");
     let stat = fs::read_to_string(format!("/proc/{runner}/stat")).unwrap();
@@ -81,8 +80,7 @@ async fn the_runner_stands_apart_from_the_agent() {
 async fn a_task_is_ready_when_it_is_done_and_leaves_nothing() {
     let place = Place::new();
     let kind = Kind::Task { argv: sh("sleep 1000 & echo $! > left; exit 0") };
-    let mut live = place.launch(place.program(kind), Right::Forever).await;
-    live.event(Event::Ready).await;
+    let mut live = place.start_ready(place.program(kind)).await;
     assert_eq!(state(place.number("left").await), None);
     let end = live.stop().await;
     assert_eq!((end.why, end.exit), (Why::Stopped, Some(Exit::Code(0))));
@@ -91,7 +89,7 @@ async fn a_task_is_ready_when_it_is_done_and_leaves_nothing() {
 #[tokio::test]
 async fn a_task_that_fails_is_the_end() {
     let place = Place::new();
-    let mut live = place.launch(place.program(Kind::Task { argv: sh("exit 1") }), Right::Forever).await;
+    let mut live = place.start(place.program(Kind::Task { argv: sh("exit 1") })).await;
     assert_eq!(live.gone().await.why, Why::Exited);
     assert!(!live.seen.contains(&Event::Ready));
 }
@@ -103,9 +101,8 @@ async fn signals_go_to_the_program_and_silence_of_a_watchdog_is_noticed() {
         while :; do sleep 0.1; done"#;
     let mut program = place.daemon(script);
     program.watchdog = Some(Duration::from_millis(300));
-    let mut live = place.launch(program, Right::Forever).await;
-    live.event(Event::Ready).await;
-    live.instance.signal(hup()).unwrap();
+    let mut live = place.start_ready(program).await;
+    live.instance.signal("HUP".parse().unwrap()).unwrap();
     live.event(Event::Notify(Notice::Status("reloaded".into()))).await;
     if !live.seen.iter().any(|event| matches!(event, Event::Unhealthy { .. })) {
         live.event(Event::Unhealthy { silent: Duration::from_millis(300) }).await;
@@ -122,7 +119,7 @@ async fn silence_of_a_watchdog_is_told_of_until_it_ends_to_whoever_listens() {
     program.watchdog = Some(Duration::from_millis(300));
     program.orphan = Orphan::CarryOn;
     let silent = || Event::Unhealthy { silent: Duration::from_millis(300) };
-    let mut live = place.launch(program, Right::Forever).await;
+    let mut live = place.start(program).await;
     live.event(silent()).await;
     live.event(silent()).await;
     drop(live);
@@ -146,7 +143,7 @@ async fn a_service_runs_as_its_user_and_finds_nothing_of_the_agents_environment(
     let script = r#"./tool notify "STATUS=$(id -un) $(id -G) ${CARGO_MANIFEST_DIR-clean}"; exec sleep 1000"#;
     let mut program = place.daemon(script);
     program.user = Some("nobody".into());
-    let mut live = place.launch(program, Right::Forever).await;
+    let mut live = place.start(program).await;
     let status = live.wait("the status", |event| match event {
         Event::Notify(Notice::Status(status)) => Some(status.clone()),
         _ => None,
@@ -167,10 +164,8 @@ async fn a_daemon_says_how_long_it_takes_and_which_process_counts() {
         "$TOOL" notify "MAINPID=$!"; "$TOOL" notify READY=1; exit 0"#;
     let mut program = place.daemon(script);
     program.stop_timeout = Duration::from_secs(3);
-    let mut live = place.launch(program, Right::Forever).await;
-    live.event(Event::Ready).await;
-    live.instance.stop(None).unwrap();
-    let end = live.gone().await;
+    let mut live = place.start_ready(program).await;
+    let end = live.stop().await;
     assert_eq!((end.why, end.exit), (Why::Stopped, Some(Exit::Code(3))), "{:?}", live.seen);
     assert!(live.seen.contains(&Event::Notify(Notice::Status("clean".into()))), "{:?}", live.seen);
 }
@@ -185,7 +180,7 @@ async fn a_daemon_that_names_its_main_process_just_before_it_exits_runs_on() {
         "$TOOL" notify "MAINPID=$!"; "$TOOL" notify READY=1"#;
     for _ in 0..20 {
         let place = Place::new();
-        let mut live = place.launch(place.daemon(script), Right::Forever).await;
+        let mut live = place.start(place.daemon(script)).await;
         fs::write(place.file("go"), "").unwrap();
         live.event(Event::Ready).await;
         assert_eq!(live.stop().await.why, Why::Stopped, "{:?}", live.seen);
@@ -197,7 +192,7 @@ async fn a_daemon_sets_its_watchdog_and_pulls_it() {
     let place = Place::new();
     let script = r#""$TOOL" notify READY=1; "$TOOL" notify WATCHDOG=trigger; "$TOOL" notify WATCHDOG_USEC=200000
         while :; do sleep 0.1; done"#;
-    let mut live = place.launch(place.daemon(script), Right::Forever).await;
+    let mut live = place.start(place.daemon(script)).await;
     let why = "the service reported a failure (WATCHDOG=trigger)".to_owned();
     live.event(Event::Monitor(Health::Failed(why))).await;
     live.event(Event::Unhealthy { silent: Duration::from_millis(200) }).await;
@@ -211,7 +206,7 @@ async fn a_failure_that_a_daemon_reports_while_no_agent_is_there_reaches_the_nex
         r#"until [ -e go ]; do sleep 0.05; done; "$TOOL" notify WATCHDOG=trigger; echo 1 >said; exec sleep 1000"#;
     let mut program = place.daemon(script);
     program.orphan = Orphan::CarryOn;
-    drop(place.launch(program, Right::Forever).await);
+    drop(place.start(program).await);
     fs::write(place.file("go"), "").unwrap();
     place.number("said").await;
     let mut live = place.adopt().await;
@@ -223,20 +218,15 @@ async fn a_failure_that_a_daemon_reports_while_no_agent_is_there_reaches_the_nex
 #[tokio::test]
 async fn a_runner_whose_folder_was_replaced_leaves_the_new_one_alone() {
     let place = Place::new();
-    let mut old = place.launch(place.daemon("exec sleep 1000"), Right::Forever).await;
+    let mut old = place.start(place.daemon("exec sleep 1000")).await;
     fs::remove_dir_all(place.folder()).unwrap();
     // It must outlive the moment without an agent.
     let mut program = place.daemon("exec sleep 1000");
     program.orphan = Orphan::CarryOn;
-    let new = place.launch(program, Right::Forever).await;
-    old.instance.stop(None).unwrap();
-    old.gone().await;
-    old.instance.bye().unwrap();
-    let runner = old.instance.runner();
-    wait_for("the end of the first runner", || (!runner.is_alive()).then_some(())).await;
+    let new = place.start(program).await;
+    old.stop().await;
     drop(new);
     let mut new = place.adopt().await;
-    new.instance.stop(None).unwrap();
-    assert_eq!(new.gone().await.why, Why::Stopped);
+    assert_eq!(new.stop().await.why, Why::Stopped);
     place.nothing_left().await;
 }

@@ -9,7 +9,7 @@ use std::{
 };
 
 use quorate_processes::{
-    End, Event, Found, Hook, Instance, Kind, Launch, LaunchError, Program, Right, RunId, SignalName, adopt,
+    End, Event, Found, Hook, Instance, Kind, Launch, LaunchError, Program, Right, RunId, adopt,
 };
 use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
@@ -55,7 +55,7 @@ impl Place {
         self.root.path().join(name)
     }
 
-    /// A shell script as a daemon: `$TOOL` is the tool, its working folder that of the place.
+    /// A shell script as a daemon: `$TOOL` is the tool, and its working folder is the temporary folder.
     pub(crate) fn daemon(&self, script: &str) -> Program {
         self.program(Kind::Daemon { argv: sh(script) })
     }
@@ -87,6 +87,18 @@ impl Place {
 
     pub(crate) async fn launch(&self, program: Program, right: Right) -> Live {
         self.try_launch(program, right).await.unwrap_or_else(|why| panic!("not launched: {why}"))
+    }
+
+    /// Launches a program with an unlimited right to run.
+    pub(crate) async fn start(&self, program: Program) -> Live {
+        self.launch(program, Right::Forever).await
+    }
+
+    /// Starts a program, and waits until it is ready.
+    pub(crate) async fn start_ready(&self, program: Program) -> Live {
+        let mut live = self.start(program).await;
+        live.event(Event::Ready).await;
+        live
     }
 
     pub(crate) async fn adopt(&self) -> Live {
@@ -170,9 +182,19 @@ impl Live {
         let end = self.wait("the end", |event| if let Event::Gone(end) = event { Some(end.clone()) } else { None });
         let end = end.await;
         let _ = self.instance.bye();
-        let runner = self.instance.runner();
-        wait_for("the end of the runner", || (!runner.is_alive()).then_some(())).await;
+        self.runner_exit().await;
         end
+    }
+
+    /// Kills the runner, and waits for its exit.
+    pub(crate) async fn kill_runner(&mut self) {
+        signal(self.instance.runner().pid, Signal::KILL);
+        self.event(Event::Lost).await;
+        self.runner_exit().await;
+    }
+
+    async fn runner_exit(&self) {
+        wait_for("the end of the runner", || (!self.instance.runner().is_alive()).then_some(())).await;
     }
 
     /// Stops it, and waits until nothing is left.
@@ -184,10 +206,6 @@ impl Live {
 
 pub(crate) fn sh(script: &str) -> Vec<String> {
     ["sh", "-c", script].map(str::to_owned).to_vec()
-}
-
-pub(crate) fn hup() -> SignalName {
-    "HUP".parse().unwrap()
 }
 
 pub(crate) fn signal(pid: i32, signal: Signal) {

@@ -4,11 +4,15 @@ use std::{
     fs::{self, File, OpenOptions},
     io::{self, Write},
     os::unix::fs::OpenOptionsExt as _,
-    path::{Path, PathBuf},
+    path::PathBuf,
     sync::atomic::{AtomicU64, Ordering},
 };
 
-use crate::{end::time_now, folder::numbered, program::LogLimits};
+use crate::{
+    end::time_now,
+    folder::{ignore_missing, numbered},
+    program::LogLimits,
+};
 
 /// Size of the write buffer, in bytes.
 const BUFFER: usize = 64 * 1024;
@@ -104,21 +108,14 @@ impl LogFile {
         self.size = 0;
         let older = |number: u32| numbered(&self.path, number);
         for number in (1..self.limits.files).rev() {
-            rename(&older(number), &older(number + 1))?;
+            ignore_missing(fs::rename(older(number), older(number + 1)))?;
         }
         if self.limits.files > 0 {
-            rename(&self.path, &older(1))?;
+            ignore_missing(fs::rename(&self.path, older(1)))?;
         } else {
             fs::remove_file(&self.path)?;
         }
         self.open()
-    }
-}
-
-fn rename(from: &Path, to: &Path) -> io::Result<()> {
-    match fs::rename(from, to) {
-        Err(why) if why.kind() != io::ErrorKind::NotFound => Err(why),
-        _ => Ok(()),
     }
 }
 
