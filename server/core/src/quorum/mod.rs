@@ -1,8 +1,8 @@
 //! Quorum: the right of one view to write to shared data, as a lease under an epoch that rises with each grant.
 //!
 //! ```text
-//!   views, stable, heartbeats' words, messages  -->  Quorum  -->  granted, lost
-//!   what consensus has applied, who leads       -->          -->  orders to consensus, words for heartbeats
+//!   views, stable, leases and votes, messages  -->  Quorum  -->  granted, lost
+//!   applied log entries, leader changes        -->          -->  orders to consensus, leases and votes for heartbeats
 //! ```
 //!
 //! *The log*, kept by a library (`consensus`), numbers the grants: each grant is an entry, so epochs rise and are
@@ -390,11 +390,10 @@ impl Quorum {
     }
 
     fn on_consensus_message(&mut self, from: &Identity, message: Vec<u8>, out: Out<'_>) {
-        if !self.is_member(from) {
-            return;
+        if self.is_member(from) {
+            self.take_up_log(out);
+            out.push(Effect::Consensus(Order::Deliver { from: from.id, message }));
         }
-        self.take_up_log(out);
-        out.push(Effect::Consensus(Order::Deliver { from: from.id, message }));
     }
 
     fn take_up_log(&self, out: Out<'_>) {

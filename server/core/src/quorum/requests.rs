@@ -14,7 +14,7 @@ const LIMIT: usize = 1024;
 /// Requests that wait for their answers.
 #[derive(Clone, Hash, Debug, Default)]
 pub struct Requests {
-    /// By number: the ticket, and the receiver.
+    /// By number: the id of the caller, and the receiver.
     waiting: BTreeMap<u64, (u64, NodeName)>,
 }
 
@@ -78,9 +78,8 @@ impl Quorum {
 mod tests {
     use alloc::{vec, vec::Vec};
 
-    use super::Requests;
-    use crate::quorum::effect::Unanswered;
-    use crate::{quorum::Effect, types::NodeName};
+    use super::{Effect, Requests, Unanswered};
+    use crate::types::NodeName;
 
     #[test]
     fn what_was_not_sent_is_said_to_be_so_once() {

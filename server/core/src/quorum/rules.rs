@@ -61,7 +61,7 @@ impl Quorum {
         let news = evictions.iter().filter(|entry| self.rules.evictions.lacks(entry));
         let news: Vec<Eviction> = news.take(BATCH).cloned().collect();
         if !news.is_empty() {
-            self.write_down(now, ChangeKind::Evictions(news), out);
+            self.record_services(now, ChangeKind::Evictions(news), out);
         }
     }
 
@@ -69,13 +69,8 @@ impl Quorum {
     pub fn record_longest_ttl(&mut self, now: Now, ttl: Duration, out: Out<'_>) {
         if let Some(own) = self.own_grant.as_ref().filter(|_| ttl != self.rules.longest_ttl) {
             let kind = ChangeKind::LongestTtl { ttl, epoch: own.grant.epoch };
-            self.write_down(now, kind, out);
+            self.record_services(now, kind, out);
         }
-    }
-
-    /// Records a change of services that must outlast this grant.
-    pub fn record_services(&mut self, now: Now, kind: ChangeKind, out: Out<'_>) {
-        self.write_down(now, kind, out);
     }
 
     /// Returns whether this node can propose a record now.
@@ -84,8 +79,9 @@ impl Quorum {
         self.recording.is_none() && self.state.leading && self.own_grant.is_some()
     }
 
-    /// Proposes a change if this node is the leader. Only one proposal is in flight at a time.
-    fn write_down(&mut self, now: Now, kind: ChangeKind, out: Out<'_>) {
+    /// Proposes a change that must outlast this grant, if this node is the leader. Only one proposal is in flight
+    /// at a time.
+    pub fn record_services(&mut self, now: Now, kind: ChangeKind, out: Out<'_>) {
         if self.can_record() {
             let number = self.next_number();
             self.recording =

@@ -1,8 +1,8 @@
 //! The switch from one grant to the next. No member ever acts under both, and there is hardly a moment without quorum.
 //!
 //! ```text
-//!   primary of the next one --Next--> everybody: act by nothing earlier, and say so to all
-//!   all of the view have said so, and what they gave to others is over  --> the next grant begins: its voters vote for it
+//!   primary of the next grant --Next--> each member: stop acting under earlier grants, and confirm that to all
+//!   all members have confirmed, and the leases that they gave have expired --> the grant begins: its voters vote for it
 //! ```
 //!
 //! Each member's confirmation is final and goes to all members, so the next grant also begins if its primary fails
@@ -153,8 +153,8 @@ impl Quorum {
             return;
         }
         if self.switch.as_ref().is_none_or(|switch| switch.grant != grant) {
-            let views = [&self.view, &self.earlier].into_iter().flatten();
-            let Some(view) = views.into_iter().find(|view| view.id == grant.view).cloned() else { return };
+            let mut views = [&self.view, &self.earlier].into_iter().flatten();
+            let Some(view) = views.find(|view| view.id == grant.view).cloned() else { return };
             if !view.contains(&self.me) {
                 return;
             }

@@ -90,10 +90,7 @@ mod tests {
     #[test]
     fn both_sets_must_agree_while_voters_change() {
         let both: Configs = vec![set(&[1, 2, 3]), set(&[3, 4, 5])];
-        let has = |ids: &[u8]| -> bool {
-            let ids: Vec<u8> = ids.to_vec();
-            is_backed(&both, |id| ids.contains(&id.0[0]))
-        };
+        let has = |ids: &[u8]| is_backed(&both, |id| ids.contains(&id.0[0]));
         assert!(has(&[2, 3, 4]));
         assert!(!has(&[1, 2, 3]) && !has(&[3, 4, 5]) && !has(&[]));
         assert!(!is_backed(&Configs::new(), |_| true), "nobody votes: nothing is backed");

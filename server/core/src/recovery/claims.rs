@@ -38,10 +38,10 @@ pub struct Claims {
     ttl: Duration,
     session: Option<SessionId>,
     next: u64,
-    /// Open requests by ticket. No request is made twice at once.
+    /// Open requests by id. No request is made twice at once.
     asked: BTreeMap<u64, Asked>,
     tickets: BTreeMap<Asked, u64>,
-    /// Tickets of the open claims that have had no reply yet.
+    /// Ids of the open claims that have had no reply yet.
     unheard: BTreeSet<u64>,
     /// The wanted names, and how long each stays reserved when this node is gone.
     wanted: BTreeMap<Slot, Duration>,
@@ -225,8 +225,7 @@ impl Claims {
             return;
         };
         let act = Act::Release { path, kind: NameKind::Lock, token: None };
-        let request = request((session, self.secret), act);
-        self.send(Asked::Release(slot.clone()), request, false, out);
+        self.send(Asked::Release(slot.clone()), request((session, self.secret), act), false, out);
     }
 
     fn send(&mut self, asked: Asked, request: Request, to_the_end: bool, out: Out<'_>) {
@@ -274,8 +273,7 @@ impl Claims {
             (Asked::Acquire(slot), Reply::Answer(Answer { outcome: Ok(Done::Held { token }), .. })) => {
                 if self.wanted.contains_key(&slot) && !self.releasing.contains(&slot) {
                     self.unconfirmed.remove(&slot);
-                    let (held, doubtful) = (self.held.insert(slot.clone(), token), self.doubtful.remove(&slot));
-                    match held.or(doubtful) {
+                    match self.held.insert(slot.clone(), token).or(self.doubtful.remove(&slot)) {
                         Some(before) if before != token => Outcome::Lost(Vec::from([slot])),
                         _ => Outcome::Held(slot, token),
                     }
@@ -371,7 +369,7 @@ mod tests {
         let [db, web] = ["db", "web"].map(|text| Slot { service: name(text), index: 0 });
         let token = Token::default();
         let held = answer(Ok(Done::Held { token }));
-        // Tickets are counted from 1: the session, the claim, the release.
+        // Request ids are counted from 1: the session, the claim, the release.
         claims.claim(&db, Duration::ZERO, &mut out);
         claims.on_reply(1, opened(1), false, &mut out);
         claims.on_reply(2, held.clone(), false, &mut out);

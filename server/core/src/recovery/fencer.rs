@@ -198,13 +198,10 @@ impl Fencer {
             self.finish_job(input, &node, &mut attempt);
             if switches_on && (attempt.is_done || attempt.rounds >= POWER_ON_ROUNDS || attempt.current().is_none()) {
                 self.record(FenceChange::EndPowerOn(node.clone()));
-                let outlets = attempt
-                    .levels
-                    .iter()
-                    .flatten()
-                    .cloned()
-                    .chain(open_outlet(input, &node).filter(|_| attempt.levels.is_empty()));
-                outlets.for_each(|device| self.record(FenceChange::Outlet(device, node.clone(), false)));
+                let left_off = open_outlet(input, &node).filter(|_| attempt.levels.is_empty());
+                for device in attempt.levels.iter().flatten().cloned().chain(left_off) {
+                    self.record(FenceChange::Outlet(device, node.clone(), false));
+                }
             } else {
                 self.start_job(input, &node, &mut attempt);
             }
@@ -228,10 +225,8 @@ impl Fencer {
             attempt.steps =
                 actions.iter().flat_map(|action| level.iter().map(|name| (name.clone(), *action))).collect();
             if attempt.rounds == 0 {
-                self.record(FenceChange::Note(format!(
-                    "{node}: {executor} asks {} to switch it {word}",
-                    listed(&level)
-                )));
+                let note = format!("{node}: {executor} asks {} to switch it {word}", listed(&level));
+                self.record(FenceChange::Note(note));
             }
         }
         if let Some((device, FenceAction::Off)) = attempt.steps.front()

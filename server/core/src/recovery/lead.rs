@@ -180,22 +180,8 @@ impl Lead {
     /// Returns the state of a new primary.
     pub fn new(now: Instant, grant: &Grant, catalog: Arc<Catalog>, sites: Vec<Site>, is_seat: bool) -> Self {
         let post = |site: Site| {
-            let name = site.name.clone();
-            let (units, known, stop_delays, participants) = <_>::default();
-            (
-                name,
-                Post {
-                    site,
-                    reported: false,
-                    units,
-                    participants,
-                    safety: None,
-                    stop_delays,
-                    may_go: false,
-                    sent: None,
-                    known,
-                },
-            )
+            let (units, known, stop_delays, participants, safety) = <_>::default();
+            Post { site, reported: false, units, participants, safety, stop_delays, may_go: false, sent: None, known }
         };
         let levels = catalog.levels();
         Self {
@@ -206,7 +192,7 @@ impl Lead {
             levels,
             usage_index: UsageIndex::new(&catalog),
             catalog,
-            posts: sites.into_iter().map(post).collect(),
+            posts: sites.into_iter().map(|site| (site.name.clone(), post(site))).collect(),
             generations: BTreeMap::new(),
             moves: BTreeMap::new(),
             tickets: None,
@@ -316,11 +302,8 @@ impl Lead {
 
     /// Restarts one instance, without waiting for its turn.
     pub fn restart_instance(&mut self, now: Instant, slot: &Slot, node: Option<&NodeName>) -> Result<Say, NotDirected> {
-        let posts = self
-            .posts
-            .iter()
-            .filter(|(name, post)| node.is_none_or(|node| node == *name) && post.units.contains_key(slot));
-        let units: Vec<_> = posts.map(|(name, _)| (slot.clone(), name.clone())).collect();
+        let units = self.reported_units().filter(|(unit, at)| unit.slot == *slot && node.is_none_or(|node| node == *at));
+        let units: Vec<_> = units.map(|(_, at)| (slot.clone(), at.clone())).collect();
         if units.is_empty() {
             return Err(NotDirected::Unknown);
         }
@@ -342,9 +325,8 @@ impl Lead {
 
     /// Whether a report belongs to the present definition.
     fn is_current(&self, unit: &UnitReport) -> bool {
-        let service = self.catalog.services.get(&unit.slot.service);
         let generation = self.generations.get(&unit.slot.service).copied().unwrap_or_default();
-        service.is_some_and(|service| service.version == unit.version) && unit.generation == generation
+        self.service_of(&unit.slot).is_some_and(|service| service.version == unit.version) && unit.generation == generation
     }
 
     /// Evaluates everything, and returns the orders for all members.
@@ -380,7 +362,7 @@ impl Lead {
     }
 
     /// Decides where instances run. A moved instance may make room for others, so placement repeats at once. Otherwise
-    /// participants would be told to continue in between.
+    /// participants would be ordered to continue in between.
     fn decide(&mut self) {
         for _ in 0..MOST_DECISIONS {
             let facts = self.facts();
@@ -417,6 +399,20 @@ impl Lead {
         self.posts.get(node)?.units.get(slot)
     }
 
+    /// Returns the reports of all instances, each with its node.
+    fn reported_units(&self) -> impl Iterator<Item = (&UnitReport, &NodeName)> {
+        self.posts.iter().flat_map(|(node, post)| post.units.values().map(move |unit| (unit, node)))
+    }
+
+    /// Returns the current definition of an instance's service.
+    fn service_of(&self, slot: &Slot) -> Option<&Arc<Service>> {
+        self.catalog.services.get(&slot.service)
+    }
+
+    fn safety_of(&self, node: &NodeName) -> Option<&NodeSafety> {
+        self.posts.get(node)?.safety.as_deref()
+    }
+
     /// Whether an instance is ready with its current definition, or is a finished task.
     pub(super) fn is_finished(&self, slot: &Slot, node: &NodeName) -> bool {
         self.is_ready(slot, node) || self.catalog.is_finished(slot, node)
@@ -448,7 +444,6 @@ impl Lead {
 
     /// Whether any instance of a service is live.
     fn is_live(&self, service: &ServiceName) -> bool {
-        let mut units = self.posts.values().flat_map(|post| post.units.values());
-        units.any(|unit| unit.slot.service == *service && unit.state.is_live())
+        self.reported_units().any(|(unit, _)| unit.slot.service == *service && unit.state.is_live())
     }
 }

@@ -27,7 +27,7 @@ use super::{
     unit::{State, Unit, Want},
 };
 use crate::{
-    coordination::{Holdings, Reply},
+    coordination::Reply,
     database::catalog::MAX_SERVICES,
     settings::Settings,
     types::{
@@ -82,7 +82,7 @@ pub struct Member {
     lost: Vec<ServiceName>,
     leases: Leases,
     pub(super) participants: Participants,
-    claims: Claims,
+    pub(super) claims: Claims,
     /// Time by which the reservation of a name outlasts the time for which its instance may keep running.
     margin: Duration,
     /// End of the right to act.
@@ -103,6 +103,7 @@ pub struct Member {
     networks: Networks,
     /// Instances with unpublished changes.
     dirty: BTreeSet<Slot>,
+    /// Whether the primary lacks the latest status.
     unsaid: bool,
     /// No report to the primary before this time.
     quiet_until: Instant,
@@ -233,21 +234,16 @@ impl Member {
         for slot in live {
             let Some(unit) = self.units.get(&slot).filter(|unit| !unit.kept) else { continue };
             match unit.service.in_transition {
-                InTransition::Keep => {}
-                InTransition::Signal => {
-                    if unit.state == State::Ready {
-                        out.push(Effect::Order(ProcessOrder::Signal { slot, run: unit.run }));
-                    }
+                InTransition::Signal if unit.state == State::Ready => {
+                    out.push(Effect::Order(ProcessOrder::Signal { slot, run: unit.run }));
                 }
+                InTransition::Keep | InTransition::Signal => {}
                 InTransition::Restart if unit.service.is_storage() => {
                     if unit.deferred_stop.is_none() {
                         self.stop_after_dependents(now, &slot, false, out);
                     }
                 }
-                InTransition::Restart => {
-                    let within = unit.service.stop_timeout;
-                    self.stop(now, &slot, within, false, out);
-                }
+                InTransition::Restart => self.stop(now, &slot, unit.service.stop_timeout, false, out),
             }
         }
     }
@@ -385,7 +381,7 @@ impl Member {
         self.leases.need(now, &tickets);
     }
 
-    /// The primary of a grant says for how long the cluster has its tickets.
+    /// Handles the response of the primary: for how long the cluster has its tickets.
     pub fn on_ticket_leases(
         &mut self,
         now: Instant,
@@ -416,11 +412,8 @@ impl Member {
                     let before = core::mem::replace(&mut unit.service, service.clone());
                     if unit.is_live() {
                         if timeout != before.stop_timeout {
-                            out.push(Effect::Order(ProcessOrder::StopTimeout {
-                                slot: slot.clone(),
-                                run: unit.run,
-                                timeout,
-                            }));
+                            let order = ProcessOrder::StopTimeout { slot: slot.clone(), run: unit.run, timeout };
+                            out.push(Effect::Order(order));
                         }
                         out.push(Effect::Order(ProcessOrder::Define { slot, run: unit.run, service }));
                     }
@@ -453,11 +446,9 @@ impl Member {
         match self.claims.on_reply(ticket, reply, last, out) {
             Outcome::Held(slot, _) => {
                 self.dirty.insert(slot.clone());
-                self.units
-                    .get_mut(&slot)
-                    .filter(|unit| unit.why.starts_with(AWAITED))
-                    .into_iter()
-                    .for_each(|unit| unit.say(""));
+                if let Some(unit) = self.units.get_mut(&slot).filter(|unit| unit.why.starts_with(AWAITED)) {
+                    unit.say("");
+                }
                 self.advance(now, &slot, out);
             }
             Outcome::Lost(slots) => {
@@ -482,16 +473,6 @@ impl Member {
                 unit.inherits &= !is_named && unit.service.is_exclusive();
             }
         }
-    }
-
-    /// Resumes the session and the names of an earlier seat, from the log of this grant.
-    pub fn resume(&mut self, epoch: Epoch, holdings: &Holdings) {
-        self.claims.resume(epoch, holdings);
-    }
-
-    /// Handles the list of names that this node's session has.
-    pub fn on_holdings(&mut self, holdings: &Holdings) {
-        self.claims.on_holdings(holdings);
     }
 
     /// Notes that this node knows the state of all names up to the beginning of a grant.

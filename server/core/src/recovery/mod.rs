@@ -1,8 +1,8 @@
 //! Recovery: runs the services of the cluster and guides participants, level by level after each change.
 //!
 //! ```text
-//!   grant, catalog, members' words  -->  Lead: where everything runs, how far recovery is  -->  orders to members
-//!   orders, names, right to act, processes  -->  Member: what is started, ended, told       -->  processes, programs
+//!   grant, catalog, status reports          -->  Primary: placement, stage       -->  orders to members
+//!   orders, names, right to act, processes  -->  Member: starts, stops, reports  -->  processes, participants
 //! ```
 //!
 //! This layer relies on quorum, whose grants delimit its work, and on coordination, whose names ensure single
@@ -192,12 +192,12 @@ impl Recovery {
     /// Resumes the session and the names of an earlier seat, from the log of this grant. The instances that the site
     /// runs must follow as [`ProcessFactKind::Adopted`], before any message from peers.
     pub fn resume(&mut self, epoch: Epoch, holdings: &Holdings) {
-        self.member.resume(epoch, holdings);
+        self.member.claims.resume(epoch, holdings);
     }
 
     /// Handles the list of names that this node's session has.
     pub fn on_holdings(&mut self, holdings: &Holdings) {
-        self.member.on_holdings(holdings);
+        self.member.claims.on_holdings(holdings);
     }
 
     /// Notes which names are reserved for former holders, as known here. With manual failover an operator must free

@@ -50,10 +50,8 @@ impl Checks {
 
     pub fn failing_executors(&self, target: &NodeName) -> BTreeSet<&NodeName> {
         let checks = self.by_target.get(target).into_iter().flatten();
-        checks
-            .filter(|check| matches!(check.result, Some(FenceResult::Failed(_))))
-            .map(|check| &check.executor)
-            .collect()
+        let failing = checks.filter(|check| matches!(check.result, Some(FenceResult::Failed(_))));
+        failing.map(|check| &check.executor).collect()
     }
 
     /// Notes that a device reports a node as off. A member may just have failed, so only its next report proves the
@@ -126,12 +124,8 @@ impl Fencer {
     }
 
     pub(super) fn step_checks(&mut self, input: &Input<'_>) {
-        if self
-            .jobs
-            .open
-            .values()
-            .any(|(_, job, _)| job.action == FenceAction::Off && input.state.has_test(&job.target))
-        {
+        let mut jobs = self.jobs.open.values();
+        if jobs.any(|(_, job, _)| job.action == FenceAction::Off && input.state.has_test(&job.target)) {
             self.checks.unconfirmed = input.members.iter().map(|node| ((*node).clone(), input.now)).collect();
         }
         self.checks.suspects.retain(|pair, _| !input.state.distrusted.contains(pair) || input.state.has_test(&pair.1));

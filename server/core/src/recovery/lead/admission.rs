@@ -9,7 +9,7 @@ use crate::{
         NodeName, ServiceName, Slot,
         service::{Service, Units},
     },
-    wire::{ParticipantReport, Phase, Stage},
+    wire::{ParticipantReport, Phase, Stage, UnitReport},
 };
 
 impl Lead {
@@ -44,10 +44,9 @@ impl Lead {
                 continue;
             }
             let is_done = |(slot, node): &(Slot, NodeName)| {
+                let is_exempt = |unit: &UnitReport| unit.late || unit.kept || is_unmanaged(&self.catalog, unit, node);
                 self.is_finished(slot, node)
-                    || self
-                        .unit(slot, node)
-                        .is_some_and(|unit| unit.late || unit.kept || is_unmanaged(&self.catalog, unit, node))
+                    || self.unit(slot, node).is_some_and(is_exempt)
                     || self.rollouts.delays(service, slot, node)
                     || self.lacks(&service.requires, node, &settled)
                     || self.lacks_storage(service, node, &Units::new())

@@ -124,7 +124,7 @@ impl Lead {
             let node = &duty.holder.name;
             let is_new = !self.catalog.fencing.duties.contains_key(*slot)
                 && self.unit(slot, node).is_some_and(|unit| !unit.state.is_live());
-            let service = self.catalog.services.get(&slot.service).filter(|one| !one.resource.storage.is_empty());
+            let service = self.service_of(slot).filter(|one| !one.resource.storage.is_empty());
             let Some(service) = service.filter(|one| is_new && one.is_single()) else { return true };
             let is_taken = |own: &Storage| taken.iter().any(|(other, at)| at != node && other.overlaps(own));
             let is_free =

@@ -70,7 +70,7 @@ impl Lead {
             self.posts.contains_key(node)
                 && !self.is_ticket_record(unit)
                 && !self.catalog.is_maintained(&slot.service, node)
-                && self.catalog.services.get(&slot.service).is_some_and(|service| service.failover == Failover::Auto)
+                && self.service_of(slot).is_some_and(|service| service.failover == Failover::Auto)
         })
     }
 
@@ -81,12 +81,8 @@ impl Lead {
         // Maintenance does not revoke an order to stop.
         let is_stopping = |unit: &UnitReport| unit.state == UnitState::Stopping && !unit.safety.is_stuck && !unit.late;
         let others = self.posts.iter().filter(|(_, post)| post.units.values().any(is_stopping));
-        stops
-            .chain(self.pending_takeovers())
-            .map(|(_, node)| node)
-            .chain(others.map(|(node, _)| node))
-            .cloned()
-            .collect()
+        let busy = stops.chain(self.pending_takeovers()).map(|(_, node)| node);
+        busy.chain(others.map(|(node, _)| node)).cloned().collect()
     }
 
     /// Allows leaving members to go when nothing waits for them. Returns whether this has changed for any member.

@@ -68,9 +68,8 @@ impl Lead {
 
     /// Notes the duties that a runner ends while its killed agent is still a member. The last report of that agent must not renew them (F5).
     pub(super) fn note_runner_releases(&mut self, next: &Catalog) {
-        for (slot, duty) in
-            self.catalog.fencing.duties.iter().filter(|(slot, _)| !next.fencing.duties.contains_key(*slot))
-        {
+        let duties = &self.catalog.fencing.duties;
+        for (slot, duty) in duties.iter().filter(|(slot, _)| !next.fencing.duties.contains_key(*slot)) {
             let proof = next.fencing.proofs.get(&duty.holder.name).filter(|record| record.holder == duty.holder);
             let is_reported = self.unit(slot, &duty.holder.name).is_some_and(|unit| unit.safety.serial == duty.serial);
             if is_reported && proof.is_some_and(|record| record.proof == Proof::Node) && duty.kind != DutyKind::Timed {
@@ -91,11 +90,8 @@ impl Lead {
             DutyKind::Manual => false,
             DutyKind::FailedStop | DutyKind::Fencing => true,
         };
-        let mut slots: BTreeMap<_, _> = self
-            .lost_duties()
-            .filter(|(_, duty)| lasts(duty))
-            .map(|(slot, duty)| (slot.clone(), duty.holder.name.clone()))
-            .collect();
+        let lost = self.lost_duties().filter(|(_, duty)| lasts(duty));
+        let mut slots: BTreeMap<_, _> = lost.map(|(slot, duty)| (slot.clone(), duty.holder.name.clone())).collect();
         let state = &self.catalog.fencing;
         if !state.former_nodes.is_empty() || !state.suspects.is_empty() {
             let absent =
@@ -107,9 +103,8 @@ impl Lead {
 
     /// Returns the instances that need a proof to start, and that this cluster does not run.
     fn idle_proof_slots(&self) -> impl Iterator<Item = Slot> {
-        let units = self.posts.values().flat_map(|post| post.units.values());
-        let live: BTreeSet<_> =
-            units.filter(|unit| unit.state.is_live() && !unit.safety.is_stray).map(|unit| &unit.slot).collect();
+        let units = self.reported_units().filter(|(unit, _)| unit.state.is_live() && !unit.safety.is_stray);
+        let live: BTreeSet<_> = units.map(|(unit, _)| &unit.slot).collect();
         self.catalog.proof_slots().filter(move |slot| !live.contains(slot))
     }
 
@@ -176,7 +171,7 @@ impl Lead {
 
     /// Returns whether a duty would end by time alone, although its service has since been set to require fencing (F1).
     pub(super) fn is_outdated(&self, slot: &Slot, duty: &Duty) -> bool {
-        let service = self.catalog.services.get(&slot.service).filter(|_| duty.kind == DutyKind::Timed);
+        let service = self.service_of(slot).filter(|_| duty.kind == DutyKind::Timed);
         service.and_then(|service| self.required_duty(service)) == Some(DutyKind::Fencing)
     }
 
@@ -212,7 +207,7 @@ impl Lead {
             && !ending.contains(&(unit.slot.clone(), post.site.name.clone()))
             && !self.catalog.is_maintained(&unit.slot.service, &post.site.name);
         let past = known.filter(|_| !is_up_to_date);
-        let present = self.catalog.services.get(&unit.slot.service).and_then(|service| self.required_duty(service));
+        let present = self.service_of(&unit.slot).and_then(|service| self.required_duty(service));
         let required = match service.map_or(known.map(|duty| duty.kind), |service| self.required_duty(service)) {
             None | Some(DutyKind::Timed)
                 if [past.map(|duty| duty.kind), present].contains(&Some(DutyKind::Fencing)) =>
@@ -259,7 +254,7 @@ impl Lead {
 
     /// Returns the conditions under which an instance runs on a member.
     pub(super) fn guard(&self, slot: &Slot, post: &Post) -> Guard {
-        let (service, duty) = (self.catalog.services.get(&slot.service), self.catalog.fencing.duties.get(slot));
+        let (service, duty) = (self.service_of(slot), self.catalog.fencing.duties.get(slot));
         let own = duty.filter(|duty| post.safety.as_ref().is_some_and(|safety| safety.identity == duty.holder));
         let required = service.and_then(|service| self.required_duty(service));
         let stop_delay = match (own, post.units.get(slot)) {

@@ -8,10 +8,7 @@ use alloc::{
 use super::Lead;
 use crate::{
     recovery::placement::{Facts, Site},
-    types::{
-        Duration, Instant, NodeName, ServiceName, Slot,
-        service::{Failover, Service},
-    },
+    types::{Duration, Instant, NodeName, ServiceName, Slot, service::Service},
     wire::{UnitReport, UnitState},
 };
 
@@ -74,11 +71,11 @@ impl Lead {
             ..Facts::default()
         };
         let runs = |unit: &&UnitReport| unit.state.is_live() && unit.state != UnitState::Stopping;
-        let all = self.posts.values().flat_map(|post| post.units.values());
+        let all = self.reported_units().map(|(unit, _)| unit);
         let settled: BTreeSet<&Slot> = all.filter(runs).map(|unit| &unit.slot).collect();
         let is_down = |unit: &UnitReport| {
             let too_often = |service: &Arc<Service>| unit.tries > service.restart.tries;
-            unit.late && self.is_current(unit) && self.catalog.services.get(&unit.slot.service).is_some_and(too_often)
+            unit.late && self.is_current(unit) && self.service_of(&unit.slot).is_some_and(too_often)
         };
         for (name, post) in &self.posts {
             facts.sites.push(Site { leaving: self.is_vacated(post), ..post.site.clone() });
@@ -89,14 +86,11 @@ impl Lead {
                 if is_down(unit) {
                     facts.down.insert((unit.slot.clone(), name.clone()));
                 }
-                let service = self.catalog.services.get(&unit.slot.service);
-                let stays = service.is_some_and(|service| service.failover == Failover::Manual);
-                if unit.state == UnitState::Failed && !stays {
+                if unit.state == UnitState::Failed && !self.is_manual(&unit.slot) {
                     let at = (unit.slot.service.clone(), name.clone());
                     let is_cleared = self.restarts.contains(&(unit.slot.clone(), name.clone()));
                     let known = self.failures.get(&at).filter(|_| self.is_current(unit) && !is_cleared);
-                    let allowed =
-                        self.catalog.services.get(&unit.slot.service).map_or(0, |service| service.restart.tries);
+                    let allowed = self.service_of(&unit.slot).map_or(0, |service| service.restart.tries);
                     // Further failures are not counted: the cause may be gone on the node with the most failures (U3).
                     let often = |tries: u32| tries > allowed + 1;
                     facts.recent_failures.extend(known.and_then(|failure| failure.pause_end).map(|_| at.clone()));
@@ -114,9 +108,8 @@ impl Lead {
         self.prefer_strays(&mut facts);
         self.add_site_facts(&mut facts);
         // Nothing is started in maintenance, so decisions about instances that do not run there are dropped.
-        let is_there = |(slot, node): &(Slot, NodeName)| {
-            self.unit(slot, node).is_some_and(|unit| unit.state.is_live()) || self.catalog.is_finished(slot, node)
-        };
+        let is_there =
+            |(slot, node): &(Slot, NodeName)| self.is_live_in(slot, node) || self.catalog.is_finished(slot, node);
         facts.running.retain(|unit| !self.catalog.is_maintained(&unit.0.service, &unit.1) || is_there(unit));
         facts
     }

@@ -85,17 +85,17 @@ pub fn freeze_warning(catalog: &Catalog, service: &Service) -> Option<String> {
     })
 }
 
+fn blocked(why: &str) -> (FenceStage, String) {
+    (FenceStage::Blocked, why.to_string())
+}
+
 impl Lead {
     /// Returns the status of all nodes that have a device, a proof, or instances that need a proof.
     pub(in crate::recovery) fn fence_status(&self) -> Vec<NodeFencing> {
         let state = &self.catalog.fencing;
-        let members = self
-            .posts
-            .iter()
-            .filter(|(node, post)| {
-                post.site.runs && !state.config.devices.is_empty() || self.failed_probes(node).next().is_some()
-            })
-            .map(|(node, _)| node);
+        let members = self.posts.iter().filter(|(node, post)| {
+            post.site.runs && !state.config.devices.is_empty() || self.failed_probes(node).next().is_some()
+        });
         let named = state
             .config
             .nodes()
@@ -104,7 +104,7 @@ impl Lead {
             .chain(&state.former_nodes)
             .chain(state.suspects.iter().map(|(_, node)| node))
             .chain(self.catalog.kept.iter().filter(|_| self.is_seat).map(|(_, site)| site))
-            .chain(members);
+            .chain(members.map(|(node, _)| node));
         let mut nodes: BTreeMap<&NodeName, Vec<(&Slot, &Duty)>> = named.map(|node| (node, Vec::new())).collect();
         let unfenced = self.unfenced();
         for (slot, duty) in
@@ -119,17 +119,15 @@ impl Lead {
     fn node_fencing(&self, node: &NodeName, duties: &[(&Slot, &Duty)], executors: &[&NodeName]) -> NodeFencing {
         let state = &self.catalog.fencing;
         let (levels, checks) = (state.config.levels_of(node), self.fencer.checks_of(node, state));
-        let reported = self.posts.get(node).and_then(|post| post.safety.as_ref()?.watchdog.clone());
+        let reported = self.safety_of(node).and_then(|safety| safety.watchdog.clone());
         let watchdog = state.config.watchdog(node).map(|device| device.name.clone());
         let mut problems = self.device_problems(node, &checks);
         if let (Some(name), Some(Err(why))) = (&watchdog, &reported) {
             problems.push(format!("the watchdog {name} is not armed: {why}"));
         }
-        problems.extend(
-            self.failed_probes(node).map(|(name, why)| {
-                format!("the probe of {name} fails there, so that resource can start nowhere: {why}")
-            }),
-        );
+        for (name, why) in self.failed_probes(node) {
+            problems.push(format!("the probe of {name} fails there, so that resource can start nowhere: {why}"));
+        }
         let is_exposed =
             !state.config.devices.is_empty() && duties.iter().any(|(_, duty)| duty.kind == DutyKind::Fencing);
         if is_exposed && levels.is_empty() && watchdog.is_none() {
@@ -146,21 +144,17 @@ impl Lead {
         }
         let (stage, reason) = match self.fence_stage(node, duties) {
             _ if is_doubtful && state.former_nodes.contains(node) => {
-                (FenceStage::Blocked, "it belongs to the lost cluster, and may run any service".into())
+                blocked("it belongs to the lost cluster, and may run any service")
             }
-            (FenceStage::Absent, _) if is_doubtful => (
-                FenceStage::Blocked,
-                "a probe has found a resource there, or it has not probed one that is new or was in maintenance".into(),
-            ),
+            (FenceStage::Absent, _) if is_doubtful => {
+                blocked("a probe has found a resource there, or it has not probed one that is new or was in maintenance")
+            }
             _ if slots.iter().any(|slot| self.is_rebuilt(&(slot.clone(), node.clone()))) => {
-                (FenceStage::Blocked, "it has joined as a new member, which does not know what was left running".into())
+                blocked("it has joined as a new member, which does not know what was left running")
             }
             (FenceStage::Absent, _) if self.is_seat && !slots.is_empty() => {
                 let is_manual = slots.iter().all(|slot| self.is_manual(slot));
-                (
-                    FenceStage::Blocked,
-                    if is_manual { "failover is manual" } else { "no device can fence a site" }.into(),
-                )
+                blocked(if is_manual { "failover is manual" } else { "no device can fence a site" })
             }
             stage => stage,
         };
@@ -209,17 +203,14 @@ impl Lead {
         let expiries: Option<Vec<_>> = lost.iter().map(|(slot, duty)| self.expiry(slot, duty)).collect();
         let has = |kind: DutyKind| lost.iter().any(|(_, duty)| duty.kind == kind);
         let is_test = self.catalog.fencing.has_test(node);
-        let blocked = |why: &str| (FenceStage::Blocked, why.to_string());
         let has_failed = self.fencer.has_failed(node);
         if let Some((level, executor)) = self.fencer.progress(node).filter(|_| !has_failed) {
             (FenceStage::Pending, format!("{executor} is switching it off with {}", listed(level)))
         } else if post.is_none() && self.conditions.joiners.contains(node) && !lost.is_empty() {
             (FenceStage::Pending, "it is connected again, and joins when its link has been stable".into())
         } else if !has_failed && post.is_none() && has(DutyKind::Fencing) && self.may_fence(node) {
-            (
-                FenceStage::Pending,
-                format!("it is switched off unless it returns within {:.1?} of its loss", self.fence_delay(node)),
-            )
+            let delay = self.fence_delay(node);
+            (FenceStage::Pending, format!("it is switched off unless it returns within {delay:.1?} of its loss"))
         } else if let Some(time) = expiries.into_iter().flatten().max() {
             let by = if has(DutyKind::Fencing) { "its watchdog" } else { "grace and loss_timeout" };
             (FenceStage::Pending, format!("the cluster waits {time:.1?} for {by}"))

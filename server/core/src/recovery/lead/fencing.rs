@@ -94,12 +94,11 @@ impl Lead {
     /// Returns whether an instance with `fence_on_stop_failure`, or a later member of its group, has failed to stop on a member.
     fn asks_for_fencing(&self, post: &Post) -> bool {
         post.units.values().any(|unit| {
-            let service = self.catalog.services.get(&unit.slot.service);
             // A wrong parameter makes the probe fail on all nodes, which would switch them off one after the other.
             unit.safety.is_stuck
                 && !unit.safety.is_from_probe
                 && self.catalog.fencing.duties.get(&unit.slot).is_some_and(|duty| duty.holder.name == post.site.name)
-                && service.map_or(unit.safety.asks_for_fencing, |service| {
+                && self.service_of(&unit.slot).map_or(unit.safety.asks_for_fencing, |service| {
                     self.catalog.group_chain(service).any(|one| one.safeguards.fence_on_stop_failure)
                 })
         })
@@ -116,9 +115,8 @@ impl Lead {
     fn starts_before_test(&self, post: &Post) -> impl Iterator<Item = Option<&UnitReport>> {
         let waits = !self.catalog.fencing.has_called_device(&post.site.name) && !self.asks_for_fencing(post);
         let is_awaited = move |(slot, node): &&(Slot, NodeName)| {
-            waits
-                && self.catalog.services.get(&slot.service).is_some_and(|one| self.catalog.requires_fencing(one))
-                && !self.is_finished(slot, node)
+            let requires_fencing = || self.service_of(slot).is_some_and(|one| self.catalog.requires_fencing(one));
+            waits && requires_fencing() && !self.is_finished(slot, node)
         };
         self.goal.units.iter().filter(is_awaited).map(|(slot, node)| self.unit(slot, node))
     }
@@ -173,12 +171,8 @@ impl Lead {
 
     /// Returns the time that a lost node has to stop its instances, or to return, before a device fences it.
     pub(super) fn fence_delay(&self, node: &NodeName) -> Duration {
-        let duties = self
-            .catalog
-            .fencing
-            .duties
-            .values()
-            .filter(|duty| duty.holder.name == *node && duty.kind == DutyKind::Fencing);
+        let duties = self.catalog.fencing.duties.values();
+        let duties = duties.filter(|duty| duty.holder.name == *node && duty.kind == DutyKind::Fencing);
         let startup = self.conditions.strangers.contains(node).then_some(STARTUP_DELAY);
         let delay =
             duties.map(|duty| duty.loss_time).chain(startup).fold(self.catalog.fencing.config.delay, Duration::max);
@@ -193,9 +187,7 @@ impl Lead {
     /// The grant of that call may end before its proof.
     fn was_called_for_a_stop(&self, node: &NodeName) -> bool {
         let state = &self.catalog.fencing;
-        let asks = |slot: &Slot| {
-            self.catalog.services.get(&slot.service).is_some_and(|one| one.safeguards.fence_on_stop_failure)
-        };
+        let asks = |slot: &Slot| self.service_of(slot).is_some_and(|one| one.safeguards.fence_on_stop_failure);
         !self.posts.contains_key(node)
             && state.has_called_device(node)
             && state.duties.iter().any(|(slot, duty)| duty.holder.name == *node && asks(slot))
@@ -300,12 +292,8 @@ impl Lead {
             say.extend(self.review(now));
         }
         let request = RecoveryTalk::StatusRequest { epoch: self.epoch, view: self.view.clone() };
-        say.extend(
-            self.fencer
-                .suspects(now)
-                .chain(self.unconfirmed_members.iter().flatten())
-                .map(|node| (node.clone(), request.clone())),
-        );
+        let unconfirmed = self.fencer.suspects(now).chain(self.unconfirmed_members.iter().flatten());
+        say.extend(unconfirmed.map(|node| (node.clone(), request.clone())));
         say
     }
 
@@ -355,11 +343,8 @@ impl Lead {
     }
 
     fn has_test_failed(&self, Identity { name, .. }: &Identity) -> bool {
-        let is_spared = self
-            .posts
-            .get(name)
-            .is_some_and(|post| !self.conditions.expendable.contains(name) || self.prevents_test(post))
-            || !self.miswired_nodes().is_empty();
+        let must_stay = |post: &Post| !self.conditions.expendable.contains(name) || self.prevents_test(post);
+        let is_spared = self.posts.get(name).is_some_and(must_stay) || !self.miswired_nodes().is_empty();
         !self.fencer.awaits_reports() && (is_spared || !self.may_fence(name) || self.fencer.has_failed(name))
     }
 
@@ -374,7 +359,7 @@ impl Lead {
             changes.extend(devices.map(|device| FenceChange::Trust(device, node.clone(), false)));
         }
         for (node, record) in &self.catalog.fencing.proofs {
-            let boot = self.posts.get(node).and_then(|post| post.safety.as_ref()).map(|safety| safety.identity.boot);
+            let boot = self.safety_of(node).map(|safety| safety.identity.boot);
             if let Proof::Devices(level) = &record.proof
                 && boot == Some(record.holder.boot)
             {

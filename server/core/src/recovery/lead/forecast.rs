@@ -2,6 +2,7 @@
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
+    format,
     string::{String, ToString},
     sync::Arc,
     vec::Vec,
@@ -90,12 +91,11 @@ impl Lead {
             if let Some(why) = then.group_obstacle(name).or_else(present_obstacle) {
                 let stays =
                     shift.from.clone().is_some_and(|node| then.goal.units.contains(&(shift.slot.clone(), node)));
-                shift.why =
-                    alloc::format!("it starts nowhere while {why}{}", if stays { ", so its group stays" } else { "" });
+                shift.why = format!("it starts nowhere while {why}{}", if stays { ", so its group stays" } else { "" });
                 shift.to.take_if(|_| question.catalog.is_none());
             } else if let Some(node) = shift.to.as_ref().filter(|node| self.lacks_programs(name, node)) {
                 let separator = if shift.why.is_empty() { "" } else { "; " };
-                shift.why += &alloc::format!("{separator}it may fail: its probe misses a program on {node}");
+                shift.why += &format!("{separator}it may fail: its probe misses a program on {node}");
             }
         }
         if question.catalog.is_none() {
@@ -103,13 +103,13 @@ impl Lead {
         }
         for shift in shifts.iter_mut().filter(|shift| shift.to.is_none()) {
             // A move may be under way.
-            let is_live = |node: &&NodeName| self.unit(&shift.slot, node).is_some_and(|unit| unit.state.is_live());
+            let is_live = |node: &&NodeName| self.is_live_in(&shift.slot, node);
             if !self.rolls(&shift.slot.service) && shift.from.as_ref().is_some_and(|node| !is_live(&node)) {
                 shift.from = self.posts.keys().find(is_live).or(shift.from.as_ref()).cloned();
             }
             if let Some(duty) = self.catalog.fencing.duties.get(&shift.slot).filter(|duty| self.heir(duty).is_none()) {
                 shift.from = None;
-                shift.why += &alloc::format!("; but it may still run on {}, which is lost", duty.holder.name);
+                shift.why += &format!("; but it may still run on {}, which is lost", duty.holder.name);
             }
         }
         let rollouts = if question.catalog.is_some() { then.find_rollouts() } else { self.rollouts.clone() };
@@ -121,10 +121,10 @@ impl Lead {
             };
             let Some(node) = shift.from.clone().filter(stays) else { continue };
             if question.catalog.is_none() {
-                shift.why = alloc::format!("not while its change is halted: it runs on unchanged on {node}");
+                shift.why = format!("not while its change is halted: it runs on unchanged on {node}");
             } else if shift.to.is_none() {
                 shift.from = None;
-                shift.why += &alloc::format!("; so the change halts, and it runs on unchanged on {node}");
+                shift.why += &format!("; so the change halts, and it runs on unchanged on {node}");
             }
         }
         shifts.extend(then.restarts(!question.gone.is_empty()));
@@ -151,41 +151,35 @@ impl Lead {
     /// Returns a text that names the instance whose end a start would wait for, unless an orderly stop ends that
     /// instance.
     fn start_condition(&self, slot: &Slot, node: &NodeName) -> Option<String> {
-        let service = self.catalog.services.get(&slot.service)?;
+        let service = self.service_of(slot)?;
         let is_in_group = |other: &Slot| {
-            let member = self.catalog.services.get(&other.service);
-            other == slot || member.is_some_and(|member| self.catalog.share_a_node(service, member))
+            other == slot || self.service_of(other).is_some_and(|member| self.catalog.share_a_node(service, member))
         };
-        let failed_stop = self.posts.iter().find_map(|(at, post)| {
-            let unit = post.units.values().find(|unit| unit.safety.is_stuck && is_in_group(&unit.slot))?;
-            Some(alloc::format!("only after {} has ended on {at}, where it fails to stop", unit.slot))
-        });
+        let stuck = self.reported_units().find(|(unit, _)| unit.safety.is_stuck && is_in_group(&unit.slot));
+        let failed_stop =
+            stuck.map(|(unit, at)| format!("only after {} has ended on {at}, where it fails to stop", unit.slot));
         failed_stop.or_else(|| {
             self.conflicts(service, slot, node).find_map(|Conflict { slot, duty }| {
                 let at = &duty.holder.name;
                 if !self.catalog.services.contains_key(&slot.service) {
-                    return Some(alloc::format!("only after the removed service {slot} is known to have ended"));
+                    return Some(format!("only after the removed service {slot} is known to have ended"));
                 }
                 let stays = self.unit(slot, at).is_none_or(|unit| unit.safety.is_stuck || unit.kept);
-                stays.then(|| alloc::format!("only after {slot} has ended on {at}, since it may use the same storage"))
+                stays.then(|| format!("only after {slot} has ended on {at}, since it may use the same storage"))
             })
         })
     }
 
     /// Returns a goal in which the instances that have yet to leave these nodes, or to reach them, have not moved.
     fn before_moves(&self, mut goal: Goal, nodes: &BTreeSet<NodeName>) -> Goal {
-        for (node, post) in &self.posts {
-            for unit in post.units.values().filter(|unit| unit.state.is_live()) {
-                let is_awaited = |(slot, at): &(Slot, NodeName)| {
-                    *slot == unit.slot
-                        && (nodes.contains(node) || nodes.contains(at))
-                        && self.unit(slot, at).is_none_or(|other| !other.state.is_live())
-                };
-                let target = of_service(&goal.units, &unit.slot.service).find(|target| is_awaited(target)).cloned();
-                if let Some(target) = target {
-                    goal.units.remove(&target);
-                    goal.units.insert((unit.slot.clone(), node.clone()));
-                }
+        for (unit, node) in self.reported_units().filter(|(unit, _)| unit.state.is_live()) {
+            let is_awaited = |(slot, at): &(Slot, NodeName)| {
+                *slot == unit.slot && (nodes.contains(node) || nodes.contains(at)) && !self.is_live_in(slot, at)
+            };
+            let target = of_service(&goal.units, &unit.slot.service).find(|target| is_awaited(target)).cloned();
+            if let Some(target) = target {
+                goal.units.remove(&target);
+                goal.units.insert((unit.slot.clone(), node.clone()));
             }
         }
         goal
@@ -193,39 +187,35 @@ impl Lead {
 
     /// Returns the proof that an instance needs after the loss of its node; empty if it needs none.
     fn failover_condition(&self, slot: &Slot, node: &NodeName) -> String {
-        let mut group =
-            self.catalog.services.get(&slot.service).into_iter().flat_map(|one| self.catalog.group_chain(one));
-        let level = self.catalog.services.get(&slot.service).map_or(0, |service| service.level);
+        let mut group = self.service_of(slot).into_iter().flat_map(|one| self.catalog.group_chain(one));
+        let level = self.service_of(slot).map_or(0, |service| service.level);
         let is_below = |(other, duty): (&Slot, &Duty)| {
             duty.kind == DutyKind::Manual && duty.holder.name == *node && self.level_of(&other.service) < level
         };
         let is_manual =
             group.any(|one| one.failover == Failover::Manual) || self.catalog.fencing.duties.iter().any(is_below);
         let is_awaited = |(other, duty): &(&Slot, &Duty)| {
-            let pair = self.catalog.services.get(&slot.service).zip(self.catalog.services.get(&other.service));
+            let pair = self.service_of(slot).zip(self.service_of(other));
             let is_in_group = pair.is_some_and(|(own, other)| {
                 self.catalog.share_a_node(own, other) && self.catalog.requires_fencing(own)
             });
             duty.kind != DutyKind::Timed && (*other == slot || duty.holder.name == *node && is_in_group)
         };
         let duties = &self.catalog.fencing.duties;
-        match duties
-            .iter()
-            .filter(is_awaited)
-            .max_by_key(|(other, duty)| (duty.kind != DutyKind::Fencing, *other == slot))
-        {
+        let awaited = duties.iter().filter(is_awaited);
+        match awaited.max_by_key(|(other, duty)| (duty.kind != DutyKind::Fencing, *other == slot)) {
             Some((slot, duty))
                 if duty.kind == DutyKind::Fencing && (self.would_fence(node) || self.expiry(slot, duty).is_some()) =>
             {
-                alloc::format!("after {node} is fenced")
+                format!("after {node} is fenced")
             }
             None if !is_manual => {
                 let waits = |on: &&ServiceName| {
                     let duty = duties.get(&Slot { service: (*on).clone(), index: 0 });
                     duty.is_some_and(|duty| duty.kind != DutyKind::Timed && duty.holder.name == *node)
                 };
-                let on = self.catalog.services.get(&slot.service).and_then(|service| service.needs().find(waits));
-                on.map(|on| alloc::format!("only after {on} has its proof")).unwrap_or_default()
+                let on = self.service_of(slot).and_then(|service| service.needs().find(waits));
+                on.map(|on| format!("only after {on} has its proof")).unwrap_or_default()
             }
             _ => String::from("only after an operator has confirmed that it has ended"),
         }
@@ -243,24 +233,17 @@ impl Lead {
         let restart = |(slot, node): &(Slot, NodeName)| {
             let obstacle = self.obstacle_after_stops(&slot.service, &ending);
             let why = if let Some(obstacle) = &obstacle {
-                alloc::format!("it stops, and starts nowhere while {obstacle}")
+                format!("it stops, and starts nowhere while {obstacle}")
             } else if by_transition.contains(&slot.service) {
                 String::from("it restarts at each change of members")
             } else if !self.is_current(self.unit(slot, node)?) {
-                alloc::format!("it stops, and starts {}", self.start_condition(slot, node)?)
+                format!("it stops, and starts {}", self.start_condition(slot, node)?)
             } else {
-                let mut required = self.catalog.requirements(self.catalog.services.get(&slot.service)?);
-                alloc::format!(
-                    "it restarts, since it requires {}",
-                    required.find(|on| !self.serves(on, node, &ending))?
-                )
+                let mut required = self.catalog.requirements(self.service_of(slot)?);
+                format!("it restarts, since it requires {}", required.find(|on| !self.serves(on, node, &ending))?)
             };
-            Some(Shift {
-                slot: slot.clone(),
-                from: Some(node.clone()),
-                to: obstacle.is_none().then(|| node.clone()),
-                why,
-            })
+            let to = obstacle.is_none().then(|| node.clone());
+            Some(Shift { slot: slot.clone(), from: Some(node.clone()), to, why })
         };
         let units = ending.intersection(&self.goal.units);
         units.filter(|(slot, node)| !self.catalog.is_finished(slot, node)).filter_map(restart).collect()
@@ -269,8 +252,7 @@ impl Lead {
     /// Returns the instances that would stop if the loss of these nodes ended quorum.
     pub(in crate::recovery) fn without_quorum(&self, gone: &BTreeSet<NodeName>, why: &str) -> Vec<Shift> {
         let stops = |unit @ (slot, node): &&(Slot, NodeName)| {
-            let service = self.catalog.services.get(&slot.service);
-            let carries_on = service.is_some_and(|service| service.without_quorum == WithoutQuorum::CarryOn);
+            let carries_on = self.service_of(slot).is_some_and(|service| service.without_quorum == WithoutQuorum::CarryOn);
             let survives = !gone.contains(node)
                 && (carries_on || self.catalog.kept.contains(*unit) && !self.is_ticket_record(unit));
             !survives && !self.catalog.is_finished(slot, node)
@@ -321,8 +303,8 @@ pub(super) fn obstacles_text(obstacles: &[(NodeName, Obstacle)]) -> String {
     {
         return ticket.to_string();
     }
-    let named = obstacles.iter().take(NAMED).map(|(node, obstacle)| alloc::format!("{node}: {obstacle}"));
+    let named = obstacles.iter().take(NAMED).map(|(node, obstacle)| format!("{node}: {obstacle}"));
     let more = obstacles.len().checked_sub(NAMED).filter(|more| *more > 0);
-    let texts: Vec<String> = named.chain(more.map(|more| alloc::format!("and {more} more"))).collect();
+    let texts: Vec<String> = named.chain(more.map(|more| format!("and {more} more"))).collect();
     if texts.is_empty() { String::from("there is no node") } else { texts.join("; ") }
 }

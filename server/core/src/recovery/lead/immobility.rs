@@ -63,15 +63,19 @@ impl Lead {
 
     /// Returns the reason why the group of a running service could not start on another node.
     pub(super) fn group_obstacle(&self, name: &ServiceName) -> Option<String> {
-        self.restart_obstacle(&self.catalog.first_member(self.catalog.services.get(name)?)?.name)
+        self.restart_obstacle(self.first_in_group(name)?)
+    }
+
+    /// Returns the first member of the group of a service.
+    pub(super) fn first_in_group(&self, name: &ServiceName) -> Option<&ServiceName> {
+        Some(&self.catalog.first_member(self.catalog.services.get(name)?)?.name)
     }
 
     /// Returns all members of the groups that have a resource which could start nowhere, with their nodes.
     pub(super) fn immobile_services(&self) -> BTreeMap<ServiceName, NodeName> {
-        let first = |name: &ServiceName| Some(&self.catalog.first_member(self.catalog.services.get(name)?)?.name);
-        let groups: BTreeMap<_, _> =
-            self.blocked_resources().into_keys().filter_map(|name| first(name).zip(self.ready_node(name))).collect();
+        let blocked = self.blocked_resources().into_keys();
+        let groups: BTreeMap<_, _> = blocked.filter_map(|name| self.first_in_group(name).zip(self.ready_node(name))).collect();
         let names = self.catalog.services.keys().take_while(|_| !groups.is_empty());
-        names.filter_map(|name| Some((name.clone(), NodeName::clone(groups.get(first(name)?)?)))).collect()
+        names.filter_map(|name| Some((name.clone(), NodeName::clone(groups.get(self.first_in_group(name)?)?)))).collect()
     }
 }

@@ -42,10 +42,7 @@ impl Lead {
     /// Returns the live instances that must stop: they are on the wrong node, have an old definition, or require a
     /// service that is no longer ready.
     pub(super) fn ending_units(&self) -> Units {
-        let mut live: Vec<(&UnitReport, &NodeName)> = Vec::new();
-        for (name, post) in &self.posts {
-            live.extend(post.units.values().filter(|unit| unit.state.is_live()).map(|unit| (unit, name)));
-        }
+        let mut live: Vec<_> = self.reported_units().filter(|(unit, _)| unit.state.is_live()).collect();
         live.sort_by_cached_key(|(unit, _)| self.level_of(&unit.slot.service));
         let mut ending = BTreeSet::new();
         for (unit, node) in live {
@@ -156,10 +153,8 @@ impl Lead {
         node: &NodeName,
     ) -> impl Iterator<Item = &'a ServiceName> + use<'a> {
         let duty = self.catalog.fencing.duties.get(slot).filter(|duty| duty.holder.name == *node);
-        duty.into_iter()
-            .flat_map(|duty| &duty.usage.members)
-            .map(|(name, _)| name)
-            .filter(|name| **name != slot.service)
+        let members = duty.into_iter().flat_map(|duty| &duty.usage.members);
+        members.map(|(name, _)| name).filter(|name| **name != slot.service)
     }
 
     /// Returns the earlier members of groups with a failed stop. A node that is about to leave stops everything that it
@@ -173,7 +168,7 @@ impl Lead {
             let is_removed = |unit: &&UnitReport| !self.catalog.services.contains_key(&unit.slot.service);
             let level = stuck.clone().filter(is_removed).map(|unit| unit.level).max();
             let may_be_below = |unit: &&UnitReport| {
-                self.catalog.services.get(&unit.slot.service).is_none_or(|one| {
+                self.service_of(&unit.slot).is_none_or(|one| {
                     one.ticket.is_none() && (unit.safety.precedes_failed_stop || self.catalog.requires_fencing(one))
                 })
             };
@@ -224,7 +219,7 @@ impl Lead {
             let keeps = !ending.units.contains(&(unit.slot.clone(), node.clone())) || self.is_held(unit, node, ending);
             if keeps && unit.state != UnitState::Stopping {
                 let UnitReport { slot, level, version, generation, .. } = unit.clone();
-                let service = self.catalog.services.get(&slot.service).filter(|_| self.is_current(unit));
+                let service = self.service_of(&slot).filter(|_| self.is_current(unit));
                 let start = service.is_some_and(|service| self.may_start(service, &slot, node, &ending.units));
                 let start = start && (!unit.safety.is_stray || self.goal.units.contains(&(slot.clone(), node.clone())));
                 let revision = service.map_or(version, |service| service.revision);
@@ -252,7 +247,7 @@ impl Lead {
             let begins_anew = |unit: &UnitReport| unit.state == UnitState::Stopping && self.is_current(unit);
             let live = post.units.get(slot).is_some_and(|unit| unit.state.is_live() && !begins_anew(unit));
             let is_over = self.catalog.is_finished(slot, node);
-            let service = self.catalog.services.get(&slot.service);
+            let service = self.service_of(slot);
             let Some(service) = service.filter(|_| !live && !is_over) else { continue };
             // Instances with an old definition stop first.
             let waits = ending.above.contains_key(&slot.service);
@@ -263,12 +258,11 @@ impl Lead {
                 !waits && !is_maintained && self.may_start(service, slot, node, &ending.units) && !is_restarted(slot);
             if start || known {
                 let (level, (_, (version, generation))) = (self.level_of(&slot.service), self.present(service));
-                let revision = service.revision;
                 units.push(UnitOrder {
                     slot: slot.clone(),
                     level,
                     version,
-                    revision,
+                    revision: service.revision,
                     generation,
                     start,
                     keep: false,
@@ -280,27 +274,22 @@ impl Lead {
         units.sort_by(|a, b| a.slot.cmp(&b.slot));
         let moved = |unit: &UnitReport| self.moves.get(&unit.slot) == Some(node) || is_restarted(&unit.slot);
         let is_over = |unit: &&UnitReport| unit.state == UnitState::Failed && (moved(unit) || !self.is_current(unit));
-        let failed = post.units.values().filter(is_over);
-        let forget = failed.map(|unit| unit.slot.clone()).collect();
+        let forget = post.units.values().filter(is_over).map(|unit| unit.slot.clone()).collect();
         let told = |program: &ParticipantReport| {
             let sent = post.sent.as_ref().and_then(|sent| sent.participants.iter().find(|(id, _)| *id == program.id));
             sent.map_or(program.phase, |(_, phase)| *phase)
         };
         let phase = |program: &ParticipantReport| self.phase_for(program, told(program), node, &ending.units);
-        let participants = post.participants.iter().map(|program| (program.id, phase(program)));
-        let participants = participants.collect();
+        let participants = post.participants.iter().map(|program| (program.id, phase(program))).collect();
         let live = post.units.values().filter(|unit| unit.state.is_live());
         let needed = live.filter_map(|unit| self.ticket_of(unit).cloned());
         let lost: BTreeSet<ServiceName> = needed.filter(|ticket| self.has_lost(ticket)).collect();
         let lost = lost.into_iter().collect();
         let may_lack_timeout =
             |unit: &&UnitReport| unit.state == UnitState::Stopping || unit.state.is_live() && !self.is_current(unit);
-        let services = post
-            .units
-            .values()
-            .filter(may_lack_timeout)
-            .filter_map(|unit| self.catalog.services.get(&unit.slot.service));
+        let services = post.units.values().filter(may_lack_timeout).filter_map(|unit| self.service_of(&unit.slot));
         let probes = self.probes.orders.get(node).cloned().unwrap_or_default();
+        let has_records = self.catalog.kept.iter().any(|(_, at)| at == node);
         let node = Box::new(NodeOrders {
             stop_timeouts: services.map(|service| (service.name.clone(), service.stop_timeout)).collect(),
             fenced_resources: self.fenced_resources(post, &probes),
@@ -315,11 +304,7 @@ impl Lead {
             },
             shuts_down: self.shuts_down,
             in_maintenance: self.catalog.maintained.contains_key(&Scope::Node(node.clone())),
-            maintenance_revision: if self.catalog.kept.iter().any(|(_, at)| at == node) {
-                self.catalog.revision
-            } else {
-                0
-            },
+            maintenance_revision: if has_records { self.catalog.revision } else { 0 },
         });
         Orders { epoch: self.epoch, stage: self.stage, units, forget, participants, lost, node }
     }

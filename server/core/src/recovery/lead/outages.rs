@@ -34,7 +34,7 @@ impl Lead {
         let mut in_grace = BTreeSet::new();
         for ((node, network), since) in &self.outages.since {
             let live = self.posts[node].units.values().filter(|unit| unit.state.is_live());
-            let services = live.filter_map(|unit| self.catalog.services.get(&unit.slot.service)).filter(|service| {
+            let services = live.filter_map(|unit| self.service_of(&unit.slot)).filter(|service| {
                 service.placement.network.as_ref() == Some(network) && now.since(*since) + DEFAULT_GRACE < service.grace
             });
             in_grace.extend(services.map(|service| (service.name.clone(), node.clone())));

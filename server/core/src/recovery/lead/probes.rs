@@ -51,11 +51,8 @@ impl Lead {
     /// Notes the storage whose maintenance ends with the next catalog. An operator may have left it mounted anywhere.
     pub(super) fn note_end_of_maintenance(&mut self, next: &Catalog) {
         let ends = |name: &&ServiceName| {
-            next.needs_all_probes(name)
-                && self
-                    .posts
-                    .keys()
-                    .any(|node| self.catalog.is_maintained(name, node) && !next.is_maintained(name, node))
+            let ends_on = |node: &NodeName| self.catalog.is_maintained(name, node) && !next.is_maintained(name, node);
+            next.needs_all_probes(name) && self.posts.keys().any(ends_on)
         };
         if self.catalog.maintained != next.maintained {
             self.rechecks.extend(next.services.keys().filter(ends).cloned());
@@ -64,8 +61,7 @@ impl Lead {
 
     /// Collects the stray copies, which placement must know.
     pub(super) fn review_strays(&mut self) {
-        let units = self.posts.iter().flat_map(|(node, post)| post.units.values().map(move |unit| (unit, node)));
-        let strays = units.filter(|(unit, _)| unit.safety.is_stray && unit.safety.serial != 0);
+        let strays = self.reported_units().filter(|(unit, _)| unit.safety.is_stray && unit.safety.serial != 0);
         self.probes.strays = strays.map(|(unit, node)| (unit.slot.clone(), node.clone())).collect();
     }
 
@@ -112,15 +108,9 @@ impl Lead {
 
     /// Returns the services that a member probes. A new member also probes the storage that is not to run.
     fn services_to_probe(&self, is_new: bool) -> Vec<&Service> {
-        let doubts: BTreeSet<_> = self
-            .catalog
-            .fencing
-            .suspects
-            .iter()
-            .filter(|(name, node)| self.posts.contains_key(node) && !self.catalog.is_maintained(name, node))
-            .map(|(name, _)| name)
-            .chain(&self.rechecks)
-            .collect();
+        let suspects = self.catalog.fencing.suspects.iter();
+        let suspects = suspects.filter(|(name, node)| self.posts.contains_key(node) && !self.catalog.is_maintained(name, node));
+        let doubts: BTreeSet<_> = suspects.map(|(name, _)| name).chain(&self.rechecks).collect();
         let may_run = |service: &Service| {
             (self.catalog.group_chain(service).all(|one| self.catalog.is_wanted(&one.name))
                 && !self.is_down(&service.name)
@@ -187,11 +177,8 @@ impl Lead {
     ) {
         let (node, live) =
             (&post.site.name, post.units.values().filter(|unit| unit.state.is_live() && !unit.safety.is_stray));
-        let owners: BTreeMap<_, _> = live
-            .filter_map(|unit| {
-                Some((self.catalog.services.get(&unit.slot.service)?.resource.probe_target?, &unit.slot.service))
-            })
-            .collect();
+        let owners = live.filter_map(|unit| Some((self.service_of(&unit.slot)?.resource.probe_target?, &unit.slot.service)));
+        let owners: BTreeMap<_, _> = owners.collect();
         let outdated: Vec<_> = post.units.values().filter(|unit| self.has_lost_resource(unit)).collect();
         for service in services.iter().filter(|service| !self.is_exempt(&service.name, node)) {
             let (name, pair) = (&service.name, (service.name.clone(), node.clone()));
@@ -225,11 +212,7 @@ impl Lead {
         unit.state.is_live()
             && !unit.safety.is_stuck
             && !unit.kept
-            && self
-                .catalog
-                .services
-                .get(&unit.slot.service)
-                .is_none_or(|service| is_changed(service) && !unit.safety.is_stray)
+            && self.service_of(&unit.slot).is_none_or(|service| is_changed(service) && !unit.safety.is_stray)
     }
 
     /// Returns whether a probe must wait, since it may find a resource that has yet to stop cleanly under its old
@@ -251,25 +234,21 @@ impl Lead {
 
     /// Returns the services whose probe has no result on a member, with the reasons.
     pub(super) fn failed_probes(&self, node: &NodeName) -> impl Iterator<Item = (&ServiceName, &String)> + use<'_> {
-        self.posts.get(node).and_then(|post| post.safety.as_ref()).into_iter().flat_map(|safety| &safety.failed_probes)
+        self.safety_of(node).into_iter().flat_map(|safety| &safety.failed_probes)
     }
 
     /// Returns whether the last probe of a service on a member found a program missing. The program may be on the
     /// storage of its group.
     pub(super) fn lacks_programs(&self, name: &ServiceName, node: &NodeName) -> bool {
-        self.posts
-            .get(node)
-            .and_then(|post| post.safety.as_ref())
-            .is_some_and(|safety| safety.not_installed.contains(name))
+        self.safety_of(node).is_some_and(|safety| safety.not_installed.contains(name))
     }
 
     /// Returns whether a stray resource may yet be adopted with its group. It is ready nowhere, and the place of the group is still
     /// open: not all members have probed it, or its record of maintenance names the former node.
     pub(super) fn may_adopt(&self, name: &ServiceName) -> bool {
-        let first = |name: &ServiceName| Some(&self.catalog.first_member(self.catalog.services.get(name)?)?.name);
-        first(name).is_some_and(|own| {
+        self.first_in_group(name).is_some_and(|own| {
             self.probes.groups.contains_key(own)
-                || self.pending_takeovers().any(|(slot, _)| first(&slot.service) == Some(own))
+                || self.pending_takeovers().any(|(slot, _)| self.first_in_group(&slot.service) == Some(own))
         }) && self.ready_node(name).is_none()
     }
 
@@ -296,7 +275,7 @@ impl Lead {
     pub(in crate::recovery) fn start_obstacle(&self, slot: &Slot, node: &NodeName) -> Option<String> {
         let conflicts = |(other, at): &&(Slot, NodeName)| (other == slot) != (at == node);
         let is_absent = |node: &&NodeName| !self.posts.contains_key(*node);
-        let service = self.catalog.services.get(&slot.service)?;
+        let service = self.service_of(slot)?;
         if let Some(other) = self.conflicts(service, slot, node).next() {
             Some(self.conflict_text(&other))
         } else if let Some(node) = self.probes.missing.get(&slot.service) {

@@ -42,14 +42,12 @@ impl Lead {
                 && post.safety.as_ref().is_none_or(|safety| safety.maintenance_revision == self.catalog.revision)
         };
         let may_get_ready = |slot: &Slot, node: &NodeName| {
-            self.catalog.is_maintained(&slot.service, node)
-                && self
-                    .unit(slot, node)
-                    .is_some_and(|unit| matches!(unit.state, UnitState::Starting | UnitState::Frozen))
+            let state = self.unit(slot, node).map(|unit| unit.state);
+            self.catalog.is_maintained(&slot.service, node) && matches!(state, Some(UnitState::Starting | UnitState::Frozen))
         };
         // The operator of a node in maintenance may mount its storage again by hand (F1).
         let is_reserved = |slot: &Slot, node: &NodeName| {
-            let service = self.catalog.services.get(&slot.service).filter(|one| one.is_single());
+            let service = self.service_of(slot).filter(|one| one.is_single());
             self.catalog.maintained.contains_key(&Scope::Node(node.clone()))
                 && service.is_some_and(|one| one.is_storage() || self.catalog.requires_fencing(one))
         };
@@ -67,11 +65,11 @@ impl Lead {
     /// Returns a finished task that the cluster database has not recorded yet, and its version.
     fn unfinished(&self) -> Option<(Finished, u64)> {
         let task = |(slot, node): &&(Slot, NodeName)| {
-            let is_task = self.catalog.services.get(&slot.service).is_some_and(|service| service.task);
+            let is_task = self.service_of(slot).is_some_and(|service| service.task);
             is_task && self.is_ready(slot, node) && !self.catalog.is_finished(slot, node)
         };
         let (slot, node) = self.goal.units.iter().find(task)?;
-        let service = self.catalog.services.get(&slot.service)?;
+        let service = self.service_of(slot)?;
         Some((service.finished(slot, node), service.version))
     }
 }

@@ -53,34 +53,24 @@ impl Rollouts {
 impl Lead {
     pub(super) fn find_rollouts(&self) -> Rollouts {
         let mut reports: BTreeMap<&ServiceName, Vec<(&UnitReport, &NodeName)>> = BTreeMap::new();
-        for (node, post) in &self.posts {
-            post.units.values().for_each(|unit| reports.entry(&unit.slot.service).or_default().push((unit, node)));
+        for (unit, node) in self.reported_units() {
+            reports.entry(&unit.slot.service).or_default().push((unit, node));
         }
         // Services whose dependents are still starting after the last step.
         let (mut rollouts, mut awaited) = (Rollouts::default(), BTreeSet::new());
         let mut holds = Holds::new();
-        let mut order: Vec<_> = self
-            .order
-            .iter()
-            .filter(|one| one.rolls())
-            .filter_map(|one| Some((one, reports.get(&one.name)?)))
-            .collect();
+        let rolling = self.order.iter().filter(|one| one.rolls());
+        let mut order: Vec<_> = rolling.filter_map(|one| Some((one, reports.get(&one.name)?))).collect();
         // Old instances may have requirements that their new definition lacks.
         order.sort_by_cached_key(|(one, units)| {
-            units
-                .iter()
-                .filter(|(unit, _)| !self.is_current(unit))
-                .map(|(unit, _)| unit.level)
-                .fold(self.level_of(&one.name), u32::max)
+            let old = units.iter().filter(|(unit, _)| !self.is_current(unit));
+            old.map(|(unit, _)| unit.level).fold(self.level_of(&one.name), u32::max)
         });
         for (service, units) in order.into_iter().rev() {
             // A new version must not get ahead of the new version of an earlier member.
             let is_on_probation = |earlier: &Service| {
-                let mut ready = reports
-                    .get(&earlier.name)
-                    .into_iter()
-                    .flatten()
-                    .filter(|(unit, _)| unit.state == UnitState::Ready && !unit.kept);
+                let all = reports.get(&earlier.name).into_iter().flatten();
+                let mut ready = all.filter(|(unit, _)| unit.state == UnitState::Ready && !unit.kept);
                 ready.clone().any(|(unit, _)| !self.is_current(unit))
                     && (ready.any(|(unit, _)| self.is_current(unit) && unit.safety.is_recent)
                         || self.is_restarting(service, units))
@@ -144,12 +134,8 @@ impl Lead {
             else {
                 continue;
             };
-            for on in self
-                .catalog
-                .definition(&service.name, unit.version)
-                .into_iter()
-                .flat_map(|old| self.catalog.requirements(old))
-            {
+            let definition = self.catalog.definition(&service.name, unit.version);
+            for on in definition.into_iter().flat_map(|old| self.catalog.requirements(old)) {
                 let known = holds.entry((on, at.1.clone())).or_default();
                 *known = known.take().or_else(|| failure.clone());
             }

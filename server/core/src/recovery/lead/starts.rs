@@ -33,8 +33,8 @@ impl Lead {
 
     /// Returns the instances that must leave their nodes, and the instances on lost nodes that need a proof.
     pub(super) fn find_misplaced(&self) -> Units {
-        let units = self.posts.iter().flat_map(|(node, post)| post.units.values().map(move |unit| (unit, node)));
-        let live = units.filter(|(unit, _)| unit.state.is_live()).map(|(unit, node)| (unit.slot.clone(), node.clone()));
+        let live = self.reported_units().filter(|(unit, _)| unit.state.is_live());
+        let live = live.map(|(unit, node)| (unit.slot.clone(), node.clone()));
         let lost = self.lost_duties().filter(|(_, duty)| matches!(duty.kind, DutyKind::Fencing | DutyKind::FailedStop));
         live.filter(|unit| !self.goal.units.contains(unit) && !self.rollouts.queued.contains(unit))
             .chain(lost.map(|(slot, duty)| (slot.clone(), duty.holder.name.clone())))
@@ -43,16 +43,15 @@ impl Lead {
 
     /// Returns the reason why another service must stop before this one starts on a node.
     pub(super) fn awaited_stop(&self, service: &Service, node: &NodeName) -> Option<String> {
-        let definition = |slot: &Slot| self.catalog.services.get(&slot.service);
         let is_apart = |(slot, at): &&(Slot, NodeName)| {
             at == node
                 && (service.placement.apart.contains(&slot.service)
-                    || definition(slot).is_some_and(|other| other.placement.apart.contains(&service.name)))
+                    || self.service_of(slot).is_some_and(|other| other.placement.apart.contains(&service.name)))
         };
         let uses_it = |(slot, at): &&(Slot, NodeName)| {
             at != node
                 && slot.service != service.name
-                && definition(slot).is_some_and(|other| {
+                && self.service_of(slot).is_some_and(|other| {
                     self.catalog.share_a_node(service, other) && self.catalog.requires_fencing(other)
                 })
         };

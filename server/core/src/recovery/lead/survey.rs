@@ -29,8 +29,7 @@ impl Lead {
         let held = &self.tickets.as_ref().filter(|_| self.stage != Stage::Prepare)?.held;
         let mut survey = Survey { in_use: held.clone(), shuts_down: self.shuts_down, ..Survey::default() };
         self.find_processes(now, has_name, &mut survey);
-        let units = self.posts.values().flat_map(|post| post.units.values());
-        let ready = units.filter(|unit| unit.state == UnitState::Ready).map(|unit| &unit.slot);
+        let ready = self.reported_units().filter(|(unit, _)| unit.state == UnitState::Ready).map(|(unit, _)| &unit.slot);
         let finished = self.goal.units.iter().filter(|(slot, node)| self.catalog.is_finished(slot, node));
         survey.ready = ready.chain(finished.map(|(slot, _)| slot)).map(|slot| slot.service.clone()).collect();
         let tickets: BTreeSet<_> = self.order.iter().filter_map(|service| service.ticket.clone()).collect();
@@ -89,7 +88,7 @@ impl Lead {
             }
         }
         for (slot, duty) in &self.catalog.fencing.duties {
-            match self.catalog.services.get(&slot.service) {
+            match self.service_of(slot) {
                 Some(service) => survey.in_use.extend(self.catalog.ticket_of(service).cloned()),
                 None => survey.has_unknown_process |= self.unit(slot, &duty.holder.name).is_none(),
             }
@@ -102,7 +101,7 @@ impl Lead {
     }
 
     fn present_ticket(&self, slot: &Slot) -> Option<&ServiceName> {
-        self.catalog.ticket_of(self.catalog.services.get(&slot.service)?)
+        self.catalog.ticket_of(self.service_of(slot)?)
     }
 
     fn is_ready_or_stopped(&self, name: &ServiceName) -> bool {

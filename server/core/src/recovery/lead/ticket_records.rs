@@ -19,12 +19,12 @@ use crate::{
 
 impl Lead {
     pub(super) fn site_state(&self, site: &NodeName) -> Option<&SiteState> {
-        self.posts.get(site)?.safety.as_ref()?.site.as_deref()
+        self.safety_of(site)?.site.as_deref()
     }
 
     /// Returns the origin of a record that begins now.
     pub(super) fn origin(&self, site: &NodeName) -> Option<Origin> {
-        let safety = self.posts.get(site)?.safety.as_ref().filter(|_| self.is_seat)?;
+        let safety = self.safety_of(site).filter(|_| self.is_seat)?;
         Some(Origin { site_id: safety.identity.id, revision: self.catalog.revision })
     }
 
@@ -34,7 +34,7 @@ impl Lead {
     }
 
     pub(super) fn is_manual(&self, slot: &Slot) -> bool {
-        self.catalog.services.get(&slot.service).is_some_and(|service| service.failover == Failover::Manual)
+        self.service_of(slot).is_some_and(|service| service.failover == Failover::Manual)
     }
 
     /// Returns whether a ticket needs a record before it starts in a site.
@@ -48,7 +48,7 @@ impl Lead {
         self.site_state(site).is_some_and(|state| state.failed_stops.contains_key(&slot.service))
     }
 
-    fn is_live_in(&self, slot: &Slot, site: &NodeName) -> bool {
+    pub(super) fn is_live_in(&self, slot: &Slot, site: &NodeName) -> bool {
         self.unit(slot, site).is_some_and(|unit| unit.state.is_live())
     }
 
@@ -138,13 +138,10 @@ impl Lead {
     /// Returns the record of an earlier ticket whose services this ticket may have taken over: no site has them under
     /// the earlier name any more.
     fn find_predecessor(&self, slot: &Slot) -> Option<&(Slot, NodeName)> {
-        let version = self.catalog.services.get(&slot.service)?.version;
+        let version = self.service_of(slot)?.version;
         let has_services = |name: &ServiceName| {
-            self.catalog.services.contains_key(name)
-                && self
-                    .posts
-                    .keys()
-                    .any(|site| self.site_state(site).is_none_or(|state| state.tickets.contains_key(name)))
+            let may_have = |site: &NodeName| self.site_state(site).is_none_or(|state| state.tickets.contains_key(name));
+            self.catalog.services.contains_key(name) && self.posts.keys().any(may_have)
         };
         let mut earlier = self.catalog.origins.iter().filter(|(_, origin)| origin.revision < version);
         earlier.find_map(|(record @ (ticket, site), _)| {

@@ -39,7 +39,7 @@ impl Lead {
 
     /// Resets the failed attempts of the services of a ticket.
     fn forget_failures(&mut self, ticket: &ServiceName) {
-        let units = self.posts.iter().flat_map(|(node, post)| post.units.values().map(move |unit| (unit, node)));
+        let units = self.reported_units();
         let failed = units.filter(|(unit, _)| unit.state == UnitState::Failed && self.ticket_of(unit) == Some(ticket));
         let failed: BTreeSet<_> = failed.map(|(unit, node)| (unit.slot.clone(), node.clone())).collect();
         self.restarts.extend(failed);
@@ -50,7 +50,7 @@ impl Lead {
         self.posts.values().any(|post| {
             let mut orders = post.sent.iter().flat_map(|orders| &orders.units).filter(|order| order.start);
             orders.any(|order| {
-                let service = self.catalog.services.get(&order.slot.service);
+                let service = self.service_of(&order.slot);
                 service.is_some_and(|service| service.ticket.as_ref() == Some(ticket) && !service.is_exclusive())
                     && post.units.get(&order.slot).is_none_or(|unit| unit.state == UnitState::Failed)
             })

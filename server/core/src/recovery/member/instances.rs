@@ -257,8 +257,7 @@ impl Member {
             }
             (_, State::Failed(_)) => self.claims.release(slot, out),
             (Want::Run, State::Waiting | State::Claiming) if !has_name => {
-                let delay = unit.service.delay(self.margin, self.is_seat);
-                self.claims.claim(slot, delay, out);
+                self.claims.claim(slot, unit.service.delay(self.margin, self.is_seat), out);
                 self.become_(slot, State::Claiming);
             }
             (Want::Run, State::Stray) if !has_name => {
@@ -286,8 +285,7 @@ impl Member {
             out.push(Effect::Order(ProcessOrder::Keep { slot: slot.clone(), run: unit.run, keep: unit.keep }));
             self.dirty.insert(slot.clone());
         } else {
-            let delay = unit.service.delay(self.margin, self.is_seat);
-            self.claims.claim(slot, delay, out);
+            self.claims.claim(slot, unit.service.delay(self.margin, self.is_seat), out);
         }
     }
 
