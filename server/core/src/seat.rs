@@ -5,9 +5,9 @@
 //! made to others ([`Kept`]). All other state is lost with the old node, and comes back from the peers.
 //!
 //! ```text
-//!   effects of one event --> Outlet --> what may be carried out at once
-//!                              |  ^
-//!                     to be stored|stored: what waited for it may be carried out
+//!   effects of one event --> output gate --> effects to execute at once
+//!                              |     ^
+//!                  state to store    stored: releases the effects that waited for it
 //! ```
 //!
 //! No layer of the node waits for the site. The [`Outlet`] holds back outgoing effects until the site has stored the
@@ -101,7 +101,7 @@ impl Kept {
     }
 }
 
-/// An action that the outlet asks its caller to take.
+/// An action that the output gate asks its caller to take.
 #[derive(Clone, PartialEq, Debug)]
 pub enum Step {
     /// Execute this effect; never [`Effect::Persist`].
@@ -116,7 +116,7 @@ pub enum Step {
 }
 
 /// Holds back a seat's outgoing messages until its site has stored the state that they depend on.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Outlet {
     /// The state that is stored, or about to be.
     halted: Epoch,
@@ -132,21 +132,19 @@ pub struct Outlet {
     written: u64,
     needed: u64,
     stored: u64,
-    /// Writes that the node itself waits for, each with its number in the outlet and in the node.
+    /// Writes that the node itself waits for, each with its number in the gate and in the node.
     awaited: VecDeque<(u64, u64)>,
     /// Effects that wait for a write.
     waiting: VecDeque<(u64, Effect)>,
 }
 
 impl Outlet {
-    /// Returns the outlet of a seat that starts from its site's stored state.
+    /// Returns the output gate of a seat that starts from its site's stored state.
     #[must_use]
     pub fn new(kept: &Kept) -> Self {
         let log = kept.log.as_ref().and_then(SavedLog::mark);
         let (halted, view, peers) = (kept.halted, kept.views.mark.clone(), kept.peers.clone());
-        let (logs, awaited, waiting) = <_>::default();
-        let (looked, written, needed, stored) = (0, 0, 0, 0);
-        Self { halted, view, log, stored_log: log, logs, peers, looked, written, needed, stored, awaited, waiting }
+        Self { halted, view, log, stored_log: log, peers, ..Self::default() }
     }
 
     /// Handles the effects of one event.

@@ -3,7 +3,7 @@
 mod limits;
 
 use alloc::{string::String, sync::Arc, vec::Vec};
-use core::ops::RangeInclusive;
+use core::{fmt::Debug, ops::RangeInclusive};
 
 pub use limits::{Limits, MAX_VALUE};
 
@@ -139,50 +139,43 @@ impl Settings {
     pub fn check(&self) -> Result<(), SettingsError> {
         let ms = Duration::from_millis;
         let secs = Duration::from_secs;
-        span("heartbeat", self.heartbeat, ms(10), secs(10))?;
-        span("detect_timeout", self.detect_timeout, self.heartbeat * 3, secs(60))?;
-        span("settle_time", self.settle_time, ms(1), secs(10))?;
-        span("settle_max", self.settle_max, self.settle_time, secs(60))?;
-        span("phase_timeout", self.phase_timeout, ms(100), secs(60))?;
-        span("form_time", self.form_time, ms(0), secs(60))?;
-        span("leave_timeout", self.leave_timeout, ms(0), secs(60))?;
-        span("damping_min", self.damping_min, ms(0), secs(600))?;
-        span("damping_max", self.damping_max, self.damping_min, secs(3600))?;
-        span("redial_max", self.redial_max, ms(100), secs(300))?;
-        span("lease", self.lease, self.heartbeat * 3, secs(60))?;
-        span("voter_grace", self.voter_grace, *VOTER_GRACE.start(), *VOTER_GRACE.end())?;
-        count("bootstrap_expect", self.profile.bootstrap_expect as usize, 0, MAX_VOTERS)?;
-        count("labels", self.profile.labels.len(), 0, MAX_LABELS)?;
+        check_range("heartbeat", self.heartbeat, ms(10), secs(10))?;
+        check_range("detect_timeout", self.detect_timeout, self.heartbeat * 3, secs(60))?;
+        check_range("settle_time", self.settle_time, ms(1), secs(10))?;
+        check_range("settle_max", self.settle_max, self.settle_time, secs(60))?;
+        check_range("phase_timeout", self.phase_timeout, ms(100), secs(60))?;
+        check_range("form_time", self.form_time, ms(0), secs(60))?;
+        check_range("leave_timeout", self.leave_timeout, ms(0), secs(60))?;
+        check_range("damping_min", self.damping_min, ms(0), secs(600))?;
+        check_range("damping_max", self.damping_max, self.damping_min, secs(3600))?;
+        check_range("redial_max", self.redial_max, ms(100), secs(300))?;
+        check_range("lease", self.lease, self.heartbeat * 3, secs(60))?;
+        check_range("voter_grace", self.voter_grace, *VOTER_GRACE.start(), *VOTER_GRACE.end())?;
+        check_range("bootstrap_expect", self.profile.bootstrap_expect as usize, 0, MAX_VOTERS)?;
+        check_range("labels", self.profile.labels.len(), 0, MAX_LABELS)?;
         let Limits { sessions, client_sessions, names, session_names, value_bytes, .. } = self.limits;
-        count("sessions", sessions, 1, 1_000_000)?;
-        count("client_sessions", client_sessions, 1, sessions)?;
-        count("names", names, 1, 1_000_000)?;
-        count("session_names", session_names, 1, 100_000)?;
-        count("value_bytes", value_bytes, 0, MAX_VALUE)?;
+        check_range("sessions", sessions, 1, 1_000_000)?;
+        check_range("client_sessions", client_sessions, 1, sessions)?;
+        check_range("names", names, 1, 1_000_000)?;
+        check_range("session_names", session_names, 1, 100_000)?;
+        check_range("value_bytes", value_bytes, 0, MAX_VALUE)?;
         let Limits { state_bytes, holders, queue, participants, requests, .. } = self.limits;
-        count("state_bytes", state_bytes, 1 << 20, 4 << 30)?;
-        count("holders", holders, 1, 100_000)?;
-        count("queue", queue, 1, 100_000)?;
-        count("participants", participants, 1, 10_000)?;
-        count("requests", requests, 16, 100_000)?;
-        count("history", self.history, 16, 4096)?;
-        count("max_nodes", self.max_nodes, 2, 10_000)?;
-        count("networks", self.endpoints.len(), 1, 8)
+        check_range("state_bytes", state_bytes, 1 << 20, 4 << 30)?;
+        check_range("holders", holders, 1, 100_000)?;
+        check_range("queue", queue, 1, 100_000)?;
+        check_range("participants", participants, 1, 10_000)?;
+        check_range("requests", requests, 16, 100_000)?;
+        check_range("history", self.history, 16, 4096)?;
+        check_range("max_nodes", self.max_nodes, 2, 10_000)?;
+        check_range("networks", self.endpoints.len(), 1, 8)
     }
 }
 
-fn span(name: &'static str, value: Duration, least: Duration, most: Duration) -> Result<(), SettingsError> {
-    if (least..=most).contains(&value) {
+fn check_range<T: PartialOrd + Debug>(name: &'static str, value: T, min: T, max: T) -> Result<(), SettingsError> {
+    if min <= value && value <= max {
         return Ok(());
     }
-    Err(SettingsError { name, value: alloc::format!("{value:?}"), allowed: alloc::format!("{least:?} to {most:?}") })
-}
-
-fn count(name: &'static str, value: usize, least: usize, most: usize) -> Result<(), SettingsError> {
-    if (least..=most).contains(&value) {
-        return Ok(());
-    }
-    Err(SettingsError { name, value: alloc::format!("{value}"), allowed: alloc::format!("{least} to {most}") })
+    Err(SettingsError { name, value: alloc::format!("{value:?}"), allowed: alloc::format!("{min:?} to {max:?}") })
 }
 
 #[cfg(test)]

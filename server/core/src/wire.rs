@@ -199,7 +199,7 @@ pub enum Goodbye {
     Leaving,
     /// The receiver was evicted.
     Evicted,
-    /// The sender heard no answer for too long.
+    /// The sender received no answer for too long.
     Silent,
 }
 

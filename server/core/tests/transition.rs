@@ -68,21 +68,16 @@ impl Peer {
 
     /// Removes and returns the effects that match `want`.
     fn take(&mut self, want: impl Fn(&Effect) -> bool) -> Vec<Effect> {
-        let (taken, left) = std::mem::take(&mut self.todo).into_iter().partition(want);
-        self.todo = left;
-        taken
+        self.todo.extract_if(.., |effect| want(effect)).collect()
     }
 
     /// The payloads among the frames that wait to be sent.
     fn payloads(&self) -> Vec<&Payload> {
-        let payload = |effect: &Effect| matches!(effect, Effect::Send { frame: Frame::LinkData { .. }, .. });
-        let sends = self.todo.iter().filter(|effect| payload(effect));
-        sends
-            .filter_map(|effect| match effect {
-                Effect::Send { frame: Frame::LinkData { payload, .. }, .. } => Some(payload),
-                _ => None,
-            })
-            .collect()
+        let payloads = self.todo.iter().filter_map(|effect| match effect {
+            Effect::Send { frame: Frame::LinkData { payload, .. }, .. } => Some(payload),
+            _ => None,
+        });
+        payloads.collect()
     }
 
     fn writes(&self) -> Vec<(u64, Incarnation)> {
@@ -104,23 +99,18 @@ fn now(millis: u64) -> Now {
 
 /// Delivers all pending frames in both directions, until none is left. Disk writes stay pending.
 fn carry(a: &mut Peer, b: &mut Peer) {
-    loop {
-        let mut carried = false;
-        for flip in [false, true] {
-            let (from, to) = if flip { (&mut *b, &mut *a) } else { (&mut *a, &mut *b) };
-            let own = if flip { ConnId(1) } else { ConnId(2) };
-            for effect in from.take(|effect| matches!(effect, Effect::Send { .. })) {
-                let Effect::Send { conn, frame } = effect else { unreachable!() };
-                if conn == own {
-                    carried = true;
-                    to.on(Event::Frame { conn: if flip { ConnId(2) } else { ConnId(1) }, frame });
-                }
+    let forward = |from: &mut Peer, to: &mut Peer, outgoing: ConnId, incoming: ConnId| {
+        let mut has_delivered = false;
+        for effect in from.take(|effect| matches!(effect, Effect::Send { .. })) {
+            let Effect::Send { conn, frame } = effect else { unreachable!() };
+            if conn == outgoing {
+                has_delivered = true;
+                to.on(Event::Frame { conn: incoming, frame });
             }
         }
-        if !carried {
-            return;
-        }
-    }
+        has_delivered
+    };
+    while forward(a, b, ConnId(2), ConnId(1)) | forward(b, a, ConnId(1), ConnId(2)) {}
 }
 
 /// Two nodes with a link between them, which `a` dialled, and no view yet.

@@ -132,6 +132,7 @@ impl Lead {
             drained: self.catalog.drained.get(name).cloned(),
             participants: post.participants.clone(),
         };
+        let services = &self.catalog.services;
         RecoveryStatus {
             epoch: self.epoch,
             stage: self.stage,
@@ -142,18 +143,13 @@ impl Lead {
             posts: self.posts.iter().map(post).collect(),
             units: self.unit_statuses(),
             unplaced: self.unplaced(),
-            standby: self.catalog.services.keys().filter(|name| self.lacks_ticket(name)).cloned().collect(),
+            standby: services.keys().filter(|name| self.lacks_ticket(name)).cloned().collect(),
             blocked: self.blocked.clone().into_iter().collect(),
             waits: self.waits(),
             queued: self.rollouts.queued.clone(),
             halted: self.rollouts.halted.keys().cloned().collect(),
             fencing: self.fence_status(),
-            warnings: self
-                .catalog
-                .services
-                .values()
-                .filter_map(|service| storage_warning(&self.catalog, service))
-                .collect(),
+            warnings: services.values().filter_map(|service| storage_warning(&self.catalog, service)).collect(),
             shuts_down: self.shuts_down,
         }
     }

@@ -39,6 +39,7 @@ mod services;
 mod tickets;
 
 /// Simulated nodes, the names that they hold, and a log of their processes.
+#[derive(Default)]
 struct Cluster {
     now: Instant,
     epoch: Epoch,
@@ -91,26 +92,22 @@ impl Cluster {
         let made = |text: &&str| (node(text), fresh(&node(text)));
         let mut cluster = Self {
             now: Instant::ZERO + Duration::from_secs(1),
-            epoch: Epoch(0),
             up: names.iter().map(|text| node(text)).collect(),
             nodes: names.iter().map(made).collect(),
             catalog: Arc::new(catalog(services)),
-            names: BTreeMap::new(),
-            tokens: BTreeMap::new(),
-            revision: 0,
-            running: BTreeMap::new(),
-            hangs: BTreeSet::new(),
-            fails: BTreeSet::new(),
-            lingers: BTreeSet::new(),
-            strays: BTreeSet::new(),
-            mute: BTreeSet::new(),
-            log: Vec::new(),
-            queue: VecDeque::new(),
-            busy: false,
-            within: Duration::ZERO,
+            ..Self::default()
         };
         cluster.form();
         cluster
+    }
+
+    /// Returns a cluster whose log lacks the initial starts.
+    fn with_empty_log(names: &[&str], services: Vec<Service>) -> Self {
+        Self { log: Vec::new(), ..Self::of(names, services) }
+    }
+
+    fn primary(&self) -> NodeName {
+        self.up.first().unwrap().clone()
     }
 
     /// Moves all running nodes from their view to the next grant, with the first of them as the primary.
@@ -123,23 +120,15 @@ impl Cluster {
 
     fn lead(&mut self) {
         self.epoch = self.epoch.next();
-        let primary = self.up.first().unwrap().clone();
+        let primary = self.primary();
         let view = ViewId { incarnation: Incarnation(self.epoch.0), controller: primary.clone() };
         let grant = Grant { epoch: self.epoch, view, primary: identity(&primary) };
         // The sessions of lost nodes end.
         for path in self.names.keys().cloned().collect::<Vec<_>>() {
             self.prune(&path);
         }
-        let sites = || {
-            self.up.iter().map(|name| Site {
-                name: name.clone(),
-                labels: vec![],
-                runs: true,
-                leaving: false,
-                networks: Networks::new(),
-            })
-        };
-        let sites: Vec<Site> = sites().collect();
+        let site = |name| Site { name, labels: vec![], runs: true, leaving: false, networks: Networks::new() };
+        let sites: Vec<Site> = self.up.iter().cloned().map(site).collect();
         let epoch = self.epoch;
         for name in self.up.clone() {
             self.act(&name, |recovery, _, _| recovery.on_view(&grant.view));
@@ -174,6 +163,20 @@ impl Cluster {
         self.running.retain(|(name, _), _| *name != node(text));
     }
 
+    /// Kills the process of a service, and returns its node.
+    fn crash(&mut self, service: &str) -> String {
+        let host = self.host(service).unwrap();
+        self.end(&node(&host), &slot(service), "killed");
+        host
+    }
+
+    /// Kills the process of a service, and lets all further starts on its node fail. Returns that node.
+    fn fail_on_host(&mut self, service: &str) -> String {
+        let host = node(&self.host(service).unwrap());
+        self.fails.insert((host, service.into()));
+        self.crash(service)
+    }
+
     /// Advances time, with a heartbeat every 100 ms.
     fn pass(&mut self, millis: u64) {
         for _ in 0..millis / 100 {
@@ -187,14 +190,13 @@ impl Cluster {
     fn edit(&mut self, edits: Vec<Edit>) {
         Arc::make_mut(&mut self.catalog).apply(edits);
         assert_eq!(self.catalog.faults(), []);
-        let (catalog, primary) = (self.catalog.clone(), self.up.first().unwrap().clone());
+        let (catalog, primary) = (self.catalog.clone(), self.primary());
         self.act(&primary, |recovery, now, out| recovery.on_catalog(now, catalog, out));
     }
 
     fn direct(&mut self, directive: Directive) -> Result<(), NotDirected> {
-        let primary = self.up.first().unwrap().clone();
         let mut outcome = Ok(());
-        self.act(&primary, |recovery, now, out| outcome = recovery.direct(now, directive, out));
+        self.act(&self.primary(), |recovery, now, out| outcome = recovery.direct(now, directive, out));
         outcome
     }
 
@@ -349,8 +351,7 @@ impl Cluster {
     }
 
     fn fact(&mut self, at: &NodeName, slot: &Slot, kind: ProcessFactKind) {
-        let run = self.running[&(at.clone(), slot.clone())].0;
-        let fact = ProcessFact { slot: slot.clone(), run, kind };
+        let fact = ProcessFact { slot: slot.clone(), run: self.running[&(at.clone(), slot.clone())].0, kind };
         self.act(at, |recovery, now, out| recovery.on_fact(now, fact, out));
     }
 
@@ -359,7 +360,7 @@ impl Cluster {
     }
 
     fn stage(&self) -> Stage {
-        self.nodes[self.up.first().unwrap()].status(self.now).unwrap().stage
+        self.nodes[&self.primary()].status(self.now).unwrap().stage
     }
 
     fn take_log(&mut self) -> Vec<String> {

@@ -3,7 +3,7 @@
 //! ```text
 //!   Waiting --name needed--> Claiming --held--> Starting --ready--> Ready
 //!      ^  \--no name needed, allowed to start----^   |                |
-//!      |                                             +--gone, unwell--+--> Backoff --pause over--> Starting
+//!      |                                             +-gone, unhealthy+--> Backoff --pause over--> Starting
 //!      |                                             |                         \--too often--> Failed --long pause--> Waiting
 //!      +--gone-- Stopping <--no orders for it, or its right is over--+
 //!                                 Ready --right over--> Frozen --right back, ordered--> Ready

@@ -3,7 +3,7 @@
 use alloc::{string::String, sync::Arc};
 use core::fmt;
 
-use super::Epoch;
+use super::{Epoch, ids::impl_text};
 
 /// Maximum length of a path, in bytes.
 pub const MAX_PATH: usize = 1024;
@@ -135,12 +135,6 @@ impl Path {
             Err(PathError { text: text.chars().take(80).collect() })
         }
     }
-
-    /// The path as text.
-    #[must_use]
-    pub fn as_str(&self) -> &str {
-        &self.0
-    }
 }
 
 impl core::borrow::Borrow<str> for Path {
@@ -149,17 +143,7 @@ impl core::borrow::Borrow<str> for Path {
     }
 }
 
-impl fmt::Display for Path {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
-    }
-}
-
-impl fmt::Debug for Path {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
-    }
-}
+impl_text!(Path);
 
 #[cfg(test)]
 mod tests {

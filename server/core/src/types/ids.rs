@@ -23,31 +23,13 @@ fn checked(text: &str) -> Result<Arc<str>, NameError> {
     if shaped { Ok(Arc::from(text)) } else { Err(NameError { text: text.chars().take(80).collect() }) }
 }
 
-/// Defines a newtype for names. All names have the same form.
-macro_rules! name {
-    ($(#[$doc:meta])* $name:ident) => {
-        $(#[$doc])*
-        #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-        pub struct $name(Arc<str>);
-
+/// Implements access and formatting for a newtype around `Arc<str>`.
+macro_rules! impl_text {
+    ($name:ident) => {
         impl $name {
-            /// Parses `text` as a name.
-            ///
-            /// # Errors
-            /// [`NameError`] if the text is not a valid name.
-            pub fn new(text: &str) -> Result<Self, NameError> {
-                checked(text).map(Self)
-            }
-
-            /// The name as text.
+            /// Returns the text.
             #[must_use]
             pub fn as_str(&self) -> &str {
-                &self.0
-            }
-        }
-
-        impl Borrow<str> for $name {
-            fn borrow(&self) -> &str {
                 &self.0
             }
         }
@@ -63,6 +45,34 @@ macro_rules! name {
                 f.write_str(&self.0)
             }
         }
+    };
+}
+pub(super) use impl_text;
+
+/// Defines a newtype for names. All names have the same form.
+macro_rules! name {
+    ($(#[$doc:meta])* $name:ident) => {
+        $(#[$doc])*
+        #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+        pub struct $name(Arc<str>);
+
+        impl $name {
+            /// Parses `text` as a name.
+            ///
+            /// # Errors
+            /// [`NameError`] if the text is not a valid name.
+            pub fn new(text: &str) -> Result<Self, NameError> {
+                checked(text).map(Self)
+            }
+        }
+
+        impl Borrow<str> for $name {
+            fn borrow(&self) -> &str {
+                &self.0
+            }
+        }
+
+        impl_text!($name);
     };
 }
 
@@ -129,25 +139,9 @@ impl Address {
     pub fn new(text: &str) -> Self {
         Self(Arc::from(text))
     }
-
-    /// The address as text.
-    #[must_use]
-    pub fn as_str(&self) -> &str {
-        &self.0
-    }
 }
 
-impl fmt::Display for Address {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
-    }
-}
-
-impl fmt::Debug for Address {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
-    }
-}
+impl_text!(Address);
 
 /// Identity of a data folder. It is created once, and stored in the folder.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]

@@ -32,7 +32,7 @@ pub struct Storage {
 }
 
 impl Fingerprint {
-    /// Returns the fingerprint of a list of words.
+    /// Returns the fingerprint of a list of strings.
     pub fn of(words: impl IntoIterator<Item = impl AsRef<str>>) -> Self {
         let mut hasher = SipHasher13::new();
         for word in words {

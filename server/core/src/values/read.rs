@@ -192,9 +192,3 @@ impl<'a> Reader<'a> {
         Ok(Since::Changes(changes))
     }
 }
-
-impl core::fmt::Debug for Reader<'_> {
-    fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
-        f.debug_struct("Reader").field("head", &self.head).finish_non_exhaustive()
-    }
-}

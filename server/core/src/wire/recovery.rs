@@ -216,7 +216,7 @@ pub enum Stage {
     Prepare,
     /// The lowest level on which something is not finished.
     Level(u32),
-    /// All participants have recovered, and are told to continue.
+    /// All participants have recovered, and are ordered to continue.
     Resume,
     /// Recovery is complete.
     Recovered,

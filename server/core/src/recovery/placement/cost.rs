@@ -76,8 +76,8 @@ impl Places<'_> {
     /// Removes the nodes on which a group would only repeat the failures of its later members. A move restarts the
     /// working members (U1).
     fn drop_vain_moves(&self, service: &Service, candidates: &mut Vec<(Cost, &Site)>) {
-        let Facts { running, failed, recent_failures, .. } = self.facts;
-        let runs = |site: &Site| of_service(running, &service.name).any(|(_, node)| *node == site.name);
+        let Facts { failed, recent_failures, .. } = self.facts;
+        let runs = |site: &Site| self.is_running_on(&service.name, site);
         let has_failed = |cost: &Cost| cost.failure == FailureRank::default() && cost.group.failed_members > 0;
         let Some(&(cost, home)) = candidates.iter().find(|(cost, site)| has_failed(cost) && runs(site)) else { return };
         let names = failed.keys().filter(|(_, node)| *node == home.name).map(|(name, _)| name);
@@ -121,20 +121,20 @@ impl Places<'_> {
 
     /// Returns the rivals of a service that are on a node now.
     fn conflicts<'b>(&'b self, service: &'b Service, site: &'b Site) -> impl Iterator<Item = &'b ServiceName> {
-        let is_there = |other: &&ServiceName| {
-            self.catalog.is_wanted(other) && of_service(&self.facts.running, other).any(|(_, node)| *node == site.name)
-        };
-        self.rivals(service).filter(is_there)
+        self.rivals(service).filter(move |other| self.catalog.is_wanted(other) && self.is_running_on(other, site))
+    }
+
+    /// Returns whether a service runs on a node now, wherever it is being placed.
+    pub(super) fn is_running_on(&self, service: &ServiceName, site: &Site) -> bool {
+        of_service(&self.facts.running, service).any(|(_, node)| *node == site.name)
     }
 
     /// Returns the highest rank among the services that would have to leave a node for this service. If this service
     /// already `runs` there, only services without another place count.
     fn displaced_rank(&self, service: &Service, site: &Site, runs: bool) -> Option<usize> {
         // A rival that fails to stop makes no room.
-        if self
-            .rivals(service)
-            .any(|other| of_service(&self.facts.failed_stops, other).any(|(_, node)| *node == site.name))
-        {
+        let mut failed_stops = self.rivals(service).flat_map(|other| of_service(&self.facts.failed_stops, other));
+        if failed_stops.any(|(_, node)| *node == site.name) {
             return Some(usize::MAX);
         }
         let has_other_place = |other: &Service| {
@@ -149,7 +149,7 @@ impl Places<'_> {
     /// (U2). On a node where this service runs, `apart` counts only for a member that it keeps down. Otherwise the
     /// group would move whenever other services come and go (U1).
     fn group_cost(&self, service: &ServiceName, site: &Site) -> GroupCost {
-        let runs = of_service(&self.facts.running, service).any(|(_, node)| *node == site.name);
+        let runs = self.is_running_on(service, site);
         let can_run = |other: &&Service| {
             let has_rival =
                 self.conflicts(other, site).next().is_some() || self.rivals(other).any(|rival| self.runs(rival, site));
@@ -184,9 +184,7 @@ impl Places<'_> {
     fn in_domain(&self, service: &Service, key: &str, site: &Site) -> usize {
         let value = |site: &Site| site.labels.iter().find(|(other, _)| other == key).map(|(_, value)| value.clone());
         let own = value(site);
-        let hosts = self.hosts.get(&service.name);
-        let sites = self.facts.sites.iter().filter(|site| hosts.is_some_and(|hosts| hosts.contains(&site.name)));
-        sites.filter(|site| value(site) == own).count()
+        self.facts.sites.iter().filter(|site| self.runs(&service.name, site) && value(site) == own).count()
     }
 }
 

@@ -137,7 +137,7 @@ impl Places<'_> {
     fn follows_maintenance(&self, service: &Service, site: &Site) -> bool {
         let is_kept = |one: &Service| self.catalog.is_maintained(&one.name, &site.name) && self.runs(&one.name, site);
         !self.catalog.maintained.is_empty()
-            && of_service(&self.facts.running, &service.name).any(|(_, node)| *node == site.name)
+            && self.is_running_on(&service.name, site)
             && self.catalog.group_chain(service).skip(1).any(is_kept)
     }
 
@@ -164,10 +164,7 @@ impl Places<'_> {
 
     /// Whether the cluster has the ticket of a service. While that is not known, running instances stay on their nodes.
     fn has_ticket(&self, service: &Service, ticket: &ServiceName, site: &Site) -> bool {
-        match &self.facts.tickets {
-            Some(tickets) => tickets.contains(ticket),
-            None => of_service(&self.facts.running, &service.name).any(|(_, node)| *node == site.name),
-        }
+        self.facts.tickets.as_ref().map_or_else(|| self.is_running_on(&service.name, site), |all| all.contains(ticket))
     }
 
     /// Returns a required service that runs nowhere. If that service may run in maintenance, running instances

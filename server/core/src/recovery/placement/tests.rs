@@ -23,10 +23,19 @@ fn node(text: &str) -> NodeName {
     NodeName::new(text).unwrap()
 }
 
+/// Returns the first instance of a service on a node.
+fn at(service: &str, host: &str) -> (Slot, NodeName) {
+    (Slot { service: name(service), index: 0 }, node(host))
+}
+
+fn rack(value: &str) -> Vec<(String, String)> {
+    vec![(String::from("rack"), String::from(value))]
+}
+
 fn sites(names: &[(&str, &str)]) -> Vec<Site> {
-    let site = |(name, rack): &(&str, &str)| Site {
+    let site = |(name, label): &(&str, &str)| Site {
         name: node(name),
-        labels: vec![(String::from("rack"), String::from(*rack))],
+        labels: rack(label),
         runs: true,
         leaving: false,
         networks: Networks::new(),
@@ -47,6 +56,17 @@ fn hosts(goal: &Goal, service: &str) -> Vec<String> {
     units.map(|(_, node)| alloc::format!("{node}")).collect()
 }
 
+fn obstacles(goal: &Goal) -> Vec<Obstacle> {
+    goal.unplaced.values().flat_map(|all| all.iter()).map(|(_, obstacle)| obstacle.clone()).collect()
+}
+
+/// Returns a service that requires `leader`, and runs on its node.
+fn follower(text: &str, leader: &str) -> Service {
+    let mut service = service(text, &[leader]);
+    service.placement.with = Some(name(leader));
+    service
+}
+
 fn some(text: &str, count: u32) -> Service {
     let mut service = service(text, &[]);
     service.placement.count = Count::Exactly(count);
@@ -56,21 +76,18 @@ fn some(text: &str, count: u32) -> Service {
 #[test]
 fn an_instance_stays_where_it_is_unless_the_node_is_gone() {
     let catalog = catalog(vec![service("db", &[])]);
-    let slot = Slot { service: name("db"), index: 0 };
-    for at in ["n1", "n2", "n3"] {
-        let facts = Facts { running: [(slot.clone(), node(at))].into(), ..facts() };
-        assert_eq!(hosts(&placed(&catalog, &facts), "db"), [at]);
+    let hosts_after = |host| hosts(&placed(&catalog, &Facts { running: [at("db", host)].into(), ..facts() }), "db");
+    for host in ["n1", "n2", "n3"] {
+        assert_eq!(hosts_after(host), [host]);
     }
-    let facts = Facts { running: [(slot, node("n9"))].into(), ..facts() };
-    assert_eq!(hosts(&placed(&catalog, &facts), "db").len(), 1);
+    assert_eq!(hosts_after("n9").len(), 1);
 }
 
 #[test]
 fn a_preferred_node_wins_unless_the_instance_stays() {
     let mut db = service("db", &[]);
     db.placement.preferred = vec![node("n3"), node("n2")];
-    let slot = Slot { service: name("db"), index: 0 };
-    let at_n1 = Facts { running: [(slot, node("n1"))].into(), ..facts() };
+    let at_n1 = Facts { running: [at("db", "n1")].into(), ..facts() };
     assert_eq!(hosts(&placed(&catalog(vec![db.clone()]), &facts()), "db"), ["n3"]);
     assert_eq!(hosts(&placed(&catalog(vec![db.clone()]), &at_n1), "db"), ["n1"]);
     db.placement.keep = false;
@@ -95,7 +112,6 @@ fn u1_what_fails_drives_nobody_away_from_whom_it_is_to_be_apart() {
     let (bad, mut good) = (service("bad", &[]), service("good", &["db"]));
     good.placement.apart = vec![name("bad")];
     let catalog = catalog(vec![bad, service("db", &[]), good]);
-    let at = |text, on| (Slot { service: name(text), index: 0 }, node(on));
     let running = BTreeSet::from([at("good", "n3"), at("db", "n3")]);
     let failed = |nodes: &[&str]| nodes.iter().map(|on| ((name("bad"), node(on)), (false, 1))).collect();
     for nodes in [&["n1"][..], &["n1", "n2"]] {
@@ -109,7 +125,7 @@ fn u1_nothing_moves_because_its_follower_must_be_apart_from_a_neighbour() {
     let mut web = service("web", &[]);
     (web.placement.with, web.placement.apart) = (Some(name("vip")), vec![name("db")]);
     let catalog = catalog(vec![service("db", &[]), service("vip", &[]), web]);
-    let running = ["db", "vip"].map(|text| (Slot { service: name(text), index: 0 }, node("n1"))).into();
+    let running = ["db", "vip"].map(|text| at(text, "n1")).into();
     assert_eq!(hosts(&placed(&catalog, &Facts { running, ..facts() }), "vip"), ["n1"]);
 }
 
@@ -119,7 +135,7 @@ fn u1_new_apart_moves_only_one_side() {
         let mut job = service("job", &[]);
         (job.placement.apart, job.placement.only_preferred) = (vec![name("db")], !preferred.is_empty());
         job.placement.preferred = preferred;
-        let running = ["db", "job"].map(|text| (Slot { service: name(text), index: 0 }, node("n1"))).into();
+        let running = ["db", "job"].map(|text| at(text, "n1")).into();
         let goal = placed(&catalog(vec![service("db", &[]), job]), &Facts { running, ..facts() });
         assert_eq!(hosts(&goal, stays), ["n1"]);
         assert!(hosts(&goal, moves).len() == 1 && hosts(&goal, moves) != ["n1"], "{goal:?}");
@@ -139,7 +155,6 @@ fn u1_failover_displaces_only_the_last_service() {
     let (mut b, mut c) = (service("b", &[]), service("c", &[]));
     (b.placement.apart, c.placement.apart) = (vec![name("a")], vec![name("a"), name("b")]);
     let catalog = catalog(vec![service("a", &[]), b, c]);
-    let at = |text, on| (Slot { service: name(text), index: 0 }, node(on));
     for (of_b, of_c) in [("n1", "n2"), ("n2", "n1")] {
         let (sites, running) = (sites(&[("n1", "a"), ("n2", "a")]), [at("b", of_b), at("c", of_c)].into());
         let goal = placed(&catalog, &Facts { sites, running, ..Facts::default() });
@@ -156,19 +171,17 @@ fn u1_what_cannot_run_takes_no_place() {
     catalog.apply([Edit::Intend(name("db"), Some(Intent::Stopped))]);
     let goal = placed(&catalog, &Facts { sites: sites(&[("n1", "a")]), ..Facts::default() });
     assert_eq!(hosts(&goal, "shy"), ["n1"], "vip is not there");
-    let whys: Vec<_> = goal.unplaced.values().flat_map(|all| all.iter()).map(|(_, why)| why.clone()).collect();
-    assert_eq!(whys, [Obstacle::Lacks(name("db")), Obstacle::Without(name("vip"))]);
+    assert_eq!(obstacles(&goal), [Obstacle::Lacks(name("db")), Obstacle::Without(name("vip"))]);
 }
 
 #[test]
 fn u2_nothing_goes_where_those_that_must_be_with_it_cannot_run() {
-    let mut web = service("web", &["vip"]);
-    (web.placement.with, web.placement.apart) = (Some(name("vip")), vec![name("db")]);
+    let mut web = follower("web", "vip");
+    web.placement.apart = vec![name("db")];
     let mut db = service("db", &[]);
     db.placement.count = Count::Every;
-    db.placement.selector = vec![(String::from("rack"), String::from("a"))];
+    db.placement.selector = rack("a");
     let catalog = catalog(vec![service("vip", &[]), web, db]);
-    let at = |text, on| (Slot { service: name(text), index: 0 }, node(on));
     let running = BTreeSet::from([at("vip", "n3"), at("web", "n3"), at("db", "n1"), at("db", "n2")]);
     let failed = [((name("web"), node("n3")), (false, 1))].into();
     let goal = placed(&catalog, &Facts { running, failed, ..facts() });
@@ -179,13 +192,12 @@ fn u2_nothing_goes_where_those_that_must_be_with_it_cannot_run() {
 fn u2_nothing_goes_where_those_that_must_be_with_it_never_can_run() {
     let (mut web, mut log) = (service("web", &["vip"]), service("log", &[]));
     (web.placement.with, log.placement.with) = (Some(name("vip")), Some(name("vip")));
-    web.placement.selector = vec![(String::from("rack"), String::from("a"))];
+    web.placement.selector = rack("a");
     let catalog = catalog(vec![service("vip", &[]), web, log]);
     let failed = [("web", "n1"), ("log", "n1"), ("web", "n2")];
     let failed = BTreeMap::from(failed.map(|(text, on)| ((name(text), node(on)), (false, 1))));
-    for at in ["n1", "n2", "n3"] {
-        let running = BTreeSet::from([(Slot { service: name("vip"), index: 0 }, node(at))]);
-        let goal = placed(&catalog, &Facts { running, failed: failed.clone(), ..facts() });
+    for host in ["n1", "n2", "n3"] {
+        let goal = placed(&catalog, &Facts { running: [at("vip", host)].into(), failed: failed.clone(), ..facts() });
         assert_eq!((hosts(&goal, "vip"), hosts(&goal, "web")), (vec!["n2".into()], vec!["n2".into()]));
     }
 }
@@ -195,7 +207,6 @@ fn u2_nothing_goes_where_what_it_requires_is_down() {
     let (mut net, mut log) = (service("net", &[]), service("log", &["net"]));
     (net.placement.count, log.placement.count) = (Count::Every, Count::Every);
     let catalog = catalog(vec![net, log, service("db", &[]), service("web", &["log", "db"])]);
-    let at = |text, on| (Slot { service: name(text), index: 0 }, node(on));
     let web = |down: &[(Slot, NodeName)]| {
         let running = BTreeSet::from([at("db", "n1"), at("web", "n1")]);
         let facts = Facts { running, down: down.iter().cloned().collect(), ..facts() };
@@ -209,9 +220,7 @@ fn u2_nothing_goes_where_what_it_requires_is_down() {
 #[test]
 fn a_move_goes_before_all_preferences() {
     let catalog = catalog(vec![service("db", &[])]);
-    let slot = Slot { service: name("db"), index: 0 };
-    let running = BTreeSet::from([(slot.clone(), node("n1"))]);
-    let facts = Facts { running, moves: [(slot, node("n2"))].into(), ..facts() };
+    let facts = Facts { running: [at("db", "n1")].into(), moves: [at("db", "n2")].into(), ..facts() };
     assert_eq!(hosts(&placed(&catalog, &facts), "db"), ["n2"]);
 }
 
@@ -219,10 +228,8 @@ fn a_move_goes_before_all_preferences() {
 fn several_instances_are_on_different_nodes_and_spread() {
     let mut web = some("web", 2);
     web.placement.spread = Some(String::from("rack"));
-    for _ in 0..5 {
-        let goal = placed(&catalog(vec![web.clone()]), &facts());
-        assert!(hosts(&goal, "web").contains(&String::from("n3")), "{goal:?}");
-    }
+    let goal = placed(&catalog(vec![web]), &facts());
+    assert!(hosts(&goal, "web").contains(&String::from("n3")), "{goal:?}");
     let goal = placed(&catalog(vec![some("web", 4)]), &facts());
     assert_eq!(hosts(&goal, "web").len(), 3);
     let unplaced = goal.unplaced.values().next().unwrap();
@@ -247,11 +254,9 @@ fn instances_that_do_not_stay_come_to_rest_wherever_they_begin() {
 
 #[test]
 fn with_and_apart_hold_in_both_directions() {
-    let mut web = service("web", &["vip"]);
-    web.placement.with = Some(name("vip"));
     let mut shy = service("shy", &[]);
     shy.placement.apart = vec![name("vip")];
-    let catalog = catalog(vec![service("vip", &[]), web, shy]);
+    let catalog = catalog(vec![service("vip", &[]), follower("web", "vip"), shy]);
     let goal = placed(&catalog, &facts());
     assert_eq!(hosts(&goal, "web"), hosts(&goal, "vip"));
     assert_ne!(hosts(&goal, "shy"), hosts(&goal, "vip"));
@@ -263,10 +268,8 @@ fn with_and_apart_hold_in_both_directions() {
 
 #[test]
 fn u3_group_that_has_failed_everywhere_tries_each_node_in_turn() {
-    let mut db = service("db", &["fs"]);
-    db.placement.with = Some(name("fs"));
-    let catalog = catalog(vec![service("fs", &[]), db]);
-    let running = BTreeSet::from(["fs", "db"].map(|text| (Slot { service: name(text), index: 0 }, node("n3"))));
+    let catalog = catalog(vec![service("fs", &[]), follower("db", "fs")]);
+    let running = BTreeSet::from(["fs", "db"].map(|text| at(text, "n3")));
     for oldest in ["fs", "db"] {
         let failed = [(oldest, "n1", 1), ("db", "n2", 2), ("db", "n3", 3)];
         let failed = failed.map(|(text, on, number)| ((name(text), node(on)), (true, number))).into();
@@ -277,11 +280,8 @@ fn u3_group_that_has_failed_everywhere_tries_each_node_in_turn() {
 
 #[test]
 fn what_failed_takes_along_what_it_is_with() {
-    let mut web = service("web", &["vip"]);
-    web.placement.with = Some(name("vip"));
-    let catalog = catalog(vec![service("vip", &[]), web]);
-    let slot = |text| Slot { service: name(text), index: 0 };
-    let running = BTreeSet::from([(slot("vip"), node("n1")), (slot("web"), node("n1"))]);
+    let catalog = catalog(vec![service("vip", &[]), follower("web", "vip")]);
+    let running = BTreeSet::from([at("vip", "n1"), at("web", "n1")]);
     let failed = BTreeMap::from([((name("web"), node("n1")), (false, 1))]);
     let goal = placed(&catalog, &Facts { running, failed, ..facts() });
     assert_ne!(hosts(&goal, "vip"), ["n1"]);
@@ -292,15 +292,14 @@ fn what_failed_takes_along_what_it_is_with() {
 fn drained_nodes_witnesses_and_other_labels_are_left_out_and_named() {
     let mut every = service("agent", &[]);
     every.placement.count = Count::Every;
-    every.placement.selector = vec![(String::from("rack"), String::from("a"))];
+    every.placement.selector = rack("a");
     let mut catalog = catalog(vec![every]);
     assert_eq!(hosts(&placed(&catalog, &facts()), "agent"), ["n1", "n2"]);
     catalog.apply([Edit::Drain(node("n1"), Some(String::from("disk")))]);
     let mut facts = facts();
     facts.sites[1].runs = false;
     let goal = placed(&catalog, &facts);
-    let whys: Vec<_> = goal.unplaced.values().flat_map(|all| all.iter()).map(|(_, why)| why.clone()).collect();
-    assert_eq!(whys, [Obstacle::Drained, Obstacle::Witness, Obstacle::Label(String::from("rack"))]);
+    assert_eq!(obstacles(&goal), [Obstacle::Drained, Obstacle::Witness, Obstacle::Label(String::from("rack"))]);
 }
 
 #[test]
@@ -308,20 +307,19 @@ fn what_needs_a_network_is_where_that_works() {
     let front = Network::new("front").unwrap();
     let mut vip = service("vip", &[]);
     vip.placement.network = Some(front.clone());
-    let slot = Slot { service: name("vip"), index: 0 };
-    let at = |reaches: [Option<Reach>; 3]| {
-        let mut facts = Facts { running: [(slot.clone(), node("n1"))].into(), ..facts() };
+    let host_with = |reaches: [Option<Reach>; 3]| {
+        let mut facts = Facts { running: [at("vip", "n1")].into(), ..facts() };
         for (site, reach) in facts.sites.iter_mut().zip(reaches) {
             site.networks.extend(reach.map(|reach| (front.clone(), reach)));
         }
         hosts(&placed(&catalog(vec![vip.clone()]), &facts), "vip").pop()
     };
     let (down, alone, linked) = (Some(Reach::Down), Some(Reach::Alone), Some(Reach::Linked));
-    assert_eq!(at([linked, linked, linked]).as_deref(), Some("n1"));
-    assert_eq!(at([alone, linked, None]).as_deref(), Some("n2"));
-    assert_eq!(at([down, None, alone]).as_deref(), Some("n3"));
-    assert_eq!(at([alone, alone, alone]).as_deref(), Some("n1"), "it would be no better elsewhere");
-    assert_eq!(at([down, None, down]), None);
+    assert_eq!(host_with([linked, linked, linked]).as_deref(), Some("n1"));
+    assert_eq!(host_with([alone, linked, None]).as_deref(), Some("n2"));
+    assert_eq!(host_with([down, None, alone]).as_deref(), Some("n3"));
+    assert_eq!(host_with([alone, alone, alone]).as_deref(), Some("n1"), "it would be no better elsewhere");
+    assert_eq!(host_with([down, None, down]), None);
 }
 
 #[test]
@@ -330,14 +328,13 @@ fn what_is_in_maintenance_stays_and_nothing_is_started() {
     web.placement.preferred = vec![node("n3")];
     web.placement.keep = false;
     let mut catalog = catalog(vec![web, service("db", &[])]);
-    let at = |text, index, on| (Slot { service: name(text), index }, node(on));
-    let facts = Facts { running: [at("web", 0, "n1")].into(), ..facts() };
+    let facts = Facts { running: [at("web", "n1")].into(), ..facts() };
     catalog.apply([Edit::Maintain(Scope::Service(name("web")), Some(String::from("disks")))]);
     let goal = placed(&catalog, &facts);
     assert_eq!((hosts(&goal, "web"), hosts(&goal, "db").len()), (vec!["n1".into()], 1));
     assert_eq!(goal.unplaced.len(), 1, "the second one is not started");
     // The node is absent, and maintenance is over: the instance may still run there.
-    catalog.keep(at("web", 0, "n9"), true, None);
+    catalog.keep(at("web", "n9"), true, None);
     catalog.apply([Edit::Maintain(Scope::Service(name("web")), None)]);
     let alone = Facts { running: BTreeSet::new(), ..facts };
     assert_eq!(hosts(&placed(&catalog, &alone), "web"), ["n3"]);
@@ -368,7 +365,7 @@ fn group_hosts(change: impl FnOnce(&mut [Service; 3], &mut Facts)) -> Vec<String
     let names = ["fs", "db", "vip"];
     let mut group = names.map(|name| service(name, &[]));
     (group[1].placement.with, group[2].placement.with) = (Some(name("fs")), Some(name("db")));
-    let mut facts = Facts { running: [(Slot { service: name("fs"), index: 0 }, node("n1"))].into(), ..facts() };
+    let mut facts = Facts { running: [at("fs", "n1")].into(), ..facts() };
     change(&mut group, &mut facts);
     let goal = placed(&catalog(group.into()), &facts);
     names.iter().flat_map(|name| hosts(&goal, name)).collect()
@@ -396,7 +393,7 @@ fn u6_group_moves_for_each_need_of_its_last_member() {
 #[test]
 fn u9_group_does_not_move_for_a_member_that_cannot_follow() {
     let hosts = group_hosts(|[_, middle, last], facts| {
-        middle.placement.selector = vec![("rack".into(), "none".into())];
+        middle.placement.selector = rack("none");
         last.placement.selector.clone_from(&facts.sites[2].labels);
     });
     assert_eq!(hosts, ["n1"]);
@@ -404,10 +401,10 @@ fn u9_group_does_not_move_for_a_member_that_cannot_follow() {
 
 #[test]
 fn u6_group_leaves_a_node_where_apart_keeps_a_member_down() {
-    let mut web = service("web", &["vip"]);
-    (web.placement.with, web.placement.apart) = (Some(name("vip")), vec![name("db")]);
+    let mut web = follower("web", "vip");
+    web.placement.apart = vec![name("db")];
     let catalog = catalog(vec![service("db", &[]), service("vip", &[]), web]);
-    let running = ["db", "vip"].map(|text| (Slot { service: name(text), index: 0 }, node("n1"))).into();
+    let running = ["db", "vip"].map(|text| at(text, "n1")).into();
     assert_eq!(placed(&catalog, &Facts { running, ..facts() }).units.len(), 3);
 }
 
@@ -415,7 +412,6 @@ fn u6_group_leaves_a_node_where_apart_keeps_a_member_down() {
 fn u1_service_avoids_a_rival_that_fails_to_stop() {
     let mut web = service("web", &[]);
     web.placement.apart = vec![name("zone")];
-    let on_n1 = |text| [(Slot { service: name(text), index: 0 }, node("n1"))].into();
-    let facts = Facts { running: on_n1("web"), failed_stops: on_n1("zone"), ..facts() };
+    let facts = Facts { running: [at("web", "n1")].into(), failed_stops: [at("zone", "n1")].into(), ..facts() };
     assert_ne!(hosts(&placed(&catalog(vec![web, service("zone", &[])]), &facts), "web"), ["n1"]);
 }

@@ -6,15 +6,12 @@ use crate::types::{Network, Reach};
 #[test]
 fn u3_what_keeps_failing_is_tried_everywhere_for_ever() {
     let mut cluster = Cluster::of(&["n1", "n2"], chain());
-    let first = cluster.host("db").unwrap();
-    cluster.fails.insert((node(&first), String::from("db")));
-    cluster.end(&node(&first), &slot("db"), "killed");
+    let first = cluster.fail_on_host("db");
     cluster.pass(3000);
     let second = cluster.host("db").unwrap();
     assert_ne!(first, second);
     assert_eq!(cluster.stage(), Stage::Recovered);
-    cluster.fails.insert((node(&second), String::from("db")));
-    cluster.end(&node(&second), &slot("db"), "killed");
+    cluster.fail_on_host("db");
     cluster.pass(300_000);
     assert!(cluster.running.is_empty(), "{:?}", cluster.running);
     let status = cluster.nodes[&node("n1")].status(cluster.now).unwrap();
@@ -36,11 +33,9 @@ fn u3_what_keeps_failing_is_tried_everywhere_for_ever() {
 
 #[test]
 fn u3_group_tries_other_nodes_for_a_later_member_with_growing_pauses() {
-    let mut web = service("web", &["db"]);
-    web.placement.with = Some(name("db"));
-    let mut cluster = Cluster::of(&["n1", "n2", "n3"], vec![service("db", &[]), web]);
+    let mut cluster = Cluster::of(&["n1", "n2", "n3"], chain()[..2].to_vec());
     cluster.fails.extend(["n1", "n2", "n3"].map(|at| (node(at), String::from("web"))));
-    cluster.end(&node(&cluster.host("web").unwrap()), &slot("web"), "killed");
+    cluster.crash("web");
     cluster.pass(600_000);
     cluster.take_log();
     cluster.pass(1_200_000);
@@ -70,9 +65,7 @@ fn u3_failures_count_although_something_that_requires_it_ends_first() {
 #[test]
 fn a_move_clears_the_failures_on_its_target() {
     let mut cluster = Cluster::of(&["n1", "n2"], vec![service("db", &[])]);
-    let first = cluster.host("db").unwrap();
-    cluster.fails.insert((node(&first), String::from("db")));
-    cluster.end(&node(&first), &slot("db"), "killed");
+    let first = cluster.fail_on_host("db");
     cluster.pass(3000);
     cluster.fails.clear();
     assert_ne!(cluster.host("db"), Some(first.clone()));
@@ -84,8 +77,7 @@ fn a_move_clears_the_failures_on_its_target() {
 #[test]
 fn an_operators_restart_forgets_failures() {
     let mut cluster = Cluster::of(&["n1"], chain());
-    cluster.fails.insert((node("n1"), String::from("db")));
-    cluster.end(&node("n1"), &slot("db"), "killed");
+    cluster.fail_on_host("db");
     cluster.pass(30_000);
     cluster.fails.clear();
     assert_eq!(cluster.host("db"), None);
@@ -139,8 +131,7 @@ fn u2_what_fails_goes_elsewhere_along_with_what_it_must_be_with() {
     let (vip, mut web) = (service("vip", &[]), service("web", &[]));
     (web.placement.count, web.placement.with, web.restart.tries) = (Count::Every, Some(name("vip")), 0);
     let mut cluster = Cluster::of(&["n1", "n2"], vec![vip, web]);
-    let first = cluster.host("web").unwrap();
-    cluster.end(&node(&first), &slot("web"), "killed");
+    let first = cluster.crash("web");
     cluster.pass(1000);
     let second = cluster.host("web");
     assert!(second.is_some() && second != Some(first), "{:?}", cluster.log);
@@ -180,8 +171,7 @@ fn u1_u2_what_hangs_keeps_nothing_down_that_does_not_depend_on_it() {
     cluster.edit(vec![Edit::Put(Arc::new(service("new", &[])))]);
     cluster.take_log();
     for crashed in ["top", "web", "db"] {
-        let at = node(&cluster.host(crashed).unwrap());
-        cluster.end(&at, &slot(crashed), "killed");
+        cluster.crash(crashed);
         cluster.pass(500);
         assert!(cluster.host("top").is_some(), "{crashed}: {:?}", cluster.log);
     }
@@ -241,9 +231,7 @@ fn r1_a_new_primary_does_not_build_on_what_a_runner_has_ended() {
 fn with_manual_failover_an_instance_stays_where_it_fails() {
     let manual = Service { failover: Failover::Manual, ..service("db", &[]) };
     let mut cluster = Cluster::of(&["n1", "n2"], vec![manual]);
-    let first = cluster.host("db").unwrap();
-    cluster.fails.insert((node(&first), String::from("db")));
-    cluster.end(&node(&first), &slot("db"), "killed");
+    let first = cluster.fail_on_host("db");
     cluster.pass(120_000);
     assert_eq!(cluster.host("db"), None);
     cluster.fails.clear();

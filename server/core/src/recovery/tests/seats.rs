@@ -14,7 +14,7 @@ impl Cluster {
         let names = names.map(|(path, _)| (path.clone(), self.tokens.get(path).copied())).collect();
         let holdings = Holdings { session: SessionId { epoch: Epoch(1), number: 1 }, names };
         let epoch = self.epoch;
-        let view = ViewId { incarnation: Incarnation(epoch.0), controller: self.up.first().unwrap().clone() };
+        let view = ViewId { incarnation: Incarnation(epoch.0), controller: self.primary() };
         self.act(name, |recovery, now, out| {
             recovery.on_view(&view);
             recovery.resume(epoch, &holdings);
@@ -45,9 +45,8 @@ impl Cluster {
 fn sites() -> (Cluster, NodeName) {
     let mut services = chain();
     services[0].placement.preferred = vec![node("n2")];
-    let mut cluster = Cluster::of(&["n1", "n2", "n3"], services);
+    let cluster = Cluster::with_empty_log(&["n1", "n2", "n3"], services);
     assert_eq!(cluster.host("web"), Some(String::from("n2")));
-    cluster.take_log();
     (cluster, node("n2"))
 }
 

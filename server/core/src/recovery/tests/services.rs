@@ -2,16 +2,17 @@
 
 use super::*;
 
-fn place_of(log: &[String], what: &str) -> usize {
-    log.iter().position(|line| line.ends_with(what)).unwrap_or_else(|| panic!("no {what:?} in {log:?}"))
+/// Asserts that the log has a line that ends with each of these texts, and that the first such lines are in this order.
+#[track_caller]
+fn assert_order(log: &[String], endings: &[&str]) {
+    let positions: Vec<_> = endings.iter().map(|ending| log.iter().position(|line| line.ends_with(*ending))).collect();
+    assert!(!positions.contains(&None) && positions.is_sorted(), "no {endings:?} in {log:?}");
 }
 
 #[test]
 fn r1_services_start_level_by_level() {
     let mut cluster = Cluster::of(&["n1", "n2", "n3"], chain());
-    let log = cluster.take_log();
-    assert!(place_of(&log, "start db") < place_of(&log, "start web"), "{log:?}");
-    assert!(place_of(&log, "start web") < place_of(&log, "start top"), "{log:?}");
+    assert_order(&cluster.take_log(), &["start db", "start web", "start top"]);
     assert_eq!(cluster.stage(), Stage::Recovered);
     assert_eq!(cluster.host("db"), cluster.host("web"));
 }
@@ -33,23 +34,19 @@ fn r1_a_level_waits_for_what_hangs_on_another_node() {
 
 #[test]
 fn a_node_that_dies_is_replaced_and_what_requires_it_starts_anew() {
-    let mut cluster = Cluster::of(&["n1", "n2", "n3"], chain());
+    let mut cluster = Cluster::with_empty_log(&["n1", "n2", "n3"], chain());
     let before = cluster.host("db").unwrap();
-    cluster.take_log();
     cluster.kill(&before);
     cluster.form();
-    let log = cluster.take_log();
     assert_eq!(cluster.stage(), Stage::Recovered);
     assert_ne!(cluster.host("db").unwrap(), before);
-    assert!(place_of(&log, "start db") < place_of(&log, "start web"), "{log:?}");
-    assert!(place_of(&log, "start web") < place_of(&log, "start top"), "{log:?}");
+    assert_order(&cluster.take_log(), &["start db", "start web", "start top"]);
 }
 
 #[test]
 fn a_transition_that_concerns_nobody_restarts_nothing() {
-    let mut cluster = Cluster::of(&["n1", "n2", "n3"], chain());
+    let mut cluster = Cluster::with_empty_log(&["n1", "n2", "n3"], chain());
     let idle = ["n1", "n2", "n3"].into_iter().find(|name| !cluster.running.keys().any(|(at, _)| at == &node(name)));
-    cluster.take_log();
     if let Some(idle) = idle {
         cluster.kill(idle);
     }
@@ -95,57 +92,42 @@ fn r1_a_node_that_comes_back_takes_no_orders_before_it_has_a_view() {
 fn what_restarts_in_a_transition_ends_and_starts_at_its_level() {
     let mut db = service("db", &[]);
     db.in_transition = InTransition::Restart;
-    let mut told = service("told", &[]);
-    told.in_transition = InTransition::Signal;
-    let mut cluster = Cluster::of(&["n1", "n2"], vec![db, service("web", &["db"]), told]);
-    cluster.take_log();
+    let mut notified = service("notified", &[]);
+    notified.in_transition = InTransition::Signal;
+    let mut cluster = Cluster::with_empty_log(&["n1", "n2"], vec![db, service("web", &["db"]), notified]);
     cluster.form();
     let log = cluster.take_log();
-    assert!(place_of(&log, "stop db") < place_of(&log, "start db"), "{log:?}");
-    assert!(place_of(&log, "stop web") < place_of(&log, "start db"), "{log:?}");
-    assert!(place_of(&log, "start db") < place_of(&log, "start web"), "{log:?}");
-    place_of(&log, "signal told");
+    assert_order(&log, &["stop db", "start db"]);
+    assert_order(&log, &["stop web", "start db", "start web"]);
+    assert_order(&log, &["signal notified"]);
 }
 
 #[test]
 fn a_drained_node_is_left_in_order() {
-    let mut cluster = Cluster::of(&["n1", "n2"], chain());
+    let mut cluster = Cluster::with_empty_log(&["n1", "n2"], chain());
     let at = cluster.host("db").unwrap();
-    cluster.take_log();
     let shifts = cluster.nodes[&node("n1")].what_if(&Question { drained: [node(&at)].into(), ..Question::default() });
     cluster.edit(vec![Edit::Drain(node(&at), Some(String::from("new disk")))]);
-    let log = cluster.take_log();
-    assert!(place_of(&log, "stop web") < place_of(&log, "stop db"), "{log:?}");
-    assert!(place_of(&log, "stop db") < place_of(&log, "start db"), "{log:?}");
+    assert_order(&cluster.take_log(), &["stop web", "stop db", "start db"]);
     assert_ne!(cluster.host("db").unwrap(), at);
-    let moved = shifts.unwrap().into_iter().map(|shift| (shift.slot, shift.to.unwrap()));
-    let db = moved.into_iter().find(|(moved, _)| *moved == slot("db")).unwrap();
-    assert_eq!(db.1.to_string(), cluster.host("db").unwrap(), "what was foretold");
+    let db = shifts.unwrap().into_iter().find(|shift| shift.slot == slot("db")).unwrap();
+    assert_eq!(db.to.unwrap().to_string(), cluster.host("db").unwrap(), "what was foretold");
 }
 
 #[test]
 fn a_new_definition_restarts_what_depends_on_it_around_it() {
-    let mut cluster = Cluster::of(&["n1", "n2"], chain());
-    cluster.take_log();
+    let mut cluster = Cluster::with_empty_log(&["n1", "n2"], chain());
     cluster.edit(vec![Edit::Put(Arc::new(service("db", &[])))]);
-    let log = cluster.take_log();
-    for (earlier, later) in
-        [("stop top", "stop web"), ("stop web", "stop db"), ("stop db", "start db"), ("start db", "start web")]
-    {
-        assert!(place_of(&log, earlier) < place_of(&log, later), "{log:?}");
-    }
+    assert_order(&cluster.take_log(), &["stop top", "stop web", "stop db", "start db", "start web"]);
     assert_eq!(cluster.stage(), Stage::Recovered);
     cluster.edit(vec![Edit::Remove(name("top")), Edit::Remove(name("web")), Edit::Remove(name("db"))]);
-    let log = cluster.take_log();
-    assert!(place_of(&log, "stop top") < place_of(&log, "stop web"), "{log:?}");
-    assert!(place_of(&log, "stop web") < place_of(&log, "stop db"), "{log:?}");
+    assert_order(&cluster.take_log(), &["stop top", "stop web", "stop db"]);
     assert!(cluster.running.is_empty());
 }
 
 #[test]
 fn u1_instances_go_on_by_another_definition() {
-    let mut cluster = Cluster::of(&["n1", "n2"], chain());
-    cluster.take_log();
+    let mut cluster = Cluster::with_empty_log(&["n1", "n2"], chain());
     cluster.edit(vec![Edit::Refine(Arc::new(service("db", &[])))]);
     let at = cluster.host("db").unwrap();
     assert_eq!(cluster.take_log(), [alloc::format!("{at}: define db")]);
@@ -158,7 +140,7 @@ fn u1_instances_go_on_by_another_definition() {
 fn a_task_that_has_done_its_work_is_not_run_again() {
     let task = || Service { task: true, ..service("task", &["db"]) };
     let mut cluster = Cluster::of(&["n1", "n2"], vec![service("db", &[]), task(), service("top", &["task"])]);
-    let record = |cluster: &Cluster| cluster.nodes[cluster.up.first().unwrap()].unrecorded();
+    let record = |cluster: &Cluster| cluster.nodes[&cluster.primary()].unrecorded();
     let Some(ChangeKind::Finished { finished, version }) = record(&cluster) else { panic!("it has done its work") };
     Arc::make_mut(&mut cluster.catalog).finish(finished, version);
     cluster.edit(vec![]);
@@ -166,8 +148,7 @@ fn a_task_that_has_done_its_work_is_not_run_again() {
     assert!(cluster.host("top").is_some());
     cluster.take_log();
     // The finished task no longer depends on its requirement, or on the node where it ran.
-    let at = cluster.host("db").unwrap();
-    cluster.end(&node(&at), &slot("db"), "killed");
+    cluster.crash("db");
     cluster.pass(1000);
     assert!(!cluster.take_log().iter().any(|line| line.contains("task") || line.contains("top")));
     cluster.kill("n1");
@@ -209,7 +190,7 @@ fn a_task_that_runs_is_not_reported_as_missing() {
 
 /// Records the instances that keep running in maintenance, as the cluster database would.
 fn remember(cluster: &mut Cluster) {
-    while let Some(news) = cluster.nodes[cluster.up.first().unwrap()].unrecorded() {
+    while let Some(news) = cluster.nodes[&cluster.primary()].unrecorded() {
         let ChangeKind::Kept { unit, kept, origin } = news else { panic!("{news:?}") };
         Arc::make_mut(&mut cluster.catalog).keep(unit, kept, origin);
         cluster.edit(vec![]);
@@ -218,9 +199,8 @@ fn remember(cluster: &mut Cluster) {
 
 #[test]
 fn in_maintenance_nothing_is_started_or_stopped() {
-    let mut cluster = Cluster::of(&["n1", "n2"], vec![service("db", &[]), service("web", &[])]);
+    let mut cluster = Cluster::with_empty_log(&["n1", "n2"], vec![service("db", &[]), service("web", &[])]);
     let at = node(&cluster.host("db").unwrap());
-    cluster.take_log();
     cluster.edit(vec![Edit::Maintain(Scope::Cluster, Some(String::from("upgrade")))]);
     remember(&mut cluster);
     let kept = cluster.take_log();
@@ -239,10 +219,9 @@ fn in_maintenance_nothing_is_started_or_stopped() {
     remember(&mut cluster);
     cluster.pass(5000);
     let after = cluster.take_log();
-    assert!(
-        ["start db", "start new", "stop web", "start web"].iter().all(|what| place_of(&after, what) < 99),
-        "{after:?}"
-    );
+    for ending in ["start db", "start new", "stop web", "start web"] {
+        assert!(after.iter().take(99).any(|line| line.ends_with(ending)), "{after:?}");
+    }
     assert_eq!(cluster.stage(), Stage::Recovered);
 }
 
@@ -267,7 +246,7 @@ fn s1_record_of_maintenance_lasts_until_the_member_has_seen_its_end() {
 fn in_maintenance_a_task_that_has_done_its_work_counts() {
     let task = Service { task: true, ..service("task", &[]) };
     let mut cluster = Cluster::of(&["n1", "n2"], vec![task, service("web", &["task"])]);
-    let Some(ChangeKind::Finished { finished, version }) = cluster.nodes[cluster.up.first().unwrap()].unrecorded()
+    let Some(ChangeKind::Finished { finished, version }) = cluster.nodes[&cluster.primary()].unrecorded()
     else {
         panic!("it has done its work")
     };
@@ -317,8 +296,7 @@ fn operators_move_stop_and_start() {
 fn s1_without_the_right_to_act_an_instance_ends_or_is_frozen() {
     let mut frozen = service("frozen", &[]);
     frozen.without_quorum = WithoutQuorum::Freeze;
-    let mut cluster = Cluster::of(&["n1"], vec![service("db", &[]), frozen]);
-    cluster.take_log();
+    let mut cluster = Cluster::with_empty_log(&["n1"], vec![service("db", &[]), frozen]);
     let epoch = cluster.epoch;
     cluster.act(&node("n1"), |recovery, now, _| recovery.on_right(Some((epoch, now))));
     cluster.pass(400);
@@ -349,28 +327,19 @@ fn s1_what_ends_keeps_its_right_for_as_long_as_its_name() {
 
 #[test]
 fn s1_a_name_that_is_lost_ends_its_instance() {
-    let mut cluster = Cluster::of(&["n1"], vec![service("db", &[])]);
-    cluster.take_log();
+    let mut cluster = Cluster::with_empty_log(&["n1"], vec![service("db", &[])]);
     let (_, ticket) = cluster.names.values().next().unwrap()[0].clone();
     cluster.names.clear();
     cluster.act(&node("n1"), |recovery, now, out| recovery.on_reply(now, ticket, Reply::Lost(End::Lost), true, out));
-    let log = cluster.take_log();
-    assert_eq!(log, ["n1: stop db", "n1: start db"], "it starts again by another token");
+    assert_eq!(cluster.take_log(), ["n1: stop db", "n1: start db"], "it starts again by another token");
 }
 
 #[test]
 fn r1_programs_take_part_with_the_same_phases() {
-    let mut cluster = Cluster::of(&["n1", "n2"], vec![service("db", &[])]);
-    cluster.take_log();
-    let about = |level| About {
-        name: Arc::from("app"),
-        level,
-        requires: vec![name("db")],
-        deadline: Duration::from_secs(5),
-        isolate: true,
-    };
+    let mut cluster = Cluster::with_empty_log(&["n1", "n2"], vec![service("db", &[])]);
     for (id, at) in [(1, "n1"), (2, "n2")] {
-        let about = about(u32::try_from(id).unwrap());
+        let (level, requires, deadline) = (u32::try_from(id).unwrap(), vec![name("db")], Duration::from_secs(5));
+        let about = About { name: Arc::from("app"), level, requires, deadline, isolate: true };
         cluster.act(&node(at), |recovery, now, out| assert!(recovery.on_join(now, id, about, out)));
     }
     let done = |cluster: &mut Cluster, id: u64, phase| {
@@ -393,12 +362,10 @@ fn r1_programs_take_part_with_the_same_phases() {
     assert_eq!(cluster.take_log(), ["n1: program 1 Prepare", "n2: program 2 Prepare"]);
     assert_eq!(cluster.stage(), Stage::Prepare);
     cluster.pass(5000);
-    let log = cluster.take_log();
-    assert_eq!(log[..2], ["n1: program 1 isolated in Prepare", "n2: program 2 isolated in Prepare"]);
+    assert_eq!(cluster.take_log()[..2], ["n1: program 1 isolated in Prepare", "n2: program 2 isolated in Prepare"]);
     assert_eq!(cluster.stage(), Stage::Recovered, "nobody waits for what is late");
     cluster.form();
-    let log = cluster.take_log();
-    assert_eq!(log, ["n1: program 1 Prepare", "n2: program 2 Prepare"], "who has not stopped is told again");
+    assert_eq!(cluster.take_log(), ["n1: program 1 Prepare", "n2: program 2 Prepare"], "who has not stopped is told again");
 }
 
 /// The last participant for which all wait becomes late just when the grant ends.
@@ -485,14 +452,11 @@ fn s1_a_name_of_an_earlier_grant_starts_nothing_before_all_is_known_of_names() {
 
 #[test]
 fn s1_a_name_that_may_be_lost_is_asked_for_again() {
-    let mut cluster = Cluster::of(&["n1"], vec![service("db", &[])]);
-    cluster.take_log();
+    let mut cluster = Cluster::with_empty_log(&["n1"], vec![service("db", &[])]);
     let (_, ticket) = cluster.names.values().next().unwrap()[0].clone();
     cluster.names.clear();
     let missed = Answer { epoch: cluster.epoch, revision: Revision(1), outcome: Err(Denial::Uncertain) };
-    cluster.act(&node("n1"), |recovery, now, out| {
-        recovery.on_reply(now, ticket, Reply::Answer(missed), true, out);
-    });
+    cluster.act(&node("n1"), |recovery, now, out| recovery.on_reply(now, ticket, Reply::Answer(missed), true, out));
     assert_eq!(cluster.take_log(), ["n1: stop db", "n1: start db"], "it is granted anew, with another token");
 }
 
@@ -502,15 +466,11 @@ fn r1_what_follows_waits_for_what_is_before_it_once_in_each_grant() {
     side.after = vec![name("db")];
     let mut cluster = Cluster::of(&["n1", "n2"], vec![service("db", &[]), side]);
     cluster.hangs = cluster.up.iter().map(|name| (name.clone(), String::from("db"))).collect();
-    let kill = |cluster: &mut Cluster, what: &str| {
-        let at = node(&cluster.host(what).unwrap());
-        cluster.end(&at, &slot(what), "killed");
-    };
-    kill(&mut cluster, "db");
-    kill(&mut cluster, "side");
+    cluster.crash("db");
+    cluster.crash("side");
     cluster.pass(500);
     assert!(cluster.host("side").is_some(), "a crash is no transition");
-    kill(&mut cluster, "side");
+    cluster.crash("side");
     cluster.form();
     cluster.pass(20_000);
     assert_eq!(cluster.host("side"), None, "db may take 30 seconds to be ready");

@@ -16,17 +16,15 @@ impl Cluster {
     /// Tells the primary that the cluster holds the tickets `held`, and is returning the tickets `ending`.
     fn tickets(&mut self, held: &[&str], ending: &[&str]) {
         let names = |texts: &[&str]| texts.iter().map(|text| name(text)).collect();
-        let (tickets, primary) =
-            (Tickets { held: names(held), ending: names(ending) }, self.up.first().unwrap().clone());
-        self.act(&primary, |recovery, now, out| recovery.on_tickets(now, &tickets, out));
+        let tickets = Tickets { held: names(held), ending: names(ending) };
+        self.act(&self.primary(), |recovery, now, out| recovery.on_tickets(now, &tickets, out));
     }
 
     /// Gives the seat on the primary the right to the ticket for `seconds`.
     fn renew(&mut self, seconds: u64) {
         let right =
             TicketRight { until: self.now + Duration::from_secs(seconds), stop_within: STOP_WITHIN, token: None };
-        let primary = self.up.first().unwrap().clone();
-        self.act(&primary, |recovery, _, _| recovery.on_ticket_rights([(name("shop"), right)].into()));
+        self.act(&self.primary(), |recovery, _, _| recovery.on_ticket_rights([(name("shop"), right)].into()));
     }
 
     /// A cluster in which the service runs on n3, under a right of five seconds.

@@ -1,8 +1,8 @@
 //! The lease of a ticket, from the seat down to each member (H3).
 //!
 //! ```text
-//!   cluster above --right--> seat --rights--> primary <--question with the member's time-- member --deadline--> runner
-//!                                                     --how long each ticket still lasts-->
+//!   cluster above --right--> seat --rights--> primary <---request with the member's time-- member --deadline--> runner
+//!                                                     ---remaining time of each ticket--->
 //! ```
 //!
 //! The seat and the primary share one clock. A member counts from the moment of its request, so a late response gives
@@ -49,21 +49,21 @@ pub fn leases(rights: &TicketRights, now: Instant) -> Vec<TicketLease> {
 #[derive(Clone, Hash, Debug, Default)]
 pub struct Leases {
     rights: TicketRights,
-    /// When the primary was last asked.
+    /// Time of the last request to the primary.
     asked: Instant,
-    /// Whether the primary is to be asked now.
+    /// Whether a request is due now.
     is_due: bool,
 }
 
 impl Leases {
-    /// Sets the tickets that are needed now. The primary is asked if a lease is missing, or is due for renewal.
+    /// Sets the tickets that are needed now. A request is due if a lease is missing or needs a renewal.
     pub fn need(&mut self, now: Instant, tickets: &[&ServiceName]) {
         self.rights.retain(|ticket, _| tickets.contains(&ticket));
         let is_missing = |ticket: &&ServiceName| self.right(ticket).until <= now;
         self.is_due = tickets.iter().any(is_missing) || !tickets.is_empty() && now.since(self.asked) >= RENEWAL;
     }
 
-    /// Returns whether to ask the primary. If so, the request counts as sent.
+    /// Returns whether a request is due. If so, the request counts as sent.
     pub fn ask(&mut self, now: Instant) -> bool {
         if self.is_due {
             self.asked = now;
