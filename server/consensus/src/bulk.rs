@@ -1,8 +1,8 @@
 //! Bulk data: the state that a machine stores on its own disk, because it is too large for snapshots.
 //!
 //! ```text
-//!   a snapshot for another node:   pieces() --one after the other--> receive(), take(), finish()
-//!   a snapshot here:               settle(), and then the log may forget what it had
+//!   a snapshot for another node:   pieces() --one after the other--> receive(), write_piece(), finish()
+//!   a snapshot here:               sync(), and then the log may purge its entries
 //! ```
 //!
 //! The bulk may be ahead of the snapshots. It then skips the entries that the log replays.
@@ -70,7 +70,7 @@ pub type BulkPieces = Box<dyn Iterator<Item = io::Result<Vec<u8>>> + Send>;
 
 /// A bulk that is being received from another node.
 pub trait IncomingBulk: Send {
-    /// Takes the next piece.
+    /// Stores the next piece.
     ///
     /// # Errors
     /// Those of the disk, and an invalid piece.

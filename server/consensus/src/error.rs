@@ -7,7 +7,7 @@ use uuid::Uuid;
 
 use crate::{ids::ClusterUid, options::OptionsError};
 
-/// Why a folder cannot be used. The file was not changed then.
+/// Error of opening the database. The file was not changed then.
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {
     /// The file system failed.
@@ -27,10 +27,7 @@ pub enum OpenError {
         path: PathBuf,
     },
     /// The file is damaged.
-    #[error(
-        "{} is damaged ({what})",
-        path.display()
-    )]
+    #[error("{} is damaged ({what})", path.display())]
     Damaged {
         /// The file.
         path: PathBuf,
@@ -38,10 +35,7 @@ pub enum OpenError {
         what: String,
     },
     /// A file that existed before is missing or empty.
-    #[error(
-        "{} is missing or empty, and this node may have voted in its cluster",
-        path.display()
-    )]
+    #[error("{} is missing or empty, and this node may have voted in its cluster", path.display())]
     Missing {
         /// The file.
         path: PathBuf,
@@ -92,7 +86,7 @@ pub enum Error {
     #[error("this node is not among the voters")]
     NotAVoter,
     /// The disk failed. [`Event::Failed`](crate::Event::Failed) follows. The call may be repeated once the failure is
-    /// [mended](crate::Consensus::mended).
+    /// [over](crate::Consensus::mended).
     #[error("{0}")]
     Failed(String),
     /// The consensus was closed.
@@ -100,7 +94,7 @@ pub enum Error {
     Stopped,
 }
 
-/// Why a change was not confirmed.
+/// Error of a change that was not confirmed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ProposeError {
     /// This node does not lead. The change was not made.

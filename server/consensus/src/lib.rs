@@ -5,10 +5,10 @@
 //!   propose, set_voters, campaign     State, Failed
 //!            |                                ^
 //!   +--------v--------------------------------|--------+
-//!   | Consensus      the handle: life, proposals, voters|
+//!   | Consensus      life cycle, proposals, voters      |
 //!   | raft           openraft, hidden here              |
 //!   | store          the log and snapshots in one file  |
-//!   | net            requests over Send, answers over   |
+//!   | net            requests over Send, responses over |
 //!   |                deliver                            |
 //!   +--------^--------------------------------|---------+
 //!            | deliver, unreachable           v Send

@@ -9,9 +9,9 @@ use openraft::{Config, SnapshotPolicy};
 pub struct Options {
     /// Minimum time between two heartbeats of a leader; 10 ms to 10 s. The actual interval is a fifth longer.
     pub heartbeat: Duration,
-    /// How long a leader continues without hearing from a majority, and how long the others refuse a new leader after
-    /// its last message; at least three heartbeats, at most 60 s. Elections time out between two thirds of the lease
-    /// and the whole.
+    /// Time for which a leader continues without responses from a majority, and for which the others refuse a new leader
+    /// after its last message; at least three heartbeats, at most 60 s. Elections time out between two thirds of the
+    /// lease and the whole.
     pub lease: Duration,
     /// Entries after which a snapshot is made; 1 to 1,000,000.
     pub snapshot_every: u64,
@@ -27,7 +27,7 @@ pub struct Options {
     pub chunk: usize,
     /// Timeout for a response of another node, and for the outcome of a proposal; 10 ms to 60 s.
     pub request_timeout: Duration,
-    /// How long sending a whole snapshot may take, and how long a new voter has to catch up; 100 ms to 1 h.
+    /// Timeout for sending a whole snapshot, and for a new voter to catch up; 100 ms to 1 h.
     pub snapshot_timeout: Duration,
     /// Whether disk writes run on separate threads. Seeded tests turn this off, so that all writes run on the runtime,
     /// in a repeatable order.
@@ -103,7 +103,7 @@ impl Options {
             snapshot_policy: SnapshotPolicy::LogsSinceLast(self.snapshot_every),
             max_in_snapshot_log_to_keep: self.keep,
             enable_pre_vote: Some(true),
-            // The caller decides which node campaigns, and when. Heartbeats come from `beat`.
+            // The caller decides which node campaigns, and when. A separate task sends heartbeats.
             enable_elect: false,
             enable_tick: false,
             // A leader does not simply resume after a restart: its machine may lack changes that it had acknowledged.

@@ -1,7 +1,7 @@
 //! Disk storage of the durable values, in a redb file. [`quorate_core::values`] decides its contents.
 //!
 //! ```text
-//!   apply   -- the next entry of the log -->  Store  --> values.redb: on the disk after settle()
+//!   apply   -- the next entry of the log -->  Store  --> values.redb: on the disk after sync()
 //!   view    <-- the values at one moment -----+
 //!   pieces  <-- a copy for another node ------+
 //! ```

@@ -19,6 +19,7 @@ struct FileError {
     source: StorageError,
 }
 
+/// The location of a database file of values.
 #[derive(Clone, Debug)]
 pub struct Place {
     /// None for values in memory.
@@ -40,12 +41,12 @@ impl Place {
         io::Error::new(kind, FileError { subject: format!("{}{separator}", path.display()), source: why })
     }
 
-    /// Returns the place in which a replacement is made.
+    /// Returns the location in which a replacement is made.
     pub fn spare(&self) -> Self {
         Self { name: spare(&self.name), ..self.clone() }
     }
 
-    /// Returns the place in which a compact copy is made.
+    /// Returns the location in which a compact copy is made.
     pub fn rebuild(&self) -> Self {
         Self { name: format!("{}.compact", self.name), ..self.clone() }
     }
@@ -59,7 +60,7 @@ impl Place {
         let _ = self.files.as_ref().map(|files| files.remove(&self.name));
     }
 
-    /// Opens the file, if it exists, and verifies every page of it (D2). The store under a volume has done so already.
+    /// Opens the file, if it exists, and verifies every page of it (D2). The backend of a paged store has done so already.
     pub fn open(&self) -> Result<Option<Database>> {
         let Some(files) = &self.files else { return Ok(None) };
         let Some(file) = files.open(&self.name).map_err(error)? else { return Ok(None) };
@@ -87,7 +88,7 @@ impl Place {
         Ok(database)
     }
 
-    /// Moves the file from another place to this one.
+    /// Moves the file from another location to this one.
     pub fn take(&self, from: &Self) -> Result<()> {
         self.files.as_ref().map_or(Ok(()), |files| files.rename(&from.name, &self.name).map_err(error))
     }

@@ -43,7 +43,7 @@ const CLOSE_LIMIT: Duration = Duration::from_secs(5);
 /// Durable values. Clones are the same store.
 ///
 /// Calls block unless they say otherwise. Their errors name the file: [`io::ErrorKind::InvalidData`] means damage. After an error all
-/// calls fail until the store is [mended](Self::mend).
+/// calls fail until the store is [reopened](Self::mend).
 #[derive(Clone)]
 pub struct Store(Arc<Inner>);
 
@@ -256,7 +256,7 @@ impl Store {
         Ok(())
     }
 
-    /// Replaces the values by those in the spare place.
+    /// Replaces the values by those in the temporary file.
     pub(crate) fn replace(&self, database: Database) -> io::Result<()> {
         let new = File::load(database, &self.0.place).map_err(|why| self.0.place.spare().named(why))?;
         let mut file = self.lock();

@@ -1,4 +1,4 @@
-//! The directory of a volume's files. It is one small value, so that changes of names are atomic.
+//! The directory of a paged store's files. It is one small value, so that changes of names are atomic.
 //!
 //! ```text
 //!   1                        the format
@@ -14,7 +14,7 @@ use std::{
 
 const FORMAT: &str = "1";
 
-/// The list of a volume's files.
+/// The list of a paged store's files.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Directory {
     pub files: BTreeMap<String, Entry>,

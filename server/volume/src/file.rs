@@ -1,4 +1,4 @@
-//! A file in a volume. Writes are buffered in memory, and go to the shelf (the page store) at a sync.
+//! A file in a paged store. Writes are buffered in memory, and go to the backend at a sync.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -18,7 +18,7 @@ use crate::volume::Inner;
 ///
 /// A page is stored without its trailing zeros, so a journal entry costs little more than its own bytes. With pages of
 /// 16 KiB it would also rewrite the blocks before it, 6 KiB on average. Larger pages only save edits for large writes:
-/// 1 MiB takes three changes of the shelf, and would take one.
+/// 1 MiB takes three changes of the backend, and would take one.
 pub const PAGE: usize = 4096;
 /// Maximum number of buffered pages. Beyond it, pages are written before the sync.
 const GATHERED: usize = 4 * 1024 * 1024 / PAGE;
@@ -28,29 +28,29 @@ pub(crate) struct File {
     volume: Arc<Inner>,
     number: u64,
     state: Mutex<State>,
-    /// Held while pages are written to the shelf.
+    /// Held while pages are written to the backend.
     putting: Mutex<()>,
     /// Whether a database holds the exclusive lock.
     is_locked: AtomicBool,
 }
 
-/// The state of an open file. Pages have no trailing zeros, and pages of only zeros are not on the shelf.
+/// The state of an open file. Pages have no trailing zeros, and pages of only zeros are not in the backend.
 #[derive(Default)]
 struct State {
     len: u64,
-    /// The length on the shelf.
+    /// The length in the backend.
     known_len: u64,
-    /// The pages on the shelf.
+    /// The pages in the backend.
     known: BTreeSet<u64>,
     /// Changed pages that are buffered.
     gathered: BTreeMap<u64, Vec<u8>>,
-    /// Pages that are being written to the shelf.
+    /// Pages that are being written to the backend.
     leaving: BTreeMap<u64, Arc<[u8]>>,
     has_failed: bool,
 }
 
 impl State {
-    /// Returns a page, unless only the shelf has it.
+    /// Returns a page, unless only the backend has it.
     fn page(&self, page: u64) -> Option<&[u8]> {
         let here =
             self.gathered.get(&page).map(Vec::as_slice).or_else(|| self.leaving.get(&page).map(|bytes| &**bytes));
@@ -81,7 +81,7 @@ impl File {
         if state.has_failed { Err(io::Error::other("an earlier write failed")) } else { Ok(state) }
     }
 
-    /// Reads a page from the shelf.
+    /// Reads a page from the backend.
     fn fetch(&self, page: u64) -> io::Result<Option<Arc<[u8]>>> {
         self.volume.get(self.number, page)
     }
@@ -111,7 +111,7 @@ impl File {
         Ok(())
     }
 
-    /// Writes the buffered pages to the shelf; the length and the first page only at a sync. The first page goes last:
+    /// Writes the buffered pages to the backend; the length and the first page only at a sync. The first page goes last:
     /// a database records there which other pages are valid, so those must be stored before.
     fn put(&self, is_sync: bool) -> io::Result<()> {
         let _putting = self.putting.lock().unwrap_or_else(PoisonError::into_inner);
@@ -202,7 +202,7 @@ fn copy(page: &[u8], within: usize, out: &mut [u8]) {
 
 /// Splits `len` bytes at `offset` at page boundaries. Each part is the page, the offset in it, and the range in the
 /// bytes.
-fn parts(offset: u64, len: usize) -> impl Iterator<Item = (u64, usize, Range<usize>)> {
+pub fn parts(offset: u64, len: usize) -> impl Iterator<Item = (u64, usize, Range<usize>)> {
     let mut at = 0;
     std::iter::from_fn(move || {
         let place = offset + at as u64;

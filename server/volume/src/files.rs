@@ -1,4 +1,4 @@
-//! Common file operations for a node's databases, in a local folder or in a volume.
+//! Common file operations for a node's databases, in a local folder or in a paged store.
 
 use std::{
     fs::{self, File, OpenOptions},
@@ -22,7 +22,7 @@ const PIECE: usize = 1024 * 1024;
 pub enum Files {
     /// In a folder.
     Folder(PathBuf),
-    /// In a volume.
+    /// In a paged store.
     Volume(Volume),
 }
 
@@ -107,7 +107,7 @@ impl Files {
 
     /// Rewrites a file after a failure, while it is not open. After a failed write, the kernel still shows the data to
     /// readers, but forgets that it is not on the disk. The bytes go to their old places, so this takes no space. A
-    /// volume needs no rewrite, because it shows only durable data.
+    /// paged store needs no rewrite, because it shows only durable data.
     ///
     /// # Errors
     /// Disk errors.

@@ -1,4 +1,4 @@
-//! An in-memory shelf (page store) for tests and simulations.
+//! An in-memory page backend for tests and simulations.
 
 use std::{
     collections::BTreeMap,
@@ -8,7 +8,7 @@ use std::{
 
 use crate::shelf::{Edit, Shelf};
 
-/// A shelf in memory, for tests and simulations. Clones have the same values.
+/// A backend in memory, for tests and simulations. Clones have the same values.
 #[derive(Clone, Debug, Default)]
 pub struct Memory {
     inner: Arc<Mutex<Inner>>,
@@ -25,7 +25,7 @@ struct Inner {
     fuse: Option<(u64, bool)>,
 }
 
-/// Counters of the requests to a shelf.
+/// Counters of the requests to a backend.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Used {
     /// Values that were read.

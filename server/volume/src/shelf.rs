@@ -1,4 +1,4 @@
-//! The `Shelf` trait: the key-value store that holds the pages of a volume.
+//! The `Shelf` trait: the key-value store that holds the pages of a paged store.
 
 use std::{io, sync::Arc};
 

@@ -51,7 +51,7 @@ impl Files {
         Ok(())
     }
 
-    /// Returns the bytes that a file takes on the disk; 0 in a volume.
+    /// Returns the bytes that a file takes on the disk; 0 in a paged store.
     #[must_use]
     pub fn disk_bytes(&self, name: &str) -> u64 {
         let Self::Folder(folder) = self else { return 0 };

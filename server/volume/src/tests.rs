@@ -1,4 +1,4 @@
-//! Tests of volumes on failing shelves, and under a real database.
+//! Tests of paged stores on failing backends, and under a real database.
 
 use std::{collections::BTreeMap, io, sync::Arc};
 
@@ -15,7 +15,7 @@ use crate::{
 
 const TABLE: TableDefinition<'static, u64, &[u8]> = TableDefinition::new("table");
 
-/// A shelf that accepts only changes that durable values accept.
+/// A backend that accepts only changes that durable values accept.
 struct Strict(Memory);
 
 impl Shelf for Strict {
@@ -187,7 +187,7 @@ fn only_one_database_at_a_time_has_a_file() {
     open().unwrap();
 }
 
-/// Writes until the shelf fails, then opens the file again. Returns how many transactions it has, and how many were acknowledged.
+/// Writes until the backend fails, then opens the file again. Returns how many transactions it has, and how many were acknowledged.
 fn life(shelf: &Memory, in_two_phases: bool, seed: u64) -> (u64, u64) {
     let open = |volume: Volume| {
         let open = |file| Database::builder().set_cache_size(1 << 20).create_with_backend(Checked::new(file));

@@ -6,7 +6,7 @@ use tokio::time::{Duration, Instant};
 
 use crate::{event::State, net::inbox::Signs};
 
-/// Tracks the last sign of life of the leader.
+/// Tracks the time of the last message from the leader.
 pub(super) struct LastSign {
     signs: Signs,
     /// Silence after which the node no longer counts as the leader.

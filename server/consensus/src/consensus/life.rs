@@ -33,7 +33,7 @@ use crate::{
     machine::Machine,
     net::{inbox::Inbox, link::Links},
     opaque::Opaque,
-    raft::{Label, LogId, Membership, Peer, SnapshotMeta, StoredMembership, Types, Vote, term},
+    raft::{Label, LogId, Membership, Peer, SnapshotMeta, StoredMembership, Types, Vote, node_map, term},
     replica::Applier,
     store::{Disk, Log},
 };
@@ -57,9 +57,7 @@ impl<M: Machine> Consensus<M> {
         }
         let _life = self.enter(cluster, true).await?;
         let Some(running) = inner.running() else { return Err(Error::Stopped) };
-        let founders: BTreeMap<_, _> =
-            voters.into_iter().map(|voter| (voter.id.into(), Label { name: voter.name })).collect();
-        match running.raft.initialize(founders).await {
+        match running.raft.initialize(node_map(voters)).await {
             Ok(()) => {}
             // The node already has a log of the same cluster.
             Err(RaftError::APIError(InitializeError::NotAllowed(_))) => {}
@@ -115,8 +113,7 @@ impl<M: Machine> Consensus<M> {
             Some(running) if running.cluster == cluster => return Ok(()),
             Some(_) => inner.stop().await,
         }
-        let begun = inner.catch_up().and_then(|()| inner.new_beginning()).map_err(|why| inner.failed(why))?;
-        let (vote, meta) = begun;
+        let (vote, meta) = inner.catch_up().and_then(|()| inner.new_beginning()).map_err(|why| inner.failed(why))?;
         inner.replica.write(change);
         let bytes = inner.replica.read(M::snapshot);
         let keep = move |bulk: &dyn Bulk| bulk.settle().and_then(|()| bulk.also_of(cluster));

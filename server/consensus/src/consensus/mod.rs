@@ -1,15 +1,15 @@
 //! The `Consensus` handle: the public operations, and the events for the caller.
 //!
 //! ```text
-//!   life.rs      found, join, forget, refound: which cluster this node takes part in, if any
-//!   running.rs   what runs meanwhile
-//!   propose.rs   changes, and reads that are sure to be new
-//!   batch.rs     many changes at once
-//!   voters.rs    who votes
-//!   leader.rs    whether who is said to lead still does
-//!   mend.rs      going on after a failure
-//!   tidy.rs      how long the log is
-//!   news.rs      State and Failed, each only the newest
+//!   lifecycle.rs    found, join, forget, refound: the cluster of this node, if any
+//!   running.rs      the Raft instance and its tasks
+//!   propose.rs      proposals and linearizable reads
+//!   batch.rs        batching of proposals
+//!   voters.rs       changes of voters and learners
+//!   leader.rs       detection of a silent leader
+//!   recovery.rs     restart after a failure
+//!   compaction.rs   the size of the log
+//!   notifier.rs     State and Failed events, only the newest of each
 //! ```
 
 mod batch;
@@ -122,7 +122,7 @@ struct Inner<M: Machine> {
 }
 
 impl<M: Machine> Consensus<M> {
-    /// Opens the database among the files of this node: in a folder, or in a [volume](quorate_volume::Volume). A node
+    /// Opens the database among the files of this node: in a folder, or in a [paged store](quorate_volume::Volume). A node
     /// that took part in a cluster resumes that, with the machine at the last entry known to be committed. The node
     /// campaigns only on request.
     ///
@@ -173,7 +173,7 @@ impl<M: Machine> Consensus<M> {
             work()?
         };
         let (events, receiver) = mpsc::channel(EVENTS);
-        let cluster = opened.contents.cluster;
+        let cluster = opened.cluster;
         let bulk = machine.bulk();
         let replica = Arc::new(Replica::new(machine));
         let inner = Inner {
@@ -226,7 +226,7 @@ impl<M: Machine> Consensus<M> {
         state
     }
 
-    /// How long writes to the disk take.
+    /// Returns the number and duration of writes to the disk.
     #[must_use]
     pub fn disk_use(&self) -> DiskUse {
         self.0.disk.how_used()

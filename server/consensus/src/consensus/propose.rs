@@ -17,12 +17,12 @@ use crate::{
     raft::{Change, Types},
 };
 
-/// How long a leader retries after the library refuses it. A new leader is refused until a majority has responded to it
+/// Time for which a leader retries after the library refuses it. A new leader is refused until a majority has responded to it
 /// for the first time.
 const FRESH: Duration = Duration::from_millis(200);
 const PAUSE: Duration = Duration::from_millis(5);
 
-/// Why the library refused something.
+/// The reason that the library refused a request.
 pub(super) enum Refusal {
     /// Another node leads, or none does, or this node leads without a majority.
     Elsewhere(ForwardToLeader<Types>),

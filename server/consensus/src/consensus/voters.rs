@@ -14,7 +14,7 @@ use crate::{
     error::ProposeError,
     ids::Voter,
     machine::Machine,
-    raft::{Label, Peer, Types},
+    raft::{Label, Peer, Types, node_map},
 };
 
 /// Number of entries that a new voter may lag behind. It gets them during the joint change.
@@ -29,8 +29,7 @@ impl<M: Machine> Consensus<M> {
     /// [`ProposeError`] says what is known of the change.
     pub async fn set_voters(&self, voters: Vec<Voter>) -> Result<(), ProposeError> {
         let running = self.running_or_else()?;
-        let wanted: BTreeMap<Peer, Label> =
-            voters.into_iter().map(|voter| (voter.id.into(), Label { name: voter.name })).collect();
+        let wanted = node_map(voters);
         if wanted.is_empty() {
             return Err(ProposeError::Refused("there must be a voter".into()));
         }
@@ -57,8 +56,7 @@ impl<M: Machine> Consensus<M> {
     /// [`ProposeError`] says what is known of the change.
     pub async fn set_learners(&self, learners: Vec<Voter>) -> Result<(), ProposeError> {
         let running = self.running_or_else()?;
-        let wanted: BTreeMap<Peer, Label> =
-            learners.into_iter().map(|learner| (learner.id.into(), Label { name: learner.name })).collect();
+        let wanted = node_map(learners);
         let _turn = self.0.voting.lock().await;
         self.is_voter(&running)?;
         self.exchange_learners(&running, &wanted).await

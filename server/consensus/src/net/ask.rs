@@ -18,7 +18,7 @@ use crate::{event::Event, ids::ClusterUid, lock::lock, raft::codec};
 /// link, and delays its retry.
 const SLOWEST_LINK: usize = 128 * 1024;
 
-/// Why there is no answer.
+/// The reason that a request has no response.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum NoAnswer {
     /// The link to the node is down, or the node takes no part in the cluster, perhaps not yet.
@@ -55,8 +55,7 @@ impl Asker {
         request: &Request,
         limit: Duration,
     ) -> Result<Reply, NoAnswer> {
-        let nonsense = |why: String| NoAnswer::Nonsense(why);
-        let body = codec::encode(request).map_err(|why| nonsense(why.to_string()))?;
+        let body = codec::encode(request).map_err(|why| NoAnswer::Nonsense(why.to_string()))?;
         let limit = limit + Duration::from_secs((body.len() / SLOWEST_LINK) as u64);
         let (number, answer) = self.note(to);
         let _forget = Forget { asker: self, number };
@@ -68,7 +67,7 @@ impl Asker {
             Err(_) => Err(NoAnswer::Late),
             Ok(Err(_)) => Err(NoAnswer::Unreachable),
             Ok(Ok(body)) if body.is_empty() => Err(NoAnswer::Unreachable),
-            Ok(Ok(body)) => codec::decode(&body).map_err(nonsense),
+            Ok(Ok(body)) => codec::decode(&body).map_err(NoAnswer::Nonsense),
         }
     }
 
@@ -132,6 +131,10 @@ impl Drop for Forget<'_> {
 
 #[cfg(test)]
 mod tests {
+    use std::sync::Arc;
+
+    use tokio::task::JoinHandle;
+
     use super::*;
     use crate::net::message::Receipt;
 
@@ -143,14 +146,15 @@ mod tests {
         Request::SnapshotPiece { offset: 0, bytes: vec![] }
     }
 
+    fn spawn_request(asker: Arc<Asker>, limit: Duration) -> JoinHandle<Result<(), NoAnswer>> {
+        tokio::spawn(async move { asker.ask(CLUSTER, A, &request(), limit).await.map(|_| ()) })
+    }
+
     #[tokio::test(start_paused = true)]
     async fn only_the_one_that_was_asked_answers_and_only_in_time() {
         let (events, mut out) = mpsc::channel(4);
-        let asker = std::sync::Arc::new(Asker::new(events, 3));
-        let asking = tokio::spawn({
-            let asker = asker.clone();
-            async move { asker.ask(CLUSTER, A, &request(), Duration::from_secs(1)).await.map(|_| ()) }
-        });
+        let asker = Arc::new(Asker::new(events, 3));
+        let asking = spawn_request(asker.clone(), Duration::from_secs(1));
         let Some(Event::Send { to: A, message }) = out.recv().await else { panic!("nothing was sent") };
         let number = Envelope::decode(message).unwrap().number;
         assert_eq!(number, 3 << 32);
@@ -178,11 +182,8 @@ mod tests {
     #[tokio::test]
     async fn a_link_that_goes_down_ends_the_wait() {
         let (events, mut out) = mpsc::channel(4);
-        let asker = std::sync::Arc::new(Asker::new(events, 1));
-        let asking = tokio::spawn({
-            let asker = asker.clone();
-            async move { asker.ask(CLUSTER, A, &request(), Duration::from_secs(3600)).await.map(|_| ()) }
-        });
+        let asker = Arc::new(Asker::new(events, 1));
+        let asking = spawn_request(asker.clone(), Duration::from_secs(3600));
         out.recv().await.unwrap();
         asker.unreachable(B);
         tokio::task::yield_now().await;
@@ -194,11 +195,8 @@ mod tests {
     #[tokio::test]
     async fn who_takes_no_part_says_so_at_once() {
         let (events, mut out) = mpsc::channel(4);
-        let asker = std::sync::Arc::new(Asker::new(events, 1));
-        let asking = tokio::spawn({
-            let asker = asker.clone();
-            async move { asker.ask(CLUSTER, A, &request(), Duration::from_secs(3600)).await.map(|_| ()) }
-        });
+        let asker = Arc::new(Asker::new(events, 1));
+        let asking = spawn_request(asker.clone(), Duration::from_secs(3600));
         let Some(Event::Send { message, .. }) = out.recv().await else { panic!("nothing was sent") };
         asker.decline(CLUSTER, B, Envelope::decode(message).unwrap().number);
         let Some(Event::Send { to: B, message }) = out.recv().await else { panic!("nothing was answered") };

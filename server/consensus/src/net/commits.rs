@@ -13,7 +13,7 @@ use crate::raft::Types;
 
 /// Entries that are at most this far apart follow each other closely.
 const CLOSE: Duration = Duration::from_millis(5);
-/// How long the notice of a commit then waits for more entries.
+/// Time for which the notice of a commit then waits for more entries.
 const PATIENCE: Duration = Duration::from_millis(1);
 
 type Request = AppendEntriesRequest<Types>;

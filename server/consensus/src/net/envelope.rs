@@ -8,7 +8,7 @@
 //! Numbers are little-endian; the checksum covers everything else. Links have checksums too, but the decoded content of
 //! a message goes straight into the log.
 
-use crate::ids::ClusterUid;
+use crate::{ids::ClusterUid, raft::codec::checksum};
 
 const VERSION: u8 = 1;
 const HEADER: usize = 30;
@@ -69,13 +69,6 @@ impl Envelope {
         bytes.drain(..HEADER);
         Ok(Self { kind, cluster, number, body: bytes })
     }
-}
-
-fn checksum(header: &[u8], body: &[u8]) -> u32 {
-    let mut hasher = crc32fast::Hasher::new();
-    hasher.update(header);
-    hasher.update(body);
-    hasher.finalize()
 }
 
 #[cfg(test)]

@@ -56,7 +56,7 @@ pub(crate) struct Inbox<M: Machine> {
     signs: Signs,
 }
 
-/// When each node last sent a message as a leader. Clones share the state.
+/// The time at which each node last sent a message as a leader. Clones share the state.
 #[derive(Clone, Default)]
 pub(crate) struct Signs(Arc<Mutex<BTreeMap<NodeId, Instant>>>);
 

@@ -1,6 +1,6 @@
 //! The network client through which the Raft library sends requests to another node.
 
-use std::{future::Future, pin::pin, sync::Arc, time::Duration};
+use std::{future::Future, sync::Arc, time::Duration};
 
 use futures_util::{Stream, StreamExt};
 use openraft::{
@@ -100,7 +100,7 @@ impl Link {
             let piece = pieces.next().transpose()?.unwrap_or_default();
             Ok((pieces, piece))
         };
-        Ok(bulk::run(self.links.options.blocking, read).await.map_err(disk)?)
+        Ok(bulk::run(self.links.options.blocking, read).await.map_err(network)?)
     }
 
     /// Sends a snapshot, each piece after the previous one is confirmed. Returns the final vote of the receiver.
@@ -110,7 +110,7 @@ impl Link {
         let (size, checksum) = (bytes.len() as u64, crc32fast::hash(bytes));
         // The bulk may also contain changes that were applied after the snapshot.
         let mut pieces = match self.links.bulk.clone() {
-            Some(bulk) => Some(bulk::run(self.links.options.blocking, move || bulk.pieces()).await.map_err(disk)?),
+            Some(bulk) => Some(bulk::run(self.links.options.blocking, move || bulk.pieces()).await.map_err(network)?),
             None => None,
         };
         let head = Request::SnapshotHead { vote, meta: snapshot.meta.clone(), size, checksum, bulk: pieces.is_some() };
@@ -208,10 +208,9 @@ impl RaftNetworkV2<Types> for Link {
         cancel: impl Future<Output = ReplicationClosed> + OptionalSend + 'static,
         _: RPCOption,
     ) -> Result<SnapshotResponse<Types>, StreamingError<Types>> {
-        let mut cancel = pin!(cancel);
         tokio::select! {
             biased;
-            closed = &mut cancel => Err(closed.into()),
+            closed = cancel => Err(closed.into()),
             // Each step has its own timeout.
             vote = self.send_snapshot(vote, &snapshot) => Ok(SnapshotResponse::new(vote?)),
         }
@@ -241,11 +240,7 @@ fn end_of_bulk(entries: &[Entry], limit: usize) -> Option<usize> {
     })
 }
 
-fn disk(why: std::io::Error) -> NetworkError<Types> {
-    NetworkError::from_string(why)
-}
-
-fn network(why: &str) -> NetworkError<Types> {
+fn network(why: impl ToString) -> NetworkError<Types> {
     NetworkError::from_string(why)
 }
 

@@ -1,14 +1,14 @@
 //! The network layer of consensus: requests and responses in messages that the caller carries.
 //!
 //! ```text
-//!   link.rs   the library asks another node        inbox.rs   another node asks the library
+//!   link.rs   requests of the library              inbox.rs   requests of other nodes
 //!      |            ^                                  ^              |
-//!      | request    | answer                           | request      | answer
+//!      | request    | response                         | request      | response
 //!      v            |                                  |              v
-//!   ask.rs    numbers, who waits for which         envelope.rs  version, cluster, kind, number, checksum
+//!   rpc.rs    numbers, pending requests            envelope.rs  version, cluster, kind, number, checksum
 //! ```
 //!
-//! Nothing here knows what consensus needs the answers for, except that a leader's entries keep their order.
+//! This layer does not interpret the responses. It only ensures that a leader's entries keep their order.
 
 pub(crate) mod ask;
 mod commits;

@@ -7,7 +7,7 @@ use crate::{
     bulk::IncomingBulk,
     limits::MAX_SNAPSHOT,
     net::message::Receipt,
-    raft::{Snapshot, SnapshotMeta, Vote},
+    raft::{Peer, Snapshot, SnapshotMeta, Vote},
 };
 
 /// An incoming snapshot.
@@ -56,13 +56,7 @@ pub(crate) fn begin(
 }
 
 /// Handles a piece of the snapshot from the node `from`. `current` is the vote of this node.
-pub(crate) fn piece(
-    slot: &mut Option<Arriving>,
-    from: crate::raft::Peer,
-    current: Vote,
-    offset: u64,
-    bytes: &[u8],
-) -> Next {
+pub(crate) fn piece(slot: &mut Option<Arriving>, from: Peer, current: Vote, offset: u64, bytes: &[u8]) -> Next {
     let Some(arriving) = slot.as_mut().filter(|arriving| arriving.vote.leader_id.voted_for == from) else {
         return Next::Tell(Receipt::Lost);
     };
@@ -88,7 +82,7 @@ pub(crate) fn piece(
 /// The receipt for the sender if the piece is unexpected.
 pub(crate) fn bulk_piece(
     slot: &mut Option<Arriving>,
-    from: crate::raft::Peer,
+    from: Peer,
     current: Vote,
     number: u64,
 ) -> Result<Box<dyn IncomingBulk>, Receipt> {
@@ -107,12 +101,7 @@ pub(crate) fn bulk_piece(
 }
 
 /// Takes the receiver of the bulk back, after it has processed a piece or the end.
-pub(crate) fn took(
-    slot: &mut Option<Arriving>,
-    from: crate::raft::Peer,
-    bulk: Box<dyn IncomingBulk>,
-    last: bool,
-) -> Next {
+pub(crate) fn took(slot: &mut Option<Arriving>, from: Peer, bulk: Box<dyn IncomingBulk>, last: bool) -> Next {
     let Some(arriving) = slot.as_mut().filter(|arriving| arriving.vote.leader_id.voted_for == from) else {
         return Next::Tell(Receipt::Lost);
     };
@@ -147,7 +136,6 @@ fn is_overruled(vote: &Vote, current: &Vote) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::raft::Peer;
 
     fn vote(term: u64, node: u8) -> Vote {
         Vote {

@@ -15,3 +15,11 @@ pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, String> {
     let value = rmp_serde::from_read(&mut rest).map_err(|why| why.to_string())?;
     if rest.is_empty() { Ok(value) } else { Err(format!("{} bytes too many", rest.len())) }
 }
+
+/// Returns the CRC-32 of a header and its body.
+pub(crate) fn checksum(header: &[u8], body: &[u8]) -> u32 {
+    let mut hasher = crc32fast::Hasher::new();
+    hasher.update(header);
+    hasher.update(body);
+    hasher.finalize()
+}

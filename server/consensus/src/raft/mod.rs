@@ -6,12 +6,14 @@
 pub(crate) mod codec;
 mod runtime;
 
-use std::fmt;
+use std::{collections::BTreeMap, fmt};
 
 use openraft::type_config::alias::{EntryOf, LogIdOf, SnapshotMetaOf, SnapshotOf, StoredMembershipOf, VoteOf};
 use quorate_core::types::NodeId;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
+
+use crate::ids::Voter;
 
 openraft::declare_raft_types!(
     pub(crate) Types:
@@ -63,6 +65,11 @@ impl fmt::Debug for Peer {
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Label {
     pub name: String,
+}
+
+/// Converts voters or learners to the library's map of nodes.
+pub(crate) fn node_map(voters: Vec<Voter>) -> BTreeMap<Peer, Label> {
+    voters.into_iter().map(|voter| (voter.id.into(), Label { name: voter.name })).collect()
 }
 
 /// An encoded change for the machine.

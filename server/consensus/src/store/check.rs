@@ -15,13 +15,6 @@ use crate::{
     raft::{Entry, LogId, Peer, Snapshot, Vote, term},
 };
 
-/// The facts about a file that the caller needs.
-#[derive(Default)]
-pub(crate) struct Contents {
-    /// The cluster that the node takes part in.
-    pub cluster: Option<ClusterUid>,
-}
-
 /// Whether nothing was written to the database yet.
 pub(super) fn is_blank(read: &ReadTransaction) -> Result<bool, Fault> {
     Ok(read.list_tables()?.next().is_none())

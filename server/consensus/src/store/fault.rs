@@ -11,10 +11,8 @@ use crate::error::OpenError;
 /// An internal error of the store.
 #[derive(Debug)]
 pub(crate) enum Fault {
-    /// An error of the database.
+    /// An error of the database or of the file system.
     Redb(Redb),
-    /// An error of the file system.
-    Io(io::Error),
     /// A value differs from what was written, or is impossible.
     Damaged(String),
     /// A later version wrote the file.
@@ -37,7 +35,7 @@ impl Fault {
             Self::Closed => damaged(path, "it was closed while it was read".into()),
             Self::Redb(Redb::DatabaseAlreadyOpen | Redb::LockProtocolMismatch) => OpenError::Locked { path },
             // A file that ends too early, or that is no database.
-            Self::Redb(Redb::Io(source)) | Self::Io(source) => match source.kind() {
+            Self::Redb(Redb::Io(source)) => match source.kind() {
                 io::ErrorKind::UnexpectedEof | io::ErrorKind::InvalidData => damaged(path, source.to_string()),
                 _ => OpenError::Io { action: "open", path, source },
             },
@@ -52,9 +50,7 @@ impl Fault {
     pub(crate) fn during(self, action: &str, path: &Path) -> io::Error {
         let path = path.display();
         match self {
-            Self::Redb(Redb::Io(why)) | Self::Io(why) => {
-                io::Error::new(why.kind(), format!("cannot {action} {path}: {why}"))
-            }
+            Self::Redb(Redb::Io(why)) => io::Error::new(why.kind(), format!("cannot {action} {path}: {why}")),
             Self::Redb(why) => io::Error::other(format!("cannot {action} {path}: {why}")),
             Self::Damaged(what) => io::Error::new(io::ErrorKind::InvalidData, format!("{path} is damaged ({what})")),
             Self::Closed => io::Error::new(io::ErrorKind::NotConnected, format!("{path} was closed")),
@@ -63,28 +59,8 @@ impl Fault {
     }
 }
 
-impl From<io::Error> for Fault {
-    fn from(why: io::Error) -> Self {
-        Self::Io(why)
+impl<E: Into<Redb>> From<E> for Fault {
+    fn from(why: E) -> Self {
+        Self::Redb(why.into())
     }
 }
-
-macro_rules! from_redb {
-    ($($error:ty),*) => { $(
-        impl From<$error> for Fault {
-            fn from(why: $error) -> Self {
-                Self::Redb(why.into())
-            }
-        }
-    )* };
-}
-
-from_redb!(
-    redb::CommitError,
-    redb::CompactionError,
-    redb::DatabaseError,
-    redb::SetDurabilityError,
-    redb::StorageError,
-    redb::TableError,
-    redb::TransactionError
-);

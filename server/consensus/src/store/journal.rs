@@ -17,6 +17,7 @@ use redb::StorageBackend;
 use serde::{Deserialize, Serialize};
 
 use super::{fault::Fault, format::JOURNAL, watermark::Watermark};
+use crate::raft::codec::checksum;
 
 /// Frames begin at a multiple of this many bytes.
 const BLOCK: u64 = 4096;
@@ -122,13 +123,6 @@ impl Journal {
         self.advance_watermark();
         Ok(true)
     }
-}
-
-fn checksum(header: &[u8], body: &[u8]) -> u32 {
-    let mut hasher = crc32fast::Hasher::new();
-    hasher.update(header);
-    hasher.update(body);
-    hasher.finalize()
 }
 
 /// Creates an empty journal. All its bytes are written, so that no later write has to allocate space.

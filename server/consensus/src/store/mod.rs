@@ -5,7 +5,7 @@
 //! bring back an older state. Every value carries a checksum. An invalid file is refused with an error that names it,
 //! and stays unchanged: it may be all that is left of a cluster.
 //!
-//! This module knows what the library wants to keep, not what entries mean.
+//! This module stores the data of the library, and does not interpret entries.
 
 mod ahead;
 mod check;
@@ -29,7 +29,7 @@ use std::{
     io,
     path::{Path, PathBuf},
     sync::{
-        Arc, Mutex, PoisonError, RwLock, RwLockReadGuard,
+        Arc, Mutex, PoisonError, RwLock,
         atomic::{AtomicU64, Ordering},
     },
     time::{Duration, Instant},
@@ -52,7 +52,7 @@ pub use self::{
     source::Backends,
     watermark::{Position, watermark_in},
 };
-use crate::{lock::lock, options::Options, raft::LogId};
+use crate::{bulk, lock::lock, options::Options, raft::LogId};
 
 /// The open file.
 pub(crate) struct Disk {
@@ -76,7 +76,7 @@ pub(crate) struct Disk {
     compaction: Mutex<Compaction>,
 }
 
-/// How writes are carried out; see [`Options`].
+/// The settings for writes; see [`Options`].
 #[derive(Clone, Copy)]
 pub(crate) struct Pace {
     blocking: bool,
@@ -89,7 +89,7 @@ pub(crate) struct Pace {
     in_two_phases: bool,
 }
 
-/// Maximum size of a journal in a volume, in bytes: each of its pages is read when the database is opened, one at a
+/// Maximum size of a journal in a paged store, in bytes: each of its pages is read when the database is opened, one at a
 /// time.
 const VOLUME_JOURNAL: u64 = 1024 * 1024;
 
@@ -101,7 +101,7 @@ impl From<&Options> for Pace {
 }
 
 impl Pace {
-    /// Returns the settings for these files. A volume writes the record of valid pages at the end of a sync, and never
+    /// Returns the settings for these files. A paged store writes the record of valid pages at the end of a sync, and never
     /// shows a damaged page as a good one. So one phase is as safe as two.
     fn among(files: &Files, options: &Options) -> Self {
         let pace = Self::from(options);
@@ -112,13 +112,13 @@ impl Pace {
     }
 }
 
-/// Why the database refuses everything.
+/// The failure after which the database refuses everything.
 struct Failure {
     why: String,
     kind: io::ErrorKind,
 }
 
-/// How long writes have taken since the start.
+/// The number and duration of writes since the start.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct DiskUse {
     /// Number of finished writes.
@@ -131,22 +131,18 @@ pub struct DiskUse {
 
 impl Disk {
     fn new(path: PathBuf, me: NodeId, source: Arc<dyn Source>, pace: Pace, database: Database, mark: Mark) -> Self {
-        let (database, journal) = (RwLock::new(Some(database)), Mutex::new(Journal::after(mark)));
-        let (committed, era) = (Mutex::new(None), AtomicU64::new(0));
-        let (failed, usage) = (Mutex::new(None), Mutex::default());
-        let ahead = Ahead::default();
         Self {
             path,
             me,
             source,
             pace,
-            database,
-            journal,
-            ahead,
-            committed,
-            era,
-            failed,
-            usage,
+            database: RwLock::new(Some(database)),
+            journal: Mutex::new(Journal::after(mark)),
+            ahead: Ahead::default(),
+            committed: Mutex::default(),
+            era: AtomicU64::new(0),
+            failed: Mutex::default(),
+            usage: Mutex::default(),
             compaction: Mutex::default(),
         }
     }
@@ -165,17 +161,14 @@ impl Disk {
         lock(&self.failed).as_ref().map(|failure| io::Error::new(failure.kind, failure.why.clone()))
     }
 
-    /// How long writes take.
+    /// Returns the number and duration of writes.
     pub(crate) fn how_used(&self) -> DiskUse {
         *lock(&self.usage)
     }
 
     /// Waits for the current write.
     pub(crate) fn wait(&self) -> io::Result<()> {
-        let result = self.open().and_then(|database| match database.as_ref() {
-            Some(database) => Ok(database.begin_write()?.abort()?),
-            None => Err(Fault::Closed),
-        });
+        let result = self.with_database(|database| Ok(database.begin_write()?.abort()?));
         result.map_err(|fault| self.failing("write", fault))
     }
 
@@ -235,20 +228,13 @@ impl Disk {
         work: impl FnOnce(&Self) -> io::Result<T> + Send + 'static,
     ) -> io::Result<T> {
         self.delay().await;
-        if !self.pace.blocking {
-            return work(self);
-        }
         let disk = self.clone();
-        tokio::task::spawn_blocking(move || work(&disk)).await?
+        bulk::run(self.pace.blocking, move || work(&disk)).await
     }
 
     /// Runs a read transaction.
     fn read<T>(&self, look: impl FnOnce(&ReadTransaction) -> Result<T, Fault>) -> io::Result<T> {
-        let result = self.open().and_then(|database| match database.as_ref() {
-            Some(database) => look(&database.begin_read()?),
-            None => Err(Fault::Closed),
-        });
-        result.map_err(|fault| self.failing("read", fault))
+        self.with_database(|database| look(&database.begin_read()?)).map_err(|fault| self.failing("read", fault))
     }
 
     /// Runs a write transaction. On return, all of the change is on the disk or none of it. After an error, it is
@@ -260,11 +246,10 @@ impl Disk {
     fn timed<T>(&self, work: impl FnOnce(&Database) -> Result<T, Fault>) -> io::Result<T> {
         let begun = Instant::now();
         lock(&self.usage).since.get_or_insert(begun);
-        let result = self.open().and_then(|database| match database.as_ref() {
+        let result = self.with_database(|database| match self.failure() {
             // The journal does not know by itself that it must not be used any more.
-            Some(_) if self.failure().is_some() => Err(io::Error::other("an earlier write failed").into()),
-            Some(database) => work(database),
-            None => Err(Fault::Closed),
+            Some(_) => Err(io::Error::other("an earlier write failed").into()),
+            None => work(database),
         });
         let mut used = lock(&self.usage);
         *used = DiskUse { writes: used.writes + 1, took: used.took + begun.elapsed(), since: None };
@@ -288,7 +273,7 @@ impl Disk {
     }
 
     /// Adds entries to the log: to the journal, or to the database when the journal is full. Returns whether it is time to
-    /// [gather](Self::gather) them.
+    /// [merge](Self::gather) them into the database.
     fn add(&self, era: u64, entries: &Entries) -> io::Result<bool> {
         self.timed(|database| {
             let mut journal = lock(&self.journal);
@@ -363,8 +348,9 @@ impl Disk {
         Ok(value)
     }
 
-    fn open(&self) -> Result<RwLockReadGuard<'_, Option<Database>>, Fault> {
-        Ok(self.database.read().unwrap_or_else(PoisonError::into_inner))
+    fn with_database<T>(&self, work: impl FnOnce(&Database) -> Result<T, Fault>) -> Result<T, Fault> {
+        let database = self.database.read().unwrap_or_else(PoisonError::into_inner);
+        work(database.as_ref().ok_or(Fault::Closed)?)
     }
 
     fn failing(&self, action: &str, fault: Fault) -> io::Error {

@@ -16,8 +16,7 @@ use quorate_volume::{Checked, Files, spare};
 use redb::{Database, Durability, ReadableDatabase, StorageBackend};
 
 use super::{
-    Disk, Pace,
-    check::{self, Contents},
+    Disk, Pace, check,
     fault::Fault,
     format::{self, COMPLETE, FILE, WATERMARK},
     insert,
@@ -29,12 +28,13 @@ use super::{
 };
 use crate::{error::OpenError, ids::ClusterUid, lock::lock, options::Options, raft::Peer};
 
-/// An opened database, and the facts found in it.
+/// An opened database, and the metadata that the caller needs.
 pub(crate) struct Opened {
     pub disk: Disk,
     /// How often the file was opened, this time included.
     pub times: u32,
-    pub contents: Contents,
+    /// The cluster that the node takes part in.
+    pub cluster: Option<ClusterUid>,
 }
 
 /// The parameters for opening the database.
@@ -59,7 +59,7 @@ impl Opened {
         let path = files.path(FILE);
         let pace = Pace::among(&files, options);
         let found = files.open(FILE).and_then(|file| file.map(|file| file.len()).transpose());
-        if found.map_err(|why| Fault::Io(why).at(&path, me))?.is_none_or(|len| len == 0) {
+        if found.map_err(|why| Fault::from(why).at(&path, me))?.is_none_or(|len| len == 0) {
             if options.must_exist {
                 return Err(OpenError::Missing { path });
             }
@@ -82,7 +82,7 @@ impl Opened {
 
 impl Door<'_> {
     fn open(mut self, source: Arc<dyn Source>) -> Result<Opened, OpenError> {
-        let (contents, database, mark) = self.enter(&*source)?;
+        let (cluster, database, mark) = self.enter(&*source)?;
         let disk = Disk::new(self.path, self.me, source, self.pace, database, mark);
         disk.use_watermark();
         if mark.in_use && lock(&disk.journal).watermark.as_ref().is_some_and(|watermark| watermark.position().is_none())
@@ -94,17 +94,17 @@ impl Door<'_> {
         }
         let times = disk.begin(self.me).and_then(|times| disk.use_journal(false).map(|()| times));
         let times = times.map_err(|source| OpenError::Io { action: "write", path: disk.path.clone(), source })?;
-        Ok(Opened { disk, times, contents })
+        Ok(Opened { disk, times, cluster })
     }
 
-    fn enter(&mut self, source: &dyn Source) -> Result<(Contents, Database, Mark), OpenError> {
+    fn enter(&mut self, source: &dyn Source) -> Result<(Option<ClusterUid>, Database, Mark), OpenError> {
         let (path, me) = (self.path.clone(), self.me);
         let mut open = || -> Result<_, Fault> {
             let storage = Checked::new(source.storage()?);
-            let contents = self.look(source, storage.clone())?;
+            let cluster = self.look(source, storage.clone())?;
             let database = self.builder().create_with_backend(storage.reopened(source.storage()?))?;
             let mark = self.replay(&database, source)?;
-            Ok((contents, database, mark))
+            Ok((cluster, database, mark))
         };
         open().map_err(|fault| fault.at(&path, me))
     }
@@ -115,10 +115,10 @@ impl Door<'_> {
         builder
     }
 
-    /// Reads and checks the whole database without changing it.
-    fn look(&mut self, source: &dyn Source, storage: Checked) -> Result<Contents, Fault> {
+    /// Reads and checks the whole database without changing it. Returns its cluster.
+    fn look(&mut self, source: &dyn Source, storage: Checked) -> Result<Option<ClusterUid>, Fault> {
         if storage.len()? == 0 {
-            return Ok(Contents::default());
+            return Ok(None);
         }
         let over = Overlay::over(Arc::new(storage))?;
         // The database claims to report damage as errors, but some of its checks panic.
@@ -126,12 +126,12 @@ impl Door<'_> {
             let database = self.builder().set_check_integrity_on_open(true).create_with_backend(over)?;
             let read = database.begin_read()?;
             if check::is_blank(&read)? {
-                return Ok(Contents::default());
+                return Ok(None);
             }
             let cluster = check::owner(&read, self.me)?;
             self.replay(&database, source)?;
             check::contents(&database, self.restore)?;
-            Ok(Contents { cluster })
+            Ok(cluster)
         });
         catch_unwind(look).unwrap_or_else(|_| Err(Fault::Damaged("the database cannot read it".into())))
     }

@@ -8,11 +8,12 @@ use std::{
     sync::{Arc, Mutex},
 };
 
+use quorate_volume::parts;
 use redb::{BackendError, StorageBackend};
 
 use crate::lock::lock;
 
-const PAGE: u64 = 4096;
+const PAGE: u64 = quorate_volume::PAGE as u64;
 
 /// Storage that leaves the underlying storage unchanged. Locks are taken on the underlying storage, so that no other
 /// process writes it meanwhile.
@@ -46,19 +47,6 @@ impl Overlay {
     fn note(&self, start: Bound<u64>, end: Bound<u64>) {
         lock(&self.above).locked.push((start, end));
     }
-}
-
-/// Splits `len` bytes at `offset` by page. Each part has the page, the offset in that page, and the range in the bytes.
-fn parts(offset: u64, len: usize) -> impl Iterator<Item = (u64, usize, std::ops::Range<usize>)> {
-    let mut at = 0;
-    std::iter::from_fn(move || {
-        let place = offset + at as u64;
-        let within = (place % PAGE) as usize;
-        let size = (PAGE as usize - within).min(len - at);
-        let part = (place / PAGE, within, at..at + size);
-        at += size;
-        (size > 0).then_some(part)
-    })
 }
 
 impl StorageBackend for Overlay {

@@ -4,7 +4,7 @@
 //! |---|---|---|
 //! | `meta` | one of the names below | see there |
 //! | `log` | index | the entry |
-//! | `snapshot` | 0 | what it holds, and how many bytes |
+//! | `snapshot` | 0 | its metadata, size and checksum |
 //! | `snapshot` | 1, 2, ... | its pieces, in order |
 
 use redb::{ReadableTable, Table, TableDefinition};
@@ -42,9 +42,7 @@ pub(super) fn get_meta<T: DeserializeOwned>(
 }
 
 pub(super) fn meta_of<T: DeserializeOwned>(key: &str, bytes: &[u8]) -> Result<T, Fault> {
-    let place = || format!("`{key}`");
-    let body = frame::unpack("meta", key.as_bytes(), bytes).map_err(|why| damaged(place(), &why))?;
-    codec::decode(body).map_err(|why| damaged(place(), &why))
+    frame::unpack("meta", key.as_bytes(), bytes).and_then(codec::decode).map_err(|why| damaged(format!("`{key}`"), &why))
 }
 
 pub(super) fn put_meta<T: Serialize>(table: &mut Table<&str, &[u8]>, key: &str, value: &T) -> Result<(), Fault> {
@@ -62,9 +60,8 @@ pub(super) fn entry_bytes(index: u64, entry: &impl Serialize) -> Result<Vec<u8>,
 }
 
 pub(super) fn entry_of<T: DeserializeOwned>(index: u64, bytes: &[u8]) -> Result<T, Fault> {
-    let place = || format!("entry {index} of the log");
-    let body = frame::unpack("log", &index.to_le_bytes(), bytes).map_err(|why| damaged(place(), &why))?;
-    codec::decode(body).map_err(|why| damaged(place(), &why))
+    let entry = frame::unpack("log", &index.to_le_bytes(), bytes).and_then(codec::decode);
+    entry.map_err(|why| damaged(format!("entry {index} of the log"), &why))
 }
 
 pub(super) fn piece_bytes(piece: u32, body: &[u8]) -> Vec<u8> {

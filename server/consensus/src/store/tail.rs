@@ -1,12 +1,12 @@
 //! The tail of the log: entries that are appended but not yet on the disk.
 //!
 //! The leader sends entries to the others while its own disk still writes them. Entries that arrive meanwhile are
-//! gathered for the next write. So a write costs one wait for a disk, not two, and the disk is never idle while there
+//! queued for the next write. So a write costs one wait for a disk, not two, and the disk is never idle while there
 //! is something to write. Entries in the tail are readable, but are reported as written only when they are on the disk.
 //!
 //! ```text
-//!   append --> gathered --> one write at a time --> on the disk: the library is told
-//!                 ^------------------------------------+ while there is more
+//!   append --> queued --> one write at a time --> on the disk: the library is notified
+//!                ^-----------------------------------+ while there is more
 //! ```
 
 use std::{
@@ -28,7 +28,7 @@ use crate::{
 /// Maximum number of unwritten bytes before an append has to wait, as when the disk hangs (L1).
 pub(super) const MOST: usize = if cfg!(test) { 1 << 16 } else { 64 << 20 };
 
-/// A permit to write, valid until there is a newer one.
+/// Write access to the disk, valid until there is a newer one.
 #[derive(Clone)]
 pub(crate) struct Pass {
     pub disk: Arc<Disk>,
@@ -36,7 +36,8 @@ pub(crate) struct Pass {
     pub(super) tail: Arc<Tail>,
 }
 
-/// The unwritten entries of one pass.
+/// The unwritten entries of one writer.
+#[derive(Default)]
 pub(super) struct Tail {
     state: Mutex<State>,
     /// Whether a write is under way. Receivers also wake between two writes.
@@ -66,10 +67,6 @@ struct Waiting {
 }
 
 impl Tail {
-    pub(super) fn new() -> Self {
-        Self { state: Mutex::default(), writing: watch::Sender::new(false) }
-    }
-
     /// Returns the unwritten entries of a range, each with its size.
     pub(super) fn entries(&self, range: impl RangeBounds<u64>) -> Vec<(Entry, usize)> {
         let state = lock(&self.state);
@@ -78,11 +75,11 @@ impl Tail {
 }
 
 impl Disk {
-    /// Returns a new pass, and invalidates all earlier ones. The library's tasks may outlive their Raft instance, and
+    /// Returns a new writer, and invalidates all earlier ones. The library's tasks may outlive their Raft instance, and
     /// must not write into the state of its successor.
     pub(crate) fn new_pass(self: &Arc<Self>) -> Pass {
         let era = self.era.fetch_add(1, Ordering::SeqCst) + 1;
-        Pass { disk: self.clone(), era, tail: Arc::new(Tail::new()) }
+        Pass { disk: self.clone(), era, tail: Arc::default() }
     }
 }
 
@@ -183,14 +180,14 @@ impl Pass {
         let mut writing = self.tail.writing.subscribe();
         let is_pending = || lock(&self.tail.state).entries.range(..=index).next().is_some();
         while *writing.borrow_and_update() && is_pending() {
-            // The sender lives as long as this pass.
+            // The sender lives as long as this writer.
             let _ = writing.changed().await;
         }
     }
 
     /// Waits until no write is pending. The caller must keep new entries away, or the wait may never end.
     pub(crate) async fn settled(&self) {
-        // The sender lives as long as this pass.
+        // The sender lives as long as this writer.
         let _ = self.tail.writing.subscribe().wait_for(|writing| !writing).await;
     }
 }

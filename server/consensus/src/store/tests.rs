@@ -12,7 +12,7 @@ use openraft::{
 use quorate_core::types::NodeId;
 use redb::backends::InMemoryBackend;
 
-use super::{Backends, Log, Opened, tail::MOST};
+use super::{Backends, Disk, Log, Opened, tail::MOST};
 use crate::{
     ids::ClusterUid,
     machine::Machine,
@@ -40,8 +40,21 @@ impl Machine for Counter {
     }
 }
 
-fn backends(database: Arc<InMemoryBackend>) -> Backends {
-    Backends { database, journal: Arc::new(InMemoryBackend::new()) }
+fn open_on(database: Arc<InMemoryBackend>, options: &Options) -> Arc<Disk> {
+    let backends = Backends { database, journal: Arc::new(InMemoryBackend::new()) };
+    Arc::new(Opened::on_backends(backends, NodeId::default(), options, &mut |_| Ok(())).unwrap().disk)
+}
+
+fn new_disk(options: &Options) -> Arc<Disk> {
+    open_on(Arc::new(InMemoryBackend::new()), options)
+}
+
+fn log_id(index: u64) -> LogId {
+    LogId::new(CommittedLeaderIdOf::<Types>::new(1), index)
+}
+
+fn blank_entry(index: u64) -> Entry {
+    Entry { log_id: log_id(index), payload: EntryPayload::Blank }
 }
 
 /// Returns options with which writes run on the caller's thread.
@@ -53,16 +66,10 @@ struct Builder;
 
 impl StoreBuilder<Types, Log, Applier<Counter>> for Builder {
     async fn build(&self) -> Result<((), Log, Applier<Counter>), StorageError<Types>> {
-        let backend = Arc::new(InMemoryBackend::new());
-        let opened =
-            Opened::on_backends(backends(backend), NodeId::default(), &Options::default(), &mut |_| Ok(())).unwrap();
-        let pass = Arc::new(opened.disk).new_pass();
+        let pass = new_disk(&Options::default()).new_pass();
         let replica = Arc::new(Replica::new(Counter(0)));
-        Ok((
-            (),
-            Log(pass.clone()),
-            Applier { era: replica.new_era(), replica, pass, cluster: ClusterUid::default(), bulk: None },
-        ))
+        let (log, era) = (Log(pass.clone()), replica.new_era());
+        Ok(((), log, Applier { era, replica, pass, cluster: ClusterUid::default(), bulk: None }))
     }
 }
 
@@ -73,9 +80,7 @@ async fn the_suite_of_the_library_passes() {
 
 #[tokio::test]
 async fn who_comes_too_late_writes_nothing() {
-    let backend = Arc::new(InMemoryBackend::new());
-    let disk =
-        Arc::new(Opened::on_backends(backends(backend), NodeId::default(), &direct(), &mut |_| Ok(())).unwrap().disk);
+    let disk = new_disk(&direct());
     let replica = Arc::new(Replica::new(Counter(0)));
     let (old, old_era) = (disk.new_pass(), replica.new_era());
     old.run(|disk, era| disk.save_snapshot(era, &SnapshotMeta::default(), b"old")).await.unwrap();
@@ -94,38 +99,28 @@ async fn who_comes_too_late_writes_nothing() {
 #[tokio::test]
 async fn a_log_that_ends_before_what_was_committed_is_whole() {
     let backend = Arc::new(InMemoryBackend::new());
-    let open =
-        || Opened::on_backends(backends(backend.clone()), NodeId::default(), &direct(), &mut |_| Ok(())).unwrap().disk;
-    let id = |index| LogId::new(CommittedLeaderIdOf::<Types>::new(1), index);
-    let disk = Arc::new(open());
+    let disk = open_on(backend.clone(), &direct());
     let mut log = Log(disk.new_pass());
     let vote = Vote { leader_id: LeaderId { term: 1, voted_for: Peer([1; 16]) }, committed: true };
     log.save_vote(&vote).await.unwrap();
     let (flushed, written) = Types::oneshot();
-    let entries = (0..3).map(|index| Entry { log_id: id(index), payload: EntryPayload::Blank });
-    log.append(entries, IOFlushed::signal(flushed)).await.unwrap();
+    log.append((0..3).map(blank_entry), IOFlushed::signal(flushed)).await.unwrap();
     written.await.unwrap().unwrap();
-    log.save_committed(Some(id(7))).await.unwrap();
+    log.save_committed(Some(log_id(7))).await.unwrap();
     disk.settle().unwrap();
     disk.close();
-    let mut log = Log(Arc::new(open()).new_pass());
-    assert_eq!(log.read_committed().await.unwrap(), Some(id(2)));
+    let mut log = Log(open_on(backend, &direct()).new_pass());
+    assert_eq!(log.read_committed().await.unwrap(), Some(log_id(2)));
 }
 
 #[tokio::test]
 async fn entries_are_readable_while_they_are_on_their_way_and_told_as_written_when_they_are_on_the_disk() {
-    let backend = Arc::new(InMemoryBackend::new());
-    let disk =
-        Arc::new(Opened::on_backends(backends(backend), NodeId::default(), &direct(), &mut |_| Ok(())).unwrap().disk);
+    let disk = new_disk(&direct());
     let mut log = Log(disk.new_pass());
-    let entry = |index| {
-        let log_id = LogId::new(CommittedLeaderIdOf::<Types>::new(1), index);
-        Entry { log_id, payload: EntryPayload::Blank }
-    };
     let mut told = Vec::new();
     for indices in [0..2, 2..3, 3..5] {
         let (flushed, when) = Types::oneshot();
-        log.append(indices.map(entry), IOFlushed::signal(flushed)).await.unwrap();
+        log.append(indices.map(blank_entry), IOFlushed::signal(flushed)).await.unwrap();
         told.push(when);
     }
     // None of these calls waited, so no other task has run.
@@ -138,23 +133,18 @@ async fn entries_are_readable_while_they_are_on_their_way_and_told_as_written_wh
     }
     assert_eq!(disk.last().unwrap().map(|id| id.index), Some(4));
     // The next entry follows those on the disk.
-    log.append([entry(5)], IOFlushed::noop()).await.unwrap();
+    log.append([blank_entry(5)], IOFlushed::noop()).await.unwrap();
     assert_eq!(indices(log.try_get_log_entries(3..).await.unwrap()), [3, 4, 5]);
-    log.truncate_after(Some(entry(3).log_id)).await.unwrap();
+    log.truncate_after(Some(log_id(3))).await.unwrap();
     assert_eq!(indices(log.try_get_log_entries(..).await.unwrap()), [0, 1, 2, 3]);
     assert_eq!(log.get_log_state().await.unwrap().last_log_id.map(|id| id.index), Some(3));
 }
 
 #[tokio::test]
 async fn whoever_brings_much_waits_for_a_disk_that_hangs() {
-    let backend = Arc::new(InMemoryBackend::new());
-    let disk =
-        Arc::new(Opened::on_backends(backends(backend), NodeId::default(), &direct(), &mut |_| Ok(())).unwrap().disk);
+    let disk = new_disk(&direct());
     let mut log = Log(disk.new_pass());
-    let entry = |index, size| {
-        let log_id = LogId::new(CommittedLeaderIdOf::<Types>::new(1), index);
-        Entry { log_id, payload: EntryPayload::Normal(Change(vec![0; size])) }
-    };
+    let entry = |index, size| Entry { log_id: log_id(index), payload: EntryPayload::Normal(Change(vec![0; size])) };
     log.append([entry(0, 1)], IOFlushed::noop()).await.unwrap();
     log.append([entry(1, MOST)], IOFlushed::noop()).await.unwrap();
     assert_eq!(disk.last().unwrap(), None);
@@ -164,15 +154,12 @@ async fn whoever_brings_much_waits_for_a_disk_that_hangs() {
 
 #[tokio::test(start_paused = true)]
 async fn a_snapshot_on_a_busy_disk_waits_only_for_its_own_entries() {
-    let options = Options { write_delay: Duration::from_millis(10), ..direct() };
-    let backends = backends(Arc::new(InMemoryBackend::new()));
-    let disk = Arc::new(Opened::on_backends(backends, NodeId::default(), &options, &mut |_| Ok(())).unwrap().disk);
+    let disk = new_disk(&Options { write_delay: Duration::from_millis(10), ..direct() });
     let (pass, replica) = (disk.new_pass(), Arc::new(Replica::new(Counter(0))));
     let era = replica.new_era();
     // Entries arrive faster than a write ends, so the disk is never idle.
     let append = async |index| {
-        let log_id = LogId::new(CommittedLeaderIdOf::<Types>::new(1), index);
-        let entry = Entry { log_id, payload: EntryPayload::Blank };
+        let entry = blank_entry(index);
         replica.apply(era, &entry).unwrap();
         pass.append(vec![entry], IOFlushed::noop()).unwrap();
         tokio::time::sleep(Duration::from_millis(2)).await;

@@ -224,9 +224,7 @@ async fn what_was_forgotten_is_gone_and_the_node_can_begin_anew() {
     assert_eq!(cluster.nodes[&2].state(), State::default());
     until("it was told", || cluster.network.seen(2).state == State::default()).await;
     assert_eq!(cluster.propose(2, "no").await, Err(ProposeError::NotLeader { leader: None }));
-    let node = cluster.nodes[&2].clone();
-    cluster.kill(2);
-    node.close().await;
+    cluster.close(2).await;
     cluster.open(2).await;
     assert_eq!(cluster.nodes[&2].state(), State::default());
     cluster.nodes[&2].found(OTHER, voters(&[2])).await.unwrap();

@@ -19,10 +19,8 @@ async fn closed() -> (Cluster, PathBuf) {
         cluster.propose(1, &format!("change {number}")).await.unwrap();
     }
     let file = cluster.folder(1).join("database.redb");
-    let node = cluster.nodes[&1].clone();
-    support::until("there is a snapshot, and the log was cut off", || node.purged_index().is_some()).await;
-    cluster.kill(1);
-    node.close().await;
+    support::until("there is a snapshot, and the log was cut off", || cluster.nodes[&1].purged_index().is_some()).await;
+    cluster.close(1).await;
     (cluster, file)
 }
 
@@ -45,6 +43,12 @@ fn tamper(file: &PathBuf, change: impl FnOnce(&redb::WriteTransaction)) {
     let write = database.begin_write().unwrap();
     change(&write);
     write.commit().unwrap();
+}
+
+/// Checks that the tampered file is refused as damaged, with this text in the reason. Then writes the `good` bytes back.
+async fn expect_damage(cluster: &mut Cluster, file: &PathBuf, good: &[u8], part: &str) {
+    is_damaged(&refused(cluster, file).await, part);
+    fs::write(file, good).unwrap();
 }
 
 fn flip(bytes: &[u8]) -> Vec<u8> {
@@ -81,9 +85,7 @@ async fn a_file_that_fits_opens_again_and_again() {
         assert!(matches!(cluster.try_open(1).await, Err(OpenError::Locked { .. })));
         cluster.lead(1).await;
         assert_eq!(cluster.changes(1).len(), 25);
-        let node = cluster.nodes[&1].clone();
-        cluster.kill(1);
-        node.close().await;
+        cluster.close(1).await;
     }
     let (first, last) = log_range(&file);
     assert!(first > 0 && last >= 25, "{first} to {last}");
@@ -101,8 +103,7 @@ async fn changed_values_are_found() {
             let bad = flip(log.get(index).unwrap().unwrap().value());
             log.insert(index, bad.as_slice()).unwrap();
         });
-        is_damaged(&refused(&mut cluster, &file).await, &format!("entry {index} of the log: its checksum"));
-        fs::write(&file, &good).unwrap();
+        expect_damage(&mut cluster, &file, &good, &format!("entry {index} of the log: its checksum")).await;
     }
     for piece in [0, 1] {
         tamper(&file, |write| {
@@ -110,8 +111,7 @@ async fn changed_values_are_found() {
             let bad = flip(snapshot.get(piece).unwrap().unwrap().value());
             snapshot.insert(piece, bad.as_slice()).unwrap();
         });
-        is_damaged(&refused(&mut cluster, &file).await, &format!("snapshot piece {piece}: its checksum"));
-        fs::write(&file, &good).unwrap();
+        expect_damage(&mut cluster, &file, &good, &format!("snapshot piece {piece}: its checksum")).await;
     }
     for key in ["format", "node", "cluster", "vote", "purged"] {
         tamper(&file, |write| {
@@ -119,8 +119,7 @@ async fn changed_values_are_found() {
             let bad = flip(meta.get(key).unwrap().unwrap().value());
             meta.insert(key, bad.as_slice()).unwrap();
         });
-        is_damaged(&refused(&mut cluster, &file).await, &format!("`{key}`: its checksum"));
-        fs::write(&file, &good).unwrap();
+        expect_damage(&mut cluster, &file, &good, &format!("`{key}`: its checksum")).await;
     }
     cluster.open(1).await;
 }
@@ -132,18 +131,14 @@ async fn missing_values_are_found() {
     let (first, _) = log_range(&file);
     for index in [first, first + 1] {
         tamper(&file, |write| drop(write.open_table(LOG).unwrap().remove(index).unwrap()));
-        is_damaged(&refused(&mut cluster, &file).await, &format!("entry {index} of the log is missing"));
-        fs::write(&file, &good).unwrap();
+        expect_damage(&mut cluster, &file, &good, &format!("entry {index} of the log is missing")).await;
     }
     tamper(&file, |write| write.open_table(SNAPSHOT).unwrap().retain(|_, _| false).unwrap());
-    is_damaged(&refused(&mut cluster, &file).await, "the log was cut off at");
-    fs::write(&file, &good).unwrap();
+    expect_damage(&mut cluster, &file, &good, "the log was cut off at").await;
     tamper(&file, |write| drop(write.open_table(SNAPSHOT).unwrap().remove(1).unwrap()));
-    is_damaged(&refused(&mut cluster, &file).await, "its snapshot has 0 of");
-    fs::write(&file, &good).unwrap();
+    expect_damage(&mut cluster, &file, &good, "its snapshot has 0 of").await;
     tamper(&file, |write| drop(write.open_table(META).unwrap().remove("vote").unwrap()));
-    is_damaged(&refused(&mut cluster, &file).await, "its last vote is older");
-    fs::write(&file, &good).unwrap();
+    expect_damage(&mut cluster, &file, &good, "its last vote is older").await;
     tamper(&file, |write| drop(write.open_table(META).unwrap().remove("node").unwrap()));
     is_damaged(&refused(&mut cluster, &file).await, "`node` is missing");
 }
@@ -214,9 +209,7 @@ async fn what_is_no_database_is_named() {
     for _ in 0..2 {
         fs::write(&file, []).unwrap();
         cluster.open(1).await;
-        let node = cluster.nodes[&1].clone();
-        cluster.kill(1);
-        node.close().await;
+        cluster.close(1).await;
     }
     let folder = cluster.folder(1).join("missing");
     let why = Consensus::open(&folder, voter(1), Diary::default(), options()).await.err().unwrap();

@@ -9,7 +9,7 @@ use crate::support::{
     disk::{Disk, Seed},
     options,
     seeds::on_all_processors,
-    simulated, soon, until, voter, voters,
+    simulated, soon, try_lead, until, voter, voters,
 };
 
 /// Returns options with a shorter timeout, for tests that wait for a response that may never come.
@@ -17,25 +17,25 @@ fn hasty() -> Options {
     Options { request_timeout: Duration::from_secs(5), ..options() }
 }
 
-async fn open(cluster: &mut Cluster, disk: &Disk) {
-    let (node, events) =
-        Consensus::open_with_backend(disk.clone(), voter(1), Diary::default(), cluster.options.clone()).await.unwrap();
+/// Nodes 1 to `count`, founded, and led by node 1, which is on this disk.
+async fn led_on(disk: &Disk, count: u8, options: Options) -> Cluster {
+    let mut cluster = Cluster::new(options.clone());
+    let (node, events) = Consensus::open_with_backend(disk.clone(), voter(1), Diary::default(), options).await.unwrap();
     drop(cluster.network.attach(1, &node, events));
     cluster.nodes.insert(1, node);
-}
-
-/// A single voter on this disk.
-async fn alone(disk: &Disk) -> Cluster {
-    let mut cluster = Cluster::new(options());
-    open(&mut cluster, disk).await;
-    cluster.nodes[&1].found(CLUSTER, voters(&[1])).await.unwrap();
+    for number in 2..=count {
+        cluster.open(number).await;
+    }
+    for node in cluster.nodes.values() {
+        node.found(CLUSTER, (1..=count).map(voter).collect()).await.unwrap();
+    }
     cluster.lead(1).await;
     cluster
 }
 
 async fn a_failing_disk(spoil: impl Fn(&Disk), part: &str) {
     let disk = Disk::default();
-    let cluster = alone(&disk).await;
+    let cluster = led_on(&disk, 1, options()).await;
     let mut acknowledged = 0;
     for number in 0..20 {
         cluster.propose(1, &number.to_string()).await.unwrap();
@@ -75,14 +75,8 @@ async fn a_full_disk_is_a_failure_and_nothing_is_lost() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_leader_whose_disk_fails_counts_as_none_and_follows_when_it_works_again() {
-    let (mut cluster, disk) = (Cluster::new(hasty()), Disk::default());
-    open(&mut cluster, &disk).await;
-    cluster.open(2).await;
-    cluster.open(3).await;
-    for node in cluster.nodes.values() {
-        node.found(CLUSTER, voters(&[1, 2, 3])).await.unwrap();
-    }
-    cluster.lead(1).await;
+    let disk = Disk::default();
+    let cluster = led_on(&disk, 3, hasty()).await;
     cluster.propose(1, "before").await.unwrap();
     disk.break_down();
     // The others have the entry on their disks. Whether they learned of its commit is a matter of chance.
@@ -99,14 +93,8 @@ async fn a_leader_whose_disk_fails_counts_as_none_and_follows_when_it_works_agai
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_leader_whose_disk_fails_for_a_moment_leads_no_more() {
-    let (mut cluster, disk) = (Cluster::new(hasty()), Disk::default());
-    open(&mut cluster, &disk).await;
-    cluster.open(2).await;
-    cluster.open(3).await;
-    for node in cluster.nodes.values() {
-        node.found(CLUSTER, voters(&[1, 2, 3])).await.unwrap();
-    }
-    cluster.lead(1).await;
+    let disk = Disk::default();
+    let cluster = led_on(&disk, 3, hasty()).await;
     disk.break_down();
     let _ = cluster.propose(1, "with the failure").await;
     until("it fails", || cluster.network.seen(1).failed.is_some()).await;
@@ -137,7 +125,7 @@ async fn life(number: u64, lies: bool) -> Result<usize, String> {
     for _ in 0..4 {
         let (node, mut events) = start(disk.clone()).await.map_err(|why| why.to_string())?;
         let listening = tokio::spawn(async move { while events.recv().await.is_some() {} });
-        if leads(&node).await {
+        if try_lead(&node).await {
             let found = node.read(|diary| diary.changes.len());
             if found < acknowledged {
                 return Ok(acknowledged - found);
@@ -159,17 +147,6 @@ async fn life(number: u64, lies: bool) -> Result<usize, String> {
         }
     }
     Ok(0)
-}
-
-async fn leads(node: &Node) -> bool {
-    for _ in 0..2000 {
-        node.campaign();
-        tokio::time::sleep(Duration::from_millis(10)).await;
-        if node.state().leading {
-            return true;
-        }
-    }
-    false
 }
 
 fn lives(numbers: std::ops::Range<u64>, lies: bool) -> Vec<(u64, Result<usize, String>)> {
@@ -205,7 +182,7 @@ async fn interrupted<F: Future<Output = Result<(), quorate_consensus::Error>>>(
         let (node, mut events) = start().await.unwrap();
         let listening = tokio::spawn(async move { while events.recv().await.is_some() {} });
         node.found(CLUSTER, voters(&[1])).await.unwrap();
-        assert!(leads(&node).await);
+        assert!(try_lead(&node).await);
         for number in 0..5 {
             node.propose(vec![number]).await.unwrap();
         }

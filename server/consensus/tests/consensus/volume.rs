@@ -1,4 +1,4 @@
-//! Tests of a node whose database is in a volume. The node can continue wherever the pages are reachable.
+//! Tests of a node whose database is in a paged store. The node can continue wherever the pages are reachable.
 
 use std::{sync::Arc, time::Duration};
 
@@ -6,7 +6,7 @@ use quorate_consensus::{Consensus, Event, OpenError, Options, ProposeError};
 use quorate_volume::{Memory, Used, Volume};
 use tokio::{sync::mpsc, task::JoinHandle, time::sleep};
 
-use crate::support::{CLUSTER, Diary, Node, disk::Seed, simulated, voter, voters};
+use crate::support::{CLUSTER, Diary, Node, disk::Seed, simulated, try_lead, voter, voters};
 
 fn on_a_volume() -> Options {
     Options { snapshot_every: 1000, journal_bytes: 16 * 1024 * 1024, blocking: false, ..simulated() }
@@ -21,19 +21,8 @@ async fn led(shelf: &Memory, options: &Options) -> (Node, JoinHandle<()>) {
     let (node, mut events) = open(shelf, options).await.unwrap();
     let listening = tokio::spawn(async move { while events.recv().await.is_some() {} });
     node.found(CLUSTER, voters(&[1])).await.unwrap();
-    lead(&node).await;
+    assert!(try_lead(&node).await, "it does not lead");
     (node, listening)
-}
-
-async fn lead(node: &Node) {
-    for _ in 0..2000 {
-        node.campaign();
-        sleep(Duration::from_millis(10)).await;
-        if node.state().leading {
-            return;
-        }
-    }
-    panic!("it does not lead");
 }
 
 fn changes(node: &Node) -> usize {
@@ -61,7 +50,7 @@ async fn what_was_acknowledged_is_found_by_the_next_one() {
     }
 }
 
-/// Proposes entries until the shelf fails, then opens the database again, several times. The shelf may also fail during the opening.
+/// Proposes entries until the backend fails, then opens the database again, several times. The backend may also fail during the opening.
 async fn life(number: u64) {
     let (mut seed, shelf) = (Seed(number), Memory::default());
     let options = Options { snapshot_every: 12, keep: 3, ..on_a_volume() };
@@ -103,7 +92,7 @@ async fn it_goes_on_after_a_failure_of_the_shelf() {
     node.propose(b"lost".to_vec()).await.unwrap_err();
     shelf.repair();
     node.mended().await;
-    lead(&node).await;
+    assert!(try_lead(&node).await, "it does not lead");
     node.propose(b"two".to_vec()).await.unwrap();
     assert_eq!(node.read(|diary| diary.changes.clone()), [b"one", b"two"]);
 }

@@ -40,6 +40,13 @@ fn backup(store: &Store) -> crate::Pieces {
     std::sync::Arc::new(store.view().unwrap()).pieces(Export::for_backup())
 }
 
+/// Replaces the values of `to` by a complete copy of `from`.
+pub fn copy_values(from: &Store, to: &Store) {
+    let mut incoming = to.receive().unwrap();
+    from.pieces().unwrap().for_each(|piece| incoming.take(&piece.unwrap()).unwrap());
+    incoming.finish(CLUSTER).unwrap();
+}
+
 pub fn list(store: &Store, prefix: &str) -> BTreeMap<String, Vec<u8>> {
     let mut all = BTreeMap::new();
     loop {
@@ -124,7 +131,7 @@ fn what_was_settled_is_there_again_and_the_log_brings_back_the_rest() {
     store.settle().unwrap();
     (6..=9).for_each(|index| drop(apply(&store, index, &change(index))));
     let known = (all(&store), store.usage());
-    // As after a power cut: the changes that were not settled are lost.
+    // As after a power cut: the changes that were not synced are lost.
     let copy = tempfile::tempdir().unwrap();
     std::fs::copy(folder.path().join(FILE), copy.path().join(FILE)).unwrap();
     let again = Store::open(copy.path(), CACHE).unwrap();
@@ -206,9 +213,7 @@ fn a_backup_takes_the_place_of_the_values_as_a_whole() {
     }
     // A node that gets its copy now can continue from it.
     let third = Store::in_memory().unwrap();
-    let mut copy = third.receive().unwrap();
-    to.pieces().unwrap().for_each(|piece| copy.take(&piece.unwrap()).unwrap());
-    copy.finish(CLUSTER).unwrap();
+    copy_values(&to, &third);
     for store in [&to, &third] {
         activate(store, 100, 11).unwrap();
         assert_eq!(all(store), all(&from));
@@ -292,9 +297,7 @@ fn the_values_of_an_account_are_counted_after_a_restart_a_copy_and_a_restore() {
     apply(&first, 1, &by("alice", "a", b"1"));
     apply(&first, 2, &by("alice", "b", b"2"));
     let [copy, restored] = [(); 2].map(|()| Store::in_memory().unwrap());
-    let mut incoming = copy.receive().unwrap();
-    first.pieces().unwrap().for_each(|piece| incoming.take(&piece.unwrap()).unwrap());
-    incoming.finish(CLUSTER).unwrap();
+    copy_values(&first, &copy);
     backup(&first)
         .zip(0..)
         .for_each(|(piece, number)| stage(&restored, 1 + number, 1, number, &piece.unwrap()).unwrap());

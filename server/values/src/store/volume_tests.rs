@@ -1,4 +1,4 @@
-//! Tests of a store in a volume, whose pages may be durable values themselves.
+//! Tests of values in a paged store, whose pages may be durable values themselves.
 
 use std::{
     io,
@@ -13,7 +13,7 @@ use quorate_volume::{Edit, Memory, Shelf, Volume};
 
 use super::{
     Store,
-    tests::{CACHE, CLUSTER, all, apply, list, path, set},
+    tests::{CACHE, CLUSTER, all, apply, copy_values, list, path, set},
 };
 
 fn open(shelf: &Memory) -> Store {
@@ -51,9 +51,7 @@ fn a_copy_takes_the_place_of_the_values_and_leaves_no_pages() {
     drop(half);
     assert_eq!(all(&store).len(), 40);
     let view = store.view().unwrap();
-    let mut copy = store.receive().unwrap();
-    from.pieces().unwrap().for_each(|piece| copy.take(&piece.unwrap()).unwrap());
-    copy.finish(CLUSTER).unwrap();
+    copy_values(&from, &store);
     assert!(view.get(&path("old/40")).unwrap().is_some(), "whoever reads goes on");
     drop(view);
     assert_eq!(all(&store), all(&from));

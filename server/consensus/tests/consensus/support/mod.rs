@@ -112,6 +112,18 @@ pub async fn soon<T>(what: &str, work: impl Future<Output = T>) -> T {
     tokio::time::timeout(Duration::from_secs(30), work).await.unwrap_or_else(|_| panic!("never: {what}"))
 }
 
+/// Campaigns at a single voter. Returns whether it leads in time.
+pub async fn try_lead(node: &Node) -> bool {
+    for _ in 0..2000 {
+        node.campaign();
+        tokio::time::sleep(Duration::from_millis(10)).await;
+        if node.state().leading {
+            return true;
+        }
+    }
+    false
+}
+
 #[derive(Default)]
 struct Wires {
     nodes: BTreeMap<NodeId, Node>,
@@ -171,7 +183,12 @@ impl Network {
                 let open = !wires.cut.contains(&(from.min(to), from.max(to)));
                 let (sender, receiver) = (wires.nodes.get(&from).cloned(), wires.nodes.get(&to).cloned());
                 drop(wires);
-                self.carry(from, to, message, open, sender, receiver);
+                if let Some(receiver) = receiver.filter(|_| open) {
+                    self.sample(&message);
+                    receiver.deliver(from, message);
+                } else if let Some(sender) = sender {
+                    sender.unreachable(to);
+                }
             }
         }
     }
@@ -182,29 +199,10 @@ impl Network {
         self.trace.store(u64::from(hasher.finalize()), Ordering::Relaxed);
     }
 
-    fn carry(
-        &self,
-        from: NodeId,
-        to: NodeId,
-        message: Vec<u8>,
-        open: bool,
-        sender: Option<Node>,
-        receiver: Option<Node>,
-    ) {
-        match receiver.filter(|_| open) {
-            Some(receiver) => {
-                let mut carried = self.carried.lock().unwrap();
-                if carried.len() < 200 {
-                    carried.push(message.clone());
-                }
-                drop(carried);
-                receiver.deliver(from, message);
-            }
-            None => {
-                if let Some(sender) = sender {
-                    sender.unreachable(to);
-                }
-            }
+    fn sample(&self, message: &[u8]) {
+        let mut carried = self.carried.lock().unwrap();
+        if carried.len() < 200 {
+            carried.push(message.to_vec());
         }
     }
 
@@ -279,6 +277,13 @@ impl Cluster {
         self.nodes.remove(&number);
     }
 
+    /// Removes a node, and closes its files in good order.
+    pub async fn close(&mut self, number: u8) {
+        let node = self.nodes[&number].clone();
+        self.kill(number);
+        node.close().await;
+    }
+
     /// Campaigns at a node until it leads.
     pub async fn lead(&self, number: u8) {
         let node = &self.nodes[&number];
@@ -297,9 +302,8 @@ impl Cluster {
     /// Waits until one of these nodes leads, and returns it.
     pub async fn leader(&self, numbers: &[u8]) -> u8 {
         let mut found = None;
-        let leads = |number: &u8| self.nodes[number].state().leading;
         until("one leads", || {
-            found = numbers.iter().copied().find(|number| leads(number));
+            found = numbers.iter().copied().find(|number| self.nodes[number].state().leading);
             found.is_some()
         })
         .await;
