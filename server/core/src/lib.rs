@@ -6,10 +6,10 @@
 //! ```text
 //!   recovery      services and programs, level by level after each change
 //!   coordination  sessions, names, barriers: a log in memory, copied to all members
-//!   quorum        voters, lease, epoch; consensus is a library, the cluster database what it keeps
+//!   quorum        voters, lease, epoch; a consensus library replicates the cluster database
 //!   integration   link facts in, agreed views out
 //!   discovery     addresses in, peers to link to out
-//!   link          channels bound into one ordered pipe to a peer
+//!   link          channels bound into one ordered stream to a peer
 //!   channel       heartbeats, up or down, round-trip time
 //! ```
 //!

@@ -130,7 +130,7 @@ pub enum FenceChange {
     },
     /// Sets whether a device gives proof for a node.
     Trust(DeviceName, NodeName, bool),
-    /// Sets whether a device's outlet for a node may be switched off.
+    /// Sets whether a device may have switched a node off.
     Outlet(DeviceName, NodeName, bool),
     /// Begins a test, with its [`FenceState::test_level`].
     BeginTest(Identity, u32),
@@ -193,7 +193,7 @@ impl FenceState {
         self.former_nodes.iter().chain(self.suspect_nodes(service))
     }
 
-    /// Returns the nodes on which a probe has found a resource, or must look for it.
+    /// Returns the nodes on which a probe has found a resource, or must still probe for it.
     pub fn suspect_nodes<'a>(&'a self, service: &'a ServiceName) -> impl Iterator<Item = &'a NodeName> {
         let suspects = self.suspects.range((service.clone(), NodeName::least())..);
         suspects.take_while(move |(name, _)| name == service).map(|(_, node)| node)

@@ -132,11 +132,8 @@ impl Database {
                 return Applied::Stale { revision: self.rules.catalog.revision };
             }
             ChangeKind::Catalog { edits, .. } => {
-                self.note_by(
-                    wall,
-                    RecordKind::Catalog(edits.iter().take(MAX_NAMES).map(Edit::summary).collect()),
-                    author,
-                );
+                let summaries = edits.iter().take(MAX_NAMES).map(Edit::summary).collect();
+                self.note_by(wall, RecordKind::Catalog(summaries), author);
                 Arc::make_mut(&mut self.rules.catalog).apply(edits);
             }
             ChangeKind::Access(next) if next.revision != self.rules.access.revision + 1 => {
@@ -214,12 +211,8 @@ impl Database {
     /// that of the backup. Otherwise the history of the backup comes first, then the current history.
     pub fn restore(&mut self, wall: WallTime, backup: Self, made: WallTime, own: bool) {
         let former_nodes = (!own && backup.uses_proofs()).then(|| backup.known_nodes());
-        let Self {
-            epoch,
-            rules: Rules { policy, voter_grace, evictions, longest_ttl, catalog, access, .. },
-            history,
-            ..
-        } = backup;
+        let Self { epoch, rules, history, .. } = backup;
+        let Rules { policy, voter_grace, evictions, longest_ttl, catalog, access, .. } = rules;
         self.revision += 1;
         if !own {
             let since = core::mem::replace(&mut self.history, history);

@@ -219,11 +219,9 @@ impl History {
             changed.map(|cause| cause.name.clone()).take(MAX_NAMES).collect()
         };
         let clip = |mut text: String| {
-            let mut end = text.len().min(MAX_CAUSE);
-            while !text.is_char_boundary(end) {
-                end -= 1;
+            while text.len() > MAX_CAUSE {
+                text.pop();
             }
-            text.truncate(end);
             text
         };
         let causes = view.causes.iter().take(MAX_NAMES).map(|cause| clip(cause.to_string())).collect();

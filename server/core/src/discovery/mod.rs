@@ -31,7 +31,7 @@ const OWNERS: usize = 65_536;
 const LOST: usize = 1024;
 
 /// The known addresses of peers.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Discovery {
     own: BTreeSet<Address>,
     sources: BTreeMap<String, Vec<Address>>,
@@ -53,25 +53,18 @@ struct Lost {
 impl Discovery {
     /// Creates the layer with only this node's own addresses. `start` selects the first address to try.
     pub fn new(own: impl Iterator<Item = Address>, start: u32) -> Self {
-        Self {
-            own: own.collect(),
-            sources: BTreeMap::new(),
-            owners: BTreeMap::new(),
-            former_owners: BTreeMap::new(),
-            lost: BTreeMap::new(),
-            probes: Probes::new(start),
-        }
+        Self { own: own.collect(), probes: Probes::new(start), ..Self::default() }
     }
 
     /// Replaces the addresses of a source. Returns whether all of them fit.
     pub fn on_found(&mut self, source: String, mut addresses: Vec<Address>) -> bool {
-        let whole =
-            addresses.len() <= SOURCE_LIMIT && (self.sources.len() < SOURCES || self.sources.contains_key(&source));
+        let has_room = self.sources.len() < SOURCES || self.sources.contains_key(&source);
+        let all_fit = has_room && addresses.len() <= SOURCE_LIMIT;
         addresses.truncate(SOURCE_LIMIT);
-        if self.sources.len() < SOURCES || self.sources.contains_key(&source) {
+        if has_room {
             self.sources.insert(source, addresses);
         }
-        whole
+        all_fit
     }
 
     /// Records a peer as the owner of its endpoints, and of the dialled address, if any.

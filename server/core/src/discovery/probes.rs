@@ -9,13 +9,13 @@ use core::ops::Bound;
 
 use crate::types::{Address, Duration, Instant};
 
-/// How many addresses are tried in a turn.
+/// Number of addresses that are tried in a turn.
 const PROBES: usize = 4;
 /// Length of a turn, after which other addresses are tried.
 const TURN: Duration = Duration::from_secs(2);
 
 /// The addresses of the current turn.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Probes {
     chosen: BTreeSet<Address>,
     last: Option<Address>,

@@ -13,17 +13,11 @@ const SPELLED_OUT: usize = 4;
 impl Integration {
     /// The differences between the view and the map, for each node.
     pub(super) fn causes(&self) -> Vec<Cause> {
-        let mut causes = Vec::new();
-        for member in self.current.iter().flat_map(|view| &view.members) {
-            let name = &member.identity.name;
-            if !self.map.has(name) {
-                causes.push(self.cause_of_going(name));
-            }
-        }
+        let removed = self.members().filter(|identity| !self.map.has(&identity.name));
+        let mut causes: Vec<Cause> = removed.map(|identity| self.cause_of_going(&identity.name)).collect();
         for identity in self.map.iter() {
-            let name = &identity.name;
             if !self.current.as_ref().is_some_and(|view| view.contains(identity)) {
-                causes.push(cause(self.kind_of_coming(name, identity), name));
+                causes.push(cause(self.kind_of_coming(identity), &identity.name));
             }
         }
         if causes.is_empty() {
@@ -63,11 +57,11 @@ impl Integration {
         sightings
     }
 
-    fn kind_of_coming(&self, name: &NodeName, identity: &Identity) -> CauseKind {
+    fn kind_of_coming(&self, identity: &Identity) -> CauseKind {
         if self.history.iter().any(|view| view.contains(identity)) {
             return CauseKind::Returned;
         }
-        let known = self.history.iter().any(|view| view.member(name).is_some());
+        let known = self.history.iter().any(|view| view.member(&identity.name).is_some());
         if known { CauseKind::Restarted } else { CauseKind::Joined }
     }
 }

@@ -39,7 +39,7 @@ pub enum Effect {
         /// The peers.
         links: BTreeMap<NodeName, Want>,
     },
-    /// A peer was heard of just now: try to reach it at once.
+    /// A report shows a new peer: dial it at once.
     Nudge {
         /// The peer.
         peer: NodeName,
@@ -82,7 +82,7 @@ pub enum Effect {
         /// Its members.
         members: Vec<NodeName>,
     },
-    /// A transition was given up.
+    /// A transition was aborted.
     GivenUp {
         /// The proposed view.
         id: ViewId,
@@ -118,6 +118,13 @@ pub enum Effect {
         /// Its value.
         limit: usize,
     },
+}
+
+impl Effect {
+    /// Returns the effect that sends a message to a peer.
+    pub(super) fn send(peer: &NodeName, payload: Payload) -> Self {
+        Self::Send { peer: peer.clone(), payload }
+    }
 }
 
 /// A link that is needed.

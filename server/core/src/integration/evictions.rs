@@ -90,7 +90,7 @@ impl Evictions {
         self.entries.get(name).is_some_and(|entry| entry.evicted)
     }
 
-    /// Why a name is evicted.
+    /// Returns the reason for the eviction of a name.
     pub fn reason(&self, name: &NodeName) -> Option<&str> {
         self.entries.get(name).filter(|entry| entry.evicted).map(|entry| entry.reason.as_str())
     }
@@ -138,7 +138,7 @@ impl Integration {
     fn spread(&mut self, now: Now, news: &[Eviction], out: Out<'_>) {
         self.persist(out);
         for (name, _) in self.peers.iter().filter(|(_, peer)| peer.up) {
-            out.push(Effect::Send { peer: name.clone(), payload: Payload::Evictions(news.to_vec()) });
+            out.push(Effect::send(name, Payload::Evictions(news.to_vec())));
         }
         for entry in news {
             out.push(Effect::Changed { name: entry.name.clone() });

@@ -24,13 +24,12 @@ const FOREIGN_VIEWS: usize = 256;
 impl Integration {
     /// Builds a summary of this node's view and known reports.
     pub(super) fn summary(&self, ask: bool) -> Payload {
-        let view = self.current.as_ref().map(|view| view.id.clone());
-        Payload::Summary { view, stamps: self.reports.stamps(), ask }
+        Payload::Summary { view: self.view_id(), stamps: self.reports.stamps(), ask }
     }
 
     /// Handles a peer's summary. Sends the peer the reports that it lacks, and the views to which they refer.
     pub(super) fn on_summary(&self, from: &NodeName, view: Option<&ViewId>, stamps: &[Stamp], ask: bool, out: Out<'_>) {
-        let mut send = |payload: Payload| out.push(Effect::Send { peer: from.clone(), payload });
+        let mut send = |payload: Payload| out.push(Effect::send(from, payload));
         let news = self.reports.newer_than(stamps);
         for reports in news.chunks(reports::CHUNK) {
             send(Payload::Reports(reports.to_vec()));
@@ -90,14 +89,12 @@ impl Integration {
             self.foreign_news += 1;
             for (name, peer) in &self.peers {
                 if peer.up && peer.close && name != from {
-                    out.push(Effect::Send { peer: name.clone(), payload: Payload::Views([view.clone()].into()) });
+                    out.push(Effect::send(name, Payload::Views([view.clone()].into())));
                 }
             }
             self.arm_batch(now, out);
         }
-        let reports = &self.reports;
-        let used = |id: &ViewId| reports.iter().any(|report| report.view.as_ref() == Some(id));
-        self.foreign.retain(|id, _| used(id));
+        self.foreign.retain(|id, _| self.reports.iter().any(|report| report.view.as_ref() == Some(id)));
         while self.foreign.len() > FOREIGN_VIEWS {
             self.foreign.pop_first();
         }
@@ -117,7 +114,7 @@ impl Integration {
             };
             let news: Vec<_> = fresh.iter().filter(|news| theirs(news)).map(|(report, _)| report.clone()).collect();
             for chunk in news.chunks(reports::CHUNK) {
-                out.push(Effect::Send { peer: name.clone(), payload: Payload::Reports(chunk.to_vec()) });
+                out.push(Effect::send(name, Payload::Reports(chunk.to_vec())));
             }
             // A node outside the view needs the view to interpret the reports that refer to it.
             let strange = |view: &&Arc<ViewRecord>| !peer.told && !view.contains(&peer.identity);
@@ -125,7 +122,7 @@ impl Integration {
                 && news.iter().any(|report| report.view.as_ref() == Some(&view.id))
             {
                 peer.told = true;
-                out.push(Effect::Send { peer: name.clone(), payload: Payload::Views([view.clone()].into()) });
+                out.push(Effect::send(name, Payload::Views([view.clone()].into())));
             }
         }
     }

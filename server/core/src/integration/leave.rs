@@ -15,7 +15,7 @@ impl Integration {
         self.leaving = true;
         self.stage = Stage::Idle;
         self.leave_view(None, String::from("this node is leaving the cluster"), out);
-        out.push(Effect::ArmLeave { at: now.at + self.leave_timeout });
+        out.push(Effect::ArmLeave { at: now.at + self.settings.leave_timeout });
         self.arm_batch(now, out);
     }
 

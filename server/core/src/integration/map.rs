@@ -108,7 +108,7 @@ impl Paths {
     }
 }
 
-/// The facts from which the map is computed.
+/// The reports and views from which the map is computed.
 pub struct Picture<'a> {
     /// This node.
     me: &'a Identity,

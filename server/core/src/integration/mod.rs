@@ -37,8 +37,8 @@ use crate::{
     settings::Settings,
     status::ViewState,
     types::{
-        Address, ClusterUid, Duration, Features, History, Identity, Incarnation, Instant, Loss, Network, NodeName, Now,
-        Profile, Suffrage, ViewId, ViewRecord,
+        ClusterUid, Duration, Features, History, Identity, Incarnation, Instant, Loss, Network, NodeName, Now,
+        Suffrage, ViewId, ViewRecord,
     },
     wire::{Eviction, Hello, Payload, Report, Unreached},
 };
@@ -61,7 +61,7 @@ const CROWDED: Duration = Duration::from_millis(4);
 const CROWDED_MAX: Duration = Duration::from_millis(200);
 /// Maximum age of the last forwarding for it to extend the batch time.
 const RECENTLY: Duration = Duration::from_secs(1);
-/// How long an unreachable node is remembered.
+/// Time for which an unreachable node is remembered.
 const FORGET: Duration = Duration::from_secs(60);
 /// Minimum exclusion time of a node that did not answer a transition, or could not make its promise durable.
 const UNRESPONSIVE: Duration = Duration::from_secs(30);
@@ -97,22 +97,14 @@ type MapInputs = (u64, u64, u64, Option<ViewId>);
 #[derive(Clone, Debug)]
 pub struct Integration {
     me: Identity,
-    endpoints: Vec<(Network, Address)>,
+    settings: Arc<Settings>,
     /// The part of this node's reports that comes from the layer above.
     cluster: Option<ClusterUid>,
     founding: Option<ClusterUid>,
     suffrage: Suffrage,
     features_used: Features,
-    profile: Arc<Profile>,
-    detect_timeout: Duration,
-    heartbeat: Duration,
-    settle_time: Duration,
-    settle_max: Duration,
-    phase_timeout: Duration,
-    leave_timeout: Duration,
-    /// Until when a node without a view looks for others.
+    /// End of the time in which a node without a view searches for others.
     form_until: Instant,
-    form_time: Duration,
 
     peers: BTreeMap<NodeName, Peer>,
     reports: Reports,
@@ -125,7 +117,7 @@ pub struct Integration {
     expected: BTreeMap<NodeName, Instant>,
     /// Whether peers are needed urgently. If so, members that did not answer are excluded only briefly.
     urgent: bool,
-    /// Until when further nodes of a simultaneous outage may be reported as silent.
+    /// End of the time in which further nodes of a simultaneous outage may be reported as silent.
     silences_until: Instant,
     sought: BTreeSet<NodeName>,
     /// The peers whose silence is noticed soon.
@@ -135,7 +127,7 @@ pub struct Integration {
     in_view: bool,
     stable: bool,
     promised: Incarnation,
-    /// Until when a seat that has moved may wait for the reports of all members.
+    /// Deadline up to which a seat that has moved waits for the reports of all members.
     resuming: Option<Instant>,
     /// All reports of this node have higher numbers than this.
     last_report: u64,
@@ -155,7 +147,7 @@ pub struct Integration {
     writes: u64,
     durable: u64,
     batch_due: bool,
-    /// When reports were passed on last, and how many.
+    /// Time of the last forwarding of reports, and their number.
     flooded: (Instant, u32),
     looks: u32,
     leaving: bool,
@@ -173,20 +165,12 @@ impl Integration {
     ) -> Self {
         Self {
             me: settings.identity.clone(),
-            endpoints: settings.endpoints.clone(),
+            settings: Arc::new(settings.clone()),
             cluster,
             founding: None,
             suffrage: Suffrage::default(),
             features_used,
-            profile: settings.profile.clone(),
-            detect_timeout: settings.detect_timeout,
-            heartbeat: settings.heartbeat,
-            settle_time: settings.settle_time,
-            settle_max: settings.settle_max,
-            phase_timeout: settings.phase_timeout,
-            leave_timeout: settings.leave_timeout,
             form_until: Instant::ZERO,
-            form_time: settings.form_time,
             peers: BTreeMap::new(),
             reports: Reports::new(settings.max_nodes),
             marks: BTreeMap::new(),
@@ -226,7 +210,7 @@ impl Integration {
 
     /// Handles the start of the node.
     pub fn on_start(&mut self, now: Now, out: Out<'_>) {
-        self.form_until = now.at + self.form_time;
+        self.form_until = now.at + self.settings.form_time;
         out.push(Effect::Refuse { evicted: self.evictions.in_force() });
         self.arm_batch(now, out);
     }
@@ -244,11 +228,11 @@ impl Integration {
             self.unresponsive.remove(&name);
         }
         self.refresh_report(now);
-        out.push(Effect::Send { peer: name.clone(), payload: self.summary(false) });
+        out.push(Effect::send(&name, self.summary(false)));
         if !self.evictions.is_empty() {
-            out.push(Effect::Send { peer: name.clone(), payload: Payload::Evictions(self.evictions.all()) });
+            out.push(Effect::send(&name, Payload::Evictions(self.evictions.all())));
         }
-        self.resume_with(now, &name, out);
+        self.resume_with(&name, out);
         self.arm_batch(now, out);
     }
 
@@ -390,7 +374,7 @@ impl Integration {
                 && !missed_before(&unreached.name)
         };
         if report.unreached.iter().any(fell_silent) {
-            self.silences_until = now.at + self.heartbeat + self.settle_time;
+            self.silences_until = now.at + self.settings.heartbeat + self.settings.settle_time;
         }
     }
 
@@ -440,11 +424,11 @@ impl Integration {
         }
         self.looks = 0;
         self.peers.values_mut().for_each(|peer| peer.told = false);
-        self.expected.retain(|_, at| now.at.since(*at) < self.settle_time);
+        self.expected.retain(|_, at| now.at.since(*at) < self.settings.settle_time);
         let kept_out = self.unresponsive.len();
         let writing = |name: &NodeName| *name == self.me.name && self.durable < self.writes;
         // If the other nodes are enough, they regain quorum before this time is over, and the node stays excluded.
-        let least = if self.urgent { (self.phase_timeout * 2).min(UNRESPONSIVE) } else { UNRESPONSIVE };
+        let least = if self.urgent { (self.settings.phase_timeout * 2).min(UNRESPONSIVE) } else { UNRESPONSIVE };
         self.unresponsive.retain(|name, since| now.at.since(*since) < least || writing(name));
         if self.resuming.is_some() || self.has_overdue_marks(now) || self.unresponsive.len() < kept_out {
             self.arm_batch(now, out);
@@ -459,8 +443,7 @@ impl Integration {
 
     /// The present inputs of a map.
     fn map_inputs(&self) -> MapInputs {
-        let view = self.current.as_ref().map(|view| view.id.clone());
-        (self.reports.version(), self.foreign_news, self.writes, view)
+        (self.reports.version(), self.foreign_news, self.writes, self.view_id())
     }
 
     /// Recomputes the map, and acts on it.
@@ -532,6 +515,16 @@ impl Integration {
             (Some(_), true, true) => ViewState::Stable,
         };
         (self.current.as_ref(), state)
+    }
+
+    /// Returns the id of the view installed last.
+    fn view_id(&self) -> Option<ViewId> {
+        self.current.as_ref().map(|view| view.id.clone())
+    }
+
+    /// Returns the members of the view installed last.
+    pub fn members(&self) -> impl Iterator<Item = &Identity> {
+        self.current.iter().flat_map(|view| &view.members).map(|member| &member.identity)
     }
 
     /// The views known.

@@ -8,7 +8,7 @@ pub struct Rank {
     tier: Tier,
     suffrage: Suffrage,
     since: Incarnation,
-    /// The place in the order of the names.
+    /// The position in the order of the names.
     ordinal: u32,
 }
 

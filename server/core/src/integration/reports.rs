@@ -27,7 +27,7 @@ pub enum Taken {
 }
 
 /// The newest report of each node, by its number.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Reports {
     roster: Roster,
     newest: Vec<Entry>,
@@ -66,15 +66,7 @@ impl Hash for Reports {
 impl Reports {
     /// Creates an empty set for at most `limit` reports.
     pub fn new(limit: usize) -> Self {
-        Self {
-            roster: Roster::default(),
-            newest: Vec::new(),
-            count: 0,
-            fresh: BTreeMap::new(),
-            forgotten: BTreeMap::new(),
-            limit,
-            version: 0,
-        }
+        Self { limit, ..Self::default() }
     }
 
     /// Stores a report from a neighbour, or from this node itself.

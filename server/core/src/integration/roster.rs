@@ -104,7 +104,7 @@ impl Roster {
         &self.names[number]
     }
 
-    /// The place of a node in the order of the names.
+    /// The position of a node in the order of the names.
     pub fn ordinal(&self, number: usize) -> u32 {
         self.ordinals[number]
     }

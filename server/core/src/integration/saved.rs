@@ -1,7 +1,7 @@
 //! Saves and restores the views of a seat, which its site stores. The next seat of the site continues in the same view.
 //!
-//! The next seat has the view, but no reports. It proposes nothing until it has heard of all members, or it would treat
-//! them as lost.
+//! The next seat has the view, but no reports. It proposes nothing until it has reports of all members, or it would
+//! treat them as lost.
 
 use alloc::{string::String, sync::Arc, vec::Vec};
 
@@ -30,7 +30,7 @@ impl Integration {
     /// Returns this node's current view and its stability.
     #[must_use]
     pub fn view_mark(&self) -> ViewMark {
-        ViewMark { view: self.current.as_ref().map(|view| view.id.clone()), stable: self.stable }
+        ViewMark { view: self.view_id(), stable: self.stable }
     }
 
     /// The views, to be stored.
@@ -45,7 +45,7 @@ impl Integration {
         let (last, earlier): (Vec<_>, Vec<_>) = views.into_iter().partition(|known| Some(&known.id) == view.as_ref());
         self.take_history(earlier, out);
         let Some(view) = last.into_iter().next() else { return };
-        self.resuming = Some(now.at + self.detect_timeout * 2);
+        self.resuming = Some(now.at + self.settings.detect_timeout * 2);
         // A later promise only limits the next view, so it must not prevent the installation of this view.
         let promised = core::mem::replace(&mut self.promised, view.id.incarnation);
         self.install(now, &view, out);

@@ -174,20 +174,20 @@ impl Integration {
         Report {
             origin: self.me.clone(),
             number: 0,
-            view: self.current.as_ref().map(|view| view.id.clone()),
+            view: self.view_id(),
             unsettled: matches!(self.stage, Stage::Settling(_))
                 && self.current.is_some()
                 && !(self.in_view && self.stable),
             since: clustered.and_then(|view| view.member(&self.me.name)).map(|member| member.since),
             leaving: self.leaving,
-            endpoints: self.endpoints.clone(),
+            endpoints: self.settings.endpoints.clone(),
             reached,
             unreached,
             unresponsive: self.unresponsive.keys().cloned().collect(),
             cluster: self.cluster.or(self.founding),
             suffrage: self.suffrage,
             features_used: if self.suffrage == Suffrage::NonVoter { Features::default() } else { self.features_used },
-            profile: self.profile.clone(),
+            profile: self.settings.profile.clone(),
         }
     }
 
@@ -250,7 +250,7 @@ impl Integration {
 
     /// Returns the timeout for reaching a peer for the first time.
     fn patience(&self) -> Duration {
-        self.detect_timeout * 2
+        self.settings.detect_timeout * 2
     }
 
     /// Determines the needed links: to watched nodes, to the best-ranked nodes, to outsiders from discovery, and to all

@@ -26,16 +26,16 @@ pub use pipe::Link;
 
 use crate::{
     channel::ChannelId,
-    status::{LinkState, LinkStatus},
+    status::LinkState,
     types::{Duration, Identity, Instant, Loss, Network, NodeName},
     wire::{Frame, Hello, Payload},
 };
 
-/// How long an unneeded link is kept.
+/// Time after which an unneeded link is closed.
 const LINGER: Duration = Duration::from_secs(10);
-/// How long a needed link waits for a direct channel before a relay is tried, and between two tries.
+/// Time that a needed link waits for a direct channel before a relay is tried, and between two tries.
 const RELAY_PATIENCE: Duration = Duration::from_millis(500);
-/// How long a link that is down and not needed is remembered.
+/// Time for which a link that is down and not needed is remembered.
 const FORGET: Duration = Duration::from_secs(60);
 
 /// All links of a node.
@@ -198,10 +198,5 @@ impl Links {
     /// All links.
     pub fn iter(&self) -> impl Iterator<Item = (&NodeName, &Link)> {
         self.links.iter()
-    }
-
-    /// Returns the status of the link to a peer, without its channels.
-    pub fn status(&self, now: Instant, peer: &NodeName) -> Option<LinkStatus> {
-        self.links.get(peer).map(|link| link.status(now))
     }
 }

@@ -407,7 +407,8 @@ impl Link {
         }
     }
 
-    pub(super) fn status(&self, now: Instant) -> LinkStatus {
+    /// Returns the status of the link, without its channels.
+    pub(crate) fn status(&self, now: Instant) -> LinkStatus {
         LinkStatus {
             state: self.state,
             age: now.since(self.since),

@@ -128,7 +128,7 @@ pub enum Command {
         ticket: u64,
         /// The request.
         request: Request,
-        /// When the last reply is due.
+        /// Selects the last reply that the caller waits for.
         patience: Patience,
     },
     /// The caller has stopped waiting.
@@ -403,7 +403,7 @@ pub enum Note {
         path: String,
         /// Cause of the loss.
         loss: Loss,
-        /// How long the channel must stay good before it is trusted again.
+        /// Time for which the channel must stay good before it is trusted again.
         hold: Duration,
     },
     /// A link is up.
@@ -459,7 +459,7 @@ pub enum Note {
         /// Members of the map.
         members: Vec<NodeName>,
     },
-    /// A transition was given up.
+    /// A transition was aborted.
     TransitionGivenUp {
         /// The proposed view.
         id: ViewId,

@@ -7,7 +7,7 @@ use crate::{
     coordination::{self, Coordination, State},
     settings::Limits,
     status::ViewState,
-    types::{Duration, Epoch, Member, Now, Path, Revision, SessionId, Token},
+    types::{Duration, Epoch, Identity, Now, Path, Revision, SessionId, Token},
     wire::{Participant, Payload},
 };
 
@@ -74,17 +74,11 @@ impl Node {
 
     /// The members of the view, as barriers count them.
     fn participants(&self) -> Arc<[Participant]> {
-        let (view, _) = self.integration.view();
-        let members = view.into_iter().flat_map(|view| &view.members);
-        let participant = |Member { identity, .. }: &Member| {
-            let profile = match self.integration.report(&identity.name) {
-                _ if *identity == self.settings.identity => Some(&self.settings.profile),
-                report => report.map(|report| &report.profile),
-            };
-            let labels = profile.map(|profile| profile.labels.clone()).unwrap_or_default();
+        let participant = |identity: &Identity| {
+            let labels = self.profile_of(&identity.name).map(|profile| profile.labels.clone()).unwrap_or_default();
             Participant { identity: identity.clone(), labels }
         };
-        members.map(participant).collect()
+        self.integration.members().map(participant).collect()
     }
 
     /// Returns the local state of sessions, names and barriers, and the committed revision; none before this node has a
@@ -106,7 +100,7 @@ impl Node {
         self.coordination.left(now.at, session)
     }
 
-    /// How long a name is reserved, or all names if none is given, since a former holder may still rely on it.
+    /// Returns how long a name is reserved, or all names if none is given, since a former holder may still rely on it.
     #[must_use]
     pub fn reserved(&self, now: Now, path: Option<&Path>) -> Option<Duration> {
         self.coordination.reserved(now.at, path)

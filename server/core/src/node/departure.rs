@@ -24,7 +24,7 @@ pub(super) enum Departure {
     Leaving,
 }
 
-/// The way in which a member departs.
+/// The kind of a member's departure.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum DepartureKind {
     /// The member hands over its vote first.
@@ -70,8 +70,7 @@ impl Node {
             }
         }
         let (mut failing, mut leaving) = (unfit.clone(), self.quorum.resigned().clone());
-        let members = || self.integration.view().0.into_iter().flat_map(|view| &view.members);
-        let staying = || members().map(|member| &member.identity.name).filter(|member| !leaving.contains(*member));
+        let staying = || self.integration.members().map(|member| &member.name).filter(|name| !leaving.contains(*name));
         let matters = staying().any(|member| member == name) && staying().any(|member| member != name);
         if !matters || !self.explain_quorum(now, &BTreeSet::new(), &leaving).kept {
             return DepartureVerdict::Harmless;
@@ -113,8 +112,7 @@ impl Node {
         {
             *until = (now.at + self.quorum.patience()).min(*limit);
         }
-        let integration = &self.integration;
-        let told = |name: &NodeName| integration.report(name).cloned();
+        let told = |name: &NodeName| self.integration.report(name).cloned();
         // Without quorum no other node can take over the vote. Quorum may return soon.
         let works = !self.is_idle(now);
         // In a shutdown of the cluster, nobody stays to take anything over.

@@ -39,12 +39,7 @@ impl Node {
     }
 
     fn of_members<T: Default>(&self, property: impl Fn(&Profile) -> T) -> Vec<(NodeName, T)> {
-        let (view, _) = self.integration.view();
-        let of = |name: &NodeName| match self.integration.report(name) {
-            _ if *name == self.settings.identity.name => property(&self.settings.profile),
-            report => report.map(|report| property(&report.profile)).unwrap_or_default(),
-        };
-        let names = view.into_iter().flat_map(|view| &view.members).map(|member| &member.identity.name);
-        names.map(|name| (name.clone(), of(name))).collect()
+        let of = |name: &NodeName| self.profile_of(name).map(|profile| property(profile)).unwrap_or_default();
+        self.integration.members().map(|member| (member.name.clone(), of(&member.name))).collect()
     }
 }

@@ -76,9 +76,8 @@ impl Node {
     }
 
     fn absent_voters(&self, now: Now) -> BTreeSet<NodeName> {
-        let members = self.member_features();
         let voters = self.quorum_status(now).voters.into_iter().map(|voter| voter.name);
-        voters.filter(|voter| members.iter().all(|(name, _)| name != voter)).collect()
+        voters.filter(|voter| self.integration.members().all(|member| member.name != *voter)).collect()
     }
 
     fn duty_support(&self, now: Now) -> DutySupport {

@@ -10,10 +10,11 @@ use crate::{
 };
 
 impl Node {
-    pub(super) fn quorum(&mut self, act: impl FnOnce(&mut Quorum, &mut Vec<quorum::Effect>)) {
+    pub(super) fn quorum<T>(&mut self, act: impl FnOnce(&mut Quorum, &mut Vec<quorum::Effect>) -> T) -> T {
         let mut effects = Vec::new();
-        act(&mut self.quorum, &mut effects);
+        let result = act(&mut self.quorum, &mut effects);
         self.pending.extend(effects.into_iter().map(Step::Quorum));
+        result
     }
 
     /// Like `quorum`, with access to the reports of the members.

@@ -23,6 +23,8 @@ mod wants;
 
 use alloc::{
     collections::{BTreeMap, BTreeSet, VecDeque},
+    format,
+    string::String,
     sync::Arc,
     vec::Vec,
 };
@@ -52,7 +54,7 @@ use crate::{
     wire::Goodbye,
 };
 
-/// How often the addresses to dial are recomputed if nothing else causes it.
+/// Interval at which the addresses to dial are recomputed if nothing else causes it.
 const RETARGET: Duration = Duration::from_secs(1);
 /// Time after its start in which a node yields to a forced cluster. A node that has run for longer was not lost, and
 /// may be in use.
@@ -71,7 +73,7 @@ pub struct Node {
     recovery: Recovery,
     /// The grant and the voters that coordination and recovery know.
     ground: Ground,
-    /// The links that integration needs, and the links that integration and quorum need together.
+    /// The links that integration needs, the voters that quorum needs links to, and all needed links.
     needs: BTreeMap<NodeName, Want>,
     kin: BTreeSet<NodeName>,
     wants: BTreeMap<NodeName, Want>,
@@ -86,13 +88,13 @@ pub struct Node {
     sight: Sight,
     /// The last published quorum.
     granted: Option<(Epoch, ViewId)>,
-    /// When the node started.
+    /// Start time of the node.
     start: Instant,
-    /// When the last event was handled.
+    /// Time of the last event.
     handled: Instant,
     /// Whether the session timers run here.
     counts: bool,
-    /// Since when this node has lacked quorum or working coordination.
+    /// Time since which this node has lacked quorum or working coordination.
     idle: Option<Instant>,
     durable: u64,
     retargeted: Instant,
@@ -251,20 +253,12 @@ impl Node {
 
     fn on_persisted(&mut self, now: Now, number: u64, out: &mut Vec<Effect>) {
         self.durable = self.durable.max(number);
-        let done = |(_, write): &(u64, u64)| *write <= self.durable;
-        out.extend(self.replies.iter().filter(|reply| done(reply)).map(|(ticket, _)| reply(*ticket, Outcome::Done)));
-        let durable = self.durable;
-        self.replies.retain(|(_, write)| *write > durable);
+        let done = self.replies.extract_if(.., |(_, write)| *write <= self.durable);
+        out.extend(done.map(|(ticket, _)| reply(ticket, Outcome::Done)));
         self.integration(|integration, out| integration.on_persisted(now, number, out));
     }
 
-    fn on_discovered(
-        &mut self,
-        now: Now,
-        source: alloc::string::String,
-        addresses: Vec<Address>,
-        out: &mut Vec<Effect>,
-    ) {
+    fn on_discovered(&mut self, now: Now, source: String, addresses: Vec<Address>, out: &mut Vec<Effect>) {
         if !self.discovery.on_found(source, addresses) {
             out.push(Effect::Note(Note::LimitReached { what: "discovered addresses", limit: 4096 }));
         }
@@ -275,13 +269,8 @@ impl Node {
         match command {
             Command::Leave => self.on_leave(now, out),
             Command::Refound { ticket } => {
-                let mut steps = Vec::new();
-                let outcome = match self.quorum.refound(now, &mut steps) {
-                    Ok(cluster) => Outcome::Refounded(cluster),
-                    Err(why) => Outcome::NotRefounded(why),
-                };
-                self.pending.extend(steps.into_iter().map(Step::Quorum));
-                out.push(reply(ticket, outcome));
+                let result = self.quorum(|quorum, out| quorum.refound(now, out));
+                out.push(reply(ticket, result.map_or_else(Outcome::NotRefounded, Outcome::Refounded)));
             }
             Command::Coordinate { ticket, request, patience } => {
                 self.coordination(|coordination, out| coordination.ask(now.at, ticket, request, patience, out));
@@ -304,21 +293,11 @@ impl Node {
                 self.evict(now, &name, true, reason, ticket, out);
             }
             Command::Evict { ticket, .. } => out.push(reply(ticket, Outcome::Myself)),
-            Command::Readmit { name, ticket } => {
-                self.evict(now, &name, false, alloc::string::String::new(), ticket, out);
-            }
+            Command::Readmit { name, ticket } => self.evict(now, &name, false, String::new(), ticket, out),
         }
     }
 
-    fn evict(
-        &mut self,
-        now: Now,
-        name: &NodeName,
-        evicted: bool,
-        reason: alloc::string::String,
-        ticket: u64,
-        out: &mut Vec<Effect>,
-    ) {
+    fn evict(&mut self, now: Now, name: &NodeName, evicted: bool, reason: String, ticket: u64, out: &mut Vec<Effect>) {
         let mut steps = Vec::new();
         match self.integration.evict(now, name, evicted, reason, &mut steps) {
             Ok(write) => self.replies.push((ticket, write)),
@@ -591,11 +570,11 @@ impl Node {
     }
 }
 
-fn path(id: &ChannelId, network: Option<&Network>) -> alloc::string::String {
+fn path(id: &ChannelId, network: Option<&Network>) -> String {
     match (id.relay(), network) {
-        (Some(via), _) => alloc::format!("relayed by {via}"),
-        (None, Some(network)) => alloc::format!("{network}"),
-        (None, None) => alloc::string::String::from("an unnamed network"),
+        (Some(via), _) => format!("relayed by {via}"),
+        (None, Some(network)) => format!("{network}"),
+        (None, None) => String::from("an unnamed network"),
     }
 }
 

@@ -8,12 +8,13 @@ use crate::{
     types::{Duration, Epoch, Instant, NodeName, Now},
 };
 
-/// How long a node may lack quorum or a current copy before its data counts as stale. A change of the grant takes less.
+/// Time for which a node may lack quorum or a current copy before its data counts as stale. A change of the grant
+/// takes less.
 const GRACE: Duration = Duration::from_millis(500);
 /// Age at which a voter's copy of the database is no longer current.
 const MAX_LAG: Duration = Duration::from_secs(2);
-/// How long a node waits for silent seeds, or for direct links to the voters. It cannot distinguish a late network from
-/// machines that do not exist yet, or from a path that was broken before.
+/// Time that a node waits for silent seeds, or for direct links to the voters. It cannot distinguish a late network
+/// from machines that do not exist yet, or from a path that was broken before.
 const SEARCH: Duration = Duration::from_secs(30);
 
 /// The reason why the data of a node may be out of date.
@@ -56,10 +57,10 @@ pub enum NotReady {
 /// The state of a node as health checks and clients see it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Readiness {
-    /// Why the data of the node may be out of date; none while it is current.
+    /// Reason why the data of the node may be out of date; none while it is current.
     pub stale: Option<StaleReason>,
-    /// Why the node is not ready; none while it is. A node whose cluster was never formed is ready, so that the next
-    /// node starts.
+    /// Reason why the node is not ready; none while it is. A node whose cluster was never formed is ready, so that the
+    /// next node starts.
     pub not_ready: Option<NotReady>,
     /// Whether the node is in a minority or in no cluster. Unlike a change of leader, this state lasts.
     pub is_cut_off: bool,
@@ -82,18 +83,18 @@ impl Default for Readiness {
 /// The earlier observations that readiness depends on.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Progress {
-    /// When the data was current last.
+    /// Last time at which the data was current.
     current_at: Option<Instant>,
-    /// Since when the data has been current under a grant of the present view.
+    /// Time since which the data has been current under a grant of the present view.
     settled_since: Option<Instant>,
     /// Whether this start of the node has been ready in a formed cluster.
     has_joined: bool,
     replication: Replication,
-    /// When the node last had current data without a vote; none once its own copy of the database has caught up with that time.
+    /// Last time at which the node had current data without a vote; none once its copy of the database is that recent.
     non_voter_at: Option<Instant>,
     /// Whether the node was in a minority or in no cluster at the last heartbeat.
     is_cut_off: bool,
-    /// When the node had its first view.
+    /// Time of the node's first view.
     first_view_at: Option<Instant>,
     /// Whether the node has stopped waiting for its seeds.
     has_searched: bool,

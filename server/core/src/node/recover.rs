@@ -9,7 +9,7 @@ use crate::{
     recovery::{
         self, About, Call, Directive, ENDING_TICKETS, Question, Recovery, Shift, Site, Survey, TICKETS, Tickets,
     },
-    types::{Candidacy, Epoch, Instant, Member, Networks, Now, Path, ServiceName},
+    types::{Candidacy, Epoch, Identity, Instant, Networks, Now, Path, ServiceName},
     wire::{Payload, Phase, SiteState},
 };
 
@@ -126,23 +126,12 @@ impl Node {
 
     /// The members of the view, as services are placed on them.
     pub(super) fn sites(&self) -> Vec<Site> {
-        let (view, _) = self.integration.view();
-        let members = view.into_iter().flat_map(|view| &view.members);
-        let site = |Member { identity, .. }: &Member| {
-            let profile = match self.integration.report(&identity.name) {
-                _ if *identity == self.settings.identity => self.settings.profile.clone(),
-                report => report.map(|report| report.profile.clone()).unwrap_or_default(),
-            };
+        let site = |Identity { name, .. }: &Identity| {
+            let profile = self.profile_of(name).cloned().unwrap_or_default();
             let runs = profile.candidacy != Candidacy::Witness;
-            Site {
-                name: identity.name.clone(),
-                labels: profile.labels.clone(),
-                runs,
-                leaving: false,
-                networks: Networks::new(),
-            }
+            Site { name: name.clone(), labels: profile.labels.clone(), runs, leaving: false, networks: Networks::new() }
         };
-        members.map(site).collect()
+        self.integration.members().map(site).collect()
     }
 
     pub(super) fn on_join(&mut self, now: Now, id: u64, about: About, out: &mut Vec<Effect>) {

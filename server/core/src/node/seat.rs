@@ -68,8 +68,7 @@ impl Node {
     /// Returns the addresses of the other members of the view.
     #[must_use]
     pub fn peers(&self) -> BTreeMap<NodeName, Vec<Address>> {
-        let (view, _) = self.integration.view();
-        let members = view.into_iter().flat_map(|view| &view.members).map(|member| &member.identity.name);
+        let members = self.integration.members().map(|member| &member.name);
         let others = members.filter(|name| **name != self.settings.identity.name);
         let addresses = |name: &NodeName| {
             let endpoints = &self.integration.report(name)?.endpoints;

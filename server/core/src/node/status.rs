@@ -5,8 +5,8 @@ use alloc::{collections::BTreeSet, sync::Arc, vec::Vec};
 use super::Node;
 use crate::{
     quorum::{self, Candidate, Explanation, NotRefounded, QuorumStatus, connectivity, tally::Configs},
-    status::{NodeStatus, Standing, ViewStatus},
-    types::{ClusterUid, Duration, Epoch, History, NodeName, Now, ViewId, Voter, service::LossTimes},
+    status::{LinkStatus, NodeStatus, Standing, ViewStatus},
+    types::{ClusterUid, Duration, Epoch, History, NodeName, Now, Profile, ViewId, Voter, service::LossTimes},
 };
 
 impl Node {
@@ -37,20 +37,14 @@ impl Node {
         let link = self.links.get(name);
         let myself = *name == self.settings.identity.name;
         let evicted = self.integration.evictions().has(name);
-        if report.is_none() && link.is_none() && !myself && !evicted {
-            return None;
-        }
         let (view, _) = self.integration.view();
         let member = view.and_then(|view| view.member(name));
-        let identity = match (myself, report, link) {
-            (true, ..) => Some(self.settings.identity.clone()),
-            (false, Some(report), _) => Some(report.origin.clone()),
-            (false, None, link) => link.map(|link| link.peer().clone()),
-        };
-        let endpoints = match (myself, report, link) {
-            (true, ..) => self.settings.endpoints.clone(),
-            (false, Some(report), _) => report.endpoints.clone(),
-            (false, None, link) => link.map(|link| link.hello().endpoints.clone()).unwrap_or_default(),
+        let (identity, endpoints) = match (myself, report, link) {
+            (true, ..) => (Some(self.settings.identity.clone()), self.settings.endpoints.clone()),
+            (false, Some(report), _) => (Some(report.origin.clone()), report.endpoints.clone()),
+            (false, None, Some(link)) => (Some(link.peer().clone()), link.hello().endpoints.clone()),
+            (false, None, None) if evicted => (None, Vec::new()),
+            (false, None, None) => return None,
         };
         let leaving = if myself { self.integration.is_leaving() } else { report.is_some_and(|report| report.leaving) };
         let standing = match (evicted, leaving, member.is_some()) {
@@ -69,11 +63,7 @@ impl Node {
             endpoints,
             distrust: if myself { self.channels.distrust() > 0 } else { self.channels.peer_distrusts(name) },
             link: if myself { None } else { self.link_status(now, name) },
-            profile: match report {
-                _ if myself => self.settings.profile.clone(),
-                Some(report) => report.profile.clone(),
-                None => Arc::default(),
-            },
+            profile: self.profile_of(name).cloned().unwrap_or_default(),
             suffrage: if myself {
                 self.quorum.suffrage()
             } else {
@@ -82,11 +72,15 @@ impl Node {
         })
     }
 
-    fn link_status(&self, now: Now, name: &NodeName) -> Option<crate::status::LinkStatus> {
-        let active = self.links.get(name).and_then(|link| link.active());
-        let endpoints = self.links.get(name).map(|link| link.hello().endpoints.as_slice()).unwrap_or_default();
-        let channels = self.channels.status(now.at, name, endpoints, active);
-        self.links.status(now.at, name).map(|link| crate::status::LinkStatus { channels, ..link })
+    /// Returns the profile of this node, or of another node that has reported.
+    pub(super) fn profile_of(&self, name: &NodeName) -> Option<&Arc<Profile>> {
+        if name == self.name() { Some(&self.settings.profile) } else { Some(&self.integration.report(name)?.profile) }
+    }
+
+    fn link_status(&self, now: Now, name: &NodeName) -> Option<LinkStatus> {
+        let link = self.links.get(name)?;
+        let channels = self.channels.status(now.at, name, &link.hello().endpoints, link.active());
+        Some(LinkStatus { channels, ..link.status(now.at) })
     }
 
     /// The views known.
@@ -174,13 +168,11 @@ impl Node {
     /// The effect on quorum if some nodes failed and others left.
     #[must_use]
     pub fn explain_quorum(&self, now: Now, failing: &BTreeSet<NodeName>, leaving: &BTreeSet<NodeName>) -> Explanation {
-        let (view, _) = self.integration.view();
-        let members = view.into_iter().flat_map(|view| &view.members);
-        let reports = members.filter_map(|member| self.integration.report(&member.identity.name));
+        let reports = self.integration.members().filter_map(|member| self.integration.report(&member.name));
         let known: Vec<Candidate> = reports.filter_map(|report| Candidate::of(report)).collect();
         let status = self.quorum.status(now);
         let explanation = quorum::explain(&status, &known, failing, leaving);
-        let names = view.into_iter().flat_map(|view| &view.members).map(|member| member.identity.name.clone());
+        let names = self.integration.members().map(|member| member.name.clone());
         let remaining: Vec<NodeName> =
             names.filter(|name| !failing.contains(name) && !leaving.contains(name)).collect();
         let cut_off = connectivity::cut_off(&explanation.left, &remaining, |a, b| self.integration.is_broken(a, b));

@@ -6,8 +6,8 @@ use crate::{
     types::{Duration, Now},
 };
 
-/// How long quorum may be missing before peers are needed urgently. A remaining majority regains quorum sooner. So a
-/// flapping peer is not readmitted just because its own loss cost the others quorum for a moment (V6).
+/// Time for which quorum may be missing before peers are needed urgently. A remaining majority regains quorum sooner.
+/// So a flapping peer is not readmitted just because its own loss cost the others quorum for a moment (V6).
 const PATIENCE: Duration = Duration::from_secs(2);
 
 impl Node {

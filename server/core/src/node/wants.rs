@@ -38,10 +38,6 @@ impl Node {
                 wants.insert(name.clone(), Want { identity, endpoints, relays, prompt });
             }
         }
-        self.on_want(now, wants);
-    }
-
-    pub(super) fn on_want(&mut self, now: Instant, wants: BTreeMap<NodeName, Want>) {
         if wants == self.wants {
             return;
         }
@@ -83,7 +79,7 @@ impl Node {
     }
 
     /// Updates the addresses to dial: those of needed links, and addresses from discovery at which no known node
-    /// answers, a few at a time. Nodes of this view that have reported are known. Their watchers look for them, so they
+    /// answers, a few at a time. Nodes of this view that have reported are known. Their watchers dial them, so they
     /// need no help.
     pub(super) fn retarget(&mut self, now: Instant) {
         let (view, _) = self.integration.view();

@@ -3,9 +3,9 @@
 //! members keep quorum under the earlier grant.
 //!
 //! ```text
-//!   leads, view stable --propose--> Recording --granted: its epoch--> Accounting --all answer, nobody outside acts--> Switching
-//!      ^--- a heartbeat --- Resting <--- a higher epoch is known to somebody ----------------------------------------+
-//!   any: another view, the lead is lost --> none               OwnGrant: its lease ran out, or it gave way --> none
+//!   leads, view stable --propose--> Recording --granted: its epoch--> Polling --all answer, no outsider acts--> Switching
+//!      ^--- a heartbeat --- Backoff <--- a node knows of a higher epoch --------------------------------------------+
+//!   any: another view, the lead is lost --> none        OwnGrant: its lease expired, or a switch began --> none
 //! ```
 
 use alloc::{collections::BTreeSet, sync::Arc, vec::Vec};
@@ -22,10 +22,10 @@ use crate::{
     wire::Word,
 };
 
-/// How long a member without an answer may delay the next grant, in heartbeats. A failed member has left the view by
-/// then.
+/// Time for which a member without an answer may delay the next grant, in heartbeats. A failed member has left the
+/// view by then.
 const PATIENCE: u32 = 20;
-/// How long a switch may take, in heartbeats, before another grant is asked for.
+/// Timeout of a switch, in heartbeats. After it another grant is requested.
 const SWITCH: u32 = 20;
 /// Time for the last members to return after an outage. A grant without them would end their sessions, and restart their services.
 const REGROUPING: Duration = Duration::from_millis(600);
@@ -67,9 +67,9 @@ struct Account {
     since: Instant,
     /// Members without an answer.
     missing: BTreeSet<NodeName>,
-    /// When the last answer arrived.
+    /// Arrival time of the last answer.
     answered: Instant,
-    /// Until when a node outside the view may act.
+    /// Time until which a node outside the view may act.
     until: Instant,
 }
 
@@ -217,7 +217,7 @@ impl Quorum {
         }
     }
 
-    /// Repeats the question to members without an answer, since it may be lost.
+    /// Repeats the request to members without an answer, since it may be lost.
     pub(super) fn repeat(&self, out: Out<'_>) {
         if let Some(Bid { view, stage: Stage::Accounting(account) }) = &self.bid {
             out.extend(account.missing.iter().map(|name| say(name, Word::Account { view: view.clone() })));

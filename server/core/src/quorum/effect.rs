@@ -75,7 +75,7 @@ pub fn say(peer: &NodeName, word: Word) -> Effect {
 
 pub(super) type Out<'a> = &'a mut Vec<Effect>;
 
-/// Why a request has no answer.
+/// Reason why a request has no answer.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Unanswered {
     /// It was not sent: no leader is known, there is no link to that node, or too many requests are open.

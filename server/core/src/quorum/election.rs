@@ -23,7 +23,7 @@ use crate::{
 const TURN: u32 = 4;
 /// Longest pause between two attempts to be elected, in heartbeats.
 const CALMEST: u32 = 16;
-/// How long a view may be without a grant of its own, in heartbeats, before the reported leader is doubted.
+/// Time for which a view may be without a grant of its own, in heartbeats, before the reported leader is doubted.
 const DOUBT: u32 = 20;
 /// Timeout of a hand-over, in heartbeats. After it the leader continues to lead.
 const PATIENCE: u32 = 5;
@@ -31,7 +31,7 @@ const PATIENCE: u32 = 5;
 /// The election in the present view.
 #[derive(Clone, Hash, Debug, Default)]
 pub struct Election {
-    /// Since when there has been no leader among the members.
+    /// Time since which there has been no leader among the members.
     vacant: Option<Instant>,
     /// The chosen successor, and the deadline of the hand-over. Set at most once in each view.
     handover: Option<(NodeName, Instant)>,
@@ -39,7 +39,7 @@ pub struct Election {
     resigned: BTreeSet<NodeName>,
     /// The last known leader, with its term.
     seen: Option<(u64, Identity)>,
-    /// When this node may campaign again, and the pause after that.
+    /// Earliest time of this node's next campaign, and the pause after that.
     again: Option<(Instant, Duration)>,
 }
 
@@ -90,7 +90,7 @@ impl Quorum {
     /// The voters of the view in the order in which they are to lead. In a site, those that can hold its seat come first.
     fn succession(&self, report_of: ReportOf<'_>) -> Vec<&Identity> {
         // A former voter may not see this in its own log.
-        let votes = |identity: &&Identity| self.known_voters.list.iter().any(|voter| voter.id == identity.id);
+        let votes = |identity: &&Identity| self.known_voters.contains(identity.id);
         let members = self.view.iter().flat_map(|view| &view.members).map(|member| &member.identity).filter(votes);
         let mut order: Vec<&Identity> = members.collect();
         let has_seat = order.iter().any(|identity| matches!(seat_of(identity, report_of), SeatAbility::Able(_)));
@@ -197,18 +197,17 @@ impl Quorum {
     /// Whether leases would end without this node although it is no longer a voter. Leases also need the old voters
     /// until all nodes use the new set.
     fn still_counts(&self, now: Now) -> bool {
-        let votes = self.known_voters.list.iter().any(|voter| voter.id == self.me.id);
-        let Some(grant) = self.right.grant().filter(|_| !votes) else { return false };
+        let Some(grant) = self.right.grant().filter(|_| !self.known_voters.contains(self.me.id)) else { return false };
         let with_it = self.votes.last_until(grant.epoch, Some(self.me.id));
         with_it > now.at && self.votes.others_until(grant.epoch) <= now.at
     }
 
     /// Whether this node votes, and the other members are about to change the voters.
     fn awaits_voters(&self, now: Now, report_of: ReportOf<'_>) -> bool {
-        let votes = self.known_voters.list.iter().any(|voter| voter.id == self.me.id);
-        let Some(view) = self.view.as_ref().filter(|_| votes) else { return false };
-        let reports: Vec<_> = view.members.iter().filter_map(|member| report_of(&member.identity.name)).collect();
-        let wanted = self.wanted_voters(now, &self.known_voters.list, &reports);
+        if self.view.is_none() || !self.known_voters.contains(self.me.id) {
+            return false;
+        }
+        let wanted = self.wanted_voters(now, &self.known_voters.list, report_of);
         !wanted.is_empty() && wanted != self.known_voters.list
     }
 
@@ -221,20 +220,16 @@ impl Quorum {
             return self.voters_change();
         }
         let is_asked = self.right.grant().is_some_and(|grant| grant.epoch == self.asked);
-        let members = self.view.iter().flat_map(|view| &view.members);
-        let reports: Vec<_> = members.filter_map(|member| report_of(&member.identity.name)).collect();
-        let is_wanted =
-            self.wanted_voters(now, &self.known_voters.list, &reports).iter().any(|voter| voter.id == self.me.id);
+        let wanted = self.wanted_voters(now, &self.known_voters.list, report_of);
+        let is_wanted = wanted.iter().any(|voter| voter.id == self.me.id);
         is_wanted && (is_asked || now.at.since(since) < self.patience())
     }
 
     /// Whether quorum still depends on this node alone, although other members are to vote.
     #[must_use]
     pub fn awaits_copies(&self, now: Now, report_of: ReportOf<'_>) -> bool {
-        let members = self.view.iter().flat_map(|view| &view.members);
-        let reports = || members.filter_map(|member| report_of(&member.identity.name)).collect::<Vec<_>>();
         self.rests_on().is_some_and(|sets| sets.iter().any(|set| set.iter().eq([&self.me.id])))
-            && self.wanted_voters(now, &self.known_voters.list, &reports()).len() > 1
+            && self.wanted_voters(now, &self.known_voters.list, report_of).len() > 1
     }
 
     /// Returns the members that have announced their departure.

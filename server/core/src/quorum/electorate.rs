@@ -34,9 +34,16 @@ pub struct KnownVoters {
     pub list: Vec<Voter>,
 }
 
+impl KnownVoters {
+    /// Whether the node with this data folder is a voter.
+    pub fn contains(&self, id: NodeId) -> bool {
+        self.list.iter().any(|voter| voter.id == id)
+    }
+}
+
 /// The label by which voters are spread.
 const ZONE: &str = "zone";
-/// How long new voters support the grant before leases depend on them, in heartbeats.
+/// Time for which new voters support the grant before leases depend on them, in heartbeats.
 const HEARD: u32 = 2;
 /// Replaces `HEARD` while some of the new voters are silent.
 const UNHEARD: u32 = 10;
@@ -143,7 +150,7 @@ pub struct Electorate {
     /// The grace period of missing voters: as configured, and as currently in force.
     configured: Duration,
     grace: Duration,
-    /// Since when each voter has been missing.
+    /// Time since which each voter has been missing.
     missing: BTreeMap<NodeId, Instant>,
     /// Nodes that left on purpose and have not returned.
     left: BTreeSet<NodeName>,
@@ -156,15 +163,15 @@ struct Change {
     voters: Vec<Voter>,
     /// The new voters that have supported the grant.
     heard: BTreeSet<NodeId>,
-    /// Since when a majority of the future voters has supported the grant.
+    /// Time since which a majority of the future voters has supported the grant.
     supported: Option<Instant>,
     /// Whether leases also depend on the new voters.
     joint: bool,
-    /// Since when majorities of the old and the new voters have voted under both sets.
+    /// Time since which majorities of the old and the new voters have voted under both sets.
     since: Option<Instant>,
     /// Number of the request that asked consensus to make the change.
     number: Option<u64>,
-    /// When the change ended, with or without success. Leases depend on these voters for one more lease, since the
+    /// End time of the change, with or without success. Leases depend on these voters for one more lease, since the
     /// update about the voters in force may be late.
     ended: Option<Instant>,
 }
@@ -197,8 +204,7 @@ impl Electorate {
     /// The voter sets on which leases depend: the present and the future ones.
     pub fn configs(&self, state: &State) -> Configs {
         let mut configs = state.configs();
-        let next = self.change.iter().filter(|change| change.joint);
-        configs.extend(next.map(|change| change.voters.iter().map(|voter| voter.id).collect()));
+        configs.extend(self.coming().into_iter().flatten());
         configs.sort_unstable();
         configs.dedup();
         configs
@@ -231,8 +237,7 @@ impl Electorate {
 
     /// Drops a change that ended more than `lease` ago.
     fn let_go(&mut self, now: Instant, lease: Duration) {
-        let over = |change: &Change| change.ended.is_some_and(|ended| now.since(ended) > lease);
-        self.change = self.change.take().filter(|change| !over(change));
+        self.change.take_if(|change| change.ended.is_some_and(|ended| now.since(ended) > lease));
     }
 
     /// Notes the missing voters, and since when they are missing.
@@ -268,11 +273,10 @@ impl Quorum {
         let present = |voter: &Voter| view.members.iter().any(|member| member.identity.id == voter.id);
         self.electorate.note_missing(now.at, &current, present);
         if self.electorate.change.is_none() {
-            let reports: Vec<_> = view.members.iter().filter_map(|member| report_of(&member.identity.name)).collect();
-            let wanted = self.wanted_voters(now, &current, &reports);
+            let wanted = self.wanted_voters(now, &current, report_of);
             // A leader completes a change that an earlier leader left unfinished.
             if wanted.is_empty() || wanted == current && self.state.voters.len() == 1 {
-                return self.keep_copies(&current, &reports, out);
+                return self.keep_copies(&current, report_of, out);
             }
             self.electorate.change = Some(Change::to(wanted));
         }
@@ -281,11 +285,9 @@ impl Quorum {
 
     /// Chooses learners, which receive the log without a vote, when few nodes vote. Of two nodes only one votes, and
     /// the other can form a new cluster if the voter is lost for good.
-    fn keep_copies(&mut self, voters: &[Voter], reports: &[Arc<Report>], out: Out<'_>) {
-        let departing = self.election.resigned();
-        let candidates = reports.iter().filter_map(|report| Candidate::of(report)).map(|candidate| candidate.voter);
-        let mut learners: Vec<Voter> =
-            candidates.filter(|one| !voters.contains(one) && !departing.contains(&one.name)).collect();
+    fn keep_copies(&mut self, voters: &[Voter], report_of: ReportOf<'_>, out: Out<'_>) {
+        let candidates = self.candidates(report_of).into_iter().map(|candidate| candidate.voter);
+        let mut learners: Vec<Voter> = candidates.filter(|one| !voters.contains(one)).collect();
         let has_copy = |one: &Voter| self.state.learners.contains_key(&one.id);
         learners.sort_by_key(|one| (!has_copy(one), one.clone()));
         learners.truncate(LEAST.saturating_sub(voters.len()));
@@ -298,16 +300,24 @@ impl Quorum {
         out.push(Effect::Consensus(Order::SetLearners { number, learners }));
     }
 
+    /// Returns the newest reports of the members of the view.
+    pub(super) fn member_reports(&self, report_of: ReportOf<'_>) -> Vec<Arc<Report>> {
+        self.view.iter().flat_map(|view| &view.members).filter_map(|member| report_of(&member.identity.name)).collect()
+    }
+
+    /// Returns the members that may vote and are not about to leave.
+    fn candidates(&self, report_of: ReportOf<'_>) -> Vec<Candidate> {
+        let candidates = self.member_reports(report_of).into_iter().filter_map(|report| Candidate::of(&report));
+        candidates.filter(|candidate| !self.resigned().contains(&candidate.voter.name)).collect()
+    }
+
     /// Returns the voters that the cluster should have.
-    pub(super) fn wanted_voters(&self, now: Now, current: &[Voter], reports: &[Arc<Report>]) -> Vec<Voter> {
-        let departing = self.election.resigned();
-        let staying = |report: &&Arc<Report>| !departing.contains(&report.origin.name);
-        let candidates: Vec<Candidate> =
-            reports.iter().filter(staying).filter_map(|report| Candidate::of(report)).collect();
+    pub(super) fn wanted_voters(&self, now: Now, current: &[Voter], report_of: ReportOf<'_>) -> Vec<Voter> {
+        let candidates = self.candidates(report_of);
         let VoterPolicy::Auto { most } = &self.rules.policy else { return self.pinned(current, &candidates) };
         let absence = |voter: &Voter| match self.rules.evictions.has(&voter.name) {
             true => Absence::Evicted,
-            false => self.electorate.absence(now.at, voter, departing),
+            false => self.electorate.absence(now.at, voter, self.resigned()),
         };
         succeed(current, &candidates, *most as usize, absence)
     }

@@ -70,18 +70,13 @@ pub fn explain(
     } else {
         advise(&voters, known, &left, needed, &mut advice);
     }
-    let names = |voters: Vec<&Voter>| {
-        let names: BTreeSet<NodeName> = voters.into_iter().map(|voter| voter.name.clone()).collect();
-        names.into_iter().collect()
-    };
-    Explanation {
-        kept,
-        left: names(left.clone()),
-        voters: names(voters.iter().collect()),
-        needed,
-        spare: left.len().saturating_sub(needed),
-        advice,
-    }
+    let spare = left.len().saturating_sub(needed);
+    Explanation { kept, left: sorted_names(left), voters: sorted_names(&voters), needed, spare, advice }
+}
+
+/// Returns the names of voters, in order and without duplicates.
+fn sorted_names<'a>(voters: impl IntoIterator<Item = &'a Voter>) -> Vec<NodeName> {
+    voters.into_iter().map(|voter| voter.name.clone()).collect::<BTreeSet<_>>().into_iter().collect()
 }
 
 /// Returns the voters after the departures. A leaving voter first hands over its vote, if another node may vote.
@@ -97,13 +92,9 @@ fn after_leaving(status: &QuorumStatus, known: &[Candidate], leaving: &BTreeSet<
 }
 
 fn advise(voters: &[Voter], known: &[Candidate], left: &[&Voter], needed: usize, out: &mut Vec<Advice>) {
-    let absent: BTreeSet<NodeName> = voters
-        .iter()
-        .filter(|voter| !known.iter().any(|candidate| candidate.voter == **voter))
-        .map(|voter| voter.name.clone())
-        .collect();
+    let absent = sorted_names(voters.iter().filter(|voter| !known.iter().any(|candidate| candidate.voter == **voter)));
     if !absent.is_empty() {
-        out.push(Advice::Absent(absent.into_iter().collect()));
+        out.push(Advice::Absent(absent));
     }
     if left.len() <= needed {
         let others = known.iter().filter(|candidate| !voters.contains(&candidate.voter));

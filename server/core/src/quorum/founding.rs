@@ -24,7 +24,7 @@ use crate::{
     wire::{Report, Word},
 };
 
-/// Why no new cluster is created.
+/// Reason why no new cluster is created.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum NotRefounded {
     /// The members are agreeing on a view.
@@ -59,8 +59,7 @@ impl Quorum {
         if expected == 0 || self.cluster.is_some() || view.id.controller != self.me.name {
             return;
         }
-        let reports: Vec<Arc<Report>> =
-            view.members.iter().filter_map(|member| report_of(&member.identity.name)).collect();
+        let reports = self.member_reports(report_of);
         let blank = |report: &Arc<Report>| report.cluster.is_none();
         if reports.len() < view.members.len() || !reports.iter().all(blank) {
             return;
@@ -217,6 +216,7 @@ mod tests {
 
     use super::*;
     use crate::{
+        database::{Applied, ChangeKind},
         quorum::consensus::State,
         settings::Settings,
         types::{Boot, Epoch, Grant, Incarnation, Instant, Member, NodeName, ViewId, VoterSets, WallTime},
@@ -255,10 +255,6 @@ mod tests {
 
     #[test]
     fn primary_seeks_another_grant_when_the_log_refuses_its_fencing_record() {
-        use crate::{
-            database::{Applied, ChangeKind},
-            types::{Epoch, Grant},
-        };
         let now = Now { at: Instant::from_nanos(1), wall: WallTime(1) };
         for (epoch, is_outbid) in [(Epoch(2), false), (Epoch(3), true)] {
             let (mut quorum, mut out) = (Quorum::new(&Settings::new("c", node(1), Vec::new()), None), Vec::new());

@@ -40,7 +40,7 @@ impl Integration {
         let write = self.promise(proposal.id.incarnation, out);
         let in_map = |member: &&Member| self.map.get(&member.identity.name) == Some(&member.identity);
         let expected = proposal.members.iter().filter(in_map).map(|member| member.identity.name.clone()).collect();
-        let until = now.at + self.phase_timeout + self.phase_timeout / 2;
+        let until = now.at + self.settings.phase_timeout + self.settings.phase_timeout / 2;
         let following = Following { proposal, expected, until, settling, learned: Vec::new() };
         self.stage = Stage::Promising(following, write);
         self.arm(until, out);
@@ -67,13 +67,11 @@ impl Integration {
     }
 
     pub(in crate::integration) fn reject(&self, to: &NodeName, id: ViewId, reason: RejectReason, out: Out<'_>) {
-        let payload = Payload::Reject { id, reason, promised: self.promised };
-        out.push(Effect::Send { peer: to.clone(), payload });
+        out.push(Effect::send(to, Payload::Reject { id, reason, promised: self.promised }));
     }
 
     pub(in crate::integration) fn send_promise(&self, to: &NodeName, id: ViewId, out: Out<'_>) {
-        let head = self.current.as_ref().map(|view| view.id.clone());
-        out.push(Effect::Send { peer: to.clone(), payload: Payload::Promise { id, head } });
+        out.push(Effect::send(to, Payload::Promise { id, head: self.view_id() }));
     }
 
     /// Sends the controller the views that it lacks, among those that precede the view that this node reported.
@@ -96,7 +94,7 @@ impl Integration {
     ) {
         if self.in_view && self.current.as_ref().is_some_and(|current| current.id == view.id) {
             // The link was renewed: the answer may have been lost with the old link.
-            return out.push(installed(from, view.id.clone()));
+            return out.push(Effect::send(from, Payload::Installed { id: view.id.clone() }));
         }
         let Stage::Promised(following) = &mut self.stage else {
             return self.reject(from, view.id.clone(), RejectReason::Promised, out);
@@ -105,13 +103,13 @@ impl Integration {
             return self.reject(from, view.id.clone(), RejectReason::Promised, out);
         }
         let learned = core::mem::take(&mut following.learned);
-        let following = Following { until: now.at + self.phase_timeout, ..following.clone() };
+        let following = Following { until: now.at + self.settings.phase_timeout, ..following.clone() };
         self.take_history(learned, out);
         self.install(now, view, out);
         let until = following.until;
         self.stage = Stage::Installed(following);
         self.arm(until, out);
-        out.push(installed(from, view.id.clone()));
+        out.push(Effect::send(from, Payload::Installed { id: view.id.clone() }));
     }
 
     /// Handles the controller's message that every member has installed the view.
@@ -129,8 +127,4 @@ impl Integration {
             self.arm_batch(now, out);
         }
     }
-}
-
-fn installed(to: &NodeName, id: ViewId) -> Effect {
-    Effect::Send { peer: to.clone(), payload: Payload::Installed { id } }
 }

@@ -72,7 +72,6 @@ pub(super) fn send_history(to: &NodeName, id: &ViewId, views: Vec<Arc<ViewRecord
     }
     let count = chunks.len();
     for (number, views) in chunks.into_iter().enumerate() {
-        let payload = Payload::History { id: id.clone(), views, last: number + 1 == count };
-        out.push(Effect::Send { peer: to.clone(), payload });
+        out.push(Effect::send(to, Payload::History { id: id.clone(), views, last: number + 1 == count }));
     }
 }

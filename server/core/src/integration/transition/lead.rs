@@ -27,7 +27,7 @@ impl Integration {
         let proposal = Arc::new(Proposal { id: id.clone(), members });
         self.leave_view(Some(self.me.name.clone()), causes::summary(&causes), out);
         let write = self.promise(id.incarnation, out);
-        let until = now.at + self.phase_timeout;
+        let until = now.at + self.settings.phase_timeout;
         self.stage = Stage::Leading(Lead {
             proposal,
             settling,
@@ -74,7 +74,7 @@ impl Integration {
             }
         }
         let holders: BTreeSet<NodeName> = unknown.into_values().collect();
-        lead.until = now.at + self.phase_timeout;
+        lead.until = now.at + self.settings.phase_timeout;
         lead.phase = Phase::Fetching(holders.clone());
         let (id, until) = (id.clone(), lead.until);
         self.arm(until, out);
@@ -88,7 +88,7 @@ impl Integration {
 
     pub(in crate::integration) fn send_fetch(&self, peer: &NodeName, id: ViewId, out: Out<'_>) {
         let known = self.history.iter().map(|view| view.id.clone()).collect();
-        out.push(Effect::Send { peer: peer.clone(), payload: Payload::FetchHistory { id, known } });
+        out.push(Effect::send(peer, Payload::FetchHistory { id, known }));
     }
 
     /// Commits the view, once all members have promised and all earlier views are known.
@@ -109,7 +109,7 @@ impl Integration {
         });
         let others = proposal.members.iter().map(|member| &member.identity).filter(|identity| **identity != self.me);
         let waiting: BTreeSet<NodeName> = others.map(|identity| identity.name.clone()).collect();
-        lead.until = now.at + self.phase_timeout;
+        lead.until = now.at + self.settings.phase_timeout;
         lead.phase = Phase::Committing { view: view.clone(), waiting: waiting.clone(), since: now.at };
         let until = lead.until;
         self.arm(until, out);
@@ -119,7 +119,7 @@ impl Integration {
             let Some(head) = heads.get(name) else { continue };
             let views = lacking.entry(head).or_insert_with(|| self.history.missing_from(head.as_ref()));
             send_history(name, &view.id, views.clone(), out);
-            out.push(Effect::Send { peer: name.clone(), payload: Payload::Commit(view.clone()) });
+            out.push(Effect::send(name, Payload::Commit(view.clone())));
         }
         self.install(now, &view, out);
         self.check_stable(now, out);
@@ -143,12 +143,10 @@ impl Integration {
         }
         let (view, install) = (view.clone(), now.at.since(*since));
         for member in view.members.iter().filter(|member| member.identity != self.me) {
-            let payload = Payload::Stable { id: view.id.clone(), install };
-            out.push(Effect::Send { peer: member.identity.name.clone(), payload });
+            out.push(Effect::send(&member.identity.name, Payload::Stable { id: view.id.clone(), install }));
         }
         for report in self.reports.iter().filter(|report| report.leaving) {
-            let peer = report.origin.name.clone();
-            out.push(Effect::Send { peer, payload: Payload::Farewell { id: view.id.clone() } });
+            out.push(Effect::send(&report.origin.name, Payload::Farewell { id: view.id.clone() }));
         }
         self.become_stable(view.id.clone(), Some(install), out);
         self.arm_batch(now, out);
@@ -174,9 +172,7 @@ impl Integration {
             RejectReason::NotMember => format!("{from} restarted"),
             RejectReason::Leaving => format!("{from} is leaving"),
         };
-        if promised > self.promised {
-            self.promised = promised;
-        }
+        self.promised = self.promised.max(promised);
         // The member answers, so it may lead again.
         self.passed_over.remove(from);
         self.give_up(now, why, out);
@@ -205,20 +201,18 @@ impl Integration {
     }
 
     /// Resends the messages of the transition when a link comes up, since the earlier link may have lost them.
-    pub(in crate::integration) fn resume_with(&mut self, _now: Now, peer: &NodeName, out: Out<'_>) {
+    pub(in crate::integration) fn resume_with(&self, peer: &NodeName, out: Out<'_>) {
         let Stage::Leading(lead) = &self.stage else {
             let leads = self.stable.then_some(self.current.as_ref()).flatten();
             if let Some(view) = leads.filter(|view| view.id.controller == self.me.name && view.member(peer).is_some()) {
-                let payload = Payload::Stable { id: view.id.clone(), install: Duration::ZERO };
-                out.push(Effect::Send { peer: peer.clone(), payload });
+                out.push(Effect::send(peer, Payload::Stable { id: view.id.clone(), install: Duration::ZERO }));
             }
             return;
         };
         let is_member = lead.proposal.members.get(peer).is_some();
         match &lead.phase {
             Phase::Preparing if is_member && !lead.heads.contains_key(peer) => {
-                let payload = Payload::Prepare(lead.proposal.clone());
-                out.push(Effect::Send { peer: peer.clone(), payload });
+                out.push(Effect::send(peer, Payload::Prepare(lead.proposal.clone())));
             }
             Phase::Fetching(holders) if holders.contains(peer) => self.send_fetch(peer, lead.proposal.id.clone(), out),
             Phase::Committing { view, waiting, .. } if waiting.contains(peer) => {
@@ -226,7 +220,7 @@ impl Integration {
                 let mut views = self.history.missing_from(head.as_ref());
                 views.retain(|known| known.id != view.id);
                 send_history(peer, &view.id, views, out);
-                out.push(Effect::Send { peer: peer.clone(), payload: Payload::Commit(view.clone()) });
+                out.push(Effect::send(peer, Payload::Commit(view.clone())));
             }
             _ => {}
         }

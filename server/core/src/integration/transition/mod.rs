@@ -79,11 +79,11 @@ impl Stage {
 /// State of a transition that is needed but has not begun.
 #[derive(Clone, Hash, Debug)]
 pub struct Settling {
-    /// When the need was first seen.
+    /// Time at which the need was first seen.
     first: Instant,
-    /// When the map changed last.
+    /// Time of the last change of the map.
     changed: Instant,
-    /// How many attempts this node has led so far.
+    /// Number of attempts that this node has led so far.
     attempts: u32,
     /// Deadline for the first choice of controller to start leading.
     patience: Option<Instant>,
@@ -188,12 +188,12 @@ impl Integration {
     fn limit(&self, settling: &Settling) -> Instant {
         let forming = self.current.is_none();
         let first = if forming { settling.first.max(self.form_until) } else { settling.first };
-        first + self.settle_max
+        first + self.settings.settle_max
     }
 
-    /// How long the map must have been steady.
+    /// Returns the time for which the map must have been steady.
     fn steady_time(&self) -> Duration {
-        self.settle_time * if self.current.is_none() { FORMING } else { 1 }
+        self.settings.settle_time * if self.current.is_none() { FORMING } else { 1 }
     }
 
     fn arm(&mut self, at: Instant, out: Out<'_>) {
@@ -201,7 +201,7 @@ impl Integration {
         out.push(Effect::ArmTransition { token: self.token, at });
     }
 
-    /// The node that must lead: the best-ranked one of the map that was not passed over.
+    /// The node that must lead: the best-ranked one of the map that was not skipped.
     pub(super) fn candidate(&self) -> Option<&NodeName> {
         self.order.iter().find(|name| !self.passed_over.contains(*name)).or(self.order.first())
     }
@@ -224,7 +224,7 @@ impl Integration {
         }
         let Stage::Leading(lead) = &self.stage else { return None };
         let early = matches!(lead.phase, Phase::Promising(_) | Phase::Preparing)
-            && now.at.since(lead.settling.first) < self.settle_max;
+            && now.at.since(lead.settling.first) < self.settings.settle_max;
         // A lost member that returns is not a newcomer: it joins again only after it has been stable for a while.
         // Admitting it at once would change the view, and its next outage would change the view again (V6).
         let was_member = |identity: &Identity| self.current.as_ref().is_some_and(|view| view.contains(identity));
@@ -240,7 +240,7 @@ impl Integration {
         out.push(Effect::GivenUp { id, why });
         settling.changed = now.at;
         settling.patience = None;
-        if now.at.since(settling.first) > self.settle_max {
+        if now.at.since(settling.first) > self.settings.settle_max {
             // The next attempt waits for a steady map again, but not for ever.
             settling.first = now.at;
         }
@@ -279,7 +279,7 @@ impl Integration {
 
     /// Whether a timeout is handled on time. Otherwise this node was suspended, and no other node is to blame.
     fn is_in_time(&self, now: Now, until: Instant) -> bool {
-        now.at.since(until) < self.heartbeat
+        now.at.since(until) < self.settings.heartbeat
     }
 
     /// Acts on a steady map: leads the transition, or gives the first choice of controller time to lead.
@@ -291,7 +291,7 @@ impl Integration {
             return self.arm(self.silences_until.min(limit), out);
         }
         if self.unresponsive.contains_key(&self.me.name) {
-            return self.arm(now.at + self.phase_timeout, out);
+            return self.arm(now.at + self.settings.phase_timeout, out);
         }
         if now.at < limit && self.is_awaiting() {
             return self.arm(limit.min(now.at + self.steady_time()), out);
@@ -305,7 +305,7 @@ impl Integration {
         let leads = self.candidate() == Some(&self.me.name);
         if leads && self.current.is_none() && now.at < self.forms_at() {
             // The awaited node may be gone before that.
-            return self.arm(self.forms_at().min(now.at + self.settle_max), out);
+            return self.arm(self.forms_at().min(now.at + self.settings.settle_max), out);
         }
         if patience.is_none() {
             out.push(Effect::MapChanged { members: self.order.clone() });
@@ -313,18 +313,17 @@ impl Integration {
         if leads {
             return self.lead(now, out);
         }
-        let until = now.at.max(self.form_until) + self.phase_timeout;
+        let until = now.at.max(self.form_until) + self.settings.phase_timeout;
         if let Stage::Settling(settling) = &mut self.stage {
             let until = *settling.patience.get_or_insert(until);
             self.arm(until, out);
         }
     }
 
-    /// Whether the map only grows, and some reachable nodes without a view are not in it yet. Their reports are on
-    /// their way, and waiting lets all of them join at once (V7).
+    /// Whether the map only grows, and some reachable nodes without a view are not in it yet. Their reports are
+    /// in transit, and waiting lets all of them join at once (V7).
     fn is_awaiting(&self) -> bool {
-        let lost = |member: &Member| self.map.get(&member.identity.name) != Some(&member.identity);
-        if self.current.as_ref().is_some_and(|view| view.members.iter().any(lost)) {
+        if self.members().any(|identity| self.map.get(&identity.name) != Some(identity)) {
             return false;
         }
         let comes = |report: &Arc<crate::wire::Report>| {
@@ -343,7 +342,7 @@ impl Integration {
         let alone = self.map.len() == 1 && self.peers.values().any(|peer| peer.up);
         let best = self.best(&self.picture(), 1);
         let second = best.first().is_some_and(|&best| *self.reports.roster().name(best) != self.me.name);
-        if alone || second { self.form_until + self.form_time * 9 } else { self.form_until }
+        if alone || second { self.form_until + self.settings.form_time * 9 } else { self.form_until }
     }
 
     /// Makes a promise durable. Everything that relies on it waits for the write.
@@ -365,8 +364,7 @@ impl Integration {
     /// Leaves the view, unless it was left before. From then on this member does not act on it (V3).
     pub(super) fn leave_view(&mut self, controller: Option<NodeName>, summary: String, out: Out<'_>) {
         if core::mem::replace(&mut self.in_view, false) {
-            let left = self.current.as_ref().map(|view| view.id.clone());
-            out.push(Effect::TransitionStarted { left, controller, summary });
+            out.push(Effect::TransitionStarted { left: self.view_id(), controller, summary });
         }
         self.stable = false;
     }
@@ -384,11 +382,9 @@ impl Integration {
                 lead.phase = Phase::Preparing;
                 let proposal = lead.proposal.clone();
                 for member in proposal.members.iter().filter(|member| member.identity != self.me) {
-                    let payload = Payload::Prepare(proposal.clone());
-                    out.push(Effect::Send { peer: member.identity.name.clone(), payload });
+                    out.push(Effect::send(&member.identity.name, Payload::Prepare(proposal.clone())));
                 }
-                let head = self.current.as_ref().map(|view| view.id.clone());
-                self.on_promise(now, &self.me.name.clone(), &proposal.id, head, out);
+                self.on_promise(now, &self.me.name.clone(), &proposal.id, self.view_id(), out);
             }
             _ => {}
         }
