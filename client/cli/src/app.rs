@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use quorate::{Client, ClientOptions, Error, Reason, TlsOptions};
+use quorate::{Client, ClientOptions, Error, Reason, TlsOptions, v1};
 use serde::Serialize;
 
 use crate::args::{Format, Global};
 use crate::failure::Failure;
 use crate::hints;
-use crate::output::{Output, warn};
+use crate::output::{Output, Paint, warn};
 
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(5);
 const DEFAULT_LEAVE_TIMEOUT: Duration = Duration::from_secs(60);
@@ -17,6 +17,9 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 const LEAST_CONNECT_TIMEOUT: Duration = Duration::from_millis(10);
 /// Rounds of attempts over all endpoints. A user is waiting, and a second round is enough to outlast a restart.
 const ROUNDS: u32 = 2;
+
+/// [`App::new`] or [`App::without_warnings`].
+type Constructor = fn(&Global) -> Result<App, Failure>;
 
 /// The client and the output.
 pub struct App {
@@ -38,31 +41,49 @@ impl App {
 
     fn with(global: &Global, adjust: impl FnOnce(ClientOptions) -> ClientOptions) -> Result<Self, Failure> {
         let timeout = global.timeout.unwrap_or(DEFAULT_TIMEOUT);
-        let options = ClientOptions::new(&global.endpoints)
+        let mut options = ClientOptions::new(&global.endpoints)
             .call_timeout(timeout)
             .connect_timeout(timeout.clamp(LEAST_CONNECT_TIMEOUT, CONNECT_TIMEOUT))
             .leave_timeout(global.timeout.unwrap_or(DEFAULT_LEAVE_TIMEOUT))
             .rounds(ROUNDS);
-        let options = match &global.at {
-            Some(at) => options.at(at),
-            None => options,
-        };
-        let options = match &global.key_file {
-            Some(file) => options.key_file(file),
-            None => options,
-        };
-        let options = match tls(global)? {
-            Some(tls) => options.tls(tls),
-            None => options,
-        };
+        if let Some(at) = &global.at {
+            options = options.at(at);
+        }
+        if let Some(file) = &global.key_file {
+            options = options.key_file(file);
+        }
+        if let Some(tls) = tls(global)? {
+            options = options.tls(tls);
+        }
         Ok(Self { client: Client::new(adjust(options))?, out: Output::new(global.output, global.color) })
     }
-}
 
-impl App {
+    /// Returns the name of the next level above the agents' cluster, and the app that `new` creates for it. Fails with
+    /// [`Failure::Usage`] if there is no such level.
+    pub async fn above(&self, global: Global, new: Constructor) -> Result<(String, Self), Failure> {
+        let mut levels = self.client.levels().await?.into_iter();
+        let own = levels.next().unwrap_or_default();
+        let Some(level) = levels.next() else {
+            return Err(Failure::Usage(format!(
+                "cluster {own} belongs to no cluster of clusters: to join one, add [above] to the agents' configuration"
+            )));
+        };
+        Ok((level.clone(), new(&Global { at: Some(level), ..global })?))
+    }
+
+    /// Returns the current state of recovery.
+    pub async fn recovery(&self) -> Result<v1::Recovery, Error> {
+        Ok(self.client.recovery().await?.recovery.unwrap_or_default())
+    }
+
     /// Prints the result of a command: one line of text, or one JSON document over several lines.
     pub fn report(&mut self, json: &impl Serialize, text: &str) -> Result<(), Failure> {
-        self.out.show(json, |_| format!("{text}\n")).map_err(Failure::Unreported)
+        self.report_with(json, |_| format!("{text}\n"))
+    }
+
+    /// Like [`Self::report`], for a text that has its own line breaks.
+    pub fn report_with(&mut self, json: &impl Serialize, text: impl FnOnce(Paint) -> String) -> Result<(), Failure> {
+        self.out.show(json, text).map_err(Failure::Unreported)
     }
 
     /// Prints one of several results of a command as one line of text or JSON.
@@ -77,7 +98,7 @@ impl App {
     }
 
     /// Notes on standard error that a list may be incomplete.
-    pub fn note_filtered(&self, header: Option<&quorate::v1::ResponseHeader>) {
+    pub fn note_filtered(&self, header: Option<&v1::ResponseHeader>) {
         if !self.out.is_json() && header.is_some_and(|header| header.filtered) {
             eprintln!("note: the access rules hide some paths from you");
         }

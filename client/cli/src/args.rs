@@ -25,13 +25,13 @@ use quorate::v1::{EventKind, HistoryKind};
 use self::access::ACCESS_EXAMPLES;
 pub use self::access::{AccessAction, AccessArgs, CertificateAction, KeyAction, SpaceAction};
 use self::admission::NODE_EXAMPLES;
-pub use self::admission::{NodeAction, NodeArgs};
+pub use self::admission::NodeAction;
 use self::coordination::{
     BARRIER_EXAMPLES, BIND_EXAMPLES, ELECT_EXAMPLES, FREE_EXAMPLES, LOCK_EXAMPLES, NAMES_EXAMPLES, SESSIONS_EXAMPLES,
     WATCH_EXAMPLES,
 };
 pub use self::coordination::{
-    BarrierAction, BarrierArgs, BindArgs, ElectArgs, EnterArgs, FreeArgs, LockArgs, PrefixArgs, SessionArgs,
+    BarrierAction, BindArgs, ElectArgs, EnterArgs, FreeArgs, LockArgs, PrefixArgs, SessionArgs,
     SessionsArgs, SessionsChange,
 };
 use self::examples::{
@@ -39,16 +39,16 @@ use self::examples::{
     QUORUM_EXAMPLES, RESTORE_EXAMPLES, STATUS_EXAMPLES, VOTERS_EXAMPLES,
 };
 use self::fencing::FENCE_EXAMPLES;
-pub use self::fencing::{FenceAction, FenceArgs};
+pub use self::fencing::FenceAction;
 pub use self::services::{
-    ApplyArgs, DisableArgs, DrainArgs, FollowArgs, InstanceName, LogsArgs, MaintenanceAction, MaintenanceArgs,
-    MoveArgs, NamedArgs, RecoveryArgs, RecoveryQuestion, RemoveArgs, ScopeArgs, ServiceAction, ServiceArgs, ShowArgs,
+    ApplyArgs, DisableArgs, DrainArgs, FollowArgs, InstanceName, LogsArgs, MaintenanceAction,
+    MoveArgs, NamedArgs, RecoveryArgs, RecoveryQuestion, RemoveArgs, ScopeArgs, ServiceAction, ShowArgs,
     UndrainArgs, WhatIfArgs,
 };
 use self::services::{DRAIN_EXAMPLES, MAINTENANCE_EXAMPLES, RECOVERY_EXAMPLES, SERVICE_EXAMPLES, SHUTDOWN_EXAMPLES};
 use self::upgrade::UPGRADE_EXAMPLES;
 pub use self::upgrade::UpgradeArgs;
-use self::values::{ONCE_EXAMPLES, OnceArgs, VALUE_EXAMPLES, ValueArgs};
+use self::values::{ONCE_EXAMPLES, OnceArgs, VALUE_EXAMPLES, ValueAction};
 use crate::since::Since;
 
 /// The agents of `quorated dev`.
@@ -189,8 +189,8 @@ pub enum Command {
     #[command(after_help = "Examples:\n  quorate nodes\n  quorate nodes --endpoint 10.0.0.2:7401")]
     Nodes,
     /// Invite a new node, cancel an invitation, or list the keys of the nodes
-    #[command(after_help = NODE_EXAMPLES)]
-    Node(NodeArgs),
+    #[command(subcommand, after_help = NODE_EXAMPLES)]
+    Node(NodeAction),
     /// Show the links of the answering agent and their channels
     #[command(after_help = "Examples:\n  quorate links\n  quorate links --watch --interval 500ms")]
     Links(LinksArgs),
@@ -236,11 +236,11 @@ pub enum Command {
     #[command(after_help = WATCH_EXAMPLES)]
     Watch(PrefixArgs),
     /// Wait at a barrier until all participants are there, or show who is missing
-    #[command(after_help = BARRIER_EXAMPLES)]
-    Barrier(BarrierArgs),
+    #[command(subcommand, after_help = BARRIER_EXAMPLES)]
+    Barrier(BarrierAction),
     /// Read, set, list and watch durable values
-    #[command(after_help = VALUE_EXAMPLES)]
-    Value(ValueArgs),
+    #[command(subcommand, after_help = VALUE_EXAMPLES)]
+    Value(ValueAction),
     /// Run a job once per period, on one of many machines
     #[command(after_help = ONCE_EXAMPLES)]
     Once(OnceArgs),
@@ -251,8 +251,8 @@ pub enum Command {
     #[command(after_help = FREE_EXAMPLES)]
     Free(FreeArgs),
     /// Define, start, stop, move and inspect services that the cluster runs
-    #[command(after_help = SERVICE_EXAMPLES)]
-    Service(ServiceArgs),
+    #[command(subcommand, after_help = SERVICE_EXAMPLES)]
+    Service(ServiceAction),
     /// Show what runs where, and what recovery waits for
     #[command(after_help = RECOVERY_EXAMPLES)]
     Recovery(RecoveryArgs),
@@ -263,11 +263,11 @@ pub enum Command {
     #[command(after_help = "Examples:\n  quorate undrain n2\n  quorate undrain n2 --wait")]
     Undrain(UndrainArgs),
     /// Start or end maintenance: services keep running, and none is started, stopped or checked
-    #[command(after_help = MAINTENANCE_EXAMPLES)]
-    Maintenance(MaintenanceArgs),
+    #[command(subcommand, after_help = MAINTENANCE_EXAMPLES)]
+    Maintenance(MaintenanceAction),
     /// Define, list and test fence devices, or confirm that a lost node is off
-    #[command(after_help = FENCE_EXAMPLES)]
-    Fence(FenceArgs),
+    #[command(subcommand, after_help = FENCE_EXAMPLES)]
+    Fence(FenceAction),
     /// Stop all services in order, and then all agents
     #[command(after_help = SHUTDOWN_EXAMPLES)]
     Shutdown {

@@ -42,10 +42,13 @@ mod upgrade;
 mod values;
 mod voters;
 
+use quorate::WatchStatus;
+
 use crate::app::App;
 use crate::args::{AgentArgs, Cli, Command};
 use crate::failure::Failure;
-use crate::output::Output;
+use crate::output::{Output, Paint, Tone};
+use crate::words::{clean, short_duration};
 
 /// Runs the command that the command line selects.
 pub async fn run(cli: Cli) -> Result<(), Failure> {
@@ -97,7 +100,7 @@ pub async fn run(cli: Cli) -> Result<(), Failure> {
         Command::Voters(args) => voters::run(app, args).await,
         Command::Explain(args) => explain::run(app, args).await,
         Command::Nodes => nodes::run(app).await,
-        Command::Node(args) => admission::run(app, args.action).await,
+        Command::Node(action) => admission::run(app, action).await,
         Command::Links(args) => links::run(app, args).await,
         Command::Events(args) => events::run(app, args).await,
         Command::History(args) => history::run(app, args).await,
@@ -112,17 +115,17 @@ pub async fn run(cli: Cli) -> Result<(), Failure> {
         Command::Names(args) => names::list(app, args).await,
         Command::Bind(args) => names::bind(app, args).await,
         Command::Watch(args) => names::watch(app, args).await,
-        Command::Barrier(args) => barrier::run(app, args.action).await,
-        Command::Value(args) => values::run(app, args.action).await,
+        Command::Barrier(action) => barrier::run(app, action).await,
+        Command::Value(action) => values::run(app, action).await,
         Command::Once(args) => once::run(app, args).await,
         Command::Sessions(args) => sessions::run(app, args).await,
         Command::Free(args) => free::run(app, args).await,
-        Command::Service(args) => services::run(app, args.action).await,
+        Command::Service(action) => services::run(app, action).await,
         Command::Recovery(args) => recovery::run(app, args).await,
         Command::Drain(args) => recovery::drain(app, args).await,
         Command::Undrain(args) => recovery::undrain(app, args).await,
-        Command::Maintenance(args) => maintenance::run(app, args.action).await,
-        Command::Fence(args) => fence::run(app, args.action).await,
+        Command::Maintenance(action) => maintenance::run(app, action).await,
+        Command::Fence(action) => fence::run(app, action).await,
         Command::Shutdown { yes } => shutdown::run(app, yes, cli.global).await,
         Command::Agent(args) => agent::run(app, args).await,
         Command::Leave(args) => change::leave(app, args).await,
@@ -130,4 +133,11 @@ pub async fn run(cli: Cli) -> Result<(), Failure> {
         Command::Readmit(args) => change::readmit(app, args).await,
         Command::Completions(_) | Command::Man(_) => Ok(()),
     }
+}
+
+/// Returns a line for the screen of a watch that has no connection; empty while it has one.
+fn disconnected_note(status: &WatchStatus, paint: Paint) -> String {
+    let WatchStatus::Connecting { since, failed } = status else { return String::new() };
+    let cause = failed.as_ref().map_or_else(String::new, |tried| format!(" ({})", clean(&tried.to_string())));
+    paint.text(format!("not connected for {}{cause}", short_duration(since.elapsed())), Tone::Bad) + "\n"
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use clap::{Args, Subcommand};
+use clap::Subcommand;
 
 pub const NODE_EXAMPLES: &str = "\
 The cluster needs its own CA: `tls.peer.authority = \"cluster\"`. `quorate evict` revokes a key.
@@ -11,14 +11,6 @@ Examples:
   quorate node invite n4
   quorate node uninvite n4
   quorate node keys";
-
-/// Arguments of `node`.
-#[derive(Debug, Args)]
-pub struct NodeArgs {
-    /// The subcommand.
-    #[command(subcommand)]
-    pub action: NodeAction,
-}
 
 /// The commands of `node`.
 #[derive(Debug, Subcommand)]

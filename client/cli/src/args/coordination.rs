@@ -262,14 +262,6 @@ pub struct PrefixArgs {
     pub prefix: String,
 }
 
-/// Arguments of `quorate barrier`.
-#[derive(Debug, Args)]
-pub struct BarrierArgs {
-    /// The subcommand.
-    #[command(subcommand)]
-    pub action: BarrierAction,
-}
-
 /// The subcommands of `quorate barrier`.
 #[derive(Debug, Subcommand)]
 pub enum BarrierAction {

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use clap::{Args, Subcommand};
+use clap::Subcommand;
 
 pub const FENCE_EXAMPLES: &str = "\
 A service with fencing = \"required\" starts elsewhere only when there is proof that it has ended on
@@ -37,14 +37,6 @@ Examples:
   quorate fence test
   quorate fence test n3 --power-off
   quorate fence test n3 --power-off --level 2";
-
-/// Arguments of `quorate fence`.
-#[derive(Debug, Args)]
-pub struct FenceArgs {
-    /// The action.
-    #[command(subcommand)]
-    pub action: FenceAction,
-}
 
 /// An action of `quorate fence`.
 #[derive(Debug, Subcommand)]

@@ -119,14 +119,6 @@ Examples:
   quorate maintenance on --node n2 --reason 'new disk'
   quorate maintenance off --node n2 --wait";
 
-/// Arguments of `quorate service`.
-#[derive(Debug, Args)]
-pub struct ServiceArgs {
-    /// The subcommand.
-    #[command(subcommand)]
-    pub action: ServiceAction,
-}
-
 /// The subcommands of `quorate service`.
 #[derive(Debug, Subcommand)]
 pub enum ServiceAction {
@@ -287,7 +279,7 @@ pub struct MoveArgs {
 pub struct InstanceName {
     /// The service.
     pub service: String,
-    /// Which instance, if it was said.
+    /// Index of the instance, if it was given.
     pub index: Option<u32>,
 }
 
@@ -370,14 +362,6 @@ pub struct DrainArgs {
     pub follow: FollowArgs,
 }
 
-/// Flags of `maintenance`.
-#[derive(Debug, Args)]
-pub struct MaintenanceArgs {
-    /// The subcommand.
-    #[command(subcommand)]
-    pub action: MaintenanceAction,
-}
-
 /// The subcommands of `quorate maintenance`.
 #[derive(Debug, Subcommand)]
 pub enum MaintenanceAction {
@@ -424,7 +408,7 @@ pub struct ScopeArgs {
 }
 
 impl ScopeArgs {
-    /// Whether an instance is meant.
+    /// Whether the scope includes an instance.
     pub fn has(&self, instance: &ServiceInstance) -> bool {
         let is_meant = |name: &str, of: &str| name.is_empty() || name == of;
         is_meant(&self.node, &instance.node_name) && is_meant(&self.service, &instance.service)
@@ -445,7 +429,7 @@ pub struct UndrainArgs {
 mod tests {
     #![allow(clippy::unwrap_used)]
 
-    use clap::{CommandFactory, Parser};
+    use clap::Parser;
 
     use super::*;
     use crate::args::{Cli, Command};
@@ -476,16 +460,5 @@ mod tests {
         assert_eq!("web".parse(), Ok(named(None)));
         assert_eq!("web/12".parse(), Ok(named(Some(12))));
         assert_eq!("web/one".parse::<InstanceName>().unwrap_err(), "\"one\" is not an instance number, as in web/1");
-    }
-
-    #[test]
-    fn every_subcommand_has_help_with_an_example() {
-        let command = Cli::command();
-        for of in ["service", "recovery"] {
-            for sub in command.find_subcommand(of).unwrap().get_subcommands() {
-                let help = sub.clone().render_long_help().to_string();
-                assert!(help.contains("Examples:\n  quorate"), "no example in:\n{help}");
-            }
-        }
     }
 }

@@ -79,14 +79,6 @@ Examples:
   quorate once backup --every 1day -- ./backup.sh
   quorate once report --every 1h --retry -- ./report";
 
-/// Arguments of `quorate value`.
-#[derive(Debug, Args)]
-pub struct ValueArgs {
-    /// The subcommand.
-    #[command(subcommand)]
-    pub action: ValueAction,
-}
-
 /// The subcommands of `quorate value`.
 #[derive(Debug, Subcommand)]
 pub enum ValueAction {
@@ -366,7 +358,7 @@ pub struct OnceArgs {
     pub command: Vec<OsString>,
 }
 
-/// The last `=` stands before the second part: paths may have others.
+/// Splits `PATH=VALUE` at the first `=`: the value may contain others.
 fn pair(text: &str) -> Result<(String, String), String> {
     let (path, value) = text.split_once('=').ok_or_else(|| format!("{text:?} is not PATH=VALUE"))?;
     Ok((path.to_owned(), value.to_owned()))

@@ -39,12 +39,8 @@ pub async fn run(mut app: App, action: Option<AccessAction>) -> Result<(), Failu
             })?)
         }
         AccessAction::Apply { file, dry_run, expected_revision, yes } => {
-            apply(
-                app,
-                v1::ApplyAccessRulesRequest { rules: Some(read(&file)?.into()), dry_run, expected_revision },
-                yes,
-            )
-            .await
+            let rules = Some(read(&file)?.into());
+            apply(app, v1::ApplyAccessRulesRequest { rules, dry_run, expected_revision }, yes).await
         }
         AccessAction::Enforce { trial } => set_mode(app, AccessMode::Enforced, Some(trial)).await,
         AccessAction::Guard => set_mode(app, AccessMode::Guarded, None).await,
@@ -72,7 +68,7 @@ fn listed(lines: &[String]) -> String {
 
 fn read(file: &Path) -> Result<Rules, Failure> {
     let rules = crate::definition::text(file).map_err(|why| why.to_string()).and_then(|text| Rules::parse(&text));
-    rules.map_err(|why| Failure::Usage(format!("{}: {why}", file.display())))
+    rules.map_err(|why| crate::files::unusable(file, why))
 }
 
 /// Applies access rules, and asks before a removal: the file may be wrong, or lack spaces that their owners have added.

@@ -42,9 +42,7 @@ async fn close(mut app: App, path: &str) -> Result<(), Failure> {
         session.close().await?;
         closed?;
     }
-    app.out
-        .show(&json::Closed { path, open: false }, |_| format!("barrier '{}' is closed\n", clean(path)))
-        .map_err(Failure::Unreported)
+    app.report(&json::Closed { path, open: false }, &format!("barrier '{}' is closed", clean(path)))
 }
 
 /// Enters a barrier. With a double barrier, the session lasts while the command runs. Otherwise it ends before the

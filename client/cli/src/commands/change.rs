@@ -21,7 +21,8 @@ pub async fn leave(mut app: App, args: LeaveArgs) -> Result<(), Failure> {
         question = format!("{name} will leave the cluster of clusters. Its services without a ticket run on.");
         warn_of_stopped_tickets(&app, &node).await;
     }
-    if !args.yes && may_be_fenced(&recovery(&app).await, &node) {
+    // A node without quorum has no status of services, but may still depart.
+    if !args.yes && may_be_fenced(&app.recovery().await.unwrap_or_default(), &node) {
         question += " If a service with fencing fails to stop, a device will switch the node off.";
     }
     let end_quorum = confirm_also(&question, loss, args.yes, args.end_quorum)?;
@@ -65,7 +66,7 @@ pub async fn evict(mut app: App, args: EvictArgs) -> Result<(), Failure> {
     let name = clean(&args.node);
     let loss = lost_quorum(&app, &args.node, Departure::IsCutOff).await?;
     let mut question = format!("{name} will be removed from the cluster and refused until it is readmitted.");
-    let now = if args.yes { v1::Recovery::default() } else { recovery(&app).await };
+    let now = if args.yes { v1::Recovery::default() } else { app.recovery().await.unwrap_or_default() };
     if now.instances.iter().any(|one| one.node_name == args.node && one.wanted) {
         let fencing = if may_be_fenced(&now, &args.node) { ", and a device will switch it off" } else { "" };
         question += &format!(
@@ -93,11 +94,6 @@ pub async fn readmit(mut app: App, args: ReadmitArgs) -> Result<(), Failure> {
         "the node rejoins when its agent runs".to_owned()
     };
     report(&mut app, &change, &format!("{name} is readmitted; {next}"))
-}
-
-/// Returns the status of services. A node without quorum has no status, but may still depart.
-async fn recovery(app: &App) -> v1::Recovery {
-    app.client.recovery().await.ok().and_then(|answer| answer.recovery).unwrap_or_default()
 }
 
 /// Returns whether a node has a fence agent, and instances that need proof that they have ended.
@@ -165,5 +161,5 @@ fn refusal(error: Error) -> Failure {
 fn report(app: &mut App, change: &Change, text: &str) -> Result<(), Failure> {
     // If the change is unconfirmed, the error message describes the outcome.
     let is_done = change.confirmed != Some(false);
-    app.out.show(change, |_| if is_done { format!("{text}\n") } else { String::new() }).map_err(Failure::Unreported)
+    app.report_with(change, |_| if is_done { format!("{text}\n") } else { String::new() })
 }

@@ -76,13 +76,7 @@ async fn lead(app: &mut App, held: &mut HeldSession, args: &ElectArgs) -> Result
         Some(text::coordination::leader(leader.as_ref()).trim_end().to_owned())
     };
     let campaign = session.campaign(&args.name, args.value.as_bytes());
-    let term = held.wait_for(&what, why, campaign).await?;
-    let grant = Grant {
-        event: "leading",
-        variable: "QUORATE_ELECTION",
-        path: &args.name,
-        token: term.token,
-        header: term.header,
-    };
+    let v1::CampaignResponse { token, header, .. } = held.wait_for(&what, why, campaign).await?;
+    let grant = Grant { event: "leading", variable: "QUORATE_ELECTION", path: &args.name, token, header };
     held.keep(app, &what, grant, &args.command).await
 }

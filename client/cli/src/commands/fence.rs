@@ -8,7 +8,7 @@ use quorate::v1::{self, FenceCheckResult, FenceStage};
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
-use super::recovered::timed;
+use super::recovered::print_progress;
 use crate::app::App;
 use crate::args::FenceAction;
 use crate::confirm::confirm;
@@ -33,7 +33,7 @@ pub async fn run(mut app: App, action: FenceAction) -> Result<(), Failure> {
             Ok(app.out.show(&file, |_| toml)?)
         }
         FenceAction::List => {
-            let (now, is_above) = (status(&app).await?, app.is_above().await);
+            let (now, is_above) = (app.recovery().await?, app.is_above().await);
             Ok(app.out.show(&Fencing::from(&now), |paint| text::list(&now, is_above, paint))?)
         }
         FenceAction::Plan { node } => plan(app, &node).await,
@@ -41,10 +41,6 @@ pub async fn run(mut app: App, action: FenceAction) -> Result<(), Failure> {
         FenceAction::Test { node, .. } => check(app, node.as_deref()).await,
         FenceAction::Confirm { node, yes } => confirm_off(app, &node, yes).await,
     }
-}
-
-async fn status(app: &App) -> Result<v1::Recovery, quorate::Error> {
-    Ok(app.client.recovery().await?.recovery.unwrap_or_default())
 }
 
 fn find(now: &v1::Recovery, name: &str) -> Result<v1::NodeFencing, Failure> {
@@ -98,7 +94,7 @@ async fn apply(mut app: App, files: &[PathBuf], is_dry_run: bool, yes: bool) -> 
 }
 
 async fn plan(mut app: App, name: &str) -> Result<(), Failure> {
-    let now = status(&app).await?;
+    let now = app.recovery().await?;
     let node = find(&now, name)?;
     let failed_nodes = is_member(&now, name).then(|| name.to_owned()).into_iter().collect();
     let forecast =
@@ -119,7 +115,7 @@ async fn await_status(app: &App, mut is_done: impl FnMut(&v1::Recovery) -> bool)
     let mut heard = Instant::now();
     loop {
         sleep(POLL).await;
-        match status(app).await {
+        match app.recovery().await {
             Ok(now) if is_done(&now) => return Ok(now),
             Ok(_) => heard = Instant::now(),
             Err(error)
@@ -134,7 +130,7 @@ async fn await_status(app: &App, mut is_done: impl FnMut(&v1::Recovery) -> bool)
 
 async fn check(mut app: App, name: Option<&str>) -> Result<(), Failure> {
     if let Some(name) = name {
-        find(&status(&app).await?, name)?;
+        find(&app.recovery().await?, name)?;
     }
     app.client.test_fencing(None).await?;
     let is_named = |node: &v1::NodeFencing| name.is_none_or(|name| node.node_name == name);
@@ -166,7 +162,7 @@ async fn check(mut app: App, name: Option<&str>) -> Result<(), Failure> {
 }
 
 async fn power_off(mut app: App, name: &str, level: Option<u32>, yes: bool) -> Result<(), Failure> {
-    let (shown, mut node) = (clean(name), find(&status(&app).await?, name)?);
+    let (shown, mut node) = (clean(name), find(&app.recovery().await?, name)?);
     let question = v1::ExplainRecoveryRequest { failed_nodes: Vec::new(), drained_nodes: vec![name.to_owned()] };
     // The agent gives the reason if it refuses the test.
     let shifts = app.client.explain_recovery(question).await.map(|forecast| forecast.shifts).unwrap_or_default();
@@ -184,8 +180,8 @@ async fn power_off(mut app: App, name: &str, level: Option<u32>, yes: bool) -> R
     let earlier = node.last_proof.as_ref().and_then(|proof| proof.time);
     let is_done = |now: &v1::Recovery| {
         let before = std::mem::replace(&mut node, find(now, name).unwrap_or_default());
-        if !app.out.is_json() && node.reason != before.reason && !node.reason.is_empty() {
-            eprintln!("{}", timed(&text::line(&node)));
+        if node.reason != before.reason && !node.reason.is_empty() {
+            print_progress(&app, &text::line(&node));
         }
         node.stage() != FenceStage::Pending && node.last_proof.as_ref().is_none_or(|proof| !proof.powering_on)
     };
@@ -218,7 +214,7 @@ async fn power_off(mut app: App, name: &str, level: Option<u32>, yes: bool) -> R
 }
 
 async fn confirm_off(mut app: App, name: &str, yes: bool) -> Result<(), Failure> {
-    let now = status(&app).await?;
+    let now = app.recovery().await?;
     let (shown, node) = (clean(name), find(&now, name)?);
     if node.stage() != FenceStage::Member && !node.instances.is_empty() {
         let instances = clean(&node.instances.join(", "));

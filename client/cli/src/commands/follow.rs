@@ -51,7 +51,7 @@ pub async fn run(mut app: App, selection: Selection, end: End) -> Result<(), Fai
         let missed = quorum.update(&cursor, message.as_ref()).filter(|_| selection.has(EventKind::Quorum));
         let ready = match message {
             Some(Message::Snapshot(snapshot)) => match snapshot.reason() {
-                SnapshotReason::Lagged | SnapshotReason::HistoryDropped | SnapshotReason::AccessChanged => {
+                reason if is_gap(reason) => {
                     show_gap(&mut app, &cursor, &snapshot)?;
                     held.skip_to(snapshot.view.as_ref());
                     Vec::new()
@@ -96,6 +96,11 @@ async fn history_until(app: &App, selection: &Selection, view: Option<&v1::View>
     Ok(history)
 }
 
+/// Whether a snapshot with this reason replaces events that were lost.
+fn is_gap(reason: SnapshotReason) -> bool {
+    matches!(reason, SnapshotReason::Lagged | SnapshotReason::HistoryDropped | SnapshotReason::AccessChanged)
+}
+
 fn show_gap(app: &mut App, cursor: &str, snapshot: &v1::EventSnapshot) -> Result<(), Failure> {
     let id = snapshot.view.as_ref().and_then(|view| view.id.as_ref());
     let reason = word::<SnapshotReason>(snapshot.reason);
@@ -104,12 +109,7 @@ fn show_gap(app: &mut App, cursor: &str, snapshot: &v1::EventSnapshot) -> Result
 
 /// Prints a gap marker for missing changes, at the end of the snapshot that replaces them.
 fn show_coordination_gap(app: &mut App, cursor: &str, snapshot: &v1::CoordinationSnapshot) -> Result<(), Failure> {
-    if snapshot.more
-        || !matches!(
-            snapshot.reason(),
-            SnapshotReason::Lagged | SnapshotReason::HistoryDropped | SnapshotReason::AccessChanged
-        )
-    {
+    if snapshot.more || !is_gap(snapshot.reason()) {
         return Ok(());
     }
     let reason = word::<SnapshotReason>(snapshot.reason);
@@ -188,7 +188,7 @@ impl Held {
     }
 }
 
-/// The place of a view in the order of all views: its incarnation, then its controller.
+/// The position of a view in the order of all views: its incarnation, then its controller.
 pub type Rank = (u64, String);
 
 fn rank(view: &v1::View) -> Option<Rank> {

@@ -10,7 +10,5 @@ pub async fn run(mut app: App, args: ForceArgs) -> Result<(), Failure> {
     app.one_endpoint("this")?;
     let forced = args.cluster_uid.is_some();
     let answer = app.client.force_new_cluster(args.cluster_uid.as_deref().unwrap_or_default(), !forced).await?;
-    app.out
-        .show(&json::Forced::new(&answer, forced), |paint| text::history::forced(&answer, forced, paint))
-        .map_err(Failure::Unreported)
+    app.report_with(&json::Forced::new(&answer, forced), |paint| text::history::forced(&answer, forced, paint))
 }

@@ -28,7 +28,7 @@ async fn free_all(mut app: App, yes: bool) -> Result<(), Failure> {
          act on the same data."
             .to_owned();
     // The list is optional, so the command works without a primary, and without the right to see services.
-    let recovery = app.client.recovery().await.ok().and_then(|answer| answer.recovery).unwrap_or_default();
+    let recovery = app.recovery().await.unwrap_or_default();
     let manual = recovery.instances.iter().filter(|one| awaits_operator(one));
     let manual: Vec<_> = manual.map(|one| format!("{}/{}", one.service, one.instance)).collect();
     if !manual.is_empty() {
@@ -48,7 +48,7 @@ async fn free(mut app: App, name: &str, args: &FreeArgs) -> Result<(), Failure> 
     if let Some(instance) = name.strip_prefix("_quorate/services/") {
         // The cluster database remembers a lost instance after its reservation has ended. The name's holder then only
         // waits for that instance.
-        let nodes = app.client.recovery().await?.recovery.unwrap_or_default().fencing;
+        let nodes = app.recovery().await?.fencing;
         if nodes
             .iter()
             .any(|node| node.stage() != FenceStage::Member && node.instances.iter().any(|one| one == instance))

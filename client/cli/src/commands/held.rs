@@ -82,7 +82,6 @@ impl HeldSession {
     /// Binds a name. With a deadline, retries until no other session holds the name.
     pub async fn bind(&mut self, what: &str, request: v1::BindNameRequest) -> Result<v1::BindNameResponse, Failure> {
         let (session, waits) = (self.session.clone(), self.until.is_some());
-        let is_taken = |error: &Error| matches!(error.reason(), Some(Reason::NameHeld | Reason::NameDelayed));
         let bind = async {
             loop {
                 match session.bind_name(request.clone()).await {
@@ -137,6 +136,35 @@ impl HeldSession {
         }
     }
 
+    /// Runs the command under a grant. Without a command, prints the grant and waits until Ctrl-C.
+    pub async fn keep(
+        &mut self,
+        app: &mut App,
+        what: &str,
+        grant: Grant<'_>,
+        command: &[OsString],
+    ) -> Result<(), Failure> {
+        let Grant { event, variable, path, token: granted, header } = grant;
+        let granted = granted.unwrap_or_default();
+        let number = token(Some(&granted));
+        if command.is_empty() {
+            let told = json::Held { token: Some((&granted).into()), ..json::Held::new(event, path, &self.session) };
+            app.report_line(&told, &format!("{event}: {what}, token {number}, until Ctrl-C"))?;
+        }
+        let env = [
+            fences::extended(&app.client, path, Some(&granted), header.as_ref()).await,
+            (variable, path.to_owned()),
+            (SESSION, self.session.id().to_owned()),
+            ("QUORATE_TOKEN", number),
+            ("QUORATE_EPOCH", granted.epoch.to_string()),
+            ("QUORATE_COUNTER", granted.counter.to_string()),
+        ];
+        if !command.is_empty() && !self.session.is_live() {
+            return Err(Failure::Lost(format!("{what} was lost before its command was started")));
+        }
+        self.hold(what, command, &env).await
+    }
+
     /// Runs the command while `what` is held. Without a command, waits until Ctrl-C.
     pub async fn hold(&mut self, what: &str, command: &[OsString], env: &[(&str, String)]) -> Result<(), Failure> {
         if command.is_empty() {
@@ -185,9 +213,8 @@ impl HeldSession {
     }
 
     async fn close(self) {
-        let Self { session, .. } = self;
-        let left = humantime::format_duration(session.ttl()).to_string();
-        match timeout(CLOSING, session.close()).await {
+        let left = humantime::format_duration(self.session.ttl());
+        match timeout(CLOSING, self.session.close()).await {
             // A session that has already ended counts as closed.
             Ok(Ok(()) | Err(Error::Refused(_))) => {}
             Ok(Err(_)) | Err(_) => {
@@ -195,6 +222,11 @@ impl HeldSession {
             }
         }
     }
+}
+
+/// Whether a call failed because another session holds the name, or the name is reserved.
+pub fn is_taken(error: &Error) -> bool {
+    matches!(error.reason(), Some(Reason::NameHeld | Reason::NameDelayed))
 }
 
 fn lost(what: &str, loss: &Loss, then: &str) -> Failure {
@@ -218,35 +250,4 @@ pub struct Grant<'a> {
     pub path: &'a str,
     pub token: Option<v1::Token>,
     pub header: Option<v1::ResponseHeader>,
-}
-
-impl HeldSession {
-    /// Runs the command under a grant. Without a command, prints the grant and waits until Ctrl-C.
-    pub async fn keep(
-        &mut self,
-        app: &mut App,
-        what: &str,
-        grant: Grant<'_>,
-        command: &[OsString],
-    ) -> Result<(), Failure> {
-        let Grant { event, variable, path, token: granted, header } = grant;
-        let granted = granted.unwrap_or_default();
-        let number = token(Some(&granted));
-        if command.is_empty() {
-            let told = json::Held { token: Some((&granted).into()), ..json::Held::new(event, path, &self.session) };
-            app.report_line(&told, &format!("{event}: {what}, token {number}, until Ctrl-C"))?;
-        }
-        let env = [
-            fences::extended(&app.client, path, Some(&granted), header.as_ref()).await,
-            (variable, path.to_owned()),
-            (SESSION, self.session.id().to_owned()),
-            ("QUORATE_TOKEN", number),
-            ("QUORATE_EPOCH", granted.epoch.to_string()),
-            ("QUORATE_COUNTER", granted.counter.to_string()),
-        ];
-        if !command.is_empty() && !self.session.is_live() {
-            return Err(Failure::Lost(format!("{what} was lost before its command was started")));
-        }
-        self.hold(what, command, &env).await
-    }
 }

@@ -7,12 +7,13 @@ use quorate::v1::{self, watch_membership_response::Message};
 use quorate::{MembershipWatchOptions, WatchStatus};
 use tokio::time::MissedTickBehavior;
 
+use super::disconnected_note;
 use crate::app::App;
 use crate::args::LinksArgs;
 use crate::failure::Failure;
-use crate::output::{Output, Tone};
+use crate::output::Output;
 use crate::signals::until_interrupted;
-use crate::words::{clean, short_duration, view_id};
+use crate::words::{clean, view_id};
 use crate::{json, text};
 
 pub async fn run(mut app: App, args: LinksArgs) -> Result<(), Failure> {
@@ -82,22 +83,10 @@ fn show(out: &mut Output, picture: &Picture, status: &WatchStatus, first: bool) 
         return Ok(());
     }
     let table = text::links::links(picture.nodes.values(), out.paint());
-    out.screen(&format!("{}\n{table}", head(out, picture, status)), first)?;
-    Ok(())
-}
-
-fn head(out: &Output, picture: &Picture, status: &WatchStatus) -> String {
     let now = humantime::format_rfc3339_seconds(std::time::SystemTime::now());
     let (node, id) = picture.header.as_ref().map_or(("", None), |h| (h.node_name.as_str(), h.view_id.as_ref()));
-    let line = format!("{now}  links of {} in view {}", clean(node), view_id(id));
-    match status {
-        WatchStatus::Connecting { since, failed } => {
-            let cause = failed.as_ref().map_or_else(String::new, |tried| format!(" ({})", clean(&tried.to_string())));
-            let note = format!("not connected for {}{cause}", short_duration(since.elapsed()));
-            format!("{line}\n{}", out.paint().text(note, Tone::Bad))
-        }
-        _ => line,
-    }
+    let note = disconnected_note(status, out.paint());
+    Ok(out.screen(&format!("{now}  links of {} in view {}\n{note}{table}", clean(node), view_id(id)), first)?)
 }
 
 #[cfg(test)]

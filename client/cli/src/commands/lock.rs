@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use quorate::{Reason, v1};
+use quorate::v1;
 
-use super::held::{Grant, HeldSession, with_session};
+use super::held::{Grant, HeldSession, is_taken, with_session};
 use crate::app::App;
 use crate::args::LockArgs;
 use crate::failure::Failure;
@@ -28,14 +28,9 @@ async fn hold(app: &mut App, held: &mut HeldSession, args: &LockArgs) -> Result<
     let what = format!("lock '{}'", clean(&args.name));
     let (session, client) = (held.session.clone(), app.client.clone());
     let why = async { client.lock(&args.name).await.ok().map(|lock| text::coordination::why_locked(&lock)) };
-    let granted = held.wait_for(&what, why, session.acquire(claim(args))).await.map_err(refused)?;
-    let grant = Grant {
-        event: "held",
-        variable: "QUORATE_LOCK",
-        path: &args.name,
-        token: granted.token,
-        header: granted.header,
-    };
+    let v1::AcquireLockResponse { token, header, .. } =
+        held.wait_for(&what, why, session.acquire(claim(args))).await.map_err(refused)?;
+    let grant = Grant { event: "held", variable: "QUORATE_LOCK", path: &args.name, token, header };
     held.keep(app, &what, grant, &args.command).await
 }
 
@@ -58,9 +53,7 @@ fn claim(args: &LockArgs) -> v1::LockClaim {
 /// Turns the error for a held lock into `Failure::Taken`, which is an expected result of `--no-wait`.
 fn refused(failure: Failure) -> Failure {
     match failure {
-        Failure::Call(error) if matches!(error.reason(), Some(Reason::NameHeld | Reason::NameDelayed)) => {
-            Failure::Taken(error)
-        }
+        Failure::Call(error) if is_taken(&error) => Failure::Taken(error),
         other => other,
     }
 }

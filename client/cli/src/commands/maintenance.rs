@@ -52,7 +52,7 @@ async fn end(mut app: App, scope: ScopeArgs, wait: FollowArgs, yes: bool) -> Res
     }
     let answer = app.client.end_maintenance(message(&scope)).await?;
     // The maintenance has ended, so a failure to ask about its effects is no error.
-    let status = app.client.recovery().await.ok().and_then(|answer| answer.recovery).unwrap_or_default();
+    let status = app.recovery().await.unwrap_or_default();
     warn_of_absent_nodes(&app, &status).await;
     let recovery = follow(&app, wait, Goal::after(answer.revision, Up::All).up(Up::All)).await?;
     if let Some(recovery) = &recovery {
@@ -88,7 +88,7 @@ async fn confirm_starts(app: &App, scope: &ScopeArgs) -> Result<(), Failure> {
     if fenced_commands(&services, true).is_empty() || !listed.maintenance.iter().any(is_scope) {
         return Ok(());
     }
-    let recovery = app.client.recovery().await?.recovery.unwrap_or_default();
+    let recovery = app.recovery().await?;
     let has_device = recovery.fencing.iter().any(|node| !node.levels.is_empty() || node.watchdog.is_some());
     let is_held = |at: &v1::PlacementObstacle| {
         at.reason.starts_with("in maintenance") && (scope.node.is_empty() || at.node_name == scope.node)

@@ -34,9 +34,8 @@ async fn hold(app: &mut App, held: &mut HeldSession, args: &BindArgs) -> Result<
         shared: args.shared,
         ..<_>::default()
     };
-    let bound = held.bind(&what, request).await?;
-    let grant =
-        Grant { event: "bound", variable: "QUORATE_NAME", path: &args.name, token: bound.token, header: bound.header };
+    let v1::BindNameResponse { token, header, .. } = held.bind(&what, request).await?;
+    let grant = Grant { event: "bound", variable: "QUORATE_NAME", path: &args.name, token, header };
     held.keep(app, &what, grant, &args.command).await
 }
 

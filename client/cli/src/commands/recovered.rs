@@ -26,7 +26,7 @@ const STEADY: Duration = Duration::from_secs(1);
 /// Interval between progress lines while nothing changes.
 const REMINDER: Duration = Duration::from_secs(10);
 
-/// Message for the time in which recovery has no leader.
+/// Message shown while recovery has no leader.
 pub const NOBODY: &str = "recovery has no leader: there is no quorum, or the cluster is changing";
 
 /// Waits for the goal if the flags ask for a wait; otherwise returns none.
@@ -53,7 +53,7 @@ async fn maintenance_in_the_way(app: &App, goal: &Goal<'_>) -> Result<Option<Str
         let mut services = listed.services.iter().filter_map(|one| one.service.as_ref());
         services.any(|one| one.name == name && matches!(one.kind, Some(v1::service::Kind::Task(_))))
     };
-    let instances = app.client.recovery().await?.recovery.unwrap_or_default().instances;
+    let instances = app.recovery().await?.instances;
     let held =
         instances.iter().find(|one| one.unattended && goal.stops.contains(&&*one.service) && !is_task(&one.service));
     Ok(held.map(|one| clean(&format!("{}/{} on {}", one.service, one.instance, one.node_name))))
@@ -64,7 +64,7 @@ async fn wait(app: &App, flags: FollowArgs, mut goal: Goal<'_>) -> Result<Option
     if let Some(scope) = goal.unattended {
         let services = app.client.services().await?.services.into_iter().filter_map(|defined| defined.service);
         if !scope.service.is_empty() {
-            let recovery = app.client.recovery().await?.recovery.unwrap_or_default();
+            let recovery = app.recovery().await?;
             goal.group = covered_group(&scope.service, &Vec::from_iter(services.clone()), &recovery);
         }
         goal.uncovered = services.filter(|service| !service.ticket.is_empty()).map(|service| service.name).collect();
@@ -127,7 +127,8 @@ async fn watch(app: &App, goal: &Goal<'_>, last: &mut Option<v1::Recovery>) -> R
                     let failure = if goal.misses_a_service(last) { Failure::Unsound } else { Failure::NotRecovered };
                     return Err(failure(missed));
                 }
-                remind(app, goal, last.as_ref());
+                let reminder = last.as_ref().map(|last| format!("still waiting for {}", goal.waits_for(last)));
+                print_progress(app, reminder.as_deref().unwrap_or(NOBODY));
                 remind_at = Instant::now() + REMINDER;
                 continue;
             }
@@ -135,9 +136,7 @@ async fn watch(app: &App, goal: &Goal<'_>, last: &mut Option<v1::Recovery>) -> R
         let Some(told) = told else { break };
         match told?.message {
             Some(Message::Recovery(now)) => {
-                if !app.out.is_json() {
-                    text::changes(last.as_ref(), &now).iter().for_each(|line| eprintln!("{}", timed(line)));
-                }
+                text::changes(last.as_ref(), &now).iter().for_each(|line| print_progress(app, line));
                 if let Some(halt) = goal.halt(&now) {
                     return Err(Failure::Unsound(halt));
                 }
@@ -152,9 +151,7 @@ async fn watch(app: &App, goal: &Goal<'_>, last: &mut Option<v1::Recovery>) -> R
                 remind_at = Instant::now() + REMINDER;
             }
             Some(Message::NoRecovery(_)) => {
-                if !app.out.is_json() {
-                    eprintln!("{}", timed(NOBODY));
-                }
+                print_progress(app, NOBODY);
                 (*last, due) = (None, None);
             }
             Some(Message::Bookmark(_)) | None => {}
@@ -217,28 +214,19 @@ fn unsound(up: &Up<'_>, defined: &[v1::DefinedService], recovery: &v1::Recovery)
     Some(clean(&format!("{cause}{more}; see `quorate service why {first}`")))
 }
 
-/// Prints the condition that the command still waits for.
-fn remind(app: &App, goal: &Goal<'_>, last: Option<&v1::Recovery>) {
-    if !app.out.is_json() {
-        let what = last.map_or_else(|| NOBODY.to_owned(), |last| format!("still waiting for {}", goal.waits_for(last)));
-        eprintln!("{}", timed(&what));
-    }
+fn late(limit: Duration, goal: &Goal<'_>, last: Option<&v1::Recovery>) -> String {
+    let cause = match last {
+        None => format!("{NOBODY}; see `quorate quorum`"),
+        Some(last) if last.stage() == RecoveryStage::Recovered => format!("recovery waits for {}", goal.waits_for(last)),
+        Some(last) => format!("recovery is at {} and waits for {}", clean(&stage(last)), goal.waits_for(last)),
+    };
+    format!("not recovered within {}: {cause}", short_duration(limit))
 }
 
-fn late(limit: Duration, goal: &Goal<'_>, last: Option<&v1::Recovery>) -> String {
-    let limit = short_duration(limit);
-    match last {
-        None => format!("not recovered within {limit}: {NOBODY}; see `quorate quorum`"),
-        Some(last) if last.stage() == RecoveryStage::Recovered => {
-            format!("not recovered within {limit}: recovery waits for {}", goal.waits_for(last))
-        }
-        Some(last) => {
-            format!(
-                "not recovered within {limit}: recovery is at {} and waits for {}",
-                clean(&stage(last)),
-                goal.waits_for(last)
-            )
-        }
+/// Prints a line with the time on standard error, unless the output is JSON.
+pub fn print_progress(app: &App, line: &str) {
+    if !app.out.is_json() {
+        eprintln!("{}", timed(line));
     }
 }
 

@@ -7,6 +7,7 @@ use quorate::WatchStatus;
 use quorate::v1::{self, watch_recovery_response::Message};
 use tokio::time::{Instant, MissedTickBehavior};
 
+use super::disconnected_note;
 use super::recovered::{Goal, NOBODY, Up, check, check_still_running, follow, running, timed};
 use crate::app::App;
 use crate::args::{DrainArgs, RecoveryArgs, RecoveryQuestion, UndrainArgs, WhatIfArgs};
@@ -15,7 +16,7 @@ use crate::json::{self, Decision};
 use crate::output::Tone;
 use crate::signals::until_interrupted;
 use crate::text::recovery as text;
-use crate::words::{clean, short_duration};
+use crate::words::clean;
 
 /// Interval at which the screen is redrawn while nothing changes.
 const REFRESH: Duration = Duration::from_secs(1);
@@ -42,7 +43,7 @@ async fn what_if(mut app: App, args: WhatIfArgs) -> Result<(), Failure> {
     let request = v1::ExplainRecoveryRequest { failed_nodes: args.fail, drained_nodes: args.drain.clone() };
     let answer = app.client.explain_recovery(request).await?;
     if !args.drain.is_empty() {
-        let instances = app.client.recovery().await?.recovery.unwrap_or_default().instances;
+        let instances = app.recovery().await?.instances;
         for one in instances.iter().filter(|one| one.unattended && args.drain.contains(&one.node_name)) {
             let (service, node) = (&one.service, &one.node_name);
             let text = format!("{service} and its group would stay on {node} until `quorate maintenance off`");
@@ -122,12 +123,7 @@ impl Seen {
 
     fn draw(&self, app: &mut App, status: &WatchStatus) -> Result<(), Failure> {
         let paint = app.out.paint();
-        let mut screen = String::new();
-        if let WatchStatus::Connecting { since, failed } = status {
-            let cause = failed.as_ref().map_or_else(String::new, |tried| format!(" ({})", clean(&tried.to_string())));
-            let note = format!("not connected for {}{cause}", short_duration(since.elapsed()));
-            screen += &format!("{}\n", paint.text(note, Tone::Bad));
-        }
+        let mut screen = disconnected_note(status, paint);
         screen += &match &self.now {
             Some(now) => text::recovery(&aged(now, self.at.map(|at| at.elapsed()).unwrap_or_default()), paint),
             None => format!("{}\n", paint.text(NOBODY, Tone::Middling)),

@@ -53,9 +53,7 @@ pub async fn run(mut app: App, args: RestoreArgs) -> Result<(), Failure> {
         answer =
             v1::RestoreResponse { values_kept: answer.values_kept, ..send(&app.client, &file, &args, false).await? };
     }
-    app.out
-        .show(&json::Restored::new(&answer, !args.dry_run), |_| history::restored(&answer, !args.dry_run))
-        .map_err(Failure::Unreported)
+    app.report_with(&json::Restored::new(&answer, !args.dry_run), |_| history::restored(&answer, !args.dry_run))
 }
 
 /// Opens a backup for repeated reading. Input from a pipe is copied to an unnamed temporary file.

@@ -114,7 +114,7 @@ async fn carry_out(app: &mut App, request: v1::ApplyServicesRequest, manner: &Ma
     let recovery = follow(app, manner.follow, Goal::after(answer.revision, changed).up(up.clone())).await?;
     let done = || format!("applied; the definitions are at revision {}\n", answer.revision);
     let plan = json::Plan::new(&answer, applied, recovery.as_ref());
-    app.out.show(&plan, |_| if applied { done() } else { String::new() }).map_err(Failure::Unreported)?;
+    app.report_with(&plan, |_| if applied { done() } else { String::new() })?;
     let Some(recovery) = recovery else { return Ok(()) };
     if manner.up && recovery.revision > answer.revision {
         check_unchanged(app, &request.services).await?;
@@ -182,9 +182,7 @@ async fn agents(mut app: App, name: &str) -> Result<(), Failure> {
 }
 
 async fn read(app: &App) -> Result<Services, Error> {
-    let defined = app.client.services().await?;
-    let recovery = app.client.recovery().await?.recovery.unwrap_or_default();
-    Ok(Services { defined, recovery })
+    Ok(Services { defined: app.client.services().await?, recovery: app.recovery().await? })
 }
 
 async fn show(mut app: App, args: ShowArgs) -> Result<(), Failure> {
@@ -296,7 +294,7 @@ async fn restart(app: &App, name: &str, node: Option<&str>) -> Result<v1::Contro
         (None, None) => return Ok(app.client.restart_service(name).await?),
         (Some(index), _) => index,
         (None, Some(node)) => {
-            let instances = app.client.recovery().await?.recovery.unwrap_or_default().instances;
+            let instances = app.recovery().await?.instances;
             let there = instances
                 .iter()
                 .filter(|one| one.service == service && one.node_name == node)

@@ -16,7 +16,5 @@ pub async fn run(mut app: App, args: SettingsArgs) -> Result<(), Failure> {
         None => {}
     }
     let answer = app.client.settings().await?;
-    app.out
-        .show(&json::Settings::from(&answer), |paint| text::history::settings(&answer, paint))
-        .map_err(Failure::Unreported)
+    app.report_with(&json::Settings::from(&answer), |paint| text::history::settings(&answer, paint))
 }

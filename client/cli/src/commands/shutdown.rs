@@ -6,7 +6,7 @@ use futures_util::StreamExt;
 use quorate::v1::{self, InstanceState, watch_recovery_response::Message};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
-use super::recovered::timed;
+use super::recovered::print_progress;
 use crate::app::App;
 use crate::args::Global;
 use crate::confirm::confirm;
@@ -25,7 +25,7 @@ const EXIT_TIME: Duration = Duration::from_secs(10);
 const ANSWER_TIME: Duration = Duration::from_millis(500);
 
 pub async fn run(mut app: App, yes: bool, global: Global) -> Result<(), Failure> {
-    let before = app.client.recovery().await?.recovery.unwrap_or_default();
+    let before = app.recovery().await?;
     let agents = count(before.nodes.len(), "agent");
     for (kind, text) in site_warnings(&app, global).await.unwrap_or_default() {
         app.out.warn(kind, &clean(&text));
@@ -68,10 +68,10 @@ async fn follow(app: &App, mut last: v1::Recovery) -> Option<v1::Recovery> {
         match timeout_at(heard + SILENCE, watch.next()).await.ok()??.ok()?.message {
             Some(Message::Recovery(now)) => {
                 let has_all_reports = now.waits.iter().all(|wait| !wait.what.is_empty());
-                if has_all_reports && !app.out.is_json() {
+                if has_all_reports {
                     let lines =
                         changes(Some(&last), &v1::Recovery { instances: now.instances.clone(), ..last.clone() });
-                    lines.iter().for_each(|line| eprintln!("{}", timed(line)));
+                    lines.iter().for_each(|line| print_progress(app, line));
                 }
                 let has_ended =
                     |one: &v1::ServiceInstance| one.state() == InstanceState::Failed || now.failed_stops.contains(one);
@@ -103,8 +103,7 @@ async fn follow(app: &App, mut last: v1::Recovery) -> Option<v1::Recovery> {
 /// Returns the effects of the shutdown on the cluster of clusters, each with its kind; none if that cluster is unknown
 /// or does not answer.
 async fn site_warnings(app: &App, global: Global) -> Option<Vec<(&'static str, String)>> {
-    let level = app.client.levels().await.ok()?.into_iter().nth(1)?;
-    let above = App::without_warnings(&Global { at: Some(level.clone()), ..global }).ok()?.client;
+    let (level, App { client: above, .. }) = app.above(global, App::without_warnings).await.ok()?;
     let site = above.agent().await.ok()?.agent?.node_name;
     let request = v1::ExplainQuorumRequest { failing_nodes: vec![site.clone()], ..<_>::default() };
     let (quorum, defined, recovery) =

@@ -7,7 +7,7 @@ use quorate::{Client, Error, Reason, Session, SessionOptions, v1};
 use serde::Serialize;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::recovered::{Goal, Up, follow, timed};
+use super::recovered::{Goal, Up, follow, print_progress};
 use super::status::look;
 use crate::app::App;
 use crate::args::{FollowArgs, Global, ScopeArgs, UpgradeArgs};
@@ -27,7 +27,7 @@ const TURN: &str = "quorate-upgrade";
 const TURN_TTL: Duration = Duration::from_secs(15);
 /// Pause between two checks of the cluster.
 const PAUSE: Duration = Duration::from_millis(200);
-/// Interval between messages about what the upgrade waits for.
+/// Interval between progress messages during a wait.
 const REMINDER: Duration = Duration::from_secs(10);
 
 /// One line of the output of `--run`.
@@ -267,9 +267,11 @@ async fn restart(
 /// Returns a client of the cluster of clusters above this site, if that cluster has a primary. Each restart in the
 /// leading site removes the primary for some seconds, and the outages of consecutive restarts must not add up.
 async fn working_level_above(app: &App, global: Global) -> Result<Option<Client>, Failure> {
-    let Some(level) = app.client.levels().await?.into_iter().nth(1) else { return Ok(None) };
-    let above = App::without_warnings(&Global { at: Some(level), ..global })?.client;
-    Ok(above.recovery().await.is_ok().then_some(above))
+    match app.above(global, App::without_warnings).await {
+        Ok((_, above)) => Ok(above.recovery().await.is_ok().then_some(above.client)),
+        Err(Failure::Usage(_)) => Ok(None),
+        Err(failure) => Err(failure),
+    }
 }
 
 fn maintenance(node: &str) -> v1::Maintenance {
@@ -324,7 +326,5 @@ async fn until<T>(app: &App, limit: Duration, condition: impl AsyncFn() -> Resul
 }
 
 fn say(app: &App, progress: &str) {
-    if !app.out.is_json() {
-        eprintln!("{}", timed(&clean(progress)));
-    }
+    print_progress(app, &clean(progress));
 }

@@ -1,4 +1,4 @@
-//! Error messages for TOML input: the fault, its location, and a suggestion for a misspelled key.
+//! Error messages for TOML input: the error, its location, and a suggestion for a misspelled key.
 
 use toml::de::Error;
 

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use quorate::v1;
 
 use super::{Fault, devices, of_toml, to_message};
+use crate::files::{is_standard, open};
 
 /// Maximum size of a file in bytes: far more than all definitions of a cluster may have.
 const MOST: u64 = 16 * 1024 * 1024;
@@ -26,7 +27,7 @@ pub fn read(paths: &[PathBuf]) -> Result<Definitions, Fault> {
     let mut fencing = None;
     let (mut services, mut faults) = (BTreeMap::<String, (String, v1::Service)>::new(), Vec::new());
     for path in files(paths)? {
-        let source = if is_stdin(&path) { "standard input".to_owned() } else { path.display().to_string() };
+        let source = if is_standard(&path) { "standard input".to_owned() } else { path.display().to_string() };
         let text = text(&path).map_err(|why| format!("{source}: {why}"));
         let definitions = match text
             .and_then(|text| devices::add(&mut fencing, &source, &text).and_then(|()| of_toml(&source, &text)))
@@ -55,15 +56,11 @@ pub fn read(paths: &[PathBuf]) -> Result<Definitions, Fault> {
     }
 }
 
-fn is_stdin(path: &Path) -> bool {
-    path == Path::new("-")
-}
-
 /// Lists the files to read. The files of a folder are sorted by name.
 fn files(paths: &[PathBuf]) -> Result<Vec<PathBuf>, Fault> {
     let mut files = Vec::new();
     for path in paths {
-        if is_stdin(path) || !path.is_dir() {
+        if is_standard(path) || !path.is_dir() {
             files.push(path.clone());
             continue;
         }
@@ -82,10 +79,8 @@ fn files(paths: &[PathBuf]) -> Result<Vec<PathBuf>, Fault> {
 
 /// Reads a file, or standard input (`-`).
 pub fn text(path: &Path) -> io::Result<String> {
-    let mut source: Box<dyn Read> =
-        if is_stdin(path) { Box::new(io::stdin()) } else { Box::new(fs::File::open(path)?) };
     let mut bytes = Vec::new();
-    source.by_ref().take(MOST + 1).read_to_end(&mut bytes)?;
+    open(path)?.take(MOST + 1).read_to_end(&mut bytes)?;
     match bytes[..] {
         _ if bytes.len() as u64 > MOST => Err(io::Error::other(format!("more than {MOST} bytes"))),
         [0xff, 0xfe, ..] | [0xfe, 0xff, ..] | [_, 0, ..] => Err(io::Error::other("it is UTF-16: save it as UTF-8")),

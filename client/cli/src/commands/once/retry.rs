@@ -30,7 +30,7 @@ const MAX_OUTAGE: Duration = Duration::from_secs(60);
 /// Times to live that every agent accepts for a session.
 const SESSION_TTL: RangeInclusive<Duration> = Duration::from_secs(1)..=Duration::from_secs(3600);
 
-/// One machine's part in a job.
+/// This machine as a candidate for running a job.
 struct Candidate<'a> {
     client: &'a Client,
     args: &'a OnceArgs,
@@ -151,7 +151,7 @@ impl Candidate<'_> {
         }
         let unrelated = guard::running_children();
         let ended = held.hold(&what, &self.args.command, &[(VARIABLE, self.args.name.clone()), fence]).await;
-        // Many programs exit with 0 when they are told to stop.
+        // Many programs exit with 0 when a signal asks them to stop.
         if let Some(failure) = ended.err().or(held.interruption.map(Failure::Interrupted)) {
             // The next machine must not run beside the children of this run.
             guard::kill_all_except(&unrelated);

@@ -116,10 +116,19 @@ impl<'a> Goal<'a> {
         up.map(|one| (one, one.state())).map(|(one, state)| (!is_open(state)).then_some((one, state))).collect()
     }
 
+    /// Whether the decision concerns a service.
+    fn is_affected(&self, service: &str) -> bool {
+        self.decided.as_ref().is_some_and(|services| services.has(service))
+    }
+
+    /// Whether recovery is complete, and has taken the decision into account.
+    fn is_recovered(&self, recovery: &v1::Recovery) -> bool {
+        recovery.stage() == RecoveryStage::Recovered && recovery.revision >= self.revision
+    }
+
     /// Whether an instance must end on its current node.
     fn must_end(&self, one: &v1::ServiceInstance) -> bool {
-        let is_about = self.decided.as_ref().is_some_and(|about| about.has(&one.service));
-        is_about && !one.wanted || self.empty == Some(one.node_name.as_str())
+        self.is_affected(&one.service) && !one.wanted || self.empty == Some(one.node_name.as_str())
     }
 
     /// Whether the state of an instance keeps the goal from being reached: the instance has to start or to end, or still needs its agent.
@@ -181,7 +190,7 @@ impl<'a> Goal<'a> {
     /// Returns whether a dependent of a stopped service still runs. A finished task has no instance that would outlast
     /// the dependent.
     fn awaits_dependents(&self, recovery: &v1::Recovery) -> bool {
-        let is_stopped = |name: &str| self.decided.as_ref().is_some_and(|all| all.has(name)) && !self.up.has(name);
+        let is_stopped = |name: &str| self.is_affected(name) && !self.up.has(name);
         let runs = |name: &str| {
             recovery.instances.iter().any(|one| one.service == name && !one.unattended && !has_failed(one))
         };
@@ -190,9 +199,7 @@ impl<'a> Goal<'a> {
 
     /// Returns an instance that must end, and the lost node on which it may still run.
     fn unproven<'r>(&self, recovery: &'r v1::Recovery) -> Option<(&'r String, &'r v1::NodeFencing)> {
-        let is_to_end = |service: &str| {
-            self.there.is_none() && !self.up.has(service) && self.decided.as_ref().is_some_and(|all| all.has(service))
-        };
+        let is_to_end = |service: &str| self.there.is_none() && !self.up.has(service) && self.is_affected(service);
         let lost = recovery.fencing.iter().filter(|node| node.stage() != v1::FenceStage::Member);
         lost.flat_map(|node| node.instances.iter().map(move |instance| (instance, node))).find(|(instance, node)| {
             self.empty == Some(&node.node_name) || instance.split('/').next().is_some_and(is_to_end)
@@ -212,8 +219,7 @@ impl<'a> Goal<'a> {
         }
         let mut unattended = recovery.instances.iter().filter(|one| one.unattended);
         if let Some(one) = unattended.find(|one| self.empty == Some(&one.node_name))
-            && recovery.stage() == RecoveryStage::Recovered
-            && recovery.revision >= self.revision
+            && self.is_recovered(recovery)
         {
             let (service, node) = (&one.service, &one.node_name);
             return Some(clean(&format!("{service} and its group stay on {node} until `quorate maintenance off`")));
@@ -225,8 +231,7 @@ impl<'a> Goal<'a> {
                 && !one.reason.is_empty()
         };
         if let Some(one) = recovery.instances.iter().find(stays)
-            && recovery.stage() == RecoveryStage::Recovered
-            && recovery.revision >= self.revision
+            && self.is_recovered(recovery)
         {
             return Some(clean(&format!("{} and its group stay on {}: {}", one.service, one.node_name, one.reason)));
         }
@@ -261,8 +266,7 @@ impl<'a> Goal<'a> {
             };
             recovery.instances.iter().any(|one| found(one) && one.state() == InstanceState::Ready)
         };
-        recovery.stage() == RecoveryStage::Recovered
-            && recovery.revision >= self.revision
+        self.is_recovered(recovery)
             && !awaits_fencing(recovery, |name| self.up.has(name))
             && self.unproven(recovery).is_none()
             && !has_unrecorded_end(recovery)
