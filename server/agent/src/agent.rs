@@ -194,20 +194,15 @@ impl Agent {
         });
         let at = AtLayer::new(&config.cluster, above.map(|above| (above.names(), above.calls())));
         serving.spawn(end_holders(ended, context.clone()));
-        serving.spawn(cancel.clone().run_until_cancelled_owned(free_space::watch(
-            handle.clone(),
-            (&config.data_dir).into(),
-            problems.clone(),
-        )));
-        serving.spawn(cancel.clone().run_until_cancelled_owned(lost_files::watch(
-            config.data_dir.clone(),
-            handle.own_values().map(|values| values.store().clone()),
-            problems.clone(),
-        )));
+        let free_space = free_space::watch(handle.clone(), (&config.data_dir).into(), problems.clone());
+        serving.spawn(cancel.clone().run_until_cancelled_owned(free_space));
+        let values = handle.own_values().map(|values| values.store().clone());
+        let lost_files = lost_files::watch(config.data_dir.clone(), values, problems.clone());
+        serving.spawn(cancel.clone().run_until_cancelled_owned(lost_files));
         runtimes.services.spawn(supervisor.run());
         let (folder, name) = (config.data_dir.clone(), config.node_name.clone());
         tokio::spawn(starts::record(Arc::downgrade(&store), handle.clone()));
-        tokio::spawn(remembered::run(folder, name, handle.clone(), findings, cancel.clone()));
+        tokio::spawn(cancel.clone().run_until_cancelled_owned(remembered::run(folder, name, handle.clone(), findings)));
 
         let limits = &config.limits;
         let clients = client_entrance(limits, room, &metrics);
@@ -237,7 +232,7 @@ impl Agent {
             disk,
             problems: problems.clone(),
         };
-        tokio::spawn(pulse.run(cancel.clone()));
+        tokio::spawn(cancel.clone().run_until_cancelled_owned(pulse.run()));
         let sources = pulse::sources(handle.clone(), alive, metrics, problems, allowed, page);
         let http_cancel = cancel.clone();
         let http = serving.spawn(async move {
@@ -268,13 +263,9 @@ impl Agent {
     /// [`AgentError::Disk`] when the data folder failed, [`AgentError::Runtime`] when another part did.
     pub async fn run_until(mut self, stop: impl Future<Output = ()>) -> Result<(), AgentError> {
         let ended = tokio::select! {
-            ended = &mut self.driver => Some(ended),
+            ended = &mut self.driver => ended,
             served = &mut self.api => return self.api_failed(served.map_err(AgentError::runtime)?).await,
-            () = stop => None,
-        };
-        let ended = match ended {
-            Some(ended) => ended,
-            None => self.leave().await,
+            () = stop => self.leave().await,
         };
         let outcome = match ended.map_err(AgentError::runtime)? {
             Ended::Departed { is_shutdown: true, .. } => Err(AgentError::Shutdown),

@@ -63,7 +63,7 @@ impl Interest {
     }
 }
 
-/// Why a reader gets no further item.
+/// Reason why a reader gets no further item.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Missed {
     /// The reader was too slow, and its next item is no longer in the buffer.
@@ -92,7 +92,7 @@ struct Shared<T: Item> {
     published: u64,
     head: T::Head,
     places: Slab<Place<T::Head>>,
-    /// How many readers are not idle.
+    /// Number of readers that are not idle.
     behind: usize,
     by_prefix: BTreeMap<Vec<u8>, BTreeSet<usize>>,
     of_sessions: BTreeSet<usize>,
@@ -282,11 +282,11 @@ mod tests {
         update(revision, What::Unqueued { path: Path::new(path).unwrap(), session: SessionId::default() })
     }
 
-    fn audience(capacity: usize) -> Audience<Update> {
+    fn new_stream(capacity: usize) -> Audience<Update> {
         Audience::new(capacity, <_>::default())
     }
 
-    fn join(audience: &Audience<Update>, prefix: &str) -> Reader<Update> {
+    fn new_reader(audience: &Audience<Update>, prefix: &str) -> Reader<Update> {
         audience.join(Interest::paths(prefix))
     }
 
@@ -297,8 +297,8 @@ mod tests {
 
     #[test]
     fn e1_an_idle_reader_gets_what_concerns_it_and_does_not_lag_by_the_rest() {
-        let audience = audience(2);
-        let (mut all, mut quiet) = (join(&audience, ""), join(&audience, "a/"));
+        let audience = new_stream(2);
+        let (mut all, mut quiet) = (new_reader(&audience, ""), new_reader(&audience, "a/"));
         for revision in 1..=10 {
             audience.publish(&at(revision, "b"));
             assert_eq!(read(&mut all), [revision]);
@@ -312,8 +312,8 @@ mod tests {
 
     #[test]
     fn e1_new_rules_and_a_new_state_concern_every_reader_and_sessions_only_some() {
-        let audience = audience(8);
-        let mut names = join(&audience, "a");
+        let audience = new_stream(8);
+        let mut names = new_reader(&audience, "a");
         let mut sessions = audience.join(Interest::paths("a").and_sessions());
         audience.publish(&update(1, What::Ended { session: SessionId::default(), label: "".into(), end: End::Closed }));
         assert_eq!((read(&mut names), read(&mut sessions)), (vec![], vec![1]));
@@ -326,8 +326,8 @@ mod tests {
 
     #[test]
     fn l1_a_slow_reader_lags_and_nothing_is_kept_without_readers() {
-        let audience = audience(2);
-        let mut slow = join(&audience, "a");
+        let audience = new_stream(2);
+        let mut slow = new_reader(&audience, "a");
         audience.publish(&at(1, "b"));
         (2..=4).for_each(|revision| audience.publish(&at(revision, "a")));
         assert_eq!(slow.next().now_or_never(), Some(Err(Missed::Lagged)));
@@ -341,8 +341,8 @@ mod tests {
 
     #[tokio::test]
     async fn a_reader_that_waits_is_woken_by_an_update_and_by_the_end() {
-        let audience = audience(2);
-        let mut reader = join(&audience, "a");
+        let audience = new_stream(2);
+        let mut reader = new_reader(&audience, "a");
         let waiting = tokio::spawn(async move { (reader.next().await, reader.next().await) });
         let waits = || lock(&audience.0).places[0].waker.is_some();
         while !waits() {

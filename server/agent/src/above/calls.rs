@@ -50,11 +50,8 @@ impl Above {
         // This replaces a header of the same name that the client has sent.
         let credentials = request.extensions().get::<access::Vouched>().cloned().unwrap_or_default().encode();
         request.headers_mut().insert(CREDENTIALS, credentials.parse().unwrap_or(HeaderValue::from_static("")));
-        let sent = match self.way().await {
-            Ok(mut way) => way.send_request(request).await.map_err(io::Error::other),
-            Err(why) => Err(why),
-        };
-        match sent {
+        let sent = async { self.way().await?.send_request(request).await.map_err(io::Error::other) };
+        match sent.await {
             Ok(response) => response.map(Body::new),
             Err(why) => {
                 tracing::debug!(%why, "the seat of this cluster cannot be reached");

@@ -50,28 +50,22 @@ pub(super) async fn open(above: Above, network: NetworkConfig) {
     }
 }
 
-async fn pass(above: &Above, network: &Network, tcp: TcpStream) -> io::Result<()> {
+async fn pass(above: &Above, network: &Network, mut tcp: TcpStream) -> io::Result<()> {
     tcp.set_nodelay(true)?;
     if above.seat().is_some() {
         return bring(above, network, tcp).await;
     }
-    splice(tcp, above.tunnel(Some(network)).await?).await
+    let mut tunnel = above.tunnel(Some(network)).await?;
+    copy_bidirectional(&mut tcp, &mut tunnel).await.map(drop)
 }
 
 /// Forwards a connection to the seat on this agent.
-async fn bring(above: &Above, network: &Network, from: impl AsyncRead + AsyncWrite + Unpin) -> io::Result<()> {
+async fn bring(above: &Above, network: &Network, mut from: impl AsyncRead + AsyncWrite + Unpin) -> io::Result<()> {
     let door = above.seat().and_then(|seat| seat.doors.get(network).copied());
     let door = door.ok_or_else(|| io::Error::new(io::ErrorKind::NotFound, "the seat has no such network"))?;
-    let seat = TcpStream::connect(door).await?;
+    let mut seat = TcpStream::connect(door).await?;
     seat.set_nodelay(true)?;
-    splice(from, seat).await
-}
-
-async fn splice(
-    mut one: impl AsyncRead + AsyncWrite + Unpin,
-    mut other: impl AsyncRead + AsyncWrite + Unpin,
-) -> io::Result<()> {
-    copy_bidirectional(&mut one, &mut other).await.map(drop)
+    copy_bidirectional(&mut from, &mut seat).await.map(drop)
 }
 
 /// Accepts tunnels from other agents of this cluster, until the channel closes.

@@ -30,6 +30,7 @@ use crate::{
 const PAUSE: Duration = Duration::from_millis(50);
 /// Number of paths that are listed in one request.
 const PAGE: u32 = 4096;
+const FULL: &str = "the cluster has no room for more durable values";
 
 /// Access to the durable values of a cluster, for one term of leadership.
 #[derive(Clone, Debug)]
@@ -85,12 +86,7 @@ impl Ground {
                     Outcome::Done { .. } => return Ok(()),
                     // The cluster database has the next grant, which may be this agent's.
                     Outcome::Fenced => drop(self.reign.grant_after(epoch).await),
-                    Outcome::Limit(_) => {
-                        return Err(io::Error::new(
-                            io::ErrorKind::StorageFull,
-                            "the cluster has no room for more durable values",
-                        ));
-                    }
+                    Outcome::Limit(_) => return Err(io::Error::new(io::ErrorKind::StorageFull, FULL)),
                     other => return Err(io::Error::other(format!("the values were not changed: {other:?}"))),
                 },
                 // The change failed, or its outcome is unknown. Retries continue until the leadership ends.

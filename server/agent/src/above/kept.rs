@@ -110,9 +110,7 @@ impl Ledger {
         }
         match log {
             None => {}
-            Some(LogChange::Gone) => {
-                edits.insert(self.path("log"), None);
-            }
+            Some(LogChange::Gone) => drop(edits.insert(self.path("log"), None)),
             Some(LogChange::More(entries)) => self.add(&entries, edits),
             Some(LogChange::Whole(whole)) => {
                 self.log += 1;
@@ -195,7 +193,7 @@ impl Ledger {
 
 impl std::fmt::Debug for Ledger {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Ledger").field("prefix", &self.prefix).finish_non_exhaustive()
+        f.debug_struct("SeatStore").field("prefix", &self.prefix).finish_non_exhaustive()
     }
 }
 
@@ -282,18 +280,10 @@ fn peers(from: pb::SeatPeers) -> Result<BTreeMap<NodeName, Vec<Address>>, WireEr
 mod tests {
     #![allow(clippy::unwrap_used)]
 
-    use std::{collections::BTreeMap, sync::Arc};
+    use quorate_core::{types::SessionId, wire::EntryKind};
+    use quorate_volume::Memory;
 
-    use quorate_core::{
-        Durable,
-        coordination::{LogChange, Record, SavedLog},
-        seat::{Change, Kept},
-        types::{Address, Epoch, Incarnation, NodeName, Revision, SessionId},
-        wire::{Entry, EntryKind},
-    };
-    use quorate_volume::{Memory, Shelf};
-
-    use super::Ledger;
+    use super::*;
 
     fn entries(revisions: std::ops::RangeInclusive<u64>) -> Vec<Arc<Entry>> {
         let kind = EntryKind::Expire(SessionId::default());

@@ -1,8 +1,8 @@
 //! The cluster above: a cluster of clusters, in which this agent's cluster is one member.
 //!
 //! ```text
-//!   another cluster --> door of any agent --way--> seat            the agent that leads has it: a node like others,
-//!   client, at=eu ----> API of any agent --way--> seat's API       whose disk are the durable values of the cluster
+//!   another cluster --> gateway of any agent --tunnel--> seat         the agent that leads has it: a node like others,
+//!   client, at=eu ----> API of any agent ------tunnel--> seat's API   whose disk are the durable values of the cluster
 //! ```
 //!
 //! When another agent becomes the leader of the cluster, that agent continues the seat. The seat's peers notice only a
@@ -173,6 +173,6 @@ impl Above {
 
 impl fmt::Debug for Inner {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Above").field("cluster", &self.config.cluster).finish_non_exhaustive()
+        f.debug_struct("ClusterAbove").field("cluster", &self.config.cluster).finish_non_exhaustive()
     }
 }

@@ -34,8 +34,7 @@ use crate::{
     driver::{Ended, Handle, HandleError, Keep, Reign, Site},
     level::{Beginning, Level, VERSION},
     problems::{Problems, Subject},
-    transport::Connector,
-    transport::Entrance,
+    transport::{Connector, Entrance},
 };
 
 /// Error text for a site that has left and no longer takes part.
@@ -90,21 +89,15 @@ pub(super) async fn take(above: &Above, reign: Reign, cancel: &CancellationToken
     let identity = Identity { name: config.node_name.clone(), id, boot };
     let volume = Volume::new(shelf, format!("{prefix}/disk"));
     let (lease, threads) = (config.quorum.lease, Threads::start().map_err(in_words)?);
-    let council = Council::open(
-        volume,
-        &identity,
-        kept.durable.cluster.map(|_| quorate_consensus::Position::default()),
-        lease,
-        config.cache_bytes() / 2,
-        threads.handle(),
-        problems.clone(),
-    );
+    let watermark = kept.durable.cluster.map(|_| quorate_consensus::Position::default());
+    let (cache_bytes, runtime) = (config.cache_bytes() / 2, threads.handle());
+    let council = Council::open(volume, &identity, watermark, lease, cache_bytes, runtime, problems.clone());
     let council = council.await.map_err(|why| why.to_string())?;
 
     let mut settings = quorate_core::Settings { seat: Some(number), secret, ..config.settings(identity.clone()) };
     Arc::make_mut(&mut settings.profile).features = features;
     let outlet = Outlet::new(&kept);
-    let seed = u64::from_be_bytes(*Uuid::new_v4().as_bytes().first_chunk().unwrap_or(&[0; 8]));
+    let seed = Uuid::new_v4().as_u64_pair().0;
     let mut node = Node::resume(settings, kept, seed).map_err(|why| why.to_string())?;
     let (changes, waiting) = mpsc::unbounded_channel();
     let (store, stored) = watch::channel(0);

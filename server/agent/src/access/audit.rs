@@ -116,11 +116,8 @@ impl Audit {
     fn enqueue(&self, author: Option<&Author>, text: AuditText, room: usize) {
         self.waiting.send_modify(|waiting| {
             if waiting.len() < room {
-                waiting.push_back(AuditNote {
-                    unix_millis: wall().0,
-                    author: author.map(records::author_out),
-                    text: Some(text),
-                });
+                let author = author.map(records::author_out);
+                waiting.push_back(AuditNote { unix_millis: wall().0, author, text: Some(text) });
             }
         });
     }
@@ -140,12 +137,9 @@ impl Audit {
                     call = text,
                     "access denied"
                 );
+                let caller = author.as_ref().map(records::caller);
                 // There may be no watcher.
-                let _ = self.events.send(Refusal {
-                    caller: author.as_ref().map(records::caller),
-                    text: text.clone(),
-                    count,
-                });
+                let _ = self.events.send(Refusal { caller, text: text.clone(), count });
                 self.enqueue(author.as_ref(), AuditText { text, refused: count }, WAITING / 4);
             }
             sleep(PERIOD).await;

@@ -54,7 +54,7 @@ impl Vouched {
 }
 
 /// The credentials that a request presents, and their faults.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Shown {
     pub credentials: Arc<Credentials>,
     /// Reason why the access key is not accepted.
@@ -68,13 +68,7 @@ pub(super) struct Shown {
 }
 
 pub(super) async fn shown(gate: &Gate, headers: &HeaderMap, from: &Extensions) -> Shown {
-    let only = |credentials| Shown {
-        credentials,
-        bad_key: None,
-        other_token: false,
-        lacks_tls: false,
-        key_is_certificate: false,
-    };
+    let only = |credentials| Shown { credentials, ..Shown::default() };
     let (credentials, is_local, is_tls) =
         match (from.get::<Vouched>(), from.get::<SocketInfo>(), from.get::<PageVisitor>()) {
             (Some(Vouched(credentials)), ..) => return only(credentials.clone()),

@@ -4,7 +4,7 @@
 //! ```text
 //!   connection, metadata --identity--> Credentials --+
 //!   schema --methods--> right -----------------------+--> Permit (one for each call) --> report, audit, limits
-//!   cluster database, leader, file --> Rulebook -----+
+//!   cluster database, leader, file --> AccessPolicy -+
 //! ```
 //!
 //! Each level of an agent has one [`Gate`], which holds these parts.

@@ -21,12 +21,9 @@ fn request(question: Question, for_node: String) -> AccessRequest {
     AccessRequest { kind: Some(question), for_node }
 }
 
-async fn ask(handle: &Handle, to: Option<NodeName>, question: Question) -> Option<AccessAnswer> {
+/// Sends a request to the member `to`, or to the leader if `to` is none.
+pub(super) async fn ask(handle: &Handle, to: Option<NodeName>, question: Question) -> Option<AccessAnswer> {
     timeout(PATIENCE, handle.request(to, request(question, String::new()))).await.ok()?.ok()
-}
-
-pub(super) async fn ask_leader(handle: &Handle, question: Question) -> Option<AccessAnswer> {
-    ask(handle, None, question).await
 }
 
 /// Sends a request to all members of the view.
@@ -43,10 +40,9 @@ pub(super) async fn serve(gate: Arc<Gate>, mut questions: Questions<AccessReques
     while let Some((request, reply)) = questions.recv().await {
         let gate = gate.clone();
         tokio::spawn(async move {
+            let response = answer(&gate, request).await.map(Box::new).map(Response::Access);
             // The driver may have stopped.
-            let _ = reply.send(
-                answer(&gate, request).await.map(Box::new).map(Response::Access).ok_or(RequestError::OutcomeUnknown),
-            );
+            let _ = reply.send(response.ok_or(RequestError::OutcomeUnknown));
         });
     }
 }

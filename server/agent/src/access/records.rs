@@ -102,23 +102,13 @@ pub fn mode_out(mode: AccessMode) -> i32 {
 /// A text that names the first part that cannot be read.
 pub fn state(from: pb::Access) -> Result<AccessState, String> {
     let trial = from.trial.map(|pb::Trial { before, end_unix_millis, millis }| {
-        mode(before).map(|before| Trial {
-            before,
-            end: WallTime(end_unix_millis),
-            length: Duration::from_millis(millis),
-        })
+        let (end, length) = (WallTime(end_unix_millis), Duration::from_millis(millis));
+        mode(before).map(|before| Trial { before, end, length })
     });
     let key = |pb::StoredKey { id, account, hash, expire_unix_millis, lifetime_millis }| {
         let hash = hash.try_into().map_err(|_| format!("the hash of key {id} has the wrong length"))?;
-        Ok((
-            id,
-            AccessKey {
-                account: account.into(),
-                hash,
-                expires: WallTime(expire_unix_millis),
-                lifetime: (lifetime_millis > 0).then(|| Duration::from_millis(lifetime_millis)),
-            },
-        ))
+        let lifetime = (lifetime_millis > 0).then(|| Duration::from_millis(lifetime_millis));
+        Ok((id, AccessKey { account: account.into(), hash, expires: WallTime(expire_unix_millis), lifetime }))
     };
     Ok(AccessState {
         revision: from.revision,

@@ -34,7 +34,7 @@ pub struct Rulebook {
 }
 
 impl Rulebook {
-    /// Creates a rulebook from the stored copy in this folder.
+    /// Creates the policy from the stored copy in this folder.
     pub(super) fn new(handle: Handle, folder: Option<&Path>) -> Self {
         let read = folder.map_or_else(|| Ok(AccessState::default()), file::read);
         if let Err(why) = &read {
@@ -120,7 +120,7 @@ impl Rulebook {
             return answered;
         }
         let begun = Instant::now();
-        let answer = questions::ask_leader(&self.handle, Question::AfterRevision(self.get().revision)).await;
+        let answer = questions::ask(&self.handle, None, Question::AfterRevision(self.get().revision)).await;
         let answered = answer.is_some();
         *asked = Some((begun, answered));
         match answer.and_then(|answer| answer.access).map(records::state) {

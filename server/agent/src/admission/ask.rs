@@ -18,7 +18,7 @@ pub type Outcome = Result<AdmissionAnswer, Refusal>;
 /// Sends one request to the member `to`, or to the leader if `to` is none.
 ///
 /// # Errors
-/// Why the request was refused, or has no answer.
+/// The reason why the request was refused, or has no answer.
 pub async fn ask(handle: &Handle, to: Option<NodeName>, kind: Kind, author: Option<Author>) -> Outcome {
     handle.request_as(author, to, kind).await.map_err(|failure| match failure {
         // An agent of an earlier release does not know the request.

@@ -3,13 +3,14 @@
 use std::{
     fmt, fs, io,
     path::{Path, PathBuf},
-    sync::{Mutex, MutexGuard, PoisonError},
+    sync::Mutex,
 };
 
 use quorate_proto::store::v1::{self as pb, Registry};
 use tokio::task::spawn_blocking;
 
 use super::{file, x509};
+use crate::lock;
 
 const FILE: &str = "authority-key.quorate";
 
@@ -29,12 +30,12 @@ impl AuthorityKeys {
     /// Returns the key of the registry's current CA.
     pub(super) fn current(&self, registry: &Registry) -> Option<Vec<u8>> {
         let certificate = registry.authorities.first()?;
-        self.lock().iter().find(|key| x509::fits(key, certificate)).cloned()
+        lock(&self.keys).iter().find(|key| x509::fits(key, certificate)).cloned()
     }
 
     /// Stores exactly these keys. Without keys there is no file.
     pub(super) async fn keep(&self, keys: Vec<Vec<u8>>) -> Result<(), String> {
-        if *self.lock() == keys {
+        if *lock(&self.keys) == keys {
             return Ok(());
         }
         let (folder, message) = (self.folder.clone(), pb::AuthorityKeys { keys: keys.clone() });
@@ -48,12 +49,8 @@ impl AuthorityKeys {
             }
         };
         spawn_blocking(write).await.map_err(|why| why.to_string())??;
-        *self.lock() = keys;
+        *lock(&self.keys) = keys;
         Ok(())
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Vec<Vec<u8>>> {
-        self.keys.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

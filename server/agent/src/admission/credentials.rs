@@ -4,7 +4,7 @@ use std::{
     collections::BTreeSet,
     fmt,
     path::{Path, PathBuf},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex},
 };
 
 use quorate_core::wire::Eviction;
@@ -17,7 +17,7 @@ use rustls::{
 use tokio::sync::watch;
 
 use super::{file, trust, x509};
-use crate::{error::AgentError, store::error::StoreError};
+use crate::{error::AgentError, lock, store::error::StoreError};
 
 /// The file in the data folder.
 pub(super) const FILE: &str = "credentials.quorate";
@@ -67,22 +67,22 @@ impl Credentials {
     /// Returns the certificate with its key; none before the node is admitted.
     #[must_use]
     pub fn certified(&self) -> Option<Arc<CertifiedKey>> {
-        self.lock().certified.clone()
+        lock(&self.state).certified.clone()
     }
 
     /// Returns the certificate of the API with its key, if there is one.
     #[must_use]
     pub fn api_certified(&self) -> Option<Arc<CertifiedKey>> {
-        self.lock().api.0.clone()
+        lock(&self.state).api.0.clone()
     }
 
     pub(super) fn api_hosts(&self) -> Vec<String> {
-        self.lock().api.1.clone()
+        lock(&self.state).api.1.clone()
     }
 
     /// Uses a new certificate for new connections of clients.
     pub(super) fn install_for_api(&self, chain: Vec<Vec<u8>>, hosts: Vec<String>) -> Result<(), rustls::Error> {
-        let mut state = self.lock();
+        let mut state = lock(&self.state);
         (state.api, state.unsaved) = ((Some(certified(&state.key, chain)?), hosts), true);
         Ok(())
     }
@@ -111,7 +111,7 @@ impl Credentials {
     }
 
     pub(super) fn registry(&self) -> Arc<Registry> {
-        Arc::clone(&self.lock().registry)
+        Arc::clone(&lock(&self.state).registry)
     }
 
     pub(super) fn path(&self) -> PathBuf {
@@ -123,13 +123,13 @@ impl Credentials {
     }
 
     pub(super) fn signing_request(&self) -> Result<Vec<u8>, rcgen::Error> {
-        let key = self.lock().key.clone();
+        let key = lock(&self.state).key.clone();
         x509::signing_request(&key)
     }
 
     /// Makes a key unless there is one. The key is durable before any node learns of it. Blocks.
     pub(super) fn ensure_key(&self) -> Result<(), AgentError> {
-        let mut state = self.lock();
+        let mut state = lock(&self.state);
         if state.key.is_empty() {
             (state.key, state.unsaved) = (x509::new_key().map_err(AgentError::runtime)?, true);
         }
@@ -139,7 +139,7 @@ impl Credentials {
 
     /// Adopts a registry if it is newer than the local copy.
     pub(super) fn learn(&self, registry: Arc<Registry>) {
-        let mut state = self.lock();
+        let mut state = lock(&self.state);
         if registry.revision > state.registry.revision {
             (state.registry, state.unsaved) = (registry, true);
         }
@@ -147,14 +147,14 @@ impl Credentials {
 
     /// Uses a new certificate for new connections.
     pub(super) fn install(&self, chain: Vec<Vec<u8>>) -> Result<(), rustls::Error> {
-        let mut state = self.lock();
+        let mut state = lock(&self.state);
         (state.certified, state.unsaved) = (Some(certified(&state.key, chain)?), true);
         Ok(())
     }
 
     /// Writes the file if anything has changed. Blocks, but does not delay handshakes.
     pub(super) fn save(&self) -> Result<(), StoreError> {
-        let mut state = self.lock();
+        let mut state = lock(&self.state);
         if !std::mem::take(&mut state.unsaved) {
             return Ok(());
         }
@@ -173,11 +173,7 @@ impl Credentials {
             api_chain,
             api_hosts,
         };
-        file::write(&self.folder, FILE, &message).inspect_err(|_| self.lock().unsaved = true)
-    }
-
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        file::write(&self.folder, FILE, &message).inspect_err(|_| lock(&self.state).unsaved = true)
     }
 }
 

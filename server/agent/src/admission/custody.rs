@@ -14,9 +14,9 @@ use crate::{api::Context, dns::Dns, driver::Handle, problems::Subject, tls::Peer
 /// Time between two rounds: normally, and after a failure.
 const EVERY: Duration = Duration::from_secs(1);
 const RETRY: Duration = Duration::from_millis(250);
-/// How long a leader tries to fetch the key before it makes a new CA.
+/// Time for which a leader tries to fetch the key before it makes a new CA.
 const PATIENCE: Duration = Duration::from_secs(5);
-/// How long rounds must fail before a problem is reported.
+/// Time for which rounds must fail before a problem is reported.
 const QUIET: Duration = Duration::from_secs(10);
 /// Key of the reported problem.
 const PROBLEM: &str = "authority";
@@ -111,12 +111,8 @@ impl Custody<'_> {
         let holders = self.handle.nodes_named(holders.filter(|name| *name != self.issuer.me).collect()).await.ok()?;
         let mut calls = FuturesUnordered::new();
         for (_, address) in holders.iter().flat_map(|holder| &holder.endpoints) {
-            calls.push(ask_admission(
-                address.as_str(),
-                self.dns,
-                tls.clone(),
-                Asked::AuthorityKey(registry.generation),
-            ));
+            let request = Asked::AuthorityKey(registry.generation);
+            calls.push(ask_admission(address.as_str(), self.dns, tls.clone(), request));
         }
         while let Some(called) = calls.next().await {
             if let Ok((answer, _)) = called

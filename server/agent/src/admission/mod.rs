@@ -4,7 +4,7 @@
 //!   quorated join --peer port--> port --+
 //!   API --------------------------------+--links--> issuer (on the leader) --log--> registry
 //!   renewal (on each node) -------------+
-//!   custody (on each voter) --peer port, TLS at both ends--> port of a holder: the key of the CA
+//!   key_distribution (on each voter) --peer port, TLS at both ends--> port of a holder: the key of the CA
 //! ```
 //!
 //! `registry` and `trust` are pure. The registry has no secret: the key of the CA never enters the log.

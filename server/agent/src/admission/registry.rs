@@ -10,7 +10,7 @@ const MOST: usize = 10_000;
 const AUTHORITIES: usize = 6;
 /// Maximum time by which a leader's clock may lag behind the clock of the leader that made an invitation.
 const SKEW_MILLIS: u64 = 5 * 60 * 1000;
-/// How many revisions a forced new cluster skips, so that its registry replaces every copy.
+/// Number of revisions that a forced new cluster skips, so that its registry replaces every copy.
 const REVISIONS_SKIPPED: u64 = 1_000_000_000;
 
 /// Returns the recorded key of a node.
@@ -52,7 +52,7 @@ pub fn is_valid(invitation: &OpenInvitation, unix_millis: u64) -> bool {
 /// idempotent.
 ///
 /// # Errors
-/// Why the change is refused.
+/// The reason why the change is refused.
 pub fn check(registry: &Registry, change: &Kind, is_evicted: impl Fn(&str) -> bool) -> Result<bool, Refusal> {
     let allowed = |node: &str| if is_evicted(node) { Err(Refusal::Evicted) } else { Ok(()) };
     let room = |now| {
@@ -94,7 +94,7 @@ pub fn check(registry: &Registry, change: &Kind, is_evicted: impl Fn(&str) -> bo
 /// Makes a change, and returns whether it altered the registry.
 ///
 /// # Errors
-/// Why the change is refused; nothing was changed.
+/// The reason why the change is refused; nothing was changed.
 pub fn apply(registry: &mut Registry, change: Kind, is_evicted: impl Fn(&str) -> bool) -> Result<bool, Refusal> {
     if !check(registry, &change, is_evicted)? {
         return Ok(false);

@@ -19,7 +19,7 @@ use crate::{api::Context, clock::wall, config::PeerMode, problems::Subject};
 const EVERY: Duration = Duration::from_secs(300);
 /// First and longest pause after a failure.
 const RETRY: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(2));
-/// How long requests must fail before a problem is reported. They also fail just after the start, and during an
+/// Time for which requests must fail before a problem is reported. They also fail just after the start, and during an
 /// election.
 const QUIET: Duration = Duration::from_secs(3);
 /// Jitter per member. Requests are spread over this time multiplied by the number of members.

@@ -165,13 +165,10 @@ pub(super) fn issue(
 ) -> Result<Vec<u8>, Error> {
     let mut params = named(node);
     params.subject_alt_names = vec![SanType::DnsName(node.try_into()?)];
-    params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
-    params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
     let serial = [&[1][..], &revision.to_be_bytes(), &uuid::Uuid::new_v4().as_bytes()[8..]].concat();
     params.serial_number = Some(SerialNumber::from(serial));
-    params.not_before = (UNIX_EPOCH + Duration::from_secs(now.saturating_sub(BACKDATE))).into();
-    params.not_after = (UNIX_EPOCH + Duration::from_secs(now + LIFETIME)).into();
-    Ok(params.signed_by(key, &issuer(authority_key)?)?.der().to_vec())
+    let usages = vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
+    sign(params, usages, (now, now + LIFETIME), key, authority_key)
 }
 
 /// Returns the certificate of an agent's API. It has at least two DNS names, so no node accepts it as a peer's.
@@ -185,7 +182,7 @@ pub(super) fn issue_for_api(
     let names: BTreeSet<_> = hosts.iter().cloned().chain([node.to_owned(), "localhost".to_owned()]).collect();
     let mut params = named(node);
     params.subject_alt_names = CertificateParams::new(Vec::from_iter(names))?.subject_alt_names;
-    sign(params, ExtendedKeyUsagePurpose::ServerAuth, (now, now + LIFETIME), key, authority_key)
+    sign(params, vec![ExtendedKeyUsagePurpose::ServerAuth], (now, now + LIFETIME), key, authority_key)
 }
 
 /// Returns the certificate of a client. It has no DNS name, so no node accepts it as a peer's.
@@ -198,18 +195,19 @@ pub(super) fn issue_for_client(
 ) -> Result<Vec<u8>, Error> {
     let mut params = named(account);
     params.subject_alt_names = vec![SanType::URI(format!("{CERTIFICATE_URI}{key_id}").try_into()?)];
-    sign(params, ExtendedKeyUsagePurpose::ClientAuth, valid, key, authority_key)
+    sign(params, vec![ExtendedKeyUsagePurpose::ClientAuth], valid, key, authority_key)
 }
 
+/// Signs a certificate. Without a serial number in `params`, it gets one that consists of 2 and random bytes.
 fn sign(
     mut params: CertificateParams,
-    usage: ExtendedKeyUsagePurpose,
+    usages: Vec<ExtendedKeyUsagePurpose>,
     (now, until): (u64, u64),
     key: &PublicKey,
     authority_key: &[u8],
 ) -> Result<Vec<u8>, Error> {
-    (params.key_usages, params.extended_key_usages) = (vec![KeyUsagePurpose::DigitalSignature], vec![usage]);
-    params.serial_number = Some(SerialNumber::from([&[2][..], uuid::Uuid::new_v4().as_bytes()].concat()));
+    (params.key_usages, params.extended_key_usages) = (vec![KeyUsagePurpose::DigitalSignature], usages);
+    params.serial_number.get_or_insert_with(|| [&[2][..], uuid::Uuid::new_v4().as_bytes()].concat().into());
     params.not_before = (UNIX_EPOCH + Duration::from_secs(now.saturating_sub(BACKDATE))).into();
     params.not_after = (UNIX_EPOCH + Duration::from_secs(until)).into();
     Ok(params.signed_by(key, &issuer(authority_key)?)?.der().to_vec())

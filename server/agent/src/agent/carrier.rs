@@ -26,16 +26,12 @@ struct Own {
 
 /// Keeps `dead` up to date until it has no receivers.
 pub async fn run(networks: Vec<NetworkConfig>, dead: watch::Sender<BTreeSet<Network>>) {
-    let own: Vec<Own> = networks.into_iter().filter_map(own).collect();
+    let own: Vec<Own> = networks.into_iter().filter_map(local_address).collect();
     while !own.is_empty() && !dead.is_closed() {
         match get_if_addrs() {
             Ok(interfaces) => {
                 let found = without_carrier(&own, &interfaces);
-                dead.send_if_modified(|known| {
-                    let is_news = *known != found;
-                    *known = found;
-                    is_news
-                });
+                dead.send_if_modified(|known| std::mem::replace(known, found.clone()) != found);
             }
             Err(why) => tracing::debug!("cannot list the network interfaces of this machine: {why}"),
         }
@@ -43,7 +39,7 @@ pub async fn run(networks: Vec<NetworkConfig>, dead: watch::Sender<BTreeSet<Netw
     }
 }
 
-fn own(config: NetworkConfig) -> Option<Own> {
+fn local_address(config: NetworkConfig) -> Option<Own> {
     let listens = config.listen.ip();
     let bound = !listens.is_unspecified();
     let advertises = || config.advertise.as_str().parse().ok().map(|address: SocketAddr| address.ip());

@@ -1,7 +1,7 @@
 //! Monitors the disk of the data folder, and reports failed and slow writes.
 
 use std::{
-    sync::{Arc, Mutex, PoisonError},
+    sync::{Arc, Mutex},
     time::{Duration, Instant},
 };
 
@@ -10,6 +10,7 @@ use quorate_core::Durable;
 
 use crate::{
     driver::Writer,
+    lock,
     metrics::Metrics,
     problems::{Problems, Subject},
     store::Store,
@@ -36,9 +37,9 @@ impl Disk {
     pub(super) fn writer(&self, store: Arc<Store>) -> Writer {
         let (disk, metrics) = (self.clone(), self.metrics.clone());
         let write = move |durable: &Durable| {
-            disk.begun(Some(Instant::now()));
+            *lock(&disk.since) = Some(Instant::now());
             let written = store.write(durable);
-            disk.begun(None);
+            *lock(&disk.since) = None;
             match &written {
                 Ok(()) => disk.problems.end(Subject::DataFolder, "refused"),
                 Err(why) => {
@@ -54,7 +55,7 @@ impl Disk {
 
     /// Reports writes that take too long.
     pub(super) fn look(&self, database: DiskUse) {
-        let folder = *self.since.lock().unwrap_or_else(PoisonError::into_inner);
+        let folder = *lock(&self.since);
         let slow = [
             (folder, Subject::DataFolder, "the data folder: until this write ends, the node joins no new view"),
             (
@@ -71,9 +72,5 @@ impl Disk {
                 self.problems.end(subject, "slow");
             }
         }
-    }
-
-    fn begun(&self, at: Option<Instant>) {
-        *self.since.lock().unwrap_or_else(PoisonError::into_inner) = at;
     }
 }

@@ -131,20 +131,11 @@ async fn try_open(config: &Config, runtime: &Runtime, problems: &Problems) -> Re
     }
     // A new identity has not voted yet, whatever cluster it is to join.
     let has_voted = durable.cluster.is_some() && store.starts() > 1;
-    let lease = config.quorum.lease;
+    let (folder, lease) = (&config.data_dir, config.quorum.lease);
     let mut signals = None;
     loop {
-        match Council::open(
-            &config.data_dir,
-            &identity,
-            has_voted.then(|| store.watermark()),
-            lease,
-            config.cache_bytes(),
-            runtime,
-            problems.clone(),
-        )
-        .await
-        {
+        let (watermark, cache_bytes) = (has_voted.then(|| store.watermark()), config.cache_bytes());
+        match Council::open(folder, &identity, watermark, lease, cache_bytes, runtime, problems.clone()).await {
             Err(OpenError::Io { source, path, action }) if may_pass(&source) => {
                 let signals = match &mut signals {
                     Some(signals) => signals,
@@ -157,7 +148,7 @@ async fn try_open(config: &Config, runtime: &Runtime, problems: &Problems) -> Re
                         signals
                     }
                 };
-                Files::from(&config.data_dir).use_reserve();
+                Files::from(folder).use_reserve();
                 if timeout(RETRY, signals.next()).await.is_ok() {
                     return Err(OpenError::Io { source, path, action }.into());
                 }

@@ -1,13 +1,12 @@
 //! Checks liveness and readiness, and samples values that have no events, for the HTTP metrics and health endpoints.
 
 use std::{
-    sync::{Arc, Mutex, PoisonError},
+    sync::{Arc, Mutex},
     time::Duration,
 };
 
 use quorate_core::StaleReason;
 use tokio::time::{Instant, MissedTickBehavior, interval};
-use tokio_util::sync::CancellationToken;
 
 use super::{
     disk::Disk,
@@ -16,7 +15,7 @@ use super::{
 use crate::{
     api::{self, AllowedHosts, Calls},
     driver::{Handle, HandleError},
-    http,
+    http, lock,
     metrics::{Metrics, SAMPLE_EVERY},
     problems::{Problems, Subject},
     transport::Traffic,
@@ -43,11 +42,11 @@ impl Alive {
     }
 
     fn answered(&self) {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Instant::now();
+        *lock(&self.0) = Instant::now();
     }
 
     fn silence(&self) -> Duration {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).elapsed()
+        lock(&self.0).elapsed()
     }
 }
 
@@ -66,12 +65,8 @@ pub(super) struct Pulse {
 }
 
 impl Pulse {
-    pub(super) async fn run(self, cancel: CancellationToken) {
-        // The task ends with the agent.
-        let _ = cancel.run_until_cancelled(self.beat()).await;
-    }
-
-    async fn beat(&self) -> Result<(), HandleError> {
+    /// Runs until the driver stops.
+    pub(super) async fn run(self) -> Result<(), HandleError> {
         let mut ticks = interval(PULSE);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let (mut current_at, mut set_aside) = (Instant::now(), self.set_aside.clone());

@@ -11,17 +11,12 @@ use quorate_core::{
     types::{Address, NodeName},
 };
 use tokio::task::spawn_blocking;
-use tokio_util::sync::CancellationToken;
 
 use crate::{discovery::Sink, driver::Handle, store::peers};
 
 /// Offers the stored addresses to discovery until this node is in a view with others. From then on, stores the
 /// addresses of the view's members.
-pub(super) async fn run(folder: PathBuf, me: NodeName, handle: Handle, sink: Sink, cancel: CancellationToken) {
-    cancel.run_until_cancelled(remember(folder, me, handle, sink)).await;
-}
-
-async fn remember(folder: PathBuf, me: NodeName, handle: Handle, sink: Sink) {
+pub(super) async fn run(folder: PathBuf, me: NodeName, handle: Handle, sink: Sink) {
     let (mut known, mut owners) = (peers::load(&folder), peers::load_owners(&folder));
     if !known.is_empty() && sink.send((REMEMBERED.into(), known.iter().cloned().collect())).await.is_err() {
         return;

@@ -39,11 +39,10 @@ pub(super) fn listen(config: &Config, problems: &Problems) -> Option<(UnixListen
     if let Some(path) = &config.api_socket {
         match bind(path, 0o666) {
             Ok(bound) => return Some(bound),
-            Err(why) => problems.begin(
-                Subject::Listener,
-                "(socket)",
-                format!("cannot listen at {} (api.socket): {why}", path.display()),
-            ),
+            Err(why) => {
+                let text = format!("cannot listen at {} (api.socket): {why}", path.display());
+                problems.begin(Subject::Listener, "(socket)", text);
+            }
         }
     }
     let path = config.data_dir.join(FILE);

@@ -78,32 +78,19 @@ impl Origins {
         self.overrides.insert(key.into(), place.into());
     }
 
-    /// Makes the error for a value that breaks a rule.
+    /// Makes the error for a value that breaks a rule. An empty value is shown as "empty".
     pub(super) fn error(&self, key: &str, value: impl ToString, rule: impl Into<String>) -> ConfigError {
-        ConfigError::Value {
-            place: self.place(key),
-            key: format!("{}{key}", self.prefix),
-            value: shown(&value.to_string()),
-            rule: rule.into(),
-        }
+        let value = value.to_string();
+        let value = if value.is_empty() { "empty".into() } else { value };
+        ConfigError::Value { place: self.place(key), key: format!("{}{key}", self.prefix), value, rule: rule.into() }
     }
 
     /// Returns the flag, the variable, or the line of the file that sets `key`.
     pub(super) fn place(&self, key: &str) -> String {
         let key = &format!("{}{key}", self.prefix);
-        if let Some(place) = self.overrides.get(key) {
-            return place.clone();
-        }
-        match self.file.as_ref().and_then(|(name, text)| line(text, key).map(|line| format!("{name}:{line}"))) {
-            Some(place) => place,
-            None => "default".into(),
-        }
+        let in_file = || self.file.as_ref().and_then(|(name, text)| Some(format!("{name}:{}", line(text, key)?)));
+        self.overrides.get(key).cloned().or_else(in_file).unwrap_or_else(|| "default".into())
     }
-}
-
-/// Returns a value for an error text. An empty value is shown as "empty".
-fn shown(value: &str) -> String {
-    if value.is_empty() { "empty".into() } else { value.into() }
 }
 
 /// The line that has `key` (such as `network.1.listen`), counted from 1. For a key that a list entry lacks, this is the line

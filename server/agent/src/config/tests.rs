@@ -26,6 +26,15 @@ fn refusal(config: &str) -> String {
     text(config).expect_err(config).to_string()
 }
 
+/// Checks that the error for each configuration contains the text beside it.
+#[track_caller]
+fn assert_refused(cases: &[(&str, &str)]) {
+    for &(config, expected) in cases {
+        let said = refusal(config);
+        assert!(said.contains(expected), "{config}: {said}");
+    }
+}
+
 fn file(dir: &Path, text: &str) -> String {
     let path = dir.join("q.toml");
     fs::write(&path, text).unwrap();
@@ -45,7 +54,7 @@ fn the_defaults_are_usable() {
         (10_000, 1000, 1024)
     );
     assert!(config.discovery.multicast.is_none());
-    assert_eq!(config.warnings().len(), 1, "a node that looks for nobody is told so");
+    assert_eq!(config.warnings().len(), 1, "a node without discovery gets a warning");
 }
 
 #[test]
@@ -172,7 +181,7 @@ fn a_value_of_the_wrong_form_is_named_with_what_is_expected() {
 
 #[test]
 fn a_value_out_of_range_is_named_with_line_and_range() {
-    for (config, expected) in [
+    assert_refused(&[
         ("[timing]\nheartbeat = \"1ms\"", "configuration:3: timing.heartbeat is 1ms; allowed is 10ms to 10s"),
         (
             "[timing]\nheartbeat = \"100ms\"\ndetect_timeout = \"299ms\"",
@@ -198,15 +207,12 @@ fn a_value_out_of_range_is_named_with_line_and_range() {
             "[api]\nallowed_hosts = [\"n1:7401\"]",
             "configuration:3: api.allowed_hosts is n1:7401; it must be a host name without a port",
         ),
-    ] {
-        let said = refusal(config);
-        assert!(said.contains(expected), "{config}: {said}");
-    }
+    ]);
 }
 
 #[test]
 fn addresses_that_do_not_fit_together_are_named() {
-    for (config, expected) in [
+    assert_refused(&[
         ("[api]\nlisten = \"127.0.0.1:0\"", "its port must be 1 to 65535"),
         ("[api]\nlisten = \"127.0.0.1:7601\"", "http.listen is 127.0.0.1:7601; api.listen has that address already"),
         ("[api]\nlisten = \"0.0.0.0:7501\"", "network.0.listen is 127.0.0.1:7501; api.listen has that address already"),
@@ -229,10 +235,7 @@ fn addresses_that_do_not_fit_together_are_named() {
             "[[network]]\nname = \"a\"\nlisten = \"127.0.0.1:1\"\n[[network]]\nname = \"b\"",
             "with several networks each needs its own",
         ),
-    ] {
-        let said = refusal(config);
-        assert!(said.contains(expected), "{config}: {said}");
-    }
+    ]);
     let nine: String = (1..=9).map(|n| format!("[[network]]\nname = \"n{n}\"\nlisten = \"127.0.0.1:{n}\"\n")).collect();
     assert!(refusal(&nine).contains("network is 9; allowed is 1 to 8"), "{}", refusal(&nine));
 }
@@ -447,7 +450,7 @@ fn multicast_can_be_switched_on_and_off_by_flag() {
 
 #[test]
 fn files_for_tls_come_together() {
-    for (config, expected) in [
+    assert_refused(&[
         (
             "[tls.peer]\ncertificate = \"/p.pem\"",
             "configuration:3: tls.peer.certificate is /p.pem; tls.peer.key and tls.peer.ca must be set too",
@@ -459,10 +462,7 @@ fn files_for_tls_come_together() {
         ),
         ("[tls.api]\ncertificate = \"/a\"\nkey = \"\"", "configuration:4: tls.api.key is empty; it must name a file"),
         ("[tls]\ncertificate = \"/a\"", "unknown field `certificate`"),
-    ] {
-        let said = refusal(config);
-        assert!(said.contains(expected), "{config}: {said}");
-    }
+    ]);
     let config = text("[tls.api]\ncertificate = \"/a\"\nkey = \"/k\"").unwrap();
     assert!(config.tls.peer.is_none() && config.tls.api.unwrap().client_ca.is_none());
     let said = flags(&["--peer-tls-key", "/k"]).unwrap_err().to_string();
@@ -486,19 +486,16 @@ fn the_node_above_has_the_name_of_the_cluster_and_slower_times() {
 
 #[test]
 fn what_is_wrong_above_is_named_with_its_whole_key() {
-    let said = |text: &str| Config::parse(&format!("node_name = \"n1\"\n{text}")).unwrap_err().to_string();
-    let missing = said("[above]\nsite_name = \"berlin\"");
-    assert!(missing.contains("above.cluster is not set"), "{missing}");
-    let short = said("[above]\ncluster = \"eu\"\n[above.timing]\ndetect_timeout = \"10ms\"");
+    assert_refused(&[
+        ("[above]\nsite_name = \"berlin\"", "above.cluster is not set"),
+        ("rejoin = 1", "rejoin"),
+        ("[above]\ncluster = \"quorate\"", "above.cluster is quorate"),
+        ("[above]\ncluster = \"eu\"\ndata_dir = \"/x\"", "data_dir"),
+    ]);
+    let short = refusal("[above]\ncluster = \"eu\"\n[above.timing]\ndetect_timeout = \"10ms\"");
     assert!(short.starts_with("configuration:5: above.timing.detect_timeout is 10ms"), "{short}");
-    let own = said("rejoin = 1");
-    assert!(own.contains("rejoin"), "{own}");
-    let twice = said("[above]\ncluster = \"eu\"\n[[above.network]]\nlisten = \"127.0.0.1:7501\"");
+    let twice = refusal("[above]\ncluster = \"eu\"\n[[above.network]]\nlisten = \"127.0.0.1:7501\"");
     assert!(twice.starts_with("configuration:5: above.network.0.listen"), "{twice}");
-    let same = said("[above]\ncluster = \"quorate\"");
-    assert!(same.contains("above.cluster is quorate"), "{same}");
-    let unknown = said("[above]\ncluster = \"eu\"\ndata_dir = \"/x\"");
-    assert!(unknown.contains("data_dir"), "{unknown}");
 }
 
 #[test]
@@ -545,14 +542,11 @@ fn nodes_have_one_source_of_certificates_and_a_mode_needs_one() {
     let config = flags(&["--peer-tls-authority", "cluster", "--peer-tls-mode", "prefer"]).unwrap();
     assert_eq!((config.tls.own_authority, config.tls.peer_mode), (true, super::PeerMode::Prefer));
     assert_eq!(Config::parse(&config.to_toml()).unwrap(), config);
-    for (text, said) in [
+    assert_refused(&[
         ("[tls.peer]\nmode = \"require\"", "or name certificate files"),
         ("[tls.peer]\nmode = \"maybe\"", "unknown mode"),
         ("[tls.peer]\nauthority = \"files\"", "must be set too"),
         ("[tls.peer]\nauthority = \"cluster\"\nca = \"/ca\"", "must not be set"),
         ("[above]\ncluster = \"eu\"\n[above.tls.peer]\nauthority = \"cluster\"", "needs certificates from files"),
-    ] {
-        let error = Config::parse(text).unwrap_err().to_string();
-        assert!(error.contains(said), "{error}");
-    }
+    ]);
 }

@@ -25,7 +25,7 @@ pub struct Backup {
     pub cluster: String,
     /// Uid of the cluster, which distinguishes clusters of the same name.
     pub uid: ClusterUid,
-    /// When it was made.
+    /// Time of its creation.
     pub made: WallTime,
     /// The program that made it.
     pub program: String,

@@ -114,11 +114,8 @@ impl Keeper {
     fn audit(&mut self, notes: Vec<pb::AuditNote>) -> Applied {
         self.database.revision += 1;
         for pb::AuditNote { unix_millis, author, text } in notes {
-            self.database.note_by(
-                WallTime(unix_millis),
-                access::audited(text.unwrap_or_default()),
-                author.map(access::author),
-            );
+            let kind = access::audited(text.unwrap_or_default());
+            self.database.note_by(WallTime(unix_millis), kind, author.map(access::author));
         }
         Applied::Done
     }
@@ -156,11 +153,8 @@ impl Keeper {
             return Ok(Applied::Unknown);
         }
         if known.values_next_number == piece.number {
-            self.apply_values(
-                index,
-                wall,
-                Command::Stage { id: piece.restore_id, number: piece.number, piece: &piece.bytes },
-            )?;
+            let stage = Command::Stage { id: piece.restore_id, number: piece.number, piece: &piece.bytes };
+            self.apply_values(index, wall, stage)?;
             self.restore.values_next_number += 1;
         }
         Ok(Applied::Done)
@@ -250,11 +244,10 @@ impl Machine for Keeper {
             Some(Kind::Registry(change)) => {
                 self.registry.apply(change, &mut self.database, wall, message.author.map(access::author))
             }
-            Some(Kind::ValuesCleanup(cleanup)) => records::values_out(&self.apply_values(
-                index,
-                wall,
-                Command::Cleanup(&wire::values::cleanup(cleanup)),
-            )?),
+            Some(Kind::ValuesCleanup(cleanup)) => {
+                let cleanup = wire::values::cleanup(cleanup);
+                records::values_out(&self.apply_values(index, wall, Command::Cleanup(&cleanup))?)
+            }
             Some(Kind::Values(change)) => match wire::values::change(change) {
                 Ok(mut change) => {
                     change.writer = writer;
@@ -330,11 +323,8 @@ mod tests {
     fn a6_a_change_that_older_rules_allowed_has_no_effect() {
         let mut keeper = Keeper::with(Store::in_memory().unwrap());
         let mut apply = |index, rules_revision, kind| {
-            let change = pb::Change {
-                unix_millis: 1,
-                author: Some(pb::Author { rules_revision, ..<_>::default() }),
-                kind: Some(kind),
-            };
+            let author = Some(pb::Author { rules_revision, ..<_>::default() });
+            let change = pb::Change { unix_millis: 1, author, kind: Some(kind) };
             records::applied(&keeper.apply(index, &change.encode_to_vec()).unwrap())
         };
         let rules = Kind::Access(access::state_out(&AccessState { revision: 1, ..AccessState::default() }));

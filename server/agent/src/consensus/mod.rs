@@ -2,8 +2,8 @@
 //! facts.
 //!
 //! ```text
-//!   core  --Order-->  Council  --> quorate_consensus::Consensus  --> database.redb, messages
-//!   core  <--Fact---  Council  <-- events, outcomes
+//!   core  --Order-->  ConsensusHandle  --> quorate_consensus::Consensus  --> database.redb, messages
+//!   core  <--Fact---  ConsensusHandle  <-- events, outcomes
 //! ```
 //!
 //! This module makes no decisions. Work that waits for other nodes or for the disk runs in separate tasks, so the
@@ -360,7 +360,11 @@ async fn carry_out(
 ) {
     while let Some(order) = orders.recv().await {
         // An order that fails because of the disk is retried when the disk works again.
-        while let Err(Error::Failed(why)) = carry(&consensus, &me, &order, &tell).await {
+        while let Err(error) = carry(&consensus, &me, &order, &tell).await {
+            let Error::Failed(why) = error else {
+                tracing::warn!("consensus: {error}");
+                break;
+            };
             tracing::debug!(why, "consensus waits for the disk");
             consensus.mended().await;
         }
@@ -373,7 +377,7 @@ async fn carry(
     order: &Order,
     tell: &mpsc::Sender<Fact>,
 ) -> Result<(), Error> {
-    let done = match order.clone() {
+    match order.clone() {
         Order::Found { cluster, voters } => consensus.found(cluster, members(voters)).await,
         Order::Join { cluster } => consensus.join(cluster).await,
         Order::Forget => consensus.forget().await,
@@ -408,14 +412,6 @@ async fn carry(
             Ok(())
         }
         Order::Deliver { .. } | Order::Unreachable { .. } | Order::Campaign | Order::Transfer { .. } => Ok(()),
-    };
-    match done {
-        Err(Error::Failed(why)) => Err(Error::Failed(why)),
-        Err(why) => {
-            tracing::warn!("consensus: {why}");
-            Ok(())
-        }
-        Ok(()) => Ok(()),
     }
 }
 

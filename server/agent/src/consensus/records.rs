@@ -19,10 +19,10 @@ use quorate_proto::store::v1::{
 use crate::{
     access::records as access,
     definition,
-    wire::{WireError, fencing, parts, values},
+    wire::{WireError, fencing, parts, values, values::millis},
 };
 
-/// Why a record cannot be read.
+/// Error of reading a record.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum RecordError {
     /// The bytes are not a valid message.
@@ -218,7 +218,9 @@ fn record_out(record: &Record) -> pb::Record {
         }
         RecordKind::Policy(policy) => Recorded::Policy(policy_out(policy)),
         RecordKind::VoterGrace(grace) => Recorded::VoterGrace(grace_out(*grace)),
-        RecordKind::Evicted { name, reason } => Recorded::Evicted(evicted_out(name, reason)),
+        RecordKind::Evicted { name, reason } => {
+            Recorded::Evicted(pb::EvictedNode { name: name.to_string(), reason: reason.clone() })
+        }
         RecordKind::Readmitted { name } => Recorded::Readmitted(name.to_string()),
         RecordKind::Catalog(changes) => Recorded::Catalog(pb::CatalogSummary { changes: changes.clone() }),
         RecordKind::Restored { made, epoch } => {
@@ -276,10 +278,6 @@ fn grace_out(grace: Option<Duration>) -> pb::VoterGrace {
     pb::VoterGrace { millis: grace.map_or(0, millis) }
 }
 
-fn millis(span: Duration) -> u64 {
-    u64::try_from(span.as_millis()).unwrap_or(u64::MAX)
-}
-
 fn grace(from: pb::VoterGrace) -> Option<Duration> {
     (from.millis > 0).then(|| Duration::from_millis(from.millis))
 }
@@ -300,10 +298,6 @@ fn policy(from: pb::Policy) -> Result<VoterPolicy, WireError> {
     Ok(VoterPolicy::Pinned { names: parts::names("policy.pinned", from.pinned)?.into_iter().collect() })
 }
 
-fn evicted_out(name: &NodeName, reason: &str) -> pb::EvictedNode {
-    pb::EvictedNode { name: name.to_string(), reason: reason.to_owned() }
-}
-
 /// Converts a change of the catalog to protobuf.
 #[must_use]
 pub fn edit_out(edit: &Edit) -> pb::CatalogEdit {
@@ -315,9 +309,7 @@ pub fn edit_out(edit: &Edit) -> pb::CatalogEdit {
         Edit::Fencing(config) => Edited::Fencing(fencing::config_out(config)),
         Edit::Remove(name) => Edited::Remove(name.to_string()),
         Edit::Intend(name, intent) => Edited::Intend(intent_out(name, intent.as_ref())),
-        Edit::Drain(node, Some(reason)) => {
-            Edited::Drain(pb::DrainedNode { name: node.to_string(), reason: reason.clone() })
-        }
+        Edit::Drain(node, Some(reason)) => Edited::Drain(drained_out(node, reason)),
         Edit::Drain(node, None) => Edited::Undrain(node.to_string()),
         Edit::Maintain(scope, Some(reason)) => Edited::Maintain(maintenance_out(scope, reason)),
         Edit::Maintain(scope, None) => Edited::EndMaintenance(maintenance_out(scope, "")),
@@ -380,6 +372,10 @@ fn origin(from: &pb::KeptInstance) -> Option<Origin> {
     Some(Origin { site_id: NodeId(from.site_id[..].try_into().ok()?), revision: from.revision })
 }
 
+fn drained_out(node: &NodeName, reason: &str) -> pb::DrainedNode {
+    pb::DrainedNode { name: node.to_string(), reason: reason.to_owned() }
+}
+
 fn maintenance_out(scope: &Scope, reason: &str) -> pb::Maintenance {
     let (node, service) = scope.names();
     pb::Maintenance { node, service, reason: reason.to_owned() }
@@ -413,13 +409,11 @@ fn intent(from: pb::ServiceIntent) -> Result<(ServiceName, Option<Intent>), Wire
 }
 
 fn catalog_out(catalog: &Catalog) -> pb::Catalog {
-    let drained =
-        |(name, reason): (&NodeName, &String)| pb::DrainedNode { name: name.to_string(), reason: reason.clone() };
     pb::Catalog {
         revision: catalog.revision,
         services: catalog.services.values().map(|service| parts::service_out(service)).collect(),
         intents: catalog.intents.iter().map(|(name, intent)| intent_out(name, Some(intent))).collect(),
-        drained: catalog.drained.iter().map(drained).collect(),
+        drained: catalog.drained.iter().map(|(node, reason)| drained_out(node, reason)).collect(),
         finished: catalog.finished.iter().map(|(finished, version)| finished_out(finished, *version)).collect(),
         maintained: catalog.maintained.iter().map(|(scope, reason)| maintenance_out(scope, reason)).collect(),
         kept: catalog.kept.iter().map(|unit| kept_out(unit, true, catalog.origins.get(unit))).collect(),

@@ -187,11 +187,8 @@ mod tests {
             ..<_>::default()
         };
         let read = |second| {
-            config(
-                &v1::FencingConfig { devices: vec![device("a", "n1"), second], ..<_>::default() },
-                &<_>::default(),
-                1,
-            )
+            let from = v1::FencingConfig { devices: vec![device("a", "n1"), second], ..<_>::default() };
+            config(&from, &<_>::default(), 1)
         };
         let with = |key: &str, value: &str| v1::FenceDevice {
             parameters: [(key.into(), value.into())].into(),

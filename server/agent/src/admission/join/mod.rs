@@ -58,7 +58,7 @@ pub struct JoinArgs {
     pub timeout: Duration,
 }
 
-/// Why a node did not join.
+/// Error of `quorated join`.
 #[derive(Debug, thiserror::Error)]
 pub enum JoinError {
     /// The argument is no invitation.
@@ -116,11 +116,8 @@ pub fn run(args: &JoinArgs) -> Result<(), AgentError> {
     certified(&stored.joining_key, answer.chain.clone()).map_err(AgentError::runtime)?;
     (stored.key, stored.chain, stored.registry) = (stored.joining_key.clone(), answer.chain, answer.registry);
     file::write(folder, FILE, &stored)?;
-    peers::save(
-        folder,
-        &invitation.addresses.iter().map(|address| Address::new(address)).collect(),
-        &peers::Owners::new(),
-    )?;
+    let addresses = invitation.addresses.iter().map(|address| Address::new(address));
+    peers::save(folder, &addresses.collect(), &peers::Owners::new())?;
 
     if configuration.write(own)? {
         println!("{}: written", args.file.display());
