@@ -23,7 +23,7 @@ use quorate_proto::v1::{
     name_service_client::NameServiceClient, session_service_client::SessionServiceClient,
     watch_events_response::Message,
 };
-use tempfile::TempDir;
+use tempfile::tempdir;
 use tokio::{net::TcpListener, task::JoinHandle, time::timeout};
 use tokio_util::sync::CancellationToken;
 use tonic_types::StatusExt;
@@ -93,10 +93,15 @@ impl Node {
     }
 }
 
+/// Starts three agents, and waits until each has a stable view of all.
 async fn three(dir: &Path) -> [Node; 3] {
     let (a, b, c) = (ports("n1", dir).await, ports("n2", dir).await, ports("n3", dir).await);
     let seeds = [a.peer.clone(), b.peer.clone(), c.peer.clone()];
-    [a.start(&seeds).await, b.start(&seeds).await, c.start(&seeds).await]
+    let nodes = [a.start(&seeds).await, b.start(&seeds).await, c.start(&seeds).await];
+    for node in &nodes {
+        node.view_of(3).await;
+    }
+    nodes
 }
 
 /// Waits until all files of a killed node are closed. The node runs in this process, and its tasks end a little later.
@@ -113,13 +118,9 @@ async fn closed(folder: &Path) {
     timeout(LIMIT, wait).await.expect("the files of the node are closed");
 }
 
-fn folder() -> TempDir {
-    tempfile::tempdir().unwrap()
-}
-
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn three_agents_agree_on_one_view() {
-    let dir = folder();
+    let dir = tempdir().unwrap();
     let [a, b, c] = three(dir.path()).await;
     let view = a.view_of(3).await;
     assert_eq!([b.view_of(3).await, c.view_of(3).await], [view.clone(), view]);
@@ -129,11 +130,8 @@ async fn three_agents_agree_on_one_view() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_death_of_an_agent_is_a_new_view_at_once() {
-    let dir = folder();
+    let dir = tempdir().unwrap();
     let [a, b, c] = three(dir.path()).await;
-    for node in [&a, &b, &c] {
-        node.view_of(3).await;
-    }
     let killed = tokio::time::Instant::now();
     c.kill.cancel();
     let (at_a, at_b) = tokio::join!(a.view_of(2), b.view_of(2));
@@ -145,11 +143,8 @@ async fn the_death_of_an_agent_is_a_new_view_at_once() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn leaving_is_confirmed_and_ends_the_agent() {
-    let dir = folder();
+    let dir = tempdir().unwrap();
     let [a, b, c] = three(dir.path()).await;
-    for node in [&a, &b, &c] {
-        node.view_of(3).await;
-    }
     let mut events = EventServiceClient::connect(c.api.clone()).await.unwrap();
     let mut watch = events.watch_events(WatchEventsRequest::default()).await.unwrap().into_inner();
     let mut client = MembershipServiceClient::connect(c.api.clone()).await.unwrap();
@@ -175,10 +170,9 @@ async fn leaving_is_confirmed_and_ends_the_agent() {
 /// An interrupted stream of one agent resumes at another agent: each view once, in order.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn e1_a_stream_goes_on_at_another_agent() {
-    let dir = folder();
+    let dir = tempdir().unwrap();
     let [a, b, c] = three(dir.path()).await;
     let view = a.view_of(3).await;
-    b.view_of(3).await;
     let mut client = EventServiceClient::connect(a.api.clone()).await.unwrap();
     let mut watch = client.watch_events(WatchEventsRequest::default()).await.unwrap().into_inner();
     let first = timeout(LIMIT, watch.message()).await.unwrap().unwrap().unwrap();
@@ -207,11 +201,8 @@ async fn e1_a_stream_goes_on_at_another_agent() {
 /// An agent that is killed and started again on its data folder is a member again, and learns what it missed.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn v4_an_agent_that_comes_back_learns_the_views_it_missed() {
-    let dir = folder();
+    let dir = tempdir().unwrap();
     let [a, b, c] = three(dir.path()).await;
-    for node in [&a, &b, &c] {
-        node.view_of(3).await;
-    }
     c.kill.cancel();
     timeout(LIMIT, c.ended).await.unwrap().unwrap().unwrap();
     closed(&dir.path().join("n3")).await;
@@ -237,7 +228,7 @@ async fn v4_an_agent_that_comes_back_learns_the_views_it_missed() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_session_with_very_many_names_is_shown_to_clients_with_default_limits() {
     const NAMES: u32 = 4500;
-    let dir = folder();
+    let dir = tempdir().unwrap();
     let mut alone = ports("n1", dir.path()).await;
     alone.config.push_str("[quorum]\nbootstrap_expect = 1\n");
     let node = alone.start(&[]).await;

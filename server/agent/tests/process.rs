@@ -22,6 +22,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use tokio::time::{Instant, timeout};
 
 const LIMIT: Duration = Duration::from_secs(60);
+const PROGRAM: &str = env!("CARGO_BIN_EXE_quorated");
 
 /// A running `quorated`; killed when the test ends.
 struct Node {
@@ -40,12 +41,8 @@ fn free_address() -> String {
     ports::free_address("127.0.0.1")
 }
 
-fn start(dir: &Path, name: &str, peer: &str, seeds: &[String]) -> Node {
-    start_program(Path::new(env!("CARGO_BIN_EXE_quorated")), dir, name, peer, seeds)
-}
-
-fn start_program(program: &Path, dir: &Path, name: &str, peer: &str, seeds: &[String]) -> Node {
-    let api = free_address();
+/// Writes the configuration of a node, and returns the command that starts it.
+fn agent_command(program: &Path, dir: &Path, name: &str, api: &str, peer: &str, seeds: &[String]) -> Command {
     let config = format!(
         "cluster = 'test'\nnode_name = '{name}'\ndata_dir = '{}'\n[api]\nlisten = '{api}'\n[http]\nlisten = 'off'\n\
          [[network]]\nname = 'default'\nlisten = '{peer}'\n[discovery]\nseeds = {seeds:?}\n\
@@ -56,13 +53,19 @@ fn start_program(program: &Path, dir: &Path, name: &str, peer: &str, seeds: &[St
     let file = dir.join(format!("{name}.toml"));
     fs::write(&file, config).unwrap();
     let mut command = Command::new(program);
-    let process = command.arg("--config").arg(file).stdout(Stdio::null()).stderr(Stdio::inherit()).spawn().unwrap();
+    command.arg("--config").arg(file);
+    command
+}
+
+fn start(program: &Path, dir: &Path, name: &str, peer: &str, seeds: &[String]) -> Node {
+    let api = free_address();
+    let process = agent_command(program, dir, name, &api, peer, seeds).stdout(Stdio::null()).spawn().unwrap();
     Node { process, api: format!("http://{api}") }
 }
 
 fn three(dir: &Path) -> Vec<Node> {
     let peers: Vec<_> = (0..3).map(|_| free_address()).collect();
-    peers.iter().enumerate().map(|(n, peer)| start(dir, &format!("n{}", n + 1), peer, &peers)).collect()
+    peers.iter().zip(1..).map(|(peer, n)| start(Path::new(PROGRAM), dir, &format!("n{n}"), peer, &peers)).collect()
 }
 
 impl Node {
@@ -129,9 +132,8 @@ async fn processes_form_a_view_lose_one_and_let_one_leave() {
 async fn services_start_after_the_file_of_the_program_was_replaced() {
     let dir = tempfile::tempdir().unwrap();
     let (program, ran) = (dir.path().join("quorated"), dir.path().join("ran"));
-    let built = env!("CARGO_BIN_EXE_quorated");
-    fs::hard_link(built, &program).or_else(|_| fs::copy(built, &program).map(drop)).unwrap();
-    let node = start_program(&program, dir.path(), "n1", &free_address(), &[]);
+    fs::hard_link(PROGRAM, &program).or_else(|_| fs::copy(PROGRAM, &program).map(drop)).unwrap();
+    let node = start(&program, dir.path(), "n1", &free_address(), &[]);
     node.view_of(1).await;
     let newer = dir.path().join("newer");
     fs::write(&newer, "this is no program").unwrap();
@@ -159,15 +161,7 @@ async fn a_port_in_use_is_named_with_its_key() {
     let dir = tempfile::tempdir().unwrap();
     let taken = TcpListener::bind("127.0.0.1:0").unwrap();
     let peer = taken.local_addr().unwrap().to_string();
-    let file = dir.path().join("n1.toml");
-    let config = format!(
-        "cluster = 'test'\nnode_name = 'n1'\ndata_dir = '{}'\n[api]\nlisten = '{}'\n[http]\nlisten = 'off'\n\
-         [[network]]\nname = 'default'\nlisten = '{peer}'\n",
-        dir.path().join("n1").display(),
-        free_address(),
-    );
-    fs::write(&file, config).unwrap();
-    let output = Command::new(env!("CARGO_BIN_EXE_quorated")).arg("--config").arg(file).output().unwrap();
+    let output = agent_command(Path::new(PROGRAM), dir.path(), "n1", &free_address(), &peer, &[]).output().unwrap();
     let said = String::from_utf8_lossy(&output.stderr);
     assert_eq!(output.status.code(), Some(4), "{said}");
     assert!(said.contains("network.listen") && said.contains(&peer), "{said}");

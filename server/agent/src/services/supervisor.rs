@@ -33,7 +33,7 @@ use crate::{
     ended::Reporter,
 };
 
-/// Maximum number of facts queued for the core.
+/// Maximum number of events queued for the core.
 const FACTS: usize = 1024;
 /// Maximum number of queued orders, for all instances together.
 const WORK: usize = 8192;
@@ -174,6 +174,7 @@ pub struct Supervisor {
     secret_checks: HashMap<Slot, AbortOnDropHandle<()>>,
 }
 
+/// The supervisor's ends of the channels to the task of an instance.
 #[derive(Debug)]
 struct Known {
     run: u64,
@@ -264,11 +265,8 @@ impl Supervisor {
                     return;
                 }
                 tracing::info!(%slot, "stopping a service of an earlier start");
-                tokio::spawn(
-                    self.unit(slot, run, service, Right::Forever, None)
-                        .0
-                        .end_leftover(runner.map(|(instance, _)| *instance)),
-                );
+                let (unit, _) = self.unit(slot, run, service, Right::Forever, None);
+                tokio::spawn(unit.end_leftover(runner.map(|(instance, _)| *instance)));
                 return;
             }
         };

@@ -24,6 +24,7 @@ use crate::{
 const CLEAN: Duration = Duration::from_secs(10);
 /// Pause before the next attempt to reach a runner that does not respond.
 pub(super) const LOOK_AGAIN: Duration = Duration::from_secs(1);
+
 /// An order for an instance.
 #[derive(Clone, Debug)]
 pub(super) enum Order {
@@ -151,7 +152,7 @@ impl Unit {
         {
             *why = secrets::mask(why, values.values());
         }
-        // A driver that is gone needs no facts.
+        // A driver that is gone needs no events.
         let _ = self.facts.send(ProcessFact { slot: self.slot.clone(), run: self.run, kind }).await;
     }
 }

@@ -15,7 +15,7 @@ pub(super) struct Body {
     pub(super) node_name: NodeName,
     pub(super) node_id: NodeId,
     pub(super) boot_count: u64,
-    /// When the folder was made, in milliseconds since 1970; 0 in folders that were made before this was noted.
+    /// When the folder was made, in milliseconds since 1970; 0 in folders that were made before this was recorded.
     pub(super) born: u64,
     pub(super) durable: Durable,
     /// A copy of the watermark of the database.
@@ -133,6 +133,7 @@ impl Body {
             let EvictionMessage { name, stamp, evicted, reason } = eviction;
             Ok(Eviction { name: named(&name)?, stamp, evicted, reason })
         });
+        let starts = message.known_starts.into_iter().map(StartMessage::into_identity);
         Ok(Self {
             cluster: message.cluster,
             node_name: named(&message.node_name)?,
@@ -140,11 +141,7 @@ impl Body {
             boot_count: message.boot_count,
             born: message.born,
             watermark: (message.journal_generation, message.journal_frames),
-            known_starts: message
-                .known_starts
-                .into_iter()
-                .map(StartMessage::into_identity)
-                .collect::<Result<_, _>>()?,
+            known_starts: starts.collect::<Result<_, _>>()?,
             durable: Durable {
                 promised: Incarnation(message.promised),
                 evictions: evictions.collect::<Result<_, String>>()?,

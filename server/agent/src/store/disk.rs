@@ -27,7 +27,7 @@ pub(super) fn make_folder(dir: &Path) -> Result<(), StoreError> {
 pub(crate) fn replace(dir: &Path, name: &str, bytes: &[u8]) -> Result<(), StoreError> {
     let spare = dir.join(format!("{name}.tmp"));
     let target = dir.join(name);
-    fill(&spare, bytes).map_err(failed("write", &spare))?;
+    refill(&spare, bytes).map_err(failed("write", &spare))?;
     rename(&spare, &target).map_err(failed("replace", &target))?;
     sync_folder(dir)
 }
@@ -55,14 +55,7 @@ fn sync_folder(dir: &Path) -> Result<(), StoreError> {
     quorate_files::sync_folder(dir).map_err(failed("make durable", dir))
 }
 
-/// Writes a new file, and replaces any that an interrupted write left behind.
-fn fill(path: &Path, bytes: &[u8]) -> io::Result<()> {
-    let mut file = OpenOptions::new().write(true).create(true).truncate(true).mode(MODE).open(path)?;
-    file.write_all(bytes)?;
-    file.sync_all()
-}
-
-/// Overwrites a file in place.
+/// Creates a file, or overwrites it in place.
 fn refill(path: &Path, bytes: &[u8]) -> io::Result<()> {
     let mut file = OpenOptions::new().write(true).create(true).truncate(false).mode(MODE).open(path)?;
     file.write_all(bytes)?;

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-/// Why a data folder cannot be used.
+/// The reason why a data folder cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum StoreError {
     /// The file system failed.

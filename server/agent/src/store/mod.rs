@@ -69,7 +69,7 @@ impl Store {
         Ok((store, identity, durable))
     }
 
-    /// How often an agent was started on the folder, this time included.
+    /// Returns the number of starts of an agent on the folder, this time included.
     #[must_use]
     pub fn starts(&self) -> u64 {
         self.body().boot_count

@@ -6,9 +6,9 @@ use std::sync::{
 };
 
 use quorate_tls::{Fault, FileError, Pair, Renewed, certified, dns_names, provider, roots};
-use rustls::{ServerConfig, pki_types::UnixTime, server::WebPkiClientVerifier, sign::SingleCertAndKey};
+use rustls::{DEFAULT_VERSIONS, ServerConfig, pki_types::UnixTime, server::WebPkiClientVerifier};
 
-use super::{H2, Own, issued, settle, unusable, verify};
+use super::{H2, Own, issued, server_config, unusable, verify};
 use crate::{admission::Credentials, config::ApiTlsConfig};
 
 /// The protocols of the API. Browsers need HTTP/1.1 for gRPC-Web.
@@ -93,17 +93,13 @@ fn read(config: &ApiTlsConfig, runs: bool) -> Result<ApiEnd, FileError> {
         _ => {}
     }
     let (own, names) = (Own::of(file, &certified, ca), certified.cert.first().map(dns_names).unwrap_or_default());
-    let builder = ServerConfig::builder_with_provider(provider()).with_safe_default_protocol_versions();
-    let builder = builder.map_err(|why| unusable(file, &why))?;
-    let builder = match ca {
-        None => builder.with_no_client_auth(),
+    let verifier = match ca {
+        None => WebPkiClientVerifier::no_client_auth(),
         Some(ca) => {
             let verifier = WebPkiClientVerifier::builder_with_provider(Arc::new(roots(ca)?), provider());
             let verifier = if config.require_certificate { verifier } else { verifier.allow_unauthenticated() };
-            builder.with_client_cert_verifier(verifier.build().map_err(|why| unusable(ca, &why))?)
+            verifier.build().map_err(|why| unusable(ca, &why))?
         }
     };
-    let mut accepting = builder.with_cert_resolver(Arc::new(SingleCertAndKey::from(certified)));
-    settle(&mut accepting, &PROTOCOLS);
-    Ok(ApiEnd { accepting: Arc::new(accepting), names: names.into(), own })
+    Ok(ApiEnd { accepting: server_config(DEFAULT_VERSIONS, verifier, certified, &PROTOCOLS), names: names.into(), own })
 }

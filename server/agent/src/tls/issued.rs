@@ -4,17 +4,16 @@ use std::{fmt, sync::Arc};
 
 use quorate_tls::provider;
 use rustls::{
-    ClientConfig, DigitallySignedStruct, DistinguishedName, Error, ServerConfig, SignatureScheme,
-    client::{
-        Resumption,
-        danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
-    },
+    ClientConfig, DEFAULT_VERSIONS, DigitallySignedStruct, DistinguishedName, Error, ServerConfig, SignatureScheme,
+    client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
     crypto::{verify_tls12_signature, verify_tls13_signature},
     pki_types::{CertificateDer, ServerName, UnixTime},
     server::danger::{ClientCertVerified, ClientCertVerifier},
-    sign::{CertifiedKey, SingleCertAndKey},
+    sign::CertifiedKey,
     version::TLS13,
 };
+
+use super::{H2, client_config, server_config};
 
 /// Returns the server configuration for peers. A node that joins has no certificate yet, so the handshake demands none.
 /// The listener lets such a caller do nothing but join.
@@ -22,25 +21,13 @@ pub(super) fn accepting(
     own: Arc<CertifiedKey>,
     check: impl Fn(&CertificateDer<'_>, &[CertificateDer<'_>]) -> Result<(), Error> + Send + Sync + 'static,
 ) -> Arc<ServerConfig> {
-    let mut config = ServerConfig::builder_with_provider(provider())
-        .with_protocol_versions(&[&TLS13])
-        .expect("the provider has TLS 1.3")
-        .with_client_cert_verifier(Arc::new(Verifier(Box::new(check))))
-        .with_cert_resolver(Arc::new(SingleCertAndKey::from(own)));
-    super::settle(&mut config, &[super::H2]);
-    Arc::new(config)
+    server_config(&[&TLS13], Arc::new(Verifier(Box::new(check))), own, &[H2])
 }
 
 /// Returns the server configuration for the API. The handshake only proves that a client owns the key of its
 /// certificate: the access rules know the key.
 pub(super) fn for_clients(own: Arc<CertifiedKey>, protocols: &[&[u8]]) -> Arc<ServerConfig> {
-    let mut config = ServerConfig::builder_with_provider(provider())
-        .with_safe_default_protocol_versions()
-        .expect("the provider has the default versions")
-        .with_client_cert_verifier(Arc::new(Verifier(Box::new(|_, _| Ok(())))))
-        .with_cert_resolver(Arc::new(SingleCertAndKey::from(own)));
-    super::settle(&mut config, protocols);
-    Arc::new(config)
+    server_config(DEFAULT_VERSIONS, Arc::new(Verifier(Box::new(|_, _| Ok(())))), own, protocols)
 }
 
 /// Returns the client configuration for peers. `check` gets the certificate of the other end, and the rest of its
@@ -49,18 +36,7 @@ pub fn dialling(
     own: Option<Arc<CertifiedKey>>,
     check: impl Fn(&CertificateDer<'_>, &[CertificateDer<'_>]) -> Result<(), Error> + Send + Sync + 'static,
 ) -> Arc<ClientConfig> {
-    let builder = ClientConfig::builder_with_provider(provider())
-        .with_protocol_versions(&[&TLS13])
-        .expect("the provider has TLS 1.3")
-        .dangerous()
-        .with_custom_certificate_verifier(Arc::new(Verifier(Box::new(check))));
-    let mut config = match own {
-        Some(own) => builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(own))),
-        None => builder.with_no_client_auth(),
-    };
-    config.alpn_protocols = vec![super::H2.to_vec()];
-    (config.resumption, config.enable_sni) = (Resumption::disabled(), false);
-    Arc::new(config)
+    client_config(Arc::new(Verifier(Box::new(check))), own)
 }
 
 type Check = dyn Fn(&CertificateDer<'_>, &[CertificateDer<'_>]) -> Result<(), Error> + Send + Sync;
@@ -73,7 +49,7 @@ impl fmt::Debug for Verifier {
     }
 }
 
-/// The methods that both ends have: they check that the other end owns the key of its certificate.
+/// Defines the methods that all verifiers have: they check that the other end owns the key of its certificate.
 macro_rules! signatures {
     () => {
         fn verify_tls12_signature(
@@ -99,6 +75,8 @@ macro_rules! signatures {
         }
     };
 }
+
+pub(super) use signatures;
 
 impl ServerCertVerifier for Verifier {
     fn verify_server_cert(

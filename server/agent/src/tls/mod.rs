@@ -18,10 +18,10 @@ use std::{path::Path, sync::Arc};
 use quorate_core::types::NodeName;
 use quorate_tls::{Fault, FileError, Pair, certified, dns_names, has_extended_key_usage, provider, roots};
 use rustls::{
-    ClientConfig, ServerConfig,
-    client::Resumption,
+    ClientConfig, ServerConfig, SupportedProtocolVersion,
+    client::{Resumption, danger::ServerCertVerifier},
     pki_types::UnixTime,
-    server::NoServerSessionStorage,
+    server::{NoServerSessionStorage, danger::ClientCertVerifier},
     sign::{CertifiedKey, SingleCertAndKey},
     version::TLS13,
 };
@@ -58,23 +58,8 @@ fn ends(pair: &Pair, ca: &Path, node: &NodeName, known: &Known) -> Result<Ends, 
         );
     }
     let own = Own::of(&pair.certificate, &certified, Some(ca));
-    let mut accepting = ServerConfig::builder_with_provider(provider())
-        .with_protocol_versions(&[&TLS13])
-        .map_err(|why| unusable(ca, &why))?
-        .with_client_cert_verifier(verifier.clone())
-        .with_cert_resolver(Arc::new(SingleCertAndKey::from(certified.clone())));
-    settle(&mut accepting, &[H2]);
-    let mut dialling = ClientConfig::builder_with_provider(provider())
-        .with_protocol_versions(&[&TLS13])
-        .map_err(|why| unusable(ca, &why))?
-        .dangerous()
-        .with_custom_certificate_verifier(verifier)
-        .with_client_cert_resolver(Arc::new(SingleCertAndKey::from(certified)));
-    dialling.alpn_protocols = vec![H2.to_vec()];
-    dialling.resumption = Resumption::disabled();
-    // The name of the node at this address is not known yet.
-    dialling.enable_sni = false;
-    Ok(Ends { accepting: Arc::new(accepting), dialling: Arc::new(dialling), own })
+    let accepting = server_config(&[&TLS13], verifier.clone(), certified.clone(), &[H2]);
+    Ok(Ends { accepting, dialling: client_config(verifier, Some(certified)), own })
 }
 
 /// Verifies this node's own certificate as its peers will.
@@ -102,10 +87,40 @@ fn own(
     Err(unusable(file, &format!("it is for {names}, and this node is {node}: a DNS name in it must be the node's")))
 }
 
-fn settle(config: &mut ServerConfig, protocols: &[&[u8]]) {
+/// Returns the configuration of an end that accepts connections.
+fn server_config(
+    versions: &[&'static SupportedProtocolVersion],
+    verifier: Arc<dyn ClientCertVerifier>,
+    own: Arc<CertifiedKey>,
+    protocols: &[&[u8]],
+) -> Arc<ServerConfig> {
+    let mut config = ServerConfig::builder_with_provider(provider())
+        .with_protocol_versions(versions)
+        .expect("the provider has all versions")
+        .with_client_cert_verifier(verifier)
+        .with_cert_resolver(Arc::new(SingleCertAndKey::from(own)));
     config.alpn_protocols = protocols.iter().map(|protocol| protocol.to_vec()).collect();
     config.session_storage = Arc::new(NoServerSessionStorage {});
     config.send_tls13_tickets = 0;
+    Arc::new(config)
+}
+
+/// Returns the configuration of an end that dials peers.
+fn client_config(verifier: Arc<dyn ServerCertVerifier>, own: Option<Arc<CertifiedKey>>) -> Arc<ClientConfig> {
+    let builder = ClientConfig::builder_with_provider(provider())
+        .with_protocol_versions(&[&TLS13])
+        .expect("the provider has TLS 1.3")
+        .dangerous()
+        .with_custom_certificate_verifier(verifier);
+    let mut config = match own {
+        Some(own) => builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(own))),
+        None => builder.with_no_client_auth(),
+    };
+    config.alpn_protocols = vec![H2.to_vec()];
+    config.resumption = Resumption::disabled();
+    // The name of the node at this address is not known yet.
+    config.enable_sni = false;
+    Arc::new(config)
 }
 
 fn unusable(path: &Path, why: &dyn std::fmt::Display) -> FileError {

@@ -61,7 +61,7 @@ pub(super) struct Target<'a> {
     pub(super) has_keepalive: bool,
 }
 
-/// Why a call has no answer.
+/// The reason why a call has no response.
 #[derive(Debug, thiserror::Error)]
 pub enum CallError {
     /// There is no connection.

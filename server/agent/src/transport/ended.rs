@@ -2,9 +2,8 @@
 
 use std::time::Duration;
 
-use quorate_core::types::NodeId;
 use quorate_core::{
-    types::Address,
+    types::{Address, NodeId},
     wire::{Act, Denial},
 };
 use quorate_proto::peer::v1::{EndHolderRequest, EndHolderResponse};

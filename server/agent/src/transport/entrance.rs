@@ -46,7 +46,7 @@ impl Entrance {
     }
 }
 
-/// Counts the connections that a listener turned away.
+/// Counts the connections that a listener refused.
 #[derive(Clone, Debug, Default)]
 pub struct TurnedAway {
     /// The connection limit was reached.

@@ -4,12 +4,12 @@
 //! The first bytes distinguish TLS from plain text. A client that uses the wrong one gets a response that lets it
 //! report the reason, and is then refused.
 
-use std::{fmt, io, sync::Arc, time::Duration};
+use std::{fmt, sync::Arc, time::Duration};
 
 use quorate_tls::{Fault, Faults, SPEAKS_TLS, Stream};
 use rustls::ServerConfig;
 use tokio::{
-    io::{AsyncReadExt, AsyncWriteExt},
+    io::{AsyncRead, AsyncWrite, AsyncWriteExt},
     time::timeout,
 };
 use tokio_rustls::TlsAcceptor;
@@ -91,11 +91,8 @@ impl Guard {
                 Err(Some(if self.tls.is_some() { Fault::NotAdmitted } else { Fault::SpeaksTls }))
             }
             None if !(self.accepts_plain)(socket.info()) => {
-                turn_away(
-                    socket,
-                    if head.starts_with(HTTP2) || head.starts_with(&[0]) { SPEAKS_TLS } else { HTTP1_SPEAKS_TLS },
-                )
-                .await;
+                let is_http1 = !head.starts_with(HTTP2) && !head.starts_with(&[0]);
+                turn_away(socket, if is_http1 { HTTP1_SPEAKS_TLS } else { SPEAKS_TLS }).await;
                 Err(Some(Fault::PlainText))
             }
             None => Ok(Stream::plain(socket, Faults::default())),
@@ -131,13 +128,11 @@ async fn secure(config: Arc<ServerConfig>, socket: Socket) -> Result<Stream<Sock
 
 /// Sends the reason, and waits a moment for the other end to read it. Closing while the other end still sends would
 /// discard the reason.
-async fn turn_away(mut socket: Socket, words: &[u8]) {
+pub(super) async fn turn_away(mut socket: impl AsyncRead + AsyncWrite + Unpin, words: &[u8]) {
     let parting = async {
         socket.write_all(words).await?;
         socket.shutdown().await?;
-        let mut rest = [0; 1024];
-        while socket.read(&mut rest).await? > 0 {}
-        io::Result::Ok(())
+        tokio::io::copy(&mut socket, &mut tokio::io::sink()).await
     };
     // A client that does not read in time misses the reason.
     drop(timeout(FAREWELL, parting).await);

@@ -46,7 +46,7 @@ pub(super) struct Open {
     pub(super) far: FarEnd,
 }
 
-/// Why reading ended.
+/// The reason why reading ended.
 enum Ended {
     /// The node closed the connection.
     Ours,

@@ -10,22 +10,17 @@ use hyper::{Request, body::Incoming};
 use hyper_util::{rt::TokioIo, service::TowerToHyperService};
 use quorate_core::types::Network;
 use quorate_proto::peer::v1::peer_service_server::{PeerServiceServer, SERVICE_NAME};
-use tokio::{
-    io::{AsyncReadExt, AsyncWriteExt},
-    net::TcpListener,
-    time::timeout,
-};
+use tokio::{io::AsyncReadExt, net::TcpListener};
 use tonic::Status;
 use tower::{ServiceExt, service_fn};
 
 use super::{
     connection::Connection,
     entrance::Entrance,
-    guard::Guard,
+    guard::{Guard, turn_away},
     http2::{self, MAX_MESSAGE},
     incoming::incoming,
     legacy,
-    line::GRACE,
     service::Service,
     shared::Shared,
 };
@@ -54,12 +49,12 @@ pub(super) async fn serve(shared: Arc<Shared>, network: Network, listener: TcpLi
 async fn serve_connection(shared: Arc<Shared>, network: Network, connection: Connection) {
     let (stream, info) = connection.into_parts();
     stream.get_ref().limit_unsent(http2::UNSENT);
-    let (mut reader, mut writer) = tokio::io::split(stream);
+    let (mut reader, writer) = tokio::io::split(stream);
     let mut head = [0; 4];
     if reader.read_exact(&mut head).await.is_err() {
         return;
     }
-    let mut reader = std::io::Cursor::new(head).chain(reader);
+    let stream = tokio::io::join(std::io::Cursor::new(head).chain(reader), writer);
     let service = Service { shared, network, info };
     if head == *b"PRI " {
         let server = PeerServiceServer::new(service).max_decoding_message_size(MAX_MESSAGE);
@@ -67,20 +62,14 @@ async fn serve_connection(shared: Arc<Shared>, network: Network, connection: Con
             Some(SERVICE_NAME) => Either::Left(server.clone().oneshot(request)),
             _ => Either::Right(ready(Ok(Status::unimplemented(NOT_THE_API).into_http()))),
         });
-        let stream = TokioIo::new(tokio::io::join(reader, writer));
         // The reader of a channel reports that its connection broke.
-        drop(http2::server().serve_connection(stream, TowerToHyperService::new(calls)).await);
+        drop(http2::server().serve_connection(TokioIo::new(stream), TowerToHyperService::new(calls)).await);
     } else if head.iter().all(|byte| byte.is_ascii_uppercase() || *byte == b' ') {
         // HTTP/1 begins with the name of a method.
         let answer =
             format!("HTTP/1.1 400 Bad Request\r\nConnection: close\r\nContent-Type: text/plain\r\n\r\n{NOT_THE_API}\n");
-        let answering = async {
-            writer.write_all(answer.as_bytes()).await?;
-            writer.shutdown().await?;
-            tokio::io::copy(&mut reader, &mut tokio::io::sink()).await
-        };
-        drop(timeout(GRACE, answering).await);
+        turn_away(stream, answer.as_bytes()).await;
     } else {
-        legacy::serve(service, Box::new(tokio::io::join(reader, writer))).await;
+        legacy::serve(service, Box::new(stream)).await;
     }
 }

@@ -69,7 +69,7 @@ pub use tunnel::{ByteStream, Duplex, Tunnel, open_tunnel};
 
 use crate::{logging::Throttle, tls::PeerTls};
 
-/// Maximum number of arrivals queued for the driver. Readers wait when the queue is full. With 32, heartbeats of 64
+/// Maximum number of messages queued for the driver. Readers wait when the queue is full. With 32, heartbeats of 64
 /// agents on two cores waited so long behind reports that members took each other for dead.
 const INBOX: usize = 256;
 
@@ -114,7 +114,7 @@ pub struct Transport {
 }
 
 impl Transport {
-    /// Serves the listeners, each with the limits of `entrance`. A dialled connection must be open within
+    /// Serves the listeners, each with the given limits. A dialled connection must be open within
     /// `open_timeout`. The TLS of `connector` applies to both ends.
     #[must_use]
     pub fn start(
@@ -178,18 +178,15 @@ impl Transport {
         Arc::clone(&self.shared.traffic)
     }
 
-    /// Turns an arrival into an event, unless its connection is closed here already.
+    /// Turns a message of a connection's task into an event, unless its connection is closed here already.
     fn admit(&mut self, arrival: Arrival) -> Option<Event> {
         let conn = arrival.conn;
-        if let What::Accepted { network, remote, line } = arrival.what {
-            self.lines.insert(conn, line);
-            return Some(Event::Accepted { conn, network, remote: Address::new(&remote) });
-        }
-        if !self.lines.contains_key(&conn) {
-            return None;
-        }
         Some(match arrival.what {
-            What::Accepted { .. } => return None,
+            What::Accepted { network, remote, line } => {
+                self.lines.insert(conn, line);
+                Event::Accepted { conn, network, remote: Address::new(&remote) }
+            }
+            _ if !self.lines.contains_key(&conn) => return None,
             What::Connected => Event::Connected { conn },
             What::Frame(frame) => Event::Frame { conn, frame },
             What::DialFailed(loss) => {

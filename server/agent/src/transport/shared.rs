@@ -8,9 +8,8 @@ use std::{
     time::Duration,
 };
 
-use quorate_core::types::NodeId;
 use quorate_core::{
-    types::{ConnId, Loss, Network},
+    types::{ConnId, Loss, Network, NodeId},
     wire::{Denial, Frame, Request},
 };
 use tokio::sync::{mpsc, oneshot};

@@ -68,24 +68,7 @@ impl SocketInfo {
             Local::Unix { .. } => true,
         }
     }
-}
 
-/// This end of a connection.
-#[derive(Clone, Copy, Debug)]
-pub enum Local {
-    /// This address.
-    Tcp(SocketAddr),
-    /// A Unix socket.
-    Unix {
-        /// The user at the other end.
-        uid: u32,
-    },
-}
-
-/// The underlying stream of a connection.
-pub(super) type Carrier = Either<TcpStream, UnixStream>;
-
-impl SocketInfo {
     /// Collects the facts about a new connection.
     pub(super) fn of(carrier: &Carrier, cut: CancellationToken) -> io::Result<Self> {
         let (remote, local) = match carrier {
@@ -108,6 +91,21 @@ impl SocketInfo {
         })
     }
 }
+
+/// This end of a connection.
+#[derive(Clone, Copy, Debug)]
+pub enum Local {
+    /// This address.
+    Tcp(SocketAddr),
+    /// A Unix socket.
+    Unix {
+        /// The user at the other end.
+        uid: u32,
+    },
+}
+
+/// The underlying stream of a connection.
+pub(super) type Carrier = Either<TcpStream, UnixStream>;
 
 /// One connection.
 #[derive(Debug)]

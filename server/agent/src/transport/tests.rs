@@ -35,7 +35,7 @@ use super::{
 use crate::wire;
 
 /// More than any machine needs, so that only a real fault fails a test.
-const LIMIT: Duration = Duration::from_secs(20);
+pub(super) const LIMIT: Duration = Duration::from_secs(60);
 /// The time that counts as "at once" on a busy machine.
 const AT_ONCE: Duration = Duration::from_secs(5);
 
@@ -58,11 +58,11 @@ fn address(of: SocketAddr) -> Address {
     Address::new(&of.to_string())
 }
 
-async fn next(transport: &mut Transport) -> Event {
+pub(super) async fn next(transport: &mut Transport) -> Event {
     timeout(LIMIT, transport.next()).await.expect("an event in time")
 }
 
-async fn accepted(transport: &mut Transport) -> ConnId {
+pub(super) async fn accepted(transport: &mut Transport) -> ConnId {
     match next(transport).await {
         Event::Accepted { conn, network, .. } => {
             assert_eq!(network.as_str(), "default");
@@ -78,7 +78,7 @@ fn numbered(n: u64) -> Frame {
     Frame::LinkAck { own: 1, peer: 2, ack: n }
 }
 
-const DIALLED: ConnId = ConnId(2);
+pub(super) const DIALLED: ConnId = ConnId(2);
 
 #[derive(Clone, Copy, Debug)]
 enum Protocol {
@@ -128,12 +128,18 @@ impl Caller {
     }
 }
 
+/// Returns a transport that has opened the connection `DIALLED` to this address.
+async fn connected(at: SocketAddr) -> Transport {
+    let mut transport = dialling(LIMIT);
+    transport.dial(DIALLED, address(at));
+    assert_eq!(next(&mut transport).await, Event::Connected { conn: DIALLED });
+    transport
+}
+
 /// Two transports and one connection between them; the second accepted it with the number returned.
 async fn pair() -> (Transport, Transport, ConnId) {
     let (mut b, at) = listening(8).await;
-    let mut a = dialling(LIMIT);
-    a.dial(DIALLED, address(at));
-    assert_eq!(next(&mut a).await, Event::Connected { conn: DIALLED });
+    let a = connected(at).await;
     let conn = accepted(&mut b).await;
     (a, b, conn)
 }
@@ -189,9 +195,7 @@ fn killable() -> (Runtime, SocketAddr, tokio::sync::oneshot::Receiver<()>) {
 #[tokio::test]
 async fn the_death_of_the_accepting_end_is_seen_at_once() {
     let (runtime, at, ready) = tokio::task::spawn_blocking(killable).await.unwrap();
-    let mut a = dialling(LIMIT);
-    a.dial(DIALLED, address(at));
-    assert_eq!(next(&mut a).await, Event::Connected { conn: DIALLED });
+    let mut a = connected(at).await;
     assert_eq!(next(&mut a).await, Event::Frame { conn: DIALLED, frame: numbered(1) });
     timeout(LIMIT, ready).await.unwrap().unwrap();
     let killed = Instant::now();
@@ -270,18 +274,14 @@ async fn close_lets_out_what_was_sent_before() {
 #[tokio::test]
 async fn shutdown_lets_out_what_was_sent_before_and_stops_listening() {
     let (mut b, at) = listening(8).await;
-    let mut a = dialling(LIMIT);
-    a.dial(DIALLED, address(at));
-    assert_eq!(next(&mut a).await, Event::Connected { conn: DIALLED });
+    let mut a = connected(at).await;
     let conn = accepted(&mut b).await;
     b.send(conn, numbered(7));
-    let (_, ()) = tokio::join!(
-        async {
-            assert_eq!(next(&mut a).await, Event::Frame { conn: DIALLED, frame: numbered(7) });
-            assert_eq!(next(&mut a).await, Event::Closed { conn: DIALLED, loss: Loss::Reset });
-        },
-        async { timeout(LIMIT, b.shutdown()).await.unwrap() },
-    );
+    let reading = async {
+        assert_eq!(next(&mut a).await, Event::Frame { conn: DIALLED, frame: numbered(7) });
+        assert_eq!(next(&mut a).await, Event::Closed { conn: DIALLED, loss: Loss::Reset });
+    };
+    tokio::join!(reading, timeout(LIMIT, b.shutdown())).1.unwrap();
     let refused = async {
         while TcpStream::connect(at).await.is_ok() {
             tokio::task::yield_now().await;
@@ -312,9 +312,7 @@ async fn garbage_bytes_do_no_harm() {
         let mut answer = Vec::new();
         let _ = timeout(Duration::from_millis(100), tcp.read_to_end(&mut answer)).await;
     }
-    let mut a = dialling(LIMIT);
-    a.dial(DIALLED, address(at));
-    assert_eq!(next(&mut a).await, Event::Connected { conn: DIALLED });
+    let _a = connected(at).await;
     accepted(&mut b).await;
 }
 
@@ -400,9 +398,7 @@ async fn a_heartbeat_overtakes_data_and_frames_leave_in_batches() {
 #[tokio::test]
 async fn l1_connections_over_the_limit_are_closed() {
     let (mut b, at) = listening(1).await;
-    let mut a = dialling(LIMIT);
-    a.dial(DIALLED, address(at));
-    assert_eq!(next(&mut a).await, Event::Connected { conn: DIALLED });
+    let mut a = connected(at).await;
     let conn = accepted(&mut b).await;
     a.dial(ConnId(4), address(at));
     assert_eq!(next(&mut a).await, Event::DialFailed { conn: ConnId(4), loss: Loss::Unreachable });

@@ -2,11 +2,11 @@
 
 #![allow(clippy::unwrap_used)]
 
-use std::{fs, net::SocketAddr, path::PathBuf, sync::Arc, time::Duration};
+use std::{fs, net::SocketAddr, path::PathBuf, sync::Arc};
 
 use quorate_core::{
     Event,
-    types::{Address, Boot, ConnId, Identity, Incarnation, Loss, Network, NodeId, NodeName},
+    types::{Address, Boot, Identity, Incarnation, Loss, Network, NodeId, NodeName},
     wire::{Frame, Hello, Refusal},
 };
 use quorate_tls::{Authority, ClientTls, Fault, Faults, Stream, Subject};
@@ -19,15 +19,15 @@ use tokio::{
 use tokio_rustls::TlsConnector;
 use tokio_util::sync::CancellationToken;
 
-use super::{Connections, Connector, Entrance, Transport, connector::Target};
+use super::{
+    Connections, Connector, Entrance, Transport,
+    connector::Target,
+    tests::{DIALLED, LIMIT, accepted, next},
+};
 use crate::{
     config::{PeerMode, PeerTlsConfig, TlsConfig},
     tls::{Known, PeerTls},
 };
-
-/// More than any machine needs, so that only a real fault fails a test.
-const LIMIT: Duration = Duration::from_secs(60);
-const DIALLED: ConnId = ConnId(2);
 
 /// The files of some nodes.
 struct Folder {
@@ -73,17 +73,6 @@ async fn listening(tls: Option<PeerTls>) -> (Transport, Address) {
 
 fn dialling(tls: Option<PeerTls>) -> Transport {
     Transport::start(Vec::new(), LIMIT, &Entrance::with_room_for(1), connector(tls))
-}
-
-async fn next(transport: &mut Transport) -> Event {
-    timeout(LIMIT, transport.next()).await.expect("an event in time")
-}
-
-async fn accepted(transport: &mut Transport) -> ConnId {
-    match next(transport).await {
-        Event::Accepted { conn, .. } => conn,
-        other => panic!("{other:?}"),
-    }
 }
 
 fn hello(node: &str) -> Hello {

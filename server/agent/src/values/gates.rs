@@ -7,7 +7,7 @@ use tokio::sync::watch;
 #[derive(Clone, Debug, Default)]
 pub struct Gates(watch::Sender<Fences>);
 
-/// The turn of a request, until it is dropped.
+/// The position of a request among the fenced writes, until it is dropped.
 #[derive(Debug)]
 pub struct Pass {
     gates: Gates,

@@ -8,7 +8,7 @@ pub const MAX_ENTRIES: usize = 10_000;
 /// Maximum size of any text in a frame, in bytes.
 pub const MAX_TEXT_BYTES: usize = 1024;
 
-/// Why a frame cannot be read. The sender is at fault; nothing was changed.
+/// The reason why a frame cannot be read. The sender is at fault; nothing was changed.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum WireError {
     /// A required field is missing.

@@ -21,8 +21,10 @@ use quorate_proto::{
 use super::{
     bounds::{WireError, name, required},
     safety::{device, device_out, term, term_out},
-    words::{identity, identity_out, nanos, service_name, slot, slot_out},
+    words::{both_ways, identity, identity_out, nanos, service_name, slot, slot_out},
 };
+
+both_ways!(duty_kind_out, duty_kind, DutyKind, pb::DutyKind, "duty.kind", { Timed, Manual, FailedStop, Fencing });
 
 fn all<T, U, C: FromIterator<U>>(items: Vec<T>, read: impl Fn(T) -> Result<U, WireError>) -> Result<C, WireError> {
     items.into_iter().map(read).collect()
@@ -177,12 +179,6 @@ fn id(from: pb::DutyId) -> Result<(Slot, u64), WireError> {
 }
 
 fn duty_out(slot: &Slot, duty: &Duty) -> pb::Duty {
-    let kind = match duty.kind {
-        DutyKind::Timed => pb::DutyKind::Timed,
-        DutyKind::Manual => pb::DutyKind::Manual,
-        DutyKind::FailedStop => pb::DutyKind::FailedStop,
-        DutyKind::Fencing => pb::DutyKind::Fencing,
-    };
     let member = |(name, one): &(ServiceName, Fingerprint)| pb::ServiceResource {
         service: name.to_string(),
         fingerprint: one.0,
@@ -192,7 +188,7 @@ fn duty_out(slot: &Slot, duty: &Duty) -> pb::Duty {
         id: Some(id_out(slot, duty.serial)),
         holder: Some(identity_out(&duty.holder)),
         token: duty.token.map(|Token { epoch, counter }| peer::Token { epoch: epoch.0, counter }),
-        kind: kind.into(),
+        kind: duty_kind_out(duty.kind),
         loss_nanos: nanos(duty.loss_time),
         watchdog: duty.watchdog.map(term_out),
         removal: duty.removal,
@@ -202,13 +198,7 @@ fn duty_out(slot: &Slot, duty: &Duty) -> pb::Duty {
 }
 
 fn duty(from: pb::Duty) -> Result<(Slot, Duty), WireError> {
-    let kind = match from.kind() {
-        pb::DutyKind::Timed => DutyKind::Timed,
-        pb::DutyKind::Manual => DutyKind::Manual,
-        pb::DutyKind::FailedStop => DutyKind::FailedStop,
-        pb::DutyKind::Fencing => DutyKind::Fencing,
-        pb::DutyKind::Unspecified => return Err(WireError::Unknown { field: "duty.kind", value: from.kind.into() }),
-    };
+    let kind = duty_kind(from.kind)?;
     let ((slot, serial), holder) = (id(required("duty.id", from.id)?)?, identity("duty.holder", from.holder)?);
     let token = from.token.map(|peer::Token { epoch, counter }| Token { epoch: Epoch(epoch), counter });
     let (loss_time, watchdog) = (Duration::from_nanos(from.loss_nanos), from.watchdog.map(term));

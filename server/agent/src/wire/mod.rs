@@ -2,6 +2,7 @@
 //!
 //! This module has only the mapping and its bounds: it knows neither connections nor what a frame means. All input from
 //! outside is checked here once, so the core only ever sees well-formed values. Malformed input gives a [`WireError`].
+//! For each type, `x_out` converts to protobuf, and `x` reads and checks the protobuf form.
 //!
 //! ```text
 //!   core::wire::Frame  --encode-->  peer.v1.Frame  --codec-->  bytes

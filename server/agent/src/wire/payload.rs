@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use quorate_core::{
-    types::{Duration, Features, Incarnation, NodeName},
+    types::{Duration, Features, Incarnation, NodeName, Profile},
     wire::{Eviction, Payload, Proposal, Report, Stamp, Unreached},
 };
 use quorate_proto::peer::v1::{self as pb, payload::Kind};
@@ -166,13 +166,13 @@ fn report(from: pb::Report) -> Result<Arc<Report>, WireError> {
         unresponsive: names("report.unresponsive", from.unresponsive)?,
         cluster: quorum::maybe_uid("report.cluster_uid", &from.cluster_uid)?,
         suffrage: quorum::suffrage(from.suffrage)?,
-        profile: Arc::new(quorum::profile(
-            from.candidacy,
-            from.bootstrap_expect,
-            from.labels,
-            from.features,
-            (from.seat_ability, from.seat_identity),
-        )?),
+        profile: Arc::new(Profile {
+            candidacy: quorum::candidacy(from.candidacy)?,
+            bootstrap_expect: from.bootstrap_expect,
+            labels: quorum::labels(from.labels)?,
+            features: Features(from.features),
+            seat: quorum::seat(from.seat_ability, from.seat_identity),
+        }),
         features_used: Features(from.features_used),
     }))
 }

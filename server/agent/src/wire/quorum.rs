@@ -3,17 +3,14 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use quorate_core::{
-    types::{
-        Candidacy, ClusterUid, Duration, Epoch, Features, Grant, NodeId, Profile, SeatAbility, Suffrage, Voter,
-        VoterSets,
-    },
+    types::{Candidacy, ClusterUid, Duration, Epoch, Grant, NodeId, SeatAbility, Suffrage, Voter, VoterSets},
     wire::{Validity, Vote, Word},
 };
 use quorate_proto::peer::v1::{self as pb, quorum_word::Word as Kind};
 
 use super::{
     bounds::{WireError, clip, id, list, name, required, text},
-    words::{identity, identity_out, nanos, read_view_id, view_id, view_id_out},
+    words::{both_ways, identity, identity_out, nanos, read_view_id, view_id, view_id_out},
 };
 
 pub(super) fn word_out(word: &Word) -> pb::QuorumWord {
@@ -157,30 +154,15 @@ pub(crate) fn maybe_uid(field: &'static str, bytes: &[u8]) -> Result<Option<Clus
     (!bytes.is_empty()).then(|| uid(field, bytes)).transpose()
 }
 
-pub(super) fn suffrage_out(suffrage: Suffrage) -> i32 {
-    match suffrage {
-        Suffrage::NonVoter => pb::Suffrage::Unspecified as i32,
-        Suffrage::Voter => pb::Suffrage::Voter as i32,
-        Suffrage::Witness => pb::Suffrage::Witness as i32,
-    }
-}
+both_ways!(suffrage_out, suffrage, Suffrage, pb::Suffrage, "report.suffrage", {
+    Voter, Witness;
+    NonVoter = Unspecified
+});
 
-pub(super) fn suffrage(from: i32) -> Result<Suffrage, WireError> {
-    match pb::Suffrage::try_from(from) {
-        Ok(pb::Suffrage::Unspecified) => Ok(Suffrage::NonVoter),
-        Ok(pb::Suffrage::Voter) => Ok(Suffrage::Voter),
-        Ok(pb::Suffrage::Witness) => Ok(Suffrage::Witness),
-        Err(_) => Err(WireError::Unknown { field: "report.suffrage", value: i64::from(from) }),
-    }
-}
-
-pub(super) fn candidacy_out(candidacy: Candidacy) -> i32 {
-    match candidacy {
-        Candidacy::Auto => pb::Candidacy::Unspecified as i32,
-        Candidacy::Never => pb::Candidacy::Never as i32,
-        Candidacy::Witness => pb::Candidacy::Witness as i32,
-    }
-}
+both_ways!(candidacy_out, candidacy, Candidacy, pb::Candidacy, "report.candidacy", {
+    Never, Witness;
+    Auto = Unspecified
+});
 
 pub(super) fn labels_out(labels: &[(String, String)]) -> Vec<pb::Label> {
     labels.iter().map(|(key, value)| pb::Label { key: clip(key), value: clip(value) }).collect()
@@ -190,26 +172,14 @@ pub(super) fn labels(from: Vec<pb::Label>) -> Result<Vec<(String, String)>, Wire
     list("labels", from, |from| Ok((text("label.key", from.key)?, text("label.value", from.value)?)))
 }
 
-pub(super) fn profile(
-    candidacy: i32,
-    bootstrap_expect: u32,
-    labels: Vec<pb::Label>,
-    features: u64,
-    (ability, identity): (u32, u64),
-) -> Result<Profile, WireError> {
-    let candidacy = match pb::Candidacy::try_from(candidacy) {
-        Ok(pb::Candidacy::Unspecified) => Candidacy::Auto,
-        Ok(pb::Candidacy::Never) => Candidacy::Never,
-        Ok(pb::Candidacy::Witness) => Candidacy::Witness,
-        Err(_) => return Err(WireError::Unknown { field: "report.candidacy", value: i64::from(candidacy) }),
-    };
-    let seat = match ability {
+/// Reads the fields `seat_ability` and `seat_identity` of a report.
+pub(super) fn seat(ability: u32, identity: u64) -> SeatAbility {
+    match ability {
         1 => SeatAbility::Unconfigured,
         2 => SeatAbility::Broken,
         3 => SeatAbility::Able(identity),
         _ => SeatAbility::Unknown,
-    };
-    Ok(Profile { candidacy, bootstrap_expect, labels: self::labels(labels)?, features: Features(features), seat })
+    }
 }
 
 /// Returns the fields `seat_ability` and `seat_identity` of a report.

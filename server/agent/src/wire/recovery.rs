@@ -14,9 +14,18 @@ use quorate_proto::peer::v1::{self as pb, recovery_talk::Talk};
 use super::{
     bounds::{WireError, clip, list, required, text},
     safety,
-    words::{service_name, slot, slot_out, view_id, view_id_out},
+    values::millis,
+    words::{both_ways, service_name, service_names, slot, slot_out, view_id, view_id_out},
 };
 use crate::definition;
+
+both_ways!(unit_state_out, unit_state, UnitState, pb::UnitState, "unit.state", {
+    Waiting, Claiming, Starting, Ready, Backoff, Stopping, Frozen, Failed
+});
+
+both_ways!(reach_out, reach, Reach, pb::Reach, "standing.networks", { Down, Alone, Linked });
+
+both_ways!(phase_out, phase, Phase, pb::ParticipantPhase, "participant.phase", { Prepare, Recover, Resume });
 
 pub(super) fn talk_out(talk: &RecoveryTalk) -> pb::RecoveryTalk {
     let (epoch, talk) = match talk {
@@ -27,16 +36,8 @@ pub(super) fn talk_out(talk: &RecoveryTalk) -> pb::RecoveryTalk {
             let participants = participants.iter().map(participant_out).collect();
             let units = units.iter().map(unit_out).collect();
             let networks = networks.iter().map(network_out).collect();
-            (
-                epoch,
-                Talk::Standing(pb::Standing {
-                    leaving: *leaving,
-                    units,
-                    participants,
-                    networks,
-                    safety: safety.as_deref().map(safety::node_out),
-                }),
-            )
+            let safety = safety.as_deref().map(safety::node_out);
+            (epoch, Talk::Standing(pb::Standing { leaving: *leaving, units, participants, networks, safety }))
         }
         RecoveryTalk::Definitions { epoch, services } => {
             let services = services.iter().map(|service| service_out(service)).collect();
@@ -76,7 +77,7 @@ pub(super) fn talk(from: pb::RecoveryTalk) -> Result<RecoveryTalk, WireError> {
             node: Box::new(safety::orders(from.node.unwrap_or_default())?),
             forget: list("orders.forget", from.forget, slot)?,
             participants: list("orders.participants", from.participants, |from| Ok((from.id, phase(from.phase)?)))?,
-            lost: list("orders.lost_tickets", from.lost_tickets, |name| service_name("orders.lost_tickets", &name))?,
+            lost: service_names("orders.lost_tickets", from.lost_tickets)?,
         }),
         Talk::TicketRequest(from) => RecoveryTalk::TicketRequest { epoch, asked: Instant::from_nanos(from.asked) },
         Talk::TicketLeases(from) => RecoveryTalk::TicketLeases {
@@ -88,7 +89,6 @@ pub(super) fn talk(from: pb::RecoveryTalk) -> Result<RecoveryTalk, WireError> {
 }
 
 fn lease_out(lease: &TicketLease) -> pb::TicketLease {
-    let millis = |span: Duration| u64::try_from(span.as_millis()).unwrap_or(u64::MAX);
     pb::TicketLease {
         ticket: lease.ticket.to_string(),
         left_millis: millis(lease.left),
@@ -125,22 +125,12 @@ pub(crate) fn service(from: pb::VersionedService) -> Result<Arc<Service>, WireEr
 }
 
 fn unit_out(unit: &UnitReport) -> pb::UnitReport {
-    let state = match unit.state {
-        UnitState::Waiting => pb::UnitState::Waiting,
-        UnitState::Claiming => pb::UnitState::Claiming,
-        UnitState::Starting => pb::UnitState::Starting,
-        UnitState::Ready => pb::UnitState::Ready,
-        UnitState::Backoff => pb::UnitState::Backoff,
-        UnitState::Stopping => pb::UnitState::Stopping,
-        UnitState::Frozen => pb::UnitState::Frozen,
-        UnitState::Failed => pb::UnitState::Failed,
-    };
     pb::UnitReport {
         slot: Some(slot_out(&unit.slot)),
         version: unit.version,
         generation: unit.generation,
         level: unit.level,
-        state: state.into(),
+        state: unit_state_out(unit.state),
         tries: unit.tries,
         token_epoch: unit.token.map_or(0, |token| token.epoch.0),
         token_counter: unit.token.map_or(0, |token| token.counter),
@@ -154,18 +144,7 @@ fn unit_out(unit: &UnitReport) -> pb::UnitReport {
 }
 
 fn unit(from: pb::UnitReport) -> Result<UnitReport, WireError> {
-    let unknown = WireError::Unknown { field: "unit.state", value: from.state.into() };
-    let state = match pb::UnitState::try_from(from.state) {
-        Ok(pb::UnitState::Waiting) => UnitState::Waiting,
-        Ok(pb::UnitState::Claiming) => UnitState::Claiming,
-        Ok(pb::UnitState::Starting) => UnitState::Starting,
-        Ok(pb::UnitState::Ready) => UnitState::Ready,
-        Ok(pb::UnitState::Backoff) => UnitState::Backoff,
-        Ok(pb::UnitState::Stopping) => UnitState::Stopping,
-        Ok(pb::UnitState::Frozen) => UnitState::Frozen,
-        Ok(pb::UnitState::Failed) => UnitState::Failed,
-        Ok(pb::UnitState::Unspecified) | Err(_) => return Err(unknown),
-    };
+    let state = unit_state(from.state)?;
     Ok(UnitReport {
         slot: slot(required("unit.slot", from.slot)?)?,
         version: from.version,
@@ -184,22 +163,11 @@ fn unit(from: pb::UnitReport) -> Result<UnitReport, WireError> {
 }
 
 fn network_out((network, reach): (&Network, &Reach)) -> pb::NetworkReach {
-    let reach = match reach {
-        Reach::Down => pb::Reach::Down,
-        Reach::Alone => pb::Reach::Alone,
-        Reach::Linked => pb::Reach::Linked,
-    };
-    pb::NetworkReach { network: network.to_string(), reach: reach.into() }
+    pb::NetworkReach { network: network.to_string(), reach: reach_out(*reach) }
 }
 
 fn network(from: pb::NetworkReach) -> Result<(Network, Reach), WireError> {
-    let field = "standing.networks";
-    let reach = match pb::Reach::try_from(from.reach) {
-        Ok(pb::Reach::Down) => Reach::Down,
-        Ok(pb::Reach::Alone) => Reach::Alone,
-        Ok(pb::Reach::Linked) => Reach::Linked,
-        Ok(pb::Reach::Unspecified) | Err(_) => return Err(WireError::Unknown { field, value: from.reach.into() }),
-    };
+    let (field, reach) = ("standing.networks", reach(from.reach)?);
     Ok((Network::new(&from.network).map_err(|source| WireError::Name { field, source })?, reach))
 }
 
@@ -220,31 +188,11 @@ fn participant(from: pb::ParticipantReport) -> Result<ParticipantReport, WireErr
         id: from.id,
         name: text("participant.name", from.name)?.into(),
         level: from.level,
-        requires: list("participant.requires", from.requires, |text| service_name("participant.requires", &text))?,
+        requires: service_names("participant.requires", from.requires)?,
         phase: phase(from.phase)?,
         done: from.done,
         isolated: from.isolated,
     })
-}
-
-fn phase_out(phase: Phase) -> i32 {
-    let phase = match phase {
-        Phase::Prepare => pb::ParticipantPhase::Prepare,
-        Phase::Recover => pb::ParticipantPhase::Recover,
-        Phase::Resume => pb::ParticipantPhase::Resume,
-    };
-    phase.into()
-}
-
-fn phase(from: i32) -> Result<Phase, WireError> {
-    match pb::ParticipantPhase::try_from(from) {
-        Ok(pb::ParticipantPhase::Prepare) => Ok(Phase::Prepare),
-        Ok(pb::ParticipantPhase::Recover) => Ok(Phase::Recover),
-        Ok(pb::ParticipantPhase::Resume) => Ok(Phase::Resume),
-        Ok(pb::ParticipantPhase::Unspecified) | Err(_) => {
-            Err(WireError::Unknown { field: "participant.phase", value: from.into() })
-        }
-    }
 }
 
 fn orders_out(orders: &Orders) -> pb::Orders {

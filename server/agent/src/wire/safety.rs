@@ -14,9 +14,11 @@ use quorate_proto::peer::v1 as pb;
 use super::{
     bounds::{WireError, clip, id, list, name, required, text},
     site,
-    words::{identity, identity_out, nanos, service_name, slot, slot_out},
+    words::{both_ways, identity, identity_out, nanos, service_name, service_names, slot, slot_out},
 };
 use crate::definition;
+
+both_ways!(action_out, action, FenceAction, pb::FenceAction, "job.action", { Off, Status, On });
 
 pub(super) fn term_out(term: WatchdogTerm) -> pb::WatchdogTerm {
     pb::WatchdogTerm { revision: term.revision, timeout_nanos: nanos(term.timeout) }
@@ -34,59 +36,33 @@ pub(super) fn device(from: pb::VersionedDevice) -> Result<Arc<Device>, WireError
     definition::device::stored(from.revision, &from.definition).map_err(WireError::Service)
 }
 
-pub(super) fn unit_out(
-    UnitSafety {
-        serial,
-        loss_time,
-        is_stuck,
-        is_stray,
-        is_from_probe,
-        asks_for_fencing,
-        precedes_failed_stop,
-        is_recent,
-        failed_change,
-        watchdog,
-    }: UnitSafety,
-) -> pb::UnitSafety {
+pub(super) fn unit_out(from: UnitSafety) -> pb::UnitSafety {
     pb::UnitSafety {
-        serial,
-        loss_nanos: nanos(loss_time),
-        is_stuck,
-        is_stray,
-        is_from_probe,
-        asks_for_fencing,
-        precedes_failed_stop,
-        is_recent,
-        failed_change,
-        watchdog: watchdog.map(term_out),
+        serial: from.serial,
+        loss_nanos: nanos(from.loss_time),
+        is_stuck: from.is_stuck,
+        is_stray: from.is_stray,
+        is_from_probe: from.is_from_probe,
+        asks_for_fencing: from.asks_for_fencing,
+        precedes_failed_stop: from.precedes_failed_stop,
+        is_recent: from.is_recent,
+        failed_change: from.failed_change,
+        watchdog: from.watchdog.map(term_out),
     }
 }
 
-pub(super) fn unit(
-    pb::UnitSafety {
-        serial,
-        loss_nanos,
-        is_stuck,
-        is_stray,
-        is_from_probe,
-        asks_for_fencing,
-        precedes_failed_stop,
-        is_recent,
-        failed_change,
-        watchdog,
-    }: pb::UnitSafety,
-) -> UnitSafety {
+pub(super) fn unit(from: pb::UnitSafety) -> UnitSafety {
     UnitSafety {
-        serial,
-        loss_time: Duration::from_nanos(loss_nanos),
-        is_stuck,
-        is_stray,
-        is_from_probe,
-        asks_for_fencing,
-        precedes_failed_stop,
-        is_recent,
-        failed_change,
-        watchdog: watchdog.map(term),
+        serial: from.serial,
+        loss_time: Duration::from_nanos(from.loss_nanos),
+        is_stuck: from.is_stuck,
+        is_stray: from.is_stray,
+        is_from_probe: from.is_from_probe,
+        asks_for_fencing: from.asks_for_fencing,
+        precedes_failed_stop: from.precedes_failed_stop,
+        is_recent: from.is_recent,
+        failed_change: from.failed_change,
+        watchdog: from.watchdog.map(term),
     }
 }
 
@@ -146,9 +122,7 @@ pub(super) fn node(from: pb::NodeSafety) -> Result<NodeSafety, WireError> {
         probes: list("safety.probes", from.probes, probe)?.into_iter().collect(),
         is_new: from.is_new,
         failed_probes: list("safety.failed_probes", from.failed_probes, failed_probe)?.into_iter().collect(),
-        not_installed: list("safety.not_installed", from.not_installed, |name| {
-            service_name("safety.not_installed", &name)
-        })?,
+        not_installed: service_names("safety.not_installed", from.not_installed)?,
         results: list("safety.results", from.results, result)?.into_iter().collect(),
         watchdog: from
             .watchdog
@@ -161,18 +135,11 @@ pub(super) fn node(from: pb::NodeSafety) -> Result<NodeSafety, WireError> {
 }
 
 pub(super) fn orders_out(from: &NodeOrders) -> pb::NodeOrders {
-    let job = |job: &FenceJob| {
-        let action = match job.action {
-            FenceAction::Off => pb::FenceAction::Off,
-            FenceAction::Status => pb::FenceAction::Status,
-            FenceAction::On => pb::FenceAction::On,
-        };
-        pb::FenceJob {
-            id: job.id,
-            device: Some(device_out(&job.device)),
-            target: job.target.to_string(),
-            action: action.into(),
-        }
+    let job = |job: &FenceJob| pb::FenceJob {
+        id: job.id,
+        device: Some(device_out(&job.device)),
+        target: job.target.to_string(),
+        action: action_out(job.action),
     };
     pb::NodeOrders {
         probes: from.probes.iter().map(ToString::to_string).collect(),
@@ -190,14 +157,7 @@ pub(super) fn orders_out(from: &NodeOrders) -> pb::NodeOrders {
 
 pub(super) fn orders(from: pb::NodeOrders) -> Result<NodeOrders, WireError> {
     let job = |from: pb::FenceJob| {
-        let action = match from.action() {
-            pb::FenceAction::Off => FenceAction::Off,
-            pb::FenceAction::Status => FenceAction::Status,
-            pb::FenceAction::On => FenceAction::On,
-            pb::FenceAction::Unspecified => {
-                return Err(WireError::Unknown { field: "job.action", value: from.action.into() });
-            }
-        };
+        let action = action(from.action)?;
         Ok(FenceJob {
             id: from.id,
             device: device(required("job.device", from.device)?)?,
@@ -208,12 +168,10 @@ pub(super) fn orders(from: pb::NodeOrders) -> Result<NodeOrders, WireError> {
     let field = "orders.stop_timeout_nanos";
     let stop_timeout = |(name, time): (String, u64)| Ok((service_name(field, &name)?, Duration::from_nanos(time)));
     let stop_timeouts: Vec<_> = list(field, Vec::from_iter(from.stop_timeout_nanos), stop_timeout)?;
-    let field = "orders.fenced_resources";
-    let fenced: Vec<_> = list(field, from.fenced_resources, |name| service_name(field, &name))?;
     Ok(NodeOrders {
-        fenced_resources: fenced.into_iter().collect(),
+        fenced_resources: service_names("orders.fenced_resources", from.fenced_resources)?.into_iter().collect(),
         stop_timeouts: stop_timeouts.into_iter().collect(),
-        probes: list("orders.probes", from.probes, |name| service_name("orders.probes", &name))?,
+        probes: service_names("orders.probes", from.probes)?,
         strays: list("orders.strays", from.strays, slot)?,
         jobs: list("orders.jobs", from.jobs, job)?,
         watchdog: from.watchdog.map(device).transpose()?,

@@ -10,7 +10,7 @@ use quorate_proto::peer::v1 as pb;
 
 use super::{
     bounds::{WireError, clip, list, text},
-    words::{nanos, service_name},
+    words::{nanos, service_name, service_names},
 };
 
 pub(super) fn state_out(SiteState { ready, tickets, in_use, failed_stops }: &SiteState) -> pb::SiteState {
@@ -24,7 +24,7 @@ pub(super) fn state_out(SiteState { ready, tickets, in_use, failed_stops }: &Sit
 }
 
 pub(super) fn state(from: pb::SiteState) -> Result<SiteState, WireError> {
-    let in_use = list("site.tickets_in_use", from.tickets_in_use, |name| service_name("site.tickets_in_use", &name))?;
+    let in_use = service_names("site.tickets_in_use", from.tickets_in_use)?;
     let failed_stop = |(ticket, service): (String, String)| {
         Ok((service_name("site.failed_stops", &ticket)?, service_name("site.failed_stops", &service)?))
     };
@@ -32,7 +32,7 @@ pub(super) fn state(from: pb::SiteState) -> Result<SiteState, WireError> {
     Ok(SiteState {
         in_use: (!from.has_unknown_process).then(|| in_use.into_iter().collect()),
         failed_stops: failed_stops.into_iter().collect(),
-        ready: list("site.ready", from.ready, |name| service_name("site.ready", &name))?.into_iter().collect(),
+        ready: service_names("site.ready", from.ready)?.into_iter().collect(),
         tickets: list("site.tickets", from.tickets, ticket)?.into_iter().collect(),
     })
 }

@@ -13,7 +13,7 @@ use quorate_proto::store::v1::{
     self as pb, StoredValue, value_condition::Kind as Condit, values_outcome::Kind as OutcomeKind,
 };
 
-use super::WireError;
+use super::bounds::{WireError, required};
 
 /// Reads a path.
 ///
@@ -69,7 +69,7 @@ pub fn change(from: pb::ValuesChange) -> Result<ValuesChange, WireError> {
     let condition = |from: pb::ValueCondition| {
         let path = path_of(&from.path)?;
         let period = (from.period_millis > 0).then(|| Duration::from_millis(from.period_millis));
-        Ok::<_, WireError>(match from.kind.ok_or(WireError::Missing("condition.kind"))? {
+        Ok::<_, WireError>(match required("condition.kind", from.kind)? {
             Condit::ModifiedRevision(revision) => Condition::Modified { path, revision },
             Condit::OlderThanMillis(millis) => {
                 Condition::OlderThan { path, age: Duration::from_millis(millis), period }
@@ -121,7 +121,7 @@ pub fn outcome_out(outcome: &Outcome) -> pb::ValuesOutcome {
 /// # Errors
 /// [`WireError`].
 pub fn outcome(from: pb::ValuesOutcome) -> Result<Outcome, WireError> {
-    Ok(match from.kind.ok_or(WireError::Missing("outcome.kind"))? {
+    Ok(match required("outcome.kind", from.kind)? {
         OutcomeKind::Done(pb::MadeChange { revision, changed, lease }) => Outcome::Done { revision, changed, lease },
         OutcomeKind::Unmet(from) => Outcome::Unmet { path: path_of(&from.path)?, modified: from.modified_revision },
         OutcomeKind::AccountValues(limit) => Outcome::AccountValues(limit),

@@ -11,19 +11,25 @@ use quorate_core::{
 };
 use quorate_proto::{peer::v1 as pb, v1};
 
-use super::bounds::{WireError, clip, id, list, name, network, required, text};
+use super::{
+    bounds::{WireError, clip, id, list, name, network, required, text},
+    values::millis,
+};
 
-/// Maps an enum to its number and back.
+/// Defines the conversions of an enum to its protobuf number and back. Lists the variants that have the same name on
+/// both sides, then each other one as `; Core = Proto`.
 macro_rules! both_ways {
-    ($out:ident, $read:ident, $core:ident, $proto:path, $field:literal, { $($own:ident = $their:ident),* $(,)? }) => {
+    ($out:ident, $read:ident, $core:ident, $proto:path, $field:literal,
+     { $($same:ident),* $(; $own:ident = $their:ident)* }) => {
         pub(super) fn $out(value: $core) -> i32 {
             use $proto as Proto;
-            match value { $($core::$own => Proto::$their as i32),* }
+            match value { $($core::$same => Proto::$same as i32,)* $($core::$own => Proto::$their as i32,)* }
         }
 
         pub(super) fn $read(value: i32) -> Result<$core, WireError> {
             use $proto as Proto;
             match Proto::try_from(value) {
+                $(Ok(Proto::$same) => Ok($core::$same),)*
                 $(Ok(Proto::$their) => Ok($core::$own),)*
                 _ => Err(WireError::Unknown { field: $field, value: i64::from(value) }),
             }
@@ -34,42 +40,20 @@ macro_rules! both_ways {
 pub(super) use both_ways;
 
 both_ways!(refusal_out, refusal, Refusal, pb::RefuseReason, "refuse.reason", {
-    ProtocolVersion = ProtocolVersion,
-    WrongCluster = WrongCluster,
-    ForeignCluster = ForeignCluster,
-    Superseded = Superseded,
-    NameTaken = NameTaken,
-    Evicted = Evicted,
-    Myself = Self_,
-    StaleBoot = StaleBoot,
-    BadHello = BadHello,
-    Leaving = Leaving,
+    ProtocolVersion, WrongCluster, ForeignCluster, Superseded, NameTaken, Evicted, StaleBoot, BadHello, Leaving;
+    Myself = Self_
 });
 
 both_ways!(goodbye_out, goodbye, Goodbye, pb::CloseReason, "close.reason", {
-    Idle = Idle,
-    Duplicate = Duplicate,
-    Leaving = Leaving,
-    Evicted = Evicted,
-    Silent = Silent,
+    Idle, Duplicate, Leaving, Evicted, Silent
 });
 
 both_ways!(reject_out, reject, RejectReason, pb::RejectReason, "reject.reason", {
-    Promised = Promised,
-    Outranked = Outranked,
-    NotMember = NotMember,
-    Leaving = Leaving,
+    Promised, Outranked, NotMember, Leaving
 });
 
 both_ways!(cause_kind_out, cause_kind, CauseKind, v1::CauseKind, "cause.kind", {
-    Joined = Joined,
-    Restarted = Restarted,
-    Returned = Returned,
-    Lost = Lost,
-    Left = Left,
-    Evicted = Evicted,
-    Unresponsive = Unresponsive,
-    Interrupted = Interrupted,
+    Joined, Restarted, Returned, Lost, Left, Evicted, Unresponsive, Interrupted
 });
 
 pub(super) fn nanos(span: Duration) -> u64 {
@@ -159,7 +143,7 @@ pub(super) fn loss_out(network: Option<&Network>, loss: Loss) -> pb::LossNote {
     pb::LossNote {
         network: network.map(Network::to_string).unwrap_or_default(),
         kind: kind.into(),
-        silent_millis: u64::try_from(silent.as_millis()).unwrap_or(u64::MAX),
+        silent_millis: millis(silent),
     }
 }
 
@@ -239,6 +223,11 @@ pub(crate) fn view(from: pb::ViewRecord) -> Result<Arc<ViewRecord>, WireError> {
 /// Reads the name of a service.
 pub(crate) fn service_name(field: &'static str, text: &str) -> Result<ServiceName, WireError> {
     ServiceName::new(text).map_err(|source| WireError::Name { field, source })
+}
+
+/// Reads a list of names of services.
+pub(super) fn service_names(field: &'static str, texts: Vec<String>) -> Result<Vec<ServiceName>, WireError> {
+    list(field, texts, |text| service_name(field, &text))
 }
 
 pub(super) fn slot_out(slot: &Slot) -> pb::Slot {

@@ -56,9 +56,9 @@ struct File {
 /// The settings that all agents of a run share.
 #[derive(Clone, Debug)]
 pub struct Plan {
-    /// How many machines there are.
+    /// The number of machines.
     pub hosts: usize,
-    /// How many voters form the cluster.
+    /// The number of voters that form the cluster.
     pub expect: u32,
 }
 

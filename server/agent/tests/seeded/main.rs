@@ -3,7 +3,7 @@
 //! disks that lose unsynced data at a power loss. Clocks run at different rates.
 //!
 //! ```text
-//!   world      what goes wrong, and what must be so in the end
+//!   world      the injected faults, and the checks at the end
 //!   check      asks all agents for quorum in every millisecond (Q1, Q2, Q3)
 //!   host       one machine: an agent on a runtime and disks of its own
 //!   network    streams between the machines

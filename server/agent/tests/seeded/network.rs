@@ -99,7 +99,7 @@ struct End {
 struct Conn {
     /// The end that dialled, and the end that was dialled.
     ends: [End; 2],
-    /// The parcels in transit to each end, with their arrival times.
+    /// The packets in transit to each end, with their arrival times.
     ways: [VecDeque<(u64, Parcel)>; 2],
     opened: bool,
     dialled: u64,
@@ -121,7 +121,7 @@ impl Conn {
         hosts[self.ends[end].host].tell(event(self.ends[end].id));
     }
 
-    /// Delivers a parcel to an end.
+    /// Delivers a packet to an end.
     fn arrive(&mut self, end: usize, parcel: Parcel, now: u64, hosts: &[Host]) {
         let (host, remote) = (&hosts[self.ends[end].host], &self.ends[1 - end]);
         if !host.has_power {
@@ -268,7 +268,7 @@ impl Network {
         }
     }
 
-    /// Delivers the parcels that are due.
+    /// Delivers the packets that are due.
     pub fn deliver(&mut self, now: u64, hosts: &[Host]) {
         for conn in self.conns.values_mut() {
             for end in 0..2 {

@@ -121,7 +121,7 @@ impl World {
         }
     }
 
-    /// Advances the time by one millisecond: delivers due parcels, runs all agents, then queues what they sent.
+    /// Advances the time by one millisecond: delivers due packets, runs all agents, then queues what they sent.
     fn tick(&mut self) {
         self.now += 1;
         crate::NOW.set(self.now);

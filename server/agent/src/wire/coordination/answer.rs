@@ -17,26 +17,12 @@ use crate::wire::{
 };
 
 both_ways!(range_out, range, RangeKind, pb::RangeKind, "denial.out_of_range", {
-    Ttl = Ttl,
-    Delay = Delay,
-    Holders = Holders,
-    Parties = Parties,
-    Generation = Generation,
+    Ttl, Delay, Holders, Parties, Generation
 });
 
 both_ways!(limit_out, limit, LimitKind, pb::LimitKind, "denial.limit", {
-    Sessions = Sessions,
-    ClientSessions = ClientSessions,
-    Names = Names,
-    SessionNames = SessionNames,
-    ValueBytes = ValueBytes,
-    StateBytes = StateBytes,
-    Holders = Holders,
-    Queue = Queue,
-    Participants = Participants,
-    Requests = Requests,
-    AccountSessions = AccountSessions,
-    AccountNames = AccountNames,
+    Sessions, ClientSessions, Names, SessionNames, ValueBytes, StateBytes, Holders, Queue, Participants, Requests,
+    AccountSessions, AccountNames
 });
 
 pub(super) fn denial_out(denial: &Denial) -> pb::Denial {

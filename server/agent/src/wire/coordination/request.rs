@@ -15,17 +15,9 @@ use crate::wire::{
     words::{both_ways, identity, identity_out, nanos},
 };
 
-both_ways!(kind_out, kind, NameKind, pb::NameKind, "name.kind", {
-    Binding = Binding,
-    Lock = Lock,
-    Election = Election,
-});
+both_ways!(kind_out, kind, NameKind, pb::NameKind, "name.kind", { Binding, Lock, Election });
 
-both_ways!(departure_out, departure, Departure, pb::Departure, "plan.departure", {
-    Abort = Abort,
-    Wait = Wait,
-    Shrink = Shrink,
-});
+both_ways!(departure_out, departure, Departure, pb::Departure, "plan.departure", { Abort, Wait, Shrink });
 
 pub(super) fn request_out(request: &Request) -> pb::ClientRequest {
     let (session, secret) = request.session.map(|(session, secret)| (session_out(session), secret.0.to_vec())).unzip();
