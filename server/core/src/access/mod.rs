@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!   Credentials --identify--> Subject --+
-//!                                       +--lacks--> nothing, or what is missing --Mode--> allowed or refused
+//!                                       +--check--> nothing, or the unmet Need --Mode--> allowed or refused
 //!                  method, paths --> Need
 //! ```
 //!

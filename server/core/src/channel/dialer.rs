@@ -147,15 +147,17 @@ mod tests {
 
     const GRACE: Duration = Duration::from_millis(100);
 
-    fn dialer(me: &str) -> Dialer {
-        Dialer::new(NodeName::new(me).unwrap(), GRACE, Duration::from_secs(5), Pcg32::seed_from_u64(1))
+    /// Returns the dialer of `me` with one target, and the address of that target.
+    fn dialer(me: &str, owner: Option<NodeName>) -> (Dialer, Address) {
+        let mut dialer = Dialer::new(NodeName::new(me).unwrap(), GRACE, Duration::from_secs(5), Pcg32::seed_from_u64(1));
+        dialer.set_targets(Instant::ZERO, &BTreeMap::from([(Address::new("a:1"), owner)]));
+        (dialer, Address::new("a:1"))
     }
 
     #[test]
     fn of_two_that_need_each_other_one_dials_first() {
         let dials_to = |me: &str, other: &str, after: Duration| {
-            let mut dialer = dialer(me);
-            dialer.set_targets(Instant::ZERO, &BTreeMap::from([(Address::new("a:1"), NodeName::new(other).ok())]));
+            let (mut dialer, _) = dialer(me, NodeName::new(other).ok());
             dialer.due(Instant::ZERO + after, |_, _| false).len()
         };
         assert_eq!(dials_to("a", "b", Duration::ZERO), 1);
@@ -165,10 +167,8 @@ mod tests {
 
     #[test]
     fn pauses_grow_and_are_bounded() {
-        let mut dialer = dialer("me");
-        let address = Address::new("a:1");
+        let (mut dialer, address) = dialer("me", None);
         let mut now = Instant::ZERO;
-        dialer.set_targets(now, &BTreeMap::from([(address.clone(), None)]));
         let mut tries = 0;
         while now < Instant::ZERO + Duration::from_secs(60) {
             tries += dialer.due(now, |_, _| false).len();
@@ -181,9 +181,8 @@ mod tests {
 
     #[test]
     fn q5_no_address_waits_for_long_while_peers_are_needed() {
-        let mut dialer = dialer("me");
-        let (address, mut now) = (Address::new("a:1"), Instant::ZERO);
-        dialer.set_targets(now, &BTreeMap::from([(address.clone(), None)]));
+        let (mut dialer, address) = dialer("me", None);
+        let mut now = Instant::ZERO;
         for _ in 0..10 {
             assert_eq!(dialer.due(now, |_, _| false).len(), 1);
             dialer.on_failed(now, &address, Duration::ZERO);
@@ -201,9 +200,7 @@ mod tests {
 
     #[test]
     fn a_busy_or_covered_address_is_not_dialled() {
-        let mut dialer = dialer("me");
-        let address = Address::new("a:1");
-        dialer.set_targets(Instant::ZERO, &BTreeMap::from([(address.clone(), None)]));
+        let (mut dialer, address) = dialer("me", None);
         assert!(dialer.due(Instant::ZERO, |_, _| true).is_empty());
         assert_eq!(dialer.due(Instant::ZERO, |_, _| false), [(ConnId(2), address)]);
         assert!(dialer.due(Instant::ZERO, |_, _| false).is_empty());

@@ -127,7 +127,7 @@ impl Gate {
     }
 
     /// Checks the identity of the other end. `live` is the identity on an open channel to a node of this name, and
-    /// `answers` is whether that node was heard just now.
+    /// `answers` is whether that node has just sent a heartbeat.
     pub fn check(&self, hello: &Hello, live: Option<&Identity>, answers: bool) -> Result<(), (Refusal, String)> {
         let peer = &hello.identity;
         if hello.min_version > MAX_VERSION || hello.max_version < MIN_VERSION {
@@ -270,15 +270,23 @@ mod tests {
 
     fn gate() -> Gate {
         let mut gate = Gate::new(Arc::from("c"), identity("me", 1, 1));
-        let member = Member { identity: identity("peer", 2, 5), since: Incarnation(1) };
-        let id = ViewId { incarnation: Incarnation(1), controller: member.identity.name.clone() };
-        gate.enter(&Arc::new(ViewRecord::plain(id, vec![member].into(), vec![])));
+        enter(&mut gate, 1, &[identity("peer", 2, 5)]);
         gate.evicted.insert(NodeName::new("bad").unwrap(), "broken disk".to_string());
         gate
     }
 
+    fn enter(gate: &mut Gate, incarnation: u64, members: &[Identity]) {
+        let id = ViewId { incarnation: Incarnation(incarnation), controller: NodeName::new("me").unwrap() };
+        let members = members.iter().map(|identity| Member { identity: identity.clone(), since: Incarnation(1) });
+        gate.enter(&Arc::new(ViewRecord::plain(id, members.collect(), vec![])));
+    }
+
+    fn refusal_by(gate: &Gate, hello: &Hello) -> Option<Refusal> {
+        gate.check(hello, None, false).err().map(|(reason, _)| reason)
+    }
+
     fn refusal(hello: &Hello) -> Option<Refusal> {
-        gate().check(hello, None, false).err().map(|(reason, _)| reason)
+        refusal_by(&gate(), hello)
     }
 
     #[test]
@@ -337,8 +345,7 @@ mod tests {
         let earlier = Hello { features: Features::default(), ..able.clone() };
         assert_eq!(refusal(&earlier), None, "no feature is in use");
         gate.features_used = Features::known();
-        let reason = |hello| gate.check(hello, None, false).err().map(|(reason, _)| reason);
-        assert_eq!((reason(&able), reason(&earlier)), (None, Some(Refusal::ProtocolVersion)));
+        assert_eq!((refusal_by(&gate, &able), refusal_by(&gate, &earlier)), (None, Some(Refusal::ProtocolVersion)));
     }
 
     #[test]
@@ -355,14 +362,10 @@ mod tests {
     #[test]
     fn u5_an_old_data_folder_is_refused_also_when_its_node_is_out() {
         let mut gate = gate();
-        gate.enter(&Arc::new(ViewRecord::plain(
-            ViewId { incarnation: Incarnation(2), controller: NodeName::new("me").unwrap() },
-            vec![].into(),
-            vec![],
-        )));
+        enter(&mut gate, 2, &[]);
         let check = |gate: &Gate, id, count| {
             let hello = hello(identity("peer", id, count));
-            let reason = gate.check(&hello, None, false).err().map(|(reason, _)| reason);
+            let reason = refusal_by(gate, &hello);
             (reason, reason.and_then(|reason| gate.newest(&hello, reason)))
         };
         assert_eq!(check(&gate, 2, 4), (Some(Refusal::StaleBoot), None), "without quorum it may be needed");
@@ -376,13 +379,10 @@ mod tests {
     fn u5_a_copy_that_is_older_than_a_promise_is_refused_whatever_its_start() {
         let mut gate = gate();
         gate.granted = true;
-        let view = ViewId { incarnation: Incarnation(7), controller: NodeName::new("me").unwrap() };
-        let member = Member { identity: identity("peer", 2, 5), since: Incarnation(1) };
-        gate.enter(&Arc::new(ViewRecord::plain(view, vec![member].into(), vec![])));
+        enter(&mut gate, 7, &[identity("peer", 2, 5)]);
         gate.view = None;
         let check = |id, count, promised| {
-            let hello = Hello { promised: Incarnation(promised), ..hello(identity("peer", id, count)) };
-            gate.check(&hello, None, false).err().map(|(reason, _)| reason)
+            refusal_by(&gate, &Hello { promised: Incarnation(promised), ..hello(identity("peer", id, count)) })
         };
         assert_eq!((check(2, 6, 6), check(2, 6, 7), check(2, 6, 9)), (Some(Refusal::StaleBoot), None, None));
         assert_eq!(check(3, 6, 1), None, "a new folder");
@@ -394,26 +394,23 @@ mod tests {
         let mut gate = gate();
         gate.granted = true;
         let seat = |epoch| Hello { seat: Some(Epoch(epoch)), ..hello(identity("peer", 2, 5)) };
-        let check = |gate: &Gate, hello: &Hello| gate.check(hello, None, false).err().map(|(reason, _)| reason);
-        assert_eq!(check(&gate, &seat(3)), None);
+        assert_eq!(refusal_by(&gate, &seat(3)), None);
         gate.on_seat(&seat(3));
-        assert_eq!((check(&gate, &seat(3)), check(&gate, &seat(4))), (None, None));
-        assert_eq!(check(&gate, &seat(2)), Some(Refusal::StaleBoot));
+        assert_eq!((refusal_by(&gate, &seat(3)), refusal_by(&gate, &seat(4))), (None, None));
+        assert_eq!(refusal_by(&gate, &seat(2)), Some(Refusal::StaleBoot));
         assert_eq!(gate.newest(&seat(2), Refusal::StaleBoot), None);
     }
 
     #[test]
     fn h9_a_seat_that_has_forgotten_a_promise_is_refused() {
         let mut gate = gate();
-        let view = ViewId { incarnation: Incarnation(7), controller: NodeName::new("me").unwrap() };
-        let member = Member { identity: identity("peer", 2, 5), since: Incarnation(1) };
-        gate.enter(&Arc::new(ViewRecord::plain(view, vec![member].into(), vec![])));
+        enter(&mut gate, 7, &[identity("peer", 2, 5)]);
         let seat = |epoch, promised| {
             let promised = Incarnation(promised);
             Hello { seat: Some(Epoch(epoch)), promised, ..hello(identity("peer", 2, 5)) }
         };
         gate.on_seat(&seat(3, 7));
-        let check = |hello: &Hello| gate.check(hello, None, false).err().map(|(reason, _)| reason);
+        let check = |hello: &Hello| refusal_by(&gate, hello);
         assert_eq!(check(&seat(3, 6)), None, "the same seat, which said this before it promised the view");
         assert_eq!((check(&seat(4, 6)), check(&seat(4, 7))), (Some(Refusal::StaleBoot), None));
     }

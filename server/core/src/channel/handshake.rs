@@ -15,7 +15,7 @@ use crate::{
 
 /// Pause before a peer that refused the handshake is tried again.
 const REFUSED_PAUSE: Duration = Duration::from_secs(5);
-/// A node counts as running if it was heard within this many heartbeats.
+/// A node counts as running if its last heartbeat is at most this many periods old.
 const ANSWERS: u32 = 3;
 
 impl Channels {

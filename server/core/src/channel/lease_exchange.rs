@@ -19,7 +19,7 @@ use crate::{
     wire::{Beat, Validity, Vote},
 };
 
-/// A peer receives leases only if it was heard within this many heartbeats, so the leases of a silent peer expire soon.
+/// A peer receives leases only if its last heartbeat is at most this many periods old, so a silent peer's leases expire soon.
 const HEARD: u32 = 3;
 
 impl Channels {

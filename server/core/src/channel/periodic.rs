@@ -56,14 +56,13 @@ impl Channels {
 
     /// Returns the peers whose hold exceeds the longest hold after a first failure.
     pub fn long_holds(&self) -> Vec<NodeName> {
-        let peers = self.table.ids().into_iter().filter_map(|id| self.table.get(&id)?.peer());
-        let held = peers.filter(|peer| !peer.trusted && peer.hold > self.damper.first_hold_limit());
+        let held = self.table.peers().filter(|peer| !peer.trusted && peer.hold > self.damper.first_hold_limit());
         held.map(|peer| peer.hello.identity.name.clone()).collect()
     }
 
     /// Limits the hold of a peer to the longest hold after a first failure.
     pub fn limit_hold(&mut self, now: Instant, peer: &NodeName, out: Out<'_>) {
-        for id in self.table.of_peer(peer).to_vec() {
+        for id in self.table.of_peer(peer) {
             self.shorten(now, &id, self.damper.first_hold_limit(), out);
         }
     }

@@ -9,7 +9,7 @@ use crate::{
 /// Number of sent heartbeats whose times are remembered. Echoes of older heartbeats are not measured.
 const REMEMBERED: u64 = 64;
 
-/// Heartbeats of one channel, both ways.
+/// Heartbeats of one channel, in both directions.
 #[derive(Clone, Debug)]
 pub struct Pulse {
     sent: u64,
@@ -92,7 +92,7 @@ impl Pulse {
         self.heard
     }
 
-    /// Whether the other end was heard within this span.
+    /// Whether a heartbeat arrived within this span.
     pub fn heard_within(&self, now: Instant, span: Duration) -> bool {
         self.heard > 0 && now.since(self.heard_at) <= span
     }
@@ -203,15 +203,7 @@ mod tests {
         lease: None,
         vote: None,
     };
-    const SLOW: Word = Word {
-        wanted: true,
-        distrust: false,
-        prompt: false,
-        period: Duration::from_secs(1),
-        full_rate: false,
-        lease: None,
-        vote: None,
-    };
+    const SLOW: Word = Word { prompt: false, period: Duration::from_secs(1), full_rate: false, ..WORD };
 
     #[test]
     fn a_one_way_path_stays_silent_at_both_ends() {

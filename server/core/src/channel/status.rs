@@ -21,13 +21,12 @@ impl Channels {
 
     /// Returns the earliest time from which a channel to a peer is trusted; none if no direct channel is up.
     pub fn trusted_from(&self, peer: &NodeName) -> Option<Instant> {
-        self.table.of_peer(peer).iter().filter_map(|id| self.table.get(id)?.peer()?.trusted_from).min()
+        self.table.to(peer).filter_map(|(.., greeted)| greeted.trusted_from).min()
     }
 
     /// Returns whether a peer answers heartbeats in time, even on a channel that is not trusted yet.
     pub fn is_connected(&self, peer: &NodeName) -> bool {
-        let channels = self.table.of_peer(peer);
-        channels.iter().filter_map(|id| self.table.get(id)?.peer()).any(|one| one.up.is_some() && one.fresh && !one.cut)
+        self.table.to(peer).any(|(.., greeted)| greeted.up.is_some() && greeted.fresh && !greeted.cut)
     }
 
     /// Returns the numbers of channels and of dial targets.
@@ -44,52 +43,41 @@ impl Channels {
         endpoints: &[(Network, Address)],
         active: Option<&ChannelId>,
     ) -> Vec<ChannelStatus> {
-        let mut channels = self.open_status(now, peer, active);
+        let open = self.table.to(peer).map(|(id, channel, greeted)| ChannelStatus {
+            relay: id.relay().cloned(),
+            state: if greeted.up.is_some() { ChannelState::Up } else { ChannelState::Greeted },
+            rtt: greeted.pulse.rtt(),
+            loss: greeted.pulse.loss(),
+            active: active == Some(id),
+            trusted: greeted.trusted,
+            hold: greeted.trusted_from.map_or(Duration::ZERO, |from| from.since(now)),
+            ..self.down_status(peer, channel.network.as_ref(), channel.remote.as_ref())
+        });
+        let mut channels: Vec<ChannelStatus> = open.collect();
         for (network, address) in endpoints {
-            if channels.iter().any(|channel| channel.network.as_ref() == Some(network)) {
-                continue;
+            if !channels.iter().any(|channel| channel.network.as_ref() == Some(network)) {
+                channels.push(self.down_status(peer, Some(network), Some(address)));
             }
-            let record = self.damper.record(peer, network);
-            channels.push(ChannelStatus {
-                network: Some(network.clone()),
-                remote: Some(address.clone()),
-                relay: None,
-                state: ChannelState::Down,
-                rtt: None,
-                loss: 1.0,
-                active: false,
-                trusted: false,
-                hold: Duration::ZERO,
-                failures: record.map_or(0, |record| record.failures),
-                last_failure: record.map(|record| alloc::format!("{}", record.loss)),
-            });
         }
         channels.sort_by(|a, b| (a.relay.is_some(), &a.network).cmp(&(b.relay.is_some(), &b.network)));
         channels
     }
 
-    fn open_status(&self, now: Instant, peer: &NodeName, active: Option<&ChannelId>) -> Vec<ChannelStatus> {
-        self.table
-            .of_peer(peer)
-            .into_iter()
-            .filter_map(|id| {
-                let channel = self.table.get(&id)?;
-                let greeted = channel.peer()?;
-                let record = channel.network.as_ref().and_then(|network| self.damper.record(peer, network));
-                Some(ChannelStatus {
-                    network: channel.network.clone(),
-                    remote: channel.remote.clone(),
-                    relay: id.relay().cloned(),
-                    state: if greeted.up.is_some() { ChannelState::Up } else { ChannelState::Greeted },
-                    rtt: greeted.pulse.rtt(),
-                    loss: greeted.pulse.loss(),
-                    active: active == Some(&id),
-                    trusted: greeted.trusted,
-                    hold: greeted.trusted_from.map_or(Duration::ZERO, |from| from.since(now)),
-                    failures: record.map_or(0, |record| record.failures),
-                    last_failure: record.map(|record| alloc::format!("{}", record.loss)),
-                })
-            })
-            .collect()
+    /// Returns the status of a channel that is down, with its failure history.
+    fn down_status(&self, peer: &NodeName, network: Option<&Network>, remote: Option<&Address>) -> ChannelStatus {
+        let record = network.and_then(|network| self.damper.record(peer, network));
+        ChannelStatus {
+            network: network.cloned(),
+            remote: remote.cloned(),
+            relay: None,
+            state: ChannelState::Down,
+            rtt: None,
+            loss: 1.0,
+            active: false,
+            trusted: false,
+            hold: Duration::ZERO,
+            failures: record.map_or(0, |record| record.failures),
+            last_failure: record.map(|record| alloc::format!("{}", record.loss)),
+        }
     }
 }

@@ -97,10 +97,9 @@ pub struct Peer {
 impl Peer {
     /// Creates the state of a peer that has just completed the handshake.
     pub fn new(now: Instant, hello: Arc<Hello>) -> Self {
-        let pulse = Pulse::new(now);
         Self {
             hello,
-            pulse,
+            pulse: Pulse::new(now),
             up: None,
             fresh: false,
             hold: Duration::ZERO,
@@ -226,7 +225,7 @@ impl Table {
     }
 
     /// The greeted channels to a peer, direct ones first.
-    fn to(&self, name: &NodeName) -> impl Iterator<Item = (&ChannelId, &Channel, &Peer)> {
+    pub fn to(&self, name: &NodeName) -> impl Iterator<Item = (&ChannelId, &Channel, &Peer)> {
         let ids = self.by_peer.get(name).into_iter().flatten();
         ids.filter_map(|id| {
             let channel = self.channels.get(id)?;
@@ -239,7 +238,7 @@ impl Table {
         self.to(name).map(|(.., peer)| &peer.hello.identity).max_by_key(|identity| identity.boot)
     }
 
-    /// Whether a node of that name was heard on a direct channel within this time.
+    /// Whether a heartbeat from a node of that name arrived on a direct channel within this time.
     pub fn answers(&self, now: Instant, name: &NodeName, within: Duration) -> bool {
         self.to(name).any(|(id, _, peer)| matches!(id, ChannelId::Direct(_)) && peer.pulse.heard_within(now, within))
     }

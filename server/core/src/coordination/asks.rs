@@ -1,9 +1,9 @@
 //! Tracks the coordination requests made at this node: forwarding to the primary, and callers that wait for results.
 //!
 //! ```text
-//!   ask --unsent--> sent to the primary --applied here, or refused there--> answered --granted, passed--> over
-//!            ^           |
-//!            +-----------+  a new primary lacks it
+//!   unsent --> sent to the primary --applied here, or refused there--> answered --granted, passed--> done
+//!     ^           |
+//!     +-----------+  a new primary lacks it
 //! ```
 //!
 //! A changing request is answered when this node applies the resulting log entry. When it applies the first entry of a

@@ -110,16 +110,11 @@ impl Coordination {
             return;
         }
         let Some(replica) = &self.replica else { return };
-        let mut at = match after.filter(|after| *after >= replica.log.start()) {
-            Some(after) => after,
-            None => {
-                let records = replica.records(now);
-                super::lead::pieces(epoch, replica, records).for_each(|piece| {
-                    out.push(say(&from.name, Talk::Snapshot(piece)));
-                });
-                replica.state.revision()
-            }
-        };
+        let mut at = after.filter(|after| *after >= replica.log.start()).unwrap_or_else(|| {
+            let pieces = super::lead::pieces(epoch, replica, replica.records(now));
+            out.extend(pieces.map(|piece| say(&from.name, Talk::Snapshot(piece))));
+            replica.state.revision()
+        });
         while let Some(entries) = replica.log.batch(at, replica.log.end().0).filter(|entries| !entries.is_empty()) {
             let next = entries.last().map_or(at, |last| last.revision);
             let batch = Batch { epoch, after: at, entries, committed: replica.committed, pair: false };

@@ -5,7 +5,7 @@
 use alloc::vec::Vec;
 
 use super::{Coordination, state::State};
-use crate::types::{Epoch, Identity, Path, Revision, SessionId, Token};
+use crate::types::{Epoch, Identity, Path, SessionId, Token};
 
 /// A session that belongs to a start of a node, and its names.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -36,8 +36,7 @@ impl Coordination {
     pub(crate) fn logged_holdings(&self) -> Option<(Epoch, Holdings)> {
         let replica = self.replica.as_ref()?;
         let mut state = replica.state.clone();
-        let later = state.revision().0 + 1..=replica.log.end().0.0;
-        for entry in later.filter_map(|revision| replica.log.get(Revision(revision))) {
+        for entry in replica.log.entries_after(replica.state.revision()) {
             state.apply(entry, None);
         }
         Some((replica.follows(), state.holdings(&self.me)?))

@@ -36,7 +36,7 @@ impl Log {
         self.entries.back().map_or(self.base, |last| (last.revision, last.epoch))
     }
 
-    /// The revision before the first kept entry.
+    /// The revision before the first retained entry.
     pub fn start(&self) -> Revision {
         self.base.0
     }
@@ -50,6 +50,11 @@ impl Log {
     pub fn get(&self, revision: Revision) -> Option<&Arc<Entry>> {
         let at = revision.0.checked_sub(self.base.0.0 + 1)?;
         self.entries.get(usize::try_from(at).ok()?)
+    }
+
+    /// Returns the retained entries after this revision.
+    pub fn entries_after(&self, after: Revision) -> impl Iterator<Item = &Arc<Entry>> {
+        (after.0 + 1..=self.end().0.0).filter_map(move |revision| self.get(Revision(revision)))
     }
 
     /// Adds an entry, which follows the last one.

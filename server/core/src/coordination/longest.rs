@@ -79,7 +79,7 @@ impl Coordination {
         self.lead.as_ref().and_then(|lead| lead.longest.asked)
     }
 
-    /// Handles the database's value for the longest time that a session lasts after its last sign of life.
+    /// Handles the database's value for the longest time that a session lasts after its last keep-alive.
     pub fn on_longest_ttl(&mut self, now: Instant, ttl: Duration, out: Out<'_>) {
         self.longest_ttl = ttl;
         let Some(lead) = &mut self.lead else { return };

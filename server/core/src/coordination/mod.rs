@@ -1,7 +1,7 @@
 //! Coordination of sessions, names and barriers: one ordered in-memory log, replicated to all members of the view.
 //!
 //! ```text
-//!   grants of quorum, messages, requests, time  -->  Coordination  -->  answers, news for those who watch
+//!   grants of quorum, messages, requests, time  -->  Coordination  -->  answers, changes for watchers
 //!                                                     -->               messages
 //! ```
 //!
@@ -43,7 +43,7 @@ use crate::{
     access::AccessState,
     quorum::tally::Configs,
     settings::{Limits, Settings},
-    types::{ClusterUid, Duration, Epoch, Grant, Identity, Incarnation, Instant, Revision},
+    types::{ClusterUid, Duration, Epoch, Grant, Identity, Incarnation, Instant, Path, Revision, SessionId, Token},
     wire::{Answer, Denial, Done, Entry, EntryKind, LimitKind, Memory, Request, Talk},
 };
 use asks::Asks;
@@ -62,7 +62,7 @@ pub struct Coordination {
     grace: Duration,
     /// The highest incarnation that earlier starts had promised.
     started: Incarnation,
-    /// Longest time that a session lasts after its last sign of life, according to the cluster database.
+    /// Longest time that a session lasts after its last keep-alive, according to the cluster database.
     longest_ttl: Duration,
     /// The access rules in the cluster database.
     rules: Arc<AccessState>,
@@ -243,13 +243,13 @@ impl Coordination {
 
     /// Returns the remaining time of a session, as known here.
     #[must_use]
-    pub fn left(&self, now: Instant, session: crate::types::SessionId) -> Option<Duration> {
+    pub fn left(&self, now: Instant, session: SessionId) -> Option<Duration> {
         self.replica.as_ref()?.clocks.left(now, &clocks::Key::Session(session))
     }
 
     /// How long a name, or every name, is reserved for former holders, as known here.
     #[must_use]
-    pub fn reserved(&self, now: Instant, path: Option<&crate::types::Path>) -> Option<Duration> {
+    pub fn reserved(&self, now: Instant, path: Option<&Path>) -> Option<Duration> {
         let Replica { state, clocks, .. } = self.replica.as_ref()?;
         let key = match path {
             _ if state.is_held_off() => clocks::Key::HoldOff,
@@ -262,16 +262,12 @@ impl Coordination {
 
     /// Checks that these names are held under these tokens. Returns none unless this node serves as the primary.
     #[must_use]
-    pub fn check_held(
-        &self,
-        names: &[(crate::types::Path, crate::types::Token)],
-    ) -> Option<Result<Epoch, crate::types::Path>> {
+    pub fn check_held(&self, names: &[(Path, Token)]) -> Option<Result<Epoch, Path>> {
         let epoch = self.lead.as_ref()?.serves()?;
         let state = &self.replica.as_ref()?.state;
-        let is_held = |path: &crate::types::Path, token| {
-            state
-                .name(path.as_str())
-                .is_some_and(|name| name.holders.values().any(|holder| holder.token.is_shown_by(token)))
+        let is_held = |path: &Path, token| {
+            let name = state.name(path.as_str());
+            name.is_some_and(|name| name.holders.values().any(|holder| holder.token.is_shown_by(token)))
         };
         let missing = names.iter().find(|(path, token)| !is_held(path, *token));
         Some(missing.map_or(Ok(epoch), |(path, _)| Err(path.clone())))

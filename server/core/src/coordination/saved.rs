@@ -107,10 +107,10 @@ impl Coordination {
             is_same && end.0 - stored.end.0 <= stored.room as u64
         };
         match stored.filter(goes_on) {
-            Some(stored) => LogChange::More(entries(replica, stored.end)),
+            Some(stored) => LogChange::More(replica.log.entries_after(stored.end).cloned().collect()),
             None => {
-                let (records, entries) = (replica.records(now), entries(replica, replica.state.revision()));
-                LogChange::Whole(SavedLog { committed: replica.committed, records, entries })
+                let entries = replica.log.entries_after(replica.state.revision()).cloned().collect();
+                LogChange::Whole(SavedLog { committed: replica.committed, records: replica.records(now), entries })
             }
         }
     }
@@ -124,10 +124,4 @@ impl Coordination {
         self.begun = replica.follows();
         self.replica = Some(replica);
     }
-}
-
-/// The entries after a revision.
-fn entries(replica: &Replica, after: Revision) -> Vec<Arc<Entry>> {
-    let later = after.0 + 1..=replica.log.end().0.0;
-    later.filter_map(|revision| replica.log.get(Revision(revision)).cloned()).collect()
 }

@@ -81,7 +81,7 @@ pub enum Scope {
 /// A finished instance of a task, with its node if the task runs on every node.
 pub type Finished = (Slot, Option<NodeName>);
 
-/// Why a service must not run.
+/// Reason why a service must not run.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum Intent {
     /// An operator stopped it.
@@ -113,7 +113,7 @@ pub enum Edit {
     Drain(NodeName, Option<String>),
     /// Begin maintenance for this reason, or end it.
     Maintain(Scope, Option<String>),
-    /// An operator confirms that no instance that was kept on this node runs any more.
+    /// An operator confirms that no unsupervised instance on this node runs any more.
     Confirm(NodeName),
 }
 

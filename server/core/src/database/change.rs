@@ -57,11 +57,11 @@ pub enum ChangeKind {
         /// The version of its service.
         version: u64,
     },
-    /// An instance starts or stops being kept running in maintenance, even without its agent.
+    /// An instance starts or stops running unsupervised: in maintenance, even without its agent.
     Kept {
         /// The instance and its node.
         unit: (Slot, NodeName),
-        /// Whether the instance is kept.
+        /// Whether the instance runs unsupervised.
         kept: bool,
         /// The origin of the record, if the instance is a ticket.
         origin: Option<super::catalog::Origin>,
@@ -73,7 +73,7 @@ pub enum ChangeKind {
         /// The changes.
         changes: Vec<FenceChange>,
     },
-    /// Set the longest time that a session lasts after its last sign of life.
+    /// Set the longest time that a session lasts after its last keep-alive.
     LongestTtl {
         /// The longest session time.
         ttl: Duration,

@@ -44,7 +44,7 @@ impl Accounts {
         fits(LimitKind::AccountSessions, self.of(&permission.account).sessions, permission.sessions as usize)
     }
 
-    /// Whether the caller may add a name or a barrier to this session. The places of a session that was opened before
+    /// Whether the caller may add a name or a barrier to this session. The claims of a session that was opened before
     /// the caller had an account count too.
     pub(super) fn check_place(&self, permission: Option<&Permission>, session: Option<&Session>) -> Result<(), Denial> {
         let Some(permission) = permission.filter(|permission| permission.names > 0) else { return Ok(()) };

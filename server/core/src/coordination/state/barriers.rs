@@ -8,14 +8,14 @@ use alloc::{
 
 use super::{
     AbortReason, Arrival, Barrier, BarrierStep, Clock, Missing, Passage, Phase, Session, State, Step, What,
-    limits::fits, passed,
+    limits::fits, passed, remove_from_group,
 };
 use crate::{
     types::{NodeName, Path, SessionId},
     wire::{Denial, Done, LimitKind, Participant, Parties, Plan, RangeKind},
 };
 
-/// The size of a barrier, and of each place at it, without texts.
+/// The size of a barrier, and of each visit to it, in bytes and without strings.
 const BARRIER_BYTES: usize = 256;
 const PLACE_BYTES: usize = 64;
 
@@ -360,15 +360,8 @@ impl State {
 
     /// Removes the barrier from the list of barriers that wait for its group.
     fn unlist(&mut self, path: &Path) {
-        let Some(Parties::Group { name, .. }) = self.barriers.get(path).map(|barrier| &barrier.plan.parties) else {
-            return;
-        };
-        if let Some(paths) = self.gatherings.get_mut(name) {
-            paths.remove(path);
-            if paths.is_empty() {
-                let name = name.clone();
-                self.gatherings.remove(&name);
-            }
+        if let Some(Parties::Group { name, .. }) = self.barriers.get(path).map(|barrier| &barrier.plan.parties) {
+            remove_from_group(&mut self.gatherings, name, path);
         }
     }
 }

@@ -1,7 +1,7 @@
 //! The state that results from the coordination log: sessions, names, barriers. Equal entries lead to equal states.
 //!
 //! ```text
-//!   Entry  -->  State::apply  -->  Applied: what to answer, what to tell those who watch, which clocks run
+//!   Entry  -->  State::apply  -->  Applied: the answer, the changes for watchers, the timers to start
 //! ```
 //!
 //! The state has no clock: the primary appends an entry when a session expires or a delay ends. A refused request
@@ -181,12 +181,6 @@ impl State {
         self.barriers.range::<str, _>((core::ops::Bound::Included(path), core::ops::Bound::Unbounded))
     }
 
-    /// The sessions of a group.
-    #[must_use]
-    pub fn group(&self, name: &str) -> Vec<SessionId> {
-        self.groups.get(name).map(|group| group.iter().copied().collect()).unwrap_or_default()
-    }
-
     /// Returns the approximate size of the state, in bytes.
     #[must_use]
     pub fn bytes(&self) -> usize {
@@ -207,7 +201,7 @@ impl State {
     /// Returns the session, if it exists and the secret is right.
     ///
     /// # Errors
-    /// [`Denial`] says what is wrong.
+    /// [`Denial`] if the session does not exist, or the secret is wrong.
     pub fn check(&self, id: SessionId, secret: Secret) -> Result<&Session, Denial> {
         match self.sessions.get(&id) {
             Some(session) if session.secret == secret => Ok(session),
@@ -306,8 +300,9 @@ impl Step<'_> {
 
     /// Answers a repeat of a completed request. A session that still waits receives its current position.
     fn again(&self, session: SessionId, act: &Act, done: Done) -> Result<Done, Denial> {
-        let passage = |path: &Path, generation: u64, out: bool| {
-            self.state.barriers.get(path).map_or(Passage::Forgotten, |barrier| barrier.passage(generation, out))
+        let at_barrier = |path: &Path, generation: u64, out: bool, waiting: Done, through: Done| {
+            let passage = self.state.barriers.get(path).map(|barrier| barrier.passage(generation, out));
+            passed(passage.unwrap_or(Passage::Forgotten), generation, waiting, through)
         };
         match (act, done) {
             (Act::Acquire(claim), Done::Queued { .. }) => {
@@ -317,18 +312,12 @@ impl Step<'_> {
                 let queued = || name.and_then(|name| name.ahead(session)).map(|ahead| Done::Queued { ahead });
                 Ok(held.or_else(queued).unwrap_or(Done::Released))
             }
-            (Act::Enter { path, .. }, Done::Entered { generation }) => passed(
-                passage(path, generation, false),
-                generation,
-                Done::Entered { generation },
-                Done::Passed { generation },
-            ),
-            (Act::Leave { path }, Done::Leaving { generation }) => passed(
-                passage(path, generation, true),
-                generation,
-                Done::Leaving { generation },
-                Done::Left { generation },
-            ),
+            (Act::Enter { path, .. }, Done::Entered { generation }) => {
+                at_barrier(path, generation, false, Done::Entered { generation }, Done::Passed { generation })
+            }
+            (Act::Leave { path }, Done::Leaving { generation }) => {
+                at_barrier(path, generation, true, Done::Leaving { generation }, Done::Left { generation })
+            }
             (_, done) => Ok(done),
         }
     }
@@ -350,13 +339,10 @@ impl Step<'_> {
             Act::Release { path, kind, token } => self.release(session, path, *kind, *token),
             Act::HolderEnded { path, token } => self.release(session, path, NameKind::Lock, Some(*token)),
             Act::Proclaim { path, value } => self.proclaim(session, path, value),
-            Act::Enter { path, plan, node, participant, generation } => self.enter(
-                session,
-                path,
-                plan,
-                &Arrival { node: node.clone(), participant: participant.clone() },
-                *generation,
-            ),
+            Act::Enter { path, plan, node, participant, generation } => {
+                let arrival = Arrival { node: node.clone(), participant: participant.clone() };
+                self.enter(session, path, plan, &arrival, *generation)
+            }
             Act::Leave { path } => self.leave(session, path),
             Act::Abort { path, reason } => self.abort(session, path, reason),
         }
@@ -381,5 +367,15 @@ fn passed(passage: Passage, generation: u64, waiting: Done, through: Done) -> Re
         Passage::Through => Ok(through),
         Passage::Aborted(why) => Err(Denial::Broken { generation, why }),
         Passage::Forgotten => Err(Denial::Forgotten),
+    }
+}
+
+/// Removes an item from the set of its group, and drops the set when it is empty.
+fn remove_from_group<T: Ord>(sets: &mut BTreeMap<Arc<str>, BTreeSet<T>>, group: &str, item: &T) {
+    if let Some(set) = sets.get_mut(group) {
+        set.remove(item);
+        if set.is_empty() {
+            sets.remove(group);
+        }
     }
 }

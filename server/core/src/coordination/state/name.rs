@@ -25,7 +25,7 @@ pub struct Name {
     pub holders: BTreeMap<SessionId, Holder>,
     /// The queue, in order of arrival.
     pub queue: BTreeMap<Revision, Waiter>,
-    /// The place of each session in the queue.
+    /// The position of each session in the queue.
     places: BTreeMap<SessionId, Revision>,
     /// The reservation after an unclean end, if any.
     pub delayed: Option<Delay>,

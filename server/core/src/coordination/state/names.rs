@@ -9,7 +9,7 @@ use crate::{
     wire::{Claim, Denial, Done, LimitKind, Mode, NameKind, RangeKind},
 };
 
-/// The size of a name, and of each place at it, without texts.
+/// The size of a name, and of each claim on it, in bytes and without strings.
 const NAME_BYTES: usize = 128;
 
 impl Step<'_> {
@@ -38,15 +38,7 @@ impl Step<'_> {
             self.revalue(session, path, value)?;
         } else {
             self.check_room(session, path, value)?;
-            let claim = Claim {
-                path: path.clone(),
-                kind: NameKind::Binding,
-                mode,
-                value: value.clone(),
-                wait: false,
-                delay: Duration::ZERO,
-            };
-            self.acquire_new(session, &claim);
+            self.acquire_new(path, NameKind::Binding, Waiter { session, mode, value: value.clone(), delay: Duration::ZERO });
         }
         let token = self.state.held(session, path).map(|held| held.token).unwrap_or_default();
         Ok(Done::Bound { token, modified: self.revision })
@@ -79,12 +71,8 @@ impl Step<'_> {
         let known = self.name_of_kind(&claim.path, claim.kind)?;
         if let Some(name) = known {
             if let Some(own) = name.holders.get(&session) {
-                let same = own.mode == claim.mode;
-                return if same {
-                    Ok(Done::Held { token: own.token })
-                } else {
-                    Err(Denial::OtherMode { mode: own.mode })
-                };
+                let Holder { mode, token, .. } = *own;
+                return if mode == claim.mode { Ok(Done::Held { token }) } else { Err(Denial::OtherMode { mode }) };
             }
             if let Some(waiter) = name.place(session) {
                 return match name.ahead(session) {
@@ -105,15 +93,14 @@ impl Step<'_> {
             fits(LimitKind::Queue, name.queue.len(), *queue)?;
         }
         self.check_room(session, &claim.path, &claim.value)?;
+        let waiter = Waiter { session, mode: claim.mode, value: claim.value.clone(), delay: claim.delay };
         if free {
-            self.acquire_new(session, claim);
+            self.acquire_new(&claim.path, claim.kind, waiter);
             return Ok(Done::Held { token: self.token() });
         }
-        let at = self.revision;
-        let Claim { mode, value, delay, .. } = claim.clone();
-        self.state.occupy(session, &claim.path, value.len());
+        self.state.occupy(session, &claim.path, claim.value.len());
         let name = self.state.names.entry(claim.path.clone()).or_insert_with(|| Name::new(claim.kind));
-        name.enqueue(at, Waiter { session, mode, value, delay });
+        name.enqueue(self.revision, waiter);
         Ok(Done::Queued { ahead: name.ahead(session).unwrap_or_default() })
     }
 
@@ -227,7 +214,7 @@ impl Step<'_> {
         }
     }
 
-    /// Whether there is room for one more place at a name.
+    /// Checks that the limits allow one more claim on a name.
     fn check_room(&self, session: SessionId, path: &Path, value: &[u8]) -> Result<(), Denial> {
         let Some(limits) = self.limits else { return Ok(()) };
         self.check_value(value)?;
@@ -263,11 +250,10 @@ impl Step<'_> {
         Ok(())
     }
 
-    fn acquire_new(&mut self, session: SessionId, claim: &Claim) {
-        let Claim { path, kind, mode, value, delay, .. } = claim.clone();
-        self.state.occupy(session, &path, value.len());
+    fn acquire_new(&mut self, path: &Path, kind: NameKind, waiter: Waiter) {
+        self.state.occupy(waiter.session, path, waiter.value.len());
         self.state.names.entry(path.clone()).or_insert_with(|| Name::new(kind));
-        self.hold(&path, Waiter { session, mode, value, delay });
+        self.hold(path, waiter);
     }
 
     fn hold(&mut self, path: &Path, waiter: Waiter) {
@@ -327,7 +313,7 @@ impl State {
         self.sessions.get(&session).map(|session| session.label.clone()).unwrap_or_default()
     }
 
-    /// A session's place at a name.
+    /// Returns a session's hold on a name.
     fn held(&self, session: SessionId, path: &Path) -> Option<&Holder> {
         self.names.get(path).and_then(|name| name.holders.get(&session))
     }

@@ -86,7 +86,7 @@ pub struct About {
     pub node: NodeName,
 }
 
-/// How a session or a hold ended.
+/// Cause of the end of a session or a hold.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum End {
     /// The session itself closed, unbound or released it.

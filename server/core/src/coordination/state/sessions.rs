@@ -2,7 +2,7 @@
 
 use alloc::{sync::Arc, vec::Vec};
 
-use super::{Clock, End, Session, Step, TTL, What, limits::fits};
+use super::{Clock, End, Session, Step, TTL, What, limits::fits, remove_from_group};
 use crate::{
     types::{Identity, SessionId},
     wire::{Denial, Done, LimitKind, Opening, Participant, RangeKind},
@@ -113,7 +113,7 @@ impl super::State {
         if let Some(request) = &session.request {
             self.opened.remove(request);
         }
-        self.ungroup(id, &session.group);
+        remove_from_group(&mut self.groups, &session.group, &id);
         Some(session)
     }
 
@@ -122,15 +122,6 @@ impl super::State {
         let Some(session) = self.sessions.get_mut(&id) else { return };
         let group = core::mem::take(&mut session.group);
         self.bytes -= group.len();
-        self.ungroup(id, &group);
-    }
-
-    fn ungroup(&mut self, id: SessionId, group: &Arc<str>) {
-        if let Some(others) = self.groups.get_mut(group) {
-            others.remove(&id);
-            if others.is_empty() {
-                self.groups.remove(group);
-            }
-        }
+        remove_from_group(&mut self.groups, &group, &id);
     }
 }

@@ -46,6 +46,11 @@ fn begin(members: &[Participant]) -> EntryKind {
     EntryKind::Begin(Begin { view, members: members.into(), over: Duration::ZERO })
 }
 
+fn opening(ttl_secs: u64) -> Opening {
+    let (ttl, label, client) = (Duration::from_secs(ttl_secs), Arc::from("test"), Arc::from("client"));
+    Opening { ttl, secret: SECRET, label, group: "".into(), client, node: node("n1"), member: None }
+}
+
 impl Trial {
     fn new() -> Self {
         Self::with(State::new(Epoch(1), false))
@@ -80,10 +85,10 @@ impl Trial {
     }
 
     fn open_in(&mut self, group: &str) -> SessionId {
-        let (label, client) = (Arc::from("test"), Arc::from("client"));
-        let ttl = Duration::from_secs(10);
-        let opening =
-            Opening { ttl, secret: SECRET, label, group: group.into(), client, node: node("n1"), member: None };
+        self.open_with(Opening { group: group.into(), ..opening(10) })
+    }
+
+    fn open_with(&mut self, opening: Opening) -> SessionId {
         match self.ask(None, None, Act::Open(opening)) {
             Ok(Done::Opened { session, .. }) => session,
             other => panic!("{other:?}"),
@@ -133,6 +138,10 @@ impl Trial {
 
 fn claim(mode: Mode, wait: bool, delay: Duration) -> Claim {
     Claim { path: path("lock"), kind: NameKind::Lock, mode, value: Arc::from([].as_slice()), wait, delay }
+}
+
+fn bind_bytes(text: &str, size: usize, expected: Option<Revision>) -> Act {
+    Act::Bind { path: path(text), value: vec![0; size].into(), shared: false, expected }
 }
 
 fn plan(parties: Parties) -> Plan {
@@ -258,10 +267,7 @@ fn s1_a_delay_counts_from_when_a_lost_member_could_act_last() {
     let lost = member("n3", "b").identity;
     let delay = Duration::from_secs(2);
     for (over, left) in [(500, Some(1500)), (2500, None)] {
-        let (label, client, group) = (Arc::from("test"), Arc::from("client"), Arc::from(""));
-        let (ttl, node, own) = (Duration::from_secs(10), lost.name.clone(), Some(lost.clone()));
-        let opening = Opening { ttl, secret: SECRET, label, group, client, node, member: own };
-        let Ok(Done::Opened { session, .. }) = trial.ask(None, None, Act::Open(opening)) else { panic!("not opened") };
+        let session = trial.open_with(Opening { node: lost.name.clone(), member: Some(lost.clone()), ..opening(10) });
         trial.ask(Some(session), None, Act::Acquire(claim(Mode::Exclusive, true, delay))).unwrap();
         let EntryKind::Begin(begun) = begin(&[member("n1", "a"), member("n2", "b")]) else { panic!("no beginning") };
         trial.apply(EntryKind::Begin(Begin { over: Duration::from_millis(over), ..begun })).unwrap();
@@ -281,10 +287,7 @@ fn with_manual_failover_only_an_operator_frees_the_name_of_a_lost_instance() {
     let client = trial.open();
     let denied = trial.ask(Some(client), None, Act::Acquire(claim.clone()));
     assert_eq!(denied, Err(Denial::OutOfRange(RangeKind::Delay)), "not for clients");
-    let (label, client, group) = (Arc::from("test"), Arc::from("agent n3"), Arc::from(""));
-    let (ttl, node, own) = (Duration::from_secs(5), lost.name.clone(), Some(lost));
-    let opening = Opening { ttl, secret: SECRET, label, group, client, node, member: own };
-    let Ok(Done::Opened { session, .. }) = trial.ask(None, None, Act::Open(opening)) else { panic!("not opened") };
+    let session = trial.open_with(Opening { client: "agent n3".into(), node: node("n3"), member: Some(lost), ..opening(5) });
     trial.ask(Some(session), None, Act::Acquire(claim)).unwrap();
     trial.apply(begin(&[member("n1", "a"), member("n2", "b")])).unwrap();
     let mut clocks = Clocks::default();
@@ -339,12 +342,7 @@ fn a_binding_changes_only_from_the_revision_expected() {
 fn a_request_with_an_id_is_done_once_and_answered_alike() {
     let mut trial = Trial::new();
     let a = trial.open();
-    let bind = |text: &str| Act::Bind {
-        path: path(text),
-        value: Arc::from([].as_slice()),
-        shared: false,
-        expected: Some(Revision(0)),
-    };
+    let bind = |text: &str| bind_bytes(text, 0, Some(Revision(0)));
     let first = trial.ask(Some(a), Some("one"), bind("x"));
     assert!(first.is_ok());
     assert_eq!(trial.ask(Some(a), Some("one"), bind("x")), first);
@@ -423,12 +421,7 @@ fn l1_what_is_over_a_limit_is_denied() {
     trial.lock(a, Mode::Exclusive, true).unwrap();
     trial.lock(b, Mode::Exclusive, true).unwrap();
     assert_eq!(trial.lock(c, Mode::Exclusive, true), limit(LimitKind::Queue, 1));
-    let bind = |text: &str, size: usize| Act::Bind {
-        path: path(text),
-        value: vec![0; size].into(),
-        shared: false,
-        expected: None,
-    };
+    let bind = |text: &str, size: usize| bind_bytes(text, size, None);
     assert_eq!(trial.ask(Some(c), None, bind("x", 5)), limit(LimitKind::ValueBytes, 4));
     trial.ask(Some(c), None, bind("x", 4)).unwrap();
     trial.ask(Some(c), None, bind("y", 4)).unwrap();
@@ -440,17 +433,7 @@ fn l1_what_is_over_a_limit_is_denied() {
         "they could never come"
     );
     trial.limits = Limits { client_sessions: 3, ..Limits::default() };
-    let (label, client) = (Arc::from("test"), Arc::from("client"));
-    let opening = Opening {
-        ttl: Duration::from_secs(1),
-        secret: SECRET,
-        label,
-        group: "".into(),
-        client,
-        node: node("n1"),
-        member: None,
-    };
-    assert_eq!(trial.ask(None, None, Act::Open(opening)), limit(LimitKind::ClientSessions, 3));
+    assert_eq!(trial.ask(None, None, Act::Open(opening(1))), limit(LimitKind::ClientSessions, 3));
 }
 
 /// Restores many sessions with all kinds of holdings from their records. When all sessions have ended, nothing is left.
