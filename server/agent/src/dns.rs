@@ -107,14 +107,13 @@ impl Dns {
     }
 
     fn resolver(&self) -> Result<TokioResolver, String> {
-        let builder = if self.servers.is_empty() {
-            Resolver::builder_tokio().map_err(|why| format!("no DNS server is known: {why}"))
+        let mut builder = if self.servers.is_empty() {
+            Resolver::builder_tokio().map_err(|why| format!("no DNS server is known: {why}"))?
         } else {
             let servers = self.servers.iter().map(server).collect();
             let config = ResolverConfig::from_name_servers(servers);
-            Ok(Resolver::builder_with_config(config, TokioRuntimeProvider::default()))
+            Resolver::builder_with_config(config, TokioRuntimeProvider::default())
         };
-        let mut builder = builder?;
         builder.options_mut().cache_size = 0;
         builder.build().map_err(|why| why.to_string())
     }

@@ -42,7 +42,7 @@ pub const ENDED: &str = "ended";
 const LIMIT: Duration = Duration::from_secs(5);
 /// Pause between two tries, and between two checks whether the agent has ended.
 const PAUSE: Duration = Duration::from_millis(20);
-/// How many agents are asked at once: some may have ended too.
+/// Number of agents that get the report at once: some may have ended too.
 const AT_ONCE: usize = 3;
 
 /// The facts about the agent that a report needs.
@@ -114,7 +114,7 @@ impl Reporter {
         Some(Hook { argv: [OWN_PROGRAM, ENDED].map(str::to_owned).into(), input: serde_json::to_string(&input).ok()? })
     }
 
-    /// Reports until an agent has answered.
+    /// Repeats the report until an agent has responded.
     async fn report(&self, request: &[u8]) -> Result<(), String> {
         let request = Some(ClientRequest::decode(request).map_err(|why| why.to_string())?);
         let (request, begun) = (EndHolderRequest { request, node_id: self.node_id.clone() }, Instant::now());

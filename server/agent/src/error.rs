@@ -8,7 +8,7 @@ use quorate_tls::FileError;
 
 use crate::{admission::join::JoinError, config::ConfigError, store::error::StoreError};
 
-/// Why the agent ended.
+/// The reason why the agent ended.
 #[derive(Debug, thiserror::Error)]
 pub enum AgentError {
     /// The configuration cannot be used.
@@ -55,7 +55,7 @@ pub enum AgentError {
     Tls {
         /// The configuration section that names the files.
         key: &'static str,
-        /// Which file, and why.
+        /// The file and the reason.
         source: FileError,
     },
     /// An address cannot be listened on.

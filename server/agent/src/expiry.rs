@@ -4,8 +4,7 @@ use crate::clock::wall;
 
 const HOUR: i64 = 3600;
 const DAY: i64 = 24 * HOUR;
-/// How long before its expiry a certificate is due for renewal. A short-lived one is due a fifth of its lifetime
-/// before.
+/// Time before its expiry at which a certificate is due for renewal. For a short-lived one, it is a fifth of its lifetime.
 const AHEAD: i64 = 21 * DAY;
 
 /// Returns the time before its end at which a credential with this lifetime should have been renewed, in seconds.
@@ -14,7 +13,7 @@ pub fn renewal_time(lifetime: i64) -> i64 {
     AHEAD.min(lifetime / 5)
 }
 
-/// Returns the warning about a certificate that is due for renewal. `then` says what follows from its expiry.
+/// Returns the warning about a certificate that is due for renewal. `consequence` is the effect of its expiry.
 #[must_use]
 pub fn warning(what: &str, (from, until): (i64, i64), then: &str) -> Option<String> {
     let left = until - i64::try_from(wall().0 / 1000).unwrap_or(i64::MAX);

@@ -7,6 +7,8 @@ use std::{
     path::Path,
 };
 
+use quorate_core::settings::MAX_VOTERS;
+
 use crate::{cli::InitArgs, config::Config, error::AgentError};
 
 pub(crate) const API_PORT: u16 = 7401;
@@ -14,10 +16,8 @@ pub(crate) const PEER_PORT: u16 = 7501;
 /// The end of a configuration with the cluster's own CA.
 pub(crate) const OWN_AUTHORITY: &str = "\n# Nodes speak TLS, with certificates that the cluster issues and renews.\n[tls.peer]\nauthority = \"cluster\"\n\n\
      # So do clients on other machines.\n[tls.api]\nauthority = \"cluster\"\n";
-/// Maximum number of nodes that `bootstrap_expect` can wait for.
-const MOST_EXPECTED: usize = 7;
-/// Maximum number of nodes that may vote, so that the expected nodes are a majority of them.
-const MOST_VOTERS: usize = 2 * MOST_EXPECTED - 1;
+/// Maximum number of nodes that may vote, so that the highest `bootstrap_expect` is a majority of them.
+const MOST_VOTERS: usize = 2 * MAX_VOTERS - 1;
 
 /// Writes the configuration of this machine, and says what to do next.
 ///
@@ -48,19 +48,13 @@ pub fn run(args: &InitArgs) -> Result<(), AgentError> {
         config.node_name, config.cluster, machines.own
     );
     if count > 1 {
-        println!(
-            "Run the same command on the other {}. Then start the agent on all {count}:",
-            machines_in_words(count - 1)
-        );
+        let others = if count == 2 { "machine".to_owned() } else { format!("{} machines", count - 1) };
+        println!("Run the same command on the other {others}. Then start the agent on all {count}:");
     } else {
         println!("Start the agent:");
     }
     println!("  systemctl enable --now quorated    or    quorated --config {}", args.file.display());
     Ok(())
-}
-
-fn machines_in_words(count: usize) -> String {
-    if count == 1 { "machine".into() } else { format!("{count} machines") }
 }
 
 /// The machines of a cluster, as this one sees them.
@@ -113,7 +107,7 @@ impl<'a> Machines<'a> {
         let peer = SocketAddr::new(*own, PEER_PORT);
         let seeds: Vec<String> = all.iter().map(|machine| with_port(machine)).collect();
         let name = args.name.as_ref().map_or_else(String::new, |name| format!("node_name = {name:?}\n"));
-        let expected = all.len().min(MOST_EXPECTED);
+        let expected = all.len().min(MAX_VOTERS);
         let vote = if *place < MOST_VOTERS { "" } else { "# Enough other nodes vote.\nvote = \"never\"\n" };
         format!(
             "# Configuration of quorated. All keys: quorated config show {}\n\
@@ -142,10 +136,8 @@ pub(crate) fn client_sections(api: SocketAddr) -> String {
     )
 }
 
+/// Resolves a host name. An IP address needs no look-up.
 fn addresses(machine: &str) -> io::Result<Vec<IpAddr>> {
-    if let Ok(address) = machine.parse::<IpAddr>() {
-        return Ok(vec![address]);
-    }
     Ok((machine, PEER_PORT).to_socket_addrs()?.map(|address| address.ip()).collect())
 }
 

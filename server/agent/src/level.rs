@@ -7,8 +7,7 @@ use std::sync::Arc;
 use quorate_core::{
     Node,
     status::Standing,
-    types::NodeName,
-    types::{Address, Identity, Network},
+    types::{Address, Identity, Network, NodeName},
 };
 use tokio::{
     net::TcpListener,
@@ -21,12 +20,10 @@ use tokio_util::sync::CancellationToken;
 use tracing::{Instrument, Span};
 
 use crate::{
-    access::ApiTrust,
-    access::{Gate, GateOptions, keys::ServiceKeys},
+    access::{ApiTrust, Gate, GateOptions, keys::ServiceKeys},
     api::{About, Context},
     clock::{Clock, wall},
-    config::Config,
-    config::TlsConfig,
+    config::{Config, TlsConfig},
     consensus::Council,
     discovery::{self, Sink},
     driver::{Driver, Ended, Handle, Keep, Parts},
@@ -34,8 +31,7 @@ use crate::{
     problems::Problems,
     scheduling,
     services::{Ways, record_failures},
-    transport::check_trust,
-    transport::{AdmissionCall, Connector, EndedHolder, Entrance, Traffic, Transport, Tunnel},
+    transport::{AdmissionCall, Connector, EndedHolder, Entrance, Traffic, Transport, Tunnel, check_trust},
     upgrade,
 };
 
@@ -53,7 +49,7 @@ pub struct Beginning<'a> {
     pub node: Node,
     /// The identity of the node.
     pub identity: Identity,
-    /// How often the node was started.
+    /// The number of starts of the node.
     pub starts: u64,
     /// Storage for the durable state of the node.
     pub keep: Keep,

@@ -28,7 +28,7 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// The subcommand that makes this program the parent of a service instead of an agent.
 const RUNNER: &str = "runner";
-/// How far the nice value of time-critical threads is below the usual one.
+/// Amount by which the nice value of time-critical threads is below the usual one.
 const AHEAD: i32 = 10;
 /// Up to this memory limit in bytes, the allocator returns freed memory at once.
 const LOW_MEMORY: usize = 256 * 1024 * 1024;
@@ -97,7 +97,7 @@ fn run(args: &RunArgs, given: &ArgMatches) -> Result<(), AgentError> {
     }
     // mimalloc keeps freed memory for a second, which is tens of megabytes under large writes. It reads its options before `main`.
     if memory_limit() <= LOW_MEMORY && std::env::var_os(PURGE_DELAY).is_none() {
-        return Err(start_again_with(Path::new(OWN_PROGRAM), &[(PURGE_DELAY, "0")]));
+        return Err(start_again(Path::new(OWN_PROGRAM), &[(PURGE_DELAY, "0")]));
     }
     quorate_processes::runner::pass_nothing_on();
     if let Some(pid) = args.die_with_parent {
@@ -144,21 +144,17 @@ fn run(args: &RunArgs, given: &ArgMatches) -> Result<(), AgentError> {
     scheduling::reset();
     quorate_processes::file_limit::restore(std::process::id());
     match ended {
-        Err(AgentError::Renewed) => Err(start_again(Path::new(OWN_PROGRAM))),
+        Err(AgentError::Renewed) => Err(start_again(Path::new(OWN_PROGRAM), &[])),
         Err(AgentError::Restart) => {
-            tracing::error!("{}; the agent goes on with its present program", start_again(installed::path()));
-            Err(start_again(Path::new(OWN_PROGRAM)))
+            tracing::error!("{}; the agent goes on with its present program", start_again(installed::path(), &[]));
+            Err(start_again(Path::new(OWN_PROGRAM), &[]))
         }
         ended => ended,
     }
 }
 
-/// Replaces this process with `program`, with the same arguments. Returns only on failure, with the error.
-fn start_again(program: &Path) -> AgentError {
-    start_again_with(program, &[])
-}
-
-fn start_again_with(program: &Path, variables: &[(&str, &str)]) -> AgentError {
+/// Replaces this process with `program`, with the same arguments and these additional variables. Returns only on failure.
+fn start_again(program: &Path, variables: &[(&str, &str)]) -> AgentError {
     let mut args = std::env::args_os();
     let name = args.next().unwrap_or_default();
     logging::flush();

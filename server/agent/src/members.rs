@@ -5,8 +5,7 @@ use std::time::Duration;
 
 use futures_util::{StreamExt, future::join_all, stream};
 use quorate_core::types::NodeName;
-use quorate_proto::store::v1::DiskSpace;
-use quorate_proto::store::v1::ProgramRequest;
+use quorate_proto::store::v1::{DiskSpace, ProgramRequest};
 use tokio::time::{sleep, timeout};
 
 use crate::{
@@ -14,9 +13,9 @@ use crate::{
     requests::{HasSpace, LogEnd, Obstacle, RequestError, TypedRequest},
 };
 
-/// Maximum number of members that are asked at once.
+/// Maximum number of concurrent requests to members.
 const AT_ONCE: usize = 32;
-/// How long a member may take to confirm that it can vote. A member that has just joined needs a moment.
+/// Timeout for a member to confirm that it can vote. A member that has just joined needs a moment.
 const CONFIRMATION: Duration = Duration::from_secs(5);
 /// Pause between two requests for that confirmation.
 const RETRY: Duration = Duration::from_millis(50);

@@ -7,12 +7,12 @@ mod access;
 mod sample;
 
 use std::sync::{
-    Arc, Mutex, PoisonError, Weak,
+    Arc, Mutex, Weak,
     atomic::{AtomicU64, Ordering},
 };
 
 use prometheus_client::{
-    encoding::{EncodeLabelSet, text},
+    encoding::text,
     metrics::{
         counter::Counter,
         family::Family,
@@ -35,64 +35,14 @@ pub use self::{
     sample::{Load, SAMPLE_EVERY},
 };
 use crate::{
+    lock,
     problems::{Problem, Subject},
     transport::{Traffic, TurnedAway},
 };
 
 type Ratio = Gauge<f64, AtomicU64>;
-
-#[derive(Clone, PartialEq, Eq, Hash, Debug, EncodeLabelSet)]
-struct State {
-    state: &'static str,
-}
-
-#[derive(Clone, PartialEq, Eq, Hash, Debug, EncodeLabelSet)]
-struct Peer {
-    peer: String,
-}
-
-#[derive(Clone, PartialEq, Eq, Hash, Debug, EncodeLabelSet)]
-struct Path {
-    peer: String,
-    path: String,
-}
-
-#[derive(Clone, PartialEq, Eq, Hash, Debug, EncodeLabelSet)]
-struct Refused {
-    by: &'static str,
-    reason: String,
-}
-
-#[derive(Clone, PartialEq, Eq, Hash, Debug, EncodeLabelSet)]
-struct TurnedAwayBy {
-    listener: &'static str,
-    reason: &'static str,
-}
-
-#[derive(Clone, PartialEq, Eq, Hash, Debug, EncodeLabelSet)]
-struct Why {
-    reason: &'static str,
-}
-
-#[derive(Clone, PartialEq, Eq, Hash, Debug, EncodeLabelSet)]
-struct About {
-    subject: &'static str,
-}
-
-#[derive(Clone, PartialEq, Eq, Hash, Debug, EncodeLabelSet)]
-struct Limit {
-    limit: &'static str,
-}
-
-#[derive(Clone, PartialEq, Eq, Hash, Debug, EncodeLabelSet)]
-struct Service {
-    service: String,
-}
-
-#[derive(Clone, PartialEq, Eq, Hash, Debug, EncodeLabelSet)]
-struct Certificate {
-    file: String,
-}
+/// The names and values of the labels of a metric.
+type Labels<V = &'static str, const N: usize = 1> = [(&'static str, V); N];
 
 /// The metrics of one agent. Clones share them.
 #[derive(Clone, Debug)]
@@ -108,41 +58,41 @@ struct Inner {
     above: Mutex<Weak<Inner>>,
     incarnation: Gauge,
     members: Gauge,
-    view_state: Family<State, Gauge>,
+    view_state: Family<Labels, Gauge>,
     transitions: Counter,
     transition_seconds: Seconds,
     began: Mutex<Option<Instant>>,
-    links: Family<State, Gauge>,
-    round_trip: Family<Path, Ratio>,
-    loss: Family<Path, Ratio>,
-    link_failures: Family<Peer, Counter>,
-    retransmissions: Family<Peer, Counter>,
+    links: Family<Labels, Gauge>,
+    round_trip: Family<Labels<String, 2>, Ratio>,
+    loss: Family<Labels<String, 2>, Ratio>,
+    link_failures: Family<Labels<String>, Counter>,
+    retransmissions: Family<Labels<String>, Counter>,
     frames_sent: Counter,
     frames_received: Counter,
     watchers: Gauge,
     access: AccessMetrics,
     persist_seconds: Seconds,
     distrust: Gauge,
-    refused: Family<Refused, Counter>,
-    turned_away: Family<TurnedAwayBy, Counter>,
-    requests_refused: Family<Why, Counter>,
+    refused: Family<Labels<String, 2>, Counter>,
+    turned_away: Family<Labels<&'static str, 2>, Counter>,
+    requests_refused: Family<Labels, Counter>,
     persist_failures: Counter,
     quorum: Gauge,
     epoch: Gauge,
     voters: Gauge,
     quorum_losses: Counter,
     missing_voters: Gauge,
-    problems: Family<About, Gauge>,
-    limits: Family<Limit, Ratio>,
-    instances: Family<State, Gauge>,
+    problems: Family<Labels, Gauge>,
+    limits: Family<Labels, Ratio>,
+    instances: Family<Labels, Gauge>,
     missing_instances: Gauge,
     unfenced_nodes: Gauge,
     fencing_problems: Gauge,
     failed_stops: Gauge,
-    not_ready: Family<Service, Gauge>,
+    not_ready: Family<Labels<String>, Gauge>,
     database_writes: Counter,
     database_seconds: Counter<f64, AtomicU64>,
-    expiry: Family<Certificate, Gauge>,
+    expiry: Family<Labels<String>, Gauge>,
 }
 
 /// A histogram of times from 0.1 ms to about 26 s.
@@ -171,7 +121,7 @@ impl Metrics {
     pub fn new(version: &str, cluster: &str, node: &str) -> Self {
         let metrics = Self::with_prefix("quorate".to_owned(), version, cluster, node);
         let help = "Lines of the log that were dropped because its reader did not take them";
-        crate::lock(&metrics.0.registry).register("quorate_log_lines_dropped", help, crate::logging::DROPPED.clone());
+        lock(&metrics.0.registry).register("quorate_log_lines_dropped", help, crate::logging::DROPPED.clone());
         metrics
     }
 
@@ -180,18 +130,16 @@ impl Metrics {
     #[must_use]
     pub fn above(&self, version: &str, cluster: &str, node: &str) -> Self {
         let above = Self::with_prefix(format!("{}_above", self.0.prefix), version, cluster, node);
-        *self.0.above.lock().unwrap_or_else(PoisonError::into_inner) = Arc::downgrade(&above.0);
+        *lock(&self.0.above) = Arc::downgrade(&above.0);
         above
     }
 
     fn with_prefix(prefix: String, version: &str, cluster: &str, node: &str) -> Self {
         let inner = Inner { prefix, ..Inner::default() };
         inner.register(&[("version", version), ("cluster", cluster), ("node", node)]);
-        for (_, state) in VIEW_STATES {
-            inner.view_state.get_or_create(&State { state }).set(0);
-        }
-        inner.view_state.get_or_create(&State { state: "forming" }).set(1);
-        Self(Arc::new(inner))
+        let metrics = Self(Arc::new(inner));
+        metrics.view(&ViewStatus { view: None, state: ViewState::Forming });
+        metrics
     }
 
     /// Encodes all metrics as OpenMetrics text.
@@ -200,8 +148,8 @@ impl Metrics {
         let (mut out, mut level) = (String::new(), Some(self.0.clone()));
         // Only the writer can fail, and a String does not.
         while let Some(inner) = level {
-            let _ = text::encode_registry(&mut out, &inner.registry.lock().unwrap_or_else(PoisonError::into_inner));
-            level = inner.above.lock().unwrap_or_else(PoisonError::into_inner).upgrade();
+            let _ = text::encode_registry(&mut out, &lock(&inner.registry));
+            level = lock(&inner.above).upgrade();
         }
         let _ = text::encode_eof(&mut out);
         out
@@ -215,13 +163,13 @@ impl Metrics {
             members.set(count(view.members.len()));
         }
         for (is, state) in VIEW_STATES {
-            view_state.get_or_create(&State { state }).set(i64::from(is == now.state));
+            view_state.get_or_create(&[("state", state)]).set(i64::from(is == now.state));
         }
     }
 
     /// Records a publication of the core.
     pub fn publication(&self, publication: &Publication) {
-        let mut began = self.0.began.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut began = lock(&self.0.began);
         match publication {
             Publication::TransitionStarted { .. } => {
                 began.get_or_insert_with(Instant::now);
@@ -243,14 +191,14 @@ impl Metrics {
         }
     }
 
-    /// Counts the refused handshakes among the core's notes.
+    /// Counts the refused handshakes among the core's log events.
     pub fn note(&self, note: &Note) {
         let (by, reason) = match note {
             Note::Refused { reason, .. } => ("self", reason),
             Note::RefusedBy { reason, .. } => ("peer", reason),
             _ => return,
         };
-        self.0.refused.get_or_create(&Refused { by, reason: format!("{reason:?}") }).inc();
+        self.0.refused.get_or_create(&[("by", by.to_owned()), ("reason", format!("{reason:?}"))]).inc();
     }
 
     /// Records the duration of a durable write.
@@ -266,7 +214,7 @@ impl Metrics {
     /// The counters of the connections that this listener turns away.
     #[must_use]
     pub fn turned_away(&self, listener: &'static str) -> TurnedAway {
-        let counter = |reason| self.0.turned_away.get_or_create_owned(&TurnedAwayBy { listener, reason });
+        let counter = |reason| self.0.turned_away.get_or_create_owned(&[("listener", listener), ("reason", reason)]);
         TurnedAway {
             full: counter("full"),
             slow: counter("slow"),
@@ -277,7 +225,7 @@ impl Metrics {
 
     /// Counts a request that was refused before it was fully read.
     pub fn request_refused(&self, reason: &'static str) {
-        self.0.requests_refused.get_or_create(&Why { reason }).inc();
+        self.0.requests_refused.get_or_create(&[("reason", reason)]).inc();
     }
 
     /// Returns the metrics of access control.
@@ -293,7 +241,7 @@ impl Metrics {
 
     /// Records a sample of the state that has no events of its own.
     pub fn sample(&self, nodes: &[NodeStatus], quorum: &QuorumStatus, distrust: u32, traffic: &Traffic) {
-        let _whole = self.0.registry.lock().unwrap_or_else(PoisonError::into_inner);
+        let _whole = lock(&self.0.registry);
         let inner = &*self.0;
         inner.voters.set(count(quorum.voters.len()));
         let is_member =
@@ -316,34 +264,32 @@ impl Metrics {
             inner.sample_link(node.name.as_str(), link);
         }
         for (n, (_, state)) in states.into_iter().zip(LINK_STATES) {
-            inner.links.get_or_create(&State { state }).set(n);
+            inner.links.get_or_create(&[("state", state)]).set(n);
         }
     }
-}
 
-impl Metrics {
     /// Sets the number of current problems of the agent, by subject.
     pub fn problems(&self, problems: &[Problem]) {
         for subject in Subject::ALL {
             let now = problems.iter().filter(|problem| problem.subject == subject).count();
-            self.0.problems.get_or_create(&About { subject: subject.name() }).set(count(now));
+            self.0.problems.get_or_create(&[("subject", subject.name())]).set(count(now));
         }
     }
 
     /// Sets the expiry of a certificate, in seconds of Unix time.
     pub fn expires(&self, file: &std::path::Path, at: i64) {
-        self.0.expiry.get_or_create(&Certificate { file: file.display().to_string() }).set(at);
+        self.0.expiry.get_or_create(&[("file", file.display().to_string())]).set(at);
     }
 
     /// Records the load, and how near it is to the limits.
     pub fn load(&self, load: &Load) {
-        let _whole = self.0.registry.lock().unwrap_or_else(PoisonError::into_inner);
+        let _whole = lock(&self.0.registry);
         let inner = &*self.0;
         for (limit, used) in &load.limits {
-            inner.limits.get_or_create(&Limit { limit }).set(*used);
+            inner.limits.get_or_create(&[("limit", *limit)]).set(*used);
         }
         for (state, instances) in &load.instances {
-            inner.instances.get_or_create(&State { state }).set(count(*instances));
+            inner.instances.get_or_create(&[("state", *state)]).set(count(*instances));
         }
         inner.missing_instances.set(count(load.not_ready.values().sum()));
         inner.unfenced_nodes.set(count(load.unfenced_nodes));
@@ -351,7 +297,7 @@ impl Metrics {
         inner.failed_stops.set(count(load.failed_stops));
         inner.not_ready.clear();
         for (service, instances) in &load.not_ready {
-            inner.not_ready.get_or_create(&Service { service: service.clone() }).set(count(*instances));
+            inner.not_ready.get_or_create(&[("service", service.clone())]).set(count(*instances));
         }
         inner.database_writes.inner().store(load.database.writes, Ordering::Relaxed);
         inner.database_seconds.inner().store(load.database.took.as_secs_f64().to_bits(), Ordering::Relaxed);
@@ -360,7 +306,7 @@ impl Metrics {
 
 impl Inner {
     fn sample_link(&self, peer: &str, link: &quorate_core::status::LinkStatus) {
-        let label = Peer { peer: peer.to_owned() };
+        let label = [("peer", peer.to_owned())];
         self.link_failures.get_or_create(&label).inc_by(link.failures);
         self.retransmissions.get_or_create(&label).inc_by(link.retransmitted);
         for channel in &link.channels {
@@ -369,7 +315,7 @@ impl Inner {
                 (None, Some(relay)) => format!("via {relay}"),
                 (None, None) => continue,
             };
-            let label = Path { peer: peer.to_owned(), path };
+            let label = [("peer", peer.to_owned()), ("path", path)];
             if let Some(rtt) = channel.rtt {
                 self.round_trip.get_or_create(&label).set(rtt.as_secs_f64());
             }
@@ -378,7 +324,7 @@ impl Inner {
     }
 
     fn register(&self, build: &[(&str, &str)]) {
-        let mut whole = self.registry.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut whole = lock(&self.registry);
         let build: Vec<_> = build.iter().map(|(k, v)| ((*k).to_owned(), (*v).to_owned())).collect();
         let all = whole.sub_registry_with_prefix(&self.prefix);
         all.register("build", "Version of the agent, and its node and cluster", Info::new(build));

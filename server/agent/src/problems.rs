@@ -3,7 +3,7 @@
 
 use std::{
     collections::BTreeMap,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex, MutexGuard},
     time::Duration,
 };
 
@@ -82,7 +82,7 @@ pub struct Problem {
 #[derive(Debug)]
 struct Known {
     text: String,
-    /// When the problem expires unless it is reported again. `None` if it is ended explicitly.
+    /// Time when the problem expires, unless it is reported again. `None` if it is ended explicitly.
     until: Option<Instant>,
 }
 
@@ -97,12 +97,12 @@ pub struct Problems {
 }
 
 impl Problems {
-    /// Reports a new or continuing problem. `which` distinguishes the problems of one subject.
+    /// Reports a new or continuing problem. `id` distinguishes the problems of one subject.
     pub fn begin(&self, subject: Subject, which: &str, text: String) {
         self.put(subject, which, text, None);
     }
 
-    /// Reports a problem whose end cannot be detected. It expires unless it is reported again within `time`.
+    /// Reports a problem whose end cannot be detected. It expires unless it is reported again within `ttl`.
     pub fn begin_for(&self, time: Duration, subject: Subject, which: &str, text: String) {
         self.put(subject, which, text, Some(Instant::now() + time));
     }
@@ -114,7 +114,7 @@ impl Problems {
         }
     }
 
-    /// Ends all problems of a subject whose `which` begins with `prefix`.
+    /// Ends all problems of a subject whose `id` begins with `prefix`.
     pub fn end_all(&self, subject: Subject, prefix: &str) {
         let all = self.lock();
         let concerned = all.keys().filter(|(other, which)| *other == subject && which.starts_with(prefix));
@@ -126,7 +126,7 @@ impl Problems {
     /// Returns the current problems.
     #[must_use]
     pub fn list(&self) -> Vec<Problem> {
-        let of_seat = self.seat.lock().unwrap_or_else(PoisonError::into_inner).as_ref().map(Self::list);
+        let of_seat = crate::lock(&self.seat).as_ref().map(Self::list);
         let all = self.lock();
         let own = all.iter().map(|((subject, _), known)| Problem { subject: *subject, text: known.text.clone() });
         own.chain(of_seat.unwrap_or_default()).collect()
@@ -140,7 +140,7 @@ impl Problems {
 
     /// Lists the problems of this seat too, instead of those of an earlier one.
     pub fn set_seat(&self, seat: Option<Self>) {
-        *self.seat.lock().unwrap_or_else(PoisonError::into_inner) = seat;
+        *crate::lock(&self.seat) = seat;
     }
 
     fn put(&self, subject: Subject, which: &str, text: String, until: Option<Instant>) {
@@ -157,7 +157,7 @@ impl Problems {
     }
 
     fn lock(&self) -> MutexGuard<'_, All> {
-        let mut all = self.own.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut all = crate::lock(&self.own);
         let now = Instant::now();
         all.retain(|_, known| known.until.is_none_or(|until| until > now));
         all

@@ -29,7 +29,7 @@ pub fn question(bytes: &[u8]) -> Option<Question> {
     Some(Question { gone: names(request.failed_nodes), drained: names(request.drained_nodes), catalog: None })
 }
 
-/// Returns the what-if question for these changes to the catalog, or `None` if they are invalid.
+/// Returns the forecast input for these changes to the catalog, or `None` if they are invalid.
 #[must_use]
 pub fn plan(catalog: &Catalog, change: pb::CatalogChange) -> Option<Question> {
     let mut catalog = catalog.clone();

@@ -19,12 +19,11 @@ use thread_priority::{
 };
 use tokio::runtime::Builder;
 
-/// How often a thread chooses its policy.
+/// Interval at which a thread chooses its policy.
 const PERIOD: Duration = Duration::from_millis(50);
 /// Minimum number of concurrent calls that counts as load.
 const MANY: usize = 8;
-/// How often a thread must wake up under load in a period to switch to batching. Calls that only wait for a lock wake
-/// no thread.
+/// Number of wake-ups under load in a period that switch a thread to batching. Calls that only wait for a lock wake no thread.
 const OFTEN: u32 = 15;
 
 static IS_ENABLED: AtomicBool = AtomicBool::new(false);
@@ -95,11 +94,11 @@ fn set_policy(is_batch: bool) {
     }
 }
 
-/// How busy a thread is in the present period.
+/// The load of a thread in the present period.
 #[derive(Clone, Copy, Debug)]
 struct Pace {
     since: Instant,
-    /// How often the thread woke up while many calls were under way.
+    /// The number of wake-ups while many calls were under way.
     crowded: u32,
     is_batch: bool,
 }

@@ -7,8 +7,6 @@ pub type Fault = (&'static str, String);
 
 /// Reads an optional duration, or returns `default`.
 pub fn span(field: &'static str, from: Option<&prost_types::Duration>, default: Duration) -> Result<Duration, Fault> {
-    match from {
-        None => Ok(default),
-        Some(span) => Duration::try_from(*span).map_err(|_| (field, "a duration cannot be negative".to_owned())),
-    }
+    let Some(given) = from else { return Ok(default) };
+    Duration::try_from(*given).map_err(|_| (field, "a duration cannot be negative".to_owned()))
 }

@@ -11,7 +11,7 @@ use crate::own_program::OWN_PROGRAM;
 
 /// Subcommand by which this program runs `start` and `stop` of a file system, and checks that the stop has released it.
 pub const UNMOUNT: &str = "unmount";
-/// Where resource agents are installed, unless the agent's own `OCF_ROOT` says otherwise.
+/// Folder of the resource agents, unless the agent's own `OCF_ROOT` says otherwise.
 const ROOT: &str = "/usr/lib/ocf";
 /// The version of Pacemaker's interface that agents may rely on.
 const FEATURES: &str = "3.19.0";

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, net::SocketAddr, time::Duration};
 
-use quorate_core::types::{Slot, service::WithoutQuorum};
+use quorate_core::types::{ServiceName, Slot, service::WithoutQuorum};
 use quorate_processes::{
     Environment, Kind as RunKind, Lapse, LogLimits, Orphan, Program, SignalName,
     check::{Check, RunAs},
@@ -19,7 +19,7 @@ use crate::own_program::OWN_PROGRAM;
 
 /// Subcommand by which this program operates a systemd unit.
 pub const UNIT: &str = "unit";
-/// The environment variable that says where the system bus is.
+/// The environment variable with the address of the system bus.
 pub const BUS: &str = "DBUS_SYSTEM_BUS_ADDRESS";
 /// Default monitoring interval, for a service without a health interval of its own.
 const MONITOR_EVERY: Duration = Duration::from_secs(10);
@@ -93,10 +93,7 @@ pub(crate) fn check(from: &v1::Service) -> Result<(), Fault> {
 /// The field at fault, and what is wrong.
 pub(crate) fn as_run(from: &v1::Service, advice: ocf::Times) -> Result<Program, Fault> {
     let nobody = Circumstances {
-        slot: Slot {
-            service: quorate_core::types::ServiceName::new("x").map_err(|why| ("name", why.to_string()))?,
-            index: 0,
-        },
+        slot: Slot { service: ServiceName::new("x").map_err(|why| ("name", why.to_string()))?, index: 0 },
         node: String::new(),
         epoch: 0,
         token: None,
@@ -146,10 +143,9 @@ pub(crate) fn program(from: &v1::Service, about: &Circumstances, advice: ocf::Ti
     let mut program = Program::new(kind);
     if let Some(run_as) = run_as {
         variables.extend(run_as.environment.clone());
-        let given = |text: &String| (!text.is_empty()).then(|| text.clone());
-        program.user = given(&run_as.user);
-        program.group = given(&run_as.group);
-        program.folder = given(&run_as.folder).map(Into::into);
+        program.user = non_empty(&run_as.user);
+        program.group = non_empty(&run_as.group);
+        program.folder = non_empty(&run_as.folder).map(Into::into);
     }
     program.environment = Environment { base: true, variables };
     program.stop_signal = signal("stop_signal", &from.stop_signal, "SIGTERM")?;
@@ -266,14 +262,13 @@ pub(crate) fn plain_user(from: &v1::Service) -> Option<&str> {
 /// Returns the user and group for a service's check commands: those of the service itself.
 fn looks_as(from: &v1::Service) -> Option<RunAs> {
     let Some(Kind::Program(program) | Kind::Task(program)) = &from.kind else { return None };
-    let given = |text: &String| (!text.is_empty()).then(|| text.clone());
-    let (user, group) = (given(&program.user), given(&program.group));
-    let variables = || program.environment.clone().into_iter().collect();
-    (user.is_some() || group.is_some() || !program.environment.is_empty()).then(|| RunAs {
-        user,
-        group,
-        variables: variables(),
-    })
+    let (user, group) = (non_empty(&program.user), non_empty(&program.group));
+    let is_set = user.is_some() || group.is_some() || !program.environment.is_empty();
+    is_set.then(|| RunAs { user, group, variables: program.environment.clone().into_iter().collect() })
+}
+
+fn non_empty(text: &str) -> Option<String> {
+    (!text.is_empty()).then(|| text.to_owned())
 }
 
 fn look(field: &'static str, from: &v1::Check, run_as: Option<RunAs>) -> Result<(Check, Duration), Fault> {
@@ -328,7 +323,7 @@ fn environment(about: &Circumstances) -> BTreeMap<String, String> {
 /// that.
 fn suits_groups(from: &v1::Service) -> Result<(), Fault> {
     let count = from.placement.as_ref().and_then(|placement| placement.count);
-    let unsuitable = [
+    refuse_first(&[
         (
             "placement.instances",
             !matches!(count, None | Some(Count::Instances(1))),
@@ -340,27 +335,26 @@ fn suits_groups(from: &v1::Service) -> Result<(), Fault> {
         ("health", from.health.is_some(), "the sites look after the services of a group"),
         ("fencing", from.fencing != 0, "sites are not fenced: use manual failover"),
         ("ticket", !from.ticket.is_empty(), "a group is a ticket itself"),
-    ];
-    match unsuitable.iter().find(|(_, given, _)| *given) {
-        Some((field, _, why)) => Err((field, (*why).to_owned())),
-        None => Ok(()),
-    }
+    ])
 }
 
 /// Refuses to freeze a resource agent or a systemd unit. Other programs run their processes, which a freeze would not
 /// reach.
 fn stays_awake(from: &v1::Service) -> Result<(), Fault> {
     let why = "only commands and tasks can be frozen: use stop or carry-on";
-    match from.without_quorum() {
-        v1::WithoutQuorum::Freeze => Err(("without_quorum", why.to_owned())),
-        _ => Ok(()),
-    }
+    refuse_first(&[("without_quorum", from.without_quorum() == v1::WithoutQuorum::Freeze, why)])
+}
+
+/// Returns the error of the first broken rule. A rule is a field, whether it breaks the rule, and the reason.
+fn refuse_first(rules: &[(&'static str, bool, &str)]) -> Result<(), Fault> {
+    let broken = rules.iter().find(|(_, is_broken, _)| *is_broken);
+    broken.map_or(Ok(()), |&(field, _, reason)| Err((field, reason.to_owned())))
 }
 
 /// Refuses fields that systemd handles itself, or cannot support.
 fn suits_units(from: &v1::Service) -> Result<(), Fault> {
     let no_signals = "a systemd unit gets no signals: use keep or restart";
-    let unsuitable = [
+    refuse_first(&[
         (
             "readiness",
             from.readiness.is_some(),
@@ -374,11 +368,7 @@ fn suits_units(from: &v1::Service) -> Result<(), Fault> {
         ("log", from.log.is_some(), "not allowed for a systemd unit: its output is in the journal"),
         ("in_transition", from.in_transition() == v1::InTransition::Signal, no_signals),
         ("transition_signal", !from.transition_signal.is_empty(), no_signals),
-    ];
-    match unsuitable.iter().find(|(_, given, _)| *given) {
-        Some((field, _, why)) => Err((field, (*why).to_owned())),
-        None => Ok(()),
-    }
+    ])
 }
 
 /// Builds the commands for a systemd unit, all of which run this program. Each `monitor` watches until the next one, so

@@ -87,13 +87,13 @@ fn decode(bytes: &[u8]) -> Result<&str, &'static str> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::definition::program::plain_user;
 
     #[test]
     fn each_line_of_a_secret_is_masked() {
         let secrets = ["one", "phone\n\ntwo"].map(String::from);
         assert_eq!(mask("no login with phone or two", secrets.iter()), "no login with *** or ***");
     }
-    use crate::definition::program::plain_user;
 
     #[test]
     fn saved_file_gives_the_same_secret_or_an_error() {

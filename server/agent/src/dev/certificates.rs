@@ -1,10 +1,7 @@
 //! Throw-away certificates for `quorated dev`: a CA whose key is discarded, one certificate for each node, and one for
 //! the client.
 
-use std::{
-    fs, io,
-    path::{Path, PathBuf},
-};
+use std::{fs, path::Path};
 
 use quorate_tls::{Authority, ClientTls, FileError, Pair, Subject};
 
@@ -25,7 +22,8 @@ impl Certificates {
             let issued = authority.issue(&subject).map_err(|why| failed(&why))?;
             issued.write(folder, &subject.name).map_err(|why| failed(&why))
         };
-        let ca = write_ca(folder, authority.pem()).map_err(|why| failed(&why))?;
+        let ca = folder.join("ca.pem");
+        fs::create_dir_all(folder).and_then(|()| fs::write(&ca, authority.pem())).map_err(|why| failed(&why))?;
         for node in nodes {
             let pair = issue(Subject::node(&node.name, &["localhost", "127.0.0.1"]))?;
             node.flags.extend(flags(&pair, &ca));
@@ -37,13 +35,6 @@ impl Certificates {
     pub(super) fn load(&self) -> Result<ClientTls, FileError> {
         ClientTls::new(self.ca.clone(), Some(self.client.clone()), None)
     }
-}
-
-fn write_ca(folder: &Path, pem: &str) -> io::Result<PathBuf> {
-    fs::create_dir_all(folder)?;
-    let path = folder.join("ca.pem");
-    fs::write(&path, pem)?;
-    Ok(path)
 }
 
 /// Returns the TLS flags of a node: its certificate for peers and clients, and the trusted CA.

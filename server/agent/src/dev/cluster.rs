@@ -25,7 +25,7 @@ use super::{
 };
 use crate::error::AgentError;
 
-/// How long nodes may take to leave before they are killed.
+/// Time for the nodes to leave before they are killed.
 const PATIENCE: Duration = Duration::from_secs(10);
 /// A second signal within this time counts as a duplicate of the first.
 const ECHO: Duration = Duration::from_secs(1);
@@ -85,7 +85,7 @@ impl Cluster {
         self.introduce();
         let (told, mut agreed) = mpsc::channel(16);
         let tls = self.plan.certificates.as_ref().map(Certificates::load).transpose();
-        let tls = tls.map_err(|why| AgentError::Runtime(why.to_string()))?;
+        let tls = tls.map_err(AgentError::runtime)?;
         for group in self.plan.groups() {
             tokio::spawn(views::follow(group, tls.clone(), self.running.subscribe(), told.clone()));
         }
@@ -118,8 +118,7 @@ impl Cluster {
         let pid = child.id().unwrap_or_default();
         let width = self.plan.nodes.iter().map(|node| node.name.len()).max().unwrap_or_default();
         let prefix = Style::of(&io::stderr()).node(index, &node.name, width);
-        let outputs = (child.stdout.take(), child.stderr.take());
-        if let (Some(stdout), Some(stderr)) = outputs {
+        if let (Some(stdout), Some(stderr)) = (child.stdout.take(), child.stderr.take()) {
             tokio::spawn(child::pass_on(stdout, prefix.clone()));
             tokio::spawn(child::pass_on(stderr, prefix));
         }

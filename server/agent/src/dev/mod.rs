@@ -5,9 +5,9 @@
 //! reason, so none is left behind.
 //!
 //! ```text
-//!   plan --> child (one a node) --exit--> cluster --> people
-//!                  ^ gRPC                    ^
-//!                  +------ views ------------+
+//!   plan --> child (one per node) --exit--> cluster --> stdout
+//!                  ^ gRPC                      ^
+//!                  +------ views --------------+
 //! ```
 
 mod certificates;
@@ -77,13 +77,9 @@ fn free(plan: &Plan) -> Result<(), AgentError> {
             first.get_or_insert(AgentError::Listen { what, address, source });
         }
     }
-    match first {
-        None => Ok(()),
-        Some(why) => {
-            eprintln!("Another cluster may be running; --base-port chooses other ports.");
-            Err(why)
-        }
-    }
+    let Some(why) = first else { return Ok(()) };
+    eprintln!("Another cluster may be running; --base-port chooses other ports.");
+    Err(why)
 }
 
 #[cfg(test)]

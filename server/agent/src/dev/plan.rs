@@ -31,7 +31,7 @@ pub(super) struct Plan {
     pub(super) keep_data: bool,
     /// The files for clients; none when the nodes use plain text.
     pub(super) certificates: Option<Certificates>,
-    /// How many clusters there are.
+    /// The number of clusters.
     pub(super) sites: u16,
 }
 
@@ -67,8 +67,7 @@ impl Plan {
         if self.sites == 1 {
             return vec![Group { name: String::new(), nodes: self.nodes.iter().map(seen).collect(), at: None }];
         }
-        let own = clusters.into_iter();
-        let own = own.map(|name| {
+        let own = clusters.into_iter().map(|name| {
             let nodes = self.nodes.iter().filter(|node| node.cluster == *name).map(seen).collect();
             Group { name: name.clone(), nodes, at: None }
         });

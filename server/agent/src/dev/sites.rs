@@ -1,13 +1,9 @@
 //! Writes the configuration files that join several clusters of `quorated dev` into a cluster of clusters.
 
-use std::{
-    fs, io,
-    net::SocketAddr,
-    path::{Path, PathBuf},
-};
+use std::{fs, io, net::SocketAddr, path::Path};
 
 use quorate_tls::{Authority, Pair, Subject};
-use serde::Serialize;
+use serde_json::{json, to_value};
 
 use super::plan::{NodePlan, voters};
 
@@ -15,48 +11,6 @@ use super::plan::{NodePlan, voters};
 pub(super) const LEVEL: &str = "sites";
 /// Number of other sites' addresses that each node knows.
 const SEEDS: usize = 4;
-
-#[derive(Serialize)]
-struct File {
-    above: Above,
-}
-
-#[derive(Serialize)]
-struct Above {
-    cluster: &'static str,
-    network: [Network; 1],
-    discovery: Discovery,
-    quorum: Quorum,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    tls: Option<Tls>,
-}
-
-#[derive(Serialize)]
-struct Network {
-    listen: SocketAddr,
-}
-
-#[derive(Serialize)]
-struct Discovery {
-    seeds: Vec<SocketAddr>,
-}
-
-#[derive(Serialize)]
-struct Quorum {
-    bootstrap_expect: u16,
-}
-
-#[derive(Serialize)]
-struct Tls {
-    peer: Files,
-}
-
-#[derive(Serialize)]
-struct Files {
-    certificate: PathBuf,
-    key: PathBuf,
-    ca: PathBuf,
-}
 
 /// Writes a file for each node, and makes its process read it. With `tls`, the sites get certificates from a CA that no
 /// node has.
@@ -71,20 +25,23 @@ pub(super) fn write(nodes: &mut [NodePlan], sites: u16, data: &Path, tls: bool) 
     let doors: Vec<(String, SocketAddr)> = nodes.iter().map(|node| (node.cluster.clone(), node.door)).collect();
     for node in nodes {
         let others = doors.iter().filter(|(cluster, _)| *cluster != node.cluster);
-        let certified = |authority: &Authority| -> io::Result<Tls> {
+        let seeds: Vec<SocketAddr> = others.map(|(_, address)| *address).take(SEEDS).collect();
+        let (listen, expected) = (node.door, voters(sites));
+        let mut config = json!({ "above": {
+            "cluster": LEVEL,
+            "network": [{ "listen": listen }],
+            "discovery": { "seeds": seeds },
+            "quorum": { "bootstrap_expect": expected },
+        } });
+        if let Some(authority) = &authority {
             let issued = authority.issue(&Subject::node(&node.cluster, &[])).map_err(io::Error::other)?;
             let Pair { certificate, key } = issued.write(&folder, &node.name).map_err(io::Error::other)?;
-            Ok(Tls { peer: Files { certificate, key, ca: ca.clone() } })
-        };
-        let above = Above {
-            cluster: LEVEL,
-            network: [Network { listen: node.door }],
-            discovery: Discovery { seeds: others.map(|(_, door)| *door).take(SEEDS).collect() },
-            quorum: Quorum { bootstrap_expect: voters(sites) },
-            tls: authority.as_ref().map(certified).transpose()?,
-        };
+            // `json!` would panic on a path that is not UTF-8.
+            let (certificate, key, ca) = (to_value(certificate)?, to_value(key)?, to_value(&ca)?);
+            config["above"]["tls"] = json!({ "peer": { "certificate": certificate, "key": key, "ca": ca } });
+        }
         let path = folder.join(format!("{}.toml", node.name));
-        fs::write(&path, toml::to_string(&File { above }).map_err(io::Error::other)?)?;
+        fs::write(&path, toml::to_string(&config).map_err(io::Error::other)?)?;
         node.flags.push(format!("--config={}", path.display()));
     }
     Ok(())

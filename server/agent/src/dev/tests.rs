@@ -16,6 +16,11 @@ fn args(nodes: u16, base_port: u16, extra: &[&str]) -> DevArgs {
     DevArgs { nodes, sites: 1, base_port, data_dir: None, respawn: false, tls: false, extra }
 }
 
+fn load_config(flags: &[String]) -> Config {
+    let command = SettingsArgs::augment_args(Command::new("quorated").no_binary_name(true));
+    Config::load(&command.get_matches_from(flags)).unwrap()
+}
+
 #[test]
 fn ports_are_where_the_documentation_says() {
     let plan = Plan::new(&args(3, 7400, &[]), "/data".into());
@@ -27,9 +32,7 @@ fn ports_are_where_the_documentation_says() {
 fn the_flags_of_every_node_are_a_good_configuration() {
     let plan = Plan::new(&args(50, 65_000, &["--heartbeat", "50ms"]), "/data".into());
     for node in &plan.nodes {
-        let command = SettingsArgs::augment_args(Command::new("quorated"));
-        let words = std::iter::once("quorated").chain(node.flags.iter().map(String::as_str));
-        let config = Config::load(&command.get_matches_from(words)).unwrap();
+        let config = load_config(&node.flags);
         assert_eq!((config.node_name.as_str(), config.cluster.as_str()), (node.name.as_str(), "dev"));
         assert_eq!(
             (config.api_listen, config.networks[0].listen, config.http_listen),
@@ -50,9 +53,7 @@ fn certificates_are_a_good_configuration_and_are_named_in_the_commands() {
     let certificates = Certificates::make(&folder.path().join("t l s"), &mut plan.nodes).unwrap();
     certificates.load().unwrap();
     for node in &plan.nodes {
-        let command = SettingsArgs::augment_args(Command::new("quorated"));
-        let words = std::iter::once("quorated").chain(node.flags.iter().map(String::as_str));
-        let config = Config::load(&command.get_matches_from(words)).unwrap();
+        let config = load_config(&node.flags);
         PeerTls::load(config.tls.peer.as_ref().unwrap(), &config.node_name, &Known::default()).unwrap();
         ApiTls::load(config.tls.api.as_ref().unwrap()).unwrap();
     }

@@ -72,12 +72,7 @@ impl Datagram {
         };
         while HEADER + message.encoded_len() > MAX_DATAGRAM && message.endpoints.pop().is_some() {}
         let body = message.encode_to_vec();
-        let mut bytes = Vec::with_capacity(HEADER + body.len());
-        bytes.extend_from_slice(MAGIC);
-        bytes.push(VERSION);
-        bytes.extend_from_slice(&crc32fast::hash(&body).to_le_bytes());
-        bytes.extend_from_slice(&body);
-        bytes
+        [MAGIC.as_slice(), &[VERSION], &crc32fast::hash(&body).to_le_bytes(), &body].concat()
     }
 
     /// Decodes untrusted bytes. The error says what is wrong with them.

@@ -57,25 +57,26 @@ pub fn spawn(
         // The send fails only if the receiver is gone, and then the addresses are not needed.
         discovery.tasks.spawn(async move { drop(sink.send(("static".into(), literals)).await) });
     }
-    let watch =
-        Watch { interval: config.interval, sink: sink.clone(), cancel: cancel.clone(), problems: problems.clone() };
+    let watch = Watch { interval: config.interval, sink: sink.clone(), problems: problems.clone() };
     for Seed { host, port } in names {
         let (dns, source) = (dns.clone(), format!("dns:{host}:{port}"));
-        discovery.tasks.spawn(watch.clone().run(source, move || {
+        let task = watch.clone().run(source, move || {
             let (dns, host) = (dns.clone(), host.clone());
             async move { dns.host(&host, port).await }
-        }));
+        });
+        discovery.tasks.spawn(cancel.clone().run_until_cancelled_owned(task));
     }
     for name in &config.srv {
         let (dns, name) = (dns.clone(), name.clone());
-        discovery.tasks.spawn(watch.clone().run(format!("srv:{name}"), move || {
+        let task = watch.clone().run(format!("srv:{name}"), move || {
             let (dns, name) = (dns.clone(), name.clone());
             async move { dns.service(&name).await }
-        }));
+        });
+        discovery.tasks.spawn(cancel.clone().run_until_cancelled_owned(task));
     }
     if let Some(multicast) = config.multicast.clone() {
-        let dropped = Arc::clone(&discovery.dropped);
-        discovery.tasks.spawn(multicast::run(multicast, me, sink, dropped, cancel, problems.clone()));
+        let task = multicast::run(multicast, me, sink, Arc::clone(&discovery.dropped), problems.clone());
+        discovery.tasks.spawn(cancel.run_until_cancelled_owned(task));
     }
     discovery.tasks.close();
     discovery

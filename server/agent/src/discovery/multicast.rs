@@ -19,15 +19,13 @@ use tokio::{
     net::UdpSocket,
     time::{Instant, sleep, sleep_until},
 };
-use tokio_util::sync::CancellationToken;
 
 use super::{
     announcement::{Announcement, Datagram, MAX_DATAGRAM},
     table::{Heard, Table},
     watch::{Failing, Sink, announce, jittered, listed},
 };
-use crate::config::MulticastConfig;
-use crate::problems::Problems;
+use crate::{config::MulticastConfig, problems::Problems};
 
 const SOURCE: &str = "multicast";
 /// A peer is forgotten after this many missed announcements.
@@ -35,46 +33,29 @@ const MISSED: u32 = 5;
 /// Minimum time between two results, and between two announcements.
 const HOLD: Duration = Duration::from_millis(100);
 
-/// Announces and listens until it is cancelled, or the receiver of the results is dropped.
+/// Announces and listens until the receiver of the results is dropped.
 pub(super) async fn run(
     config: MulticastConfig,
     me: Announcement,
     sink: Sink,
     dropped: Arc<AtomicU64>,
-    cancel: CancellationToken,
     problems: Problems,
 ) {
     let me = Datagram { sender: fastrand::u64(..), announcement: me };
     let mut failing = Failing::new(problems);
     let mut table = Table::new(config.interval * MISSED);
-    let work = async {
-        announce(&sink, SOURCE).await;
-        loop {
-            let why = match open(&config) {
-                Ok(socket) => {
-                    let mut session = Session {
-                        socket,
-                        config: &config,
-                        me: &me,
-                        packet: me.encode(),
-                        sink: &sink,
-                        dropped: &dropped,
-                        table: &mut table,
-                        failing: &mut failing,
-                        sent: Vec::new(),
-                    };
-                    match session.serve().await {
-                        Ok(()) => return,
-                        Err(why) => why,
-                    }
-                }
-                Err(why) => why,
-            };
-            sleep(failing.again(SOURCE, &why.to_string(), Duration::from_secs(5))).await;
-        }
-    };
-    // Cancelled or not, there is nothing left to do.
-    let _ = cancel.run_until_cancelled(work).await;
+    announce(&sink, SOURCE).await;
+    loop {
+        let result = match open(&config) {
+            Ok(socket) => {
+                let (config, me, table, failing) = (&config, &me, &mut table, &mut failing);
+                Session { socket, config, me, sink: &sink, dropped: &dropped, table, failing, sent: Vec::new() }.serve().await
+            }
+            Err(why) => Err(why),
+        };
+        let Err(why) = result else { return };
+        sleep(failing.again(SOURCE, &why.to_string(), Duration::from_secs(5))).await;
+    }
 }
 
 /// An open multicast socket and its state.
@@ -82,7 +63,6 @@ struct Session<'a> {
     socket: UdpSocket,
     config: &'a MulticastConfig,
     me: &'a Datagram,
-    packet: Vec<u8>,
     sink: &'a Sink,
     dropped: &'a AtomicU64,
     table: &'a mut Table,
@@ -142,7 +122,7 @@ impl Session<'_> {
 
     /// Sends the announcement. A failure may be temporary, as when a network is down, so listening continues.
     async fn announce(&mut self) {
-        match self.socket.send_to(&self.packet, self.config.group).await {
+        match self.socket.send_to(&self.me.encode(), self.config.group).await {
             Ok(_) => self.failing.ended(SOURCE),
             Err(why) => drop(self.failing.again(SOURCE, &format!("cannot send: {why}"), self.config.interval)),
         }

@@ -18,15 +18,18 @@ use quorate_core::types::{Address, Network, NodeName};
 use tokio::{
     net::UdpSocket,
     sync::mpsc::{Receiver, channel},
-    time::timeout,
+    time::{sleep, timeout},
 };
 use tokio_util::sync::CancellationToken;
 
 use super::{Announcement, Discovery, announcement::Datagram, spawn};
-use crate::config::{DiscoveryConfig, MulticastConfig};
-use crate::problems::Problems;
+use crate::{
+    config::{DiscoveryConfig, MulticastConfig},
+    problems::{Problems, Subject},
+};
 
 const LIMIT: Duration = Duration::from_secs(30);
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// A zone that a test may change while it is served.
 type Zone = Arc<Mutex<Vec<(&'static str, RData)>>>;
@@ -93,13 +96,19 @@ struct Finder {
     found: Receiver<(String, Vec<Address>)>,
     discovery: Discovery,
     cancel: CancellationToken,
+    problems: Problems,
 }
 
 impl Finder {
     fn start(config: &DiscoveryConfig, me: Announcement) -> Self {
         let (sink, found) = channel(16);
-        let cancel = CancellationToken::new();
-        Self { found, discovery: spawn(config, me, sink, cancel.clone(), &Problems::default()), cancel }
+        let (cancel, problems) = (CancellationToken::new(), Problems::default());
+        Self { found, discovery: spawn(config, me, sink, cancel.clone(), &problems), cancel, problems }
+    }
+
+    fn with_seeds(seeds: &[&str], dns: Option<SocketAddr>) -> Self {
+        let seeds = seeds.iter().map(ToString::to_string).collect();
+        Self::start(&DiscoveryConfig { seeds, ..config(dns) }, me("n1", "10.0.0.9:1"))
     }
 
     /// Returns the next result that has addresses.
@@ -125,16 +134,14 @@ impl Finder {
 
 #[tokio::test]
 async fn literal_seeds_come_at_once() {
-    let seeds = vec!["10.0.0.2:7501".into(), "10.0.0.1:7501".into()];
-    let mut finder = Finder::start(&DiscoveryConfig { seeds, ..config(None) }, me("n1", "10.0.0.9:1"));
+    let mut finder = Finder::with_seeds(&["10.0.0.2:7501", "10.0.0.1:7501"], None);
     assert_eq!(finder.next().await, ("static".into(), vec!["10.0.0.1:7501".into(), "10.0.0.2:7501".into()]));
     timeout(LIMIT, finder.discovery.stopped()).await.expect("nothing more is to be done");
 }
 
 #[tokio::test]
 async fn host_names_known_to_the_system_are_looked_up() {
-    let seeds = vec!["localhost:7501".into()];
-    let mut finder = Finder::start(&DiscoveryConfig { seeds, ..config(None) }, me("n1", "10.0.0.9:1"));
+    let mut finder = Finder::with_seeds(&["localhost:7501"], None);
     let (source, addresses) = finder.next().await;
     assert_eq!(source, "dns:localhost:7501");
     assert!(addresses.iter().all(|address| ["127.0.0.1:7501", "[::1]:7501"].contains(&&**address)), "{addresses:?}");
@@ -143,9 +150,7 @@ async fn host_names_known_to_the_system_are_looked_up() {
 #[tokio::test]
 async fn a_change_in_the_dns_is_picked_up() {
     let zone = Zone::new(Mutex::new(vec![a("seeds.test.", [10, 0, 0, 1])]));
-    let server = dns(Arc::clone(&zone)).await;
-    let seeds = vec!["seeds.test:7501".into()];
-    let mut finder = Finder::start(&DiscoveryConfig { seeds, ..config(Some(server)) }, me("n1", "10.0.0.9:1"));
+    let mut finder = Finder::with_seeds(&["seeds.test:7501"], Some(dns(Arc::clone(&zone)).await));
     finder.until("dns:seeds.test:7501", &["10.0.0.1:7501"]).await;
     zone.lock().unwrap().push(a("seeds.test.", [10, 0, 0, 2]));
     finder.until("dns:seeds.test:7501", &["10.0.0.1:7501", "10.0.0.2:7501"]).await;
@@ -156,16 +161,19 @@ async fn a_change_in_the_dns_is_picked_up() {
 #[tokio::test]
 async fn a_name_that_vanishes_takes_nothing_away() {
     let zone = Zone::default();
-    let server = dns(Arc::clone(&zone)).await;
-    let seeds = vec!["seeds.test:7501".into()];
-    let mut finder = Finder::start(&DiscoveryConfig { seeds, ..config(Some(server)) }, me("n1", "10.0.0.9:1"));
+    let mut finder = Finder::with_seeds(&["seeds.test:7501"], Some(dns(Arc::clone(&zone)).await));
     zone.lock().unwrap().push(a("seeds.test.", [10, 0, 0, 1]));
     finder.until("dns:seeds.test:7501", &["10.0.0.1:7501"]).await;
     zone.lock().unwrap().clear();
-    let quiet = timeout(Duration::from_millis(500), finder.found.recv()).await;
-    assert!(quiet.is_err(), "{quiet:?}");
+    let failed_lookup = async {
+        while finder.problems.first(Subject::Discovery).is_none() {
+            sleep(POLL_INTERVAL).await;
+        }
+    };
+    timeout(LIMIT, failed_lookup).await.expect("a look-up must fail");
+    assert!(finder.found.is_empty());
     zone.lock().unwrap().push(a("seeds.test.", [10, 0, 0, 3]));
-    assert_eq!(finder.next().await.1, ["10.0.0.3:7501"]);
+    assert_eq!(finder.next_or_empty().await.1, ["10.0.0.3:7501"]);
 }
 
 #[tokio::test]
@@ -192,9 +200,8 @@ async fn a_service_name_leads_to_all_its_hosts() {
 
 #[tokio::test]
 async fn sources_end_when_cancelled() {
-    let seeds = vec!["never.test:7501".into()];
-    let dead = "127.0.0.1:9".parse().unwrap();
-    let finder = Finder::start(&DiscoveryConfig { seeds, ..config(Some(dead)) }, me("n1", "10.0.0.9:1"));
+    let silent_server = UdpSocket::bind("127.0.0.1:0").await.unwrap();
+    let finder = Finder::with_seeds(&["never.test:7501"], Some(silent_server.local_addr().unwrap()));
     finder.cancel.cancel();
     timeout(LIMIT, finder.discovery.stopped()).await.expect("they must end");
 }
@@ -229,11 +236,14 @@ async fn strangers_on_the_group_are_ignored_and_garbage_is_counted() {
     let socket = UdpSocket::bind("127.0.0.1:0").await.unwrap();
     let other = Datagram { sender: 7, announcement: Announcement { cluster: "c2".into(), ..me("n9", "10.9.9.9:1") } };
     // Send repeatedly, since the node may not have joined the group at first.
-    while n1.discovery.dropped_datagrams() < 3 {
-        socket.send_to(&other.encode(), group).await.unwrap();
-        socket.send_to(b"garbage", group).await.unwrap();
-        tokio::time::sleep(Duration::from_millis(5)).await;
-    }
+    let three_dropped = async {
+        while n1.discovery.dropped_datagrams() < 3 {
+            socket.send_to(&other.encode(), group).await.unwrap();
+            socket.send_to(b"garbage", group).await.unwrap();
+            sleep(POLL_INTERVAL).await;
+        }
+    };
+    timeout(LIMIT, three_dropped).await.expect("garbage must be counted");
     let _n2 = Finder::start(&config, me("n2", "10.0.0.2:7501"));
     assert_eq!(n1.next().await, ("multicast".into(), vec!["10.0.0.2:7501".into()]));
 }

@@ -1,6 +1,6 @@
 //! Resolves one DNS name periodically, and reports its addresses.
 
-use std::{collections::BTreeSet, future::Future, time::Duration};
+use std::{collections::BTreeSet, time::Duration};
 
 use backon::{BackoffBuilder, ExponentialBackoff, ExponentialBuilder};
 use quorate_core::types::Address;
@@ -8,7 +8,6 @@ use tokio::{
     sync::mpsc::Sender,
     time::{sleep, timeout},
 };
-use tokio_util::sync::CancellationToken;
 
 use crate::problems::{Problems, Subject};
 
@@ -27,24 +26,13 @@ pub type Sink = Sender<(String, Vec<Address>)>;
 pub(super) struct Watch {
     pub(super) interval: Duration,
     pub(super) sink: Sink,
-    pub(super) cancel: CancellationToken,
     pub(super) problems: Problems,
 }
 
 impl Watch {
-    /// Repeats the look-up until it is cancelled, or the receiver is dropped. An empty result counts as a failure, so
-    /// the known addresses stay when a name vanishes for a while, as names of services do.
+    /// Repeats the look-up until the receiver is dropped. An empty result counts as a failure, so the known addresses
+    /// stay when a name vanishes for a while, as names of services do.
     pub(super) async fn run<F, L>(self, source: String, lookup: F)
-    where
-        F: Fn() -> L + Send,
-        L: Future<Output = Result<Vec<Address>, String>> + Send,
-    {
-        let cancel = self.cancel.clone();
-        // Cancelled or not, there is nothing left to do.
-        let _ = cancel.run_until_cancelled(self.watch(source, lookup)).await;
-    }
-
-    async fn watch<F, L>(self, source: String, lookup: F)
     where
         F: Fn() -> L + Send,
         L: Future<Output = Result<Vec<Address>, String>> + Send,

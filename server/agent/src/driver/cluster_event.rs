@@ -63,7 +63,7 @@ pub struct QuorumNews {
     pub lack: Option<Lack>,
 }
 
-/// Why a stream begins where it does.
+/// The reason for the position at which a stream begins.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Reason {
     /// The stream has no cursor.

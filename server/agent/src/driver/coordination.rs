@@ -1,21 +1,20 @@
 //! The driver's interface to sessions, names and barriers: requests, reads of the state, and subscriptions to changes.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, ops::Deref};
 
 use quorate_consensus::DiskUse;
-use quorate_core::values::Usage;
 use quorate_core::{
     DepartureKind, DepartureVerdict, Node,
-    coordination::{News, Reply, State, Update, What},
+    coordination::{Reply, State, Update, What},
     recovery::Recovery,
-    settings::Limits,
-    types::{Duration, Epoch, Features, NodeName, Now, Path, Revision, SessionId, service::LossTimes},
+    types::{Duration, Epoch, NodeName, Now, Path, Revision, SessionId},
+    values::Usage,
 };
 use tokio::sync::mpsc;
 
 use crate::audience::{Audience, Interest, Item, Reader, Topic};
 
-/// Maximum number of replies to one request: its answer, a grant, and the end of the grant.
+/// Maximum number of replies to one request: its response, a grant, and the end of the grant.
 const REPLIES: usize = 4;
 
 /// The position up to which the state is committed at this node.
@@ -61,33 +60,32 @@ impl Drop for Call {
     }
 }
 
-/// Read access to the node's state, within one step of the driver.
+/// A read guard for the node, within one step of the driver. It adds the queries that need the time or the driver's state.
 #[derive(Clone, Copy, Debug)]
 pub struct Access<'a> {
-    node: &'a Node,
-    now: Now,
-    live: &'a Audience<Update>,
-    database: DiskUse,
-    values: Usage,
+    pub(super) node: &'a Node,
+    pub(super) now: Now,
+    pub(super) live: &'a Audience<Update>,
+    pub(super) database: DiskUse,
+    pub(super) values: Usage,
+}
+
+impl Deref for Access<'_> {
+    type Target = Node;
+
+    fn deref(&self) -> &Node {
+        self.node
+    }
 }
 
 impl<'a> Access<'a> {
-    pub(super) fn new(
-        node: &'a Node,
-        now: Now,
-        live: &'a Audience<Update>,
-        (database, values): (DiskUse, Usage),
-    ) -> Self {
-        Self { node, now, live, database, values }
-    }
-
     /// Returns the usage of this node's durable values.
     #[must_use]
     pub fn values(&self) -> Usage {
         self.values
     }
 
-    /// How long writes to the cluster database take.
+    /// Returns the number and the duration of writes to the cluster database.
     #[must_use]
     pub fn database(&self) -> DiskUse {
         self.database
@@ -103,42 +101,6 @@ impl<'a> Access<'a> {
     #[must_use]
     pub fn survey(&self) -> Option<quorate_core::recovery::Survey> {
         self.node.survey(self.now)
-    }
-
-    /// The features that the cluster uses.
-    #[must_use]
-    pub fn features_used(&self) -> Features {
-        self.node.features_used()
-    }
-
-    /// The members, each with the features that it supports.
-    #[must_use]
-    pub fn member_features(&self) -> Vec<(NodeName, Features)> {
-        self.node.member_features()
-    }
-
-    /// Returns the members, each with its ability to hold the seat of the site.
-    #[must_use]
-    pub fn member_seats(&self) -> Vec<(NodeName, quorate_core::types::SeatAbility)> {
-        self.node.member_seats()
-    }
-
-    /// Whether this node votes, and so has up-to-date copies of the cluster database and the durable values.
-    #[must_use]
-    pub fn keeps_database(&self) -> bool {
-        self.node.keeps_database()
-    }
-
-    /// Returns whether this node has copies of the cluster database and the durable values, with or without a vote.
-    #[must_use]
-    pub fn has_copy(&self) -> bool {
-        self.node.has_copy()
-    }
-
-    /// Whether this node has got a vote, and its own copies are not complete yet.
-    #[must_use]
-    pub fn is_catching_up(&self) -> bool {
-        self.node.is_catching_up()
     }
 
     /// Whether this node is the only voter, and other members are about to get its data and vote.
@@ -168,30 +130,6 @@ impl<'a> Access<'a> {
     #[must_use]
     pub fn state(&self) -> Option<&'a State> {
         self.node.coordinated().map(|(state, _)| state)
-    }
-
-    /// Returns the coordination limits that this agent is configured with.
-    #[must_use]
-    pub fn limits(&self) -> &'a Limits {
-        self.node.limits()
-    }
-
-    /// Returns how long services may keep running here after they lose the right to run.
-    #[must_use]
-    pub fn loss_times(&self) -> LossTimes {
-        self.node.loss_times()
-    }
-
-    /// Returns for how long a departure may wait for the stops of services and for a successor.
-    #[must_use]
-    pub fn handover_time(&self) -> Duration {
-        self.node.handover_time()
-    }
-
-    /// Returns the committed changes after this revision.
-    #[must_use]
-    pub fn news_after(&self, origin: Epoch, revision: Revision) -> Option<Vec<News>> {
-        self.node.news_after(origin, revision)
     }
 
     /// Subscribes to the changes that are committed from now on.

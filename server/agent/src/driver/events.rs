@@ -15,7 +15,7 @@ use tokio::sync::broadcast;
 
 use super::{
     cluster_event::{Beginning, ClusterEvent, Listing, QuorumNews, Reason, Subscription, What},
-    seen::{Acquaintance, Known, Seen, replay},
+    seen::{Acquaintance, Known, Seen},
 };
 
 /// The driver's response to a subscription. [`Raw::finish`] does the rest of the work in the reader's own task.
@@ -172,13 +172,13 @@ impl EventLog {
 
 /// Converts past views to events for a reader that starts at `from`.
 fn past(from: &Seen, recalled: Vec<(Arc<ViewRecord>, Known)>, head: Option<&ViewId>) -> Vec<ClusterEvent> {
-    let (views, known): (Vec<_>, Vec<_>) = recalled.into_iter().unzip();
-    let points = replay(from, &views);
-    let event = |((view, seen), known): ((Arc<ViewRecord>, Seen), Known)| {
+    let mut seen = from.clone();
+    let event = |(view, known): (Arc<ViewRecord>, Known)| {
+        seen.advance(&view, false);
         let what = What::View { view, missed: !known.installed };
-        ClusterEvent { what, seen, head: head.cloned(), observed: known.at }
+        ClusterEvent { what, seen: seen.clone(), head: head.cloned(), observed: known.at }
     };
-    views.into_iter().zip(points).zip(known).map(event).collect()
+    recalled.into_iter().map(event).collect()
 }
 
 impl Raw {

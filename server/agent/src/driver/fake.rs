@@ -88,12 +88,8 @@ impl Fake {
     pub(crate) fn new(buffer: usize) -> Self {
         let now = ViewStatus { view: None, state: ViewState::Forming };
         let (ask, requests) = mpsc::channel(16);
-        let (view, watch_view) = watch::channel(now.clone());
-        let (departure, watch_departure) = watch::channel(Departure::Staying);
-        let (_, watch_quorum) = watch::channel(QuorumNews::default());
-        let (readiness, watch_readiness) = watch::channel(Readiness::default());
-        let (_, watch_cluster) = watch::channel(None);
-        let (committed, watch_committed) = watch::channel(Committed::default());
+        let (view, departure) = (watch::Sender::new(now.clone()), watch::Sender::new(Departure::Staying));
+        let (readiness, committed) = (watch::Sender::new(Readiness::default()), watch::Sender::new(Committed::default()));
         let state = Arc::new(Mutex::new(State {
             log: EventLog::new(buffer),
             history: History::new(16),
@@ -101,29 +97,24 @@ impl Fake {
             now,
             fetches: 0,
         }));
+        let handle = Handle {
+            requests: ask,
+            view: view.subscribe(),
+            departure: departure.subscribe(),
+            quorum: watch::channel(QuorumNews::default()).1,
+            readiness: readiness.subscribe(),
+            cluster: watch::channel(None).1,
+            committed: committed.subscribe(),
+            leading: watch::channel(None).1,
+            tickets: Arc::default(),
+            forgotten: mpsc::unbounded_channel().0,
+            values: None,
+            rules: watch::channel(<_>::default()).1,
+            rules_revision: watch::channel(0).1,
+            recovery: watch::channel(None).1,
+        };
         tokio::spawn(serve(Arc::clone(&state), requests, departure));
-        Self {
-            state,
-            view,
-            _committed: committed,
-            readiness,
-            handle: Handle {
-                requests: ask,
-                view: watch_view,
-                departure: watch_departure,
-                quorum: watch_quorum,
-                readiness: watch_readiness,
-                cluster: watch_cluster,
-                committed: watch_committed,
-                leading: watch::channel(None).1,
-                tickets: Arc::default(),
-                forgotten: mpsc::unbounded_channel().0,
-                values: None,
-                rules: watch::channel(<_>::default()).1,
-                rules_revision: watch::channel(0).1,
-                recovery: watch::channel(None).1,
-            },
-        }
+        Self { state, view, _committed: committed, readiness, handle }
     }
 
     /// Publishes an event, and updates the state to match.
@@ -178,7 +169,7 @@ impl Fake {
         self.publish(Publication::NodeChanged { name: name(text) });
     }
 
-    /// How many times nodes were fetched by name.
+    /// Returns how many times nodes were fetched by name.
     pub(crate) fn fetches(&self) -> usize {
         self.state.lock().unwrap().fetches
     }

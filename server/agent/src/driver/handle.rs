@@ -14,12 +14,10 @@ use quorate_core::{
     coordination::Patience,
     database::{Database, Rules},
     quorum::{Explanation, NotRefounded, QuorumStatus},
-    recovery::TicketRights,
-    recovery::{About, Call as RecoveryCall},
+    recovery::{About, Call as RecoveryCall, TicketRights},
     status::{NodeStatus, ViewStatus},
     types::{ClusterUid, Epoch, NodeName},
-    wire::Phase,
-    wire::SiteState,
+    wire::{Phase, SiteState},
 };
 use quorate_proto::store::v1::Author;
 use quorate_values::Store;
@@ -102,7 +100,7 @@ pub(super) enum Request {
     Subscribe { cursor: Option<Seen>, reply: oneshot::Sender<Raw> },
     /// Execute a request about sessions, names or barriers.
     Coordinate { ticket: u64, request: Box<quorate_core::wire::Request>, patience: Patience, line: Line },
-    /// Inspect sessions, names and barriers.
+    /// Read the node's state.
     Look(Box<dyn FnOnce(Access<'_>) + Send>),
     /// Register a participant in recovery. It receives its instructions over `calls`.
     Join { about: About, calls: mpsc::Sender<RecoveryCall>, reply: oneshot::Sender<Result<u64, HandleError>> },
@@ -211,16 +209,10 @@ impl Handle {
             }
             (request, _) => {
                 let (reply, response) = oneshot::channel();
-                self.requests
-                    .send(Request::Ask { to, request, reply })
-                    .await
-                    .map_err(|_| RequestError::NotDone(Obstacle::Stopping))?;
+                let stopping = || RequestError::NotDone(Obstacle::Stopping);
+                self.requests.send(Request::Ask { to, request, reply }).await.map_err(|_| stopping())?;
                 // The driver may have passed the request on before it stopped.
-                response.await.unwrap_or(Err(if is_change {
-                    RequestError::OutcomeUnknown
-                } else {
-                    RequestError::NotDone(Obstacle::Stopping)
-                }))
+                response.await.unwrap_or(Err(if is_change { RequestError::OutcomeUnknown } else { stopping() }))
             }
         }
     }
@@ -250,7 +242,7 @@ impl Handle {
         Ok(call)
     }
 
-    /// Inspects the local state of sessions, names and barriers, in one step of the driver.
+    /// Reads the node's state, such as its sessions, names and barriers, in one step of the driver.
     ///
     /// # Errors
     /// [`HandleError::Stopping`].
@@ -258,10 +250,7 @@ impl Handle {
         &self,
         look: impl FnOnce(Access<'_>) -> T + Send + 'static,
     ) -> Result<T, HandleError> {
-        let (reply, answer) = oneshot::channel();
-        let look = Box::new(move |access: Access<'_>| drop(reply.send(look(access))));
-        self.requests.send(Request::Look(look)).await.map_err(|_| HandleError::Stopping)?;
-        answer.await.map_err(|_| HandleError::Stopping)
+        self.ask(|reply| Request::Look(Box::new(move |access: Access<'_>| drop(reply.send(look(access)))))).await
     }
 
     /// Watches the position up to which sessions, names and barriers are committed on this node.

@@ -2,8 +2,8 @@
 //!
 //! ```text
 //!   a node of its own        Persist --> Writer --> data folder
-//!   the seat of a cluster    effects --> Outlet --> changes --> values of the cluster
-//!                                          ^------ stored ------+
+//!   the seat of a cluster    effects --> OutputGate --> changes --> values of the cluster
+//!                                            ^------- stored -------+
 //! ```
 //!
 //! A seat acts only while its agent has the right to lead the cluster. The next agent that leads continues the same node.

@@ -102,7 +102,7 @@ pub struct Parts<T> {
     pub clock: Clock,
     /// The metrics to update.
     pub metrics: Metrics,
-    /// How many events a watcher may lag behind.
+    /// Maximum number of events that a watcher may lag behind.
     pub event_buffer: usize,
     /// The channels to the services of this node.
     pub services: Ways,
@@ -112,7 +112,7 @@ pub struct Parts<T> {
     pub busy_poll: bool,
 }
 
-/// Why a driver ended.
+/// The reason why a driver ended.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Ended {
     /// The node has left the cluster.
@@ -173,7 +173,7 @@ pub struct Driver<T> {
     program: Answerer<ProgramRequest>,
     leading: watch::Sender<Option<Leading>>,
     next_ticket: u64,
-    /// Why the core cannot go on.
+    /// The reason why the core cannot go on.
     unfit: Option<Ended>,
     /// Inputs that are deferred until the node may act again.
     deferred: Vec<Deferred>,
@@ -192,17 +192,12 @@ impl<T: Connections> Driver<T> {
     #[must_use]
     pub fn new(parts: Parts<T>) -> (Self, Handle) {
         let (ask, requests) = mpsc::channel(REQUESTS);
-        let (view, watch_view) = watch::channel(parts.node.view());
-        let (departure, watch_departure) = watch::channel(Departure::Staying);
-        let (quorum, watch_quorum) = watch::channel(QuorumNews::default());
-        let (readiness, watch_readiness) = watch::channel(Readiness::default());
-        let (cluster, watch_cluster) = watch::channel(parts.node.cluster());
-        let (committed, watch_committed) = watch::channel(Committed::default());
-        let (leading, watch_leading) = watch::channel(None);
         let (forget, forgotten) = mpsc::unbounded_channel();
-        let (rules_revision, watch_rules_revision) = watch::channel(coordination::rules_revision(&parts.node));
         let (values, rules) = (parts.council.values().cloned(), parts.council.watch_rules());
         let driver = Self {
+            view: watch::Sender::new(parts.node.view()),
+            cluster: watch::Sender::new(parts.node.cluster()),
+            rules_revision: watch::Sender::new(coordination::rules_revision(&parts.node)),
             node: parts.node,
             clock: parts.clock,
             timers: Timers::default(),
@@ -221,36 +216,33 @@ impl<T: Connections> Driver<T> {
             lines: HashMap::new(),
             forgotten,
             audience: Audience::new(parts.event_buffer, <_>::default()),
-            committed,
-            leading,
-            rules_revision,
+            committed: watch::Sender::new(Committed::default()),
+            leading: watch::Sender::new(None),
             access: mpsc::channel(1).0,
             program: mpsc::channel(1).0,
             next_ticket: 1,
             unfit: None,
             deferred: Vec::new(),
             effects: Vec::new(),
-            view,
-            departure,
-            quorum,
-            readiness,
-            cluster,
+            departure: watch::Sender::new(Departure::Staying),
+            quorum: watch::Sender::new(QuorumNews::default()),
+            readiness: watch::Sender::new(Readiness::default()),
             metrics: parts.metrics,
             busy_poll: parts.busy_poll,
         };
         let handle = Handle {
             requests: ask,
-            view: watch_view,
-            departure: watch_departure,
-            quorum: watch_quorum,
-            readiness: watch_readiness,
-            cluster: watch_cluster,
-            committed: watch_committed,
-            leading: watch_leading,
+            view: driver.view.subscribe(),
+            departure: driver.departure.subscribe(),
+            quorum: driver.quorum.subscribe(),
+            readiness: driver.readiness.subscribe(),
+            cluster: driver.cluster.subscribe(),
+            committed: driver.committed.subscribe(),
+            leading: driver.leading.subscribe(),
             tickets: Arc::new(AtomicU64::new(1)),
             forgotten: forget,
             rules,
-            rules_revision: watch_rules_revision,
+            rules_revision: driver.rules_revision.subscribe(),
             recovery: driver.recovery.revision.subscribe(),
             values,
         };
@@ -375,8 +367,7 @@ impl<T: Connections> Driver<T> {
         self.node.handle(now, event, &mut effects);
         // Update readiness before the effects, so that a caller that is notified of a change also sees the new
         // readiness.
-        let readiness = self.node.readiness(now, self.council.applied_epoch());
-        self.readiness.send_if_modified(|known| std::mem::replace(known, readiness) != readiness);
+        send_if_changed(&self.readiness, self.node.readiness(now, self.council.applied_epoch()));
         self.keep.pass(now, &self.node, &mut effects);
         self.void_orders();
         for effect in effects.drain(..) {
@@ -388,8 +379,7 @@ impl<T: Connections> Driver<T> {
         if std::mem::replace(&mut self.voters_at, at) != at {
             notes::write_voters(voters);
         }
-        let cluster = self.node.cluster();
-        self.cluster.send_if_modified(|known| std::mem::replace(known, cluster) != cluster);
+        send_if_changed(&self.cluster, self.node.cluster());
         self.tell_committed();
         self.tell_leading();
         let now = self.node.view();
@@ -405,10 +395,8 @@ impl<T: Connections> Driver<T> {
 
     /// Publishes how much of the state readers may see.
     fn tell_committed(&self) {
-        let rules = coordination::rules_revision(&self.node);
-        self.rules_revision.send_if_modified(|known| std::mem::replace(known, rules) != rules);
-        let committed = self.keep.limit(coordination::committed(&self.node));
-        self.committed.send_if_modified(|known| std::mem::replace(known, committed) != committed);
+        send_if_changed(&self.rules_revision, coordination::rules_revision(&self.node));
+        send_if_changed(&self.committed, self.keep.limit(coordination::committed(&self.node)));
     }
 
     /// Publishes until when this node leads. A mere renewal wakes no receiver.
@@ -456,9 +444,7 @@ impl<T: Connections> Driver<T> {
             Effect::Process(order) => self.process(order),
             Effect::Call { id, call } => self.recovery.call(id, call),
             Effect::Directed { ticket, outcome } => self.directed(ticket, outcome),
-            Effect::Answered { ticket, answer } => {
-                self.receive_reply(ticket, answer);
-            }
+            Effect::Answered { ticket, answer } => self.receive_reply(ticket, answer),
             Effect::Coordinated { ticket, reply, last } => {
                 // The channel has room for all replies that a request can have.
                 if let Some(line) = self.lines.get(&ticket) {
@@ -520,12 +506,11 @@ impl<T: Connections> Driver<T> {
             }
             Request::Coordinate { ticket, request, patience, line } => {
                 self.lines.insert(ticket, line);
-                let request = *request;
-                self.handle(Event::Command(Command::Coordinate { ticket, request, patience }));
+                self.handle(Event::Command(Command::Coordinate { ticket, request: *request, patience }));
             }
             Request::Look(look) => {
-                let used = (self.council.disk_use(), self.council.values_use());
-                look(Access::new(&self.node, self.clock.now(), &self.audience, used));
+                let (database, values) = (self.council.disk_use(), self.council.values_use());
+                look(Access { node: &self.node, now: self.clock.now(), live: &self.audience, database, values });
             }
             Request::Join { about, calls, reply } => {
                 if let Some(id) = self.recovery.join(calls) {
@@ -578,4 +563,9 @@ impl<T: Connections> Driver<T> {
         self.commands.insert(ticket, reply);
         self.handle(Event::Command(command(ticket)));
     }
+}
+
+/// Publishes a value. Wakes the receivers only if it differs from the current one.
+fn send_if_changed<T: Copy + PartialEq>(sender: &watch::Sender<T>, value: T) {
+    sender.send_if_modified(|current| std::mem::replace(current, value) != value);
 }

@@ -1,4 +1,4 @@
-//! Writes the core's notes to the log. Notes that need an operator's attention are warnings. Normal cluster events have
+//! Writes the core's log events. Those that need an operator's attention are warnings. Normal cluster events have
 //! the level info. Details for developers have lower levels.
 
 use quorate_core::{
@@ -14,7 +14,7 @@ use crate::{
     problems::{Problems, Subject},
 };
 
-/// How long a refusal stays listed as a problem. Peers are dialled every few seconds, so a peer that has not refused
+/// Time for which a refusal is listed as a problem. Peers are dialled every few seconds, so a peer that has not refused
 /// again for this long may accept the node.
 const REFUSED_FOR: Duration = Duration::from_secs(60);
 
@@ -23,7 +23,7 @@ const EVICTED: &str = "evicted ";
 /// The prefix of the keys of refusals because of the name of this node.
 const NAME_TAKEN: &str = "name taken at ";
 
-/// Logs notes, and throttles the warnings that the same peers cause repeatedly.
+/// Writes log events, and throttles the warnings that the same peers cause repeatedly.
 #[derive(Debug)]
 pub(super) struct Notes {
     told: Throttle,
@@ -38,7 +38,7 @@ impl Notes {
         Self { told: Throttle::default(), problems, is_seat }
     }
 
-    /// Writes a note.
+    /// Writes a log event.
     pub(super) fn write(&self, note: &Note) {
         match note {
             Note::Stranger { peer, remote } => {
@@ -112,7 +112,7 @@ impl Notes {
         }
     }
 
-    /// Whether a refusal is worth a warning: it is not routine, and was not logged for the same `place` a moment ago.
+    /// Whether a refusal is worth a warning: it is not routine, and was not logged for the same source a moment ago.
     fn is_news(&self, reason: Refusal, place: &str, text: &str) -> bool {
         !is_routine(reason) && self.told.is_news_each(place, text)
     }

@@ -23,7 +23,7 @@ const REST_MAX: Duration = Duration::from_secs(1);
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Polling {
     window: Duration,
-    /// When polling begins, unless a wait is too long before then. `None` if polling is off.
+    /// Time when polling begins, unless a wait is too long before then. `None` if polling is off.
     from: Option<Instant>,
 }
 

@@ -7,7 +7,7 @@ use prost::Message;
 use quorate_core::{
     Command, Event,
     recovery::{Call, Directive, FailureKind, MAX_PARTICIPANTS, NotDirected, ProcessOrder, Question, TicketRights},
-    types::{Epoch, Instant, NodeName, Slot},
+    types::{Epoch, Instant, NodeName, ServiceName, Slot},
     wire::UnitReport,
 };
 use quorate_processes::Moment;
@@ -17,13 +17,12 @@ use tokio::{
     task::spawn_blocking,
 };
 
-use super::{Driver, requests::Asker};
+use super::{Driver, requests::Asker, send_if_changed};
 use crate::{
     definition, recovery_status,
     requests::{self, Obstacle, RequestError, Response},
     services::{TimedWork, Ways, Work, output, right},
     transport::Connections,
-    wire::parts,
 };
 
 /// Timeout of a status request that waits for a change.
@@ -76,7 +75,7 @@ impl Desk {
         }
     }
 
-    /// Waits for the next fact of processes or of fencing.
+    /// Waits for the next event of processes or of fencing.
     pub async fn fact(&mut self) -> Option<Event> {
         tokio::select! {
             Some(fact) = self.services.facts.recv() => Some(Event::Process(fact)),
@@ -182,8 +181,7 @@ impl<T: Connections> Driver<T> {
 
     /// Publishes the epoch whose orders are valid to the starts that wait for their turn.
     pub(super) fn void_orders(&self) {
-        let epoch = self.node.recovers().stage().map(|(epoch, _)| epoch);
-        self.recovery.services.epoch.send_if_modified(|before| std::mem::replace(before, epoch) != epoch);
+        send_if_changed(&self.recovery.services.epoch, self.node.recovers().stage().map(|(epoch, _)| epoch));
     }
 
     /// Handles a request to recovery.
@@ -193,6 +191,7 @@ impl<T: Connections> Driver<T> {
             self.handle(Event::Consensus(rules));
         }
         let now = self.clock.now().at;
+        let slot = |service: &str, index: u32| ServiceName::new(service).ok().map(|service| Slot { service, index });
         match request {
             Request::StatusAfter(after) => {
                 let known =
@@ -201,34 +200,21 @@ impl<T: Connections> Driver<T> {
                 if waits && self.recovery.waiting.len() < WAITING {
                     self.recovery.waiting.push((asker, after, now + PATIENCE));
                 } else {
-                    self.tell_status(asker);
+                    self.tell(asker, self.standing().0);
                 }
             }
-            Request::Restart(service) => match parts::service_name("restart", &service) {
-                Ok(service) => self.direct(Directive::Restart(service), asker),
-                Err(_) => self.tell(asker, refusal(&NotDirected::Unknown)),
-            },
+            Request::Restart(service) => self.direct(ServiceName::new(&service).ok().map(Directive::Restart), asker),
             Request::Move(from) => {
-                let service = parts::service_name("move.service", &from.service);
-                match (service, NodeName::new(&from.node)) {
-                    (Ok(service), Ok(node)) => {
-                        self.direct(Directive::Move(Slot { service, index: from.index }, node), asker);
-                    }
-                    _ => self.tell(asker, refusal(&NotDirected::Unknown)),
-                }
+                let target = slot(&from.service, from.index).zip(NodeName::new(&from.node).ok());
+                self.direct(target.map(|(slot, node)| Directive::Move(slot, node)), asker);
             }
-            Request::RestartInstance(from) => match parts::service_name("restart", &from.service) {
-                Ok(service) => self.direct(
-                    Directive::RestartInstance(Slot { service, index: from.index }, NodeName::new(&from.node).ok()),
-                    asker,
-                ),
-                Err(_) => self.tell(asker, refusal(&NotDirected::Unknown)),
-            },
-            Request::CheckDevices(_) => self.direct(Directive::CheckDevices, asker),
-            Request::ShutDown(_) => self.direct(Directive::ShutDown, asker),
-            Request::Explain(bytes) => {
-                self.tell_shifts(asker, recovery_status::question(&bytes));
+            Request::RestartInstance(from) => {
+                let node = NodeName::new(&from.node).ok();
+                self.direct(slot(&from.service, from.index).map(|slot| Directive::RestartInstance(slot, node)), asker);
             }
+            Request::CheckDevices(_) => self.direct(Some(Directive::CheckDevices), asker),
+            Request::ShutDown(_) => self.direct(Some(Directive::ShutDown), asker),
+            Request::Explain(bytes) => self.tell_shifts(asker, recovery_status::question(&bytes)),
             Request::Output(bytes) => self.tell_output(asker, bytes),
             Request::Storage(request) => self.tell_storage(asker, request),
             Request::Connection(request) => self.tell_connection(asker, request),
@@ -239,7 +225,9 @@ impl<T: Connections> Driver<T> {
         }
     }
 
-    fn direct(&mut self, directive: Directive, asker: Asker) {
+    /// Passes a directive to the core. `None` stands for a request with an invalid name, which is refused.
+    fn direct(&mut self, directive: Option<Directive>, asker: Asker) {
+        let Some(directive) = directive else { return self.tell(asker, refusal(&NotDirected::Unknown)) };
         let ticket = self.next_ticket;
         self.next_ticket += 1;
         self.recovery.directives.insert(ticket, asker);
@@ -249,17 +237,13 @@ impl<T: Connections> Driver<T> {
     /// Replies with the outcome of a directive.
     pub(super) fn directed(&mut self, ticket: u64, outcome: Result<(), NotDirected>) {
         let Some(asker) = self.recovery.directives.remove(&ticket) else { return };
-        let kind = match outcome {
-            Ok(()) => Some(Kind::Done(true)),
-            Err(why) => refusal(&why),
-        };
-        self.tell(asker, kind);
+        self.tell(asker, outcome.map_or_else(|why| refusal(&why), |()| Some(Kind::Done(true))));
     }
 
     /// Responds to the status requests that waited for a change.
     pub(super) fn answer_recovery(&mut self) {
         let revision = self.node.recovers().revision();
-        self.recovery.revision.send_if_modified(|known| std::mem::replace(known, revision) != revision);
+        send_if_changed(&self.recovery.revision, revision);
         if self.recovery.waiting.is_empty() {
             return;
         }
@@ -280,7 +264,7 @@ impl<T: Connections> Driver<T> {
         }
     }
 
-    /// Responds with the instances that would move, if the question is valid.
+    /// Responds with the instances that would move, if the forecast input is valid.
     fn tell_shifts(&mut self, asker: Asker, question: Option<Question>) {
         let shifts = question.and_then(|question| self.node.forecast(self.clock.now(), &question));
         self.tell(asker, shifts.map(|shifts| Kind::Shifts(recovery_status::shifts_out(shifts).encode_to_vec())));
@@ -310,7 +294,7 @@ impl<T: Connections> Driver<T> {
         });
     }
 
-    /// Answers whether a node is connected to this one, or passes the request on to the member that it names.
+    /// Responds whether a node is connected to this one, or forwards the request to the member that it names.
     fn tell_connection(&mut self, asker: Asker, mut request: pb::ConnectionRequest) {
         if let Ok(member) = NodeName::new(&std::mem::take(&mut request.for_node)) {
             return self.pass_on(asker, member, Request::Connection(request));
@@ -323,11 +307,6 @@ impl<T: Connections> Driver<T> {
         let (sender, reply) = oneshot::channel();
         self.send_request(Some(member), requests::Request::Recovery(request), sender);
         self.reply_later(asker, async { reply.await.unwrap_or(Err(RequestError::OutcomeUnknown)) });
-    }
-
-    fn tell_status(&mut self, asker: Asker) {
-        let (kind, _) = self.standing();
-        self.tell(asker, kind);
     }
 
     /// Returns the status of recovery, if this node leads it, and the number of instances in that status.

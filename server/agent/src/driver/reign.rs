@@ -3,7 +3,7 @@
 //! ```text
 //!   grant 7      grant 8                 grant 9 of another agent
 //!   |-- acts --|  |-- acts --|  waits    |
-//!   |------------- one reign ------------|
+//!   |---------- one leadership ----------|
 //! ```
 //!
 //! Each change of the view ends a grant. The leadership continues if the next grant comes soon and has the same
@@ -24,7 +24,7 @@ pub struct Leading {
     first: Epoch,
     /// The last of these grants.
     epoch: Epoch,
-    /// When the right ends if it is not renewed, or when it has ended.
+    /// The end of the right, unless it is renewed. It may be in the past.
     until: Moment,
 }
 
@@ -35,7 +35,7 @@ impl Leading {
         self.until > Moment::now()
     }
 
-    /// Updates `known` with the node's current `right`. Returns whether the change is more than a renewal.
+    /// Updates the published value with the node's present `right`. Returns whether the change is more than a renewal.
     pub(super) fn update(known: &mut Option<Self>, right: Option<(Epoch, Moment)>, is_last_primary: bool) -> bool {
         let before = *known;
         *known = match right {

@@ -91,17 +91,6 @@ impl Seen {
     }
 }
 
-/// Returns the position after each of `views`, for a reader that starts at `from`.
-pub(super) fn replay(from: &Seen, views: &[Arc<ViewRecord>]) -> Vec<Seen> {
-    let mut seen = from.clone();
-    let mut points = Vec::with_capacity(views.len());
-    for view in views {
-        seen.advance(view, false);
-        points.push(seen.clone());
-    }
-    points
-}
-
 /// Records how this node learned of each view. Bounded like the history.
 #[derive(Debug, Default)]
 pub(super) struct Acquaintance {
@@ -111,7 +100,7 @@ pub(super) struct Acquaintance {
 /// The time and manner in which this node learned of a view.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Known {
-    /// When the node learned of the view.
+    /// Time when the node learned of the view.
     pub(super) at: WallTime,
     /// Whether the node installed the view, rather than only learning of it.
     pub(super) installed: bool,
@@ -136,25 +125,17 @@ mod tests {
 
     use std::sync::Arc;
 
-    use quorate_core::types::{Duration, History, Incarnation, Members, NodeName, ViewId, ViewRecord, WallTime};
+    use quorate_core::types::{History, Incarnation, NodeName, ViewId, ViewRecord};
 
     use super::Seen;
+    use crate::driver::fake;
 
     fn id(incarnation: u64, controller: &str) -> ViewId {
         ViewId { incarnation: Incarnation(incarnation), controller: NodeName::new(controller).unwrap() }
     }
 
     fn view(id: ViewId, parents: &[ViewId]) -> Arc<ViewRecord> {
-        Arc::new(ViewRecord {
-            id,
-            members: Members::default(),
-            parents: parents.to_vec(),
-            causes: vec![],
-            committed: WallTime(0),
-            settle: Duration::ZERO,
-            prepare: Duration::ZERO,
-            attempts: 1,
-        })
+        Arc::new(ViewRecord { id, parents: parents.to_vec(), ..Arc::unwrap_or_clone(fake::view(0, &[], &[])) })
     }
 
     /// A partition: `a` goes on with 2 and 3, `d` and `e` alone; 5 joins them all.

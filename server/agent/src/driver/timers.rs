@@ -24,9 +24,7 @@ impl Timers {
     /// ends.
     pub(super) fn due(&mut self, now: Instant) -> Vec<Timer> {
         let mut due = Vec::new();
-        while let Some(first) = self.armed.first()
-            && first.0 <= now
-        {
+        while self.next().is_some_and(|at| at <= now) {
             due.extend(self.armed.pop_first().map(|(_, timer)| timer));
         }
         due

@@ -21,7 +21,7 @@ use tokio::{
 const FIRST_PAUSE: Duration = Duration::from_millis(50);
 /// Longest pause after a failed write.
 const LONGEST_PAUSE: Duration = Duration::from_secs(5);
-/// How long the last write may take when the node stops.
+/// Timeout of the last write when the node stops.
 const LAST_WRITE: Duration = Duration::from_secs(2);
 
 type Job = Option<(u64, Durable)>;
@@ -35,7 +35,7 @@ pub struct Writer {
 }
 
 impl Writer {
-    /// Starts a writer that persists state with `write`, which may block. Calls `took` with the duration of each write.
+    /// Starts a writer that persists state with `write`, which may block. `on_written` gets the duration of each write.
     pub fn start<W, E, T>(write: W, took: T) -> Self
     where
         W: FnMut(&Durable) -> Result<(), E> + Send + 'static,
@@ -108,12 +108,9 @@ where
         loop {
             let Some((number, durable)) = jobs.borrow_and_update().clone() else { break };
             let begun = Instant::now();
-            let result = match write(durable).await {
-                Ok(result) => result,
+            match write(durable).await {
                 Err(panic) => return tracing::error!(%panic, "writing to the data folder panicked"),
-            };
-            match result {
-                Ok(()) => {
+                Ok(Ok(())) => {
                     took(begun.elapsed());
                     if pause > FIRST_PAUSE {
                         tracing::info!("the data folder can be written again");
@@ -122,7 +119,7 @@ where
                     acknowledge.send_replace(Some(number));
                     break;
                 }
-                Err(error) => {
+                Ok(Err(error)) => {
                     tracing::error!(%error, retry_in = ?pause, "cannot write to the data folder: view changes wait until it works")
                 }
             }

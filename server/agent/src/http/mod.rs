@@ -6,7 +6,7 @@
 
 mod reply;
 
-use std::{convert::Infallible, future::Future, net::SocketAddr, sync::Arc, time::Duration};
+use std::{convert::Infallible, sync::Arc, time::Duration};
 
 use hyper::{server::conn::http1, service::service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
@@ -99,18 +99,13 @@ async fn connection(
         () = cancel.cancelled() => None,
         () = sleep(limits.lifetime) => None,
     };
-    match ended {
-        Some(ended) => note(remote, ended),
+    let ended = match ended {
+        Some(ended) => ended,
         None => {
             served.as_mut().graceful_shutdown();
-            if let Ok(ended) = timeout(limits.grace, served).await {
-                note(remote, ended);
-            }
+            timeout(limits.grace, served).await.unwrap_or(Ok(()))
         }
-    }
-}
-
-fn note(remote: Option<SocketAddr>, ended: hyper::Result<()>) {
+    };
     if let Err(why) = ended {
         tracing::debug!(?remote, error = %why, "HTTP: a connection failed");
     }

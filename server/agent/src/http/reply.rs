@@ -47,18 +47,11 @@ pub(super) async fn answer(request: Request<Incoming>, sources: &Sources) -> Res
     if let Some(refusal) = sources.allowed.refusal(&request) {
         return refusal;
     }
-    let path = request.uri().path();
     match &sources.page {
-        Some(calls) if path.starts_with("/quorate.v1.") => called(request, calls.clone()).await,
+        Some(calls) if request.uri().path().starts_with("/quorate.v1.") => {
+            calls.clone().oneshot(request.map(Body::new)).await.unwrap_or_else(|never| match never {})
+        }
         page => read(&request, sources, page.is_some()),
-    }
-}
-
-/// Serves an API call of the page.
-async fn called(request: Request<Incoming>, calls: Calls) -> Response<Body> {
-    match calls.oneshot(request.map(Body::new)).await {
-        Ok(answer) => answer,
-        Err(never) => match never {},
     }
 }
 

@@ -3,9 +3,11 @@
 
 use std::{
     collections::BTreeMap,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex},
     time::{Duration, Instant},
 };
+
+use crate::lock;
 
 /// Maximum number of remembered sources (L1).
 const KEPT: usize = 1024;
@@ -14,7 +16,7 @@ const LENGTH: usize = 256;
 /// Minimum time between two equal warnings about the same source.
 const AGAIN: Duration = Duration::from_secs(60);
 
-/// The last warning for each source (`place`). Clones share the state.
+/// The last warning for each source. Clones share the state.
 #[derive(Clone, Debug, Default)]
 pub struct Throttle {
     told: Arc<Mutex<BTreeMap<String, Told>>>,
@@ -32,7 +34,7 @@ impl Throttle {
     #[must_use]
     pub fn is_news(&self, place: &str, what: &str) -> bool {
         let (place, what, at) = (short(place), short(what), Instant::now());
-        let mut told = self.lock();
+        let mut told = lock(&self.told);
         if told.get(place).is_some_and(|told| told.what == what && at.duration_since(told.at) < AGAIN) {
             return false;
         }
@@ -55,23 +57,19 @@ impl Throttle {
     /// Returns the last warning about a source.
     #[must_use]
     pub fn last(&self, place: &str) -> Option<String> {
-        self.lock().get(short(place)).map(|told| told.what.clone())
+        lock(&self.told).get(short(place)).map(|told| told.what.clone())
     }
 
     /// Forgets a source that is healthy again.
     pub fn forget(&self, place: &str) {
-        self.lock().remove(short(place));
-    }
-
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<String, Told>> {
-        self.told.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.told).remove(short(place));
     }
 }
 
-/// Logs a warning if the condition holds, and a debug line otherwise: `warn_if!(is_news, fields, "text")`.
+/// Logs a warning if the condition holds, and a debug line otherwise: `warn_if!(should_warn, fields, "text")`.
 macro_rules! warn_if {
-    ($news:expr, $($told:tt)+) => {
-        if $news { ::tracing::warn!($($told)+) } else { ::tracing::debug!($($told)+) }
+    ($condition:expr, $($event:tt)+) => {
+        if $condition { ::tracing::warn!($($event)+) } else { ::tracing::debug!($($event)+) }
     };
 }
 pub(crate) use warn_if;
@@ -103,6 +101,6 @@ mod tests {
         for n in 0..2 * KEPT {
             assert_eq!(throttle.is_news(&n.to_string(), "expired"), n < KEPT, "a flood is no flood of warnings");
         }
-        assert_eq!(throttle.lock().len(), KEPT);
+        assert_eq!(crate::lock(&throttle.told).len(), KEPT);
     }
 }

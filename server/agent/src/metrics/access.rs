@@ -6,6 +6,8 @@ use prometheus_client::{
 };
 use quorate_core::{access::AccessMode, types::WallTime};
 
+use super::Labels;
+
 /// The access decision about a call. A later variant takes precedence over an earlier one.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Decision {
@@ -22,9 +24,9 @@ pub enum Decision {
 /// The metrics of access control.
 #[derive(Debug, Default)]
 pub struct AccessMetrics {
-    decisions: Family<[(&'static str, &'static str); 2], Counter>,
-    mode: Family<[(&'static str, String); 1], Gauge>,
-    expiry: Family<[(&'static str, String); 2], Gauge>,
+    decisions: Family<Labels<&'static str, 2>, Counter>,
+    mode: Family<Labels<String>, Gauge>,
+    expiry: Family<Labels<String, 2>, Gauge>,
 }
 
 impl AccessMetrics {

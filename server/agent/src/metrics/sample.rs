@@ -18,7 +18,7 @@ use crate::{
     transport::Traffic,
 };
 
-/// How often samples are taken.
+/// Interval between two samples.
 pub const SAMPLE_EVERY: Duration = Duration::from_secs(2);
 
 const STATES: [(UnitState, &str); 8] = [
@@ -48,7 +48,7 @@ pub struct Load {
     pub fencing_problems: usize,
     /// The instances on this node that fail to stop.
     pub failed_stops: usize,
-    /// How long writes to the cluster database take.
+    /// The number and the duration of writes to the cluster database.
     pub database: DiskUse,
 }
 

@@ -2,7 +2,6 @@
 
 use std::{
     collections::BTreeSet,
-    fmt::Write,
     fs,
     os::unix::fs::{FileTypeExt, MetadataExt},
     path::{Path, PathBuf},
@@ -139,13 +138,7 @@ fn mounts(process: &Path) -> Vec<(Number, String)> {
 /// Returns a mount point as `mountinfo` writes it.
 pub(super) fn escape(path: &Path) -> String {
     let path = fs::canonicalize(path).unwrap_or_else(|_| path.to_owned());
-    path.to_string_lossy().chars().fold(String::new(), |mut text, letter| {
-        match letter {
-            ' ' | '\t' | '\n' | '\\' => drop(write!(text, "\\{:03o}", u32::from(letter))),
-            _ => text.push(letter),
-        }
-        text
-    })
+    path.to_string_lossy().replace('\\', r"\134").replace(' ', r"\040").replace('\t', r"\011").replace('\n', r"\012")
 }
 
 /// Returns the entries of a folder that can be read.

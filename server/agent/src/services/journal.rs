@@ -27,11 +27,11 @@ struct Entry {
 /// Returns the last lines of a unit, or the lines after a cursor, and the next cursor. If the journal cannot be read, a
 /// single line says why.
 pub(super) fn read(unit: &str, of_user: bool, after: Option<&str>, lines: usize) -> (Vec<Line>, String) {
-    let now = SystemTime::now();
+    let (now, after) = (SystemTime::now(), after.filter(|after| !after.is_empty()));
     let mut command = Command::new("journalctl");
     command.args(["--quiet", "--no-pager", "--output=json", "--output-fields=MESSAGE"]).stdin(Stdio::null());
     command.args(of_user.then_some("--user")).arg(format!("--unit={unit}"));
-    match after.filter(|after| !after.is_empty()) {
+    match after {
         Some(after) if after.starts_with('@') => command.arg(format!("--since={after}")),
         Some(after) => command.arg(format!("--after-cursor={after}")),
         None => command.arg(format!("--lines={lines}")),
@@ -43,7 +43,7 @@ pub(super) fn read(unit: &str, of_user: bool, after: Option<&str>, lines: usize)
     };
     let text = String::from_utf8_lossy(&output.stdout);
     let entries = text.lines().filter_map(|line| serde_json::from_str::<Entry>(line).ok());
-    let mut next = after.filter(|after| !after.is_empty()).map_or_else(|| since(now), str::to_owned);
+    let mut next = after.map_or_else(|| since(now), str::to_owned);
     let line = |entry: Entry| {
         next = entry.cursor;
         let at = UNIX_EPOCH + Duration::from_micros(entry.micros.parse().unwrap_or_default());

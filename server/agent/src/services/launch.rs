@@ -56,7 +56,6 @@ impl Unit {
         told: &mut Told,
     ) -> Result<(Instance, mpsc::Receiver<Event>), ProcessFactKind> {
         let Start { about, record, epoch, runner, turns, hook, key, users } = start;
-        let failed = |why: String| ProcessFactKind::Gone(why);
         let mut program = told.unless_stopped(prepare(&self.service, &about, users.as_deref())).await??;
         told.unless_stopped(check_installation(&self.service, &program)).await??;
         if let Err(why) = key_file::write(&self.folder, &key, &mut program) {
@@ -71,7 +70,7 @@ impl Unit {
                 // The next primary decides whether to start the instance, at its level.
                 return Err(ProcessFactKind::Lapsed);
             }
-            let unwritten = |why| failed(format!("cannot write into {}: {why}", self.folder.display()));
+            let unwritten = |why| ProcessFactKind::Gone(format!("cannot write into {}: {why}", self.folder.display()));
             record.write(&self.folder).map_err(unwritten)?;
             let right = *told.right.borrow_and_update();
             let launch = Launch { run: RunId::new(), program: program.clone(), right, hook: hook.clone() };
@@ -91,7 +90,7 @@ impl Unit {
                     self.tell(ProcessFactKind::Stuck(why)).await;
                     self.make_room().await;
                 }
-                Err(why) => return Err(failed(why.to_string())),
+                Err(why) => return Err(ProcessFactKind::Gone(why.to_string())),
             }
         }
     }

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!   core  --ProcessOrder, rights-->  Supervisor  --> Unit (a task for each instance)  --> runner (a process)  --> service
-//!   core  <--ProcessFact-----------              <--                                  <--
+//!   core  <--ProcessEvent----------              <--                                  <--
 //! ```
 //!
 //! This module decides nothing. The core decides which instance runs, and for how long without quorum. The runner makes

@@ -50,7 +50,7 @@ struct Watch {
     has_sign: bool,
     /// Failed `monitor` actions in a row.
     monitor_failures: u32,
-    /// Why the instance is not ready, as last reported to the core.
+    /// The reason why the instance is not ready, as last reported to the core.
     unready: String,
 }
 

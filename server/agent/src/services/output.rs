@@ -16,7 +16,7 @@ pub const LINES: u32 = 100;
 /// Maximum number of bytes to read, for all instances of a service together.
 const MOST: u64 = 256 * 1024;
 
-/// Answers a `ReadServiceOutputRequest` for this node, with one cursor for each instance that has run here. Blocks.
+/// Responds to a `ReadServiceOutputRequest` for this node, with one cursor for each instance that has run here. Blocks.
 #[must_use]
 pub fn printed(place: &Place, request: &[u8]) -> ReadServiceOutputResponse {
     let Ok(request) = ReadServiceOutputRequest::decode(request) else { return ReadServiceOutputResponse::default() };
