@@ -91,7 +91,8 @@ static-programs: ## Builds the programs of a release, in target/TRIPLE/dist
 	CC_$(subst -,_,$(MUSL))=musl-gcc RUSTFLAGS='-C link-arg=-Wl,--build-id=sha1' \
 	  cargo build --locked --profile dist --target $(MUSL) -p quorate-agent -p quorate-cli
 
-packages: $(if $(PROGRAMS),,static-programs) ## Makes Debian packages and an archive; PROGRAMS=DIR packs ready programs
+packages: check-node-modules $(if $(PROGRAMS),,static-programs) ## Makes Debian packages and an archive; PROGRAMS=DIR packs ready programs
+	@.ci/need python rust-src
 	server/packaging/build $(or $(PROGRAMS),$(TARGET)/$(MUSL)/dist) $(PACKAGES)
 
 version: ## Sets VERSION=1.2.0 in all manifests, lock files and SDKs

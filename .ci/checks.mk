@@ -316,9 +316,10 @@ install: programs
 	needs history python node go java
 	$(WITH_CLUSTER) sdk-bindings/tools/check_install $(ARGS)
 
-packages:
-	needs root jq mmdebstrap $(if $(PROGRAMS),,musl-gcc $(MUSL))
-	make packages PROGRAMS='$(PROGRAMS)' PACKAGES=$(TARGET)/packages
+# A nested run of the checks would delete the results of this one.
+packages: node-modules
+	needs root jq mmdebstrap node python rust-src $(if $(PROGRAMS),,musl-gcc $(MUSL))
+	make --assume-old=check-node-modules packages PROGRAMS='$(PROGRAMS)' PACKAGES=$(TARGET)/packages
 	server/packaging/check $(TARGET)/packages
 
 dependencies: node-modules

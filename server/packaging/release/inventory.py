@@ -18,8 +18,17 @@ SDKS = ROOT / "sdk-bindings"
 MAVEN_PLUGIN = "org.cyclonedx:cyclonedx-maven-plugin:2.9.1"
 """CycloneDX maintains it. It resolves dependencies as Maven does, and maps the names of licences to SPDX."""
 
+PROGRAMS = ("quorate-agent", "quorate-cli")
+MUSL = f"{platform.machine()}-unknown-linux-musl"
+"""The target of the static programs."""
+
 Inventory = dict[str, list[Component]]
 """The components of each product."""
+
+
+def spdx(licence: str) -> str:
+    """The licence of a crate as an SPDX expression. Old crates write a slash for OR."""
+    return re.sub(r" ?/ ?", " OR ", licence)
 
 
 def parse_crates(tree: str) -> list[Component]:
@@ -29,15 +38,14 @@ def parse_crates(tree: str) -> list[Component]:
         package, _, licence = line.removesuffix(" (*)").partition("|")
         name, version, *_ = package.split()
         if "(/" not in package:
-            # Old crates write a slash for OR.
-            found.add(Component("cargo", name, version.removeprefix("v"), re.sub(r" ?/ ?", " OR ", licence)))
+            found.add(Component("cargo", name, version.removeprefix("v"), spdx(licence)))
     return sorted(found)
 
 
-def crates(*packages: str) -> list[Component]:
-    """The crates of these packages on the target of the static programs, without those for tests and build scripts."""
-    command = ["cargo", "tree", "--locked", "--color=never", "--edges=normal", "--prefix=none", "--format={p}|{l}"]
-    command += [f"--target={platform.machine()}-unknown-linux-musl", *(f"--package={name}" for name in packages)]
+def crates(*packages: str, target: str = MUSL, edges: str = "normal") -> list[Component]:
+    """The crates of these packages on a target, without those for tests and build scripts."""
+    command = ["cargo", "tree", "--locked", "--color=never", f"--edges={edges}", "--prefix=none", "--format={p}|{l}"]
+    command += [f"--target={target}", *(f"--package={name}" for name in packages)]
     return parse_crates(output(*command))
 
 
@@ -47,13 +55,18 @@ def npm(*flags: str) -> list[Component]:
     return bom.read(json.loads(output(*command, cwd=SDKS / "typescript")))
 
 
-def page(work: Path) -> list[Component]:
-    """The packages that esbuild reads when it bundles the agent's page."""
+def page_files(work: Path) -> list[Path]:
+    """The files that esbuild reads when it bundles the agent's page."""
     report = work / "page.json"
     command = ["npm", "run", "--silent", "page", "--", f"--metafile={report}", f"--outfile={work}/page.js"]
     output(*command, cwd=SDKS / "typescript")
-    files = json.loads(report.read_text())["inputs"]
-    return [one for one in npm() if any(f"node_modules/{one.name}/" in file for file in files)]
+    return [SDKS / "typescript" / file for file in json.loads(report.read_text())["inputs"]]
+
+
+def page(work: Path) -> list[Component]:
+    """The packages in the agent's page."""
+    files = page_files(work)
+    return [one for one in npm() if any(f"node_modules/{one.name}/" in str(file) for file in files)]
 
 
 def syft(source: str, cwd: Path = ROOT, **env: str) -> list[Component]:
@@ -93,7 +106,7 @@ def take() -> Inventory:
     with tempfile.TemporaryDirectory() as folder:
         work = Path(folder)
         found = {
-            "quorate": crates("quorate-agent", "quorate-cli") + page(work),
+            "quorate": crates(*PROGRAMS) + page(work),
             "quorate-sdk-rust": crates("quorate"),
             "quorate-sdk-typescript": npm("--omit=dev"),
             "quorate-sdk-python": python(work),
