@@ -187,9 +187,8 @@ mod tests {
     fn the_agent_runs_with_and_without_its_command() {
         let bare = Cli::parse_from(["quorated", "--cluster", "c", "--seed", "a:1", "--seed", "b:2"]);
         assert!(bare.command.is_none());
-        assert_eq!((bare.run.settings.cluster.as_deref(), bare.run.settings.discovery.seed.len()), (Some("c"), 2));
-        let run = Cli::parse_from(["quorated", "run", "--cluster", "c"]);
-        assert!(matches!(run.command, Some(Command::Run(run)) if run.settings.cluster.as_deref() == Some("c")));
+        let run = Cli::parse_from(["quorated", "run", "--config", "q.toml"]);
+        assert!(matches!(run.command, Some(Command::Run(run)) if run.settings.config == Some("q.toml".into())));
         assert!(Cli::try_parse_from(["quorated", "--cluster", "c", "dev"]).is_err());
     }
 

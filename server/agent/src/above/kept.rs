@@ -24,7 +24,10 @@ use quorate_core::{
 use quorate_proto::store::v1 as pb;
 use quorate_volume::{Edit, MAX_BYTES, MAX_EDITS, Shelf};
 
-use crate::wire::{WireError, parts};
+use crate::{
+    config::Config,
+    wire::{WireError, parts},
+};
 
 /// Approximate size of one value, in bytes. A single entry or record may be larger.
 const PIECE: usize = 512 * 1024;
@@ -47,8 +50,8 @@ impl Ledger {
     pub fn open(shelf: Arc<dyn Shelf>, prefix: String) -> io::Result<(Self, Kept)> {
         let mut ledger = Self { shelf, prefix, log: 0 };
         let mut kept = Kept::default();
-        if let Some(from) = ledger.get::<pb::SeatPromises>("promises")? {
-            kept.durable = promises(from).map_err(|why| ledger.misfit("promises", &why))?;
+        if let Some(from) = ledger.get::<pb::SeatPromises>(Config::PROMISES_SEGMENT)? {
+            kept.durable = promises(from).map_err(|why| ledger.misfit(Config::PROMISES_SEGMENT, &why))?;
         }
         if let Some(from) = ledger.get::<pb::SeatHalted>("halted")? {
             kept.halted = Epoch(from.epoch);
@@ -97,7 +100,7 @@ impl Ledger {
         let Change { durable, halted, log, views, peers } = change;
         let mut set = |name: &str, value: Vec<u8>| edits.insert(self.path(name), Some(value.into()));
         if let Some(durable) = durable {
-            set("promises", promises_out(&durable).encode_to_vec());
+            set(Config::PROMISES_SEGMENT, promises_out(&durable).encode_to_vec());
         }
         if let Some(halted) = halted {
             set("halted", pb::SeatHalted { epoch: halted.0 }.encode_to_vec());

@@ -7,19 +7,18 @@ use quorate_core::{Settings, types::NodeName};
 use serde::{Deserialize, Serialize};
 
 use super::{
-    draft::{
-        ApiDraft, CoordinationDraft, DiscoveryDraft, Draft, HttpDraft, LimitsDraft, LogDraft, NetworkDraft,
-        PeerTlsDraft, TimingDraft, TlsDraft,
-    },
+    draft::{ApiDraft, DiscoveryDraft, Draft, HttpDraft, LogDraft, NetworkDraft, PeerTlsDraft, TlsDraft, is_default},
     model::Config,
     origin::{ConfigError, Origins},
-    quorum::QuorumDraft,
+    sections::{CoordinationDraft, LimitsDraft, QuorumDraft, TimingDraft},
     value::{Slot, Text},
 };
 
 impl Config {
     /// Path segment for a seat that has rejoined as a new member. The number of the rejoin follows.
     pub(crate) const REJOIN_SEGMENT: &str = "again/";
+    /// Path segment of the promises of a seat, below [`Self::seat_prefix`].
+    pub(crate) const PROMISES_SEGMENT: &str = "promises";
 
     /// Returns the path below which a site stores all its seats in this cluster. Clients cannot change these paths.
     pub(crate) fn seat_root(&self) -> String {
@@ -34,16 +33,16 @@ impl Config {
 }
 
 /// `[above]`
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub(super) struct AboveDraft {
     pub(super) cluster: Slot<String>,
     pub(super) site_name: Slot<NodeName>,
-    #[serde(skip_serializing_if = "is_zero")]
+    #[serde(skip_serializing_if = "is_default")]
     pub(super) rejoin: u32,
     pub(super) network: Vec<NetworkDraft>,
     pub(super) discovery: DiscoveryDraft,
-    #[serde(skip_serializing_if = "AboveTlsDraft::is_empty")]
+    #[serde(skip_serializing_if = "is_default")]
     pub(super) tls: AboveTlsDraft,
     pub(super) quorum: QuorumDraft,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
@@ -55,11 +54,6 @@ pub(super) struct AboveDraft {
     pub(super) above: Option<Box<AboveDraft>>,
 }
 
-/// Whether a number is zero, and so left out of the file.
-fn is_zero(number: &u32) -> bool {
-    *number == 0
-}
-
 /// `[above.tls]`
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
@@ -67,14 +61,8 @@ pub(super) struct AboveTlsDraft {
     pub(super) peer: PeerTlsDraft,
 }
 
-impl AboveTlsDraft {
-    fn is_empty(&self) -> bool {
-        *self == Self::default()
-    }
-}
-
 /// `[above.limits]`
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub(super) struct AboveLimitsDraft {
     pub(super) history: Slot<usize>,
@@ -127,7 +115,7 @@ impl AboveDraft {
                 allowed_hosts: below.api_allowed_hosts.clone(),
                 socket: None,
             },
-            access: (&below.access).into(),
+            access: Draft::from(below).access,
             http: HttpDraft { listen: Some(Text(None)), page: Some(Text(false)) },
             network: self.network,
             discovery,

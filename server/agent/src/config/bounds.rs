@@ -1,6 +1,6 @@
 //! The core's defaults, and checks of numbers and times against their bounds.
 
-use std::time::Duration;
+use std::ops::RangeInclusive;
 
 use quorate_core::{
     Settings,
@@ -10,6 +10,7 @@ use quorate_core::{
 use super::{
     above::slower,
     origin::{ConfigError, Origins},
+    value::Value,
 };
 
 /// The core's defaults for the agent's own cluster (level 0), or for a cluster of clusters.
@@ -19,25 +20,11 @@ pub(super) fn defaults(level: u32) -> Settings {
     if level == 0 { own } else { slower(own, level) }
 }
 
-pub(super) fn span(
-    key: &str,
-    value: Duration,
-    least: Duration,
-    most: Duration,
-    origins: &Origins,
-) -> Result<(), ConfigError> {
-    if (least..=most).contains(&value) {
+pub(super) fn within<T: Value + PartialOrd>(key: &str, value: &T, range: RangeInclusive<T>, origins: &Origins) -> Result<(), ConfigError> {
+    if range.contains(value) {
         return Ok(());
     }
-    let show = humantime::format_duration;
-    Err(origins.error(key, show(value), format!("allowed is {} to {}", show(least), show(most))))
-}
-
-pub(super) fn count(key: &str, value: usize, least: usize, most: usize, origins: &Origins) -> Result<(), ConfigError> {
-    if (least..=most).contains(&value) {
-        return Ok(());
-    }
-    Err(origins.error(key, value, format!("allowed is {least} to {most}")))
+    Err(origins.error(key, value.show(), format!("allowed is {} to {}", range.start().show(), range.end().show())))
 }
 
 pub(super) fn at_most(key: &str, length: usize, most: usize, origins: &Origins) -> Result<(), ConfigError> {

@@ -6,24 +6,17 @@ use std::{
     time::Duration,
 };
 
-use quorate_core::{
-    settings::Limits,
-    types::{Address, Boot, Identity, Network, NodeId, NodeName},
-};
+use quorate_core::types::{Address, Boot, Identity, Network, NodeId, NodeName};
 
 use super::{
-    bounds::{at_most, count, defaults, span},
-    draft::{
-        CoordinationDraft, DiscoveryDraft, Draft, LimitsDraft, LogDraft, MulticastDraft, NetworkDraft, TimingDraft,
-    },
-    hosts,
+    bounds::{at_most, within},
+    draft::{DiscoveryDraft, Draft, LogDraft, MulticastDraft, NetworkDraft},
+    hosts, labels,
     log_filter::filter,
-    model::{
-        Config, DiscoveryConfig, LimitsConfig, LogConfig, LogFormat, MULTICAST_GROUP, MulticastConfig, NetworkConfig,
-        QuorumConfig, TimingConfig,
-    },
+    model::{AccessConfig, Config, DiscoveryConfig, LogConfig, LogFormat, MULTICAST_GROUP, MulticastConfig, NetworkConfig},
     origin::{ConfigError, Origins},
-    quorum, tls,
+    sections::{CoordinationDraft, LimitsDraft, QuorumConfig, QuorumDraft, TimingDraft},
+    tls,
     value::{Slot, Text},
 };
 
@@ -61,17 +54,17 @@ fn resolve_level(draft: Draft, level: u32, origins: &Origins) -> Result<Config, 
         api_advertise: api_advertise(draft.api.advertise, api_listen, origins)?,
         api_allowed_hosts: allowed_hosts(&draft.api.allowed_hosts, origins)?,
         api_socket: draft.api.socket.map(|Text(path)| path),
-        access: draft.access.into(),
+        access: AccessConfig { mode: draft.access.mode.map(|Text(mode)| mode).unwrap_or_default(), service_users: draft.access.service_users },
         http_listen: http_listen(draft.http.listen, origins)?,
         http_page: draft.http.page.map_or(tls.api.is_none(), |Text(page)| page),
         networks: networks(draft.network, level, origins)?,
         discovery: discovery(draft.discovery, origins)?,
         tls,
-        quorum: quorum::resolve(&draft.quorum, level, origins)?,
-        labels: quorum::labels(draft.labels, origins)?,
-        timing: timing(&draft.timing, level),
-        limits: limits(&draft.limits, origins)?,
-        coordination: coordination(&draft.coordination),
+        quorum: draft.quorum.resolve(level, origins)?,
+        labels: labels::check(draft.labels, origins)?,
+        timing: draft.timing.resolve(level, origins)?,
+        limits: draft.limits.resolve(level, origins)?,
+        coordination: draft.coordination.resolve(level, origins)?,
         log: log(draft.log, origins)?,
         above: None,
         rejoin: draft.rejoin,
@@ -253,7 +246,7 @@ fn discovery(draft: DiscoveryDraft, origins: &Origins) -> Result<DiscoveryConfig
     listed("discovery.srv", &draft.srv, &|name| hosts::host_allowed(name))?;
     at_most("discovery.dns_servers", draft.dns_servers.len(), 8, origins)?;
     let interval = draft.interval.map_or(Duration::from_secs(5), |Text(span)| span);
-    span("discovery.interval", interval, Duration::from_millis(100), Duration::from_secs(3600), origins)?;
+    within("discovery.interval", &interval, Duration::from_millis(100)..=Duration::from_secs(3600), origins)?;
     Ok(DiscoveryConfig {
         seeds: draft.seeds,
         srv: draft.srv,
@@ -277,69 +270,8 @@ fn multicast(draft: &MulticastDraft, origins: &Origins) -> Result<MulticastConfi
     }
     let interval = draft.interval.as_ref().map_or(Duration::from_secs(1), |&Text(span)| span);
     let key = "discovery.multicast.interval";
-    span(key, interval, Duration::from_millis(100), Duration::from_secs(60), origins)?;
+    within(key, &interval, Duration::from_millis(100)..=Duration::from_secs(60), origins)?;
     Ok(MulticastConfig { group, interface, interval })
-}
-
-/// Times with the core's defaults; the core itself checks them in [`settings_allowed`].
-fn timing(draft: &TimingDraft, level: u32) -> TimingConfig {
-    let default = defaults(level);
-    let or = |slot: &Slot<Duration>, default: Duration| slot.as_ref().map_or(default, |&Text(span)| span);
-    TimingConfig {
-        heartbeat: or(&draft.heartbeat, default.heartbeat),
-        detect_timeout: or(&draft.detect_timeout, default.detect_timeout),
-        settle_time: or(&draft.settle_time, default.settle_time),
-        settle_max: or(&draft.settle_max, default.settle_max),
-        phase_timeout: or(&draft.phase_timeout, default.phase_timeout),
-        form_time: or(&draft.form_time, default.form_time),
-        leave_timeout: or(&draft.leave_timeout, default.leave_timeout),
-        damping_min: or(&draft.damping_min, default.damping_min),
-        damping_max: or(&draft.damping_max, default.damping_max),
-        redial_max: or(&draft.redial_max, default.redial_max),
-        priority: draft.priority.as_ref().is_none_or(|&Text(on)| on),
-        busy_poll: draft.busy_poll.as_ref().is_some_and(|&Text(on)| on),
-    }
-}
-
-fn limits(draft: &LimitsDraft, origins: &Origins) -> Result<LimitsConfig, ConfigError> {
-    let default = defaults(0);
-    let or = |slot: &Slot<usize>, default: usize| slot.as_ref().map_or(default, |&Text(count)| count);
-    let time = |slot: &Slot<Duration>, seconds| slot.as_ref().map_or(Duration::from_secs(seconds), |&Text(span)| span);
-    let limits = LimitsConfig {
-        history: or(&draft.history, default.history),
-        max_nodes: or(&draft.max_nodes, default.max_nodes),
-        cache_mib: or(&draft.cache_mib, 0),
-        max_watchers: or(&draft.max_watchers, 10_000),
-        max_connections: or(&draft.max_connections, 1000),
-        handshake_timeout: time(&draft.handshake_timeout, 10),
-        keepalive: time(&draft.keepalive, 30),
-        event_buffer: or(&draft.event_buffer, 1024),
-    };
-    count("limits.cache_mib", limits.cache_mib, 0, 65_536, origins)?;
-    count("limits.max_watchers", limits.max_watchers, 1, 1_000_000, origins)?;
-    count("limits.max_connections", limits.max_connections, 8, 100_000, origins)?;
-    count("limits.event_buffer", limits.event_buffer, 16, 65_536, origins)?;
-    let (second, minutes, hour) = (Duration::from_secs(1), Duration::from_secs(300), Duration::from_secs(3600));
-    span("limits.handshake_timeout", limits.handshake_timeout, second, minutes, origins)?;
-    span("limits.keepalive", limits.keepalive, second, hour, origins)?;
-    Ok(limits)
-}
-
-fn coordination(draft: &CoordinationDraft) -> Limits {
-    let or = |slot: &Slot<usize>, default: usize| slot.as_ref().map_or(default, |&Text(count)| count);
-    let default = defaults(0).limits;
-    Limits {
-        sessions: or(&draft.max_sessions, default.sessions),
-        client_sessions: or(&draft.max_client_sessions, default.client_sessions),
-        names: or(&draft.max_names, default.names),
-        session_names: or(&draft.max_session_names, default.session_names),
-        value_bytes: or(&draft.max_value_bytes, default.value_bytes),
-        state_bytes: or(&draft.max_state_bytes, default.state_bytes),
-        holders: or(&draft.max_holders, default.holders),
-        queue: or(&draft.max_queue, default.queue),
-        participants: or(&draft.max_participants, default.participants),
-        requests: or(&draft.max_requests, default.requests),
-    }
 }
 
 fn log(draft: LogDraft, origins: &Origins) -> Result<LogConfig, ConfigError> {
@@ -357,15 +289,11 @@ fn log(draft: LogDraft, origins: &Origins) -> Result<LogConfig, ConfigError> {
 fn settings_allowed(config: &Config, origins: &Origins) -> Result<(), ConfigError> {
     let identity = Identity { name: config.node_name.clone(), id: NodeId::default(), boot: Boot::default() };
     config.settings(identity).check().map_err(|why| {
-        let key = match why.name {
-            "networks" => "network".into(),
-            "history" | "max_nodes" => format!("limits.{}", why.name),
-            "lease" | "voter_grace" => format!("quorum.{}", why.name),
-            "sessions" | "client_sessions" | "names" | "session_names" | "value_bytes" | "state_bytes" | "holders"
-            | "queue" | "participants" | "requests" => format!("coordination.max_{}", why.name),
-            time => format!("timing.{time}"),
-        };
-        origins.error(&key, why.value, format!("allowed is {}", why.allowed))
+        let keys = [QuorumDraft::KEYS, TimingDraft::KEYS, LimitsDraft::KEYS, CoordinationDraft::KEYS].concat();
+        let names = [format!(".{}", why.name), format!(".max_{}", why.name)];
+        let key = keys.into_iter().find(|key| names.iter().any(|name| key.ends_with(name)));
+        let key = key.unwrap_or(if why.name == "networks" { "network" } else { why.name });
+        origins.error(key, why.value, format!("allowed is {}", why.allowed))
     })
 }
 

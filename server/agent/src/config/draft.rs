@@ -1,4 +1,6 @@
 //! The raw configuration: every key is optional, and only the syntax of each value is checked.
+//!
+//! A key with `=>` also has a flag and a variable, and its comment is their help text.
 
 use std::{
     collections::BTreeMap,
@@ -10,74 +12,95 @@ use std::{
 };
 
 use quorate_core::{
-    settings::Limits,
+    access::AccessMode,
     types::{Network, NodeName},
 };
 use serde::{Deserialize, Serialize};
 
 use super::{
     above::AboveDraft,
-    access::AccessDraft,
-    model::{Config, DiscoveryConfig, LimitsConfig, LogFormat, NetworkConfig, PeerMode, TimingConfig, TlsConfig},
+    model::{Config, DiscoveryConfig, LogFormat, NetworkConfig, PeerMode, TlsConfig},
     origin::{ConfigError, Origins},
-    quorum::QuorumDraft,
-    tls::Authority,
-    value::{Slot, Text},
+    sections::{CoordinationDraft, LimitsDraft, QuorumDraft, TimingDraft},
+    table::draft,
+    value::{Authority, Slot, Text},
 };
 
 /// Maximum bytes of a file.
 const MAX_FILE: usize = 1024 * 1024;
 
-/// The whole file.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-pub(super) struct Draft {
-    pub(super) cluster: Slot<String>,
-    pub(super) node_name: Slot<NodeName>,
-    pub(super) data_dir: Slot<PathBuf>,
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub(super) disabled_features: Vec<String>,
-    pub(super) api: ApiDraft,
-    pub(super) access: AccessDraft,
-    pub(super) http: HttpDraft,
-    pub(super) network: Vec<NetworkDraft>,
-    pub(super) discovery: DiscoveryDraft,
-    #[serde(skip_serializing_if = "TlsDraft::is_empty")]
-    pub(super) tls: TlsDraft,
-    pub(super) quorum: QuorumDraft,
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub(super) labels: BTreeMap<String, String>,
-    pub(super) timing: TimingDraft,
-    pub(super) limits: LimitsDraft,
-    pub(super) coordination: CoordinationDraft,
-    pub(super) log: LogDraft,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) above: Option<Box<AboveDraft>>,
-    /// Used only for a higher level.
-    #[serde(skip)]
-    pub(super) rejoin: u32,
+draft! {
+    /// The whole file.
+    Draft in "" {
+        /// Name of the cluster [default: quorate]
+        cluster: Slot<String> => cluster "NAME",
+        /// Name of this node [default: the host name in lower case]
+        node_name: Slot<NodeName> => node_name "NAME",
+        /// Folder for the node's identity [default: /var/lib/quorate]
+        data_dir: Slot<PathBuf> => data_dir "DIR",
+        /// A feature that the cluster must not start to use, so that a downgrade stays possible; may be given several times
+        #[serde(skip_serializing_if = "Vec::is_empty")]
+        disabled_features: Vec<String> => disable_feature "FEATURE",
+        api: ApiDraft,
+        access: AccessDraft,
+        http: HttpDraft,
+        network: Vec<NetworkDraft>,
+        discovery: DiscoveryDraft,
+        #[serde(skip_serializing_if = "is_default")]
+        tls: TlsDraft,
+        quorum: QuorumDraft,
+        #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+        labels: BTreeMap<String, String>,
+        timing: TimingDraft,
+        limits: LimitsDraft,
+        coordination: CoordinationDraft,
+        log: LogDraft,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        above: Option<Box<AboveDraft>>,
+        // Only a higher level has it.
+        #[serde(skip)]
+        rejoin: u32,
+    }
 }
 
-/// `[api]`
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-pub(super) struct ApiDraft {
-    pub(super) listen: Slot<SocketAddr>,
-    pub(super) advertise: Slot<String>,
-    pub(super) socket: Slot<PathBuf>,
-    pub(super) allowed_hosts: Vec<String>,
+draft! {
+    /// `[api]`
+    ApiDraft in "api." {
+        /// Where the gRPC API listens [default: 127.0.0.1:7401]
+        listen: Slot<SocketAddr> => api_listen "ADDR",
+        /// Where clients reach the API, when that differs
+        advertise: Slot<String> => api_advertise "HOST[:PORT]",
+        /// A Unix socket at which all users of this machine reach the API [default: api.sock in the data folder, only for root
+        /// and the agent's user]
+        socket: Slot<PathBuf> => api_socket "PATH",
+        /// Another host name by which browsers may reach this node, such as the name of a proxy; may be given several times
+        allowed_hosts: Vec<String> => api_allowed_host "NAME",
+    }
 }
 
-/// `[http]`
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-pub(super) struct HttpDraft {
-    pub(super) listen: Slot<Option<SocketAddr>>,
-    pub(super) page: Slot<bool>,
+draft! {
+    /// `[access]`
+    AccessDraft in "access." {
+        /// The least strict access mode of this agent: "open" or "guarded" [default: open]
+        mode: Slot<AccessMode> => access_mode "MODE",
+        /// A user as which services may run on this node; may be given several times [default: any user]
+        service_users: Option<Vec<String>> => service_user "USER",
+    }
+}
+
+draft! {
+    /// `[http]`
+    HttpDraft in "http." {
+        /// Where metrics, health and a page for browsers are served over HTTP, or "off" [default: 127.0.0.1:7601]
+        listen: Slot<Option<SocketAddr>> => http_listen "ADDR",
+        /// Serve the web page there, which shows the cluster to anyone who can reach it: "on" or "off" [default: on, unless
+        /// the API uses TLS]
+        page: Slot<bool> => http_page "WHETHER",
+    }
 }
 
 /// `[[network]]`
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub(super) struct NetworkDraft {
     pub(super) name: Slot<Network>,
@@ -85,24 +108,30 @@ pub(super) struct NetworkDraft {
     pub(super) advertise: Slot<String>,
 }
 
-/// `[discovery]`
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-pub(super) struct DiscoveryDraft {
-    pub(super) seeds: Vec<String>,
-    pub(super) srv: Vec<String>,
-    pub(super) dns_servers: Vec<Text<SocketAddr>>,
-    pub(super) interval: Slot<Duration>,
-    pub(super) multicast: Option<MulticastDraft>,
+draft! {
+    /// `[discovery]`
+    DiscoveryDraft in "discovery." {
+        /// A peer to start from; may be given several times
+        seeds: Vec<String> => seed "HOST:PORT",
+        /// A DNS SRV name to find peers by, such as _quorate._tcp.example.org; may be given several times
+        srv: Vec<String> => srv "NAME",
+        /// A DNS server to ask instead of the system's; may be given several times
+        dns_servers: Vec<Text<SocketAddr>> => dns_server "ADDR",
+        /// Time between two look-ups of a name [default: 5s]
+        interval: Slot<Duration> => discovery_interval "DURATION",
+        multicast: Option<MulticastDraft>,
+    }
 }
 
-/// `[discovery.multicast]`: enabled if the section exists.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-pub(super) struct MulticastDraft {
-    pub(super) group: Slot<SocketAddr>,
-    pub(super) interface: Slot<IpAddr>,
-    pub(super) interval: Slot<Duration>,
+draft! {
+    /// `[discovery.multicast]`: enabled if the section exists.
+    MulticastDraft in "discovery.multicast." {
+        group: Slot<SocketAddr>,
+        /// Address of the interface for multicast
+        interface: Slot<IpAddr> => multicast_interface "IP",
+        /// Time between two multicast announcements [default: 1s]
+        interval: Slot<Duration> => multicast_interval "DURATION",
+    }
 }
 
 /// `[tls]`
@@ -113,88 +142,51 @@ pub(super) struct TlsDraft {
     pub(super) api: ApiTlsDraft,
 }
 
-impl TlsDraft {
-    fn is_empty(&self) -> bool {
-        *self == Self::default()
+draft! {
+    /// `[tls.peer]`: on when anything in it is set.
+    PeerTlsDraft in "tls.peer." {
+        /// This node's certificate for peers (PEM), with the name of the node; enables TLS between nodes
+        certificate: Slot<PathBuf> => peer_tls_certificate "FILE",
+        /// Private key of that certificate (PEM)
+        key: Slot<PathBuf> => peer_tls_key "FILE",
+        /// CA certificates that sign the certificates of nodes (PEM)
+        ca: Slot<PathBuf> => peer_tls_ca "FILE",
+        /// Where certificates of nodes come from: files, or cluster (its own CA; enables TLS between nodes) [default: files]
+        authority: Slot<Authority> => peer_tls_authority "SOURCE",
+        /// TLS between nodes: allow, prefer or require; the first two also accept plain text [default: require]
+        mode: Slot<PeerMode> => peer_tls_mode "MODE",
     }
 }
 
-/// `[tls.peer]`: on when anything in it is set.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-pub(super) struct PeerTlsDraft {
-    pub(super) certificate: Slot<PathBuf>,
-    pub(super) key: Slot<PathBuf>,
-    pub(super) ca: Slot<PathBuf>,
-    pub(super) authority: Slot<Authority>,
-    pub(super) mode: Slot<PeerMode>,
+draft! {
+    /// `[tls.api]`: on when anything in it is set.
+    ApiTlsDraft in "tls.api." {
+        /// This node's certificate for clients of the API (PEM); enables TLS for the API
+        certificate: Slot<PathBuf> => api_tls_certificate "FILE",
+        /// Private key of that certificate (PEM)
+        key: Slot<PathBuf> => api_tls_key "FILE",
+        /// CA certificates that sign the certificates of clients (PEM); when given, every client needs a certificate
+        client_ca: Slot<PathBuf> => api_tls_client_ca "FILE",
+        /// With off, clients without a certificate may connect too, such as those with an access key [default: on]
+        require_certificate: Slot<bool> => api_tls_require_certificate "SWITCH",
+        /// Where certificates of the API come from: files, or cluster (its own CA; enables TLS for the API) [default: files]
+        authority: Slot<Authority> => api_tls_authority "SOURCE",
+    }
 }
 
-/// `[tls.api]`: on when anything in it is set.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-pub(super) struct ApiTlsDraft {
-    pub(super) certificate: Slot<PathBuf>,
-    pub(super) key: Slot<PathBuf>,
-    pub(super) client_ca: Slot<PathBuf>,
-    pub(super) require_certificate: Slot<bool>,
-    pub(super) authority: Slot<Authority>,
+draft! {
+    /// `[log]`
+    LogDraft in "log." {
+        /// Log level, or a filter such as "info,quorate_agent=debug" [default: info]
+        level: Slot<String> => log_level "FILTER",
+        /// Log format, "text" or "json" [default: text]
+        format: Slot<LogFormat> => log_format "FORMAT",
+    }
 }
 
-/// `[timing]`
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-pub(super) struct TimingDraft {
-    pub(super) heartbeat: Slot<Duration>,
-    pub(super) detect_timeout: Slot<Duration>,
-    pub(super) settle_time: Slot<Duration>,
-    pub(super) settle_max: Slot<Duration>,
-    pub(super) phase_timeout: Slot<Duration>,
-    pub(super) form_time: Slot<Duration>,
-    pub(super) leave_timeout: Slot<Duration>,
-    pub(super) damping_min: Slot<Duration>,
-    pub(super) damping_max: Slot<Duration>,
-    pub(super) redial_max: Slot<Duration>,
-    pub(super) priority: Slot<bool>,
-    pub(super) busy_poll: Slot<bool>,
-}
-
-/// `[limits]`
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-pub(super) struct LimitsDraft {
-    pub(super) history: Slot<usize>,
-    pub(super) max_nodes: Slot<usize>,
-    pub(super) cache_mib: Slot<usize>,
-    pub(super) max_watchers: Slot<usize>,
-    pub(super) max_connections: Slot<usize>,
-    pub(super) handshake_timeout: Slot<Duration>,
-    pub(super) keepalive: Slot<Duration>,
-    pub(super) event_buffer: Slot<usize>,
-}
-
-/// `[coordination]`
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-pub(super) struct CoordinationDraft {
-    pub(super) max_sessions: Slot<usize>,
-    pub(super) max_client_sessions: Slot<usize>,
-    pub(super) max_names: Slot<usize>,
-    pub(super) max_session_names: Slot<usize>,
-    pub(super) max_value_bytes: Slot<usize>,
-    pub(super) max_state_bytes: Slot<usize>,
-    pub(super) max_holders: Slot<usize>,
-    pub(super) max_queue: Slot<usize>,
-    pub(super) max_participants: Slot<usize>,
-    pub(super) max_requests: Slot<usize>,
-}
-
-/// `[log]`
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-pub(super) struct LogDraft {
-    pub(super) level: Slot<String>,
-    pub(super) format: Slot<LogFormat>,
+/// Whether a value is its default, and so left out of the file.
+pub(super) fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
 }
 
 /// Reads a file.
@@ -242,7 +234,7 @@ impl From<&Config> for Draft {
                 allowed_hosts: config.api_allowed_hosts.clone(),
                 socket: config.api_socket.clone().map(Text),
             },
-            access: AccessDraft::from(&config.access),
+            access: AccessDraft { mode: some(&config.access.mode), service_users: config.access.service_users.clone() },
             http: HttpDraft { listen: some(&config.http_listen), page: some(&config.http_page) },
             network: config.networks.iter().map(NetworkDraft::from).collect(),
             discovery: DiscoveryDraft::from(&config.discovery),
@@ -307,56 +299,5 @@ impl From<&TlsConfig> for TlsDraft {
         });
         let authority = tls.api_authority.then_some(Text(Authority::Cluster));
         Self { peer, api: ApiTlsDraft { authority, ..api.unwrap_or_default() } }
-    }
-}
-
-impl From<&TimingConfig> for TimingDraft {
-    fn from(timing: &TimingConfig) -> Self {
-        Self {
-            heartbeat: some(&timing.heartbeat),
-            detect_timeout: some(&timing.detect_timeout),
-            settle_time: some(&timing.settle_time),
-            settle_max: some(&timing.settle_max),
-            phase_timeout: some(&timing.phase_timeout),
-            form_time: some(&timing.form_time),
-            leave_timeout: some(&timing.leave_timeout),
-            damping_min: some(&timing.damping_min),
-            damping_max: some(&timing.damping_max),
-            redial_max: some(&timing.redial_max),
-            priority: some(&timing.priority),
-            busy_poll: some(&timing.busy_poll),
-        }
-    }
-}
-
-impl From<&LimitsConfig> for LimitsDraft {
-    fn from(limits: &LimitsConfig) -> Self {
-        Self {
-            history: some(&limits.history),
-            max_nodes: some(&limits.max_nodes),
-            cache_mib: some(&limits.cache_mib),
-            max_watchers: some(&limits.max_watchers),
-            max_connections: some(&limits.max_connections),
-            handshake_timeout: some(&limits.handshake_timeout),
-            keepalive: some(&limits.keepalive),
-            event_buffer: some(&limits.event_buffer),
-        }
-    }
-}
-
-impl From<&Limits> for CoordinationDraft {
-    fn from(limits: &Limits) -> Self {
-        Self {
-            max_sessions: some(&limits.sessions),
-            max_client_sessions: some(&limits.client_sessions),
-            max_names: some(&limits.names),
-            max_session_names: some(&limits.session_names),
-            max_value_bytes: some(&limits.value_bytes),
-            max_state_bytes: some(&limits.state_bytes),
-            max_holders: some(&limits.holders),
-            max_queue: some(&limits.queue),
-            max_participants: some(&limits.participants),
-            max_requests: some(&limits.requests),
-        }
     }
 }

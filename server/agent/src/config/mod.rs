@@ -4,6 +4,9 @@
 //! fill one `draft`. `check` turns the draft into a [`Config`], or names the first wrong value, its place and what is allowed.
 //! Nothing behind this module checks a setting again, and nothing here opens a socket or a data folder.
 //!
+//! A setting of `[quorum]`, `[timing]`, `[limits]` or `[coordination]` is one entry in `sections.rs`. Any other setting has its key
+//! and flag in `draft.rs`, its field in `model.rs`, and its default and check in `check.rs`.
+//!
 //! ```text
 //!   file --draft--+
 //!   env  --args---+--> draft --check--> Config --> Config::settings (core), Config::to_toml (people)
@@ -11,17 +14,19 @@
 //! ```
 
 mod above;
-mod access;
 mod args;
 mod bounds;
 mod check;
 mod draft;
+mod flags;
 mod hosts;
+mod labels;
 mod log_filter;
 pub mod memory;
 mod model;
 mod origin;
-mod quorum;
+mod sections;
+mod table;
 mod tls;
 mod value;
 
@@ -31,14 +36,11 @@ use clap::ArgMatches;
 use quorate_core::types::Features;
 
 pub use self::{
-    access::AccessConfig,
     args::SettingsArgs,
     log_filter::filter,
-    model::{
-        ApiTlsConfig, Config, DiscoveryConfig, LimitsConfig, LogConfig, LogFormat, MulticastConfig, NetworkConfig,
-        PeerMode, PeerTlsConfig, QuorumConfig, TimingConfig, TlsConfig,
-    },
+    model::{AccessConfig, ApiTlsConfig, Config, DiscoveryConfig, LogConfig, LogFormat, MulticastConfig, NetworkConfig, PeerMode, PeerTlsConfig, TlsConfig},
     origin::ConfigError,
+    sections::{CoordinationConfig, LimitsConfig, QuorumConfig, TimingConfig},
 };
 use self::{draft::Draft, origin::Origins};
 

@@ -4,18 +4,16 @@ use std::{
     collections::BTreeMap,
     net::{IpAddr, SocketAddr},
     path::PathBuf,
-    sync::Arc,
     time::Duration,
 };
 
 use quorate_core::{
-    Settings,
-    settings::Limits,
-    types::{Address, Candidacy, Features, Identity, Network, NodeName, Profile, Secret},
+    access::AccessMode,
+    types::{Address, Network, NodeName},
 };
 use serde::{Deserialize, Serialize};
 
-use super::bounds::defaults;
+use super::sections::{CoordinationConfig, LimitsConfig, QuorumConfig, TimingConfig};
 
 /// Default multicast group.
 pub(super) const MULTICAST_GROUP: &str = "239.255.74.1:7400";
@@ -41,7 +39,7 @@ pub struct Config {
     /// A Unix socket at which all users of this machine reach the API.
     pub api_socket: Option<PathBuf>,
     /// This node's local access settings.
-    pub access: super::access::AccessConfig,
+    pub access: AccessConfig,
     /// Where metrics, health and the page are served over HTTP; none when switched off.
     pub http_listen: Option<SocketAddr>,
     /// Whether the browser page is served over HTTP. It shows the cluster to any client that reaches it. Defaults to
@@ -62,7 +60,7 @@ pub struct Config {
     /// Limits that keep memory bounded.
     pub limits: LimitsConfig,
     /// Limits on the sessions, names and barriers of clients, while this node leads coordination.
-    pub coordination: Limits,
+    pub coordination: CoordinationConfig,
     /// Level and format of the log.
     pub log: LogConfig,
     /// Configuration of this cluster as a site of a cluster of clusters, if it is one.
@@ -162,67 +160,13 @@ pub struct ApiTlsConfig {
     pub require_certificate: bool,
 }
 
-/// Settings for voters and leases.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct QuorumConfig {
-    /// How many nodes that may vote must be in one view to form the cluster for the first time; 0 never forms it.
-    pub bootstrap_expect: usize,
-    /// Whether this node may be made a voter.
-    pub vote: Candidacy,
-    /// Duration of a lease that is not renewed.
-    pub lease: Duration,
-    /// How long a voter may be missing before another takes its place.
-    pub voter_grace: Duration,
-}
-
-/// Times of the core; [`Settings`] says what each is for.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct TimingConfig {
-    /// Time between heartbeats.
-    pub heartbeat: Duration,
-    /// Silence after which a channel is down.
-    pub detect_timeout: Duration,
-    /// How long the map must be steady before a transition starts.
-    pub settle_time: Duration,
-    /// How long a map that keeps changing can put a transition off.
-    pub settle_max: Duration,
-    /// How long a phase of a transition may take.
-    pub phase_timeout: Duration,
-    /// How long a node looks for others before it forms a first view.
-    pub form_time: Duration,
-    /// How long a leaving node waits for the others to agree.
-    pub leave_timeout: Duration,
-    /// Least time that a channel which fell silent must stay good before it counts again.
-    pub damping_min: Duration,
-    /// Most time that a channel which keeps failing must stay good before it counts again.
-    pub damping_max: Duration,
-    /// Longest pause between two attempts to reach an address.
-    pub redial_max: Duration,
-    /// Whether the threads for heartbeats and consensus run at a higher priority, where the system allows it.
-    pub priority: bool,
-    /// Whether the driver polls instead of sleeping while events follow each other closely.
-    pub busy_poll: bool,
-}
-
-/// Limits that keep memory bounded.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct LimitsConfig {
-    /// How many views are kept as history.
-    pub history: usize,
-    /// How many nodes may be known at once.
-    pub max_nodes: usize,
-    /// Memory for the caches of stored data, in MiB; 0 follows the memory limit.
-    pub cache_mib: usize,
-    /// How many watch streams may be open at once.
-    pub max_watchers: usize,
-    /// How many connections the API, and each peer listener, takes at once.
-    pub max_connections: usize,
-    /// How long a new connection may take until its first request, or first frame, has come.
-    pub handshake_timeout: Duration,
-    /// Idle time of a client after which it gets a keepalive ping.
-    pub keepalive: Duration,
-    /// How many events a watch stream may lag behind before it is resynchronised with a snapshot.
-    pub event_buffer: usize,
+/// This node's local access settings.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct AccessConfig {
+    /// The least strict mode that this agent uses.
+    pub mode: AccessMode,
+    /// The users as which services may run on this node; all if none.
+    pub service_users: Option<Vec<String>>,
 }
 
 /// Level and format of the log.
@@ -244,52 +188,3 @@ pub enum LogFormat {
     Json,
 }
 
-impl Config {
-    /// The features that this agent supports.
-    #[must_use]
-    pub fn features(&self) -> Features {
-        self.disabled_features
-            .iter()
-            .filter_map(|name| Features::named(name))
-            .fold(Features::known(), Features::without)
-    }
-
-    /// Returns the settings of the core.
-    #[must_use]
-    pub fn settings(&self, identity: Identity) -> Settings {
-        let endpoints = self.networks.iter().map(|one| (one.name.clone(), one.advertise.clone())).collect();
-        let Self { timing, limits, .. } = self;
-        Settings {
-            heartbeat: timing.heartbeat,
-            detect_timeout: timing.detect_timeout,
-            settle_time: timing.settle_time,
-            settle_max: timing.settle_max,
-            phase_timeout: timing.phase_timeout,
-            form_time: timing.form_time,
-            leave_timeout: timing.leave_timeout,
-            damping_min: timing.damping_min,
-            damping_max: timing.damping_max,
-            redial_max: timing.redial_max,
-            lease: self.quorum.lease,
-            voter_grace: self.quorum.voter_grace,
-            profile: Arc::new(profile(&self.quorum, &self.labels, self.features())),
-            slack: defaults(self.level).slack,
-            secret: Secret(*uuid::Uuid::new_v4().as_bytes()),
-            history: limits.history,
-            max_nodes: limits.max_nodes,
-            limits: self.coordination.clone(),
-            ..Settings::new(&self.cluster, identity, endpoints)
-        }
-    }
-}
-
-/// Returns the profile that the node announces.
-fn profile(quorum: &QuorumConfig, labels: &BTreeMap<String, String>, features: Features) -> Profile {
-    Profile {
-        features,
-        seat: <_>::default(),
-        candidacy: quorum.vote,
-        bootstrap_expect: u32::try_from(quorum.bootstrap_expect).unwrap_or(0),
-        labels: labels.iter().map(|(key, value)| (key.clone(), value.clone())).collect(),
-    }
-}

@@ -4,45 +4,13 @@ use std::path::PathBuf;
 
 use super::{
     draft::{ApiTlsDraft, PeerTlsDraft, TlsDraft},
-    model::{ApiTlsConfig, PeerMode, PeerTlsConfig, TlsConfig},
+    model::{ApiTlsConfig, PeerTlsConfig, TlsConfig},
     origin::{ConfigError, Origins},
-    value::{Slot, Text, Value},
+    value::{Authority, Slot, Text, Value},
 };
 
 /// The path that a configuration key gives, if it is set.
 type Given = Option<PathBuf>;
-
-/// Where the certificates of nodes come from.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Authority {
-    Files,
-    Cluster,
-}
-
-impl Value for Authority {
-    const WHAT: &'static str = "\"files\" or \"cluster\"";
-
-    fn read(text: &str) -> Result<Self, String> {
-        [Self::Files, Self::Cluster].into_iter().find(|one| one.show() == text).ok_or_else(|| "unknown value".into())
-    }
-
-    fn show(&self) -> String {
-        format!("{self:?}").to_lowercase()
-    }
-}
-
-impl Value for PeerMode {
-    const WHAT: &'static str = "\"allow\", \"prefer\" or \"require\"";
-
-    fn read(text: &str) -> Result<Self, String> {
-        let all = [Self::Allow, Self::Prefer, Self::Require];
-        all.into_iter().find(|one| one.show() == text).ok_or_else(|| "unknown mode".into())
-    }
-
-    fn show(&self) -> String {
-        format!("{self:?}").to_lowercase()
-    }
-}
 
 /// Turns the draft into a valid TLS configuration.
 pub(super) fn resolve(draft: TlsDraft, level: u32, origins: &Origins) -> Result<TlsConfig, ConfigError> {

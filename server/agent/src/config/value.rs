@@ -8,15 +8,17 @@ use std::{
     time::Duration,
 };
 
-use quorate_core::types::{Network, NodeName};
+use quorate_core::{access::AccessMode, types::{Candidacy, Network, NodeName}};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
-use super::model::LogFormat;
+use super::model::{LogFormat, PeerMode};
 
 /// A value that can be read from text and written as text.
 pub(super) trait Value: Sized {
     /// A text that says what is expected.
     const WHAT: &'static str;
+    /// The name of the value in help texts.
+    const PLACEHOLDER: &'static str = "VALUE";
     /// Whether the file holds it as a number rather than as a string.
     const NUMBER: bool = false;
 
@@ -100,6 +102,7 @@ impl Value for PathBuf {
 
 impl Value for Duration {
     const WHAT: &'static str = "a duration such as \"100ms\", \"1s\" or \"2m\"";
+    const PLACEHOLDER: &'static str = "DURATION";
 
     fn read(text: &str) -> Result<Self, String> {
         humantime::parse_duration(text).map_err(|why| why.to_string())
@@ -112,6 +115,7 @@ impl Value for Duration {
 
 impl Value for usize {
     const WHAT: &'static str = "a whole number from 0";
+    const PLACEHOLDER: &'static str = "COUNT";
     const NUMBER: bool = true;
 
     fn read(text: &str) -> Result<Self, String> {
@@ -125,6 +129,7 @@ impl Value for usize {
 
 impl Value for bool {
     const WHAT: &'static str = "\"on\" or \"off\"";
+    const PLACEHOLDER: &'static str = "SWITCH";
 
     fn read(text: &str) -> Result<Self, String> {
         match text {
@@ -200,21 +205,48 @@ impl Value for Network {
     }
 }
 
-impl Value for LogFormat {
-    const WHAT: &'static str = "\"text\" or \"json\"";
+impl Value for AccessMode {
+    const WHAT: &'static str = "\"open\" or \"guarded\"";
 
     fn read(text: &str) -> Result<Self, String> {
         match text {
-            "text" => Ok(Self::Text),
-            "json" => Ok(Self::Json),
-            _ => Err("unknown format".into()),
+            "open" => Ok(Self::Open),
+            "guarded" => Ok(Self::Guarded),
+            "enforced" => Err("the whole cluster enforces rules: run `quorate access enforce`".into()),
+            _ => Err("unknown mode".into()),
         }
     }
 
     fn show(&self) -> String {
-        match self {
-            Self::Text => "text".into(),
-            Self::Json => "json".into(),
-        }
+        self.to_string()
     }
 }
+
+/// Where the certificates of nodes come from.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Authority {
+    Files,
+    Cluster,
+}
+
+/// Implements [`Value`] for an enum whose texts are the names of its variants in lower case.
+macro_rules! choice {
+    ($type:ident: $($variant:ident)|*, $what:literal, $error:literal) => {
+        impl Value for $type {
+            const WHAT: &'static str = $what;
+
+            fn read(text: &str) -> Result<Self, String> {
+                [$(Self::$variant),*].into_iter().find(|variant| variant.show() == text).ok_or_else(|| $error.into())
+            }
+
+            fn show(&self) -> String {
+                match self { $(Self::$variant => stringify!($variant).to_lowercase()),* }
+            }
+        }
+    };
+}
+
+choice!(Authority: Files | Cluster, "\"files\" or \"cluster\"", "unknown value");
+choice!(Candidacy: Auto | Never | Witness, "\"auto\", \"never\" or \"witness\"", "unknown value");
+choice!(LogFormat: Text | Json, "\"text\" or \"json\"", "unknown format");
+choice!(PeerMode: Allow | Prefer | Require, "\"allow\", \"prefer\" or \"require\"", "unknown mode");
