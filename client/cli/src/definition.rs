@@ -10,6 +10,7 @@ mod form;
 mod group;
 mod message;
 mod source;
+mod table;
 mod value;
 
 use std::collections::BTreeMap;

@@ -4,7 +4,7 @@ use quorate::v1;
 
 use super::fault::describe;
 use super::form::{Device, FencingOptions, File};
-use super::message::{span, spans};
+use super::table::{Convert, span};
 
 /// Adds the tables of a file to a configuration.
 pub(super) fn add(config: &mut Option<v1::FencingConfig>, source: &str, text: &str) -> Result<(), String> {
@@ -14,22 +14,8 @@ pub(super) fn add(config: &mut Option<v1::FencingConfig>, source: &str, text: &s
         return Ok(());
     }
     let config = config.get_or_insert_default();
-    for (name, Device { agent, watchdog, nodes, timeout, power_on, parameters, secrets, plugs }) in
-        fencing.unwrap_or_default()
-    {
-        let [parameters, secrets, plugs] = [parameters, secrets, plugs].map(|map| map.into_iter().collect());
-        let timeout = timeout.map(span).transpose()?;
-        config.devices.push(v1::FenceDevice {
-            name,
-            nodes,
-            agent,
-            parameters,
-            secrets,
-            plugs,
-            timeout,
-            power_on,
-            watchdog,
-        });
+    for (name, device) in fencing.unwrap_or_default() {
+        config.devices.push(device.into_message(v1::FenceDevice { name, ..<_>::default() })?);
     }
     for (node_name, levels) in fencing_levels {
         config.levels.push(v1::NodeFenceLevels {
@@ -37,7 +23,8 @@ pub(super) fn add(config: &mut Option<v1::FencingConfig>, source: &str, text: &s
             levels: levels.into_iter().map(|devices| v1::FenceLevel { devices }).collect(),
         });
     }
-    match fencing_options.and_then(|options| options.delay).map(span).transpose()? {
+    let delay: Option<prost_types::Duration> = fencing_options.and_then(|options| options.delay).into_field()?;
+    match delay {
         Some(delay) if config.delay.replace(delay).is_some() => {
             Err(format!("{source}: another file sets fencing_options.delay too"))
         }
@@ -47,19 +34,13 @@ pub(super) fn add(config: &mut Option<v1::FencingConfig>, source: &str, text: &s
 
 /// Returns a configuration in the form of a file.
 pub fn to_file(config: v1::FencingConfig) -> Result<impl serde::Serialize, String> {
-    let device = |v1::FenceDevice { name, nodes, agent, parameters, secrets, plugs, timeout, power_on, watchdog }| {
-        let [parameters, secrets, plugs] = [parameters, secrets, plugs].map(|map| map.into_iter().collect());
-        Ok((
-            name,
-            Device { agent, watchdog, nodes, timeout: spans(timeout.as_ref())?, power_on, parameters, secrets, plugs },
-        ))
-    };
+    let device = |device: v1::FenceDevice| Device::from_message(&device).map(|table| (device.name, table));
     let levels =
         |one: v1::NodeFenceLevels| (one.node_name, one.levels.into_iter().map(|level| level.devices).collect());
     Ok(File {
         fencing: Some(config.devices.into_iter().map(device).collect::<Result<_, String>>()?),
         fencing_levels: config.levels.into_iter().map(levels).collect(),
-        fencing_options: spans(config.delay.as_ref())?.map(|delay| FencingOptions { delay: Some(delay) }),
+        fencing_options: span(config.delay)?.map(|delay| FencingOptions { delay: Some(delay) }),
         ..File::default()
     })
 }

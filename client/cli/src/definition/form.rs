@@ -1,9 +1,13 @@
 //! The TOML tables of a service definition. The keys are the fields of the message `Service`, plus a few short forms.
+//!
+//! A key with `=> field` is copied to and from that field of the message. `message.rs` converts the other keys.
 
 use std::collections::BTreeMap;
 
+use quorate::v1;
 use serde::{Deserialize, Serialize};
 
+use super::table::{Convert, choices, table};
 use super::value::{Bytes, FlagOr, FlagOrSpan, Short, Span, TextOr};
 
 /// A whole file.
@@ -89,83 +93,47 @@ fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
 }
 
-/// A service, without its name.
-#[derive(Debug, Default, Clone, PartialEq, Deserialize, Serialize)]
-#[serde(default, deny_unknown_fields)]
-pub struct Definition {
-    #[serde(skip_serializing_if = "is_default")]
-    pub description: String,
-    /// Short for `program.command`, or for `task.command` with `task = true`.
-    #[serde(skip_serializing_if = "is_default")]
-    pub command: Option<Vec<String>>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub user: String,
-    #[serde(skip_serializing_if = "is_default")]
-    pub group: String,
-    #[serde(skip_serializing_if = "is_default")]
-    pub folder: String,
-    #[serde(skip_serializing_if = "is_default")]
-    pub task: Option<FlagOr<Program>>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub after: Vec<String>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub requires: Vec<String>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub level: u32,
-    #[serde(skip_serializing_if = "is_default")]
-    pub without_quorum: Option<WithoutQuorum>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub grace: Option<Span>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub loss_timeout: Option<Span>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub failover: Option<Failover>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub fencing: Option<Fencing>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub fence_on_stop_failure: bool,
-    #[serde(skip_serializing_if = "is_default")]
-    pub probe: Option<bool>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub in_transition: Option<InTransition>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub transition_signal: String,
-    #[serde(skip_serializing_if = "is_default")]
-    pub start_timeout: Option<Span>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub stop_timeout: Option<Span>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub stop_signal: String,
-    #[serde(skip_serializing_if = "is_default")]
-    pub stop_main_only: bool,
-    #[serde(skip_serializing_if = "is_default")]
-    pub monitor_timeout: Option<Span>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub outlive_agent: Option<Span>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub ticket: String,
-    #[serde(skip_serializing_if = "is_default")]
-    pub systemd: Option<TextOr<Systemd>>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub readiness: Option<TextOr<Readiness>>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub environment: BTreeMap<String, String>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub secrets: BTreeMap<String, String>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub program: Option<Program>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub ocf: Option<Ocf>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub site_group: Option<SiteGroup>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub placement: Option<Placement>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub health: Option<Health>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub restart: Option<Restart>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub log: Option<Log>,
+table! {
+    /// A service, without its name.
+    struct Definition => Service + [name, kind, placement, readiness, health, restart, log] {
+        description: String => description,
+        /// Short for `program.command`, or for `task.command` with `task = true`.
+        command: Option<Vec<String>>,
+        user: String,
+        group: String,
+        folder: String,
+        task: Option<FlagOr<Program>>,
+        after: Vec<String> => after,
+        requires: Vec<String> => requires,
+        level: u32 => level,
+        without_quorum: Option<WithoutQuorum> => without_quorum,
+        grace: Option<Span> => grace,
+        loss_timeout: Option<Span> => loss_timeout,
+        failover: Option<Failover> => failover,
+        fencing: Option<Fencing> => fencing,
+        fence_on_stop_failure: bool => fence_on_stop_failure,
+        probe: Option<bool> => probe,
+        in_transition: Option<InTransition> => in_transition,
+        transition_signal: String => transition_signal,
+        start_timeout: Option<Span> => start_timeout,
+        stop_timeout: Option<Span> => stop_timeout,
+        stop_signal: String => stop_signal,
+        stop_main_only: bool => stop_main_only,
+        monitor_timeout: Option<Span> => monitor_timeout,
+        outlive_agent: Option<Span> => outlive_agent,
+        ticket: String => ticket,
+        systemd: Option<TextOr<Systemd>>,
+        readiness: Option<TextOr<Readiness>>,
+        environment: BTreeMap<String, String>,
+        secrets: BTreeMap<String, String> => secrets,
+        program: Option<Program>,
+        ocf: Option<Ocf>,
+        site_group: Option<SiteGroup>,
+        placement: Option<Placement>,
+        health: Option<Health>,
+        restart: Option<Restart>,
+        log: Option<Log>,
+    }
 }
 
 /// A program.
@@ -211,69 +179,44 @@ pub struct Ocf {
     pub parameters: BTreeMap<String, String>,
 }
 
-/// Placement of a service on nodes.
-#[derive(Debug, Default, Clone, PartialEq, Deserialize, Serialize)]
-#[serde(default, deny_unknown_fields)]
-pub struct Placement {
-    #[serde(skip_serializing_if = "is_default")]
-    pub instances: Option<u32>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub every_member: bool,
-    #[serde(skip_serializing_if = "is_default")]
-    pub preferred: Vec<String>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub only_preferred: bool,
-    #[serde(skip_serializing_if = "is_default")]
-    pub spread: String,
-    #[serde(skip_serializing_if = "is_default")]
-    pub network: String,
-    #[serde(skip_serializing_if = "is_default")]
-    pub failback: bool,
-    #[serde(skip_serializing_if = "is_default")]
-    pub with: String,
-    #[serde(skip_serializing_if = "is_default")]
-    pub apart: Vec<String>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub selector: BTreeMap<String, String>,
+table! {
+    /// Placement of a service on nodes.
+    struct Placement => Placement + [count] {
+        instances: Option<u32>,
+        every_member: bool,
+        preferred: Vec<String> => preferred,
+        only_preferred: bool => only_preferred,
+        spread: String => spread,
+        network: String => network,
+        failback: bool => failback,
+        with: String => with,
+        apart: Vec<String> => apart,
+        selector: BTreeMap<String, String> => selector,
+    }
 }
 
-/// Behavior of a service without quorum.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, Serialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum WithoutQuorum {
-    Stop,
-    Freeze,
-    CarryOn,
+choices! {
+    /// Behavior of a service without quorum.
+    enum WithoutQuorum { Stop, Freeze, CarryOn }
 }
 
-/// The need for proof that a lost instance has ended.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, Serialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Fencing {
-    None,
-    Required,
+choices! {
+    /// The need for proof that a lost instance has ended.
+    enum Fencing { None, Required }
 }
 
-/// A fence device, without its name.
-#[derive(Debug, Default, Deserialize, Serialize)]
-#[serde(default, deny_unknown_fields)]
-pub struct Device {
-    #[serde(skip_serializing_if = "is_default")]
-    pub agent: String,
-    #[serde(skip_serializing_if = "is_default")]
-    pub watchdog: String,
-    #[serde(skip_serializing_if = "is_default")]
-    pub nodes: Vec<String>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub timeout: Option<Span>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub power_on: Option<bool>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub parameters: BTreeMap<String, String>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub secrets: BTreeMap<String, String>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub plugs: BTreeMap<String, String>,
+table! {
+    /// A fence device, without its name.
+    struct Device => FenceDevice + [name] {
+        agent: String => agent,
+        watchdog: String => watchdog,
+        nodes: Vec<String> => nodes,
+        timeout: Option<Span> => timeout,
+        power_on: Option<bool> => power_on,
+        parameters: BTreeMap<String, String> => parameters,
+        secrets: BTreeMap<String, String> => secrets,
+        plugs: BTreeMap<String, String> => plugs,
+    }
 }
 
 /// Options for all fence devices.
@@ -283,41 +226,27 @@ pub struct FencingOptions {
     pub delay: Option<Span>,
 }
 
-/// Behavior of an instance when its node is lost.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, Serialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Failover {
-    Auto,
-    Manual,
+choices! {
+    /// Behavior of an instance when its node is lost.
+    enum Failover { Auto, Manual }
 }
 
-/// Behavior of a service during a transition.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, Serialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum InTransition {
-    Keep,
-    Signal,
-    Restart,
+choices! {
+    /// Behavior of a service during a transition.
+    enum InTransition { Keep, Signal, Restart }
 }
 
-/// Readiness check of a service.
-#[derive(Debug, Default, Clone, PartialEq, Deserialize, Serialize)]
-#[serde(default, deny_unknown_fields)]
-pub struct Readiness {
-    #[serde(skip_serializing_if = "is_default")]
-    pub notify: bool,
-    #[serde(skip_serializing_if = "is_default")]
-    pub tcp: Option<String>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub http: Option<String>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub command: Option<Vec<String>>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub timeout: Option<Span>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub interval: Option<Span>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub grpc: Option<TextOr<Grpc>>,
+table! {
+    /// Readiness check of a service.
+    struct Readiness {
+        notify: bool,
+        tcp: Option<String>,
+        http: Option<String>,
+        command: Option<Vec<String>>,
+        timeout: Option<Span>,
+        interval: Option<Span>,
+        grpc: Option<TextOr<Grpc>>,
+    }
 }
 
 impl Short for Readiness {
@@ -353,49 +282,35 @@ impl Short for Grpc {
     }
 }
 
-/// Health check of a service.
-#[derive(Debug, Default, Clone, PartialEq, Deserialize, Serialize)]
-#[serde(default, deny_unknown_fields)]
-pub struct Health {
-    /// The service reports its own health at this interval.
-    #[serde(skip_serializing_if = "is_default")]
-    pub watchdog: Option<FlagOrSpan>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub tcp: Option<String>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub http: Option<String>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub command: Option<Vec<String>>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub timeout: Option<Span>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub interval: Option<Span>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub failures: u32,
-    #[serde(skip_serializing_if = "is_default")]
-    pub grpc: Option<TextOr<Grpc>>,
+table! {
+    /// Health check of a service.
+    struct Health {
+        /// The service reports its own health at this interval.
+        watchdog: Option<FlagOrSpan>,
+        tcp: Option<String>,
+        http: Option<String>,
+        command: Option<Vec<String>>,
+        timeout: Option<Span>,
+        interval: Option<Span>,
+        failures: u32,
+        grpc: Option<TextOr<Grpc>>,
+    }
 }
 
-/// Restart policy after a failure.
-#[derive(Debug, Default, Clone, PartialEq, Deserialize, Serialize)]
-#[serde(default, deny_unknown_fields)]
-pub struct Restart {
-    #[serde(skip_serializing_if = "is_default")]
-    pub tries: Option<u32>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub window: Option<Span>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub pause: Option<Span>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub pause_max: Option<Span>,
+table! {
+    /// Restart policy after a failure.
+    struct Restart => RestartPolicy + [] {
+        tries: Option<u32> => tries,
+        window: Option<Span> => window,
+        pause: Option<Span> => pause,
+        pause_max: Option<Span> => pause_max,
+    }
 }
 
-/// Limits for the stored output of a service.
-#[derive(Debug, Default, Clone, PartialEq, Deserialize, Serialize)]
-#[serde(default, deny_unknown_fields)]
-pub struct Log {
-    #[serde(skip_serializing_if = "is_default")]
-    pub bytes: Option<Bytes>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub files: u32,
+table! {
+    /// Limits for the stored output of a service.
+    struct Log {
+        bytes: Option<Bytes>,
+        files: u32,
+    }
 }

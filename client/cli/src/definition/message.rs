@@ -1,13 +1,9 @@
 //! Converts between the TOML tables of a service and protobuf messages.
 
-use std::time::Duration;
-
 use quorate::v1::{self, check, placement, readiness, service::Kind};
 
-use super::form::{
-    Definition, Failover, Fencing, Grpc, Health, InTransition, Log, Ocf, Placement, Program, Readiness, Restart,
-    SiteGroup, Systemd, WithoutQuorum,
-};
+use super::form::{Definition, Grpc, Health, Log, Ocf, Placement, Program, Readiness, Restart, SiteGroup, Systemd};
+use super::table::{Convert, span, unknown_value};
 use super::value::{Bytes, FlagOr, FlagOrSpan, Span, TextOr};
 
 /// Error text for an inconsistent definition, without the name of the service.
@@ -21,41 +17,17 @@ pub(super) fn service(name: &str, mut from: Definition) -> Result<v1::Service, M
     {
         from.monitor_timeout = from.monitor_timeout.or_else(|| timeout.take());
     }
-    let health = from.health.map(|from| health(from, &kind)).transpose()?;
-    Ok(v1::Service {
+    let rest = v1::Service {
         name: name.to_owned(),
-        description: from.description,
+        health: from.health.take().map(|from| health(from, &kind)).transpose()?,
         kind: Some(kind),
-        after: from.after,
-        requires: from.requires,
-        level: from.level,
-        placement: from.placement.map(placement).transpose()?,
-        without_quorum: from.without_quorum.map_or(v1::WithoutQuorum::Unspecified, Into::into).into(),
-        grace: from.grace.map(span).transpose()?,
-        loss_timeout: from.loss_timeout.map(span).transpose()?,
-        fencing: i32::from(match from.fencing {
-            None => v1::Fencing::Unspecified,
-            Some(Fencing::None) => v1::Fencing::None,
-            Some(Fencing::Required) => v1::Fencing::Required,
-        }),
-        fence_on_stop_failure: from.fence_on_stop_failure,
-        probe: from.probe,
-        failover: from.failover.map_or(v1::Failover::Unspecified, Into::into).into(),
-        in_transition: from.in_transition.map_or(v1::InTransition::Unspecified, Into::into).into(),
-        transition_signal: from.transition_signal,
-        readiness: from.readiness.map(|TextOr(from)| readiness(from)).transpose()?,
-        health,
-        start_timeout: from.start_timeout.map(span).transpose()?,
-        stop_timeout: from.stop_timeout.map(span).transpose()?,
-        stop_signal: from.stop_signal,
-        restart: from.restart.map(restart).transpose()?,
-        log: from.log.map(|from| v1::LogLimits { bytes: from.bytes.map_or(0, |bytes| bytes.0), files: from.files }),
-        outlive_agent: from.outlive_agent.map(span).transpose()?,
-        ticket: from.ticket,
-        monitor_timeout: from.monitor_timeout.map(span).transpose()?,
-        secrets: from.secrets.into_iter().collect(),
-        stop_main_only: from.stop_main_only,
-    })
+        placement: from.placement.take().map(placement).transpose()?,
+        readiness: from.readiness.take().map(|TextOr(from)| readiness(from)).transpose()?,
+        restart: from.restart.take().map(|from| from.into_message(<_>::default())).transpose()?,
+        log: from.log.take().map(|from| v1::LogLimits { bytes: from.bytes.map_or(0, |bytes| bytes.0), files: from.files }),
+        ..<_>::default()
+    };
+    from.into_message(rest)
 }
 
 /// Returns the kind of a service. The definition must give exactly one kind.
@@ -117,17 +89,7 @@ fn placement(from: Placement) -> Result<v1::Placement, Misfit> {
         (None, true) => Some(placement::Count::EveryMember(v1::EveryMember {})),
         (None, false) => None,
     };
-    Ok(v1::Placement {
-        count,
-        selector: from.selector.into_iter().collect(),
-        preferred: from.preferred,
-        only_preferred: from.only_preferred,
-        spread: from.spread,
-        network: from.network,
-        failback: from.failback,
-        with: from.with,
-        apart: from.apart,
-    })
+    from.into_message(v1::Placement { count, ..<_>::default() })
 }
 
 fn readiness(from: Readiness) -> Result<v1::Readiness, Misfit> {
@@ -139,7 +101,7 @@ fn readiness(from: Readiness) -> Result<v1::Readiness, Misfit> {
         (false, Some(check)) => readiness::Kind::Check(check),
         (false, None) => return Err("readiness: give \"notify\", or one of tcp, http, grpc and command".to_owned()),
     };
-    Ok(v1::Readiness { kind: Some(kind), interval: interval.map(span).transpose()? })
+    Ok(v1::Readiness { kind: Some(kind), interval: interval.into_field()? })
 }
 
 /// Converts `health`. Resource agents and systemd units have a check of their own.
@@ -159,7 +121,7 @@ fn health(from: Health, kind: &Kind) -> Result<v1::HealthCheck, Misfit> {
         (Some(FlagOrSpan::Span(span)), None, None) => Some(span),
         (Some(FlagOrSpan::Flag(true)), interval, None) => interval,
     };
-    Ok(v1::HealthCheck { check, interval: interval.map(span).transpose()?, failures })
+    Ok(v1::HealthCheck { check, interval: interval.into_field()?, failures })
 }
 
 /// Returns the check that these keys define, if any.
@@ -184,88 +146,21 @@ fn check(
     match kinds.len() {
         0 if timeout.is_some() => Err(format!("{of}: timeout needs a check: set tcp, http, grpc or command")),
         0 => Ok(None),
-        1 => Ok(Some(v1::Check { kind: Some(kinds.remove(0).1), timeout: timeout.map(span).transpose()? })),
+        1 => Ok(Some(v1::Check { kind: Some(kinds.remove(0).1), timeout: timeout.into_field()? })),
         _ => Err(format!("{of}: only one of {} may be given", names(&kinds))),
-    }
-}
-
-fn restart(from: Restart) -> Result<v1::RestartPolicy, Misfit> {
-    Ok(v1::RestartPolicy {
-        tries: from.tries,
-        window: from.window.map(span).transpose()?,
-        pause: from.pause.map(span).transpose()?,
-        pause_max: from.pause_max.map(span).transpose()?,
-    })
-}
-
-pub(super) fn span(Span(from): Span) -> Result<prost_types::Duration, Misfit> {
-    prost_types::Duration::try_from(from).map_err(|_| format!("the duration {from:?} is too long"))
-}
-
-impl From<WithoutQuorum> for v1::WithoutQuorum {
-    fn from(from: WithoutQuorum) -> Self {
-        match from {
-            WithoutQuorum::Stop => Self::Stop,
-            WithoutQuorum::Freeze => Self::Freeze,
-            WithoutQuorum::CarryOn => Self::CarryOn,
-        }
-    }
-}
-
-impl From<Failover> for v1::Failover {
-    fn from(from: Failover) -> Self {
-        match from {
-            Failover::Auto => Self::Auto,
-            Failover::Manual => Self::Manual,
-        }
-    }
-}
-
-impl From<InTransition> for v1::InTransition {
-    fn from(from: InTransition) -> Self {
-        match from {
-            InTransition::Keep => Self::Keep,
-            InTransition::Signal => Self::Signal,
-            InTransition::Restart => Self::Restart,
-        }
     }
 }
 
 pub(super) fn definition(from: &v1::Service) -> Result<Definition, Misfit> {
     let mut to = Definition {
-        description: from.description.clone(),
-        after: from.after.clone(),
-        requires: from.requires.clone(),
-        level: from.level,
-        placement: from.placement.as_ref().map(placement_back),
-        without_quorum: without_quorum_back(from.without_quorum)?,
-        grace: spans(from.grace.as_ref())?,
-        loss_timeout: spans(from.loss_timeout.as_ref())?,
-        fencing: match v1::Fencing::try_from(from.fencing).map_err(|_| newer("fencing"))? {
-            v1::Fencing::Unspecified => None,
-            v1::Fencing::None => Some(Fencing::None),
-            v1::Fencing::Required => Some(Fencing::Required),
-        },
-        fence_on_stop_failure: from.fence_on_stop_failure,
-        probe: from.probe,
-        failover: failover_back(from.failover)?,
-        in_transition: in_transition_back(from.in_transition)?,
-        transition_signal: from.transition_signal.clone(),
+        placement: from.placement.as_ref().map(placement_back).transpose()?,
         readiness: from.readiness.as_ref().map(|from| readiness_back(from).map(TextOr)).transpose()?,
         health: from.health.as_ref().map(health_back).transpose()?,
-        start_timeout: spans(from.start_timeout.as_ref())?,
-        stop_timeout: spans(from.stop_timeout.as_ref())?,
-        stop_signal: from.stop_signal.clone(),
-        restart: from.restart.as_ref().map(restart_back).transpose()?,
+        restart: from.restart.as_ref().map(Restart::from_message).transpose()?,
         log: from.log.map(|from| Log { bytes: (from.bytes != 0).then_some(Bytes(from.bytes)), files: from.files }),
-        outlive_agent: spans(from.outlive_agent.as_ref())?,
-        ticket: from.ticket.clone(),
-        monitor_timeout: spans(from.monitor_timeout.as_ref())?,
-        secrets: from.secrets.clone().into_iter().collect(),
-        stop_main_only: from.stop_main_only,
-        ..Definition::default()
+        ..Definition::from_message(from)?
     };
-    match from.kind.clone().ok_or_else(|| newer("kind"))? {
+    match from.kind.clone().ok_or_else(|| unknown_value("kind"))? {
         Kind::Program(program) => put_program(&mut to, program),
         Kind::Task(program) => {
             put_program(&mut to, program);
@@ -280,110 +175,49 @@ pub(super) fn definition(from: &v1::Service) -> Result<Definition, Misfit> {
     Ok(to)
 }
 
-fn newer(field: &str) -> Misfit {
-    format!("{field} has a value that this version of quorate does not know: upgrade quorate")
-}
-
 fn put_program(to: &mut Definition, from: v1::Program) {
     to.command = Some(from.command);
     to.environment = from.environment.into_iter().collect();
     (to.user, to.group, to.folder) = (from.user, from.group, from.folder);
 }
 
-pub(super) fn spans(from: Option<&prost_types::Duration>) -> Result<Option<Span>, Misfit> {
-    let read = |from: &prost_types::Duration| Duration::try_from(*from).map(Span);
-    from.map(read).transpose().map_err(|_| "a duration is negative".to_owned())
-}
-
-fn placement_back(from: &v1::Placement) -> Placement {
+fn placement_back(from: &v1::Placement) -> Result<Placement, Misfit> {
     let (instances, every_member) = match from.count {
         None => (None, false),
         Some(placement::Count::Instances(instances)) => (Some(instances), false),
         Some(placement::Count::EveryMember(v1::EveryMember {})) => (None, true),
     };
-    Placement {
-        instances,
-        every_member,
-        preferred: from.preferred.clone(),
-        only_preferred: from.only_preferred,
-        spread: from.spread.clone(),
-        network: from.network.clone(),
-        failback: from.failback,
-        with: from.with.clone(),
-        apart: from.apart.clone(),
-        selector: from.selector.clone().into_iter().collect(),
-    }
-}
-
-fn without_quorum_back(from: i32) -> Result<Option<WithoutQuorum>, Misfit> {
-    match v1::WithoutQuorum::try_from(from).map_err(|_| newer("without_quorum"))? {
-        v1::WithoutQuorum::Unspecified => Ok(None),
-        v1::WithoutQuorum::Stop => Ok(Some(WithoutQuorum::Stop)),
-        v1::WithoutQuorum::Freeze => Ok(Some(WithoutQuorum::Freeze)),
-        v1::WithoutQuorum::CarryOn => Ok(Some(WithoutQuorum::CarryOn)),
-    }
-}
-
-fn failover_back(from: i32) -> Result<Option<Failover>, Misfit> {
-    match v1::Failover::try_from(from).map_err(|_| newer("failover"))? {
-        v1::Failover::Unspecified => Ok(None),
-        v1::Failover::Auto => Ok(Some(Failover::Auto)),
-        v1::Failover::Manual => Ok(Some(Failover::Manual)),
-    }
-}
-
-fn in_transition_back(from: i32) -> Result<Option<InTransition>, Misfit> {
-    match v1::InTransition::try_from(from).map_err(|_| newer("in_transition"))? {
-        v1::InTransition::Unspecified => Ok(None),
-        v1::InTransition::Keep => Ok(Some(InTransition::Keep)),
-        v1::InTransition::Signal => Ok(Some(InTransition::Signal)),
-        v1::InTransition::Restart => Ok(Some(InTransition::Restart)),
-    }
+    Ok(Placement { instances, every_member, ..Placement::from_message(from)? })
 }
 
 fn readiness_back(from: &v1::Readiness) -> Result<Readiness, Misfit> {
-    let mut to = Readiness { interval: spans(from.interval.as_ref())?, ..Readiness::default() };
-    match from.kind.as_ref().ok_or_else(|| newer("readiness"))? {
-        readiness::Kind::Notify(v1::NotifyReadiness {}) => to.notify = true,
+    let interval = span(from.interval)?;
+    match from.kind.as_ref().ok_or_else(|| unknown_value("readiness"))? {
+        readiness::Kind::Notify(v1::NotifyReadiness {}) => Ok(Readiness { notify: true, interval, ..<_>::default() }),
         readiness::Kind::Check(check) => {
-            to.timeout = spans(check.timeout.as_ref())?;
-            match check.kind.clone().ok_or_else(|| newer("readiness"))? {
-                check::Kind::Tcp(address) => to.tcp = Some(address),
-                check::Kind::Http(url) => to.http = Some(url),
-                check::Kind::Grpc(grpc) => to.grpc = Some(grpc_back(grpc)),
-                check::Kind::Command(check) => to.command = Some(check.command),
-            }
+            let Health { tcp, http, grpc, command, timeout, .. } = check_back("readiness", check)?;
+            Ok(Readiness { notify: false, tcp, http, command, timeout, interval, grpc })
         }
     }
-    Ok(to)
 }
 
 fn health_back(from: &v1::HealthCheck) -> Result<Health, Misfit> {
-    let interval = spans(from.interval.as_ref())?;
-    let mut to = Health { failures: from.failures, ..Health::default() };
+    let (interval, failures) = (span(from.interval)?, from.failures);
     let Some(check) = &from.check else {
-        to.watchdog = Some(interval.map_or(FlagOrSpan::Flag(true), FlagOrSpan::Span));
-        return Ok(to);
+        let watchdog = Some(interval.map_or(FlagOrSpan::Flag(true), FlagOrSpan::Span));
+        return Ok(Health { watchdog, failures, ..Health::default() });
     };
-    (to.interval, to.timeout) = (interval, spans(check.timeout.as_ref())?);
-    match check.kind.clone().ok_or_else(|| newer("health"))? {
+    Ok(Health { interval, failures, ..check_back("health", check)? })
+}
+
+/// Returns the keys of a check, which `health` and `readiness` have in common.
+fn check_back(table: &str, from: &v1::Check) -> Result<Health, Misfit> {
+    let mut to = Health { timeout: span(from.timeout)?, ..Health::default() };
+    match from.kind.clone().ok_or_else(|| unknown_value(table))? {
         check::Kind::Tcp(address) => to.tcp = Some(address),
         check::Kind::Http(url) => to.http = Some(url),
-        check::Kind::Grpc(grpc) => to.grpc = Some(grpc_back(grpc)),
+        check::Kind::Grpc(v1::GrpcCheck { address, service }) => to.grpc = Some(TextOr(Grpc { address, service })),
         check::Kind::Command(check) => to.command = Some(check.command),
     }
     Ok(to)
-}
-
-fn grpc_back(from: v1::GrpcCheck) -> TextOr<Grpc> {
-    TextOr(Grpc { address: from.address, service: from.service })
-}
-
-fn restart_back(from: &v1::RestartPolicy) -> Result<Restart, Misfit> {
-    Ok(Restart {
-        tries: from.tries,
-        window: spans(from.window.as_ref())?,
-        pause: spans(from.pause.as_ref())?,
-        pause_max: spans(from.pause_max.as_ref())?,
-    })
 }

@@ -85,21 +85,13 @@ impl<'de> Deserialize<'de> for Bytes {
 }
 
 /// A boolean, or a table with details.
-#[derive(Debug, Clone, PartialEq)]
+#[derive(Debug, Clone, PartialEq, Serialize)]
+#[serde(untagged)]
 pub enum FlagOr<T> {
     /// On or off, without details.
     Flag(bool),
     /// The details.
     Table(T),
-}
-
-impl<T: Serialize> Serialize for FlagOr<T> {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        match self {
-            Self::Flag(flag) => serializer.serialize_bool(*flag),
-            Self::Table(table) => table.serialize(serializer),
-        }
-    }
 }
 
 impl<'de, T: Deserialize<'de>> Deserialize<'de> for FlagOr<T> {
@@ -127,21 +119,13 @@ impl<'de, T: Deserialize<'de>> Deserialize<'de> for FlagOr<T> {
 }
 
 /// A boolean, or a duration.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(untagged)]
 pub enum FlagOrSpan {
     /// On or off, without a duration.
     Flag(bool),
     /// The duration.
     Span(Span),
-}
-
-impl Serialize for FlagOrSpan {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        match self {
-            Self::Flag(flag) => serializer.serialize_bool(*flag),
-            Self::Span(span) => span.serialize(serializer),
-        }
-    }
 }
 
 impl<'de> Deserialize<'de> for FlagOrSpan {
