@@ -12,7 +12,7 @@ use thiserror::Error;
 use crate::args::Format;
 use crate::words::clean;
 
-/// Why a command failed.
+/// The error of a command.
 #[derive(Debug, Error)]
 pub enum Failure {
     /// A call failed.
@@ -197,18 +197,14 @@ impl Failure {
     }
 
     fn to_json(&self) -> String {
+        let tried = self.tried().iter().filter(|tried| tried.cause != Cause::OutcomeUnknown);
         let error = Body {
             message: self.to_string(),
             exit_code: self.exit_code(),
             code: self.code().map(snake_case),
             reason: self.call().and_then(Error::reason).map(|reason| reason.as_str()),
             outcome_unknown: self.outcome_unknown(),
-            tried: self
-                .tried()
-                .iter()
-                .filter(|one| one.cause != Cause::OutcomeUnknown)
-                .map(TriedEndpoint::from)
-                .collect(),
+            tried: tried.map(|Tried { endpoint, cause }| TriedEndpoint { endpoint, cause: cause.to_string() }).collect(),
         };
         serde_json::to_string(&Report { error }).unwrap_or_default()
     }
@@ -242,12 +238,6 @@ impl Failure {
             Some(Error::Unavailable { tried } | Error::Deadline { tried, .. }) => tried,
             _ => &[],
         }
-    }
-}
-
-impl<'a> From<&'a Tried> for TriedEndpoint<'a> {
-    fn from(tried: &'a Tried) -> Self {
-        Self { endpoint: &tried.endpoint, cause: tried.cause.to_string() }
     }
 }
 

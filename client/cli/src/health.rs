@@ -14,6 +14,8 @@ pub use self::above::{Level, LevelView};
 pub use self::agent::{AgentView, Report, short_error};
 pub use self::problem::Problem;
 
+use std::cmp::Reverse;
+
 use quorate::{Error, v1};
 
 use self::agent::answers;
@@ -30,18 +32,14 @@ pub struct Health {
     pub levels: Vec<Level>,
     /// The end of a trial of access rules.
     pub trial_end: Option<prost_types::Timestamp>,
-    /// The answer to take the summary from, with its endpoint.
+    /// The response to take the summary from, with its endpoint.
     best: (String, AgentView),
 }
 
 impl Health {
     pub fn new(reports: Vec<Report>) -> Result<Self, Error> {
-        let mut best: Option<(&str, &AgentView)> = None;
-        for (endpoint, view) in answers(&reports) {
-            if best.is_none_or(|(_, best)| view.rank() > best.rank()) {
-                best = Some((endpoint, view));
-            }
-        }
+        // The first endpoint wins among equal ranks.
+        let best = answers(&reports).min_by_key(|&(_, view)| Reverse(view.rank()));
         let Some((endpoint, view)) = best else { return Err(agent::joined_error(reports)) };
         let problems = find::problems(endpoint, view, &reports);
         let best = (endpoint.to_owned(), view.clone());

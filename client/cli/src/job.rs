@@ -111,13 +111,7 @@ fn find(command: &[OsString]) -> io::Result<()> {
 
 /// Replaces this process with a command. Returns only if the command cannot be run.
 pub fn become_command(command: &[OsString], env: &[(&str, String)]) -> Failure {
-    Failure::cannot_run(command, &build(command, env).exec())
-}
-
-fn build(command: &[OsString], env: &[(&str, String)]) -> StdCommand {
-    let (program, args) =
-        command.split_first().map_or((OsString::new(), &[][..]), |(first, rest)| (first.clone(), rest));
-    let mut built = StdCommand::new(program);
-    built.args(args).envs(env.iter().map(|(name, value)| (name, value)));
-    built
+    let mut process = StdCommand::new(command.first().cloned().unwrap_or_default());
+    process.args(command.iter().skip(1)).envs(env.iter().map(|(name, value)| (name, value)));
+    Failure::cannot_run(command, &process.exec())
 }

@@ -5,9 +5,10 @@
 //! | [`args`] | the command line |
 //! | [`commands`] | one file for each command |
 //! | [`output`], [`text`], [`json`] | standard output; texts and tables; the shapes of JSON |
-//! | [`health`] | what is wrong with a cluster |
+//! | [`health`] | the problems of a cluster |
 //! | [`hints`] | the commands that the output suggests |
-//! | [`standing`] | the state of services |
+//! | [`standing`] | the status of services |
+//! | [`words`] | enums, durations, times and names as text |
 //! | [`definition`] | services as TOML |
 //! | [`job`], [`guard`], [`deadline`] | runs a command while something is held |
 //! | [`edits`], [`fences`] | edits and conditions of values; the grants that a command runs under |

@@ -171,6 +171,25 @@ impl Paint {
         }
     }
 
+    /// Returns a cell without colour.
+    pub fn plain_cell(self, text: impl Display) -> Cell {
+        self.cell(text, Tone::Plain)
+    }
+
+    /// Returns a cell with the name of a state, in the colour of that state.
+    pub fn state_cell(self, state: &str) -> Cell {
+        self.cell(state, Tone::of(state))
+    }
+
+    /// Renders a table whose cells have no colour.
+    pub fn plain_table<T: Display, const N: usize>(
+        self,
+        header: [&str; N],
+        rows: impl Iterator<Item = [T; N]>,
+    ) -> String {
+        lines(self.table(header).add_rows(rows.map(|row| row.map(|text| self.plain_cell(text)))))
+    }
+
     /// Returns a table without borders, so that its output can be cut and searched. Its width is not limited.
     pub fn table<'a>(self, header: impl IntoIterator<Item = &'a str>) -> Table {
         let mut table = Table::new();
@@ -225,9 +244,7 @@ impl Tone {
 
 /// Renders a finished table as text.
 pub fn lines(table: &Table) -> String {
-    let mut text = table.trim_fmt();
-    text.push('\n');
-    text
+    table.trim_fmt() + "\n"
 }
 
 #[cfg(test)]

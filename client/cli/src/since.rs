@@ -32,9 +32,7 @@ impl Since {
             Self::Ago(_) | Self::At(_) => None,
         }
     }
-}
 
-impl Since {
     /// Parses a duration or a time, for commands that take no cursor.
     pub fn parse_time(text: &str) -> Result<Self, String> {
         match text.parse() {

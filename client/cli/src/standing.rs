@@ -1,8 +1,10 @@
-//! The state of each service, and why a service does not run: computed from the definitions and the state of recovery.
+//! The status of each service, and why a service does not run: computed from the definitions and the state of recovery.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::iter::successors;
 
 use quorate::v1::{self, InstanceState, RecoveryStage, ServiceIntent, placement::Count};
+use serde::Serialize;
 
 use crate::words::{clean, times, word};
 
@@ -14,13 +16,13 @@ pub struct Services {
 }
 
 impl Services {
-    /// Returns the state of each service.
+    /// Returns the status of each service.
     pub fn standings(&self) -> Vec<Standing<'_>> {
         self.defined.services.iter().map(|one| Standing::new(one, &self.recovery)).collect()
     }
 }
 
-/// The state of one service.
+/// The status of one service.
 #[derive(Debug)]
 pub struct Standing<'a> {
     /// The definition of the service.
@@ -116,13 +118,8 @@ impl<'a> Standing<'a> {
             ServiceIntent::Stopped | ServiceIntent::Disabled if runs_still => "stopping",
             ServiceIntent::Stopped => "stopped",
             ServiceIntent::Disabled => "disabled",
-            _ if self.is_standby => {
-                if self.instances.is_empty() {
-                    "standby"
-                } else {
-                    "stopping"
-                }
-            }
+            _ if self.is_standby && self.instances.is_empty() => "standby",
+            _ if self.is_standby => "stopping",
             _ if !self.blocked_by.is_empty() => "blocked",
             _ if self.rollout.is_some_and(|one| one.halted) => "degraded",
             _ if self.runs() => "ready",
@@ -138,8 +135,7 @@ impl<'a> Standing<'a> {
 
     /// Returns the required services that do not run, if they keep this service from starting.
     fn lacks(&self, services: &'a [v1::DefinedService], recovery: &'a v1::Recovery) -> Vec<&'a str> {
-        let waits = self.instances.iter().any(|one| one.wanted && one.state() == InstanceState::Waiting);
-        if !self.blocked_by.is_empty() || !waits {
+        if !self.blocked_by.is_empty() || !self.is_waiting() {
             return self.blocked_by.clone();
         }
         let required = self.defined.service.iter().flat_map(|service| &service.requires);
@@ -156,6 +152,10 @@ impl<'a> Standing<'a> {
             && !one.reason.is_empty()
     }
 
+    fn is_waiting(&self) -> bool {
+        self.instances.iter().any(|one| one.wanted && one.state() == InstanceState::Waiting)
+    }
+
     fn is_ready(&self, one: &v1::ServiceInstance) -> bool {
         one.wanted && one.state() == InstanceState::Ready && one.version == self.defined.version
     }
@@ -168,6 +168,13 @@ pub fn has_unrecorded_end(recovery: &v1::Recovery) -> bool {
         recovery.instances.iter().map(|one| (&one.node_name, format!("{}/{}", one.service, one.instance))).collect();
     let mut members = recovery.fencing.iter().filter(|node| node.stage() == v1::FenceStage::Member);
     members.any(|node| node.instances.iter().any(|one| !instances.contains(&(&node.node_name, one.clone()))))
+}
+
+/// Returns a function that follows `placement.with` from a service to the first service of its group.
+pub fn first_in_group<'a>(services: impl IntoIterator<Item = &'a v1::Service>) -> impl Fn(&'a str) -> Option<&'a str> {
+    let link = |service: &'a v1::Service| Some((service.name.as_str(), service.placement.as_ref()?.with.as_str()));
+    let with: BTreeMap<_, _> = services.into_iter().filter_map(link).filter(|(_, to)| !to.is_empty()).collect();
+    move |name| successors(Some(name), |name| with.get(name).copied()).take(with.len() + 1).last()
 }
 
 /// Returns whether an instance waits for an operator to free its lock.
@@ -192,8 +199,8 @@ fn wanted(defined: &v1::DefinedService, placed: usize) -> usize {
     }
 }
 
-/// One cause why a service does not run.
-#[derive(Debug, PartialEq, Eq)]
+/// One cause why a service does not run. It is also part of the JSON output.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Cause {
     /// Machine-readable kind of the cause.
     pub kind: &'static str,
@@ -207,7 +214,7 @@ pub struct Cause {
     pub text: String,
 }
 
-/// The answer to the question why a service does not run.
+/// The diagnosis of a service: whether it runs, and if not, the causes.
 #[derive(Debug)]
 pub struct Why {
     /// Whether the service runs.
@@ -222,12 +229,11 @@ pub struct Why {
 pub fn why(name: &str, services: &[v1::DefinedService], recovery: &v1::Recovery) -> Option<Why> {
     let defined = services.iter().find(|one| name_of(one) == name)?;
     let standing = Standing::new(defined, recovery);
-    let mut why = Why { runs: standing.runs(), causes: Vec::new(), advice: Vec::new() };
-    if !why.runs {
-        let mut seen = BTreeSet::from([name]);
-        explain(&standing, services, recovery, &mut seen, &mut why);
+    let mut diagnosis = Why { runs: standing.runs(), causes: Vec::new(), advice: Vec::new() };
+    if !diagnosis.runs {
+        explain(&standing, services, recovery, &mut BTreeSet::from([name]), &mut diagnosis);
     }
-    Some(why)
+    Some(diagnosis)
 }
 
 fn explain<'a>(
@@ -326,8 +332,7 @@ fn explain<'a>(
             cause("unplaced", format!("{name} runs nowhere: no member is suitable"))
         });
     }
-    let waits = standing.instances.iter().any(|one| one.wanted && one.state() == InstanceState::Waiting);
-    if waits && recovery.stage() != RecoveryStage::Recovered {
+    if standing.is_waiting() && recovery.stage() != RecoveryStage::Recovered {
         why.causes.extend(recovery.waits.iter().map(|wait| waiting(name, wait)));
     }
 }
@@ -383,7 +388,7 @@ pub fn obstacles(one: &v1::UnplacedInstance) -> String {
     if all.is_empty() { "there are no nodes".to_owned() } else { all.join("; ") }
 }
 
-/// Describes the progress of recovery in a few words.
+/// Describes the progress of recovery briefly.
 pub fn stage(recovery: &v1::Recovery) -> String {
     let lacks_proof = recovery.stage() == RecoveryStage::Recovered && missing_proofs(recovery).next().is_some();
     if lacks_proof { "incomplete".to_owned() } else { stage_at(recovery.stage, recovery.level) }
@@ -406,7 +411,7 @@ pub fn stage_at(stage: i32, level: u32) -> String {
     }
 }
 
-/// Describes an item that recovery waits for, in a few words.
+/// Describes an item that recovery waits for, briefly.
 pub fn wait(wait: &v1::RecoveryWait) -> String {
     let what = if wait.what.is_empty() { String::new() } else { format!("{} on ", clean(&wait.what)) };
     format!("{what}{} ({})", clean(&wait.node_name), clean(&wait.reason))
@@ -443,9 +448,9 @@ mod tests {
     }
 
     fn texts(services: &[v1::DefinedService], recovery: &v1::Recovery) -> (&'static str, bool, Vec<String>) {
-        let why = why("web", services, recovery).unwrap();
+        let Why { runs, causes, .. } = why("web", services, recovery).unwrap();
         let state = Standing::new(&services[0], recovery).state();
-        (state, why.runs, why.causes.into_iter().map(|cause| cause.text).collect())
+        (state, runs, causes.into_iter().map(|cause| cause.text).collect())
     }
 
     #[test]

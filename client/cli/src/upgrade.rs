@@ -1,11 +1,12 @@
-//! The plan of an upgrade, computed from the answers of agents. It is also the JSON output of `quorate upgrade`.
+//! The plan of an upgrade, computed from the responses of agents. It is also the JSON output of `quorate upgrade`.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use quorate::v1;
 use serde::Serialize;
 
 use crate::args::UpgradeArgs;
+use crate::standing::first_in_group;
 
 /// The plan of an upgrade.
 #[derive(Debug, Serialize)]
@@ -52,7 +53,7 @@ pub struct Feature {
     pub lacking_nodes: Vec<String>,
 }
 
-/// The answers from which a plan is made.
+/// The responses from which a plan is made.
 pub struct Facts<'a> {
     pub programs: v1::GetUpgradeResponse,
     pub voters: &'a [v1::Voter],
@@ -96,14 +97,8 @@ impl Step {
 
     /// Returns the services that cannot move, because `with` ties them to a service that is kept on the node.
     pub fn tied_services(&self, running: &[v1::Service]) -> BTreeSet<String> {
-        let with: BTreeMap<&str, &str> =
-            running.iter().filter_map(|one| Some((one.name.as_str(), one.placement.as_ref()?.with.as_str()))).collect();
-        let first = |name: &String| {
-            let chain =
-                std::iter::successors(Some(name.as_str()), |name| with.get(name).copied().filter(|to| !to.is_empty()));
-            chain.take(with.len() + 1).last().map(str::to_owned)
-        };
-        let kept: BTreeSet<_> = self.kept_services.iter().map(first).collect();
+        let first = first_in_group(running);
+        let kept: BTreeSet<_> = self.kept_services.iter().map(|name| first(name)).collect();
         self.moved_services.iter().filter(|name| kept.contains(&first(name))).cloned().collect()
     }
 }
@@ -127,12 +122,8 @@ impl Facts<'_> {
         let runs_here = |one: &&v1::ServiceInstance| {
             restarts && one.node_name == program.node_name && one.state() == v1::InstanceState::Ready
         };
-        let (moved_services, kept_services) = self
-            .instances
-            .iter()
-            .filter(runs_here)
-            .map(|one| one.service.clone())
-            .partition(|name| with_ticket.contains(name));
+        let services = self.instances.iter().filter(runs_here).map(|one| one.service.clone());
+        let (moved_services, kept_services) = services.partition(|name| with_ticket.contains(name));
         let known = |text: &String| (!text.is_empty()).then(|| text.clone());
         Step {
             node_name: program.node_name.clone(),

@@ -76,12 +76,9 @@ pub fn system_time(timestamp: &Timestamp) -> Option<SystemTime> {
     SystemTime::try_from(*timestamp).ok().filter(|time| *time >= SystemTime::UNIX_EPOCH)
 }
 
-/// A duration as text, with as much detail as a reader needs.
+/// Formats a protobuf duration like [`short_duration`].
 pub fn short(duration: &prost_types::Duration) -> String {
-    match Duration::try_from(*duration) {
-        Ok(duration) => short_duration(duration),
-        Err(_) => "?".to_owned(),
-    }
+    Duration::try_from(*duration).map_or_else(|_| "?".to_owned(), short_duration)
 }
 
 /// A duration as text, with as much detail as a reader needs.
@@ -116,6 +113,16 @@ pub fn clean_lines(text: &str) -> String {
 /// The text, or a dash when there is none.
 pub fn or_dash(text: &str) -> String {
     if text.is_empty() { "-".to_owned() } else { clean(text) }
+}
+
+/// Formats a time, or a dash when there is none.
+pub fn time_or_dash(timestamp: Option<&Timestamp>) -> String {
+    timestamp.and_then(time).unwrap_or_else(|| "-".to_owned())
+}
+
+/// Formats a duration, or a dash when there is none.
+pub fn duration_or_dash(duration: Option<prost_types::Duration>) -> String {
+    duration.as_ref().map_or_else(|| "-".to_owned(), short)
 }
 
 /// Formats a count with its noun, as in "1 member" or "2 members".

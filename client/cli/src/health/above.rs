@@ -9,7 +9,7 @@ use crate::hints::at_level;
 use crate::standing::Services;
 use crate::words::{count, names};
 
-/// The answers of a cluster of clusters.
+/// The responses of a cluster of clusters.
 #[derive(Debug)]
 pub struct LevelView {
     pub quorum: v1::Quorum,
@@ -68,7 +68,7 @@ impl Level {
         }
     }
 
-    /// Returns the summary of the cluster in a few words.
+    /// Returns a short summary of the cluster.
     pub fn text(&self) -> String {
         match self.quorum {
             None => format!("{}: unknown", self.cluster_id),

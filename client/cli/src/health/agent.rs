@@ -55,7 +55,7 @@ impl AgentView {
         self.quorum.as_ref().map_or("", |quorum| &quorum.cluster_uid)
     }
 
-    /// The node that answered.
+    /// Returns the name of the responding node.
     pub fn node(&self) -> &str {
         self.nodes.header.as_ref().map_or("", |header| &header.node_name)
     }
@@ -81,7 +81,7 @@ impl AgentView {
     }
 }
 
-/// The endpoints that answered.
+/// Returns the endpoints that responded, each with its view.
 pub(super) fn answers(reports: &[Report]) -> impl Iterator<Item = (&str, &AgentView)> {
     reports.iter().filter_map(|report| Some((report.endpoint.as_str(), report.result.as_ref().ok()?)))
 }
@@ -110,10 +110,7 @@ pub(super) fn joined_error(reports: Vec<Report>) -> Error {
 /// The error of one endpoint, without the endpoint.
 pub fn short_error(error: &Error) -> String {
     match error {
-        Error::Unavailable { tried } | Error::Deadline { tried, .. } => match tried.as_slice() {
-            [one] => one.cause.to_string(),
-            _ => error.to_string(),
-        },
+        Error::Unavailable { tried } | Error::Deadline { tried, .. } if tried.len() == 1 => tried[0].cause.to_string(),
         _ => error.to_string(),
     }
 }

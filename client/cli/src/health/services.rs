@@ -70,7 +70,7 @@ pub fn participants(endpoint: &str, recovery: &v1::Recovery) -> Vec<Problem> {
 
 fn describe(endpoint: &str, one: &Standing<'_>, defined: &[v1::DefinedService], recovery: &v1::Recovery) -> Problem {
     let name = one.name();
-    let cause = why(name, defined, recovery).and_then(|why| why.causes.into_iter().next());
+    let cause = why(name, defined, recovery).and_then(|diagnosis| diagnosis.causes.into_iter().next());
     let text = cause.map_or_else(|| format!("{name} does not run"), |cause| cause.text);
     problem(ProblemKind::Service, clean(&text), one.nodes(), &format!("service why {name}"), endpoint)
 }

@@ -7,13 +7,9 @@ use quorate::{Cause, Tried, v1};
 use super::problem::ProblemKind;
 use super::*;
 
-/// The answers of one agent in a view of `members`.
+/// The responses of one agent in a view of `members`.
 fn agent(node: &str, incarnation: u64, members: &[&str], epoch: Option<u64>) -> AgentView {
-    let header = v1::ResponseHeader {
-        cluster_id: "prod".to_owned(),
-        node_name: node.to_owned(),
-        ..v1::ResponseHeader::default()
-    };
+    let header = v1::ResponseHeader { cluster_id: "prod".to_owned(), node_name: node.to_owned(), ..<_>::default() };
     let member = |name: &&str| v1::Member { node_name: (*name).to_owned(), ..v1::Member::default() };
     let id = Some(v1::ViewId { incarnation, controller: members[0].to_owned() });
     let view = v1::View { id, members: members.iter().map(member).collect(), ..v1::View::default() };

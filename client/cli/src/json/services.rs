@@ -6,7 +6,7 @@ use serde::Serialize;
 use super::common::{Header, list, some_text};
 use super::recovery::Instance;
 use crate::definition::Definition;
-use crate::standing::{self, Standing, Why};
+use crate::standing::{self, Cause, Standing, Why};
 use crate::words::{seconds, time, word};
 
 /// A service and its state.
@@ -93,24 +93,6 @@ impl Services {
     }
 }
 
-/// A cause why a service does not run.
-#[derive(Debug, Serialize)]
-pub struct Cause {
-    kind: &'static str,
-    service: String,
-    instance: Option<u32>,
-    node_name: Option<String>,
-    text: String,
-}
-
-impl From<&standing::Cause> for Cause {
-    fn from(from: &standing::Cause) -> Self {
-        let standing::Cause { kind, service, instance, node_name, text } = from;
-        let (service, node_name, text) = (service.clone(), node_name.clone(), text.clone());
-        Self { kind, service, instance: *instance, node_name, text }
-    }
-}
-
 /// `service why`.
 #[derive(Debug, Serialize)]
 pub struct WhyAnswer {
@@ -138,7 +120,7 @@ impl WhyAnswer {
             runs: why.runs,
             ready: standing.ready,
             wanted: standing.wanted,
-            reasons: list(&why.causes),
+            reasons: why.causes.clone(),
             advice: why.advice.clone(),
             output: list(printed),
         }
@@ -259,7 +241,7 @@ impl ServiceShown {
             service: standing.into(),
             definition,
             instances: standing.instances.iter().copied().map(Instance::from).collect(),
-            reasons: list(&why.causes),
+            reasons: why.causes.clone(),
             advice: why.advice.clone(),
         }
     }

@@ -12,7 +12,7 @@ use crate::health::{Health, Level, Problem, Report, short_error};
 #[derive(Debug, Serialize)]
 pub struct Status {
     cluster_id: Option<String>,
-    /// The node whose answer the summary is taken from.
+    /// The node whose response the summary is taken from.
     answered_by: Option<String>,
     state: String,
     view: Option<View>,

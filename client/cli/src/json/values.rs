@@ -119,7 +119,7 @@ pub struct ValueChange<'a> {
     /// "snapshot", "put" or "deleted".
     pub event: &'static str,
     pub cursor: &'a str,
-    /// Why a snapshot was sent.
+    /// The reason for a snapshot.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]

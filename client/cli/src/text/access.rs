@@ -3,16 +3,13 @@
 use prost_types::Timestamp;
 use quorate::v1;
 
-use super::history::when;
 use crate::hints::qualified;
-use crate::output::{Paint, Tone, lines};
+use crate::output::{Paint, Tone};
 use crate::rules::Rules;
-use crate::words::{clean, count, or_dash, word};
+use crate::words::{clean, count, or_dash, time_or_dash, word};
 
 fn table<const N: usize>(header: [&str; N], rows: impl Iterator<Item = [String; N]>, paint: Paint) -> String {
-    let mut table = paint.table(header);
-    table.add_rows(rows.map(|row| row.map(|text| paint.cell(or_dash(&text), Tone::Plain))));
-    lines(&table)
+    paint.plain_table(header, rows.map(|row| row.map(|text| or_dash(&text))))
 }
 
 /// Formats a caller on one line.
@@ -35,7 +32,7 @@ pub fn whoami(answer: &v1::GetCallerResponse) -> String {
         ("May", answer.may.join(", ")),
         ("Mode", mode(answer.mode, answer.trial_end_time.as_ref())),
     ];
-    let rows = rows.into_iter().chain(answer.expire_time.as_ref().map(|end| ("Expires", when(Some(end)))));
+    let rows = rows.into_iter().chain(answer.expire_time.as_ref().map(|end| ("Expires", time_or_dash(Some(end)))));
     rows.map(|(name, value)| format!("{name:<9}{}\n", clean(&or_dash(&value)))).collect()
 }
 
@@ -47,11 +44,8 @@ pub fn mode(mode: i32, trial_end: Option<&Timestamp>) -> String {
             "guarded: the rules decide about accounts, and about calls that need root or define".to_owned()
         }
         (_, Some(_)) => {
-            format!(
-                "enforced on trial until {}; to keep it, run: {}",
-                when(trial_end),
-                qualified("quorate access confirm")
-            )
+            let confirm = qualified("quorate access confirm");
+            format!("enforced on trial until {}; to keep it, run: {confirm}", time_or_dash(trial_end))
         }
         _ => word::<v1::AccessMode>(mode),
     }
@@ -59,11 +53,8 @@ pub fn mode(mode: i32, trial_end: Option<&Timestamp>) -> String {
 
 pub fn state(answer: &v1::GetAccessResponse, paint: Paint) -> String {
     let v1::AccessRules { accounts, spaces } = answer.rules.clone().unwrap_or_default();
-    let mut parts = vec![format!(
-        "Mode      {}\nRevision  {}\n",
-        mode(answer.mode, answer.trial_end_time.as_ref()),
-        answer.revision
-    )];
+    let mode = mode(answer.mode, answer.trial_end_time.as_ref());
+    let mut parts = vec![format!("Mode      {mode}\nRevision  {}\n", answer.revision)];
     if !accounts.is_empty() {
         let rows =
             accounts.into_iter().map(|one| [one.name, one.shows.join(", "), one.groups.join(", "), one.may.join(", ")]);
@@ -78,13 +69,13 @@ pub fn state(answer: &v1::GetAccessResponse, paint: Paint) -> String {
 }
 
 pub fn keys(keys: &[v1::AccessKey], paint: Paint) -> String {
-    let rows = keys.iter().map(|key| [key.key_id.clone(), key.account.clone(), when(key.expire_time.as_ref())]);
+    let rows = keys.iter().cloned().map(|key| [key.key_id, key.account, time_or_dash(key.expire_time.as_ref())]);
     table(["KEY", "ACCOUNT", "EXPIRES"], rows, paint)
 }
 
 /// Describes the calls that a report covers.
 fn coverage(answer: &v1::GetAccessReportResponse) -> Vec<String> {
-    let mut all = vec![format!("The report covers calls since {}.", when(answer.since_time.as_ref()))];
+    let mut all = vec![format!("The report covers calls since {}.", time_or_dash(answer.since_time.as_ref()))];
     all.extend(
         answer.silent_nodes.iter().map(|name| format!("The calls at {} are missing: it did not answer.", clean(name))),
     );

@@ -19,10 +19,8 @@ pub fn keys(answer: &v1::GetAdmissionResponse, paint: Paint) -> String {
     };
     for key in &answer.keys {
         let had = if key.had_authority_key { "yes" } else { "no" };
-        row(
-            [&key.node_name, &short(&key.fingerprint), had, &format!("admitted {}", when(key.admit_time))],
-            Tone::Plain,
-        );
+        let state = format!("admitted {}", when(key.admit_time));
+        row([&key.node_name, &short(&key.fingerprint), had, &state], Tone::Plain);
     }
     for open in &answer.invitations {
         row([&open.node_name, "-", "-", &format!("invited until {}", when(open.expire_time))], Tone::Middling);
@@ -30,10 +28,6 @@ pub fn keys(answer: &v1::GetAdmissionResponse, paint: Paint) -> String {
     for name in &answer.members_without_key {
         row([name, "-", "-", "member without a key"], Tone::Bad);
     }
-    format!(
-        "CA {}, generation {}\n{}",
-        short(&answer.authority_fingerprint),
-        answer.authority_generation,
-        lines(&table)
-    )
+    let authority = short(&answer.authority_fingerprint);
+    format!("CA {authority}, generation {}\n{}", answer.authority_generation, lines(&table))
 }

@@ -2,8 +2,8 @@
 
 use quorate::v1::{self, SnapshotReason, name_change, session_change::Change};
 
-use crate::output::{Paint, Tone, lines};
-use crate::words::{clean, count, or_dash, short, word};
+use crate::output::{Paint, Tone};
+use crate::words::{clean, count, duration_or_dash, or_dash, short, word};
 
 /// Maximum number of characters of a value in a table.
 const VALUE: usize = 40;
@@ -31,25 +31,21 @@ pub fn value(bytes: &[u8]) -> String {
 
 /// Formats bindings, one per row.
 pub fn bindings<'a>(bindings: impl IntoIterator<Item = &'a v1::Binding>, paint: Paint) -> String {
-    let mut table = paint.table(["PATH", "KIND", "MODE", "SESSION", "LABEL", "TOKEN", "VALUE"]);
-    for binding in bindings {
-        let kind = word::<v1::NameKind>(binding.kind);
-        let mode = word::<v1::NameMode>(binding.mode);
-        let cells = [
+    let rows = bindings.into_iter().map(|binding| {
+        [
             binding.path.clone(),
-            kind,
-            mode,
+            word::<v1::NameKind>(binding.kind),
+            word::<v1::NameMode>(binding.mode),
             binding.session_id.clone(),
             or_dash(&binding.session_label),
             token(binding.token.as_ref()),
             value(&binding.value),
-        ];
-        table.add_row(cells.map(|text| paint.cell(text, Tone::Plain)));
-    }
-    lines(&table)
+        ]
+    });
+    paint.plain_table(["PATH", "KIND", "MODE", "SESSION", "LABEL", "TOKEN", "VALUE"], rows)
 }
 
-/// Describes a session in a few words: its id, its label, and what it holds.
+/// Describes a session briefly: its id, its label, and what it holds.
 pub fn session(session: &v1::Session) -> String {
     let label = if session.label.is_empty() { String::new() } else { format!(" ({})", clean(&session.label)) };
     let held = [session.paths.as_slice(), &session.barrier_paths].concat();
@@ -108,15 +104,9 @@ pub fn why_locked(answer: &v1::GetLockResponse) -> String {
 
 /// The leader of an election.
 pub fn leader(leader: Option<&v1::Binding>) -> String {
-    match leader {
-        None => "no leader\n".to_owned(),
-        Some(leader) => format!(
-            "session {} leads, token {}, value {}\n",
-            clean(&leader.session_id),
-            token(leader.token.as_ref()),
-            value(&leader.value)
-        ),
-    }
+    let Some(leader) = leader else { return "no leader\n".to_owned() };
+    let (token, value) = (token(leader.token.as_ref()), value(&leader.value));
+    format!("session {} leads, token {token}, value {value}\n", clean(&leader.session_id))
 }
 
 /// A change of a name.
@@ -198,53 +188,40 @@ pub fn barrier_step(step: &v1::BarrierStep, paint: Paint) -> String {
 
 /// Formats sessions, one per row.
 pub fn sessions(answer: &v1::ListSessionsResponse, paint: Paint) -> String {
-    let mut table = paint.table(["SESSION", "ACCOUNT", "LABEL", "GROUP", "NODE", "TTL", "LEFT", "NAMES", "BARRIERS"]);
-    for session in &answer.sessions {
-        let time = |time: &Option<_>| time.as_ref().map_or_else(|| "-".to_owned(), short);
-        let cells = [
+    let rows = answer.sessions.iter().map(|session| {
+        [
             session.session_id.clone(),
             or_dash(&session.account),
             or_dash(&session.label),
             or_dash(&session.group),
             session.node_name.clone(),
-            time(&session.ttl),
-            time(&session.left),
+            duration_or_dash(session.ttl),
+            duration_or_dash(session.left),
             or_dash(&session.paths.join(", ")),
             or_dash(&session.barrier_paths.join(", ")),
-        ];
-        table.add_row(cells.map(|text| paint.cell(text, Tone::Plain)));
-    }
-    lines(&table)
+        ]
+    });
+    paint.plain_table(["SESSION", "ACCOUNT", "LABEL", "GROUP", "NODE", "TTL", "LEFT", "NAMES", "BARRIERS"], rows)
 }
 
 /// Formats barriers, one per row.
 pub fn barriers<'a>(barriers: impl IntoIterator<Item = &'a v1::Barrier>, paint: Paint) -> String {
-    let mut table = paint.table(["PATH", "GENERATION", "PHASE", "ARRIVED", "MISSING", "LAST"]);
-    for barrier in barriers {
+    let rows = barriers.into_iter().map(|barrier| {
         let phase = match (barrier.inside, barrier.open) {
             (true, _) => "inside",
             (false, true) => "open",
             (false, false) => "gathering",
         };
-        let last = barrier.past.last().map_or_else(
-            || "-".to_owned(),
-            |past| match past.released {
-                true => format!("{} passed", past.generation),
-                false => format!("{} broken: {}", past.generation, past.broken),
-            },
-        );
-        let cells = [
-            barrier.path.clone(),
-            barrier.generation.to_string(),
-            phase.to_owned(),
-            // Agents may omit ids, and agents of earlier releases send no count.
-            barrier.arrived_session_ids.len().max(barrier.arrived_count as usize).to_string(),
-            missing(barrier),
-            last,
-        ];
-        table.add_row(cells.map(|text| paint.cell(text, Tone::Plain)));
-    }
-    lines(&table)
+        let last = match barrier.past.last() {
+            None => "-".to_owned(),
+            Some(past) if past.released => format!("{} passed", past.generation),
+            Some(past) => format!("{} broken: {}", past.generation, past.broken),
+        };
+        // Agents may omit ids, and agents of earlier releases send no count.
+        let arrived = barrier.arrived_session_ids.len().max(barrier.arrived_count as usize).to_string();
+        [barrier.path.clone(), barrier.generation.to_string(), phase.to_owned(), arrived, missing(barrier), last]
+    });
+    paint.plain_table(["PATH", "GENERATION", "PHASE", "ARRIVED", "MISSING", "LAST"], rows)
 }
 
 /// Formats the number of missing participants, and their names as far as they are known.

@@ -1,16 +1,16 @@
-//! One event as text: a line that says what happened, then why and how long each phase took.
+//! One event as text: a headline, then the causes and the duration of each phase.
 
 use quorate::v1::{self, event::Kind};
 
 use super::coordination;
 use crate::output::{Paint, Tone};
-use crate::words::{clean, count, short, time, view_id, word};
+use crate::words::{clean, count, short, time_or_dash, view_id, word};
 
 const INDENT: &str = "    ";
 
 /// Formats an event on one or more lines.
 pub fn event(event: &v1::Event, paint: Paint) -> String {
-    let when = event.observed_time.as_ref().and_then(time).unwrap_or_else(|| "-".to_owned());
+    let when = time_or_dash(event.observed_time.as_ref());
     let (head, details) = match &event.kind {
         Some(Kind::View(view)) => (view_head(view, paint), view_details(view)),
         Some(Kind::TransitionStarted(started)) => (started_head(started, paint), Vec::new()),
@@ -65,10 +65,7 @@ fn view_head(view: &v1::View, paint: Paint) -> String {
 
 fn view_details(view: &v1::View) -> Vec<String> {
     let Some(transition) = &view.transition else { return Vec::new() };
-    let mut details = Vec::new();
-    if !transition.summary.is_empty() {
-        details.push(clean(&transition.summary));
-    }
+    let mut details = Vec::from_iter((!transition.summary.is_empty()).then(|| clean(&transition.summary)));
     details.extend(transition.causes.iter().map(cause));
     details.push(phases(transition, &view.parents));
     details
@@ -90,7 +87,7 @@ fn cause(cause: &v1::Cause) -> String {
 }
 
 /// Formats the phases of a transition, as in "settled in 52 ms, prepared in 3.0 ms, 1 attempt, after view 11@n1".
-fn phases(transition: &v1::Transition, parents: &[v1::ViewId]) -> String {
+pub(super) fn phases(transition: &v1::Transition, parents: &[v1::ViewId]) -> String {
     let mut parts = Vec::new();
     parts.extend(transition.settle_duration.as_ref().map(|duration| format!("settled in {}", short(duration))));
     parts.extend(transition.prepare_duration.as_ref().map(|duration| format!("prepared in {}", short(duration))));

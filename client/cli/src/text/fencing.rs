@@ -15,8 +15,8 @@ pub fn list(now: &v1::Recovery, is_above: bool, paint: Paint) -> String {
             .as_ref()
             .map(|proof| format!("{} {}", proof.time.as_ref().and_then(time).unwrap_or_default(), proof.text));
         let cells = [levels(node), watchdog(node), node.instances.join(", "), proof.unwrap_or_default()];
-        let first = [paint.cell(&node.node_name, Tone::Plain), paint.cell(word::<FenceStage>(node.stage), tone(node))];
-        table.add_row(first.into_iter().chain(cells.map(|text| paint.cell(or_dash(&text), Tone::Plain))));
+        let first = [paint.plain_cell(&node.node_name), paint.cell(word::<FenceStage>(node.stage), tone(node))];
+        table.add_row(first.into_iter().chain(cells.map(|text| paint.plain_cell(or_dash(&text)))));
         notes += &details(node);
     }
     notes.extend(now.warnings.iter().map(|warning| format!("! {}\n", clean(warning))));
@@ -27,24 +27,21 @@ pub fn list(now: &v1::Recovery, is_above: bool, paint: Paint) -> String {
     (if now.fencing.is_empty() { none.to_owned() } else { lines(&table) }) + &notes
 }
 
-/// Returns the answers of all devices.
+/// Returns the check results of all devices.
 pub fn checks(nodes: &[v1::NodeFencing], paint: Paint) -> String {
-    let mut table = paint.table(["NODE", "DEVICE", "ASKED BY", "ANSWER"]);
+    let mut rows = Vec::new();
     for node in nodes {
-        let answers = node.checks.iter().map(|check| {
-            let answer =
+        let name = &node.node_name;
+        for check in &node.checks {
+            let result =
                 if check.reason.is_empty() { word::<FenceCheckResult>(check.result) } else { check.reason.clone() };
-            (&check.device, &check.executor, answer)
-        });
-        for (device, executor, answer) in
-            answers.chain(node.watchdog.as_ref().map(|one| (&one.device, &node.node_name, watchdog(node))))
-        {
-            table.add_row(
-                [&node.node_name, device, executor, &answer].map(|text| paint.cell(or_dash(text), Tone::Plain)),
-            );
+            rows.push([name, &check.device, &check.executor, &result].map(|text| or_dash(text)));
+        }
+        if let Some(status) = &node.watchdog {
+            rows.push([name, &status.device, name, &watchdog(node)].map(|text| or_dash(text)));
         }
     }
-    lines(&table)
+    paint.plain_table(["NODE", "DEVICE", "ASKED BY", "ANSWER"], rows.into_iter())
 }
 
 /// Returns the steps by which a node would be fenced. `manual` names the services with manual failover.
@@ -79,11 +76,6 @@ pub fn plan(node: &v1::NodeFencing, manual: &[&str]) -> String {
 /// Returns the state of a node in one line.
 pub fn line(node: &v1::NodeFencing) -> String {
     let (name, reason) = (&node.node_name, &node.reason);
-    let proof = node
-        .last_proof
-        .as_ref()
-        .filter(|_| node.stage() == FenceStage::Absent)
-        .map(|proof| format!("absent; last proof: {}", proof.text));
     clean(&match node.stage() {
         FenceStage::Blocked if !node.instances.is_empty() && node.last_proof.is_some() => {
             format!("{name} keeps {} waiting: {reason}", node.instances.join(", "))
@@ -92,10 +84,9 @@ pub fn line(node: &v1::NodeFencing) -> String {
             format!("{name} may still run {}: {reason}", node.instances.join(", "))
         }
         _ if !reason.is_empty() => format!("{name}: {reason}"),
-        _ => format!(
-            "{name}: {}",
-            proof.or(node.problems.first().cloned()).unwrap_or_else(|| word::<FenceStage>(node.stage))
-        ),
+        FenceStage::Absent if let Some(proof) = &node.last_proof => format!("{name}: absent; last proof: {}", proof.text),
+        _ if let Some(problem) = node.problems.first() => format!("{name}: {problem}"),
+        _ => format!("{name}: {}", word::<FenceStage>(node.stage)),
     })
 }
 
@@ -109,24 +100,17 @@ pub fn tone(node: &v1::NodeFencing) -> Tone {
 
 fn details(node: &v1::NodeFencing) -> String {
     let name = &node.node_name;
-    let advice = (node.stage() == FenceStage::Blocked)
-        .then(|| format!("When you are sure that {name} is off: quorate fence confirm {name}"));
     let is_off = |proof: &v1::FenceProof| proof.kind() == v1::FenceProofKind::Device && !proof.powering_on;
-    let advice = advice.or_else(|| {
-        (node.stage() == FenceStage::Absent && node.last_proof.as_ref().is_some_and(is_off)).then(|| {
-            format!(
-                "If {name} is not booting, switch it on by hand. A node that is fenced twice in 10 minutes stays off."
-            )
-        })
-    });
+    let advice = match node.stage() {
+        FenceStage::Blocked => Some(format!("When you are sure that {name} is off: quorate fence confirm {name}")),
+        FenceStage::Absent if node.last_proof.as_ref().is_some_and(is_off) => Some(format!(
+            "If {name} is not booting, switch it on by hand. A node that is fenced twice in 10 minutes stays off."
+        )),
+        _ => None,
+    };
+    let state = (!node.reason.is_empty()).then(|| line(node));
     let problems = node.problems.iter().map(|problem| format!("! {name}: {problem}"));
-    (!node.reason.is_empty())
-        .then(|| line(node))
-        .into_iter()
-        .chain(advice)
-        .chain(problems)
-        .map(|text| clean(&text) + "\n")
-        .collect()
+    state.into_iter().chain(advice).chain(problems).map(|text| clean(&text) + "\n").collect()
 }
 
 fn levels(node: &v1::NodeFencing) -> String {

@@ -2,12 +2,12 @@
 
 use quorate::v1::{self, history_record::Kind};
 
-use crate::output::{Paint, Tone, lines};
-use crate::words::{clean, count, time, view_id};
+use crate::output::{Paint, Tone};
+use crate::words::{clean, count, or_dash, time_or_dash, view_id};
 
 /// Formats a record: a line for the event, then its causes.
 pub fn record(record: &v1::HistoryRecord, paint: Paint) -> String {
-    let when = when(record.time.as_ref());
+    let when = time_or_dash(record.time.as_ref());
     let mut why = Vec::new();
     let head = match &record.kind {
         Some(Kind::View(view)) => {
@@ -33,7 +33,7 @@ pub fn record(record: &v1::HistoryRecord, paint: Paint) -> String {
         }
         Some(Kind::Restore(restore)) => {
             let title = paint.text("backup restored", Tone::Middling);
-            let made = self::when(restore.made_time.as_ref());
+            let made = time_or_dash(restore.made_time.as_ref());
             format!("{title}  made {made}, at epoch {}", restore.backup_epoch)
         }
         Some(Kind::Forced(forced)) => {
@@ -52,26 +52,20 @@ pub fn record(record: &v1::HistoryRecord, paint: Paint) -> String {
     format!("{when}  epoch {}  {head}\n{why}", record.epoch)
 }
 
-pub(super) fn when(at: Option<&prost_types::Timestamp>) -> String {
-    at.and_then(time).unwrap_or_else(|| "-".to_owned())
-}
-
 /// The settings as a table.
 pub fn settings(answer: &v1::ListSettingsResponse, paint: Paint) -> String {
-    let mut table = paint.table(["SETTING", "VALUE", "ALLOWED", "MEANING"]);
-    for setting in &answer.settings {
+    let rows = answer.settings.iter().map(|setting| {
         let value = if setting.value.is_empty() { "as configured" } else { &setting.value };
-        let cells = [setting.name.as_str(), value, &setting.allowed, &setting.description];
-        table.add_row(cells.map(|text| paint.cell(clean(text), Tone::Plain)));
-    }
-    lines(&table)
+        [setting.name.as_str(), value, &setting.allowed, &setting.description]
+    });
+    paint.plain_table(["SETTING", "VALUE", "ALLOWED", "MEANING"], rows)
 }
 
 /// Returns the confirmation prompt for a restore.
 pub fn restore_question(answer: &v1::RestoreResponse) -> String {
     format!(
         "The backup made {} by quorated {} at epoch {} with {} and {} will be restored.{}",
-        when(answer.made_time.as_ref()),
+        time_or_dash(answer.made_time.as_ref()),
         clean(&answer.program_version),
         answer.epoch,
         count(answer.record_count as usize, "record"),
@@ -86,8 +80,8 @@ pub fn restore_question(answer: &v1::RestoreResponse) -> String {
 
 /// Formats the result of a restore or of its dry run.
 pub fn restored(answer: &v1::RestoreResponse, done: bool) -> String {
-    let mut text =
-        format!("Backup   made {}, by quorated {}\n", when(answer.made_time.as_ref()), clean(&answer.program_version));
+    let made = time_or_dash(answer.made_time.as_ref());
+    let mut text = format!("Backup   made {made}, by quorated {}\n", clean(&answer.program_version));
     text += &format!("Cluster  {}\n", clean(&answer.cluster_uid));
     let (records, values) =
         (count(answer.record_count as usize, "record"), count(answer.value_count as usize, "value"));
@@ -97,9 +91,8 @@ pub fn restored(answer: &v1::RestoreResponse, done: bool) -> String {
 
 /// Formats the result or the preview of `force-new-cluster`, and its consequences.
 pub fn forced(answer: &v1::ForceNewClusterResponse, done: bool, paint: Paint) -> String {
-    let list = |names: &[String]| if names.is_empty() { "-".to_owned() } else { clean(&names.join(", ")) };
-    let mut text = format!("Members  {}\n", list(&answer.members));
-    text += &format!("Lost     {}\n", list(&answer.lost_voters));
+    let mut text = format!("Members  {}\n", or_dash(&answer.members.join(", ")));
+    text += &format!("Lost     {}\n", or_dash(&answer.lost_voters.join(", ")));
     for consequence in &answer.consequences {
         text += &format!("Warning  {}\n", clean(consequence));
     }

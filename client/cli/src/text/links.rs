@@ -2,8 +2,8 @@
 
 use quorate::v1;
 
-use crate::output::{Paint, Tone, lines};
-use crate::words::{or_dash, short, word};
+use crate::output::{Paint, lines};
+use crate::words::{duration_or_dash, or_dash, short, word};
 
 const COLUMNS: [&str; 11] = [
     "PEER",
@@ -25,25 +25,16 @@ pub fn links<'a>(nodes: impl IntoIterator<Item = &'a v1::Node>, paint: Paint) ->
     for node in nodes {
         let Some(link) = &node.link else { continue };
         let state = word::<v1::LinkState>(link.state);
-        let unset = v1::Channel::default();
-        let channels = if link.channels.is_empty() { std::slice::from_ref(&unset) } else { &link.channels };
-        for channel in channels {
-            let known = !link.channels.is_empty();
-            let head = [paint.cell(&node.node_name, Tone::Plain), paint.cell(&state, Tone::of(&state))];
-            let tail = cells(channel, known).map(|text| {
-                let tone = Tone::of(&text);
-                paint.cell(text, tone)
-            });
-            table.add_row(head.into_iter().chain(tail));
+        let no_channel = link.channels.is_empty().then(|| std::array::from_fn(|_| "-".to_owned()));
+        for row in link.channels.iter().map(cells).chain(no_channel) {
+            let head = [paint.plain_cell(&node.node_name), paint.state_cell(&state)];
+            table.add_row(head.into_iter().chain(row.map(|text| paint.state_cell(&text))));
         }
     }
     if table.is_empty() { "no links\n".to_owned() } else { lines(&table) }
 }
 
-fn cells(channel: &v1::Channel, known: bool) -> [String; 9] {
-    if !known {
-        return std::array::from_fn(|_| "-".to_owned());
-    }
+fn cells(channel: &v1::Channel) -> [String; 9] {
     // The hold time of a channel starts only when the channel is up again.
     let is_held = !channel.trusted && channel.state() == v1::ChannelState::Up;
     let hold = channel.hold.as_ref().filter(|_| is_held).map(|hold| format!("in {}", short(hold)));
@@ -58,7 +49,7 @@ fn cells(channel: &v1::Channel, known: bool) -> [String; 9] {
         or_dash(&channel.relayed_by),
         word::<v1::ChannelState>(channel.state),
         if channel.active { "active" } else { "-" }.to_owned(),
-        channel.round_trip_time.as_ref().map_or_else(|| "-".to_owned(), short),
+        duration_or_dash(channel.round_trip_time),
         format!("{:.1}%", channel.loss * 100.0),
         trusted,
         channel.failures.to_string(),
@@ -82,7 +73,7 @@ mod tests {
         };
         let up = v1::Link { state: v1::LinkState::Up.into(), channels: vec![channel.clone()], ..v1::Link::default() };
         let held = v1::Channel { state: v1::ChannelState::Down.into(), hold: Some(<_>::default()), ..channel };
-        assert_eq!(cells(&held, true)[6], "no");
+        assert_eq!(cells(&held)[6], "no");
         let down = v1::Link { state: v1::LinkState::Down.into(), ..v1::Link::default() };
         let node = |name: &str, link| v1::Node { node_name: name.to_owned(), link, ..v1::Node::default() };
         let nodes = [node("n1", None), node("n2", Some(up)), node("n3", Some(down))];

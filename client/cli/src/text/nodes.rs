@@ -14,13 +14,13 @@ pub fn nodes(answer: &v1::ListNodesResponse, problems: &[v1::AgentProblem], pain
         let (link, trusted) = link_words(node);
         let since = if node.since_incarnation == 0 { "-".to_owned() } else { node.since_incarnation.to_string() };
         table.add_row([
-            paint.cell(&node.node_name, Tone::Plain),
-            paint.cell(&state, Tone::of(&state)),
-            paint.cell(&link, Tone::of(&link)),
-            paint.cell(trusted, Tone::of(trusted)),
-            paint.cell(view_id(node.view_id.as_ref()), Tone::Plain),
-            paint.cell(since, Tone::Plain),
-            paint.cell(addresses(&node.addresses), Tone::Plain),
+            paint.plain_cell(&node.node_name),
+            paint.state_cell(&state),
+            paint.state_cell(&link),
+            paint.state_cell(trusted),
+            paint.plain_cell(view_id(node.view_id.as_ref())),
+            paint.plain_cell(since),
+            paint.plain_cell(addresses(&node.addresses)),
             paint.cell(if node.self_distrust { "distrusts its timers" } else { "" }, Tone::Middling),
         ]);
     }

@@ -3,7 +3,7 @@
 use quorate::v1;
 
 use crate::output::{Paint, Tone, lines};
-use crate::words::{clean, short, view_id};
+use crate::words::{clean, or_dash, short, view_id};
 
 /// Formats whether the answering node has quorum, and if not, why.
 pub fn quorum(answer: &v1::GetQuorumResponse, paint: Paint) -> String {
@@ -17,8 +17,7 @@ pub fn quorum(answer: &v1::GetQuorumResponse, paint: Paint) -> String {
     if quorum.epoch > 0 {
         let known = if quorum.granted { "" } else { " (the last known epoch)" };
         text += &format!("Epoch    {}{known}\n", quorum.epoch);
-        let holder = if quorum.holder.is_empty() { "-".to_owned() } else { clean(&quorum.holder) };
-        text += &format!("View     {}, primary {holder}\n", view_id(quorum.view_id.as_ref()));
+        text += &format!("View     {}, primary {}\n", view_id(quorum.view_id.as_ref()), or_dash(&quorum.holder));
     }
     if let Some(valid) = &quorum.valid_duration {
         text += &format!("Valid    for {}\n", short(valid));
@@ -42,10 +41,7 @@ pub fn change(quorum: &v1::Quorum, paint: Paint) -> String {
 /// A line about how voters are chosen, then the voters.
 pub fn voters(answer: &v1::ListVotersResponse, paint: Paint) -> String {
     let how = match answer.mode() {
-        v1::VoterMode::Pinned => {
-            let names: Vec<String> = answer.pinned_names.iter().map(|name| clean(name)).collect();
-            format!("pinned to {}", names.join(", "))
-        }
+        v1::VoterMode::Pinned => format!("pinned to {}", clean(&answer.pinned_names.join(", "))),
         _ => format!("auto, at most {}", answer.most),
     };
     let head = format!("voters are chosen: {how}\n");
@@ -59,14 +55,12 @@ pub fn voters(answer: &v1::ListVotersResponse, paint: Paint) -> String {
             (false, true) => "witness",
             (false, false) => "voter",
         };
-        let (present, tone) = if voter.present { ("yes", Tone::Good) } else { ("no", Tone::Bad) };
-        let zone = if voter.zone.is_empty() { "-" } else { &voter.zone };
         table.add_row([
-            paint.cell(voter.node_name.clone(), Tone::Plain),
-            paint.cell(role, Tone::Plain),
-            paint.cell(present, tone),
-            paint.cell(zone, Tone::Plain),
-            paint.cell(voter.node_id.clone(), Tone::Plain),
+            paint.plain_cell(&voter.node_name),
+            paint.plain_cell(role),
+            paint.state_cell(if voter.present { "yes" } else { "no" }),
+            paint.plain_cell(or_dash(&voter.zone)),
+            paint.plain_cell(&voter.node_id),
         ]);
     }
     let copies = match &answer.copy_names[..] {
@@ -79,7 +73,7 @@ pub fn voters(answer: &v1::ListVotersResponse, paint: Paint) -> String {
 /// Formats the forecast for quorum, with advice.
 pub fn explanation(answer: &v1::ExplainQuorumResponse, paint: Paint) -> String {
     let (word, tone) = if answer.kept { ("kept", Tone::Good) } else { ("lost", Tone::Bad) };
-    let list = |names: &[String]| if names.is_empty() { "-".to_owned() } else { clean(&names.join(", ")) };
+    let list = |names: &[String]| or_dash(&names.join(", "));
     let mut text = if answer.voters.is_empty() {
         "Quorum   none, and no voters\n".to_owned()
     } else {

@@ -59,16 +59,13 @@ fn tree(recovery: &v1::Recovery, paint: Paint) -> String {
     }
     let mut table = paint.table(["SERVICES", "NODE", "STATE", "TOKEN", "NOTE"]);
     for (level, services) in levels {
-        table.add_row([paint.cell(format!("level {level}"), Tone::Plain)]);
+        table.add_row([paint.plain_cell(format!("level {level}"))]);
         for (service, instances) in services {
             let ready = instances.iter().filter(|one| one.wanted && one.state() == InstanceState::Ready).count();
             let nowhere = recovery.unplaced.iter().filter(|one| one.service == service).count();
             let all = instances.iter().filter(|one| one.wanted).count() + nowhere;
-            table.add_row([
-                paint.cell(format!("  {service}"), Tone::Plain),
-                paint.cell("", Tone::Plain),
-                paint.cell(format!("{ready} of {all}"), if ready == all { Tone::Good } else { Tone::Middling }),
-            ]);
+            let summary = paint.cell(format!("{ready} of {all}"), if ready == all { Tone::Good } else { Tone::Middling });
+            table.add_row([paint.plain_cell(format!("  {service}")), paint.plain_cell(""), summary]);
             for one in instances {
                 add_instance(&mut table, one, "    ", paint);
             }
@@ -76,11 +73,11 @@ fn tree(recovery: &v1::Recovery, paint: Paint) -> String {
     }
     for one in &recovery.unplaced {
         table.add_row([
-            paint.cell(format!("{}/{}", one.service, one.instance), Tone::Plain),
-            paint.cell("-", Tone::Plain),
+            paint.plain_cell(format!("{}/{}", one.service, one.instance)),
+            paint.plain_cell("-"),
             paint.cell("nowhere", Tone::Bad),
-            paint.cell("-", Tone::Plain),
-            paint.cell(obstacles(one), Tone::Plain),
+            paint.plain_cell("-"),
+            paint.plain_cell(obstacles(one)),
         ]);
     }
     lines(&table)
@@ -99,13 +96,12 @@ pub fn add_instance(table: &mut comfy_table::Table, one: &v1::ServiceInstance, b
     if !one.reason.is_empty() {
         notes.push(one.reason.clone());
     }
-    let tone = Tone::of(&state);
     table.add_row([
-        paint.cell(format!("{before}{}/{}", one.service, one.instance), Tone::Plain),
-        paint.cell(&one.node_name, Tone::Plain),
-        paint.cell(state, tone),
-        paint.cell(token(one.token.as_ref()), Tone::Plain),
-        paint.cell(notes.join(", "), Tone::Plain),
+        paint.plain_cell(format!("{before}{}/{}", one.service, one.instance)),
+        paint.plain_cell(&one.node_name),
+        paint.state_cell(&state),
+        paint.plain_cell(token(one.token.as_ref())),
+        paint.plain_cell(notes.join(", ")),
     ]);
 }
 
@@ -119,10 +115,10 @@ fn nodes(recovery: &v1::Recovery, paint: Paint) -> String {
             (false, false) => ("not done", Tone::Middling),
         };
         table.add_row([
-            paint.cell(&program.name, Tone::Plain),
-            paint.cell(&node.node_name, Tone::Plain),
-            paint.cell(program.level, Tone::Plain),
-            paint.cell(word::<v1::Phase>(program.phase), Tone::Plain),
+            paint.plain_cell(&program.name),
+            paint.plain_cell(&node.node_name),
+            paint.plain_cell(program.level),
+            paint.plain_cell(word::<v1::Phase>(program.phase)),
             paint.cell(note, tone),
         ]);
     }
@@ -246,13 +242,12 @@ pub fn shifts(shifts: &[v1::Shift], paint: Paint) -> String {
     }
     let mut table = paint.table(["INSTANCE", "FROM", "TO", "NOTE"]);
     for one in shifts {
-        let tone = if one.to_node.is_empty() { Tone::Bad } else { Tone::Plain };
-        let to = if one.to_node.is_empty() { "nowhere" } else { &one.to_node };
+        let to = if one.to_node.is_empty() { paint.cell("nowhere", Tone::Bad) } else { paint.plain_cell(&one.to_node) };
         table.add_row([
-            paint.cell(format!("{}/{}", one.service, one.instance), Tone::Plain),
-            paint.cell(or_dash(&one.from_node), Tone::Plain),
-            paint.cell(to, tone),
-            paint.cell(&one.reason, Tone::Plain),
+            paint.plain_cell(format!("{}/{}", one.service, one.instance)),
+            paint.plain_cell(or_dash(&one.from_node)),
+            to,
+            paint.plain_cell(&one.reason),
         ]);
     }
     lines(&table)

@@ -7,7 +7,7 @@ use quorate::v1::{self, ChangeKind, InstanceState, OutputStream, ServiceIntent};
 use super::recovery::add_instance;
 use crate::output::{Paint, Tone, lines};
 use crate::standing::{Services, Standing, Why};
-use crate::words::{clean, count, or_dash, short, time, word};
+use crate::words::{clean, count, duration_or_dash, or_dash, short, time_or_dash, word};
 
 /// The fields of a definition with their values, keyed by path.
 pub type Fields = BTreeMap<String, String>;
@@ -32,7 +32,7 @@ pub fn list(all: &Services, paint: Paint) -> String {
             _ if let Some(lost) = one.unfenced.first() => {
                 format!("may run on {}, and waits for a proof: see `quorate fence list`", lost.node_name)
             }
-            _ if one.rollout.is_some() => one.rollout.map(crate::standing::rollout).unwrap_or_default(),
+            _ if let Some(rollout) = one.rollout => crate::standing::rollout(rollout),
             _ if let Some(old) = one.instances.iter().find(|one| is_leaving(one)) => {
                 format!("still runs on {}", old.node_name)
             }
@@ -41,13 +41,13 @@ pub fn list(all: &Services, paint: Paint) -> String {
             _ => String::new(),
         };
         table.add_row([
-            paint.cell(one.name(), Tone::Plain),
-            paint.cell(one.defined.level, Tone::Plain),
-            paint.cell(format!("{}/{}", one.ready, one.wanted), Tone::Plain),
-            paint.cell(state, Tone::of(state)),
-            paint.cell(or_dash(&nodes), Tone::Plain),
-            paint.cell(word::<ServiceIntent>(one.defined.intent), Tone::Plain),
-            paint.cell(note, Tone::Plain),
+            paint.plain_cell(one.name()),
+            paint.plain_cell(one.defined.level),
+            paint.plain_cell(format!("{}/{}", one.ready, one.wanted)),
+            paint.state_cell(state),
+            paint.plain_cell(or_dash(&nodes)),
+            paint.plain_cell(word::<ServiceIntent>(one.defined.intent)),
+            paint.plain_cell(note),
         ]);
     }
     let mut text = if standings.is_empty() {
@@ -133,7 +133,7 @@ pub fn printed(lines: &[v1::OutputLine]) -> String {
 
 /// Formats a line of a service's output. Control characters other than tabs are escaped.
 pub fn line(line: &v1::OutputLine) -> String {
-    let when = line.time.as_ref().and_then(time).unwrap_or_else(|| "-".to_owned());
+    let when = time_or_dash(line.time.as_ref());
     let text: Vec<String> = line.text.split('\t').map(clean).collect();
     let note = if line.stream() == OutputStream::Agent { "-- " } else { "" };
     format!("{when}  {}/{}  {note}{}\n", clean(&line.node_name), line.instance, text.join("\t"))
@@ -163,21 +163,15 @@ pub fn agent(agent: &v1::ServiceAgent, paint: Paint) -> String {
     if agent.parameters.is_empty() && agent.actions.is_empty() {
         return text + "the agent does not describe its parameters\n";
     }
-    let mut table = paint.table(["PARAMETER", "TYPE", "DEFAULT", "DESCRIPTION"]);
-    for one in &agent.parameters {
+    let parameters = agent.parameters.iter().map(|one| {
         let default = if one.required && one.default_value.is_empty() { "required" } else { &one.default_value };
-        let row = [&one.name, &one.r#type, default, &one.summary];
-        table.add_row(row.map(|text| paint.cell(or_dash(text), Tone::Plain)));
-    }
-    text += &format!("\n{}\n", lines(&table));
-    let mut table = paint.table(["ACTION", "TIMEOUT", "INTERVAL"]);
-    for one in &agent.actions {
-        let time = |time: Option<prost_types::Duration>| time.as_ref().map_or_else(|| "-".to_owned(), short);
-        table.add_row(
-            [clean(&one.name), time(one.timeout), time(one.interval)].map(|text| paint.cell(text, Tone::Plain)),
-        );
-    }
-    text + &lines(&table)
+        [one.name.as_str(), &one.r#type, default, &one.summary].map(or_dash)
+    });
+    text += &format!("\n{}\n", paint.plain_table(["PARAMETER", "TYPE", "DEFAULT", "DESCRIPTION"], parameters));
+    let row = |action: &v1::AgentAction| {
+        [action.name.clone(), duration_or_dash(action.timeout), duration_or_dash(action.interval)]
+    };
+    text + &paint.plain_table(["ACTION", "TIMEOUT", "INTERVAL"], agent.actions.iter().map(row))
 }
 
 /// Formats the planned changes, with the old and new values where they are known.
@@ -215,10 +209,8 @@ pub fn plan(
         by_time.entry(one.time.as_ref().map(short).unwrap_or_default()).or_default().push(&one.service);
     }
     for (time, services) in by_time {
-        text += &format!(
-            "  failover of {}: at most {time} after a lost node's detection and lease\n",
-            clean(&services.join(", "))
-        );
+        let services = clean(&services.join(", "));
+        text += &format!("  failover of {services}: at most {time} after a lost node's detection and lease\n");
     }
     for warning in &answer.warnings {
         text += &(paint.text(format!("! {}", clean(warning)), Tone::Middling) + "\n");

@@ -19,14 +19,14 @@ pub fn sites(answer: &v1::ListSitesResponse, paint: Paint) -> String {
         let text = |get: fn(&v1::SiteReport) -> &str| or_dash(report.map_or("", get));
         let tickets = report.map(|report| report.tickets.join(",")).unwrap_or_default();
         table.add_row([
-            paint.cell(&site.site_name, Tone::Plain),
-            paint.cell(&state, Tone::of(&state)),
-            paint.cell(number(|report| report.member_count), Tone::Plain),
-            paint.cell(number(|report| report.service_count), Tone::Plain),
-            paint.cell(or_dash(&tickets), Tone::Plain),
-            paint.cell(age(report), Tone::Plain),
-            paint.cell(text(|report| &report.agent_name), Tone::Plain),
-            paint.cell(text(|report| &report.api_address), Tone::Plain),
+            paint.plain_cell(&site.site_name),
+            paint.state_cell(&state),
+            paint.plain_cell(number(|report| report.member_count)),
+            paint.plain_cell(number(|report| report.service_count)),
+            paint.plain_cell(or_dash(&tickets)),
+            paint.plain_cell(age(report)),
+            paint.plain_cell(text(|report| &report.agent_name)),
+            paint.plain_cell(text(|report| &report.api_address)),
         ]);
         for problem in report.map(|report| report.problems.as_slice()).unwrap_or_default() {
             problems += &format!("{} {}: {}\n", paint.text("!", Tone::Bad), site.site_name, clean(problem));

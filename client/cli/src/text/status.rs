@@ -2,10 +2,11 @@
 
 use quorate::v1::Maintenance;
 
+use super::event::phases;
 use super::services::scope;
 use crate::health::{AgentView, Health, Report, short_error};
 use crate::output::{Paint, Tone, lines};
-use crate::words::{clean, count, short, time, view_id};
+use crate::words::{clean, count, time, view_id};
 
 /// Formats the summary, then the problems, then one row per endpoint.
 pub fn status(health: &Health, paint: Paint) -> String {
@@ -15,11 +16,8 @@ pub fn status(health: &Health, paint: Paint) -> String {
         text += &format!("  next: {}\n", clean(&problem.command));
     }
     let mut table = paint.table(["ENDPOINT", "NODE", "VIEW", "STATE", "QUORUM", "REACHES", "NOTE"]);
-    for report in &health.reports {
-        table.add_row(row(report, paint));
-    }
-    text.push('\n');
-    text + &lines(&table)
+    table.add_rows(health.reports.iter().map(|report| row(report, paint)));
+    text + "\n" + &lines(&table)
 }
 
 fn head(health: &Health, paint: Paint) -> String {
@@ -69,32 +67,26 @@ fn quorum(health: &Health, paint: Paint) -> String {
 }
 
 fn last_change(transition: &quorate::v1::Transition) -> String {
-    let settled = transition.settle_duration.as_ref().map(|duration| format!("settled in {}", short(duration)));
-    let prepared = transition.prepare_duration.as_ref().map(|duration| format!("prepared in {}", short(duration)));
-    let attempts = Some(count(transition.attempts as usize, "attempt"));
-    let parts: Vec<String> = [settled, prepared, attempts].into_iter().flatten().collect();
-    format!("{} ({})", clean(&transition.summary), parts.join(", "))
+    format!("{} ({})", clean(&transition.summary), phases(transition, &[]))
 }
 
 fn row(report: &Report, paint: Paint) -> [comfy_table::Cell; 7] {
-    let plain = |text: String| paint.cell(text, Tone::Plain);
-    let toned = |text: &str| paint.cell(text, Tone::of(text));
-    let dash = || plain("-".to_owned());
-    let endpoint = plain(report.endpoint.clone());
+    let endpoint = paint.plain_cell(&report.endpoint);
     match &report.result {
         Ok(agent) => [
             endpoint,
-            plain(agent.node().to_owned()),
-            plain(view_id(agent.view().and_then(|view| view.id.as_ref()))),
-            toned(&agent.state()),
-            toned(agent.quorum().map_or("unknown", |quorum| if quorum.granted { "yes" } else { "no" })),
-            plain(reaches(agent)),
-            plain(String::new()),
+            paint.plain_cell(agent.node()),
+            paint.plain_cell(view_id(agent.view().and_then(|view| view.id.as_ref()))),
+            paint.state_cell(&agent.state()),
+            paint.state_cell(agent.quorum().map_or("unknown", |quorum| if quorum.granted { "yes" } else { "no" })),
+            paint.plain_cell(reaches(agent)),
+            paint.plain_cell(""),
         ],
         // The agent may still run: perhaps only the route to it is broken.
         Err(error) => {
             let note = paint.cell(format!("no answer: {}", short_error(error)), Tone::Bad);
-            [endpoint, dash(), dash(), toned("unknown"), toned("unknown"), dash(), note]
+            let (dash, unknown) = (|| paint.plain_cell("-"), || paint.state_cell("unknown"));
+            [endpoint, dash(), dash(), unknown(), unknown(), dash(), note]
         }
     }
 }

@@ -2,32 +2,29 @@
 
 use std::collections::BTreeSet;
 
-use crate::output::{Paint, Tone, lines};
+use crate::output::{Paint, Tone};
 use crate::upgrade::{Feature, Plan, Role, Step};
 use crate::words::{clean, names};
 
 /// The members, the features, and the obstacles.
 pub fn plan(plan: &Plan, paint: Paint) -> String {
-    let mut nodes = paint.table(["NODE", "ROLE", "RUNS", "INSTALLED", "PLAN"]);
-    for step in &plan.nodes {
+    let nodes = plan.nodes.iter().map(|step| {
         let role = match step.role {
             Role::NonVoter => "non-voter",
             Role::Voter => "voter",
             Role::Leader => "leader",
         };
         let [runs, installed] = [&step.version, &step.installed_version].map(|known| known.as_deref().unwrap_or("-"));
-        let cells = [step.node_name.as_str(), role, runs, installed, &action(step)];
-        nodes.add_row(cells.map(|text| paint.cell(clean(text), Tone::Plain)));
-    }
-    let mut features = paint.table(["FEATURE", "STATE"]);
-    for one in &plan.features {
-        features.add_row([one.name.clone(), state(one)].map(|text| paint.cell(clean(&text), Tone::Plain)));
-    }
+        [step.node_name.as_str(), role, runs, installed, &action(step)].map(str::to_owned)
+    });
+    let nodes = paint.plain_table(["NODE", "ROLE", "RUNS", "INSTALLED", "PLAN"], nodes);
+    let features = plan.features.iter().map(|feature| [feature.name.clone(), state(feature)]);
+    let features = paint.plain_table(["FEATURE", "STATE"], features);
     let obstacles =
         plan.obstacles.iter().map(|text| format!("{} {}\n", paint.text("Obstacle:", Tone::Bad), clean(text)));
     let obstacles: String = obstacles.collect();
     let gap = if obstacles.is_empty() { "" } else { "\n" };
-    format!("{}\n{}{gap}{obstacles}", lines(&nodes), lines(&features))
+    format!("{nodes}\n{features}{gap}{obstacles}")
 }
 
 fn listed<'a>(all: impl IntoIterator<Item = &'a String>) -> String {
@@ -38,13 +35,8 @@ fn action(step: &Step) -> String {
     let part = |what: &str, services: &BTreeSet<String>| {
         if services.is_empty() { String::new() } else { format!("; {what} {}", listed(services)) }
     };
-    match step.restarts {
-        true => {
-            let (kept, moved) = (part("keep", &step.kept_services), part("move", &step.moved_services));
-            format!("restart{kept}{moved}{}", part("stop", &step.stopped_services))
-        }
-        false => "-".to_owned(),
-    }
+    let (kept, moved) = (part("keep", &step.kept_services), part("move", &step.moved_services));
+    if step.restarts { format!("restart{kept}{moved}{}", part("stop", &step.stopped_services)) } else { "-".to_owned() }
 }
 
 fn state(feature: &Feature) -> String {

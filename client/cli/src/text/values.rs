@@ -5,23 +5,17 @@ use std::time::SystemTime;
 use quorate::v1;
 
 use super::coordination::{gap, value as shown};
-use crate::output::{Paint, Tone, lines};
+use crate::output::{Paint, Tone};
 use crate::words::{clean, count, short, short_duration, system_time, time};
 
 /// Formats values, one per row.
 pub fn values<'a>(values: impl IntoIterator<Item = &'a v1::Value>, paint: Paint) -> String {
-    let mut table = paint.table(["PATH", "REVISION", "CHANGED", "BYTES", "VALUE"]);
-    for value in values {
-        let cells = [
-            value.path.clone(),
-            value.modified_revision.to_string(),
-            value.modified_time.as_ref().and_then(time).unwrap_or_default(),
-            value.value.len().to_string(),
-            shown(&value.value),
-        ];
-        table.add_row(cells.map(|text| paint.cell(text, Tone::Plain)));
-    }
-    lines(&table)
+    let rows = values.into_iter().map(|value| {
+        let modified = value.modified_time.as_ref().and_then(time).unwrap_or_default();
+        let size = value.value.len().to_string();
+        [value.path.clone(), value.modified_revision.to_string(), modified, size, shown(&value.value)]
+    });
+    paint.plain_table(["PATH", "REVISION", "CHANGED", "BYTES", "VALUE"], rows)
 }
 
 /// The values at the start of a watch, or after a gap in it.

@@ -34,10 +34,8 @@ fn pieces(file: &[u8]) -> Vec<Step<v1::BackupResponse>> {
 
 /// Returns a transfer in which the agent stops after the first chunk.
 fn cut() -> Vec<Step<v1::BackupResponse>> {
-    let mut steps = pieces(&file("longer than the others"));
-    steps.truncate(1);
-    steps.push(Step::Fail(Status::unavailable("the agent stops")));
-    steps
+    let first_chunk = pieces(&file("longer than the others")).remove(0);
+    vec![first_chunk, Step::Fail(Status::unavailable("the agent stops"))]
 }
 
 fn files(folder: &Path) -> Vec<String> {

@@ -2,7 +2,7 @@
 
 use std::process::Stdio;
 
-use crate::runner::{Following, command, failure, json, stdout};
+use crate::runner::{Following, assert_contains_all, command, failure, json, stdout};
 use crate::support::{self, Answer, MockAgent, PATIENCE, Step, data, refusal};
 use quorate::v1::{self, SnapshotReason, watch_events_response::Message};
 use serde_json::Value;
@@ -13,11 +13,8 @@ use tonic::Code;
 async fn status_sums_up_what_every_endpoint_says() {
     let (agent, dead) = (MockAgent::start("n1").await, support::refusing().await);
     let text = stdout(&[&agent.address, &dead], "status").await;
-    for expected in
-        ["test", "stable", "12@n1", "2 members, 2 of them reached from n1", "n3 was lost", "2 of 2", "refused"]
-    {
-        assert!(text.contains(expected), "{expected} is missing in:\n{text}");
-    }
+    let parts = ["test", "stable", "12@n1", "2 members, 2 of them reached from n1", "n3 was lost", "2 of 2", "refused"];
+    assert_contains_all(&text, &parts);
     let json = json(&[&agent.address, &dead], "status").await;
     assert_eq!(json["cluster_id"], "test");
     assert_eq!(json["state"], "stable");
@@ -236,11 +233,8 @@ async fn links_are_watched_until_interrupted() {
 async fn a_reader_that_goes_away_is_no_failure() {
     let agent = MockAgent::start("n1").await;
     agent.pages(vec![page(&[12; 1000], false); 8]);
-    let mut child = command(&[&agent.address], "events --timeout 60s")
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped())
-        .spawn()
-        .unwrap();
+    let mut events = command(&[&agent.address], "events --timeout 60s");
+    let mut child = events.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
     drop(child.stdout.take());
     let output = tokio::time::timeout(PATIENCE, child.wait_with_output()).await.unwrap().unwrap();
     assert_eq!(String::from_utf8_lossy(&output.stderr), "");

@@ -40,10 +40,7 @@ async fn c1_import_that_stops_says_how_far_it_came() {
 async fn job_learns_the_outcome_of_its_claim_after_an_outage() {
     let agent = MockAgent::start("n1").await;
     agent.answer((0..5).map(|_| Answer::Refuse(Status::unavailable("cut"))).chain([Answer::Usual]));
-    let output = command(&[&agent.address], "once job --every 1h --timeout 60s")
-        .args(["--", "echo", "ran"])
-        .output()
-        .await
-        .unwrap();
+    let mut once = command(&[&agent.address], "once job --every 1h --timeout 60s");
+    let output = once.args(["--", "echo", "ran"]).output().await.unwrap();
     assert_eq!(output.stdout, b"ran\n", "{output:?}");
 }

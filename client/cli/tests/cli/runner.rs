@@ -1,7 +1,5 @@
 //! Runs the binary against mock agents.
 
-#![allow(dead_code)]
-
 use std::process::{Output, Stdio};
 
 use serde_json::Value;
@@ -33,12 +31,24 @@ pub async fn json(endpoints: &[&str], args: &str) -> Value {
     serde_json::from_str(&stdout(endpoints, &format!("{args} -o json")).await).unwrap()
 }
 
+/// Runs a command, and returns its exit code and its standard error.
+pub async fn stderr(endpoints: &[&str], args: &str) -> (i32, String) {
+    let output = run(endpoints, args).await;
+    (output.status.code().unwrap(), String::from_utf8(output.stderr).unwrap())
+}
+
 /// Runs a command that must fail, and returns its exit code and its one line of error.
 pub async fn failure(endpoints: &[&str], args: &str) -> (i32, String) {
-    let output = run(endpoints, args).await;
-    let stderr = String::from_utf8(output.stderr).unwrap();
-    assert_eq!(stderr.lines().count(), 1, "{stderr}");
-    (output.status.code().unwrap(), stderr.trim_end().to_owned())
+    let (code, text) = stderr(endpoints, args).await;
+    assert_eq!(text.lines().count(), 1, "{text}");
+    (code, text.trim_end().to_owned())
+}
+
+#[track_caller]
+pub fn assert_contains_all(text: &str, parts: &[&str]) {
+    for part in parts {
+        assert!(text.contains(part), "{part} is missing in:\n{text}");
+    }
 }
 
 /// A command that runs until it is interrupted.

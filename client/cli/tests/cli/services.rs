@@ -3,7 +3,7 @@
 use std::fs;
 use std::process::Stdio;
 
-use crate::runner::{Following, command, failure, json, run, stdout};
+use crate::runner::{Following, assert_contains_all, command, failure, json, run, stderr, stdout};
 use crate::support::{Answer, MockAgent, Step, data, refusal};
 use quorate::v1::{self, InstanceState, watch_recovery_response::Message};
 use serde_json::Value;
@@ -30,10 +30,14 @@ fn file(text: &str) -> (tempfile::TempDir, String) {
     (folder, path)
 }
 
-fn recovered() -> Step<v1::WatchRecoveryResponse> {
-    let mut recovery = data::recovered();
-    recovery.revision = 8;
-    Step::Send(data::recovery_message(recovery))
+/// Returns the completed recovery at the revision that a change creates.
+fn recovered() -> v1::Recovery {
+    v1::Recovery { revision: 8, ..data::recovered() }
+}
+
+/// Returns the steps of a watch that sends these states and then stays open.
+fn watch_steps(states: impl IntoIterator<Item = v1::Recovery>) -> Vec<Step<v1::WatchRecoveryResponse>> {
+    states.into_iter().map(|state| Step::Send(data::recovery_message(state))).chain([Step::Hang]).collect()
 }
 
 #[tokio::test]
@@ -81,11 +85,8 @@ async fn a_dry_run_changes_nothing_and_there_must_be_someone_to_ask() {
 #[tokio::test]
 async fn standard_input_is_read_and_nothing_is_applied_twice() {
     let agent = MockAgent::start("n1").await;
-    let mut child = command(&[&agent.address], "service apply - --yes")
-        .stdin(Stdio::piped())
-        .stdout(Stdio::piped())
-        .spawn()
-        .unwrap();
+    let mut apply = command(&[&agent.address], "service apply - --yes");
+    let mut child = apply.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
     let toml = stdout(&[&agent.address], "service show db --toml").await;
     assert_eq!(toml, "[services.db]\ncommand = [\"/bin/db\"]\n");
     child.stdin.take().unwrap().write_all(toml.as_bytes()).await.unwrap();
@@ -116,10 +117,8 @@ async fn faults_say_what_to_do() {
     agent.answer([Answer::Usual, Answer::Usual, Answer::Refuse(conflict.clone())]);
     assert!(run(&endpoints, &apply).await.status.success(), "it is planned again");
     agent.answer([Answer::Usual, Answer::Usual, Answer::Refuse(conflict)]);
-    let output = run(&endpoints, &format!("{apply} --prune")).await;
-    let line = String::from_utf8(output.stderr).unwrap();
-    assert_eq!(output.status.code(), Some(5));
-    assert!(line.contains("nothing was changed: run the command again"), "{line}");
+    let (code, line) = stderr(&endpoints, &format!("{apply} --prune")).await;
+    assert!(code == 5 && line.contains("nothing was changed: run the command again"), "{code}: {line}");
 }
 
 #[tokio::test]
@@ -128,36 +127,27 @@ async fn waiting_ends_when_all_is_recovered_and_what_does_not_run_is_a_failure()
     let endpoints = [agent.address.as_str()];
     let (_folder, path) = file("[services.web]\ncommand = [\"/bin/web\"]\n");
     let apply = format!("service apply {path} --yes --wait");
-    let steps = || vec![Step::Send(data::recovery_message(data::recovery())), recovered(), Step::Hang];
+    let steps = || watch_steps([data::recovery(), recovered()]);
     agent.watch_recovery(steps());
-    let output = run(&endpoints, &apply).await;
-    let told = String::from_utf8(output.stderr).unwrap();
-    assert!(output.status.success(), "{told}");
-    for part in [
-        "level 1: waits for web/1 on n2 (starts: is not ready)",
-        "web/1 on n2: starting -> ready",
-        "recovered after 2.1 s",
-    ] {
-        assert!(told.contains(part), "{part} is missing in {told}");
-    }
+    let (code, progress) = stderr(&endpoints, &apply).await;
+    assert_eq!(code, 0, "{progress}");
+    assert_contains_all(&progress, &["level 1: waits for web/1 on n2 (starts: is not ready)"]);
+    assert_contains_all(&progress, &["web/1 on n2: starting -> ready", "recovered after 2.1 s"]);
 
     agent.watch_recovery(steps());
     let plan = json(&endpoints, &apply).await;
     assert_eq!((&plan["applied"], &plan["recovery"]["stage"]), (&true.into(), &"recovered".into()));
 
-    let mut failed = data::recovered();
-    failed.revision = 8;
+    let mut failed = recovered();
     failed.instances[1].state = InstanceState::Failed.into();
-    agent.watch_recovery(vec![Step::Send(data::recovery_message(failed)), Step::Hang]);
-    let output = run(&endpoints, &apply).await;
-    assert_eq!(output.status.code(), Some(10));
-    let line = String::from_utf8(output.stderr).unwrap();
+    agent.watch_recovery(watch_steps([failed]));
+    let (code, line) = stderr(&endpoints, &apply).await;
+    assert_eq!(code, 10);
     assert!(line.contains("error: web/0 on n1 keeps failing; see `quorate service why web`"), "{line}");
 
-    agent.watch_recovery(vec![Step::Send(data::recovery_message(data::recovery())), Step::Hang]);
-    let output = run(&endpoints, "recovery --wait=3s").await;
-    assert_eq!(output.status.code(), Some(6));
-    let line = String::from_utf8(output.stderr).unwrap();
+    agent.watch_recovery(watch_steps([data::recovery()]));
+    let (code, line) = stderr(&endpoints, "recovery --wait=3s").await;
+    assert_eq!(code, 6);
     assert!(line.contains("not recovered within 3.0 s: recovery is at level 1 and waits for web/1 on n2"), "{line}");
 }
 
@@ -179,9 +169,8 @@ async fn services_are_listed_shown_and_explained() {
     assert_eq!(shown["definition"]["stop_timeout"], "5s");
     assert_eq!(shown["instances"][1]["token"], serde_json::json!({"epoch": 9, "counter": 4}));
     let text = stdout(&endpoints, "service show web").await;
-    for part in ["State    starting, 1 of 2 ready", "web/1", "- web/1 on n2 is starting", "[services.web]"] {
-        assert!(text.contains(part), "{part} is missing in {text}");
-    }
+    let parts = ["State    starting, 1 of 2 ready", "web/1", "- web/1 on n2 is starting", "[services.web]"];
+    assert_contains_all(&text, &parts);
 
     let output = run(&endpoints, "service why web").await;
     assert_eq!(output.status.code(), Some(10));
@@ -254,10 +243,9 @@ async fn decisions_are_what_was_asked_for() {
 async fn maintenance_begins_when_services_run_on_without_their_agents() {
     let agent = MockAgent::start("n1").await;
     let endpoints = [agent.address.as_str()];
-    let mut kept = data::recovered();
-    kept.revision = 8;
+    let mut kept = recovered();
     kept.instances.iter_mut().filter(|one| one.node_name == "n2").for_each(|one| one.unattended = true);
-    let steps = || vec![recovered(), Step::Send(data::recovery_message(kept.clone())), Step::Hang];
+    let steps = || watch_steps([recovered(), kept.clone()]);
     agent.watch_recovery(steps());
     let text = stdout(&endpoints, "maintenance on --node n2 --reason disk").await;
     assert_eq!(text, "n2 is in maintenance: nothing is started, stopped or checked\n");
@@ -272,10 +260,9 @@ async fn maintenance_begins_when_services_run_on_without_their_agents() {
 async fn draining_waits_until_the_node_is_empty() {
     let agent = MockAgent::start("n1").await;
     let endpoints = [agent.address.as_str()];
-    let mut empty = data::recovered();
-    empty.revision = 8;
+    let mut empty = recovered();
     empty.instances.pop();
-    agent.watch_recovery(vec![recovered(), Step::Send(data::recovery_message(empty)), Step::Hang]);
+    agent.watch_recovery(watch_steps([recovered(), empty]));
     let drained = json(&endpoints, "drain n2 --reason disk --wait=60s").await;
     assert_eq!((&drained["action"], &drained["node_name"]), (&"drain".into(), &"n2".into()));
     assert_eq!(drained["recovery"]["instances"].as_array().unwrap().len(), 2, "{drained}");
@@ -300,16 +287,8 @@ async fn recovery_is_shown_asked_about_and_watched() {
     let agent = MockAgent::start("n1").await;
     let endpoints = [agent.address.as_str()];
     let text = stdout(&endpoints, "recovery").await;
-    for part in [
-        "Recovery     level 1",
-        "Waits for    web/1 on n2",
-        "level 0",
-        "    web/1  n2    starting",
-        "store",
-        "n3 is drained: new disk",
-    ] {
-        assert!(text.contains(part), "{part} is missing in {text}");
-    }
+    assert_contains_all(&text, &["Recovery     level 1", "Waits for    web/1 on n2", "level 0"]);
+    assert_contains_all(&text, &["    web/1  n2    starting", "store", "n3 is drained: new disk"]);
     let stands = json(&endpoints, "recovery").await;
     assert_eq!((&stands["recovery"]["stage"], &stands["recovery"]["level"]), (&"level".into(), &1.into()));
     assert_eq!(stands["recovery"]["since_seconds"], 1.5);
@@ -320,8 +299,8 @@ async fn recovery_is_shown_asked_about_and_watched() {
     assert!(agent.calls().contains(&"Explain n1,n2 n3".to_owned()));
 
     let nobody = || v1::WatchRecoveryResponse { header: None, message: Some(Message::NoRecovery(v1::NoRecovery {})) };
-    let script =
-        || vec![Step::Send(data::recovery_message(data::recovery())), recovered(), Step::Send(nobody()), Step::Hang];
+    let send = |state| Step::Send(data::recovery_message(state));
+    let script = || vec![send(data::recovery()), send(recovered()), Step::Send(nobody()), Step::Hang];
     agent.watch_recovery(script());
     let mut following = Following::start(&endpoints, "recovery --watch -o json");
     assert_eq!(following.json().await["recovery"]["stage"], "level");
