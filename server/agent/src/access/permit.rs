@@ -14,7 +14,6 @@ use quorate_core::{
     wire::Permission,
 };
 use quorate_proto::{store::v1 as pb, v1};
-use tokio::task::futures::TaskLocalFuture;
 use tokio_util::sync::CancellationToken;
 
 use super::{
@@ -29,13 +28,8 @@ use super::{
 };
 use crate::{clock::wall, metrics::Decision, transport::SocketInfo};
 
-tokio::task_local! {
-    /// The permit of the call that is being served.
-    static CURRENT: Permit;
-}
-
-/// The access decisions of one call. The default is for the agent's own work, and allows everything.
-#[derive(Clone, Debug, Default)]
+/// The access decisions of one call. Clones share them.
+#[derive(Clone, Debug)]
 pub struct Permit(Option<Arc<Mutex<Call>>>);
 
 #[derive(Debug)]
@@ -113,20 +107,10 @@ impl Permit {
         Ok(Self(Some(Arc::new(Mutex::new(call)))))
     }
 
-    /// Returns the permit of the current call. A stream or a spawned task does not inherit it, and must carry a clone.
+    /// Returns the permit for the agent's own work. It allows everything, and records nothing.
     #[must_use]
-    pub fn current() -> Self {
-        CURRENT.try_with(Self::clone).unwrap_or_default()
-    }
-
-    /// Makes this the current permit while `work` runs.
-    pub fn scope<F: Future>(self, work: F) -> TaskLocalFuture<Self, F> {
-        CURRENT.scope(self, work)
-    }
-
-    /// Makes this the current permit while synchronous `work` runs.
-    pub fn during<T>(&self, work: impl FnOnce() -> T) -> T {
-        CURRENT.sync_scope(self.clone(), work)
+    pub fn system() -> Self {
+        Self(None)
     }
 
     /// Checks one need of the call.

@@ -1,4 +1,5 @@
-//! Gives each call its permit before a service sees it. A method that declares no right is not served (A1).
+//! Gives each call its permit, as a [`Caller`] in the extensions of its request. A method that declares no right is not
+//! served (A1).
 
 use std::{
     convert::Infallible,
@@ -17,7 +18,7 @@ use tower::{Layer, Service};
 use super::{
     at::AT,
     call::STREAM_CALLS,
-    shared::{context::Context, error::ApiError},
+    shared::{context::{Caller, Context}, error::ApiError},
 };
 use crate::{
     access::{AccessError, Method, Permit},
@@ -56,7 +57,9 @@ where
         self.inner.poll_ready(cx)
     }
 
-    fn call(&mut self, request: Request<Body>) -> Self::Future {
+    fn call(&mut self, mut request: Request<Body>) -> Self::Future {
+        // The permit of a lower level is never valid here.
+        request.extensions_mut().remove::<Caller>();
         let method = Method::at(request.uri().path());
         // Programs stop when they cannot read quorum, so not even a bad key prevents that.
         let reads_quorum =
@@ -64,6 +67,9 @@ where
         let reader = request.extensions().get::<SocketInfo>().filter(|_| reads_quorum);
         if let Some(Err(why)) = reader.map(|socket| self.context.gate.count_quorum_reader(socket, request.headers())) {
             return Either::Right(Box::pin(async move { Ok(Status::from(ApiError::from(why)).into_http()) }));
+        }
+        if reads_quorum {
+            request.extensions_mut().insert(Caller::system(&self.context));
         }
         if reads_quorum || !Method::is_public(request.uri().path()) {
             return Either::Left(self.inner.call(request));
@@ -91,20 +97,21 @@ where
                 Ok(permit) => permit,
                 Err(why) => return Ok(Status::from(ApiError::from(why)).into_http()),
             };
+            if !goes_up {
+                head.extensions.insert(Caller { context, permit });
+                return ready.call(Request::from_parts(head, body)).await;
+            }
             // Only root may define a ticket, and the level above may not enforce that.
-            if goes_up
-                && method.right == Right::Define
+            if method.right == Right::Define
                 && let Err(why) = permit.require(Need::Right(access::Right::Root))
             {
                 return Ok(Status::from(ApiError::from(why)).into_http());
             }
-            if goes_up {
-                head.headers.remove(hyper::header::AUTHORIZATION);
-                head.extensions.insert(permit.passed(&context.about.site));
-            }
-            let response = permit.clone().scope(ready.call(Request::from_parts(head, body))).await?;
+            head.headers.remove(hyper::header::AUTHORIZATION);
+            head.extensions.insert(permit.passed(&context.about.site));
+            let response = ready.call(Request::from_parts(head, body)).await?;
             // The end of HoldLock would free a lock on which the client still relies (A7).
-            let may_end = goes_up && method.streams && method.name != "LockService/HoldLock";
+            let may_end = method.streams && method.name != "LockService/HoldLock";
             Ok(if may_end { response.map(|body| while_allowed(body, permit)) } else { response })
         }))
     }

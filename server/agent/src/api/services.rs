@@ -23,11 +23,7 @@ use quorate_proto::v1::{
 };
 use tonic::service::Routes;
 
-use super::{
-    access::Accesses, admin::Admin, admission::Admissions, barrier::Barriers, call::CallStreams, election::Elections,
-    event::Events, fencing::Fencing, hierarchy::Hierarchy, lock::Locks, membership::Membership, name::Names,
-    quorum::Quorum, recovery::Recoveries, session::Sessions, shared::context::Context, value::Values,
-};
+use super::{call::CallStreams, shared::context::{Context, Handlers}};
 
 /// Maximum bytes of a request. This exceeds any cursor, which is the longest thing that a client sends.
 pub const MAX_REQUEST: usize = 1024 * 1024;
@@ -39,23 +35,22 @@ pub const SERVICES: [&str; 16] = [
 
 /// Builds the routes of all services.
 pub fn services(context: &Arc<Context>) -> Routes {
-    let context = || Arc::clone(context);
-    Routes::new(MembershipServiceServer::new(Membership(context())).max_decoding_message_size(MAX_REQUEST))
-        .add_service(QuorumServiceServer::new(Quorum(context())).max_decoding_message_size(MAX_REQUEST))
-        .add_service(SessionServiceServer::new(Sessions(context())).max_decoding_message_size(MAX_REQUEST))
-        .add_service(NameServiceServer::new(Names(context())).max_decoding_message_size(MAX_REQUEST))
+    Routes::new(MembershipServiceServer::new(Handlers).max_decoding_message_size(MAX_REQUEST))
+        .add_service(QuorumServiceServer::new(Handlers).max_decoding_message_size(MAX_REQUEST))
+        .add_service(SessionServiceServer::new(Handlers).max_decoding_message_size(MAX_REQUEST))
+        .add_service(NameServiceServer::new(Handlers).max_decoding_message_size(MAX_REQUEST))
         .add_service(
-            ValueServiceServer::new(Values(context())).max_decoding_message_size(MAX_CHANGE_BYTES + MAX_REQUEST),
+            ValueServiceServer::new(Handlers).max_decoding_message_size(MAX_CHANGE_BYTES + MAX_REQUEST),
         )
-        .add_service(LockServiceServer::new(Locks(context())).max_decoding_message_size(MAX_REQUEST))
-        .add_service(ElectionServiceServer::new(Elections(context())).max_decoding_message_size(MAX_REQUEST))
-        .add_service(BarrierServiceServer::new(Barriers(context())).max_decoding_message_size(MAX_REQUEST))
-        .add_service(CallServiceServer::new(CallStreams(context())).max_decoding_message_size(MAX_REQUEST))
-        .add_service(EventServiceServer::new(Events(context())).max_decoding_message_size(MAX_REQUEST))
-        .add_service(RecoveryServiceServer::new(Recoveries(context())).max_decoding_message_size(MAX_REQUEST))
-        .add_service(AdmissionServiceServer::new(Admissions(context())).max_decoding_message_size(MAX_REQUEST))
-        .add_service(FencingServiceServer::new(Fencing(context())).max_decoding_message_size(MAX_REQUEST))
-        .add_service(HierarchyServiceServer::new(Hierarchy(context())).max_decoding_message_size(MAX_REQUEST))
-        .add_service(AccessServiceServer::new(Accesses(context())).max_decoding_message_size(MAX_REQUEST))
-        .add_service(AdminServiceServer::new(Admin(context())).max_decoding_message_size(MAX_REQUEST))
+        .add_service(LockServiceServer::new(Handlers).max_decoding_message_size(MAX_REQUEST))
+        .add_service(ElectionServiceServer::new(Handlers).max_decoding_message_size(MAX_REQUEST))
+        .add_service(BarrierServiceServer::new(Handlers).max_decoding_message_size(MAX_REQUEST))
+        .add_service(CallServiceServer::new(CallStreams(Arc::clone(context))).max_decoding_message_size(MAX_REQUEST))
+        .add_service(EventServiceServer::new(Handlers).max_decoding_message_size(MAX_REQUEST))
+        .add_service(RecoveryServiceServer::new(Handlers).max_decoding_message_size(MAX_REQUEST))
+        .add_service(AdmissionServiceServer::new(Handlers).max_decoding_message_size(MAX_REQUEST))
+        .add_service(FencingServiceServer::new(Handlers).max_decoding_message_size(MAX_REQUEST))
+        .add_service(HierarchyServiceServer::new(Handlers).max_decoding_message_size(MAX_REQUEST))
+        .add_service(AccessServiceServer::new(Handlers).max_decoding_message_size(MAX_REQUEST))
+        .add_service(AdminServiceServer::new(Handlers).max_decoding_message_size(MAX_REQUEST))
 }

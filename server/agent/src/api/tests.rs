@@ -9,7 +9,7 @@ use quorate_proto::v1::{
     self, EventKind, GetNodeRequest, GetViewRequest, ListEventsRequest, ListNodesRequest, SnapshotReason, ViewState,
     WatchEventsRequest, WatchEventsResponse, WatchMembershipRequest, WatchMembershipResponse,
     admin_service_client::AdminServiceClient, event, event_service_client::EventServiceClient,
-    membership_service_client::MembershipServiceClient, watch_events_response as events,
+    membership_service_client::MembershipServiceClient, membership_service_server::MembershipService, watch_events_response as events,
     watch_membership_response as membership,
 };
 use tokio::{
@@ -19,7 +19,7 @@ use tokio::{
     time::{Instant, timeout},
 };
 use tokio_util::sync::CancellationToken;
-use tonic::{Code, Status, Streaming, transport::Channel};
+use tonic::{Code, Request, Status, Streaming, transport::Channel};
 use tonic_health::pb::{HealthCheckRequest, health_check_response::ServingStatus, health_client::HealthClient};
 use tonic_reflection::pb::v1::{
     ServerReflectionRequest, server_reflection_client::ServerReflectionClient,
@@ -28,7 +28,7 @@ use tonic_reflection::pb::v1::{
 use tonic_types::StatusExt;
 
 use super::{
-    About, AllowedHosts, AtLayer, Context, IntakeLayer, Passage, membership::changes, serve, shared::watch::QUIET,
+    About, AllowedHosts, AtLayer, Context, IntakeLayer, Passage, membership::changes, serve, shared::{context::Handlers, watch::QUIET},
 };
 use crate::{
     clock::wall,
@@ -164,6 +164,15 @@ async fn take(stream: &mut Streaming<WatchEventsResponse>, count: usize) -> Vec<
 
 async fn told(stream: &mut Streaming<WatchEventsResponse>, count: usize) -> Vec<String> {
     take(stream, count).await.into_iter().map(|(words, _)| words).collect()
+}
+
+#[tokio::test]
+async fn a1_handler_refuses_request_without_permit() {
+    let read = Handlers.get_view(Request::new(GetViewRequest {})).await.unwrap_err();
+    let change = Handlers.evict_node(Request::new(v1::EvictNodeRequest::default())).await.unwrap_err();
+    for status in [read, change] {
+        assert_eq!((status.code(), status.message()), (Code::Internal, "the call has no permit"));
+    }
 }
 
 #[tokio::test]

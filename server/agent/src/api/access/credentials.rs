@@ -14,11 +14,11 @@ use quorate_proto::{
 
 use super::{faulty, key_out, time};
 use crate::{
-    access::{AccessError, Permit, keys},
+    access::{AccessError, keys},
     admission::{pem, read_signing_request},
     api::{
         admission::leader,
-        shared::{context::Context, error::ApiError, request::require},
+        shared::{context::Caller, error::ApiError},
     },
     clock::wall,
 };
@@ -32,12 +32,12 @@ fn end_of(lifetime: Duration) -> WallTime {
 
 /// Returns a key that is valid from now on.
 pub(super) fn new_key(
-    context: &Context,
+    caller: &Caller,
     account: String,
     hash: [u8; 32],
     ttl: Option<prost_types::Duration>,
 ) -> Result<AccessKey, ApiError> {
-    if context.about.level > 0 {
+    if caller.about.level > 0 {
         return Err(faulty(
             "account",
             "keys belong to a site: create one there, and name its account here as site:SITE/ACCOUNT",
@@ -48,7 +48,7 @@ pub(super) fn new_key(
 }
 
 /// Adds a key to the rules.
-pub(super) async fn store(context: &Context, id: &str, key: &AccessKey) -> Result<(), ApiError> {
+pub(super) async fn store(caller: &Caller, id: &str, key: &AccessKey) -> Result<(), ApiError> {
     let add = |state: &mut AccessState| {
         if &*key.account == ANONYMOUS || !state.rules.accounts().contains_key(&key.account) {
             return Err(faulty("account", &format!("the rules have no account {:?} that can have keys", key.account)));
@@ -60,27 +60,27 @@ pub(super) async fn store(context: &Context, id: &str, key: &AccessKey) -> Resul
         state.keys.insert(id.to_owned(), key.clone());
         Ok(())
     };
-    context.edit_access(false, add).await.map(drop)
+    caller.edit_access(false, add).await.map(drop)
 }
 
 pub(super) async fn create_certificate(
-    context: &Context,
+    caller: &Caller,
     request: CreateCertificateRequest,
 ) -> Result<Issued, ApiError> {
     let (signing_request, hash) = signing_request(&request.signing_request)?;
-    let (id, key) = (keys::for_account().0, new_key(context, request.account, hash, request.ttl)?);
+    let (id, key) = (keys::for_account().0, new_key(caller, request.account, hash, request.ttl)?);
     // The certificate is worth nothing until the rules have its key.
-    let issued = certify(context, signing_request, &id, &key).await?;
-    store(context, &id, &key).await.map(|()| issued)
+    let issued = certify(caller, signing_request, &id, &key).await?;
+    store(caller, &id, &key).await.map(|()| issued)
 }
 
-pub(super) async fn renew_certificate(context: &Context, request: &str) -> Result<Issued, ApiError> {
+pub(super) async fn renew_certificate(caller: &Caller, request: &str) -> Result<Issued, ApiError> {
     let (signing_request, hash) = signing_request(request)?;
-    let (rules, unknown) = (context.gate.rules.get(), || ApiError::from(AccessError::Key(KeyError::Unknown)));
+    let (rules, unknown) = (caller.gate.rules.get(), || ApiError::from(AccessError::Key(KeyError::Unknown)));
     let (id, mut key) =
         rules.keys.iter().find(|(_, key)| key.hash == hash).map(|(id, key)| (id, key.clone())).ok_or_else(unknown)?;
-    if Permit::current().author().credential.strip_prefix("key:") != Some(id) {
-        require(Need::Right(Right::Root))?;
+    if caller.permit.author().credential.strip_prefix("key:") != Some(id) {
+        caller.require(Need::Right(Right::Root))?;
     }
     let lifetime = key.lifetime.unwrap_or(keys::DEFAULT_LIFETIME);
     // Each extension adds a record to the history.
@@ -89,9 +89,9 @@ pub(super) async fn renew_certificate(context: &Context, request: &str) -> Resul
         let extend = |state: &mut AccessState| {
             state.keys.get_mut(id).map(|known| known.expires = key.expires).ok_or_else(unknown)
         };
-        context.edit_access(false, extend).await?;
+        caller.edit_access(false, extend).await?;
     }
-    certify(context, signing_request, id, &key).await
+    certify(caller, signing_request, id, &key).await
 }
 
 fn signing_request(text: &str) -> Result<(Vec<u8>, [u8; 32]), ApiError> {
@@ -100,13 +100,13 @@ fn signing_request(text: &str) -> Result<(Vec<u8>, [u8; 32]), ApiError> {
 }
 
 async fn certify(
-    context: &Context,
+    caller: &Caller,
     signing_request: Vec<u8>,
     id: &String,
     key: &AccessKey,
 ) -> Result<Issued, ApiError> {
     let (name, key_id, expire_unix_millis) = (key.account.to_string(), id.clone(), key.expires.0);
     let request = CertifyRequest { signing_request, name, key_id, expire_unix_millis, hosts: Vec::new() };
-    let chain = leader::answer(context, "", Kind::Certify(request)).await?.chain;
+    let chain = leader::answer(caller, "", Kind::Certify(request)).await?.chain;
     Ok((key_out((id, key)), pem(chain.first().ok_or(ApiError::Internal("the leader sent no certificate"))?)))
 }

@@ -11,8 +11,8 @@ use quorate_core::{
 use quorate_proto::store::v1::access_request::Kind as Question;
 
 use crate::{
-    access::{Permit, questions::ask_members, records},
-    api::shared::{context::Context, deadline::in_time, error::ApiError, leader::PATIENCE},
+    access::{questions::ask_members, records},
+    api::shared::{context::Caller, deadline::in_time, error::ApiError, leader::PATIENCE},
     clock::wall,
 };
 
@@ -23,7 +23,7 @@ const MEMBERS: Duration = Duration::from_millis(500);
 /// Maximum bytes of all accounts and spaces.
 const MAX_BYTES: usize = 512 * 1024;
 
-impl Context {
+impl Caller {
     /// Makes the change that `edit` derives from the newest state. Returns the state after it, and the differences.
     pub(super) async fn edit_access(
         &self,
@@ -35,7 +35,7 @@ impl Context {
         let mut least = 0;
         for _ in 0..TRIES {
             let before = self.gate.rules.current(least).await?;
-            Permit::current().review(before.revision).await?;
+            self.permit.review(before.revision).await?;
             let mut next = (*before).clone();
             edit(&mut next)?;
             check_size(&before, &next)?;
@@ -79,15 +79,16 @@ impl Context {
         let committed = async {
             logged.wait_for(|logged| *logged >= revision).await.map(drop).ok()?;
             // `look` returns only when everything that it read is committed.
-            let seen = self.look(false, |access| access.state().map(|state| state.rules_revision()));
-            Permit::default().scope(seen).await.ok()?.0.filter(|seen| *seen >= revision)
+            let system = Caller::system(&self.context);
+            let seen = system.look(false, |access| access.state().map(|state| state.rules_revision())).await;
+            seen.ok()?.0.filter(|seen| *seen >= revision)
         };
         in_time(PATIENCE, committed).await.flatten().map(drop).ok_or(ApiError::OutcomeUnknown)
     }
 
     /// Checks that the caller does not lock itself out (A5).
     fn check_root_stays(&self, before: &AccessState, next: &AccessState) -> Result<(), ApiError> {
-        let credentials = Permit::current().credentials();
+        let credentials = self.permit.credentials();
         let has_root = |state: &AccessState| {
             let mode = self.gate.mode(state);
             match state.identify(&credentials, wall()) {

@@ -6,7 +6,7 @@ mod explain;
 mod report;
 mod spaces;
 
-use std::{sync::Arc, time::Duration};
+use std::time::Duration;
 
 use quorate_core::access::{AccessKey, AccessMode, Need};
 use quorate_proto::v1::{
@@ -20,13 +20,13 @@ use quorate_proto::v1::{
 use tonic::{Request, Response, Status};
 
 use super::shared::{
-    context::Context,
+    context::{Caller, Handlers},
     error::ApiError,
     map,
-    request::{require, span},
+    request::span,
 };
 use crate::{
-    access::{AccessError, Permit, keys, records},
+    access::{AccessError, keys, records},
     clock::wall,
 };
 
@@ -35,10 +35,6 @@ const DAY: Duration = Duration::from_secs(24 * 3600);
 const TRIAL: Duration = Duration::from_secs(600);
 /// Maximum characters of an error about rules. Clients limit the size of the trailers that carry it.
 const MAX_FAULTS: usize = 600;
-
-/// Implements `AccessService`.
-#[derive(Clone, Debug)]
-pub struct Accesses(pub Arc<Context>);
 
 fn faulty(field: &'static str, faults: &str) -> ApiError {
     match faults.char_indices().nth(MAX_FAULTS) {
@@ -71,14 +67,15 @@ fn key_out((id, key): (&String, &AccessKey)) -> v1::AccessKey {
 }
 
 #[tonic::async_trait]
-impl AccessService for Accesses {
-    async fn get_caller(&self, _: Request<GetCallerRequest>) -> Result<Response<GetCallerResponse>, Status> {
-        let (permit, state) = (Permit::current(), self.0.gate.rules.get());
+impl AccessService for Handlers {
+    async fn get_caller(&self, request: Request<GetCallerRequest>) -> Result<Response<GetCallerResponse>, Status> {
+        let caller = Caller::of(&request)?;
+        let (permit, state) = (&caller.permit, caller.gate.rules.get());
         let credentials = permit.credentials();
         let subject = state.identify(&credentials, wall()).map_err(|why| ApiError::from(AccessError::Key(why)))?;
         let key = subject.credential.strip_prefix("key:").and_then(|id| state.keys.get(id));
         Ok(Response::new(GetCallerResponse {
-            header: self.0.header(),
+            header: caller.header(),
             caller: Some(records::caller(&permit.author())),
             shows: credentials.shows.iter().map(ToString::to_string).collect(),
             groups: state
@@ -89,18 +86,19 @@ impl AccessService for Accesses {
                 .flat_map(|account| account.groups.clone())
                 .collect(),
             may: state.rights(&subject).iter().map(ToString::to_string).collect(),
-            mode: records::mode_out(self.0.gate.mode(&state)),
+            mode: records::mode_out(caller.gate.mode(&state)),
             trial_end_time: state.trial.map(|trial| map::timestamp(trial.end)),
             expire_time: key.map(|key| map::timestamp(key.expires)),
         }))
     }
 
-    async fn get_access(&self, _: Request<GetAccessRequest>) -> Result<Response<GetAccessResponse>, Status> {
-        let state = self.0.gate.rules.get();
+    async fn get_access(&self, request: Request<GetAccessRequest>) -> Result<Response<GetAccessResponse>, Status> {
+        let caller = Caller::of(&request)?;
+        let state = caller.gate.rules.get();
         Ok(Response::new(GetAccessResponse {
-            header: self.0.header(),
+            header: caller.header(),
             revision: state.revision,
-            mode: records::mode_out(self.0.gate.mode(&state)),
+            mode: records::mode_out(caller.gate.mode(&state)),
             trial_end_time: state.trial.map(|trial| map::timestamp(trial.end)),
             rules: Some(records::rules_out(&state.rules)),
             keys: state.keys.iter().map(key_out).collect(),
@@ -111,16 +109,17 @@ impl AccessService for Accesses {
         &self,
         request: Request<ApplyAccessRulesRequest>,
     ) -> Result<Response<ApplyAccessRulesResponse>, Status> {
+        let caller = Caller::of(&request)?;
         let ApplyAccessRulesRequest { rules, dry_run, expected_revision } = request.into_inner();
         let rules = rules.ok_or_else(|| ApiError::bad_request("rules", "is missing"))?;
         let rules = records::rules(rules).map_err(|why| faulty("rules", &why))?;
         // A restore can bring back a space whose owner was removed. It may stay as it is.
-        let present = self.0.gate.rules.get().rules.faults();
+        let present = caller.gate.rules.get().rules.faults();
         let faults = Vec::from_iter(rules.faults().into_iter().filter(|fault| !present.contains(fault)));
         if !faults.is_empty() {
             return Err(faulty("rules", &faults.join("; ")).into());
         }
-        let edited = self.0.edit_access(dry_run, |state| {
+        let edited = caller.edit_access(dry_run, |state| {
             if expected_revision.is_some_and(|expected| expected != state.revision) {
                 return Err(ApiError::Conflict("the access rules have changed since that revision"));
             }
@@ -128,52 +127,55 @@ impl AccessService for Accesses {
             Ok(())
         });
         let (state, changes) = edited.await?;
-        Ok(Response::new(ApplyAccessRulesResponse { header: self.0.header(), revision: state.revision, changes }))
+        Ok(Response::new(ApplyAccessRulesResponse { header: caller.header(), revision: state.revision, changes }))
     }
 
     async fn set_space(&self, request: Request<SetSpaceRequest>) -> Result<Response<SetSpaceResponse>, Status> {
+        let caller = Caller::of(&request)?;
         let SetSpaceRequest { space, remove } = request.into_inner();
         let (path, space) = records::space(space.unwrap_or_default()).map_err(|why| faulty("space", &why))?;
-        require(Need::Enclosing(path.clone()))?;
-        Permit::current().count_space_change().map_err(ApiError::from)?;
-        let edited = self.0.edit_access(false, |state| {
+        caller.require(Need::Enclosing(path.clone()))?;
+        caller.permit.count_space_change().map_err(ApiError::from)?;
+        let edited = caller.edit_access(false, |state| {
             match state.rules.space_fault(&path, &space) {
                 _ if remove => state.rules.spaces.remove(&path),
                 Some(fault) => return Err(faulty("space", &fault)),
                 None => {
-                    spaces::check(state, &path, &space)?;
+                    spaces::check(&caller, state, &path, &space)?;
                     state.rules.spaces.insert(path.clone(), space.clone())
                 }
             };
             Ok(())
         });
-        Ok(Response::new(SetSpaceResponse { revision: edited.await?.0.revision, header: self.0.header() }))
+        Ok(Response::new(SetSpaceResponse { revision: edited.await?.0.revision, header: caller.header() }))
     }
 
     async fn set_access_mode(
         &self,
         request: Request<SetAccessModeRequest>,
     ) -> Result<Response<SetAccessModeResponse>, Status> {
+        let caller = Caller::of(&request)?;
         let SetAccessModeRequest { mode, trial } = request.into_inner();
         let (mode, trial) = (records::mode(mode).map_err(|why| faulty("mode", &why))?, time("trial", trial, TRIAL, 1)?);
-        let edited = self.0.edit_access(false, |state| {
+        let edited = caller.edit_access(false, |state| {
             state.set_mode(mode, wall(), trial);
             Ok(())
         });
         let (state, _) = edited.await?;
         Ok(Response::new(SetAccessModeResponse {
-            header: self.0.header(),
+            header: caller.header(),
             revision: state.revision,
-            mode: records::mode_out(self.0.gate.mode(&state)),
+            mode: records::mode_out(caller.gate.mode(&state)),
             trial_end_time: state.trial.map(|trial| map::timestamp(trial.end)),
         }))
     }
 
     async fn confirm_access_mode(
         &self,
-        _: Request<ConfirmAccessModeRequest>,
+        request: Request<ConfirmAccessModeRequest>,
     ) -> Result<Response<ConfirmAccessModeResponse>, Status> {
-        let edited = self.0.edit_access(false, |state| {
+        let caller = Caller::of(&request)?;
+        let edited = caller.edit_access(false, |state| {
             if state.mode != AccessMode::Enforced {
                 let text = "the rules are not enforced, or their trial is over: run `quorate access enforce`";
                 return Err(ApiError::ClusterState { state: "not_enforced", text });
@@ -181,61 +183,67 @@ impl AccessService for Accesses {
             state.trial = None;
             Ok(())
         });
-        Ok(Response::new(ConfirmAccessModeResponse { revision: edited.await?.0.revision, header: self.0.header() }))
+        Ok(Response::new(ConfirmAccessModeResponse { revision: edited.await?.0.revision, header: caller.header() }))
     }
 
     async fn create_access_key(
         &self,
         request: Request<CreateAccessKeyRequest>,
     ) -> Result<Response<CreateAccessKeyResponse>, Status> {
+        let caller = Caller::of(&request)?;
         let CreateAccessKeyRequest { account, ttl } = request.into_inner();
         let (id, secret) = keys::for_account();
-        let key = credentials::new_key(&self.0, account, keys::hash(&secret), ttl)?;
-        credentials::store(&self.0, &id, &key).await?;
-        Ok(Response::new(CreateAccessKeyResponse { header: self.0.header(), key: Some(key_out((&id, &key))), secret }))
+        let key = credentials::new_key(&caller, account, keys::hash(&secret), ttl)?;
+        credentials::store(&caller, &id, &key).await?;
+        Ok(Response::new(CreateAccessKeyResponse { header: caller.header(), key: Some(key_out((&id, &key))), secret }))
     }
 
     async fn create_certificate(
         &self,
         request: Request<CreateCertificateRequest>,
     ) -> Result<Response<CreateCertificateResponse>, Status> {
-        let (key, certificate) = credentials::create_certificate(&self.0, request.into_inner()).await?;
-        Ok(Response::new(CreateCertificateResponse { header: self.0.header(), key: Some(key), certificate }))
+        let caller = Caller::of(&request)?;
+        let (key, certificate) = credentials::create_certificate(&caller, request.into_inner()).await?;
+        Ok(Response::new(CreateCertificateResponse { header: caller.header(), key: Some(key), certificate }))
     }
 
     async fn renew_certificate(
         &self,
         request: Request<RenewCertificateRequest>,
     ) -> Result<Response<RenewCertificateResponse>, Status> {
-        let (key, certificate) = credentials::renew_certificate(&self.0, &request.into_inner().signing_request).await?;
-        Ok(Response::new(RenewCertificateResponse { header: self.0.header(), key: Some(key), certificate }))
+        let caller = Caller::of(&request)?;
+        let (key, certificate) = credentials::renew_certificate(&caller, &request.into_inner().signing_request).await?;
+        Ok(Response::new(RenewCertificateResponse { header: caller.header(), key: Some(key), certificate }))
     }
 
     async fn revoke_access_key(
         &self,
         request: Request<RevokeAccessKeyRequest>,
     ) -> Result<Response<RevokeAccessKeyResponse>, Status> {
+        let caller = Caller::of(&request)?;
         let id = request.into_inner().key_id;
-        let edited = self.0.edit_access(false, |state| {
+        let edited = caller.edit_access(false, |state| {
             state.keys.remove(&id);
             Ok(())
         });
-        Ok(Response::new(RevokeAccessKeyResponse { revoked: !edited.await?.1.is_empty(), header: self.0.header() }))
+        Ok(Response::new(RevokeAccessKeyResponse { revoked: !edited.await?.1.is_empty(), header: caller.header() }))
     }
 
     async fn get_access_report(
         &self,
-        _: Request<GetAccessReportRequest>,
+        request: Request<GetAccessReportRequest>,
     ) -> Result<Response<GetAccessReportResponse>, Status> {
-        self.0.handle.view().view.ok_or(ApiError::NoView)?;
-        Ok(Response::new(report::gather(&self.0).await))
+        let caller = Caller::of(&request)?;
+        caller.handle.view().view.ok_or(ApiError::NoView)?;
+        Ok(Response::new(report::gather(&caller).await))
     }
 
     async fn explain_access(
         &self,
         request: Request<ExplainAccessRequest>,
     ) -> Result<Response<ExplainAccessResponse>, Status> {
-        let (allowed, reasons) = explain::explain(&self.0.gate.rules.get(), request.get_ref())?;
-        Ok(Response::new(ExplainAccessResponse { header: self.0.header(), allowed, reasons }))
+        let caller = Caller::of(&request)?;
+        let (allowed, reasons) = explain::explain(&caller.gate.rules.get(), request.get_ref())?;
+        Ok(Response::new(ExplainAccessResponse { header: caller.header(), allowed, reasons }))
     }
 }

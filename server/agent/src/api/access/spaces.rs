@@ -5,10 +5,7 @@ use quorate_core::{
     types::Path,
 };
 
-use crate::{
-    access::Permit,
-    api::shared::{error::ApiError, request::require},
-};
+use crate::api::shared::{context::Caller, error::ApiError};
 
 /// Maximum bytes of all spaces inside the outermost space of an account.
 const MAX_BYTES: usize = 64 * 1024;
@@ -16,8 +13,8 @@ const MAX_BYTES: usize = 64 * 1024;
 const OVERHEAD: usize = 64;
 
 /// Checks a space that the caller sets.
-pub(super) fn check(state: &AccessState, path: &Path, space: &Space) -> Result<(), ApiError> {
-    let (permit, spaces) = (Permit::current(), &state.rules.spaces);
+pub(super) fn check(caller: &Caller, state: &AccessState, path: &Path, space: &Space) -> Result<(), ApiError> {
+    let (permit, spaces) = (&caller.permit, &state.rules.spaces);
     if permit.has(&Need::Right(Right::Root)) {
         return Ok(());
     }
@@ -25,7 +22,7 @@ pub(super) fn check(state: &AccessState, path: &Path, space: &Space) -> Result<(
     let shown = state.rules.accounts().get(space.owner.as_str()).into_iter().flat_map(|account| &account.shows);
     let credentials = shown.map(|credential| &**credential).chain([space.owner.as_str()]);
     for service in credentials.filter_map(|credential| credential.strip_prefix("service:")) {
-        require(Need::Right(Right::OperateService(service.into())))?;
+        caller.require(Need::Right(Right::OperateService(service.into())))?;
     }
     let is_inside = |inner: &Path, outer: &Path| {
         inner.as_str().strip_prefix(outer.as_str()).is_some_and(|rest| rest.starts_with('/'))

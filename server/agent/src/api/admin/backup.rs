@@ -15,7 +15,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
 
 use crate::{
-    api::shared::{context::Context, deadline::in_time, error::ApiError, retry::LEADER_TIMEOUT},
+    api::shared::{context::Caller, deadline::in_time, error::ApiError, retry::LEADER_TIMEOUT},
     clock::wall,
     consensus::backup::{self, Backup},
     values::read_blocking,
@@ -31,32 +31,32 @@ const STALE: ApiError = ApiError::Stale(StaleReason::Database);
 /// Streams a backup. The backup has every change that was confirmed before the call, or is marked as stale.
 ///
 /// # Errors
-/// Those of [`Context::database`]; [`ApiError::ClusterState`] when there are values, and no copy of them here.
+/// Those of [`Caller::database`]; [`ApiError::ClusterState`] when there are values, and no copy of them here.
 pub async fn backup(
-    context: &Arc<Context>,
+    caller: &Caller,
     requires_quorum: bool,
 ) -> Result<impl Stream<Item = Result<BackupResponse, Status>> + use<>, ApiError> {
-    context.check_cluster()?;
-    if context.handle.look(|access| access.is_catching_up()).await? {
+    caller.check_cluster()?;
+    if caller.handle.look(|access| access.is_catching_up()).await? {
         return Err(STALE);
     }
-    let (view, revision, stale) = values(context).await?;
+    let (view, revision, stale) = values(caller).await?;
     if stale && requires_quorum {
         return Err(STALE);
     }
     // The database is read last, so that it has all features that the values need.
-    let database = if stale { context.stale_database().await? } else { context.latest_database().await? };
-    let mut header = context.storage_header(database.revision);
+    let database = if stale { caller.stale_database().await? } else { caller.latest_database().await? };
+    let mut header = caller.storage_header(database.revision);
     header.iter_mut().for_each(|header| header.stale |= stale);
-    let (uid, made) = (context.handle.cluster().ok_or_else(ApiError::unformed)?, wall());
+    let (uid, made) = (caller.handle.cluster().ok_or_else(ApiError::unformed)?, wall());
     // The values are read twice, since the head announces them.
     let first_pass = pieces(view.clone());
     let (size, checksum) = spawn_blocking(|| measure(first_pass)).await.ok().and_then(Result::ok).ok_or(STALE)?;
     let backup = Backup {
-        cluster: context.about.cluster.clone(),
+        cluster: caller.about.cluster.clone(),
         uid,
         made,
-        program: context.about.version.to_owned(),
+        program: caller.about.version.to_owned(),
         database,
     };
     let head = [backup::write(&backup, BackupValues { revision, checksum }, stale).as_slice(), VALUES_MARKER].concat();
@@ -90,13 +90,13 @@ fn with_idle_timeout<T: Send + 'static>(
 }
 
 /// Returns the values if there may be any, their revision, and whether they may be out of date.
-async fn values(context: &Context) -> Result<(Option<Arc<View>>, u64, bool), ApiError> {
-    let latest = context.read_values(Query { count: 1, paths_only: true, ..Query::default() }, true);
-    let is_cut_off = context.handle.readiness().is_cut_off;
+async fn values(caller: &Caller) -> Result<(Option<Arc<View>>, u64, bool), ApiError> {
+    let latest = caller.read_values(Query { count: 1, paths_only: true, ..Query::default() }, true);
+    let is_cut_off = caller.handle.readiness().is_cut_off;
     // Of two machines, the one without a vote may have the last copy.
     let has_copy =
-        context.handle.look(move |access| access.keeps_database() || is_cut_off && access.has_copy()).await?;
-    let Some(store) = context.handle.own_values().filter(|_| has_copy).map(|values| values.store().clone()) else {
+        caller.handle.look(move |access| access.keeps_database() || is_cut_off && access.has_copy()).await?;
+    let Some(store) = caller.handle.own_values().filter(|_| has_copy).map(|values| values.store().clone()) else {
         let text =
             "this node does not vote, so it has no current copy of the durable values: take the backup from a voter";
         let page = Some(latest.await?).filter(|page| page.values.is_empty());

@@ -4,7 +4,7 @@ mod backup;
 mod restore;
 mod upgrade;
 
-use std::{pin::Pin, sync::Arc, time::Duration};
+use std::{pin::Pin, time::Duration};
 
 use futures_util::Stream;
 use quorate_core::wire::{MAX_VERSION, MIN_VERSION};
@@ -16,7 +16,7 @@ use quorate_proto::v1::{
 use tonic::{Request, Response, Status, Streaming};
 
 use self::restore::Restore;
-use super::shared::{context::Context, departure::accepts_end, map, settings};
+use super::shared::{context::{Caller, Handlers}, departure::accepts_end, map, settings};
 use crate::problems::Problem;
 
 fn problem(problem: Problem) -> AgentProblem {
@@ -38,58 +38,60 @@ fn only_copy() -> AgentProblem {
     AgentProblem { subject: "data_folder".to_owned(), text: text.to_owned() }
 }
 
-/// Implements `AdminService`.
-#[derive(Clone, Debug)]
-pub struct Admin(pub Arc<Context>);
-
 #[tonic::async_trait]
-impl AdminService for Admin {
+impl AdminService for Handlers {
     type BackupStream = Pin<Box<dyn Stream<Item = Result<BackupResponse, Status>> + Send>>;
 
-    async fn list_settings(&self, _: Request<ListSettingsRequest>) -> Result<Response<ListSettingsResponse>, Status> {
-        let database = self.0.database().await?;
+    async fn list_settings(&self, request: Request<ListSettingsRequest>) -> Result<Response<ListSettingsResponse>, Status> {
+        let caller = Caller::of(&request)?;
+        let database = caller.database().await?;
         let settings = settings::list(&database.rules);
-        Ok(Response::new(ListSettingsResponse { header: self.0.header_of(&database), settings }))
+        Ok(Response::new(ListSettingsResponse { header: caller.header_of(&database), settings }))
     }
 
     async fn set_setting(&self, request: Request<SetSettingRequest>) -> Result<Response<SetSettingResponse>, Status> {
+        let caller = Caller::of(&request)?;
         let SetSettingRequest { name, value } = request.into_inner();
-        self.0.change(settings::change(&name, &value)?).await?;
-        Ok(Response::new(SetSettingResponse { header: self.0.header() }))
+        caller.change(settings::change(&name, &value)?).await?;
+        Ok(Response::new(SetSettingResponse { header: caller.header() }))
     }
 
     async fn backup(&self, request: Request<BackupRequest>) -> Result<Response<Self::BackupStream>, Status> {
+        let caller = Caller::of(&request)?;
         // In a box, since the compiler does not lay out futures that nest more deeply.
         let backup =
-            Box::pin(backup::backup(&self.0, request.extensions().get::<super::staleness::RequiresQuorum>().is_some()));
+            Box::pin(backup::backup(&caller, request.extensions().get::<super::staleness::RequiresQuorum>().is_some()));
         let backup = backup.await?;
-        self.0.audit("backup requested");
+        caller.audit("backup requested");
         Ok(Response::new(Box::pin(backup)))
     }
 
     async fn restore(&self, request: Request<Streaming<RestoreRequest>>) -> Result<Response<RestoreResponse>, Status> {
+        let caller = Caller::of(&request)?;
         let restore = Restore::begin(request.into_inner()).await?;
-        Ok(Response::new(restore.carry_out(&self.0).await?))
+        Ok(Response::new(restore.carry_out(&caller).await?))
     }
 
     async fn get_upgrade(&self, request: Request<GetUpgradeRequest>) -> Result<Response<GetUpgradeResponse>, Status> {
-        Ok(Response::new(upgrade::get(&self.0, &request.into_inner().node_name).await?))
+        Ok(Response::new(upgrade::get(&Caller::of(&request)?, &request.into_inner().node_name).await?))
     }
 
     async fn restart_agent(
         &self,
         request: Request<RestartAgentRequest>,
     ) -> Result<Response<RestartAgentResponse>, Status> {
+        let caller = Caller::of(&request)?;
         let accepts_end = accepts_end(request.get_ref().end_quorum, request.metadata());
-        upgrade::restart(Arc::clone(&self.0), request.into_inner(), accepts_end).await?;
-        Ok(Response::new(RestartAgentResponse { header: self.0.header() }))
+        upgrade::restart(&caller, request.into_inner(), accepts_end).await?;
+        Ok(Response::new(RestartAgentResponse { header: caller.header() }))
     }
 
-    async fn get_agent(&self, _: Request<GetAgentRequest>) -> Result<Response<GetAgentResponse>, Status> {
-        let about = &self.0.about;
+    async fn get_agent(&self, request: Request<GetAgentRequest>) -> Result<Response<GetAgentResponse>, Status> {
+        let caller = Caller::of(&request)?;
+        let about = &caller.about;
         // A stopping agent does not report reserved names.
-        let reserved = self.0.handle.look(|access| access.all_reserved()).await.ok().flatten().map(names_reserved);
-        let alone = self.0.handle.look(|access| access.awaits_copies()).await.unwrap_or_default().then(only_copy);
+        let reserved = caller.handle.look(|access| access.all_reserved()).await.ok().flatten().map(names_reserved);
+        let alone = caller.handle.look(|access| access.awaits_copies()).await.unwrap_or_default().then(only_copy);
         let agent = Agent {
             version: about.version.to_owned(),
             node_name: about.identity.name.to_string(),
@@ -107,9 +109,9 @@ impl AdminService for Admin {
             min_protocol_version: MIN_VERSION,
             max_protocol_version: MAX_VERSION,
             // While the agent stops, the driver cannot be asked, and the distrust is 0.
-            self_distrust: self.0.handle.distrust().await.unwrap_or(0),
-            problems: self.0.problems.list().into_iter().map(problem).chain(reserved).chain(alone).collect(),
+            self_distrust: caller.handle.distrust().await.unwrap_or(0),
+            problems: caller.problems.list().into_iter().map(problem).chain(reserved).chain(alone).collect(),
         };
-        Ok(Response::new(GetAgentResponse { header: self.0.header(), agent: Some(agent) }))
+        Ok(Response::new(GetAgentResponse { header: caller.header(), agent: Some(agent) }))
     }
 }

@@ -19,7 +19,7 @@ use tonic::{Status, Streaming};
 use uuid::Uuid;
 
 use crate::{
-    api::shared::{context::Context, error::ApiError, map},
+    api::shared::{context::Caller, error::ApiError, map},
     clock::wall,
     consensus::{
         Proposal,
@@ -76,26 +76,26 @@ impl Restore {
     /// Checks the backup, and restores it.
     ///
     /// # Errors
-    /// [`ApiError::BadBackup`], [`ApiError::Conflict`], [`ApiError::LimitReached`], and those of [`Context::ask_leader`].
-    pub async fn carry_out(mut self, context: &Context) -> Result<RestoreResponse, Status> {
-        let here = context.handle.cluster().ok_or_else(ApiError::unformed)?;
+    /// [`ApiError::BadBackup`], [`ApiError::Conflict`], [`ApiError::LimitReached`], and those of [`Caller::ask_leader`].
+    pub async fn carry_out(mut self, caller: &Caller) -> Result<RestoreResponse, Status> {
+        let here = caller.handle.cluster().ok_or_else(ApiError::unformed)?;
         let Some(Part::Head(head)) = self.next_part().await? else {
             return Err(bad_backup(self.decoder.finish().err().unwrap_or(quorate_backup::Error::Foreign)).into());
         };
-        let backup = self.check(&head, &context.about.cluster, here)?;
+        let backup = self.check(&head, &caller.about.cluster, here)?;
         let rules = &backup.database.rules;
-        context.check_features(rules.features).await?;
+        caller.check_features(rules.features).await?;
         // A dry run needs no quorum.
-        let present = if self.dry_run { context.database().await.ok() } else { Some(context.latest_database().await?) };
+        let present = if self.dry_run { caller.database().await.ok() } else { Some(caller.latest_database().await?) };
         if let Some(present) = present {
-            context.check_open_probes(&present.rules.catalog, &rules.catalog)?;
-            if context.about.level > 0 && !present.rules.catalog.maintained.is_empty() {
+            caller.check_open_probes(&present.rules.catalog, &rules.catalog)?;
+            if caller.about.level > 0 && !present.rules.catalog.maintained.is_empty() {
                 let text = "a restore would end the maintenance, and its tickets could move: end the maintenance first";
                 return Err(ApiError::ClusterState { state: "maintenance", text }.into());
             }
         }
         let needs_history = rules.features.contains(Features::VALUE_HISTORY);
-        let mut staging = Staging { context, restore_id: Uuid::new_v4().as_u64_pair().0, pieces: 0, needs_history };
+        let mut staging = Staging { caller, restore_id: Uuid::new_v4().as_u64_pair().0, pieces: 0, needs_history };
         // The last piece waits for the end of the file, so a small file that is damaged adds nothing to the log.
         let (mut last, mut bytes) = (None, 0);
         while let Some(Part::Piece(piece)) = self.next_part().await? {
@@ -106,37 +106,37 @@ impl Restore {
             }
         }
         let values = self.decoder.finish().map_err(bad_backup)?.value_count;
-        let voter_policy_differs = context.handle.quorum().await.map_err(ApiError::from)?.policy != rules.policy;
+        let voter_policy_differs = caller.handle.quorum().await.map_err(ApiError::from)?.policy != rules.policy;
         if self.dry_run {
-            check_space(context, bytes).await?;
+            check_space(caller, bytes).await?;
         } else {
             if let Some(piece) = last {
                 staging.add(piece).await?;
             }
-            context.use_features(rules.features).await?;
+            caller.use_features(rules.features).await?;
             // Without this feature a restore skips so many epochs that the tokens of tickets would run out.
             let has_tickets = rules.catalog.services.values().any(|service| service.ticket.is_some());
-            if context.about.level > 0 || has_tickets && context.check_features(Features::VALUE_HISTORY).await.is_ok() {
-                context.start_value_history(true).await?;
+            if caller.about.level > 0 || has_tickets && caller.check_features(Features::VALUE_HISTORY).await.is_ok() {
+                caller.start_value_history(true).await?;
             }
-            sleep(delay_before_skip(backup.database.epoch.max(context.database().await?.epoch), wall())).await;
+            sleep(delay_before_skip(backup.database.epoch.max(caller.database().await?.epoch), wall())).await;
             // A forced cluster has the rules of its predecessor, with all revocations since the backup (D4).
             let has_newer_rules =
-                here != backup.uid && here.has_origin_of(backup.uid) && context.gate.rules.get().revision > 0;
+                here != backup.uid && here.has_origin_of(backup.uid) && caller.gate.rules.get().revision > 0;
             let head = if has_newer_rules { backup::without_accounts(&head).map_err(bad_backup)? } else { head };
             for piece in backup::restoring(&head, staging.restore_id, (backup.uid == here, values.is_some())) {
-                propose(context, piece).await?;
+                propose(caller, piece).await?;
             }
             staging.pieces = 0;
-            context.audit("restore requested");
+            caller.audit("restore requested");
             // The backup may have brought spaces back.
             if rules.access.revision > 0 {
-                context.gate.rules.refresh().await;
-                context.await_rules(context.gate.rules.get().revision).await?;
+                caller.gate.rules.refresh().await;
+                caller.await_rules(caller.gate.rules.get().revision).await?;
             }
         }
         Ok(RestoreResponse {
-            header: context.header(),
+            header: caller.header(),
             made_time: Some(map::timestamp(backup.made)),
             cluster_uid: backup.uid.to_string(),
             epoch: backup.database.epoch.0,
@@ -166,7 +166,7 @@ impl Restore {
 
 /// The staged values of a restore. They are discarded if it fails or is cancelled, so that their space returns.
 struct Staging<'a> {
-    context: &'a Context,
+    caller: &'a Caller,
     restore_id: u64,
     pieces: u64,
     needs_history: bool,
@@ -179,36 +179,36 @@ impl Staging<'_> {
 
     async fn add(&mut self, piece: Vec<u8>) -> Result<(), ApiError> {
         if self.pieces == 0 {
-            self.context.start_value_history(self.needs_history).await?;
-        } else if self.pieces.is_multiple_of(SPACE_CHECK) && is_any_voter_full(&self.context.handle).await {
+            self.caller.start_value_history(self.needs_history).await?;
+        } else if self.pieces.is_multiple_of(SPACE_CHECK) && is_any_voter_full(&self.caller.handle).await {
             return Err(ApiError::DISK_FULL);
         }
         self.pieces += 1;
-        propose(self.context, self.entry(self.pieces - 1, piece)).await
+        propose(self.caller, self.entry(self.pieces - 1, piece)).await
     }
 }
 
 impl Drop for Staging<'_> {
     fn drop(&mut self) {
         if self.pieces > 0 {
-            let (handle, discard) = (self.context.handle.clone(), self.entry(DISCARD, Vec::new()));
+            let (handle, discard) = (self.caller.handle.clone(), self.entry(DISCARD, Vec::new()));
             tokio::spawn(async move { handle.request(None, discard).await });
         }
     }
 }
 
 /// Fails if this voter has no space for `bytes` of values, or another voter is nearly full already.
-async fn check_space(context: &Context, bytes: u64) -> Result<(), ApiError> {
-    let spare = match context.handle.store().await? {
+async fn check_space(caller: &Caller, bytes: u64) -> Result<(), ApiError> {
+    let spare = match caller.handle.store().await? {
         Some(store) => read_blocking(&store, Store::spare_bytes).await,
         None => u64::MAX,
     };
-    let is_full = bytes > UNCHECKED_BYTES && (bytes > spare || is_any_voter_full(&context.handle).await);
+    let is_full = bytes > UNCHECKED_BYTES && (bytes > spare || is_any_voter_full(&caller.handle).await);
     if is_full { Err(ApiError::DISK_FULL) } else { Ok(()) }
 }
 
-async fn propose(context: &Context, piece: Proposal) -> Result<(), ApiError> {
-    match context.ask_leader(piece).await? {
+async fn propose(caller: &Caller, piece: Proposal) -> Result<(), ApiError> {
+    match caller.ask_leader(piece).await? {
         Applied::Unknown => Err(ApiError::Conflict("another restore started at the same time")),
         _ => Ok(()),
     }

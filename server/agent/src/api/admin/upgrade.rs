@@ -14,7 +14,7 @@ use quorate_proto::{
 use uuid::Uuid;
 
 use crate::{
-    api::shared::{context::Context, error::ApiError},
+    api::shared::{context::{Caller, Context}, error::ApiError},
     members::{ask_member, ask_members},
     upgrade::PATIENCE,
 };
@@ -33,14 +33,14 @@ fn member(context: &Context, text: &str) -> Result<NodeName, ApiError> {
     view.member(&name).map(|_| name.clone()).ok_or_else(|| ApiError::NotMember { name: text.to_owned() })
 }
 
-pub(super) async fn get(context: &Context, only: &str) -> Result<GetUpgradeResponse, ApiError> {
+pub(super) async fn get(caller: &Caller, only: &str) -> Result<GetUpgradeResponse, ApiError> {
     let question = |for_node| request(for_node, "");
     let answers = if only.is_empty() {
-        context.handle.view().view.ok_or(ApiError::NoView)?;
-        ask_members(&context.handle, question, PATIENCE).await
+        caller.handle.view().view.ok_or(ApiError::NoView)?;
+        ask_members(&caller.handle, question, PATIENCE).await
     } else {
-        let name = member(context, only)?;
-        vec![(name.clone(), ask_member(&context.handle, &name, question, PATIENCE).await)]
+        let name = member(caller, only)?;
+        vec![(name.clone(), ask_member(&caller.handle, &name, question, PATIENCE).await)]
     };
     let program = |(name, answer): (NodeName, _)| {
         let silent = || NodeProgram { problem: "it does not answer".to_owned(), ..NodeProgram::default() };
@@ -48,30 +48,30 @@ pub(super) async fn get(context: &Context, only: &str) -> Result<GetUpgradeRespo
     };
     let mut programs: Vec<_> = answers.into_iter().map(program).collect();
     programs.sort_by(|a, b| a.node_name.cmp(&b.node_name));
-    let (used, members) = context.handle.look(|access| (access.features_used(), access.member_features())).await?;
+    let (used, members) = caller.handle.look(|access| (access.features_used(), access.member_features())).await?;
     let feature = |one: Features| ClusterFeature {
         name: one.to_string(),
         in_use: used.contains(one),
         lacking_nodes: members.iter().filter(|(_, has)| !has.contains(one)).map(|(name, _)| name.to_string()).collect(),
     };
     let all = members.iter().fold(Features::known(), |all, (_, has)| all | *has);
-    Ok(GetUpgradeResponse { header: context.header(), programs, features: all.each().map(feature).collect() })
+    Ok(GetUpgradeResponse { header: caller.header(), programs, features: all.each().map(feature).collect() })
 }
 
 pub(super) async fn restart(
-    context: Arc<Context>,
+    caller: &Caller,
     asked: RestartAgentRequest,
     accepts_end: bool,
 ) -> Result<(), ApiError> {
     let RestartAgentRequest { node_name, boot_id, .. } = asked;
     let boot = Uuid::parse_str(&boot_id).map_err(|_| ApiError::bad_request("boot_id", "is not a UUID"))?;
-    let name = member(&context, &node_name)?;
+    let name = member(caller, &node_name)?;
     // A repeated request names a boot that has ended, and restarts nothing.
-    let view = context.handle.view().view;
+    let view = caller.handle.view().view;
     let is_over = view.and_then(|view| Some(view.member(&name)?.identity.boot.id)) != Some(boot.into_bytes());
-    let turn = context.await_departure(&name, DepartureKind::Leave, accepts_end || is_over).await?;
+    let turn = caller.context.await_departure(&name, DepartureKind::Leave, accepts_end || is_over).await?;
     // From here on the restart may begin, even if the caller gives up.
-    let (shared, node) = (Arc::clone(&context), name.clone());
+    let (shared, node) = (Arc::clone(&caller.context), name.clone());
     let restart = tokio::spawn(async move {
         let boot_id = boot.to_string();
         let program = read(ask_member(&shared.handle, &node, |for_node| request(for_node, &boot_id), PATIENCE).await);
@@ -87,6 +87,6 @@ pub(super) async fn restart(
     if !program.problem.is_empty() {
         return Err(ApiError::CannotRestart { name: node_name, why: program.problem });
     }
-    context.audit(format!("restart of {name} from {} to {}", program.version, program.installed_version));
+    caller.audit(format!("restart of {name} from {} to {}", program.version, program.installed_version));
     Ok(())
 }

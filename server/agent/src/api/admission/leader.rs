@@ -2,7 +2,7 @@
 
 use quorate_proto::store::v1::{AdmissionAnswer, AdmissionRefusal as Refusal, Registry, admission_request::Kind};
 
-use crate::api::shared::{context::Context, error::ApiError};
+use crate::api::shared::{context::Caller, error::ApiError};
 
 /// The CA does not exist yet, or is being rotated.
 pub(super) const NOT_READY: ApiError = ApiError::ClusterState {
@@ -11,8 +11,8 @@ pub(super) const NOT_READY: ApiError = ApiError::ClusterState {
 };
 
 /// Sends a request about `node` to the leader, and returns the registry in the answer.
-pub(super) async fn ask(context: &Context, node: &str, kind: Kind) -> Result<Registry, ApiError> {
-    registry_of(answer(context, node, kind).await?)
+pub(super) async fn ask(caller: &Caller, node: &str, kind: Kind) -> Result<Registry, ApiError> {
+    registry_of(answer(caller, node, kind).await?)
 }
 
 /// Returns the registry in an answer.
@@ -21,9 +21,9 @@ pub(super) fn registry_of(answer: AdmissionAnswer) -> Result<Registry, ApiError>
 }
 
 /// Sends a request about `node` to the leader, and returns the answer.
-pub async fn answer(context: &Context, node: &str, kind: Kind) -> Result<AdmissionAnswer, ApiError> {
-    context.check_cluster()?;
-    let outcome = context.ask_leader_until(kind, |outcome| *outcome != Err(Refusal::NotReady)).await?;
+pub async fn answer(caller: &Caller, node: &str, kind: Kind) -> Result<AdmissionAnswer, ApiError> {
+    caller.check_cluster()?;
+    let outcome = caller.ask_leader_until(kind, |outcome| *outcome != Err(Refusal::NotReady)).await?;
     outcome.map_err(|refusal| error(refusal, node))
 }
 

@@ -2,7 +2,7 @@
 
 pub(super) mod leader;
 
-use std::{ops::RangeInclusive, sync::Arc, time::Duration};
+use std::{ops::RangeInclusive, time::Duration};
 
 use quorate_core::{
     status::{NodeStatus, Standing},
@@ -18,7 +18,7 @@ use quorate_proto::{
 use tonic::{Request, Response, Status};
 
 use self::leader::NOT_READY;
-use super::shared::{context::Context, error::ApiError, map, request};
+use super::shared::{context::{Caller, Handlers}, error::ApiError, map, request};
 use crate::admission::{hex, invitation, pem, registry, sha256};
 
 /// Allowed lifetime of an invitation. The maximum is the default.
@@ -26,89 +26,83 @@ const TTL: RangeInclusive<Duration> = Duration::from_secs(1)..=Duration::from_se
 /// Maximum number of addresses in an invitation.
 const CONTACTS: usize = 3;
 
-/// Implements `AdmissionService`.
-#[derive(Debug)]
-pub struct Admissions(pub Arc<Context>);
+async fn members(caller: &Caller) -> Result<Vec<NodeStatus>, ApiError> {
+    Ok(caller.handle.nodes().await?.into_iter().filter(|node| node.standing == Standing::Member).collect())
+}
 
-impl Admissions {
-    async fn members(&self) -> Result<Vec<NodeStatus>, ApiError> {
-        Ok(self.0.handle.nodes().await?.into_iter().filter(|node| node.standing == Standing::Member).collect())
+async fn invite(caller: &Caller, asked: InviteNodeRequest) -> Result<InviteNodeResponse, ApiError> {
+    let node = request::node_name("node_name", &asked.node_name)?.to_string();
+    if rustls::pki_types::DnsName::try_from(node.as_str()).is_err() {
+        return Err(ApiError::bad_request("node_name", "must be a DNS name, because the certificate contains it"));
     }
+    let ttl = asked.ttl.map_or(Ok(*TTL.end()), |ttl| request::span("ttl", ttl))?;
+    if !TTL.contains(&ttl) {
+        return Err(ApiError::bad_request("ttl", "must be 1 s to 1 h"));
+    }
+    let members = members(caller).await?;
+    if members.iter().any(|member| member.name.as_str() == node) {
+        let text = "a member has this name: choose another name, or stop its agent first to replace its key";
+        return Err(ApiError::ClusterState { state: "member", text });
+    }
+    let secret = invitation::secret().ok_or(ApiError::Internal("the system gives no random numbers"))?;
+    let (hash, ttl_millis) = (sha256(&secret), ttl.as_millis().try_into().unwrap_or_default());
+    let open = OpenInvitation { node: node.clone(), secret_hash: hash.clone(), unix_millis: 0, ttl_millis };
+    let registry = leader::ask(caller, &node, Kind::Invite(open)).await?;
+    let open = registry.invitations.iter().find(|open| open.secret_hash == hash).ok_or(ApiError::OutcomeUnknown)?;
+    let (network, addresses) = contacts(caller, &members, &registry).ok_or(NOT_READY)?;
+    let invitation = invitation::encode(&Invitation {
+        cluster: caller.about.cluster.clone(),
+        node,
+        secret,
+        authority_hash: sha256(registry.authorities.first().ok_or(NOT_READY)?),
+        least_revision: registry.least_revision,
+        network,
+        addresses,
+    });
+    Ok(InviteNodeResponse { header: caller.header(), invitation, expire_time: time(registry::expiry(open)) })
+}
 
-    async fn invite(&self, asked: InviteNodeRequest) -> Result<InviteNodeResponse, ApiError> {
-        let node = request::node_name("node_name", &asked.node_name)?.to_string();
-        if rustls::pki_types::DnsName::try_from(node.as_str()).is_err() {
-            return Err(ApiError::bad_request("node_name", "must be a DNS name, because the certificate contains it"));
-        }
-        let ttl = asked.ttl.map_or(Ok(*TTL.end()), |ttl| request::span("ttl", ttl))?;
-        if !TTL.contains(&ttl) {
-            return Err(ApiError::bad_request("ttl", "must be 1 s to 1 h"));
-        }
-        let members = self.members().await?;
-        if members.iter().any(|member| member.name.as_str() == node) {
-            let text = "a member has this name: choose another name, or stop its agent first to replace its key";
-            return Err(ApiError::ClusterState { state: "member", text });
-        }
-        let secret = invitation::secret().ok_or(ApiError::Internal("the system gives no random numbers"))?;
-        let (hash, ttl_millis) = (sha256(&secret), ttl.as_millis().try_into().unwrap_or_default());
-        let open = OpenInvitation { node: node.clone(), secret_hash: hash.clone(), unix_millis: 0, ttl_millis };
-        let registry = leader::ask(&self.0, &node, Kind::Invite(open)).await?;
-        let open = registry.invitations.iter().find(|open| open.secret_hash == hash).ok_or(ApiError::OutcomeUnknown)?;
-        let (network, addresses) = self.contacts(&members, &registry).ok_or(NOT_READY)?;
-        let invitation = invitation::encode(&Invitation {
-            cluster: self.0.about.cluster.clone(),
-            node,
-            secret,
-            authority_hash: sha256(registry.authorities.first().ok_or(NOT_READY)?),
-            least_revision: registry.least_revision,
-            network,
-            addresses,
-        });
-        Ok(InviteNodeResponse { header: self.0.header(), invitation, expire_time: time(registry::expiry(open)) })
-    }
+/// Returns this node's first network, and addresses on it: of this node, and of other members with a recorded key.
+fn contacts(caller: &Caller, members: &[NodeStatus], registry: &Registry) -> Option<(String, Vec<String>)> {
+    let (network, own) = caller.about.advertises.first()?;
+    let others = members.iter().filter(|member| registry::key_of(registry, member.name.as_str()).is_some());
+    let others = others.flat_map(|member| &member.endpoints).filter(|(on, at)| on == network && at != own);
+    let addresses = std::iter::once(own).chain(others.map(|(_, address)| address));
+    Some((network.to_string(), addresses.take(CONTACTS).map(ToString::to_string).collect()))
+}
 
-    /// Returns this node's first network, and addresses on it: of this node, and of other members with a recorded key.
-    fn contacts(&self, members: &[NodeStatus], registry: &Registry) -> Option<(String, Vec<String>)> {
-        let (network, own) = self.0.about.advertises.first()?;
-        let others = members.iter().filter(|member| registry::key_of(registry, member.name.as_str()).is_some());
-        let others = others.flat_map(|member| &member.endpoints).filter(|(on, at)| on == network && at != own);
-        let addresses = std::iter::once(own).chain(others.map(|(_, address)| address));
-        Some((network.to_string(), addresses.take(CONTACTS).map(ToString::to_string).collect()))
-    }
+async fn cancel(caller: &Caller, asked: CancelInvitationRequest) -> Result<CancelInvitationResponse, ApiError> {
+    let node = request::node_name("node_name", &asked.node_name)?.to_string();
+    let before = leader::ask(caller, &node, Kind::Cancel(node.clone())).await?;
+    let cancelled = before.invitations.iter().any(|open| open.node == node);
+    Ok(CancelInvitationResponse { header: caller.header(), cancelled })
+}
 
-    async fn cancel(&self, asked: CancelInvitationRequest) -> Result<CancelInvitationResponse, ApiError> {
-        let node = request::node_name("node_name", &asked.node_name)?.to_string();
-        let before = leader::ask(&self.0, &node, Kind::Cancel(node.clone())).await?;
-        let cancelled = before.invitations.iter().any(|open| open.node == node);
-        Ok(CancelInvitationResponse { header: self.0.header(), cancelled })
-    }
-
-    async fn get(&self) -> Result<GetAdmissionResponse, ApiError> {
-        let answer = leader::answer(&self.0, "", Kind::Read(true)).await?;
-        let authority_certificate = if answer.root.is_empty() { String::new() } else { pem(&answer.root) };
-        let registry = leader::registry_of(answer)?;
-        let members = self.members().await?.into_iter().map(|member| member.name.to_string());
-        let keys = registry.keys.iter().map(|key| NodeKey {
-            node_name: key.node.clone(),
-            fingerprint: hex(&key.fingerprint),
-            admit_time: time(key.unix_millis),
-            invited: !key.secret_hash.is_empty(),
-            had_authority_key: registry.holders.contains(&key.node),
-        });
-        let invitation = |open: &OpenInvitation| NodeInvitation {
-            node_name: open.node.clone(),
-            expire_time: time(registry::expiry(open)),
-        };
-        Ok(GetAdmissionResponse {
-            header: self.0.header(),
-            authority_fingerprint: hex(&sha256(registry.authorities.first().ok_or(NOT_READY)?)),
-            authority_generation: registry.generation,
-            authority_certificate,
-            keys: keys.collect(),
-            invitations: registry.invitations.iter().map(invitation).collect(),
-            members_without_key: members.filter(|name| registry::key_of(&registry, name).is_none()).collect(),
-        })
-    }
+async fn get(caller: &Caller) -> Result<GetAdmissionResponse, ApiError> {
+    let answer = leader::answer(caller, "", Kind::Read(true)).await?;
+    let authority_certificate = if answer.root.is_empty() { String::new() } else { pem(&answer.root) };
+    let registry = leader::registry_of(answer)?;
+    let members = members(caller).await?.into_iter().map(|member| member.name.to_string());
+    let keys = registry.keys.iter().map(|key| NodeKey {
+        node_name: key.node.clone(),
+        fingerprint: hex(&key.fingerprint),
+        admit_time: time(key.unix_millis),
+        invited: !key.secret_hash.is_empty(),
+        had_authority_key: registry.holders.contains(&key.node),
+    });
+    let invitation = |open: &OpenInvitation| NodeInvitation {
+        node_name: open.node.clone(),
+        expire_time: time(registry::expiry(open)),
+    };
+    Ok(GetAdmissionResponse {
+        header: caller.header(),
+        authority_fingerprint: hex(&sha256(registry.authorities.first().ok_or(NOT_READY)?)),
+        authority_generation: registry.generation,
+        authority_certificate,
+        keys: keys.collect(),
+        invitations: registry.invitations.iter().map(invitation).collect(),
+        members_without_key: members.filter(|name| registry::key_of(&registry, name).is_none()).collect(),
+    })
 }
 
 fn time(unix_millis: u64) -> Option<prost_types::Timestamp> {
@@ -116,19 +110,19 @@ fn time(unix_millis: u64) -> Option<prost_types::Timestamp> {
 }
 
 #[tonic::async_trait]
-impl AdmissionService for Admissions {
+impl AdmissionService for Handlers {
     async fn invite_node(&self, request: Request<InviteNodeRequest>) -> Result<Response<InviteNodeResponse>, Status> {
-        Ok(Response::new(self.invite(request.into_inner()).await?))
+        Ok(Response::new(invite(&Caller::of(&request)?, request.into_inner()).await?))
     }
 
     async fn cancel_invitation(
         &self,
         request: Request<CancelInvitationRequest>,
     ) -> Result<Response<CancelInvitationResponse>, Status> {
-        Ok(Response::new(self.cancel(request.into_inner()).await?))
+        Ok(Response::new(cancel(&Caller::of(&request)?, request.into_inner()).await?))
     }
 
-    async fn get_admission(&self, _: Request<GetAdmissionRequest>) -> Result<Response<GetAdmissionResponse>, Status> {
-        Ok(Response::new(self.get().await?))
+    async fn get_admission(&self, request: Request<GetAdmissionRequest>) -> Result<Response<GetAdmissionResponse>, Status> {
+        Ok(Response::new(get(&Caller::of(&request)?).await?))
     }
 }

@@ -1,6 +1,6 @@
 //! `BarrierService`: points that participants pass together or not at all.
 
-use std::{pin::Pin, sync::Arc, time::Duration};
+use std::{pin::Pin, time::Duration};
 
 use futures_util::Stream;
 use quorate_core::{
@@ -19,25 +19,21 @@ use tokio::time::timeout;
 use tonic::{Extensions, Request, Response, Status};
 
 use super::shared::{
-    context::{Context, Watcher, filtered},
+    context::{Caller, Handlers, Watcher, filtered},
     coordination::{barrier, barriers},
     error::ApiError,
     implicit::Implicit,
     page::{self, Listing},
     present::{Present, Seen},
-    request::{claimable, label, path, prefix, proof, readable, request_id, span},
+    request::{claimable, label, path, request_id, span},
     watch::{QUIET, Watch, stream},
 };
-use crate::{access::Permit, audience::Interest, driver::Access};
+use crate::{audience::Interest, driver::Access};
 
 /// TTL of an implicit session, which lasts for one call.
 const TTL: Duration = Duration::from_secs(5);
 /// Default number of barriers in a page.
 const PAGE: usize = 100;
-
-/// Implements `BarrierService`.
-#[derive(Clone, Debug)]
-pub struct Barriers(pub Arc<Context>);
 
 fn plan(plan: Option<BarrierPlan>) -> Result<Plan, ApiError> {
     let missing = |field, what: &str| ApiError::bad_request(field, what.to_owned());
@@ -80,52 +76,50 @@ fn seen(access: Access<'_>, path: &Path) -> Option<v1::Barrier> {
     state.barrier(path.as_str()).map(|known| barrier(state, path, known))
 }
 
-impl Barriers {
-    /// Refuses a new barrier with `stays_open` if the account has a limit of names. The barrier would outlast the
-    /// sessions that the limit counts.
-    async fn check_latch(&self, act: &Act) -> Result<(), ApiError> {
-        let Act::Enter { path, plan: Plan { stays_open: true, .. }, .. } = act else { return Ok(()) };
-        let (path, is_limited) = (path.clone(), Permit::current().permission().is_some_and(|one| one.names > 0));
-        if is_limited && self.0.handle.look(move |access| seen(access, &path)).await?.is_none() {
-            let what = "new barriers that stay open, for an account with a limit of names";
-            return Err(ApiError::LimitReached { what, limit: Some(0) });
-        }
-        Ok(())
+/// Refuses a new barrier with `stays_open` if the account has a limit of names. The barrier would outlast the
+/// sessions that the limit counts.
+async fn check_latch(caller: &Caller, act: &Act) -> Result<(), ApiError> {
+    let Act::Enter { path, plan: Plan { stays_open: true, .. }, .. } = act else { return Ok(()) };
+    let (path, is_limited) = (path.clone(), caller.permit.permission().is_some_and(|one| one.names > 0));
+    if is_limited && caller.handle.look(move |access| seen(access, &path)).await?.is_none() {
+        let what = "new barriers that stay open, for an account with a limit of names";
+        return Err(ApiError::LimitReached { what, limit: Some(0) });
     }
+    Ok(())
+}
 
-    async fn enter(&self, request: EnterBarrierRequest, from: &Extensions) -> Result<EnterBarrierResponse, ApiError> {
-        let node = self.0.about.identity.name.clone();
-        let act = Act::Enter {
-            path: claimable("path", &request.path)?,
-            plan: plan(request.plan)?,
-            node,
-            participant: label("participant", &request.participant)?,
-            generation: (request.generation > 0).then_some(request.generation),
-        };
-        let id = request_id(&request.request_id)?;
-        self.check_latch(&act).await?;
-        let implicit;
-        let needs_session = |plan: &Plan| plan.double || matches!(plan.parties, Parties::Group { .. });
-        let proof = if request.session.is_empty() {
-            // A participant of a double barrier, or of a group, needs a session that outlasts the call.
-            if matches!(&act, Act::Enter { plan, .. } if needs_session(plan)) {
-                return Err(ApiError::Denied(Denial::NoSession));
-            }
-            implicit = Implicit::open(&self.0, TTL, "a call of EnterBarrier".into(), from).await?;
-            implicit.proof()
-        } else {
-            proof(&request.session)?
-        };
-        let (done, at) = self.0.coordinate_patiently(Some(proof), id, act).await?;
-        let Done::Passed { generation } = done else {
-            return Err(ApiError::Internal("unexpected response to EnterBarrier"));
-        };
-        Ok(EnterBarrierResponse { header: self.0.header_when(at), generation })
-    }
+async fn enter(caller: &Caller, request: EnterBarrierRequest, from: &Extensions) -> Result<EnterBarrierResponse, ApiError> {
+    let node = caller.about.identity.name.clone();
+    let act = Act::Enter {
+        path: claimable("path", &request.path)?,
+        plan: plan(request.plan)?,
+        node,
+        participant: label("participant", &request.participant)?,
+        generation: (request.generation > 0).then_some(request.generation),
+    };
+    let id = request_id(&request.request_id)?;
+    check_latch(caller, &act).await?;
+    let implicit;
+    let needs_session = |plan: &Plan| plan.double || matches!(plan.parties, Parties::Group { .. });
+    let proof = if request.session.is_empty() {
+        // A participant of a double barrier, or of a group, needs a session that outlasts the call.
+        if matches!(&act, Act::Enter { plan, .. } if needs_session(plan)) {
+            return Err(ApiError::Denied(Denial::NoSession));
+        }
+        implicit = Implicit::open(caller, TTL, "a call of EnterBarrier".into(), from).await?;
+        implicit.proof()
+    } else {
+        caller.proof(&request.session)?
+    };
+    let (done, at) = caller.coordinate_patiently(Some(proof), id, act).await?;
+    let Done::Passed { generation } = done else {
+        return Err(ApiError::Internal("unexpected response to EnterBarrier"));
+    };
+    Ok(EnterBarrierResponse { header: caller.header_when(at), generation })
 }
 
 #[tonic::async_trait]
-impl BarrierService for Barriers {
+impl BarrierService for Handlers {
     type AwaitBarrierStream = Pin<Box<dyn Stream<Item = Result<AwaitBarrierResponse, Status>> + Send>>;
     type WatchBarrierStream = Pin<Box<dyn Stream<Item = Result<WatchBarrierResponse, Status>> + Send>>;
 
@@ -133,24 +127,25 @@ impl BarrierService for Barriers {
         &self,
         request: Request<EnterBarrierRequest>,
     ) -> Result<Response<EnterBarrierResponse>, Status> {
+        let caller = Caller::of(&request)?;
         let (_, from, request) = request.into_parts();
-        Ok(Response::new(self.enter(request, &from).await?))
+        Ok(Response::new(enter(&caller, request, &from).await?))
     }
 
     async fn await_barrier(
         &self,
         request: Request<AwaitBarrierRequest>,
     ) -> Result<Response<Self::AwaitBarrierStream>, Status> {
+        let caller = Caller::of(&request)?;
         use await_barrier_response::Message;
         let (_, from, request) = request.into_parts();
-        let enter = request.enter.ok_or_else(|| ApiError::bad_request("enter", "is missing"))?;
-        let (service, permit) = (self.clone(), Permit::current());
+        let request = request.enter.ok_or_else(|| ApiError::bad_request("enter", "is missing"))?;
         Ok(Response::new(Box::pin(async_stream::try_stream! {
-            let mut entering = std::pin::pin!(permit.scope(service.enter(enter, &from)));
+            let mut entering = std::pin::pin!(enter(&caller, request, &from));
             let entered = loop {
                 match timeout(QUIET, &mut entering).await {
                     Ok(entered) => break entered,
-                    Err(_) => yield AwaitBarrierResponse { header: service.0.header(), message: Some(Message::Bookmark(Bookmark {})) },
+                    Err(_) => yield AwaitBarrierResponse { header: caller.header(), message: Some(Message::Bookmark(Bookmark {})) },
                 }
             };
             let EnterBarrierResponse { header, generation } = entered?;
@@ -162,43 +157,46 @@ impl BarrierService for Barriers {
         &self,
         request: Request<LeaveBarrierRequest>,
     ) -> Result<Response<LeaveBarrierResponse>, Status> {
+        let caller = Caller::of(&request)?;
         let request = request.into_inner();
-        let (proof, id) = (proof(&request.session)?, request_id(&request.request_id)?);
+        let (proof, id) = (caller.proof(&request.session)?, request_id(&request.request_id)?);
         let act = Act::Leave { path: path("path", &request.path)? };
-        let (done, at) = self.0.coordinate_patiently(Some(proof), id, act).await?;
+        let (done, at) = caller.coordinate_patiently(Some(proof), id, act).await?;
         let Done::Left { generation } = done else {
             return Err(ApiError::Internal("unexpected response to LeaveBarrier").into());
         };
-        Ok(Response::new(LeaveBarrierResponse { header: self.0.header_when(at), generation }))
+        Ok(Response::new(LeaveBarrierResponse { header: caller.header_when(at), generation }))
     }
 
     async fn get_barrier(&self, request: Request<GetBarrierRequest>) -> Result<Response<GetBarrierResponse>, Status> {
-        let wanted = readable("path", &request.into_inner().path)?;
-        let (found, at) = self.0.look(false, move |access| seen(access, &wanted)).await?;
+        let caller = Caller::of(&request)?;
+        let wanted = caller.readable("path", &request.into_inner().path)?;
+        let (found, at) = caller.look(false, move |access| seen(access, &wanted)).await?;
         let barrier = Some(found.ok_or(ApiError::Denied(Denial::NotThere))?);
-        Ok(Response::new(GetBarrierResponse { header: self.0.header_when(at), barrier }))
+        Ok(Response::new(GetBarrierResponse { header: caller.header_when(at), barrier }))
     }
 
     async fn list_barriers(
         &self,
         request: Request<ListBarriersRequest>,
     ) -> Result<Response<ListBarriersResponse>, Status> {
+        let caller = Caller::of(&request)?;
         let request = request.into_inner();
-        let prefix = prefix("prefix", request.prefix)?;
+        let prefix = caller.prefix("prefix", request.prefix)?;
         let (size, listing) = (page::size(request.page_size, PAGE)?, Listing::of("barriers", &prefix));
         let after = listing.text(&request.page_token)?;
-        let sight = Permit::current().sight();
+        let sight = caller.permit.sight();
         let (shown, wanted) = (sight.clone(), prefix.clone());
         let page = move |access: Access<'_>| {
             let after = after.as_deref().unwrap_or_default();
             let all = access.state().into_iter().flat_map(|state| barriers(state, &shown, &wanted, after));
             all.filter(|barrier| barrier.path != after).take(size + 1).collect::<Vec<_>>()
         };
-        let (mut barriers, at) = self.0.look(false, page).await?;
+        let (mut barriers, at) = caller.look(false, page).await?;
         let next_page_token =
             page::cut(&mut barriers, size).map(|last| listing.after_text(&last.path)).unwrap_or_default();
         Ok(Response::new(ListBarriersResponse {
-            header: filtered(self.0.header_when(at), &sight, &prefix),
+            header: filtered(caller.header_when(at), &sight, &prefix),
             barriers,
             next_page_token,
         }))
@@ -208,8 +206,9 @@ impl BarrierService for Barriers {
         &self,
         request: Request<WatchBarrierRequest>,
     ) -> Result<Response<Self::WatchBarrierStream>, Status> {
-        let wanted = readable("path", &request.into_inner().path)?;
-        let watcher = self.0.watcher()?;
+        let caller = Caller::of(&request)?;
+        let wanted = caller.readable("path", &request.into_inner().path)?;
+        let watcher = caller.watcher()?;
         let name = wanted.clone();
         let concerns = move |news: &News| match &news.what {
             What::Barrier { path, .. } => *path == name,
@@ -218,29 +217,30 @@ impl BarrierService for Barriers {
             _ => false,
         };
         let interest = Interest::paths(wanted.as_str()).and_sessions();
-        let present = Present::new(&self.0, interest, move |access| seen(access, &wanted), concerns);
-        let watch = BarrierWatch { context: Arc::clone(&self.0), present, _watcher: watcher };
-        Ok(Response::new(Box::pin(stream(watch))))
+        let present = Present::new(&caller, interest, move |access| seen(access, &wanted), concerns);
+        let watch = BarrierWatch { caller: caller.clone(), present, _watcher: watcher };
+        Ok(Response::new(Box::pin(stream(watch, caller.permit))))
     }
 
     async fn abort_barrier(
         &self,
         request: Request<AbortBarrierRequest>,
     ) -> Result<Response<AbortBarrierResponse>, Status> {
+        let caller = Caller::of(&request)?;
         let request = request.into_inner();
-        let (proof, id) = (proof(&request.session)?, request_id(&request.request_id)?);
+        let (proof, id) = (caller.proof(&request.session)?, request_id(&request.request_id)?);
         let act = Act::Abort { path: path("path", &request.path)?, reason: label("reason", &request.reason)? };
-        let (done, at) = self.0.coordinate(Some(proof), id, act).await?;
+        let (done, at) = caller.coordinate(Some(proof), id, act).await?;
         let Done::Aborted { generation } = done else {
             return Err(ApiError::Internal("unexpected response to AbortBarrier").into());
         };
-        Ok(Response::new(AbortBarrierResponse { header: self.0.header_when(at), generation }))
+        Ok(Response::new(AbortBarrierResponse { header: caller.header_when(at), generation }))
     }
 }
 
 /// One stream of `WatchBarrier`.
 struct BarrierWatch {
-    context: Arc<Context>,
+    caller: Caller,
     present: Present<Option<v1::Barrier>>,
     _watcher: Watcher,
 }
@@ -249,11 +249,11 @@ impl Watch for BarrierWatch {
     type Message = WatchBarrierResponse;
 
     async fn next(&mut self) -> Result<Vec<WatchBarrierResponse>, ApiError> {
-        let (at, message) = match self.present.next(&self.context).await? {
+        let (at, message) = match self.present.next(&self.caller).await? {
             Seen::Changed(at, Some(barrier)) => (at, Message::Barrier(barrier)),
             Seen::Changed(at, None) => (at, Message::NoBarrier(NoBarrier {})),
             Seen::Quiet(at) => (at, Message::Bookmark(Bookmark {})),
         };
-        Ok(vec![WatchBarrierResponse { header: self.context.header_when(at), message: Some(message) }])
+        Ok(vec![WatchBarrierResponse { header: self.caller.header_when(at), message: Some(message) }])
     }
 }

@@ -2,7 +2,7 @@
 
 use std::{pin::Pin, sync::Arc};
 
-use futures_util::{Stream, StreamExt, future::BoxFuture};
+use futures_util::{Stream, StreamExt};
 use hyper::{HeaderMap, http::Extensions};
 use quorate_proto::v1::{
     StreamCallsRequest, StreamCallsResponse, barrier_service_server::BarrierService, call_service_server::CallService,
@@ -12,12 +12,8 @@ use quorate_proto::v1::{
 use tonic::{Request, Response, Status, Streaming, metadata::MetadataMap};
 
 use super::{
-    barrier::Barriers,
     intake::unreadable,
-    lock::Locks,
-    name::Names,
-    shared::{context::Context, deadline::within, error::ApiError, request::span},
-    value::Values,
+    shared::{context::{Caller, Context, Handlers}, deadline::within, error::ApiError, request::span},
 };
 use crate::{
     access::{Method, Permit},
@@ -32,62 +28,68 @@ pub const STREAM_CALLS: &str = "CallService/StreamCalls";
 pub struct CallStreams(pub Arc<Context>);
 
 /// The client of one stream.
-struct Caller {
+struct Client {
     context: Arc<Context>,
     headers: HeaderMap,
     from: Extensions,
 }
 
-impl Caller {
+impl Client {
     async fn answer(&self, request: StreamCallsRequest) -> Result<StreamCallsResponse, Status> {
         let limit = request.timeout.map(|timeout| span("timeout", timeout)).transpose()?;
         let call = request.call.ok_or_else(|| ApiError::bad_request("call", "is missing, or unknown to this agent"))?;
-        Ok(StreamCallsResponse { call: Some(within(limit, self.route(call, request.require_quorum)).await?) })
+        // In a box, so that a stream between two calls takes little memory.
+        let response = within(limit, Box::pin(self.execute(call, request.require_quorum))).await?;
+        Ok(StreamCallsResponse { call: Some(response) })
     }
 
-    fn route(&self, call: Call, requires_quorum: bool) -> BoxFuture<'_, Result<Answer, Status>> {
-        // Only this method needs the origin of a call, since it may open a session.
-        let from = if matches!(call, Call::EnterBarrier(_)) { self.from.clone() } else { Extensions::new() };
-        macro_rules! route {
-            ($($method:ident => $service:literal, $server:ident::$function:ident;)*) => {
-                match call {$(
-                    Call::$method(message) => Box::pin(async move {
-                        let server = $server(Arc::clone(&self.context));
-                        let request = Request::from_parts(MetadataMap::new(), from, message);
-                        let path = concat!("/quorate.v1.", $service, "/", stringify!($method));
-                        self.permitted(path, requires_quorum, server.$function(request)).await.map(Answer::$method)
-                    }),
-                )*}
-            };
-        }
-        route! {
-            AcquireLock => "LockService", Locks::acquire_lock;
-            ReleaseLock => "LockService", Locks::release_lock;
-            BindName => "NameService", Names::bind_name;
-            UnbindName => "NameService", Names::unbind_name;
-            EnterBarrier => "BarrierService", Barriers::enter_barrier;
-            LeaveBarrier => "BarrierService", Barriers::leave_barrier;
-            PutValue => "ValueService", Values::put_value;
-            DeleteValue => "ValueService", Values::delete_value;
-            ChangeValues => "ValueService", Values::change_values;
-        }
-    }
-
-    /// Executes a call as the method at this path, under the current access rules (A1).
-    async fn permitted<T>(
-        &self,
-        path: &str,
-        requires_quorum: bool,
-        call: BoxFuture<'_, Result<Response<T>, Status>>,
-    ) -> Result<T, Status> {
-        let method = Method::at(path).ok_or(ApiError::Internal("a method declares no right"))?;
+    /// Executes a call with a permit of its own, under the current access rules (A1).
+    async fn execute(&self, call: Call, requires_quorum: bool) -> Result<Answer, Status> {
+        let method = Method::at(method_path(&call)).ok_or(ApiError::Internal("a method declares no right"))?;
         let _under_way = scheduling::Call::begin();
-        let call = async {
+        let permitted = async {
             let permit = Permit::issue(self.context.gate.clone(), method, (&self.headers, &self.from), false).await;
-            permit.map_err(ApiError::from)?.scope(call).await.map(Response::into_inner)
+            let caller = Caller { context: Arc::clone(&self.context), permit: permit.map_err(ApiError::from)? };
+            // Only this method needs the origin of a call, since it may open a session.
+            let mut from = if matches!(call, Call::EnterBarrier(_)) { self.from.clone() } else { Extensions::new() };
+            from.insert(caller);
+            dispatch(call, from).await
         };
-        if requires_quorum { self.context.requiring_quorum(method, call).await } else { call.await }
+        if requires_quorum { self.context.requiring_quorum(method, permitted).await } else { permitted.await }
     }
+}
+
+macro_rules! routes {
+    ($($method:ident => $service:ident::$function:ident;)*) => {
+        /// Returns the request path of the method that a call stands for.
+        fn method_path(call: &Call) -> &'static str {
+            match call {
+                $(Call::$method(_) => concat!("/quorate.v1.", stringify!($service), "/", stringify!($method)),)*
+            }
+        }
+
+        /// Passes a call to the handler of its method.
+        async fn dispatch(call: Call, from: Extensions) -> Result<Answer, Status> {
+            match call {$(
+                Call::$method(message) => {
+                    let request = Request::from_parts(MetadataMap::new(), from, message);
+                    Ok(Answer::$method(<Handlers as $service>::$function(&Handlers, request).await?.into_inner()))
+                }
+            )*}
+        }
+    };
+}
+
+routes! {
+    AcquireLock => LockService::acquire_lock;
+    ReleaseLock => LockService::release_lock;
+    BindName => NameService::bind_name;
+    UnbindName => NameService::unbind_name;
+    EnterBarrier => BarrierService::enter_barrier;
+    LeaveBarrier => BarrierService::leave_barrier;
+    PutValue => ValueService::put_value;
+    DeleteValue => ValueService::delete_value;
+    ChangeValues => ValueService::change_values;
 }
 
 #[tonic::async_trait]
@@ -99,12 +101,12 @@ impl CallService for CallStreams {
         request: Request<Streaming<StreamCallsRequest>>,
     ) -> Result<Response<Self::StreamCallsStream>, Status> {
         let (metadata, from, requests) = request.into_parts();
-        let caller = Caller { context: Arc::clone(&self.0), headers: metadata.into_headers(), from };
+        let client = Client { context: Arc::clone(&self.0), headers: metadata.into_headers(), from };
         Ok(Response::new(Box::pin(async_stream::try_stream! {
-            let stopping = &caller.context.stopping;
+            let stopping = &client.context.stopping;
             let mut requests = std::pin::pin!(requests.take_until(stopping.cancelled()));
             while let Some(request) = requests.next().await {
-                yield caller.answer(request.map_err(|why| unreadable(&why).unwrap_or(why))?).await?;
+                yield client.answer(request.map_err(|why| unreadable(&why).unwrap_or(why))?).await?;
             }
             if stopping.is_cancelled() {
                 Err(ApiError::Stopping)?;

@@ -1,6 +1,6 @@
 //! `ElectionService`: elections, which are names with one holder.
 
-use std::{pin::Pin, sync::Arc};
+use std::pin::Pin;
 
 use futures_util::Stream;
 use quorate_core::{
@@ -16,19 +16,15 @@ use quorate_proto::v1::{
 use tonic::{Request, Response, Status};
 
 use super::shared::{
-    context::{Context, Watcher},
+    context::{Caller, Handlers, Watcher},
     coordination::{binding, token},
     error::ApiError,
     leader::granted,
     present::{Present, Seen},
-    request::{claimable, is_latest, path, proof, readable, request_id, span},
+    request::{claimable, is_latest, path, request_id, span},
     watch::{Watch, stream},
 };
-use crate::{access::Permit, audience::Interest, driver::Access};
-
-/// Implements `ElectionService`.
-#[derive(Clone, Debug)]
-pub struct Elections(pub Arc<Context>);
+use crate::{audience::Interest, driver::Access};
 
 /// Returns the leader of an election.
 fn leader(state: Option<&State>, path: &Path) -> Result<Option<Binding>, ApiError> {
@@ -40,12 +36,13 @@ fn leader(state: Option<&State>, path: &Path) -> Result<Option<Binding>, ApiErro
 }
 
 #[tonic::async_trait]
-impl ElectionService for Elections {
+impl ElectionService for Handlers {
     type ObserveLeaderStream = Pin<Box<dyn Stream<Item = Result<ObserveLeaderResponse, Status>> + Send>>;
 
     async fn campaign(&self, request: Request<CampaignRequest>) -> Result<Response<CampaignResponse>, Status> {
+        let caller = Caller::of(&request)?;
         let request = request.into_inner();
-        let (proof, id) = (proof(&request.session)?, request_id(&request.request_id)?);
+        let (proof, id) = (caller.proof(&request.session)?, request_id(&request.request_id)?);
         let act = Act::Acquire(Claim {
             path: claimable("path", &request.path)?,
             kind: NameKind::Election,
@@ -54,56 +51,60 @@ impl ElectionService for Elections {
             wait: true,
             delay: request.delay.map(|delay| span("delay", delay)).transpose()?.unwrap_or_default(),
         });
-        let (done, at) = self.0.coordinate_patiently(Some(proof), id, act).await?;
-        Ok(Response::new(CampaignResponse { header: self.0.header_when(at), token: Some(token(granted(&done)?)) }))
+        let (done, at) = caller.coordinate_patiently(Some(proof), id, act).await?;
+        Ok(Response::new(CampaignResponse { header: caller.header_when(at), token: Some(token(granted(&done)?)) }))
     }
 
     async fn proclaim(&self, request: Request<ProclaimRequest>) -> Result<Response<ProclaimResponse>, Status> {
+        let caller = Caller::of(&request)?;
         let request = request.into_inner();
-        let (proof, id) = (proof(&request.session)?, request_id(&request.request_id)?);
+        let (proof, id) = (caller.proof(&request.session)?, request_id(&request.request_id)?);
         let act = Act::Proclaim { path: path("path", &request.path)?, value: request.value.into() };
-        let (_, at) = self.0.coordinate(Some(proof), id, act).await?;
-        Ok(Response::new(ProclaimResponse { header: self.0.header_when(at) }))
+        let (_, at) = caller.coordinate(Some(proof), id, act).await?;
+        Ok(Response::new(ProclaimResponse { header: caller.header_when(at) }))
     }
 
     async fn resign(&self, request: Request<ResignRequest>) -> Result<Response<ResignResponse>, Status> {
+        let caller = Caller::of(&request)?;
         let request = request.into_inner();
-        let (proof, id) = (proof(&request.session)?, request_id(&request.request_id)?);
+        let (proof, id) = (caller.proof(&request.session)?, request_id(&request.request_id)?);
         let act = Act::Release { path: path("path", &request.path)?, kind: NameKind::Election, token: None };
-        let (_, at) = self.0.coordinate(Some(proof), id, act).await?;
-        Ok(Response::new(ResignResponse { header: self.0.header_when(at) }))
+        let (_, at) = caller.coordinate(Some(proof), id, act).await?;
+        Ok(Response::new(ResignResponse { header: caller.header_when(at) }))
     }
 
     async fn get_leader(&self, request: Request<GetLeaderRequest>) -> Result<Response<GetLeaderResponse>, Status> {
+        let caller = Caller::of(&request)?;
         let GetLeaderRequest { path: text, consistency, .. } = request.into_inner();
-        let election = readable("path", &text)?;
+        let election = caller.readable("path", &text)?;
         let found = move |access: Access<'_>| leader(access.state(), &election);
-        let (found, at) = self.0.look(is_latest(consistency), found).await?;
-        let leader = found?.map(|leader| binding(&leader, &Permit::current().sight()));
-        Ok(Response::new(GetLeaderResponse { header: self.0.header_when(at), leader }))
+        let (found, at) = caller.look(is_latest(consistency), found).await?;
+        let leader = found?.map(|leader| binding(&leader, &caller.permit.sight()));
+        Ok(Response::new(GetLeaderResponse { header: caller.header_when(at), leader }))
     }
 
     async fn observe_leader(
         &self,
         request: Request<ObserveLeaderRequest>,
     ) -> Result<Response<Self::ObserveLeaderStream>, Status> {
-        let election = readable("path", &request.into_inner().path)?;
-        let watcher = self.0.watcher()?;
+        let caller = Caller::of(&request)?;
+        let election = caller.readable("path", &request.into_inner().path)?;
+        let watcher = caller.watcher()?;
         let name = election.clone();
         let concerns = move |news: &News| match &news.what {
             What::Bound(binding) | What::Unbound { binding, .. } => binding.path == name,
             _ => false,
         };
         let interest = Interest::paths(election.as_str());
-        let present = Present::new(&self.0, interest, move |access| leader(access.state(), &election), concerns);
-        let watch = LeaderWatch { context: Arc::clone(&self.0), present, _watcher: watcher };
-        Ok(Response::new(Box::pin(stream(watch))))
+        let present = Present::new(&caller, interest, move |access| leader(access.state(), &election), concerns);
+        let watch = LeaderWatch { caller: caller.clone(), present, _watcher: watcher };
+        Ok(Response::new(Box::pin(stream(watch, caller.permit))))
     }
 }
 
 /// One stream of `ObserveLeader`.
 struct LeaderWatch {
-    context: Arc<Context>,
+    caller: Caller,
     present: Present<Result<Option<Binding>, ApiError>>,
     _watcher: Watcher,
 }
@@ -112,13 +113,13 @@ impl Watch for LeaderWatch {
     type Message = ObserveLeaderResponse;
 
     async fn next(&mut self) -> Result<Vec<ObserveLeaderResponse>, ApiError> {
-        let (at, message) = match self.present.next(&self.context).await? {
+        let (at, message) = match self.present.next(&self.caller).await? {
             Seen::Changed(at, leader) => match leader? {
-                Some(leader) => (at, Message::Leader(binding(&leader, &Permit::current().sight()))),
+                Some(leader) => (at, Message::Leader(binding(&leader, &self.caller.permit.sight()))),
                 None => (at, Message::NoLeader(NoLeader {})),
             },
             Seen::Quiet(at) => (at, Message::Bookmark(Bookmark {})),
         };
-        Ok(vec![ObserveLeaderResponse { header: self.context.header_when(at), message: Some(message) }])
+        Ok(vec![ObserveLeaderResponse { header: self.caller.header_when(at), message: Some(message) }])
     }
 }

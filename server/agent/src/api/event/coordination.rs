@@ -17,7 +17,7 @@ use tokio::sync::watch;
 
 use crate::{
     api::shared::{
-        context::Context,
+        context::{Caller, Context},
         coordination::{barriers, binding, bindings, duration, free_text, reason, session, weight},
         cursor::Point,
         error::ApiError,
@@ -192,9 +192,9 @@ impl StandingFeed {
     ///
     /// # Errors
     /// [`ApiError::Stopping`] ends the stream.
-    pub async fn next(&mut self, context: &Context) -> Result<Told, ApiError> {
+    pub async fn next(&mut self, caller: &Caller) -> Result<Told, ApiError> {
         let step = loop {
-            match self.step(context).await {
+            match self.step(caller).await {
                 Ok(step) => break step,
                 // This agent has no copy at present. The next copy continues from here, if it can.
                 Err(ApiError::NotServed) => {
@@ -221,9 +221,9 @@ impl StandingFeed {
         })
     }
 
-    async fn step(&mut self, context: &Context) -> Result<Step<Standing>, ApiError> {
+    async fn step(&mut self, caller: &Caller) -> Result<Step<Standing>, ApiError> {
         if let Some(feed) = &mut self.feed {
-            return feed.next(context).await;
+            return feed.next(caller).await;
         }
         self.committed
             .wait_for(|committed| committed.origin != <_>::default())
@@ -233,8 +233,8 @@ impl StandingFeed {
         // Follow all changes: the cursors of the other sources' events include the position in this log, which must
         // stay current.
         let all = Interest::paths("").and_sessions();
-        let feed = NewsFeed::open(context, all, self.at, move |access, sight| wanted.standing(access, sight)).await?;
-        self.feed.insert(feed).next(context).await
+        let feed = NewsFeed::open(caller, all, self.at, move |access, sight| wanted.standing(access, sight)).await?;
+        self.feed.insert(feed).next(caller).await
     }
 }
 

@@ -1,6 +1,6 @@
 //! `ListHistory`: lists the history records of the cluster database.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::collections::BTreeSet;
 
 use quorate_core::{
     access::{Need, Right, Sight},
@@ -8,20 +8,20 @@ use quorate_core::{
     types::{NodeName, VoterPolicy, WallTime},
 };
 use quorate_proto::v1::{
-    Caller, HistoryAction, HistoryEviction, HistoryForced, HistoryGrant, HistoryKind, HistoryRecord, HistoryRestore,
+    self, HistoryAction, HistoryEviction, HistoryForced, HistoryGrant, HistoryKind, HistoryRecord, HistoryRestore,
     HistorySetting, HistoryView, ListHistoryRequest, ListHistoryResponse, Refusal, ResponseHeader,
     history_record::Kind,
 };
 
 use crate::{
-    access::{Permit, records::caller},
+    access::records,
     api::shared::{
-        context::Context,
+        context::Caller,
         coordination::free_text,
         error::ApiError,
         map,
         page::{self, Listing},
-        request::{require, wall_time},
+        request::wall_time,
         settings,
     },
 };
@@ -32,8 +32,8 @@ const PAGE: usize = 100;
 /// Lists the records asked for.
 ///
 /// # Errors
-/// [`ApiError::BadRequest`], [`ApiError::BadPageToken`], and those of [`Context::database`].
-pub async fn list(context: &Arc<Context>, request: ListHistoryRequest) -> Result<ListHistoryResponse, ApiError> {
+/// [`ApiError::BadRequest`], [`ApiError::BadPageToken`], and those of [`Caller::database`].
+pub async fn list(caller: &Caller, request: ListHistoryRequest) -> Result<ListHistoryResponse, ApiError> {
     let size = page::size(request.page_size, PAGE)?;
     let since = wall_time("since_time", request.since_time)?.unwrap_or(WallTime(0));
     let until = wall_time("until_time", request.until_time)?.unwrap_or(WallTime(u64::MAX));
@@ -42,14 +42,14 @@ pub async fn list(context: &Arc<Context>, request: ListHistoryRequest) -> Result
     let after = pages.number(&request.page_token)?;
     let refusals = kinds.contains(&HistoryKind::Refusal);
     if refusals {
-        require(Need::Right(Right::Root))?;
+        caller.require(Need::Right(Right::Root))?;
     }
     if refusals && kinds.len() > 1 {
         return Err(ApiError::bad_request("kinds", "refusals have a history of their own: ask for them alone"));
     }
-    let database = context.database().await?;
-    let (history, sight) = (if refusals { &database.refusals } else { &database.history }, Permit::current().sight());
-    let sees_rules = Permit::current().sees_rules();
+    let database = caller.database().await?;
+    let (history, sight) = (if refusals { &database.refusals } else { &database.history }, caller.permit.sight());
+    let sees_rules = caller.permit.sees_rules();
     let asked = |record: &&Record| {
         if !sees_rules && record.kind.changes_access() {
             return false;
@@ -62,7 +62,7 @@ pub async fn list(context: &Arc<Context>, request: ListHistoryRequest) -> Result
     let mut records: Vec<_> = found.map(|one| record(one, &sight, sees_rules)).collect();
     let last = page::cut(&mut records, size).map(|record| record.number);
     Ok(ListHistoryResponse {
-        header: context.header_of(&database).map(|header| ResponseHeader { filtered: !sees_rules, ..header }),
+        header: caller.header_of(&database).map(|header| ResponseHeader { filtered: !sees_rules, ..header }),
         next_page_token: last.map(|number| pages.after_number(number)).unwrap_or_default(),
         records,
         history_dropped: history.has_gaps(),
@@ -102,8 +102,8 @@ fn kind(kind: &RecordKind) -> HistoryKind {
 }
 
 fn record(record: &Record, sight: &Sight, sees_rules: bool) -> HistoryRecord {
-    let without_credential = |all: Caller| Caller { credential: String::new(), address: String::new(), ..all };
-    let caller = record.author.as_ref().map(caller).map(|all| if sees_rules { all } else { without_credential(all) });
+    let without_credential = |all: v1::Caller| v1::Caller { credential: String::new(), address: String::new(), ..all };
+    let caller = record.author.as_ref().map(records::caller).map(|all| if sees_rules { all } else { without_credential(all) });
     let names = |names: &[NodeName]| names.iter().map(NodeName::to_string).collect();
     let eviction = |name: &NodeName, evicted, reason: &str| {
         Kind::Eviction(HistoryEviction { node_name: name.to_string(), evicted, reason: reason.to_owned() })

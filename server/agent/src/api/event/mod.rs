@@ -5,7 +5,7 @@ mod history;
 mod recovery;
 mod watch;
 
-use std::{pin::Pin, sync::Arc};
+use std::pin::Pin;
 
 use futures_util::Stream;
 use quorate_core::types::{ViewId, WallTime};
@@ -17,21 +17,17 @@ use tonic::{Request, Response, Status};
 
 use self::watch::EventWatch;
 use super::shared::{
-    context::Context,
+    context::{Caller, Handlers},
     error::ApiError,
     events::told_of,
     page::{self, Listing},
-    request::{prefix, wall_time},
+    request::wall_time,
     watch::{stream, subscribe},
 };
 use crate::driver::{ClusterEvent, What};
 
 /// Default number of events in a page.
 const PAGE: usize = 100;
-
-/// Implements `EventService`.
-#[derive(Clone, Debug)]
-pub struct Events(pub Arc<Context>);
 
 /// Parses a filter of event kinds.
 fn kinds(asked: &[i32]) -> Result<Vec<EventKind>, ApiError> {
@@ -44,58 +40,57 @@ fn kinds(asked: &[i32]) -> Result<Vec<EventKind>, ApiError> {
     asked.iter().map(known).collect()
 }
 
-impl Events {
-    async fn list(&self, request: ListEventsRequest) -> Result<ListEventsResponse, ApiError> {
-        let size = page::size(request.page_size, PAGE)?;
-        let since = wall_time("since_time", request.since_time)?.unwrap_or(WallTime(0));
-        let cursor = self.0.cursors.read(&request.cursor)?;
-        let pages = Listing::of("events", &format!("{} {}", request.cursor, since.0));
-        let after: Option<ViewId> = pages.view(&request.page_token)?;
-        let mut listing = self.0.handle.history(cursor.clone()).await?;
-        if listing.dropped && cursor.is_some() {
-            // The node may merely be behind the cursor, between two views. Wait until it catches up.
-            subscribe(&self.0, cursor.clone()).await?;
-            listing = self.0.handle.history(cursor).await?;
-        }
-        let asked = |event: &&ClusterEvent| match &event.what {
-            What::View { view, .. } => view.committed >= since && after.as_ref().is_none_or(|after| view.id > *after),
-            _ => false,
-        };
-        let found: Vec<_> = listing.events.iter().filter(asked).take(size + 1).collect();
-        let mut events: Vec<_> = found.iter().map(|one| told_of(one, self.0.cursors.write(&one.seen))).collect();
-        let more = page::cut(&mut events, size).is_some();
-        let last = found.get(events.len().saturating_sub(1)).filter(|_| more);
-        let next_page_token = match last.map(|event| &event.what) {
-            Some(What::View { view, .. }) => pages.after_view(&view.id),
-            _ => String::new(),
-        };
-        let header = self.0.header_at(listing.head.as_ref());
-        Ok(ListEventsResponse { header, events, next_page_token, history_dropped: listing.dropped })
+async fn list(caller: &Caller, request: ListEventsRequest) -> Result<ListEventsResponse, ApiError> {
+    let size = page::size(request.page_size, PAGE)?;
+    let since = wall_time("since_time", request.since_time)?.unwrap_or(WallTime(0));
+    let cursor = caller.cursors.read(&request.cursor)?;
+    let pages = Listing::of("events", &format!("{} {}", request.cursor, since.0));
+    let after: Option<ViewId> = pages.view(&request.page_token)?;
+    let mut listing = caller.handle.history(cursor.clone()).await?;
+    if listing.dropped && cursor.is_some() {
+        // The node may merely be behind the cursor, between two views. Wait until it catches up.
+        subscribe(caller, cursor.clone()).await?;
+        listing = caller.handle.history(cursor).await?;
     }
+    let asked = |event: &&ClusterEvent| match &event.what {
+        What::View { view, .. } => view.committed >= since && after.as_ref().is_none_or(|after| view.id > *after),
+        _ => false,
+    };
+    let found: Vec<_> = listing.events.iter().filter(asked).take(size + 1).collect();
+    let mut events: Vec<_> = found.iter().map(|one| told_of(one, caller.cursors.write(&one.seen))).collect();
+    let more = page::cut(&mut events, size).is_some();
+    let last = found.get(events.len().saturating_sub(1)).filter(|_| more);
+    let next_page_token = match last.map(|event| &event.what) {
+        Some(What::View { view, .. }) => pages.after_view(&view.id),
+        _ => String::new(),
+    };
+    let header = caller.header_at(listing.head.as_ref());
+    Ok(ListEventsResponse { header, events, next_page_token, history_dropped: listing.dropped })
 }
 
 #[tonic::async_trait]
-impl EventService for Events {
+impl EventService for Handlers {
     type WatchEventsStream = Pin<Box<dyn Stream<Item = Result<WatchEventsResponse, Status>> + Send>>;
 
     async fn watch_events(
         &self,
         request: Request<WatchEventsRequest>,
     ) -> Result<Response<Self::WatchEventsStream>, Status> {
+        let caller = Caller::of(&request)?;
         let WatchEventsRequest { cursor, kinds: asked, path_prefix, .. } = request.into_inner();
-        let prefix = prefix("path_prefix", path_prefix)?;
-        let watch = EventWatch::open(&self.0, &cursor, kinds(&asked)?, prefix).await?;
-        Ok(Response::new(Box::pin(stream(watch))))
+        let prefix = caller.prefix("path_prefix", path_prefix)?;
+        let watch = EventWatch::open(&caller, &cursor, kinds(&asked)?, prefix).await?;
+        Ok(Response::new(Box::pin(stream(watch, caller.permit))))
     }
 
     async fn list_history(
         &self,
         request: Request<ListHistoryRequest>,
     ) -> Result<Response<ListHistoryResponse>, Status> {
-        Ok(Response::new(history::list(&self.0, request.into_inner()).await?))
+        Ok(Response::new(history::list(&Caller::of(&request)?, request.into_inner()).await?))
     }
 
     async fn list_events(&self, request: Request<ListEventsRequest>) -> Result<Response<ListEventsResponse>, Status> {
-        Ok(Response::new(self.list(request.into_inner()).await?))
+        Ok(Response::new(list(&Caller::of(&request)?, request.into_inner()).await?))
     }
 }

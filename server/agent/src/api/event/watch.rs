@@ -2,7 +2,7 @@
 //! this node sees them, the log of sessions, names and barriers, and recovery as its primary reports it. The cursor
 //! holds the positions in the first two.
 
-use std::{sync::Arc, time::SystemTime};
+use std::time::SystemTime;
 
 use quorate_core::{
     access::{Need, Right},
@@ -20,13 +20,12 @@ use super::{
 };
 use crate::{
     api::shared::{
-        context::Context,
+        context::Caller,
         cursor::Point,
         error::ApiError,
         events::{kind_of, told_of},
         leader::At,
         map, quorum,
-        request::require,
         watch::{Feed, Step, Watch},
     },
     driver::{Beginning, ClusterEvent, Seen},
@@ -35,7 +34,7 @@ use crate::{
 /// One stream of `WatchEvents`.
 #[derive(Debug)]
 pub struct EventWatch {
-    context: Arc<Context>,
+    caller: Caller,
     feed: Feed,
     kinds: Vec<EventKind>,
     seen: Seen,
@@ -52,22 +51,22 @@ impl EventWatch {
     /// # Errors
     /// Those of [`Feed::open`].
     pub async fn open(
-        context: &Arc<Context>,
+        caller: &Caller,
         cursor: &str,
         kinds: Vec<EventKind>,
         prefix: String,
     ) -> Result<Self, ApiError> {
-        let (_, point) = context.cursors.read_both(cursor)?;
-        let refusals = kinds.contains(&EventKind::Refusal).then(|| context.gate.audit.refusals());
+        let (_, point) = caller.cursors.read_both(cursor)?;
+        let refusals = kinds.contains(&EventKind::Refusal).then(|| caller.gate.audit.refusals());
         if refusals.is_some() {
-            require(Need::Right(Right::Root))?;
+            caller.require(Need::Right(Right::Root))?;
         }
-        let feed = Feed::open(context, cursor, false).await?;
-        let standing = Wanted::of(&kinds, prefix).map(|wanted| StandingFeed::new(context, wanted, point));
+        let feed = Feed::open(caller, cursor, false).await?;
+        let standing = Wanted::of(&kinds, prefix).map(|wanted| StandingFeed::new(caller, wanted, point));
         let recovers = kinds.is_empty() || kinds.contains(&EventKind::Recovery);
-        let recovery = recovers.then(|| RecoveryFeed::new(&context.recovery));
+        let recovery = recovers.then(|| RecoveryFeed::new(&caller.recovery));
         Ok(Self {
-            context: Arc::clone(context),
+            caller: caller.clone(),
             feed,
             kinds,
             seen: Seen::default(),
@@ -79,7 +78,7 @@ impl EventWatch {
     }
 
     fn begin(&mut self, beginning: Beginning, reason: SnapshotReason) -> Message {
-        let me = &self.context.about.identity;
+        let me = &self.caller.about.identity;
         let snapshot = EventSnapshot {
             reason: reason.into(),
             view: beginning.view.as_ref().map(|view| map::view(view, !view.contains(me))),
@@ -102,7 +101,7 @@ impl EventWatch {
     }
 
     fn cursor(&self, point: Option<Point>) -> String {
-        self.context.cursors.write_both(&self.seen, point)
+        self.caller.cursors.write_both(&self.seen, point)
     }
 
     fn on_step(&mut self, step: Step) -> Vec<WatchEventsResponse> {
@@ -119,7 +118,7 @@ impl EventWatch {
         match told {
             Told::Snapshot(parts) => {
                 let (cursor, point) = (self.cursor(self.point()), self.point());
-                let header = point.and_then(|point| self.context.header_when(At(point.revision)));
+                let header = point.and_then(|point| self.caller.header_when(At(point.revision)));
                 let said = |part: quorate_proto::v1::CoordinationSnapshot| WatchEventsResponse {
                     header: header.clone(),
                     cursor: if part.more { String::new() } else { cursor.clone() },
@@ -130,7 +129,7 @@ impl EventWatch {
             Told::Events(events) => {
                 let observed_time = Some(SystemTime::now().into());
                 let said = |(point, kind): (Point, _)| {
-                    let (header, cursor) = (self.context.header_when(At(point.revision)), self.cursor(Some(point)));
+                    let (header, cursor) = (self.caller.header_when(At(point.revision)), self.cursor(Some(point)));
                     let event = Event { cursor: cursor.clone(), observed_time, kind: Some(kind) };
                     WatchEventsResponse { header, cursor, message: Some(Message::Event(event)) }
                 };
@@ -155,15 +154,15 @@ impl EventWatch {
     }
 
     fn say(&self, message: Message) -> WatchEventsResponse {
-        let (header, cursor) = (self.context.header_at(self.head.as_ref()), self.cursor(self.point()));
+        let (header, cursor) = (self.caller.header_at(self.head.as_ref()), self.cursor(self.point()));
         WatchEventsResponse { header, cursor, message: Some(message) }
     }
 }
 
 /// Returns the next update of sessions, names and barriers. Never completes if they are filtered out.
-async fn told(standing: &mut Option<StandingFeed>, context: &Context) -> Result<Told, ApiError> {
+async fn told(standing: &mut Option<StandingFeed>, caller: &Caller) -> Result<Told, ApiError> {
     match standing {
-        Some(standing) => standing.next(context).await,
+        Some(standing) => standing.next(caller).await,
         None => std::future::pending().await,
     }
 }
@@ -193,7 +192,7 @@ impl Watch for EventWatch {
         let mut said = tokio::select! {
             biased;
             step = self.feed.next() => { let step = step?; self.on_step(step) }
-            told = told(&mut self.standing, &self.context) => { let told = told?; self.on_told(told) }
+            told = told(&mut self.standing, &self.caller) => { let told = told?; self.on_told(told) }
             news = news(&mut self.recovery) => { let news = news?; self.on_news(news) }
             refusal = refusal(&mut self.refusals) => vec![self.local_event(event::Kind::Refusal(refusal))],
         };

@@ -17,7 +17,7 @@ use quorate_proto::v1::{self, ConfigureFencingRequest, ConfigureFencingResponse}
 use tokio::time::{Duration, Instant, timeout_at};
 
 use crate::{
-    api::shared::{context::Context, error::ApiError},
+    api::shared::{context::{Caller, Context}, error::ApiError},
     definition::device,
     services::{fence_agent, metadata},
 };
@@ -27,35 +27,35 @@ const METADATA_TIME: Duration = Duration::from_secs(2);
 const OUTDATED: ApiError = ApiError::Conflict("the definitions have changed meanwhile");
 
 pub(super) async fn configure(
-    context: &Context,
+    caller: &Caller,
     request: ConfigureFencingRequest,
 ) -> Result<ConfigureFencingResponse, ApiError> {
     let given = request.config.ok_or_else(|| ApiError::bad_request("config", "is missing"))?;
-    if context.about.level > 0 {
+    if caller.about.level > 0 {
         return Err(ApiError::bad_request("config", "sites are not fenced: define the devices in each site"));
     }
-    context.check_features(Features::FENCING).await?;
-    let before = context.latest_database().await?.rules.catalog;
+    caller.check_features(Features::FENCING).await?;
+    let before = caller.latest_database().await?.rules.catalog;
     let mut revision = before.revision;
     let config = device::config(&given, &before.fencing.config, revision + 1)
         .map_err(|why| ApiError::bad_request("config", why))?;
     let (mut after, edits) = (Catalog::clone(&before), vec![Edit::Fencing(Arc::new(config))]);
     after.apply(edits.clone());
     let changes = changes(&before, &after);
-    let mut warnings = warnings(context, &after.fencing.config).await;
+    let mut warnings = warnings(caller, &after.fencing.config).await;
     warnings.extend(after.services.values().filter_map(|service| storage_warning(&after, service)));
     warnings.extend(after.services.values().filter_map(|service| freeze_warning(&after, service)));
     if !changes.is_empty() && !request.dry_run {
         if request.expected_revision.is_some_and(|expected| expected != revision) {
             return Err(OUTDATED);
         }
-        context.use_features(Features::FENCING).await?;
-        if context.change(ChangeKind::Catalog { edits, expected: revision }).await? != Applied::Done {
+        caller.use_features(Features::FENCING).await?;
+        if caller.change(ChangeKind::Catalog { edits, expected: revision }).await? != Applied::Done {
             return Err(OUTDATED);
         }
         revision += 1;
     }
-    Ok(ConfigureFencingResponse { header: context.header(), revision, changes, warnings })
+    Ok(ConfigureFencingResponse { header: caller.header(), revision, changes, warnings })
 }
 
 fn changes(before: &Catalog, after: &Catalog) -> Vec<String> {

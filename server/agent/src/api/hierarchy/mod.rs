@@ -2,7 +2,7 @@
 
 mod watch;
 
-use std::{collections::BTreeMap, pin::Pin, sync::Arc};
+use std::{collections::BTreeMap, pin::Pin};
 
 use futures_util::Stream;
 use prost::Message;
@@ -15,15 +15,11 @@ use tonic::{Request, Response, Status};
 use self::watch::SiteWatch;
 use super::{
     at::AT,
-    shared::{context::Context, error::ApiError, map, watch::stream},
+    shared::{context::{Caller, Context, Handlers}, error::ApiError, map, watch::stream},
 };
 
 /// Prefix of the names under which sites report in a cluster of clusters.
 pub const REPORTS: &str = "_quorate/sites/";
-
-/// Implements `HierarchyService`.
-#[derive(Clone, Debug)]
-pub struct Hierarchy(pub Arc<Context>);
 
 /// Returns all sites, sorted by name.
 async fn sites(context: &Context) -> Result<Vec<Site>, ApiError> {
@@ -62,10 +58,10 @@ async fn sites(context: &Context) -> Result<Vec<Site>, ApiError> {
 }
 
 /// Refuses the departure of a site whose ticket is in maintenance. Its services would stop, and start nowhere else.
-pub(super) async fn check_leave(context: &Context) -> Result<(), ApiError> {
-    if context.about.level > 0 && context.handle.epoch() > 0 {
-        let catalog = context.latest_database().await?.rules.catalog;
-        let me = &context.about.identity.name;
+pub(super) async fn check_leave(caller: &Caller) -> Result<(), ApiError> {
+    if caller.about.level > 0 && caller.handle.epoch() > 0 {
+        let catalog = caller.latest_database().await?.rules.catalog;
+        let me = &caller.about.identity.name;
         if catalog.kept.iter().any(|(slot, site)| site == me && catalog.is_maintained(&slot.service, site)) {
             let text = "a ticket of this site cannot move: end the maintenance first";
             return Err(ApiError::ClusterState { state: "maintenance", text });
@@ -75,19 +71,22 @@ pub(super) async fn check_leave(context: &Context) -> Result<(), ApiError> {
 }
 
 #[tonic::async_trait]
-impl HierarchyService for Hierarchy {
+impl HierarchyService for Handlers {
     type WatchSitesStream = Pin<Box<dyn Stream<Item = Result<WatchSitesResponse, Status>> + Send>>;
 
-    async fn list_levels(&self, _: Request<ListLevelsRequest>) -> Result<Response<ListLevelsResponse>, Status> {
-        Ok(Response::new(ListLevelsResponse { header: self.0.header(), levels: self.0.about.levels.clone() }))
+    async fn list_levels(&self, request: Request<ListLevelsRequest>) -> Result<Response<ListLevelsResponse>, Status> {
+        let caller = Caller::of(&request)?;
+        Ok(Response::new(ListLevelsResponse { header: caller.header(), levels: caller.about.levels.clone() }))
     }
 
-    async fn list_sites(&self, _: Request<ListSitesRequest>) -> Result<Response<ListSitesResponse>, Status> {
-        Ok(Response::new(ListSitesResponse { header: self.0.header(), sites: sites(&self.0).await? }))
+    async fn list_sites(&self, request: Request<ListSitesRequest>) -> Result<Response<ListSitesResponse>, Status> {
+        let caller = Caller::of(&request)?;
+        Ok(Response::new(ListSitesResponse { header: caller.header(), sites: sites(&caller).await? }))
     }
 
-    async fn watch_sites(&self, _: Request<WatchSitesRequest>) -> Result<Response<Self::WatchSitesStream>, Status> {
-        let watch = SiteWatch::open(&self.0).await?;
-        Ok(Response::new(Box::pin(stream(watch))))
+    async fn watch_sites(&self, request: Request<WatchSitesRequest>) -> Result<Response<Self::WatchSitesStream>, Status> {
+        let caller = Caller::of(&request)?;
+        let watch = SiteWatch::open(&caller).await?;
+        Ok(Response::new(Box::pin(stream(watch, caller.permit))))
     }
 }

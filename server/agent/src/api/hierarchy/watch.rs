@@ -7,7 +7,7 @@ use tokio::time::sleep;
 
 use super::sites;
 use crate::api::shared::{
-    context::{Context, Watcher},
+    context::{Caller, Context, Watcher},
     error::ApiError,
     watch::{QUIET, Watch},
 };
@@ -25,9 +25,9 @@ pub struct SiteWatch {
 impl SiteWatch {
     /// # Errors
     /// [`ApiError::LimitReached`], and [`ApiError::BadRequest`] where there are no sites.
-    pub async fn open(context: &Arc<Context>) -> Result<Self, ApiError> {
-        let first = Some(sites(context).await?);
-        Ok(Self { first, told: Vec::new(), _watcher: context.watcher()?, context: Arc::clone(context) })
+    pub async fn open(caller: &Caller) -> Result<Self, ApiError> {
+        let first = Some(sites(caller).await?);
+        Ok(Self { first, told: Vec::new(), _watcher: caller.watcher()?, context: Arc::clone(&caller.context) })
     }
 }
 

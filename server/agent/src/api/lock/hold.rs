@@ -17,9 +17,8 @@ use tokio::time::sleep;
 use tonic::{Extensions, Status};
 
 use crate::{
-    access::Permit,
     api::shared::{
-        context::Context,
+        context::Caller,
         coordination::{duration, reason, token},
         error::ApiError,
         implicit::{AtEnd, Implicit, Until},
@@ -40,8 +39,7 @@ const TOLD: usize = 100;
 /// A lock that a caller holds, or waits for.
 #[derive(Debug)]
 pub struct Hold {
-    context: Arc<Context>,
-    permit: Permit,
+    caller: Caller,
     claim: Claim,
     proof: Proof,
     /// The implicit session of the call, and its remaining lifetime.
@@ -63,11 +61,10 @@ struct Held {
 
 impl Hold {
     /// Creates a hold under a session of the caller, which the caller keeps alive.
-    pub fn of(context: &Arc<Context>, claim: Claim, proof: Proof) -> Self {
-        let (context, told_of_queue) = (Arc::clone(context), false);
+    pub fn of(caller: &Caller, claim: Claim, proof: Proof) -> Self {
+        let (caller, told_of_queue) = (caller.clone(), false);
         Self {
-            context,
-            permit: Permit::current(),
+            caller,
             claim,
             proof,
             own: None,
@@ -84,15 +81,15 @@ impl Hold {
     /// # Errors
     /// The error from opening the session.
     pub async fn implicit(
-        context: &Arc<Context>,
+        caller: &Caller,
         claim: Claim,
         ttl: Duration,
         label: Arc<str>,
         from: &Extensions,
     ) -> Result<Self, ApiError> {
-        let own = Implicit::open(context, ttl, label, from).await?;
+        let own = Implicit::open(caller, ttl, label, from).await?;
         let (proof, until) = (own.proof(), own.until());
-        Ok(Self { own: Some((own, until)), ..Self::of(context, claim, proof) })
+        Ok(Self { own: Some((own, until)), ..Self::of(caller, claim, proof) })
     }
 
     /// Makes the stream end when the agent turns stale, unless that would free a lock on which the client still relies.
@@ -107,31 +104,31 @@ impl Hold {
                 Some(call) => call,
                 None => {
                     // No change of the access rules takes a lock from its holder (A7).
-                    let permission = self.permit.permission().filter(|_| self.held.is_none());
+                    let permission = self.caller.permit.permission().filter(|_| self.held.is_none());
                     let request = Request {
                         session: Some(self.proof),
                         id: None,
                         act: Act::Acquire(self.claim.clone()),
                         permission,
                     };
-                    self.context.handle.coordinate(request, Patience::Lost).await?
+                    self.caller.handle.coordinate(request, Patience::Lost).await?
                 }
             };
             let call = self.asked.insert(call);
             let answered = tokio::select! {
                 answered = answer(call) => answered?,
-                () = self.context.stopping.cancelled() => return Err(ApiError::Stopping),
+                () = self.caller.stopping.cancelled() => return Err(ApiError::Stopping),
             };
             match (answered, self.asked.take()) {
                 ((Ok(done), at), Some(call)) => {
                     if done == Done::Released {
-                        self.permit.clone().scope(self.context.review_lost_place()).await?;
+                        self.caller.review_lost_place().await?;
                     }
                     return Ok(Held { call, token: granted(&done)?, at });
                 }
                 // This agent missed the outcome: the lock may be held by now.
                 ((Ok(_) | Err(Denial::Uncertain), _), _) => {}
-                ((Err(Denial::Outdated(revision)), _), _) => self.permit.review(revision).await?,
+                ((Err(Denial::Outdated(revision)), _), _) => self.caller.permit.review(revision).await?,
                 ((Err(denial), _), _) => return Err(ApiError::Denied(denial)),
             }
         }
@@ -144,8 +141,9 @@ impl Hold {
         }
         let Some(held) = &mut self.held else {
             let pause = if self.told_of_queue { REPEAT } else { SOON };
-            let queued = queued(Arc::clone(&self.context), self.claim.path.clone(), self.proof.0, pause);
-            let (stale, requires_quorum) = (self.context.until_stale(), self.requires_quorum);
+            let system = Caller::system(&self.caller.context);
+            let queued = queued(system, self.claim.path.clone(), self.proof.0, pause);
+            let (stale, requires_quorum) = (self.caller.until_stale(), self.requires_quorum);
             let held = tokio::select! {
                 held = self.acquire() => held?,
                 stale = stale, if requires_quorum => return Err(stale),
@@ -162,7 +160,7 @@ impl Hold {
             self.set_at_end(AtEnd::CloseForClient);
             return Ok(Some(self.say(at, Message::Held(told))));
         };
-        let (at, stopping) = (held.at, self.context.stopping.clone());
+        let (at, stopping) = (held.at, self.caller.stopping.clone());
         let may_end = self.requires_quorum && self.own.is_none();
         loop {
             let reply = tokio::select! {
@@ -179,7 +177,7 @@ impl Hold {
                     let valid_for = self.own.as_ref().and_then(|(_, until)| duration(until.left()));
                     return Ok(Some(self.say(at, Message::Extended(LockExtended { valid_for }))));
                 }
-                stale = self.context.until_stale(), if may_end => return Err(stale),
+                stale = self.caller.until_stale(), if may_end => return Err(stale),
                 () = stopping.cancelled() => return Err(ApiError::Stopping),
             };
             match reply {
@@ -212,13 +210,13 @@ impl Hold {
     }
 
     fn say(&self, at: At, message: Message) -> HoldLockResponse {
-        HoldLockResponse { header: self.context.header_when(at), message: Some(message) }
+        HoldLockResponse { header: self.caller.header_when(at), message: Some(message) }
     }
 }
 
 /// Waits for `pause`, and until this agent sees the session in the lock's queue. Returns the holders, and the session's
 /// position in the queue.
-async fn queued(context: Arc<Context>, path: Path, session: SessionId, mut pause: Duration) -> (LockQueued, At) {
+async fn queued(system: Caller, path: Path, session: SessionId, mut pause: Duration) -> (LockQueued, At) {
     loop {
         sleep(std::mem::replace(&mut pause, SOON)).await;
         let path = path.clone();
@@ -231,7 +229,7 @@ async fn queued(context: Arc<Context>, path: Path, session: SessionId, mut pause
                 delayed: state.is_delayed(Some(name)),
             })
         };
-        if let Ok((Some(queued), at)) = context.look(false, look).await {
+        if let Ok((Some(queued), at)) = system.look(false, look).await {
             return (queued, at);
         }
     }

@@ -2,7 +2,7 @@
 
 mod hold;
 
-use std::{pin::Pin, sync::Arc, time::Duration};
+use std::{pin::Pin, time::Duration};
 
 use futures_util::Stream;
 use quorate_core::{
@@ -18,24 +18,20 @@ use tonic::{Request, Response, Status};
 
 use self::hold::Hold;
 use super::shared::{
-    context::Context,
+    context::{Caller, Handlers},
     coordination::{binding, duration, token, weight},
     error::ApiError,
     leader::granted,
     page::first_part,
-    request::{claimable, is_latest, label, path, proof, readable, request_id, require, span},
+    request::{claimable, is_latest, label, path, request_id, span},
 };
 use super::staleness::RequiresQuorum;
-use crate::{access::Permit, driver::Access};
+use crate::driver::Access;
 
 /// Default time for which a lock outlives an agent that dies while its call holds the lock.
 const TTL: Duration = Duration::from_secs(5);
 /// Maximum number of queued sessions in a response.
 const WAITING: usize = 100;
-
-/// Implements `LockService`.
-#[derive(Clone, Debug)]
-pub struct Locks(pub Arc<Context>);
 
 /// Parses the claim of a request.
 fn claimed(claim: Option<LockClaim>) -> Result<Claim, ApiError> {
@@ -61,90 +57,89 @@ fn claimed(claim: Option<LockClaim>) -> Result<Claim, ApiError> {
     })
 }
 
-impl Locks {
-    async fn acquire(&self, request: AcquireLockRequest) -> Result<AcquireLockResponse, ApiError> {
-        let (proof, id) = (proof(&request.session)?, request_id(&request.request_id)?);
-        let act = Act::Acquire(claimed(request.claim)?);
-        let (done, at) = self.0.coordinate_patiently(Some(proof), id, act).await?;
-        Ok(AcquireLockResponse { header: self.0.header_when(at), token: Some(token(granted(&done)?)) })
-    }
+async fn acquire(caller: &Caller, request: AcquireLockRequest) -> Result<AcquireLockResponse, ApiError> {
+    let (proof, id) = (caller.proof(&request.session)?, request_id(&request.request_id)?);
+    let act = Act::Acquire(claimed(request.claim)?);
+    let (done, at) = caller.coordinate_patiently(Some(proof), id, act).await?;
+    Ok(AcquireLockResponse { header: caller.header_when(at), token: Some(token(granted(&done)?)) })
+}
 
-    async fn release(&self, request: ReleaseLockRequest) -> Result<ReleaseLockResponse, ApiError> {
-        let (proof, id) = (proof(&request.session)?, request_id(&request.request_id)?);
-        let token = request.token.map(|token| Token { epoch: Epoch(token.epoch), counter: token.counter });
-        let act = Act::Release { path: path("path", &request.path)?, kind: NameKind::Lock, token };
-        let (_, at) = self.0.coordinate(Some(proof), id, act).await?;
-        Ok(ReleaseLockResponse { header: self.0.header_when(at) })
-    }
+async fn release(caller: &Caller, request: ReleaseLockRequest) -> Result<ReleaseLockResponse, ApiError> {
+    let (proof, id) = (caller.proof(&request.session)?, request_id(&request.request_id)?);
+    let token = request.token.map(|token| Token { epoch: Epoch(token.epoch), counter: token.counter });
+    let act = Act::Release { path: path("path", &request.path)?, kind: NameKind::Lock, token };
+    let (_, at) = caller.coordinate(Some(proof), id, act).await?;
+    Ok(ReleaseLockResponse { header: caller.header_when(at) })
+}
 
-    async fn get(&self, request: GetLockRequest) -> Result<GetLockResponse, ApiError> {
-        let (wanted, sight) = (readable("path", &request.path)?, Permit::current().sight());
-        let found = move |access: Access<'_>| {
-            let Some(state) = access.state() else { return Ok(GetLockResponse::default()) };
-            let name = state.name(wanted.as_str());
-            let delayed = state.is_delayed(name);
-            let reserved_for = access.reserved(&wanted).and_then(duration);
-            let Some(name) = name else {
-                return Ok(GetLockResponse { delayed, reserved_for, ..GetLockResponse::default() });
-            };
-            if name.kind != NameKind::Lock {
-                return Err(ApiError::Denied(Denial::OtherKind { kind: name.kind }));
-            }
-            let holders = name.holders.keys().filter_map(|session| name.binding(&wanted, *session));
-            let limit = name.holders.values().find_map(|holder| match holder.mode {
-                Mode::Counted(limit) => Some(limit),
-                Mode::Exclusive | Mode::Shared => None,
-            });
-            let waiting = name.queue.values().take(WAITING).map(|waiter| waiter.session.to_string());
-            Ok(GetLockResponse {
-                header: None,
-                holders: first_part(holders.map(|held| binding(&held, &sight)), weight),
-                waiting: u32::try_from(name.queue.len()).unwrap_or(u32::MAX),
-                waiting_session_ids: waiting.collect(),
-                delayed,
-                holder_count: u32::try_from(name.holders.len()).unwrap_or(u32::MAX),
-                limit: limit.unwrap_or_default(),
-                reserved_for,
-            })
+async fn get(caller: &Caller, request: GetLockRequest) -> Result<GetLockResponse, ApiError> {
+    let (wanted, sight) = (caller.readable("path", &request.path)?, caller.permit.sight());
+    let found = move |access: Access<'_>| {
+        let Some(state) = access.state() else { return Ok(GetLockResponse::default()) };
+        let name = state.name(wanted.as_str());
+        let delayed = state.is_delayed(name);
+        let reserved_for = access.reserved(&wanted).and_then(duration);
+        let Some(name) = name else {
+            return Ok(GetLockResponse { delayed, reserved_for, ..GetLockResponse::default() });
         };
-        let (found, at) = self.0.look(is_latest(request.consistency), found).await?;
-        Ok(GetLockResponse { header: self.0.header_when(at), ..found? })
-    }
+        if name.kind != NameKind::Lock {
+            return Err(ApiError::Denied(Denial::OtherKind { kind: name.kind }));
+        }
+        let holders = name.holders.keys().filter_map(|session| name.binding(&wanted, *session));
+        let limit = name.holders.values().find_map(|holder| match holder.mode {
+            Mode::Counted(limit) => Some(limit),
+            Mode::Exclusive | Mode::Shared => None,
+        });
+        let waiting = name.queue.values().take(WAITING).map(|waiter| waiter.session.to_string());
+        Ok(GetLockResponse {
+            header: None,
+            holders: first_part(holders.map(|held| binding(&held, &sight)), weight),
+            waiting: u32::try_from(name.queue.len()).unwrap_or(u32::MAX),
+            waiting_session_ids: waiting.collect(),
+            delayed,
+            holder_count: u32::try_from(name.holders.len()).unwrap_or(u32::MAX),
+            limit: limit.unwrap_or_default(),
+            reserved_for,
+        })
+    };
+    let (found, at) = caller.look(is_latest(request.consistency), found).await?;
+    Ok(GetLockResponse { header: caller.header_when(at), ..found? })
 }
 
 #[tonic::async_trait]
-impl LockService for Locks {
+impl LockService for Handlers {
     type HoldLockStream = Pin<Box<dyn Stream<Item = Result<HoldLockResponse, Status>> + Send>>;
 
     async fn acquire_lock(
         &self,
         request: Request<AcquireLockRequest>,
     ) -> Result<Response<AcquireLockResponse>, Status> {
-        Ok(Response::new(self.acquire(request.into_inner()).await?))
+        Ok(Response::new(acquire(&Caller::of(&request)?, request.into_inner()).await?))
     }
 
     async fn release_lock(
         &self,
         request: Request<ReleaseLockRequest>,
     ) -> Result<Response<ReleaseLockResponse>, Status> {
-        Ok(Response::new(self.release(request.into_inner()).await?))
+        Ok(Response::new(release(&Caller::of(&request)?, request.into_inner()).await?))
     }
 
     async fn hold_lock(&self, request: Request<HoldLockRequest>) -> Result<Response<Self::HoldLockStream>, Status> {
+        let caller = Caller::of(&request)?;
         let (_, from, HoldLockRequest { session, claim, ttl, label: text, .. }) = request.into_parts();
         let claim = claimed(claim)?;
-        require(Need::Path(claim.path.clone(), Reach::Use))?;
+        caller.require(Need::Path(claim.path.clone(), Reach::Use))?;
         let ttl = ttl.map(|ttl| span("ttl", ttl)).transpose()?.unwrap_or(TTL);
         let text = label("label", &text)?;
         let hold = if session.is_empty() {
-            Hold::implicit(&self.0, claim, ttl, text, &from).await?
+            Hold::implicit(&caller, claim, ttl, text, &from).await?
         } else {
-            Hold::of(&self.0, claim, proof(&session)?)
+            Hold::of(&caller, claim, caller.proof(&session)?)
         };
         Ok(Response::new(Box::pin(hold::stream(hold.requiring_quorum(from.get::<RequiresQuorum>().is_some())))))
     }
 
     async fn get_lock(&self, request: Request<GetLockRequest>) -> Result<Response<GetLockResponse>, Status> {
-        Ok(Response::new(self.get(request.into_inner()).await?))
+        Ok(Response::new(get(&Caller::of(&request)?, request.into_inner()).await?))
     }
 }

@@ -15,7 +15,7 @@ use tokio::time::{Interval, MissedTickBehavior, interval_at};
 use super::changes::{Changes, News};
 use crate::{
     api::shared::{
-        context::Context,
+        context::{Caller, Context},
         error::ApiError,
         events::happened,
         map,
@@ -61,14 +61,14 @@ impl MembershipWatch {
     ///
     /// # Errors
     /// Those of [`Feed::open`].
-    pub async fn open(context: &Arc<Context>, cursor: &str, figures: Option<Duration>) -> Result<Self, ApiError> {
-        let feed = Feed::open(context, cursor, true).await?;
+    pub async fn open(caller: &Caller, cursor: &str, figures: Option<Duration>) -> Result<Self, ApiError> {
+        let feed = Feed::open(caller, cursor, true).await?;
         let figures = figures.map(|span| {
             let mut ticks = interval_at(tokio::time::Instant::now() + span, span);
             ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
             ticks
         });
-        let context = Arc::clone(context);
+        let context = Arc::clone(&caller.context);
         Ok(Self { context, feed, changes: Changes::new(), figures, seen: Seen::default(), head: None })
     }
 

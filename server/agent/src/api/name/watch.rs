@@ -1,6 +1,5 @@
 //! One stream of `WatchNames`: all bindings first, then each change in order.
 
-use std::sync::Arc;
 
 use quorate_core::{
     access::Sight,
@@ -11,7 +10,7 @@ use quorate_proto::v1::{
 };
 
 use crate::api::shared::{
-    context::{Context, Watcher, filtered},
+    context::{Caller, Watcher, filtered},
     coordination::{binding, bindings, reason, weight},
     cursor::Point,
     error::ApiError,
@@ -25,7 +24,7 @@ use crate::{audience::Interest, driver::Access};
 /// One stream of `WatchNames`.
 #[derive(Debug)]
 pub struct NameWatch {
-    context: Arc<Context>,
+    caller: Caller,
     prefix: String,
     feed: NewsFeed<Vec<Binding>>,
     ready: Vec<WatchNamesResponse>,
@@ -37,22 +36,22 @@ impl NameWatch {
     ///
     /// # Errors
     /// [`ApiError::BadCursor`], [`ApiError::LimitReached`], [`ApiError::NotServed`].
-    pub async fn open(context: &Arc<Context>, prefix: String, cursor: &str) -> Result<Self, ApiError> {
-        let cursor = context.cursors.read_point(cursor)?;
-        let watcher = context.watcher()?;
+    pub async fn open(caller: &Caller, prefix: String, cursor: &str) -> Result<Self, ApiError> {
+        let cursor = caller.cursors.read_point(cursor)?;
+        let watcher = caller.watcher()?;
         let wanted = prefix.clone();
         let snapshot = move |access: Access<'_>, sight: &Sight| {
             let state = access.state().into_iter();
             state.flat_map(|state| bindings(state, sight, &wanted, "").collect::<Vec<_>>()).collect()
         };
-        let feed = NewsFeed::open(context, Interest::paths(&prefix), cursor, snapshot).await?;
-        let (context, ready) = (Arc::clone(context), Vec::new());
-        Ok(Self { context, prefix, feed, ready, _watcher: watcher })
+        let feed = NewsFeed::open(caller, Interest::paths(&prefix), cursor, snapshot).await?;
+        let (caller, ready) = (caller.clone(), Vec::new());
+        Ok(Self { caller, prefix, feed, ready, _watcher: watcher })
     }
 
     fn say(&mut self, at: Point, resumable: bool, message: Message) {
-        let cursor = if resumable { self.context.cursors.write_point(at) } else { String::new() };
-        let header = filtered(self.context.header_when(At(at.revision)), self.feed.sight(), &self.prefix);
+        let cursor = if resumable { self.caller.cursors.write_point(at) } else { String::new() };
+        let header = filtered(self.caller.header_when(At(at.revision)), self.feed.sight(), &self.prefix);
         self.ready.push(WatchNamesResponse { header, cursor, message: Some(message) });
     }
 
@@ -86,7 +85,7 @@ impl Watch for NameWatch {
 
     async fn next(&mut self) -> Result<Vec<WatchNamesResponse>, ApiError> {
         while self.ready.is_empty() {
-            match self.feed.next(&self.context).await? {
+            match self.feed.next(&self.caller).await? {
                 Step::Begin(at, reason, all) => self.snapshot(at, reason, &all),
                 Step::News(news) => news.iter().for_each(|(at, one)| self.news(*at, one)),
                 Step::Quiet(at) => self.say(at, true, Message::Bookmark(Bookmark {})),

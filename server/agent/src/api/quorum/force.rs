@@ -13,7 +13,7 @@ use quorate_values::Store;
 use tokio::time::{sleep, timeout};
 
 use crate::{
-    api::shared::{context::Context, error::ApiError, quorum},
+    api::shared::{context::{Caller, Context}, error::ApiError, quorum},
     clock::wall,
     members::member_ahead_of,
     values::read_blocking,
@@ -27,25 +27,25 @@ const PATIENCE: Duration = Duration::from_secs(10);
 /// # Errors
 /// [`ApiError::BadRequest`] without the right confirmation, [`ApiError::ClusterState`], [`ApiError::Behind`],
 /// [`ApiError::SilentMember`], [`ApiError::Conflict`], [`ApiError::ForcePending`], [`ApiError::Stopping`].
-pub async fn force(context: &Context, request: ForceNewClusterRequest) -> Result<ForceNewClusterResponse, ApiError> {
-    let before = context.handle.quorum().await?;
+pub async fn force(caller: &Caller, request: ForceNewClusterRequest) -> Result<ForceNewClusterResponse, ApiError> {
+    let before = caller.handle.quorum().await?;
     let present = before.cluster.ok_or_else(ApiError::unformed)?;
     if !request.dry_run && request.cluster_uid != present.to_string() {
         let problem = format!("must be the uid of the cluster that this node is in now, {present}");
         return Err(ApiError::bad_request("cluster_uid", problem));
     }
-    let may_force = context.handle.may_refound().await?;
+    let may_force = caller.handle.may_refound().await?;
     // A failing disk also keeps a transition from ending.
     if matches!(may_force, Err(NotRefounded::Transition)) {
-        check_disk(context).await?;
+        check_disk(caller).await?;
     }
     may_force.map_err(refused)?;
-    let uses_proofs = context.stale_database().await?.uses_proofs();
+    let uses_proofs = caller.stale_database().await?.uses_proofs();
     if !request.dry_run {
-        sleep(delay_before_skip(context.stale_database().await?.epoch, wall())).await;
+        sleep(delay_before_skip(caller.stale_database().await?.epoch, wall())).await;
     }
-    check_disk(context).await?;
-    if let Some(name) = member_ahead_of(&context.handle, &context.about.identity.name)
+    check_disk(caller).await?;
+    if let Some(name) = member_ahead_of(&caller.handle, &caller.about.identity.name)
         .await
         .map_err(|name| ApiError::SilentMember(name.to_string()))?
     {
@@ -54,21 +54,21 @@ pub async fn force(context: &Context, request: ForceNewClusterRequest) -> Result
     let cluster = if request.dry_run {
         present
     } else {
-        match context.handle.refound().await? {
+        match caller.handle.refound().await? {
             Outcome::Refounded(cluster) => cluster,
             Outcome::NotRefounded(why) => return Err(refused(why)),
             _ => return Err(ApiError::Internal("unexpected response to ForceNewCluster")),
         }
     };
-    let members = members(context);
+    let members = members(caller);
     if !request.dry_run {
-        context.audit("new cluster requested");
+        caller.audit("new cluster requested");
         // After the limit, the answer has the state of quorum at that time.
-        let _ = timeout(PATIENCE, formed(context, cluster)).await;
+        let _ = timeout(PATIENCE, formed(caller, cluster)).await;
     }
     let lost = before.voters.iter().filter(|voter| !members.iter().any(|(id, _)| *id == voter.id));
     let lost_voters: BTreeSet<String> = lost.map(|voter| voter.name.to_string()).collect();
-    let now = context.handle.quorum().await?;
+    let now = caller.handle.quorum().await?;
     if now.cluster.is_some_and(|now| now != cluster && now != present) {
         return Err(ApiError::Conflict(
             "another member formed a new cluster at the same time, and this node has joined that one",
@@ -78,10 +78,10 @@ pub async fn force(context: &Context, request: ForceNewClusterRequest) -> Result
         return Err(ApiError::ForcePending);
     }
     Ok(ForceNewClusterResponse {
-        header: context.header(),
+        header: caller.header(),
         cluster_uid: cluster.to_string(),
         members: members.into_iter().map(|(_, name)| name).collect(),
-        consequences: consequences(&lost_voters, uses_proofs, context.about.level > 0),
+        consequences: consequences(&lost_voters, uses_proofs, caller.about.level > 0),
         lost_voters: lost_voters.into_iter().collect(),
         quorum: Some(quorum::quorum(&now)),
     })

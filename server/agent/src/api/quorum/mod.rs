@@ -21,7 +21,7 @@ use tokio::{sync::watch, time::timeout};
 use tonic::{Request, Response, Status};
 
 use super::shared::{
-    context::{Context, Watcher},
+    context::{Caller, Context, Handlers, Watcher},
     error::ApiError,
     map,
     quorum::{lost_for_good, quorum},
@@ -36,121 +36,113 @@ const RENEWAL: Duration = Duration::from_millis(900);
 /// Maximum number of names in a dry run.
 const MAX_NAMED: usize = 100;
 
-/// Implements `QuorumService`.
-#[derive(Clone, Debug)]
-pub struct Quorum(pub Arc<Context>);
-
-impl Quorum {
-    /// Returns the state of quorum. Between two epochs, waits for the next epoch.
-    async fn status(&self) -> Result<QuorumStatus, ApiError> {
-        let handle = &self.0.handle;
-        let mut news = handle.watch_quorum();
-        news.mark_unchanged();
-        let status = handle.quorum().await?;
-        if status.lack != Some(Lack::Renewing) {
-            return Ok(status);
-        }
-        let _ = timeout(RENEWAL, news.changed()).await;
-        Ok(handle.quorum().await?)
+/// Returns the state of quorum. Between two epochs, waits for the next epoch.
+async fn status(context: &Context) -> Result<QuorumStatus, ApiError> {
+    let handle = &context.handle;
+    let mut news = handle.watch_quorum();
+    news.mark_unchanged();
+    let status = handle.quorum().await?;
+    if status.lack != Some(Lack::Renewing) {
+        return Ok(status);
     }
+    let _ = timeout(RENEWAL, news.changed()).await;
+    Ok(handle.quorum().await?)
+}
 
-    async fn voters(&self) -> Result<ListVotersResponse, ApiError> {
-        let status = self.0.handle.quorum().await?;
-        let view = self.0.handle.view().view;
-        let present =
-            |voter: &Voter| view.iter().flat_map(|view| &view.members).any(|member| member.identity.id == voter.id);
-        let names = status.voters.iter().map(|voter| voter.name.clone()).collect();
-        let nodes = self.0.handle.nodes_named(names).await?;
-        let profile = |name: &NodeName| nodes.iter().find(|node| node.name == *name).map(|node| node.profile.clone());
-        let mut voters: Vec<v1::Voter> = status
-            .voters
-            .iter()
-            .map(|voter| {
-                let profile = profile(&voter.name).unwrap_or_default();
-                v1::Voter {
-                    node_name: voter.name.to_string(),
-                    node_id: map::node_id(voter.id),
-                    present: present(voter),
-                    leader: status.leader.as_ref() == Some(&voter.name),
-                    witness: profile.candidacy == Candidacy::Witness,
-                    zone: profile.label("zone").unwrap_or_default().to_owned(),
-                }
-            })
-            .collect();
-        voters.sort_by(|a, b| a.node_name.cmp(&b.node_name));
-        let (mode, most, pinned) = match &status.policy {
-            VoterPolicy::Auto { most } => (VoterMode::Auto, *most, BTreeSet::new()),
-            VoterPolicy::Pinned { names } => (VoterMode::Pinned, 0, names.clone()),
-        };
-        let pinned_names = pinned.iter().map(NodeName::to_string).collect();
-        let mut copy_names: Vec<String> = status.copies.iter().map(NodeName::to_string).collect();
-        copy_names.sort_unstable();
-        let header = self.0.header();
-        Ok(ListVotersResponse { header, voters, mode: mode.into(), most, pinned_names, copy_names })
+async fn voters(caller: &Caller) -> Result<ListVotersResponse, ApiError> {
+    let status = caller.handle.quorum().await?;
+    let view = caller.handle.view().view;
+    let present =
+        |voter: &Voter| view.iter().flat_map(|view| &view.members).any(|member| member.identity.id == voter.id);
+    let names = status.voters.iter().map(|voter| voter.name.clone()).collect();
+    let nodes = caller.handle.nodes_named(names).await?;
+    let profile = |name: &NodeName| nodes.iter().find(|node| node.name == *name).map(|node| node.profile.clone());
+    let mut voters: Vec<v1::Voter> = status
+        .voters
+        .iter()
+        .map(|voter| {
+            let profile = profile(&voter.name).unwrap_or_default();
+            v1::Voter {
+                node_name: voter.name.to_string(),
+                node_id: map::node_id(voter.id),
+                present: present(voter),
+                leader: status.leader.as_ref() == Some(&voter.name),
+                witness: profile.candidacy == Candidacy::Witness,
+                zone: profile.label("zone").unwrap_or_default().to_owned(),
+            }
+        })
+        .collect();
+    voters.sort_by(|a, b| a.node_name.cmp(&b.node_name));
+    let (mode, most, pinned) = match &status.policy {
+        VoterPolicy::Auto { most } => (VoterMode::Auto, *most, BTreeSet::new()),
+        VoterPolicy::Pinned { names } => (VoterMode::Pinned, 0, names.clone()),
+    };
+    let pinned_names = pinned.iter().map(NodeName::to_string).collect();
+    let mut copy_names: Vec<String> = status.copies.iter().map(NodeName::to_string).collect();
+    copy_names.sort_unstable();
+    let header = caller.header();
+    Ok(ListVotersResponse { header, voters, mode: mode.into(), most, pinned_names, copy_names })
+}
+
+async fn set_voters(caller: &Caller, request: SetVotersRequest) -> Result<SetVotersResponse, ApiError> {
+    let policy = match request.mode() {
+        VoterMode::Unspecified => return Err(ApiError::bad_request("mode", "must be auto or pinned")),
+        VoterMode::Auto if !request.pinned_names.is_empty() => {
+            return Err(ApiError::bad_request("pinned_names", "are allowed only with VOTER_MODE_PINNED"));
+        }
+        VoterMode::Auto => VoterPolicy::Auto { most: most(request.most)? },
+        VoterMode::Pinned => VoterPolicy::Pinned { names: pinned(caller, &request).await? },
+    };
+    caller.change(ChangeKind::Policy(policy)).await?;
+    Ok(SetVotersResponse { header: caller.header() })
+}
+
+async fn pinned(caller: &Caller, request: &SetVotersRequest) -> Result<BTreeSet<NodeName>, ApiError> {
+    let names = node_names("pinned_names", &request.pinned_names, MAX_VOTERS)?;
+    if names.is_empty() {
+        return Err(ApiError::bad_request("pinned_names", format!("must have 1 to {MAX_VOTERS} names")));
+    }
+    // Most likely another name was meant.
+    if names.len() < request.pinned_names.len() {
+        return Err(ApiError::bad_request("pinned_names", "contains a name twice"));
+    }
+    let view = caller.handle.view().view;
+    let known = |name: &NodeName| view.as_ref().is_some_and(|view| view.member(name).is_some());
+    if let Some(name) = names.iter().find(|name| !known(name)) {
+        return Err(ApiError::NotMember { name: name.to_string() });
+    }
+    let nodes = caller.handle.nodes_named(names.iter().cloned().collect()).await?;
+    match nodes.iter().find(|node| node.profile.candidacy == Candidacy::Never) {
+        Some(node) => Err(ApiError::bad_request(
+            "pinned_names",
+            format!("{} is configured not to vote (quorum.vote)", node.name),
+        )),
+        None => Ok(names),
     }
 }
 
-impl Quorum {
-    async fn set_voters(&self, request: SetVotersRequest) -> Result<SetVotersResponse, ApiError> {
-        let policy = match request.mode() {
-            VoterMode::Unspecified => return Err(ApiError::bad_request("mode", "must be auto or pinned")),
-            VoterMode::Auto if !request.pinned_names.is_empty() => {
-                return Err(ApiError::bad_request("pinned_names", "are allowed only with VOTER_MODE_PINNED"));
-            }
-            VoterMode::Auto => VoterPolicy::Auto { most: most(request.most)? },
-            VoterMode::Pinned => VoterPolicy::Pinned { names: self.pinned(&request).await? },
-        };
-        self.0.change(ChangeKind::Policy(policy)).await?;
-        Ok(SetVotersResponse { header: self.0.header() })
+async fn explain(caller: &Caller, request: ExplainQuorumRequest) -> Result<ExplainQuorumResponse, ApiError> {
+    let failing = node_names("failing_nodes", &request.failing_nodes, MAX_NAMED)?;
+    let leaving = node_names("leaving_nodes", &request.leaving_nodes, MAX_NAMED)?;
+    let (view, status) = (caller.handle.view().view, caller.handle.quorum().await?);
+    let known = |name: &NodeName| {
+        view.as_ref().is_some_and(|view| view.member(name).is_some())
+            || status.voters.iter().any(|voter| voter.name == *name)
+    };
+    if let Some(name) = failing.iter().chain(&leaving).find(|name| !known(name)) {
+        return Err(ApiError::NodeNotFound { name: name.to_string() });
     }
-
-    async fn pinned(&self, request: &SetVotersRequest) -> Result<BTreeSet<NodeName>, ApiError> {
-        let names = node_names("pinned_names", &request.pinned_names, MAX_VOTERS)?;
-        if names.is_empty() {
-            return Err(ApiError::bad_request("pinned_names", format!("must have 1 to {MAX_VOTERS} names")));
-        }
-        // Most likely another name was meant.
-        if names.len() < request.pinned_names.len() {
-            return Err(ApiError::bad_request("pinned_names", "contains a name twice"));
-        }
-        let view = self.0.handle.view().view;
-        let known = |name: &NodeName| view.as_ref().is_some_and(|view| view.member(name).is_some());
-        if let Some(name) = names.iter().find(|name| !known(name)) {
-            return Err(ApiError::NotMember { name: name.to_string() });
-        }
-        let nodes = self.0.handle.nodes_named(names.iter().cloned().collect()).await?;
-        match nodes.iter().find(|node| node.profile.candidacy == Candidacy::Never) {
-            Some(node) => Err(ApiError::bad_request(
-                "pinned_names",
-                format!("{} is configured not to vote (quorum.vote)", node.name),
-            )),
-            None => Ok(names),
-        }
-    }
-
-    async fn explain(&self, request: ExplainQuorumRequest) -> Result<ExplainQuorumResponse, ApiError> {
-        let failing = node_names("failing_nodes", &request.failing_nodes, MAX_NAMED)?;
-        let leaving = node_names("leaving_nodes", &request.leaving_nodes, MAX_NAMED)?;
-        let (view, status) = (self.0.handle.view().view, self.0.handle.quorum().await?);
-        let known = |name: &NodeName| {
-            view.as_ref().is_some_and(|view| view.member(name).is_some())
-                || status.voters.iter().any(|voter| voter.name == *name)
-        };
-        if let Some(name) = failing.iter().chain(&leaving).find(|name| !known(name)) {
-            return Err(ApiError::NodeNotFound { name: name.to_string() });
-        }
-        let Explanation { kept, voters, left, needed, spare, advice } = self.0.handle.explain(failing, leaving).await?;
-        let names = |names: Vec<NodeName>| names.iter().map(NodeName::to_string).collect();
-        Ok(ExplainQuorumResponse {
-            header: self.0.header(),
-            kept,
-            voters: names(voters),
-            voters_left: names(left),
-            needed: u32::try_from(needed).unwrap_or(u32::MAX),
-            spare: u32::try_from(spare).unwrap_or(u32::MAX),
-            advice: advice.iter().map(advise).collect(),
-        })
-    }
+    let Explanation { kept, voters, left, needed, spare, advice } = caller.handle.explain(failing, leaving).await?;
+    let names = |names: Vec<NodeName>| names.iter().map(NodeName::to_string).collect();
+    Ok(ExplainQuorumResponse {
+        header: caller.header(),
+        kept,
+        voters: names(voters),
+        voters_left: names(left),
+        needed: u32::try_from(needed).unwrap_or(u32::MAX),
+        spare: u32::try_from(spare).unwrap_or(u32::MAX),
+        advice: advice.iter().map(advise).collect(),
+    })
 }
 
 fn most(asked: u32) -> Result<u32, ApiError> {
@@ -191,56 +183,59 @@ fn advise(advice: &Advice) -> String {
 }
 
 #[tonic::async_trait]
-impl QuorumService for Quorum {
+impl QuorumService for Handlers {
     type WatchQuorumStream = Pin<Box<dyn Stream<Item = Result<WatchQuorumResponse, Status>> + Send>>;
 
-    async fn get_quorum(&self, _: Request<GetQuorumRequest>) -> Result<Response<GetQuorumResponse>, Status> {
-        let status = self.status().await?;
-        Ok(Response::new(GetQuorumResponse { header: self.0.header(), quorum: Some(quorum(&status)) }))
+    async fn get_quorum(&self, request: Request<GetQuorumRequest>) -> Result<Response<GetQuorumResponse>, Status> {
+        let caller = Caller::of(&request)?;
+        let status = status(&caller).await?;
+        Ok(Response::new(GetQuorumResponse { header: caller.header(), quorum: Some(quorum(&status)) }))
     }
 
-    async fn watch_quorum(&self, _: Request<WatchQuorumRequest>) -> Result<Response<Self::WatchQuorumStream>, Status> {
-        let watch = QuorumWatch::open(self.clone())?;
-        Ok(Response::new(Box::pin(stream::stream(watch))))
+    async fn watch_quorum(&self, request: Request<WatchQuorumRequest>) -> Result<Response<Self::WatchQuorumStream>, Status> {
+        let caller = Caller::of(&request)?;
+        let watch = QuorumWatch::open(&caller)?;
+        Ok(Response::new(Box::pin(stream::stream(watch, caller.permit))))
     }
 
-    async fn list_voters(&self, _: Request<ListVotersRequest>) -> Result<Response<ListVotersResponse>, Status> {
-        Ok(Response::new(self.voters().await?))
+    async fn list_voters(&self, request: Request<ListVotersRequest>) -> Result<Response<ListVotersResponse>, Status> {
+        Ok(Response::new(voters(&Caller::of(&request)?).await?))
     }
 
     async fn set_voters(&self, request: Request<SetVotersRequest>) -> Result<Response<SetVotersResponse>, Status> {
-        Ok(Response::new(Self::set_voters(self, request.into_inner()).await?))
+        let caller = Caller::of(&request)?;
+        Ok(Response::new(set_voters(&caller, request.into_inner()).await?))
     }
 
     async fn explain_quorum(
         &self,
         request: Request<ExplainQuorumRequest>,
     ) -> Result<Response<ExplainQuorumResponse>, Status> {
-        Ok(Response::new(self.explain(request.into_inner()).await?))
+        Ok(Response::new(explain(&Caller::of(&request)?, request.into_inner()).await?))
     }
 
     async fn force_new_cluster(
         &self,
         request: Request<ForceNewClusterRequest>,
     ) -> Result<Response<ForceNewClusterResponse>, Status> {
-        Ok(Response::new(force::force(&self.0, request.into_inner()).await?))
+        Ok(Response::new(force::force(&Caller::of(&request)?, request.into_inner()).await?))
     }
 }
 
 /// One stream of `WatchQuorum`.
 #[derive(Debug)]
 pub struct QuorumWatch {
-    service: Quorum,
+    context: Arc<Context>,
     news: watch::Receiver<QuorumNews>,
     told: bool,
     _watcher: Watcher,
 }
 
 impl QuorumWatch {
-    fn open(service: Quorum) -> Result<Self, ApiError> {
-        let watcher = service.0.quorum_watcher()?;
-        let news = service.0.handle.watch_quorum();
-        Ok(Self { service, news, told: false, _watcher: watcher })
+    fn open(caller: &Caller) -> Result<Self, ApiError> {
+        let watcher = caller.quorum_watcher()?;
+        let news = caller.handle.watch_quorum();
+        Ok(Self { context: Arc::clone(&caller.context), news, told: false, _watcher: watcher })
     }
 }
 
@@ -248,7 +243,6 @@ impl Watch for QuorumWatch {
     type Message = WatchQuorumResponse;
 
     async fn next(&mut self) -> Result<Vec<WatchQuorumResponse>, ApiError> {
-        let context = &self.service.0;
         let quiet = self.told
             && tokio::select! {
                 changed = timeout(QUIET, self.news.changed()) => match changed {
@@ -256,15 +250,15 @@ impl Watch for QuorumWatch {
                     Ok(Err(_)) => return Err(ApiError::Stopping),
                     Err(_) => true,
                 },
-                () = context.stopping.cancelled() => return Err(ApiError::Stopping),
+                () = self.context.stopping.cancelled() => return Err(ApiError::Stopping),
             };
         let message = if quiet {
             Message::Bookmark(Bookmark {})
         } else {
             self.told = true;
             self.news.mark_unchanged();
-            Message::Quorum(quorum(&self.service.status().await?))
+            Message::Quorum(quorum(&status(&self.context).await?))
         };
-        Ok(vec![WatchQuorumResponse { header: self.service.0.header(), message: Some(message) }])
+        Ok(vec![WatchQuorumResponse { header: self.context.header(), message: Some(message) }])
     }
 }

@@ -58,7 +58,7 @@ impl Recoveries {
                 return Err(ApiError::Conflict("the service definitions have changed since that revision"));
             }
             let (mut edits, changes) = plan(catalog, &services, request.prune);
-            rights::check_edits(catalog, &edits)?;
+            rights::check_edits(&self.0, catalog, &edits)?;
             let changed = check(catalog, &edits, most)?;
             self.check_other_sites(catalog, &changed).await?;
             let mut response = ApplyServicesResponse {
@@ -231,7 +231,7 @@ fn plan(catalog: &Catalog, services: &BTreeMap<ServiceName, Service>, prune: boo
                 let is_absent = |on| !known.requires.contains(on) && !catalog.is_wanted(on);
                 let must_roll = known.rolls() && service.requires.iter().any(is_absent);
                 let goes_on = definition::goes_on(known, service) && !must_roll;
-                note(name, v1::ChangeKind::Changed, fields(known, service), goes_on);
+                note(name, v1::ChangeKind::Changed, definition::changed_fields(known, service), goes_on);
                 if goes_on {
                     edits.push(Edit::Refine(Arc::new(service.clone())));
                     continue;
@@ -304,55 +304,6 @@ fn shared_units(catalog: &Catalog) -> Vec<String> {
         }
     }
     faults
-}
-
-/// Returns the fields in which two definitions differ.
-fn fields(a: &Service, b: &Service) -> Vec<String> {
-    let (a, b) = (definition::message(a), definition::message(b));
-    let (none, other) = (v1::Placement::default(), v1::Placement::default());
-    let (from, to) = (a.placement.as_ref().unwrap_or(&none), b.placement.as_ref().unwrap_or(&other));
-    let placement = [
-        ("placement.count", from.count != to.count),
-        ("placement.selector", from.selector != to.selector),
-        ("placement.preferred", from.preferred != to.preferred),
-        ("placement.only_preferred", from.only_preferred != to.only_preferred),
-        ("placement.network", from.network != to.network),
-        ("placement.spread", from.spread != to.spread),
-        ("placement.failback", from.failback != to.failback),
-        ("placement.with", from.with != to.with),
-        ("placement.apart", from.apart != to.apart),
-    ];
-    let differ = [
-        ("description", a.description != b.description),
-        ("kind", a.kind != b.kind),
-        ("after", a.after != b.after),
-        ("requires", a.requires != b.requires),
-        ("level", a.level != b.level),
-        ("without_quorum", a.without_quorum != b.without_quorum),
-        ("grace", a.grace != b.grace),
-        ("loss_timeout", a.loss_timeout != b.loss_timeout),
-        ("failover", a.failover != b.failover),
-        ("in_transition", a.in_transition != b.in_transition),
-        ("transition_signal", a.transition_signal != b.transition_signal),
-        ("readiness", a.readiness != b.readiness),
-        ("health", a.health != b.health),
-        ("start_timeout", a.start_timeout != b.start_timeout),
-        ("stop_timeout", a.stop_timeout != b.stop_timeout),
-        ("stop_signal", a.stop_signal != b.stop_signal),
-        ("restart", a.restart != b.restart),
-        ("log", a.log != b.log),
-        ("outlive_agent", a.outlive_agent != b.outlive_agent),
-        ("ticket", a.ticket != b.ticket),
-        ("monitor_timeout", a.monitor_timeout != b.monitor_timeout),
-        ("fencing", a.fencing != b.fencing),
-        ("fence_on_stop_failure", a.fence_on_stop_failure != b.fence_on_stop_failure),
-        ("probe", a.probe != b.probe),
-        ("secrets", a.secrets != b.secrets),
-        ("stop_main_only", a.stop_main_only != b.stop_main_only),
-    ];
-    let all: BTreeSet<&str> =
-        differ.into_iter().chain(placement).filter(|(_, differs)| *differs).map(|(field, _)| field).collect();
-    all.into_iter().map(str::to_owned).collect()
 }
 
 #[cfg(test)]

@@ -19,7 +19,7 @@ impl Recoveries {
     /// Executes an action, and returns the catalog's revision after it.
     pub(super) async fn control(&self, request: ControlServiceRequest) -> Result<u64, ApiError> {
         let action = request.action.ok_or_else(|| ApiError::bad_request("action", "is missing"))?;
-        rights::check_action(&action)?;
+        rights::check_action(&self.0, &action)?;
         match action {
             Action::Start(name) => self.intend("action.start", &name, Wish::Start).await,
             Action::Stop(name) => self.intend("action.stop", &name, Wish::Stop).await,
@@ -174,7 +174,7 @@ impl Recoveries {
     async fn maintain(&self, scope: &Scope, why: Option<String>) -> Result<u64, ApiError> {
         let decide = |catalog: &Catalog| {
             if let (Scope::Service(name), Some(_)) = (scope, &why) {
-                rights::check_maintenance(catalog, name)?;
+                rights::check_maintenance(&self.0, catalog, name)?;
             }
             let same = catalog.maintained.get(scope) == why.as_ref();
             if same { Ok(Vec::new()) } else { Ok(vec![Edit::Maintain(scope.clone(), why.clone())]) }

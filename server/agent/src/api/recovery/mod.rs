@@ -37,7 +37,7 @@ use tonic::{Request, Response, Status, Streaming};
 
 use self::watch::RecoveryWatch;
 use super::shared::{
-    context::Context,
+    context::{Caller, Handlers},
     error::ApiError,
     follower,
     page::{self, Listing},
@@ -50,11 +50,14 @@ const TRIES: usize = 5;
 /// Maximum number of names in a request.
 const MAX_NAMED: usize = 100;
 
-/// Implements `RecoveryService`.
-#[derive(Clone, Debug)]
-pub struct Recoveries(pub Arc<Context>);
+/// One call of `RecoveryService`.
+struct Recoveries(Caller);
 
 impl Recoveries {
+    fn of<T>(request: &Request<T>) -> Result<Self, ApiError> {
+        Caller::of(request).map(Self)
+    }
+
     /// Returns the latest catalog, from which a change is derived.
     async fn catalog(&self) -> Result<Arc<Catalog>, ApiError> {
         Ok(self.0.latest_database().await?.rules.catalog)
@@ -96,7 +99,7 @@ impl Recoveries {
                 Some(Intent::Disabled(reason)) => (ServiceIntent::Disabled, reason.clone()),
             };
             DefinedService {
-                service: Some(redaction::visible(service)),
+                service: Some(redaction::visible(&self.0, service)),
                 version: service.version,
                 level: levels.get(&service.name).copied().unwrap_or_default(),
                 intent: intent.into(),
@@ -184,7 +187,7 @@ fn maintenance((scope, reason): (&Scope, &String)) -> v1::Maintenance {
 }
 
 #[tonic::async_trait]
-impl RecoveryService for Recoveries {
+impl RecoveryService for Handlers {
     type WatchRecoveryStream = Pin<Box<dyn Stream<Item = Result<WatchRecoveryResponse, Status>> + Send>>;
     type ParticipateStream = Pin<Box<dyn Stream<Item = Result<ParticipateResponse, Status>> + Send>>;
 
@@ -192,63 +195,66 @@ impl RecoveryService for Recoveries {
         &self,
         request: Request<ApplyServicesRequest>,
     ) -> Result<Response<ApplyServicesResponse>, Status> {
-        Ok(Response::new(self.apply(request.into_inner()).await?))
+        Ok(Response::new(Recoveries::of(&request)?.apply(request.into_inner()).await?))
     }
 
     async fn list_services(
         &self,
         request: Request<ListServicesRequest>,
     ) -> Result<Response<ListServicesResponse>, Status> {
-        Ok(Response::new(self.list(request.into_inner()).await?))
+        Ok(Response::new(Recoveries::of(&request)?.list(request.into_inner()).await?))
     }
 
     async fn control_service(
         &self,
         request: Request<ControlServiceRequest>,
     ) -> Result<Response<ControlServiceResponse>, Status> {
-        let revision = self.control(request.into_inner()).await?;
-        Ok(Response::new(ControlServiceResponse { header: self.0.header(), revision }))
+        let call = Recoveries::of(&request)?;
+        let revision = call.control(request.into_inner()).await?;
+        Ok(Response::new(ControlServiceResponse { header: call.0.header(), revision }))
     }
 
-    async fn get_recovery(&self, _: Request<GetRecoveryRequest>) -> Result<Response<GetRecoveryResponse>, Status> {
-        let recovery = Some(self.status().await?);
-        Ok(Response::new(GetRecoveryResponse { header: self.0.header(), recovery }))
+    async fn get_recovery(&self, request: Request<GetRecoveryRequest>) -> Result<Response<GetRecoveryResponse>, Status> {
+        let call = Recoveries::of(&request)?;
+        let recovery = Some(call.status().await?);
+        Ok(Response::new(GetRecoveryResponse { header: call.0.header(), recovery }))
     }
 
     async fn watch_recovery(
         &self,
-        _: Request<WatchRecoveryRequest>,
+        request: Request<WatchRecoveryRequest>,
     ) -> Result<Response<Self::WatchRecoveryStream>, Status> {
-        let watch = RecoveryWatch::open(Arc::clone(&self.0))?;
-        Ok(Response::new(Box::pin(stream(watch))))
+        let caller = Caller::of(&request)?;
+        let watch = RecoveryWatch::open(&caller)?;
+        Ok(Response::new(Box::pin(stream(watch, caller.permit))))
     }
 
     async fn explain_recovery(
         &self,
         request: Request<ExplainRecoveryRequest>,
     ) -> Result<Response<ExplainRecoveryResponse>, Status> {
-        Ok(Response::new(self.explain(request.into_inner()).await?))
+        Ok(Response::new(Recoveries::of(&request)?.explain(request.into_inner()).await?))
     }
 
     async fn read_service_output(
         &self,
         request: Request<ReadServiceOutputRequest>,
     ) -> Result<Response<ReadServiceOutputResponse>, Status> {
-        Ok(Response::new(self.output(request.into_inner()).await?))
+        Ok(Response::new(Recoveries::of(&request)?.output(request.into_inner()).await?))
     }
 
     async fn list_service_agents(
         &self,
         request: Request<ListServiceAgentsRequest>,
     ) -> Result<Response<ListServiceAgentsResponse>, Status> {
-        Ok(Response::new(self.agents(request.into_inner()).await?))
+        Ok(Response::new(Recoveries::of(&request)?.agents(request.into_inner()).await?))
     }
 
     async fn participate(
         &self,
         request: Request<Streaming<ParticipateRequest>>,
     ) -> Result<Response<Self::ParticipateStream>, Status> {
-        let program = participate::Program::join(Arc::clone(&self.0), request.into_inner()).await?;
+        let program = participate::Program::join(Caller::of(&request)?, request.into_inner()).await?;
         Ok(Response::new(Box::pin(program.stream())))
     }
 }

@@ -1,6 +1,6 @@
 //! `Participate`: lets a program take part in recovery for as long as its stream lasts.
 
-use std::{ops::RangeInclusive, sync::Arc, time::Duration};
+use std::{ops::RangeInclusive, time::Duration};
 
 use futures_util::{Stream, stream::try_unfold};
 use quorate_core::{
@@ -20,11 +20,10 @@ use tokio::time::timeout;
 use tonic::{Status, Streaming};
 
 use crate::{
-    access::Permit,
     api::shared::{
-        context::Context,
+        context::Caller,
         error::ApiError,
-        request::{require, span},
+        request::span,
         watch::QUIET,
     },
     driver::Participation,
@@ -39,17 +38,16 @@ const NAME: RangeInclusive<usize> = 1..=128;
 /// A program that takes part in recovery.
 #[derive(Debug)]
 pub(super) struct Program {
-    context: Arc<Context>,
+    caller: Caller,
     said: Streaming<ParticipateRequest>,
     part: Participation,
-    permit: Permit,
 }
 
 impl Program {
     /// Reads the program's description from the stream, and registers it as a participant.
-    pub async fn join(context: Arc<Context>, mut said: Streaming<ParticipateRequest>) -> Result<Self, Status> {
+    pub async fn join(caller: Caller, mut said: Streaming<ParticipateRequest>) -> Result<Self, Status> {
         let first = tokio::select! {
-            () = context.stopping.cancelled() => return Err(ApiError::Stopping.into()),
+            () = caller.stopping.cancelled() => return Err(ApiError::Stopping.into()),
             first = said.message() => first?,
         };
         let Some(Said::Participant(participant)) = first.and_then(|first| first.message) else {
@@ -58,22 +56,22 @@ impl Program {
         let about = about(participant)?;
         // Recovery of all services waits for this program (A15).
         if !about.isolate || about.deadline > DEADLINE {
-            require(Need::Right(Right::Operate))?;
+            caller.require(Need::Right(Right::Operate))?;
         }
-        let joined = context.handle.join(about).await;
+        let joined = caller.handle.join(about).await;
         let part = joined.map_err(|why| match ApiError::from(why) {
             ApiError::LimitReached { limit, .. } => ApiError::LimitReached { what: "participants", limit },
             other => other,
         })?;
-        Ok(Self { context, said, part, permit: Permit::current() })
+        Ok(Self { caller, said, part })
     }
 
     /// Returns the stream of responses for the program.
     pub fn stream(self) -> impl Stream<Item = Result<ParticipateResponse, Status>> + Send {
         try_unfold(self, async |mut program| {
             let told = program.next().await?;
-            program.permit.review(0).await.map_err(ApiError::from)?;
-            let header = program.context.header();
+            program.caller.permit.review(0).await.map_err(ApiError::from)?;
+            let header = program.caller.header();
             Ok(told.map(|told| (ParticipateResponse { header, message: Some(told) }, program)))
         })
     }
@@ -82,7 +80,7 @@ impl Program {
     async fn next(&mut self) -> Result<Option<Told>, Status> {
         loop {
             tokio::select! {
-                () = self.context.stopping.cancelled() => return Err(ApiError::Stopping.into()),
+                () = self.caller.stopping.cancelled() => return Err(ApiError::Stopping.into()),
                 said = self.said.message() => match said?.map(|said| said.message) {
                     None => return Ok(None),
                     Some(Some(Said::Done(done))) => {

@@ -6,16 +6,16 @@ use quorate_core::{
 };
 use quorate_proto::v1::{self, service::Kind};
 
-use super::{ApiError, Recoveries, rights};
+use super::{ApiError, Caller, Recoveries, rights};
 use crate::definition;
 
 /// The text in place of a hidden value.
 const HIDDEN: &str = "(hidden by access rules)";
 
 /// Returns a definition as the caller may see it.
-pub(super) fn visible(service: &Service) -> v1::Service {
+pub(super) fn visible(caller: &Caller, service: &Service) -> v1::Service {
     let message = definition::message(service);
-    if rights::may_define(service) { message } else { redact(message) }
+    if rights::may_define(caller, service) { message } else { redact(message) }
 }
 
 fn redact(mut service: v1::Service) -> v1::Service {

@@ -10,13 +10,12 @@ use quorate_core::{
 use quorate_proto::v1::control_service_request::Action;
 
 use crate::{
-    access::Permit,
-    api::shared::{error::ApiError, request::require},
+    api::shared::{context::Caller, error::ApiError},
     definition,
 };
 
 /// Checks the definitions that edits add, and those that they replace or remove (A12, A13).
-pub(super) fn check_edits(catalog: &Catalog, edits: &[Edit]) -> Result<(), ApiError> {
+pub(super) fn check_edits(caller: &Caller, catalog: &Catalog, edits: &[Edit]) -> Result<(), ApiError> {
     let mut users = BTreeSet::new();
     for edit in edits {
         let (name, new) = match edit {
@@ -26,32 +25,32 @@ pub(super) fn check_edits(catalog: &Catalog, edits: &[Edit]) -> Result<(), ApiEr
         };
         new.into_iter()
             .chain(catalog.services.get(name))
-            .try_for_each(|service| require(Need::Right(to_define(service))))?;
-        require(Need::Service(name.to_string()))?;
-        new.into_iter().try_for_each(|service| check_influence(catalog, service))?;
+            .try_for_each(|service| caller.require(Need::Right(to_define(service))))?;
+        caller.require(Need::Service(name.to_string()))?;
+        new.into_iter().try_for_each(|service| check_influence(caller, catalog, service))?;
         users.extend(new.map(|service| to_define(service)).filter(|right| *right != Right::Root));
     }
     // A service can read the keys of all services of its user.
     let mut neighbours =
         catalog.services.values().filter(|other| !users.is_empty() && users.contains(&to_define(other)));
-    neighbours.try_for_each(|other| require(Need::Service(other.name.to_string())))
+    neighbours.try_for_each(|other| caller.require(Need::Service(other.name.to_string())))
 }
 
 /// Checks other authors' services that a definition can move, stop or delay (A15): the services that it names, and
 /// those of its ticket.
-fn check_influence(catalog: &Catalog, service: &Service) -> Result<(), ApiError> {
+fn check_influence(caller: &Caller, catalog: &Catalog, service: &Service) -> Result<(), ApiError> {
     // The rules decide, not the mode, so that the report of the mode `open` is complete.
-    let is_author = |other: &Service| definition_needs(other).iter().all(|need| Permit::current().has(need));
+    let is_author = |other: &Service| definition_needs(other).iter().all(|need| caller.permit.has(need));
     let named = service.needs().chain(&service.placement.apart).filter_map(|name| catalog.services.get(name));
     let of_ticket =
         catalog.services.values().filter(|other| service.ticket.is_some() && other.ticket == service.ticket);
     let mut others = named.chain(of_ticket).filter(|other| catalog.requires_fencing(other) || !is_author(other));
-    others.try_for_each(|other| require_operation(other.name.as_str()))
+    others.try_for_each(|other| require_operation(caller, other.name.as_str()))
 }
 
 /// Returns whether the caller has the rights to replace the definition of a service.
-pub(super) fn may_define(service: &Service) -> bool {
-    definition_needs(service).iter().all(|need| Permit::current().allows(need))
+pub(super) fn may_define(caller: &Caller, service: &Service) -> bool {
+    definition_needs(service).iter().all(|need| caller.permit.allows(need))
 }
 
 fn definition_needs(service: &Service) -> [Need; 2] {
@@ -67,20 +66,20 @@ fn to_define(service: &Service) -> Right {
         .unwrap_or(Right::Root)
 }
 
-fn require_operation(service: &str) -> Result<(), ApiError> {
-    require(Need::Right(format!("operate:{service}").parse().unwrap_or(Right::Operate)))
+fn require_operation(caller: &Caller, service: &str) -> Result<(), ApiError> {
+    caller.require(Need::Right(format!("operate:{service}").parse().unwrap_or(Right::Operate)))
 }
 
 /// Checks the other services that the maintenance of a service covers.
-pub(super) fn check_maintenance(catalog: &Catalog, name: &ServiceName) -> Result<(), ApiError> {
+pub(super) fn check_maintenance(caller: &Caller, catalog: &Catalog, name: &ServiceName) -> Result<(), ApiError> {
     let mut covered = catalog.services.keys().filter(|other| catalog.maintenance_covers(name, other));
-    covered.try_for_each(|other| require_operation(other.as_str()))
+    covered.try_for_each(|other| require_operation(caller, other.as_str()))
 }
 
 /// Checks an action of an operator.
-pub(super) fn check_action(action: &Action) -> Result<(), ApiError> {
+pub(super) fn check_action(caller: &Caller, action: &Action) -> Result<(), ApiError> {
     if let Action::RollBack(asked) = action {
-        asked.other_services.iter().try_for_each(|service| require_operation(service))?;
+        asked.other_services.iter().try_for_each(|service| require_operation(caller, service))?;
     }
     let service = match action {
         Action::Start(name) | Action::Stop(name) | Action::Restart(name) | Action::Enable(name) => name,
@@ -91,5 +90,5 @@ pub(super) fn check_action(action: &Action) -> Result<(), ApiError> {
         Action::Maintain(asked) | Action::EndMaintenance(asked) => &asked.service,
         Action::Drain(_) | Action::Undrain(_) | Action::ConfirmStopped(_) | Action::ShutDown(_) => "",
     };
-    require_operation(service)
+    require_operation(caller, service)
 }

@@ -6,7 +6,7 @@ use quorate_proto::v1::{Bookmark, NoRecovery, WatchRecoveryResponse, watch_recov
 use tokio::sync::watch;
 
 use crate::api::shared::{
-    context::{Context, Watcher},
+    context::{Caller, Context, Watcher},
     error::ApiError,
     follower::Heard,
     watch::{Lull, Watch},
@@ -26,10 +26,10 @@ impl RecoveryWatch {
     ///
     /// # Errors
     /// [`ApiError::LimitReached`].
-    pub fn open(context: Arc<Context>) -> Result<Self, ApiError> {
-        let watcher = context.watcher()?;
-        let heard = context.recovery.watch();
-        Ok(Self { lull: Lull::new(&context), context, heard, _watcher: watcher })
+    pub fn open(caller: &Caller) -> Result<Self, ApiError> {
+        let watcher = caller.watcher()?;
+        let heard = caller.recovery.watch();
+        Ok(Self { lull: Lull::new(caller), context: Arc::clone(&caller.context), heard, _watcher: watcher })
     }
 }
 

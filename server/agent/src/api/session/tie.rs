@@ -15,7 +15,7 @@ use tokio::{net::unix::pipe::Receiver, time::sleep};
 use tonic::Extensions;
 
 use crate::{
-    api::shared::{context::Context, error::ApiError, request::Proof},
+    api::shared::{context::{Caller, Context}, error::ApiError, request::Proof},
     transport::SocketInfo,
 };
 
@@ -92,7 +92,7 @@ impl Process {
             () = context.stopping.cancelled() => return,
         }
         // If no leader can be reached, the session expires.
-        let _ = context.coordinate(Some(proof), None, Act::Close).await;
+        let _ = Caller::system(&context).coordinate(Some(proof), None, Act::Close).await;
     }
 }
 

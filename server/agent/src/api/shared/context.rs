@@ -1,7 +1,9 @@
-//! The context that all services share: the driver's handle, facts about the agent, and the limits.
+//! The context that all services share: the driver's handle, facts about the agent, and the limits. A handler
+//! reaches it through the [`Caller`] of its request.
 
 use std::{
     net::SocketAddr,
+    ops::Deref,
     sync::{Arc, atomic::AtomicU64},
 };
 
@@ -16,6 +18,7 @@ use tokio::{
     time::Instant,
 };
 use tokio_util::sync::CancellationToken;
+use tonic::Request;
 
 use super::{
     coalesced::Coalesced, cursor::Cursors, error::ApiError, follower::Follower, map, memory::MemoryBudget, relay::Relay,
@@ -94,6 +97,20 @@ pub struct Context {
     /// The bits of features that the cluster is known to use.
     pub(super) features: AtomicU64,
 }
+
+/// The permit of one call, with the context of the level that issued it. All work that needs a permit is a method of
+/// this type, or takes it as an argument.
+#[derive(Clone, Debug)]
+pub struct Caller {
+    /// The context of the level.
+    pub context: Arc<Context>,
+    /// The access decisions of the call.
+    pub permit: Permit,
+}
+
+/// Implements the gRPC services. It has no state, so a request without a [`Caller`] cannot be served (A1).
+#[derive(Clone, Copy, Debug)]
+pub struct Handlers;
 
 /// Slot of one open watch stream, released on drop.
 #[derive(Debug)]
@@ -182,16 +199,37 @@ impl Context {
         self.problems.first(Subject::Database).is_some()
     }
 
+    fn count_watchers(&self) {
+        let open = |places: &Semaphore| self.max_watchers - places.available_permits();
+        self.metrics.watchers(open(&self.watchers) + open(&self.quorum_watchers));
+    }
+}
+
+impl Caller {
+    /// Returns the caller that the permit layer, or `StreamCalls`, has put into a request.
+    ///
+    /// # Errors
+    /// [`ApiError::Internal`] if the request has none.
+    pub fn of<T>(request: &Request<T>) -> Result<Self, ApiError> {
+        request.extensions().get::<Self>().cloned().ok_or(ApiError::Internal("the call has no permit"))
+    }
+
+    /// Returns the agent itself as a caller, to which no access rule applies.
+    #[must_use]
+    pub fn system(context: &Arc<Context>) -> Self {
+        Self { context: Arc::clone(context), permit: Permit::system() }
+    }
+
     /// Records the caller's action in the history. Changes of the cluster database need no such call.
     pub fn audit(&self, text: impl Into<String>) {
-        Permit::current().audit(text.into());
+        self.permit.audit(text.into());
     }
 
     /// Takes a slot for a watch stream.
     ///
     /// # Errors
     /// [`ApiError::LimitReached`].
-    pub fn watcher(self: &Arc<Self>) -> Result<Watcher, ApiError> {
+    pub fn watcher(&self) -> Result<Watcher, ApiError> {
         self.watcher_among(&self.watchers)
     }
 
@@ -199,22 +237,25 @@ impl Context {
     ///
     /// # Errors
     /// [`ApiError::LimitReached`].
-    pub fn quorum_watcher(self: &Arc<Self>) -> Result<Watcher, ApiError> {
+    pub fn quorum_watcher(&self) -> Result<Watcher, ApiError> {
         self.watcher_among(&self.quorum_watchers)
     }
 
-    fn watcher_among(self: &Arc<Self>, places: &Arc<Semaphore>) -> Result<Watcher, ApiError> {
-        let place = Permit::current().watch()?;
+    fn watcher_among(&self, places: &Arc<Semaphore>) -> Result<Watcher, ApiError> {
+        let place = self.permit.watch()?;
         let permit = Arc::clone(places).try_acquire_owned();
         let limit = Some(self.max_watchers);
         let permit = permit.map_err(|_| ApiError::LimitReached { what: "watch streams", limit })?;
         self.count_watchers();
-        Ok(Watcher { permit: Some(permit), context: Arc::clone(self), _place: place })
+        Ok(Watcher { permit: Some(permit), context: Arc::clone(&self.context), _place: place })
     }
+}
 
-    fn count_watchers(&self) {
-        let open = |places: &Semaphore| self.max_watchers - places.available_permits();
-        self.metrics.watchers(open(&self.watchers) + open(&self.quorum_watchers));
+impl Deref for Caller {
+    type Target = Context;
+
+    fn deref(&self) -> &Context {
+        &self.context
     }
 }
 

@@ -7,14 +7,13 @@ use quorate_core::{
 };
 use quorate_proto::{store::v1::ReadPiece, v1::ResponseHeader};
 
-use super::{context::Context, deadline::in_time, error::ApiError, retry::LEADER_TIMEOUT};
+use super::{context::{Caller, Context}, deadline::in_time, error::ApiError, retry::LEADER_TIMEOUT};
 use crate::{
-    access::Permit,
     clock::wall,
     consensus::{self, Proposal},
 };
 
-impl Context {
+impl Caller {
     /// Makes a change through the leader.
     ///
     /// # Errors
@@ -65,6 +64,19 @@ impl Context {
         self.read_database(async { self.handle.stale_database().await?.ok_or(ApiError::QuorumLost) }).await
     }
 
+    async fn read_database(
+        &self,
+        read: impl Future<Output = Result<Database, ApiError>>,
+    ) -> Result<Database, ApiError> {
+        self.check_cluster()?;
+        let database = in_time(LEADER_TIMEOUT, read).await.ok_or(ApiError::QuorumLost)??;
+        self.gate.rules.offer(&database.rules.access);
+        self.permit.review(0).await?;
+        Ok(database)
+    }
+}
+
+impl Context {
     /// Returns the error of a node that belongs to no cluster. While one may exist, the error sends the caller to another agent.
     pub fn no_cluster(&self) -> ApiError {
         match self.handle.readiness().not_ready {
@@ -97,17 +109,6 @@ impl Context {
     pub async fn expects_cluster(&self) -> Result<bool, ApiError> {
         Ok(self.handle.cluster().is_none()
             && matches!(self.handle.quorum().await?.lack, Some(Lack::Unformed { expected: 1.. } | Lack::Transition)))
-    }
-
-    async fn read_database(
-        &self,
-        read: impl Future<Output = Result<Database, ApiError>>,
-    ) -> Result<Database, ApiError> {
-        self.check_cluster()?;
-        let database = in_time(LEADER_TIMEOUT, read).await.ok_or(ApiError::QuorumLost)??;
-        self.gate.rules.offer(&database.rules.access);
-        Permit::current().review(0).await?;
-        Ok(database)
     }
 
     /// Returns the response header with the revision of this database.

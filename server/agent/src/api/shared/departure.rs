@@ -22,7 +22,7 @@ use tonic::metadata::MetadataMap;
 use uuid::Uuid;
 
 use super::{
-    context::Context,
+    context::{Caller, Context},
     deadline::in_time,
     error::ApiError,
     leader::{answer, opening},
@@ -109,7 +109,7 @@ impl Context {
     /// up all sessions must not keep an operator from evicting a node.
     async fn keep_place(self: Arc<Self>, opened: oneshot::Sender<Option<SessionId>>, end: CancellationToken) {
         let (me, ttl) = (&self.about.identity, Duration::from_secs(1));
-        let own = opening(&self, ttl, LABEL.into(), "".into(), me.name.as_str().into());
+        let own = opening(&Caller::system(&self), ttl, LABEL.into(), "".into(), me.name.as_str().into());
         let proof = match self.until_certain(None, Act::Open(Opening { member: Some(me.clone()), ..own })).await {
             Some(Done::Opened { session, secret, .. }) => Some((session, secret)),
             _ => None,

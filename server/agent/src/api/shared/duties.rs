@@ -1,7 +1,7 @@
 //! Ends duties with proofs that do not come from the primary: an operator's confirmation, or the report of a runner
 //! whose agent was killed.
 
-use std::{collections::BTreeSet, time::Duration};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use quorate_core::{
     database::{
@@ -16,7 +16,7 @@ use quorate_proto::store::v1::{
     ConnectionRequest, recovery_answer::Kind as Response, recovery_request::Kind as Request,
 };
 
-use super::{context::Context, error::ApiError};
+use super::{context::{Caller, Context}, error::ApiError};
 use crate::members::ask_members;
 
 /// The error when the grant has changed, so that the node may have returned.
@@ -26,7 +26,7 @@ const TRIES: usize = 3;
 /// Longest wait for the connections of a member.
 const TIMEOUT: Duration = Duration::from_secs(2);
 
-impl Context {
+impl Caller {
     /// Records changes that hold only under this grant.
     ///
     /// # Errors
@@ -139,13 +139,16 @@ impl Context {
         }
         Ok(slots)
     }
+}
 
+impl Context {
     /// Ends the duty of an instance whose runner has reported its end (F5). After a failure, another proof must end it.
-    pub async fn end_duty(&self, path: &Path, token: Token, is_sender: impl Fn(&Identity) -> bool) {
+    pub async fn end_duty(self: &Arc<Self>, path: &Path, token: Token, is_sender: impl Fn(&Identity) -> bool) {
+        let system = Caller::system(self);
         for _ in 0..TRIES {
-            let Ok(database) = self.latest_database().await else { continue };
+            let Ok(database) = system.latest_database().await else { continue };
             let changes = runner_releases(&database.rules.catalog.fencing, path, token, &is_sender);
-            if self.change_fencing(database.epoch, changes).await.is_ok() {
+            if system.change_fencing(database.epoch, changes).await.is_ok() {
                 return;
             }
         }

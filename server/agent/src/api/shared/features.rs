@@ -8,9 +8,9 @@ use quorate_core::{
     types::Features,
 };
 
-use super::{context::Context, error::ApiError};
+use super::{context::Caller, error::ApiError};
 
-impl Context {
+impl Caller {
     /// Returns whether an earlier check found these features in use.
     #[must_use]
     pub fn uses(&self, features: Features) -> bool {

@@ -12,13 +12,12 @@ use tokio::{sync::watch, time::sleep};
 use tonic::Extensions;
 
 use super::{
-    context::Context,
+    context::Caller,
     error::ApiError,
     leader::opening,
     request::{Proof, client_of},
 };
 use crate::{
-    access::Permit,
     clock::Clock,
     transport::{Pinger, SocketInfo},
 };
@@ -80,25 +79,25 @@ impl Implicit {
     /// Opens a session for a call with these extensions.
     ///
     /// # Errors
-    /// Those of [`Context::coordinate`].
+    /// Those of [`Caller::coordinate`].
     pub async fn open(
-        context: &Arc<Context>,
+        caller: &Caller,
         ttl: Duration,
         label: Arc<str>,
         from: &Extensions,
     ) -> Result<Self, ApiError> {
         let clock = Arc::new(Clock::start());
         let begun = clock.now().at;
-        let act = Act::Open(opening(context, ttl, label, "".into(), client_of(from)));
-        let (done, _) = context.coordinate(None, None, act).await?;
+        let act = Act::Open(opening(caller, ttl, label, "".into(), client_of(from)));
+        let (done, _) = caller.coordinate(None, None, act).await?;
         let Done::Opened { session, secret, ttl } = done else {
             return Err(ApiError::Internal("unexpected response to OpenSession"));
         };
         let (extend, end) = watch::channel(begun + ttl);
         let ((at_end, stop), until) = (watch::channel(AtEnd::Close), Until { clock: Arc::clone(&clock), end });
         let client = from.get::<SocketInfo>().map(|socket| Arc::clone(&socket.pinger)).unwrap_or_default();
-        let lease = Lease { context: Arc::clone(context), proof: (session, secret), ttl, clock, extend, client };
-        tokio::spawn(lease.keep(Permit::current(), stop));
+        let lease = Lease { caller: caller.clone(), proof: (session, secret), ttl, clock, extend, client };
+        tokio::spawn(lease.keep(stop));
         Ok(Self { proof: (session, secret), until, at_end })
     }
 
@@ -122,7 +121,7 @@ impl Implicit {
 
 /// A session that is kept alive.
 struct Lease {
-    context: Arc<Context>,
+    caller: Caller,
     proof: Proof,
     ttl: Duration,
     clock: Arc<Clock>,
@@ -132,21 +131,22 @@ struct Lease {
 
 impl Lease {
     /// Keeps the session alive until the sender of `at_end` is dropped.
-    async fn keep(self, permit: Permit, mut at_end: watch::Receiver<AtEnd>) {
-        let Self { context, proof, ttl, clock, extend, client } = self;
+    async fn keep(self, mut at_end: watch::Receiver<AtEnd>) {
+        let Self { caller, proof, ttl, clock, extend, client } = self;
+        let system = Caller::system(&caller.context);
         loop {
             tokio::select! {
                 () = ended(&mut at_end) => break,
                 () = async { sleep(ttl / 3).await; client.ping().await } => {}
             }
             // The session of a removed account runs out. Closing it would free a lock on which the client still relies (A7).
-            if permit.require_session(proof.1).is_err() {
+            if caller.permit.require_session(proof.1).is_err() {
                 return;
             }
             let sent = clock.now().at;
             tokio::select! {
                 () = ended(&mut at_end) => break,
-                renewed = context.coordinate(Some(proof), None, Act::Renew) => match renewed {
+                renewed = system.coordinate(Some(proof), None, Act::Renew) => match renewed {
                     Ok(_) => drop(extend.send(sent + ttl)),
                     // The caller notices that the time is not extended.
                     Err(ApiError::Denied(_)) => return,
@@ -157,7 +157,7 @@ impl Lease {
         let at_end = *at_end.borrow();
         if at_end == AtEnd::Close || at_end == AtEnd::CloseForClient && !client.is_silent() {
             // If no leader can be reached, the session expires.
-            let _ = context.coordinate(Some(proof), None, Act::Close).await;
+            let _ = system.coordinate(Some(proof), None, Act::Close).await;
         }
     }
 }

@@ -13,9 +13,9 @@ use quorate_proto::v1::ResponseHeader;
 use tokio::time::{Instant, timeout_at};
 use uuid::Uuid;
 
-use super::{certainty, context::Context, deadline::in_time, error::ApiError, request::Proof};
+use super::{certainty, context::{Caller, Context}, deadline::in_time, error::ApiError, request::Proof};
 use crate::{
-    access::{AccessError, Permit},
+    access::AccessError,
     driver::{Access, Call, Committed},
 };
 
@@ -29,7 +29,7 @@ pub struct At(pub Revision);
 /// An answer and its revision.
 pub type Answered = (Done, At);
 
-impl Context {
+impl Caller {
     /// Makes a request that does not wait for other clients.
     ///
     /// # Errors
@@ -73,17 +73,16 @@ impl Context {
     /// Sends a request and waits for the answer. Retries if this agent has missed the outcome; the request id makes
     /// that safe.
     async fn await_answer(&self, mut request: Request, patience: Patience) -> Result<Answered, ApiError> {
-        let permit = Permit::current();
-        self.authorize(&permit, &request).await?;
+        self.authorize(&request).await?;
         let doubt =
             if matches!(request.act, Act::Renew | Act::Sync) { Certainty::NoEffect } else { Certainty::Unknown };
         loop {
-            request.permission = if request.act.only_keeps_or_releases() { None } else { permit.permission() };
+            request.permission = if request.act.only_keeps_or_releases() { None } else { self.permit.permission() };
             let mut call = self.handle.coordinate(request.clone(), patience).await?;
             // The driver may have sent the request before it stopped.
             match answer(&mut call).await.inspect_err(|_| certainty::record(doubt))? {
                 (Err(Denial::Uncertain), _) => certainty::record(doubt),
-                (Err(Denial::Outdated(revision)), _) => permit.review(revision).await?,
+                (Err(Denial::Outdated(revision)), _) => self.permit.review(revision).await?,
                 (Ok(Done::Released), at) if matches!(request.act, Act::Acquire(_)) => {
                     self.review_lost_place().await?;
                     return Ok((Done::Released, at));
@@ -99,21 +98,21 @@ impl Context {
     /// [`ApiError::Access`], [`ApiError::Stopping`].
     pub async fn review_lost_place(&self) -> Result<(), ApiError> {
         let revision = self.handle.look(|access| access.state().map_or(0, |state| state.rules_revision())).await?;
-        Ok(Permit::current().review(revision).await?)
+        Ok(self.permit.review(revision).await?)
     }
 
     /// Checks the caller's access to the path of a request.
-    async fn authorize(&self, permit: &Permit, request: &Request) -> Result<(), ApiError> {
+    async fn authorize(&self, request: &Request) -> Result<(), ApiError> {
         let need = match (&request.act, request.session) {
             // Only a holder may release a hidden path. The answer would tell others whether it is in use (A2).
             (Act::Unbind { path, .. } | Act::Release { path, .. } | Act::Leave { path }, Some(proof))
-                if permit.is_hidden(path) =>
+                if self.permit.is_hidden(path) =>
             {
                 self.is_stranger(proof, path.clone()).await?.then(|| Need::Path(path.clone(), Reach::See))
             }
             (act, _) => Need::of_act(act),
         };
-        Ok(need.map_or(Ok(()), |need| permit.require(need))?)
+        Ok(need.map_or(Ok(()), |need| self.permit.require(need))?)
     }
 
     /// Whether a session exists, and has no name or barrier at this path.
@@ -128,14 +127,6 @@ impl Context {
         Ok(look.await?)
     }
 
-    /// Starts a request whose call reports first the answer, then the end. Access rules do not apply to it.
-    ///
-    /// # Errors
-    /// [`ApiError::Stopping`].
-    pub async fn begin_call(&self, session: Option<Proof>, id: Option<Arc<str>>, act: Act) -> Result<Call, ApiError> {
-        Ok(self.handle.coordinate(Request { session, id, act, permission: None }, Patience::Lost).await?)
-    }
-
     /// Reads this agent's coordination state. With `latest`, first asks the leader for the end of the log, and waits
     /// for that revision.
     ///
@@ -146,8 +137,7 @@ impl Context {
         latest: bool,
         look: impl FnOnce(Access<'_>) -> T + Send + 'static,
     ) -> Result<(T, At), ApiError> {
-        let permit = Permit::current();
-        let sight = permit.sight();
+        let sight = self.permit.sight();
         if latest {
             self.coordinate(None, None, Act::Sync).await?;
         }
@@ -159,14 +149,24 @@ impl Context {
         });
         let (value, (origin, revision, rules)) = seen.await?.ok_or(ApiError::NotServed)?;
         // The state must not be newer than the rules by which the caller sees it.
-        permit.review(rules).await?;
-        if permit.sight() != sight {
+        self.permit.review(rules).await?;
+        if self.permit.sight() != sight {
             return Err(AccessError::NoRules.into());
         }
         // The leader is ahead of the committed entries. An answer must not show what may still be lost.
         let reached =
             self.await_committed(|committed| committed.origin != origin || committed.revision >= revision).await?;
         if reached.origin == origin { Ok((value, At(revision))) } else { Err(ApiError::NotServed) }
+    }
+}
+
+impl Context {
+    /// Starts a request whose call reports first the answer, then the end. Access rules do not apply to it.
+    ///
+    /// # Errors
+    /// [`ApiError::Stopping`].
+    pub async fn begin_call(&self, session: Option<Proof>, id: Option<Arc<str>>, act: Act) -> Result<Call, ApiError> {
+        Ok(self.handle.coordinate(Request { session, id, act, permission: None }, Patience::Lost).await?)
     }
 
     /// Waits, for a bounded time, until the committed position at this agent satisfies `reached`.
@@ -210,9 +210,9 @@ pub async fn answer(call: &mut Call) -> Result<(Result<Done, Denial>, At), ApiEr
 
 /// Returns the parameters of a session that is opened through this agent.
 #[must_use]
-pub fn opening(context: &Context, ttl: Duration, text: Arc<str>, group: Arc<str>, client: Arc<str>) -> Opening {
+pub fn opening(caller: &Caller, ttl: Duration, text: Arc<str>, group: Arc<str>, client: Arc<str>) -> Opening {
     let (secret, node) =
-        (Permit::current().bind(Secret(*Uuid::new_v4().as_bytes())), context.about.identity.name.clone());
+        (caller.permit.bind(Secret(*Uuid::new_v4().as_bytes())), caller.about.identity.name.clone());
     Opening { ttl, secret, label: text, group, client, node, member: None }
 }
 

@@ -15,13 +15,12 @@ use quorate_core::{
 use quorate_proto::v1::SnapshotReason;
 
 use super::{
-    context::Context,
+    context::Caller,
     cursor::{Point, WHOLE},
     error::ApiError,
     watch::Lull,
 };
 use crate::{
-    access::Permit,
     audience::{Interest, Missed, Reader},
     driver::Access,
 };
@@ -68,7 +67,7 @@ impl<T: Send + 'static> NewsFeed<T> {
     /// # Errors
     /// [`ApiError::NotServed`] when this agent has no copy.
     pub async fn open(
-        context: &Context,
+        caller: &Caller,
         interest: Interest,
         cursor: Option<Point>,
         snapshot: impl Fn(Access<'_>, &Sight) -> T + Send + Sync + 'static,
@@ -76,21 +75,21 @@ impl<T: Send + 'static> NewsFeed<T> {
         let snapshot: Snapshot<T> = Arc::new(snapshot);
         if let Some(cursor) = cursor {
             // The cursor may come from an agent that is ahead. This agent soon catches up.
-            context
+            caller
                 .await_committed(|committed| committed.origin != cursor.origin || committed.revision >= cursor.revision)
                 .await?;
         }
         let reason = if cursor.is_some() { SnapshotReason::HistoryDropped } else { SnapshotReason::Start };
-        let (live, beginning, at) = begin(context, &interest, cursor, reason, &snapshot).await?;
+        let (live, beginning, at) = begin(caller, &interest, cursor, reason, &snapshot).await?;
         Ok(Self {
             snapshot,
             interest,
             live,
             pending: Some(beginning),
-            sight: Permit::current().sight(),
+            sight: caller.permit.sight(),
             stale: None,
             at,
-            lull: Lull::new(context),
+            lull: Lull::new(caller),
         })
     }
 
@@ -108,21 +107,21 @@ impl<T: Send + 'static> NewsFeed<T> {
     ///
     /// # Errors
     /// [`ApiError::Stopping`] and [`ApiError::NotServed`] end the stream.
-    pub async fn next(&mut self, context: &Context) -> Result<Step<T>, ApiError> {
+    pub async fn next(&mut self, caller: &Caller) -> Result<Step<T>, ApiError> {
         loop {
             if let Some(reason) = self.stale {
                 // The reader gets the changes that it missed, if they are still known. Otherwise the stream starts over.
-                let sight = Permit::current().sight();
+                let sight = caller.permit.sight();
                 let (cursor, reason) =
                     if sight == self.sight { (Some(self.at), reason) } else { (None, SnapshotReason::AccessChanged) };
                 let cursor = cursor.filter(|_| reason != SnapshotReason::AccessChanged);
                 let (live, beginning, at) =
-                    Box::pin(begin(context, &self.interest, cursor, reason, &self.snapshot)).await?;
+                    Box::pin(begin(caller, &self.interest, cursor, reason, &self.snapshot)).await?;
                 self.sight = sight;
                 (self.live, self.pending, self.at, self.stale) = (live, Some(beginning), at, None);
             }
             if self.pending.is_some() {
-                let permit = Permit::current();
+                let permit = &caller.permit;
                 let least = if let Some(Step::News(news)) = &self.pending { newest_rules(news) } else { None };
                 permit.review(least.unwrap_or_default()).await?;
                 match self.pending.take().filter(|_| permit.sight() == self.sight) {
@@ -170,13 +169,13 @@ type Beginning<T> = (Reader<Update>, Step<T>, Point);
 
 /// Subscribes to the changes, and returns the first step: a snapshot, or the missed changes.
 async fn begin<T: Send + 'static>(
-    context: &Context,
+    caller: &Caller,
     interest: &Interest,
     cursor: Option<Point>,
     reason: SnapshotReason,
     snapshot: &Snapshot<T>,
 ) -> Result<Beginning<T>, ApiError> {
-    let (snapshot, interest, sight) = (Arc::clone(snapshot), interest.clone(), Permit::current().sight());
+    let (snapshot, interest, sight) = (Arc::clone(snapshot), interest.clone(), caller.permit.sight());
     let look = move |access: Access<'_>| {
         let live = access.watch(interest);
         let here = access.state().map(|state| (state.origin(), state.revision())).unwrap_or_default();
@@ -199,7 +198,7 @@ async fn begin<T: Send + 'static>(
             _ => (live, Step::Begin(here, reason, snapshot(access, &sight)), here),
         }
     };
-    Ok(context.look(false, look).await?.0)
+    Ok(caller.look(false, look).await?.0)
 }
 
 /// Returns the revision of the access rules after these changes, if they changed it.

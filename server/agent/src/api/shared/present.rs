@@ -5,7 +5,7 @@ use std::{fmt, sync::Arc};
 
 use quorate_core::coordination::{News, Update};
 
-use super::{context::Context, error::ApiError, leader::At, watch::Lull};
+use super::{context::{Caller, Context}, error::ApiError, leader::At, watch::Lull};
 use crate::{
     audience::{Interest, Missed, Reader},
     driver::Access,
@@ -59,11 +59,11 @@ impl<T: Clone + PartialEq + Send + Sync + 'static> Present<T> {
     ///
     /// # Errors
     /// [`ApiError::Stopping`] and [`ApiError::NotServed`] end the stream.
-    pub async fn next(&mut self, context: &Context) -> Result<Seen<T>, ApiError> {
+    pub async fn next(&mut self, caller: &Caller) -> Result<Seen<T>, ApiError> {
         loop {
             if self.live.is_none() || self.last.is_none() {
                 let (look, interest) = (Arc::clone(&self.look), self.interest.clone());
-                let seen = context.look(false, move |access| (access.watch(interest), look(access)));
+                let seen = caller.look(false, move |access| (access.watch(interest), look(access)));
                 let ((live, now), at) = seen.await?;
                 self.live = Some(live);
                 if self.last.as_ref().is_none_or(|(_, last)| *last != now) {

@@ -10,8 +10,8 @@ use quorate_core::{
 use quorate_proto::v1::Consistency;
 use tonic::Extensions;
 
-use super::error::ApiError;
-use crate::{access::Permit, transport::SocketInfo};
+use super::{context::Caller, error::ApiError};
+use crate::transport::SocketInfo;
 
 /// First segment of the names reserved for the cluster, such as those of service instances.
 const OWN: &str = "_quorate";
@@ -25,23 +25,56 @@ pub fn session_token(session: SessionId, secret: Secret) -> String {
     format!("{session}.{:032x}", u128::from_be_bytes(secret.0))
 }
 
-/// Reads a session token, and checks that the session belongs to the caller's account.
-///
-/// # Errors
-/// [`ApiError::BadRequest`], [`ApiError::Access`], or [`ApiError::Denied`] when there is none.
-pub fn proof(text: &str) -> Result<Proof, ApiError> {
-    if text.is_empty() {
-        return Err(ApiError::Denied(Denial::NoSession));
+impl Caller {
+    /// Checks one need of the call.
+    ///
+    /// # Errors
+    /// [`ApiError::Access`].
+    pub fn require(&self, need: Need) -> Result<(), ApiError> {
+        Ok(self.permit.require(need)?)
     }
-    let read = || {
-        let (id, secret) = text.split_once('.')?;
-        let secret = u128::from_str_radix(secret, 16).ok().filter(|_| secret.len() == 32)?;
-        Some((session_id_of(id)?, Secret(secret.to_be_bytes())))
-    };
-    let proof =
-        read().ok_or_else(|| ApiError::bad_request("session", "is not a session token that OpenSession returned"))?;
-    Permit::current().require_session(proof.1)?;
-    Ok(proof)
+
+    /// Reads a session token, and checks that the session belongs to the caller's account.
+    ///
+    /// # Errors
+    /// [`ApiError::BadRequest`], [`ApiError::Access`], or [`ApiError::Denied`] when there is none.
+    pub fn proof(&self, text: &str) -> Result<Proof, ApiError> {
+        if text.is_empty() {
+            return Err(ApiError::Denied(Denial::NoSession));
+        }
+        let read = || {
+            let (id, secret) = text.split_once('.')?;
+            let secret = u128::from_str_radix(secret, 16).ok().filter(|_| secret.len() == 32)?;
+            Some((session_id_of(id)?, Secret(secret.to_be_bytes())))
+        };
+        let proof =
+            read().ok_or_else(|| ApiError::bad_request("session", "is not a session token that OpenSession returned"))?;
+        self.permit.require_session(proof.1)?;
+        Ok(proof)
+    }
+
+    /// Parses a path, and checks that the caller may read it.
+    ///
+    /// # Errors
+    /// [`ApiError::BadRequest`], [`ApiError::Access`].
+    pub fn readable(&self, field: &'static str, text: &str) -> Result<Path, ApiError> {
+        let path = path(field, text)?;
+        self.require(Need::Path(path.clone(), Reach::See))?;
+        Ok(path)
+    }
+
+    /// Reads a path prefix. Fails for a hidden prefix, since an empty list would suggest that a forbidden path is free.
+    ///
+    /// # Errors
+    /// [`ApiError::BadRequest`]; [`ApiError::Access`] when all these paths are hidden.
+    pub fn prefix(&self, field: &'static str, text: String) -> Result<String, ApiError> {
+        if text.len() > MAX_PATH || text.chars().any(char::is_control) {
+            let problem = format!("must have at most {MAX_PATH} bytes and no control characters");
+            return Err(ApiError::bad_request(field, problem));
+        }
+        self.require(Need::Prefix(text.clone()))?;
+        Ok(text)
+    }
 }
 
 fn session_id_of(text: &str) -> Option<SessionId> {
@@ -64,24 +97,6 @@ pub fn session_id(field: &'static str, text: &str) -> Result<SessionId, ApiError
 /// [`ApiError::BadRequest`].
 pub fn path(field: &'static str, text: &str) -> Result<Path, ApiError> {
     Path::new(text).map_err(|error| ApiError::bad_request(field, error.to_string()))
-}
-
-/// Checks one need of the current call.
-///
-/// # Errors
-/// [`ApiError::Access`].
-pub fn require(need: Need) -> Result<(), ApiError> {
-    Ok(Permit::current().require(need)?)
-}
-
-/// Parses a path, and checks that the caller may read it.
-///
-/// # Errors
-/// [`ApiError::BadRequest`], [`ApiError::Access`].
-pub fn readable(field: &'static str, text: &str) -> Result<Path, ApiError> {
-    let path = path(field, text)?;
-    require(Need::Path(path.clone(), Reach::See))?;
-    Ok(path)
 }
 
 /// Parses a path that a client wants to claim.
@@ -121,19 +136,6 @@ pub fn request_id(text: &str) -> Result<Option<Arc<str>>, ApiError> {
 /// [`ApiError::BadRequest`] when it is negative or out of range.
 pub fn span(field: &'static str, span: prost_types::Duration) -> Result<Duration, ApiError> {
     Duration::try_from(span).map_err(|_| ApiError::bad_request(field, "must not be negative"))
-}
-
-/// Reads a path prefix. Fails for a hidden prefix, since an empty list would suggest that a forbidden path is free.
-///
-/// # Errors
-/// [`ApiError::BadRequest`]; [`ApiError::Access`] when all these paths are hidden.
-pub fn prefix(field: &'static str, text: String) -> Result<String, ApiError> {
-    if text.len() > MAX_PATH || text.chars().any(char::is_control) {
-        let problem = format!("must have at most {MAX_PATH} bytes and no control characters");
-        return Err(ApiError::bad_request(field, problem));
-    }
-    require(Need::Prefix(text.clone()))?;
-    Ok(text)
 }
 
 /// Whether a request asks for the latest state.

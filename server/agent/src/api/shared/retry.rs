@@ -5,7 +5,7 @@ use std::time::Duration;
 use quorate_core::request::Certainty;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::{certainty, context::Context, deadline::patience, error::ApiError};
+use super::{certainty, context::Caller, deadline::patience, error::ApiError};
 use crate::{
     access::Permit,
     requests::{Obstacle, RequestError, TypedRequest},
@@ -16,7 +16,7 @@ pub const LEADER_TIMEOUT: Duration = Duration::from_secs(3);
 /// Time between two attempts.
 const PAUSE: Duration = Duration::from_millis(50);
 
-impl Context {
+impl Caller {
     /// Asks the leader on behalf of the caller, until it responds or the time is up.
     ///
     /// # Errors
@@ -35,10 +35,9 @@ impl Context {
         request: R,
         is_final: fn(&R::Response) -> bool,
     ) -> Result<R::Response, ApiError> {
-        let (end, permit, mut effect) =
-            (Instant::now() + patience(LEADER_TIMEOUT), Permit::current(), Certainty::NoEffect);
+        let (end, mut effect) = (Instant::now() + patience(LEADER_TIMEOUT), Certainty::NoEffect);
         let result = loop {
-            let author = permit.signature();
+            let author = self.permit.signature();
             let known_rules = author.as_ref().map_or(0, |author| author.rules_revision);
             // For a change, an early timeout would give the caller no more information than its own deadline does.
             let limit = if request.is_change() { Duration::MAX } else { patience(Duration::MAX) };
@@ -48,7 +47,7 @@ impl Context {
                 Ok(response) => Ok(response),
                 Err(failure) => {
                     effect = if request.is_change() { effect.after(&failure) } else { effect };
-                    if let Err(error) = prepare_retry(failure, &permit, known_rules).await {
+                    if let Err(error) = prepare_retry(failure, &self.permit, known_rules).await {
                         break Err(error);
                     }
                     Err(ApiError::QuorumLost)

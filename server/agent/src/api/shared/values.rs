@@ -5,14 +5,13 @@ use std::{sync::Arc, time::Duration};
 use futures_util::FutureExt;
 use quorate_core::values::{Page, Query, RevisionUnavailable, Since};
 
-use super::{context::Context, error::ApiError};
+use super::{context::{Caller, Context}, error::ApiError};
 use crate::{
-    access::Permit,
     requests::ChangesAfter,
     values::{changes_after, read_blocking},
 };
 
-impl Context {
+impl Caller {
     /// Reads a page: from this node if it votes and the page need not be the latest, otherwise from the leader.
     ///
     /// # Errors
@@ -24,7 +23,7 @@ impl Context {
             let query = query.clone();
             let found = read_blocking(&store, move |store| store.view()?.page(&query)).await;
             // The values must not be newer than the rules by which the caller sees them.
-            Permit::current().review(0).await?;
+            self.permit.review(0).await?;
             match found {
                 Ok(Ok(page)) => return Ok(page),
                 Ok(Err(known)) if revision <= known.newest => return Err(unavailable(revision, known)),
@@ -37,11 +36,13 @@ impl Context {
             page => page?.map_err(|known| unavailable(revision, known)),
         }
     }
+}
 
+impl Context {
     /// Returns the changes after a revision, and waits about `quiet` if there are none.
     ///
     /// # Errors
-    /// Those of [`Self::ask_leader`].
+    /// Those of [`Caller::ask_leader`].
     pub async fn values_after(self: &Arc<Self>, revision: u64, quiet: Duration) -> Result<Since, ApiError> {
         if let Some(store) = self.handle.store().await? {
             let since = self.stopping.run_until_cancelled(changes_after(&store, revision, quiet)).await;
@@ -51,9 +52,9 @@ impl Context {
         }
         self.check_cluster()?;
         // All streams share the response, and each filters it.
-        let context = Arc::clone(self);
-        let ask = async move { context.ask_leader(ChangesAfter(revision)).await };
-        self.value_news.ask(revision, || Permit::default().scope(ask).boxed()).await
+        let system = Caller::system(self);
+        let ask = async move { system.ask_leader(ChangesAfter(revision)).await };
+        self.value_news.ask(revision, || ask.boxed()).await
     }
 }
 

@@ -23,7 +23,7 @@ use tokio_util::sync::WaitForCancellationFutureOwned;
 use tonic::Status;
 
 use super::{
-    context::{Context, Watcher},
+    context::{Caller, Context, Watcher},
     error::ApiError,
 };
 use crate::{
@@ -106,26 +106,26 @@ impl Feed {
     /// # Errors
     /// [`ApiError::BadCursor`], [`ApiError::LimitReached`], [`ApiError::Stopping`], and [`ApiError::NoView`] while the node
     /// is forming and so knows no history to resume in, which other agents do.
-    pub async fn open(context: &Arc<Context>, cursor: &str, with_nodes: bool) -> Result<Self, ApiError> {
-        let cursor = context.cursors.read(cursor)?;
-        if context.stopping.is_cancelled() {
+    pub async fn open(caller: &Caller, cursor: &str, with_nodes: bool) -> Result<Self, ApiError> {
+        let cursor = caller.cursors.read(cursor)?;
+        if caller.stopping.is_cancelled() {
             return Err(ApiError::Stopping);
         }
-        let watcher = context.watcher()?;
-        let Subscription { beginning, backlog, live, changes } = subscribe(context, cursor).await?;
+        let watcher = caller.watcher()?;
+        let Subscription { beginning, backlog, live, changes } = subscribe(caller, cursor).await?;
         let reason = match beginning.reason {
             Reason::Start => SnapshotReason::Start,
             Reason::Resumed => SnapshotReason::Resumed,
             Reason::Dropped => SnapshotReason::HistoryDropped,
         };
         Ok(Self {
-            context: Arc::clone(context),
+            context: Arc::clone(&caller.context),
             beginning: Some((beginning, reason)),
             backlog: backlog.into(),
             live,
             changes: with_nodes.then_some(changes),
             lagged: false,
-            lull: Lull::new(context),
+            lull: Lull::new(caller),
             _watcher: watcher,
         })
     }
@@ -220,12 +220,11 @@ pub trait Watch: Send + 'static {
     fn next(&mut self) -> impl Future<Output = Result<Vec<Self::Message>, ApiError>> + Send;
 }
 
-/// Turns `watch` into a stream that ends with its error, or when the access rules stop allowing it.
-pub fn stream<W: Watch>(mut watch: W) -> impl Stream<Item = Result<W::Message, Status>> + Send {
-    let permit = Permit::current();
+/// Turns `watch` into a stream that ends with its error, or when the access rules stop allowing the call of `permit`.
+pub fn stream<W: Watch>(mut watch: W, permit: Permit) -> impl Stream<Item = Result<W::Message, Status>> + Send {
     let mut batches = Box::pin(async_stream::try_stream! {
         loop {
-            yield allowed_next(&mut watch).await?;
+            yield allowed_next(&mut watch, &permit).await?;
         }
     });
     // A generator would copy each message into its state. With many streams, that memory is not in the processor's cache.
@@ -237,7 +236,7 @@ pub fn stream<W: Watch>(mut watch: W) -> impl Stream<Item = Result<W::Message, S
             }
             // A stream that waits keeps no buffer.
             batch = Vec::new().into_iter();
-            match ready!(permit.during(|| batches.poll_next_unpin(cx))) {
+            match ready!(batches.poll_next_unpin(cx)) {
                 Some(Ok(messages)) => batch = messages.into_iter(),
                 Some(Err(error)) => return Poll::Ready(Some(Err(error))),
                 None => return Poll::Ready(None),
@@ -246,8 +245,8 @@ pub fn stream<W: Watch>(mut watch: W) -> impl Stream<Item = Result<W::Message, S
     })
 }
 
-async fn allowed_next<W: Watch>(watch: &mut W) -> Result<Vec<W::Message>, ApiError> {
+async fn allowed_next<W: Watch>(watch: &mut W, permit: &Permit) -> Result<Vec<W::Message>, ApiError> {
     let messages = watch.next().await?;
-    Permit::current().review(0).await?;
+    permit.review(0).await?;
     Ok(messages)
 }

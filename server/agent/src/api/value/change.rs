@@ -16,9 +16,9 @@ use tokio::time::Instant;
 use super::request::{Conditions, add_conditions};
 use crate::{
     api::shared::{
-        context::Context,
+        context::Caller,
         error::ApiError,
-        request::{request_id, require, span},
+        request::{request_id, span},
     },
     clock::wall,
     requests::Change,
@@ -31,7 +31,7 @@ pub struct Receipt {
     pub lease: u64,
 }
 
-impl Context {
+impl Caller {
     pub(super) async fn change_values(
         &self,
         change: ValuesChange,
@@ -41,9 +41,9 @@ impl Context {
     ) -> Result<Receipt, ApiError> {
         let change = ValuesChange { is_retry: age.is_some(), ..change };
         let (begun, age) = (Instant::now(), span("request_age", age.unwrap_or_default())?);
-        change.edits.iter().try_for_each(|edit| require(Need::Path(edit.path.clone(), Reach::Use)))?;
+        change.edits.iter().try_for_each(|edit| self.require(Need::Path(edit.path.clone(), Reach::Use)))?;
         let mut write = Change { change, held: Vec::new() };
-        add_conditions(&mut write, conditions)?;
+        add_conditions(self, &mut write, conditions)?;
         // A change without an id gets one, so that this agent's retries apply it only once.
         write.change.id = request_id(id)?.or_else(|| Some(uuid::Uuid::new_v4().simple().to_string().into()));
         if write.change.bytes() > MAX_CHANGE_BYTES {

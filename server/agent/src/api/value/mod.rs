@@ -7,7 +7,7 @@ mod request;
 mod visible;
 mod watch;
 
-use std::{pin::Pin, sync::Arc};
+use std::pin::Pin;
 
 use futures_util::Stream;
 use quorate_core::{
@@ -23,28 +23,23 @@ use tonic::{Request, Response, Status};
 
 use self::{change::Receipt, message::value, request::check_own, visible::at_revision, watch::ValueWatch};
 use super::shared::{
-    context::{Context, filtered},
+    context::{Caller, Handlers, filtered},
     error::ApiError,
     page::{self, Listing},
-    request::{claimable, is_latest, readable, require},
+    request::{claimable, is_latest},
     watch::stream,
 };
 use super::staleness::LocalRead;
-use crate::access::Permit;
 
 /// Default number of values in a page.
 const PAGE: usize = 100;
 
 type Reply<T> = Result<Response<T>, Status>;
 
-/// Implements `ValueService`.
-#[derive(Clone, Debug)]
-pub struct Values(pub Arc<Context>);
-
-impl Values {
+impl Caller {
     /// Returns the header of a response that a quorum has confirmed.
-    fn header(&self, revision: u64) -> Option<ResponseHeader> {
-        self.0.header().map(|header| ResponseHeader { revision, stale: false, ..header })
+    fn confirmed_header(&self, revision: u64) -> Option<ResponseHeader> {
+        self.header().map(|header| ResponseHeader { revision, stale: false, ..header })
     }
 
     /// Returns the response of a read. Only a local read can be stale.
@@ -55,53 +50,55 @@ impl Values {
         message: impl FnOnce(Option<ResponseHeader>) -> T,
     ) -> Reply<T> {
         if is_latest(consistency) {
-            return Ok(Response::new(message(self.header(revision))));
+            return Ok(Response::new(message(self.confirmed_header(revision))));
         }
-        let mut response = Response::new(message(self.0.storage_header(revision)));
+        let mut response = Response::new(message(self.storage_header(revision)));
         response.extensions_mut().insert(LocalRead);
         Ok(response)
     }
 
     /// Returns whether a read needs the leader. A node that has not joined sends an explicit local read to another agent.
-    async fn is_latest(&self, consistency: i32) -> Result<bool, ApiError> {
-        if consistency == i32::from(v1::Consistency::Local) && self.0.expects_cluster().await? {
-            self.0.check_joined()?;
+    async fn needs_leader(&self, consistency: i32) -> Result<bool, ApiError> {
+        if consistency == i32::from(v1::Consistency::Local) && self.expects_cluster().await? {
+            self.check_joined()?;
         }
         Ok(is_latest(consistency))
     }
 
     /// Checks a range for a read. A leader of an earlier release would ignore its bounds.
-    async fn range(&self, prefix: String, start: String, end: String) -> Result<PathRange, ApiError> {
-        let range = request::range(prefix, start, end)?;
+    async fn range_to_read(&self, prefix: String, start: String, end: String) -> Result<PathRange, ApiError> {
+        let range = request::range(self, prefix, start, end)?;
         if !range.start.is_empty() || !range.end.is_empty() {
-            self.0.check_features(Features::VALUE_HISTORY).await?;
+            self.check_features(Features::VALUE_HISTORY).await?;
         }
         Ok(range)
     }
 
-    async fn lease(&self, id: u64, renew: bool) -> Result<(Option<ResponseHeader>, Option<v1::ValueLease>), ApiError> {
+    async fn query_lease(&self, id: u64, renew: bool) -> Result<(Option<ResponseHeader>, Option<v1::ValueLease>), ApiError> {
         let query = LeaseQuery { id: request::lease_id(id)?, renew };
-        self.0.check_cluster()?;
-        self.0.check_features(Features::VALUE_HISTORY).await?;
-        let (revision, times) = self.0.ask_leader(query).await?;
-        Ok((self.header(revision), Some(message::lease(id, times.ok_or(ApiError::LeaseNotFound(id))?))))
+        self.check_cluster()?;
+        self.check_features(Features::VALUE_HISTORY).await?;
+        let (revision, times) = self.ask_leader(query).await?;
+        Ok((self.confirmed_header(revision), Some(message::lease(id, times.ok_or(ApiError::LeaseNotFound(id))?))))
     }
 }
 
 #[tonic::async_trait]
-impl ValueService for Values {
+impl ValueService for Handlers {
     type WatchValuesStream = Pin<Box<dyn Stream<Item = Result<v1::WatchValuesResponse, Status>> + Send>>;
 
     async fn get_value(&self, request: Request<v1::GetValueRequest>) -> Reply<v1::GetValueResponse> {
+        let caller = Caller::of(&request)?;
         let v1::GetValueRequest { path, consistency, revision, .. } = request.into_inner();
-        let query = Query { path: Some(readable("path", &path)?), revision, ..Query::default() };
-        check_own(&path)?;
-        let page = at_revision(revision, self.0.read_values(query, self.is_latest(consistency).await?).await?)?;
+        let query = Query { path: Some(caller.readable("path", &path)?), revision, ..Query::default() };
+        check_own(&caller, &path)?;
+        let page = at_revision(revision, caller.read_values(query, caller.needs_leader(consistency).await?).await?)?;
         let value = page.values.first().map(|(path, found)| value(path, found));
-        self.read_response(consistency, page.revision, |header| v1::GetValueResponse { header, value })
+        caller.read_response(consistency, page.revision, |header| v1::GetValueResponse { header, value })
     }
 
     async fn put_value(&self, request: Request<v1::PutValueRequest>) -> Reply<v1::PutValueResponse> {
+        let caller = Caller::of(&request)?;
         let v1::PutValueRequest { path, value, conditions, request_id, lease_id, ttl, period, request_age } =
             request.into_inner();
         if ttl.is_some() && lease_id != 0 {
@@ -110,122 +107,129 @@ impl ValueService for Values {
         let edit =
             Edit { path: claimable("path", &path)?, value: Some(request::content("value", value)?), lease: lease_id };
         let change = ValuesChange { edits: vec![edit], grant: ttl.map(request::grant).transpose()?, ..<_>::default() };
-        let Receipt { revision, lease, .. } = self
-            .0
-            .change_values(change, request::Conditions { all: conditions, period }, &request_id, request_age)
+        let Receipt { revision, lease, .. } = caller.change_values(change, request::Conditions { all: conditions, period }, &request_id, request_age)
             .await?;
-        let header = self.header(revision);
+        let header = caller.confirmed_header(revision);
         Ok(Response::new(v1::PutValueResponse { header, modified_revision: revision, lease_id: lease.max(lease_id) }))
     }
 
     async fn delete_value(&self, request: Request<v1::DeleteValueRequest>) -> Reply<v1::DeleteValueResponse> {
+        let caller = Caller::of(&request)?;
         let v1::DeleteValueRequest { path, conditions, request_id, request_age } = request.into_inner();
         let edits = vec![Edit { path: claimable("path", &path)?, value: None, lease: 0 }];
         let change = ValuesChange { edits, ..<_>::default() };
-        let receipt = self.0.change_values(change, conditions.into(), &request_id, request_age).await?;
+        let receipt = caller.change_values(change, conditions.into(), &request_id, request_age).await?;
         Ok(Response::new(v1::DeleteValueResponse {
-            header: self.header(receipt.revision),
+            header: caller.confirmed_header(receipt.revision),
             deleted: receipt.changed > 0,
         }))
     }
 
     async fn change_values(&self, request: Request<v1::ChangeValuesRequest>) -> Reply<v1::ChangeValuesResponse> {
+        let caller = Caller::of(&request)?;
         let v1::ChangeValuesRequest { conditions, edits, request_id, period, request_age } = request.into_inner();
         let change = ValuesChange { edits: request::edits(edits)?, ..<_>::default() };
-        let Receipt { revision, changed, .. } = self
-            .0
-            .change_values(change, request::Conditions { all: conditions, period }, &request_id, request_age)
+        let Receipt { revision, changed, .. } = caller.change_values(change, request::Conditions { all: conditions, period }, &request_id, request_age)
             .await?;
-        Ok(Response::new(v1::ChangeValuesResponse { header: self.header(revision), revision, changed }))
+        Ok(Response::new(v1::ChangeValuesResponse { header: caller.confirmed_header(revision), revision, changed }))
     }
 
     async fn delete_values(&self, request: Request<v1::DeleteValuesRequest>) -> Reply<v1::DeleteValuesResponse> {
+        let caller = Caller::of(&request)?;
         let v1::DeleteValuesRequest { prefix, start_path, end_path, all, conditions, request_id, request_age } =
             request.into_inner();
-        let range = request::range(prefix, start_path, end_path)?;
+        let range = request::range(&caller, prefix, start_path, end_path)?;
         if range == PathRange::default() && !all {
             return Err(ApiError::bad_request("prefix", "is empty: set `all` to delete all values").into());
         }
         if range.prefix.starts_with(OWN) {
             return Err(ApiError::bad_request("prefix", format!("paths under {OWN} belong to the cluster")).into());
         }
-        require(Need::UseAll(range.prefix.clone()))?;
+        caller.require(Need::UseAll(range.prefix.clone()))?;
         let change = ValuesChange { delete_range: Some(range), ..<_>::default() };
         let Receipt { revision, changed, .. } =
-            self.0.change_values(change, conditions.into(), &request_id, request_age).await?;
-        Ok(Response::new(v1::DeleteValuesResponse { header: self.header(revision), revision, deleted: changed }))
+            caller.change_values(change, conditions.into(), &request_id, request_age).await?;
+        Ok(Response::new(v1::DeleteValuesResponse { header: caller.confirmed_header(revision), revision, deleted: changed }))
     }
 
     async fn count_values(&self, request: Request<v1::CountValuesRequest>) -> Reply<v1::CountValuesResponse> {
+        let caller = Caller::of(&request)?;
         let v1::CountValuesRequest { prefix, start_path, end_path, consistency, revision, .. } = request.into_inner();
         let query =
-            Query { range: self.range(prefix.clone(), start_path, end_path).await?, revision, ..Query::default() };
-        let sight = Permit::current().sight();
-        let (revision, count) = self.0.count_values(query, self.is_latest(consistency).await?, &sight).await?;
-        self.read_response(consistency, revision, |header| v1::CountValuesResponse {
+            Query { range: caller.range_to_read(prefix.clone(), start_path, end_path).await?, revision, ..Query::default() };
+        let sight = caller.permit.sight();
+        let (revision, count) = caller.count_values(query, caller.needs_leader(consistency).await?, &sight).await?;
+        caller.read_response(consistency, revision, |header| v1::CountValuesResponse {
             header: filtered(header, &sight, &prefix),
             count,
         })
     }
 
     async fn grant_lease(&self, request: Request<v1::GrantLeaseRequest>) -> Reply<v1::GrantLeaseResponse> {
+        let caller = Caller::of(&request)?;
         let v1::GrantLeaseRequest { ttl, request_id, request_age } = request.into_inner();
         let grant = request::grant(ttl.unwrap_or_default())?;
         let change = ValuesChange { grant: Some(grant), ..<_>::default() };
-        let receipt = self.0.change_values(change, Vec::new().into(), &request_id, request_age).await?;
+        let receipt = caller.change_values(change, Vec::new().into(), &request_id, request_age).await?;
         let age = request_age.and_then(|age| age.try_into().ok()).unwrap_or_default();
         let lease =
             message::lease(receipt.lease, LeaseTimes { ttl: grant.ttl, remaining: grant.ttl.saturating_sub(age) });
-        Ok(Response::new(v1::GrantLeaseResponse { header: self.header(receipt.revision), lease: Some(lease) }))
+        Ok(Response::new(v1::GrantLeaseResponse { header: caller.confirmed_header(receipt.revision), lease: Some(lease) }))
     }
 
     async fn renew_lease(&self, request: Request<v1::RenewLeaseRequest>) -> Reply<v1::RenewLeaseResponse> {
-        let (header, lease) = self.lease(request.into_inner().lease_id, true).await?;
+        let caller = Caller::of(&request)?;
+        let (header, lease) = caller.query_lease(request.into_inner().lease_id, true).await?;
         Ok(Response::new(v1::RenewLeaseResponse { header, lease }))
     }
 
     async fn get_lease(&self, request: Request<v1::GetLeaseRequest>) -> Reply<v1::GetLeaseResponse> {
-        let (header, lease) = self.lease(request.into_inner().lease_id, false).await?;
+        let caller = Caller::of(&request)?;
+        let (header, lease) = caller.query_lease(request.into_inner().lease_id, false).await?;
         Ok(Response::new(v1::GetLeaseResponse { header, lease }))
     }
 
     async fn revoke_lease(&self, request: Request<v1::RevokeLeaseRequest>) -> Reply<v1::RevokeLeaseResponse> {
+        let caller = Caller::of(&request)?;
         let v1::RevokeLeaseRequest { lease_id, request_id, request_age } = request.into_inner();
         let change = ValuesChange { revoke: Some(request::lease_id(lease_id)?), ..<_>::default() };
         let Receipt { revision, changed, .. } =
-            self.0.change_values(change, Vec::new().into(), &request_id, request_age).await?;
-        Ok(Response::new(v1::RevokeLeaseResponse { header: self.header(revision), revision, deleted: changed }))
+            caller.change_values(change, Vec::new().into(), &request_id, request_age).await?;
+        Ok(Response::new(v1::RevokeLeaseResponse { header: caller.confirmed_header(revision), revision, deleted: changed }))
     }
 
     async fn list_values(&self, request: Request<v1::ListValuesRequest>) -> Reply<v1::ListValuesResponse> {
+        let caller = Caller::of(&request)?;
         let request = request.into_inner();
-        let range = self.range(request.prefix.clone(), request.start_path, request.end_path).await?;
+        let range = caller.range_to_read(request.prefix.clone(), request.start_path, request.end_path).await?;
         let (count, listing) = (page::size(request.page_size, PAGE)? as u32, Listing::of("values", &request.prefix));
         let token = listing.text(&request.page_token)?.unwrap_or_default();
         if !token.is_empty() {
-            self.0.check_joined()?;
+            caller.check_joined()?;
         }
-        let (after, revision) = position::parse(&token, request.revision, self.0.handle.cluster())?;
-        let _memory = self.0.memory.admit_page().await;
+        let (after, revision) = position::parse(&token, request.revision, caller.handle.cluster())?;
+        let _memory = caller.memory.admit_page().await;
         let query = Query { range, after, count, paths_only: request.paths_only, revision, ..Query::default() };
-        let sight = Permit::current().sight();
+        let sight = caller.permit.sight();
         let page = at_revision(
             request.revision,
-            self.0.visible_values(query, self.is_latest(request.consistency).await?, &sight).await?,
+            caller.visible_values(query, caller.needs_leader(request.consistency).await?, &sight).await?,
         )?;
         let last = page.values.last().filter(|_| page.more);
-        self.read_response(request.consistency, page.revision, |header| v1::ListValuesResponse {
+        caller.read_response(request.consistency, page.revision, |header| v1::ListValuesResponse {
             header: filtered(header, &sight, &request.prefix),
             values: page.values.iter().map(|(path, found)| value(path, found)).collect(),
             next_page_token: last
                 .map(|(path, _)| {
-                    listing.after_text(&position::format(path.as_str(), page.revision, self.0.handle.cluster()))
+                    listing.after_text(&position::format(path.as_str(), page.revision, caller.handle.cluster()))
                 })
                 .unwrap_or_default(),
         })
     }
 
     async fn watch_values(&self, request: Request<v1::WatchValuesRequest>) -> Reply<Self::WatchValuesStream> {
-        Ok(Response::new(Box::pin(stream(ValueWatch::open(&self.0, request.into_inner()).await?))))
+        let caller = Caller::of(&request)?;
+        let watch = ValueWatch::open(&caller, request.into_inner()).await?;
+        Ok(Response::new(Box::pin(stream(watch, caller.permit))))
     }
 }

@@ -11,8 +11,9 @@ use quorate_proto::v1::{self, value_condition, value_edit};
 
 use crate::{
     api::shared::{
+        context::Caller,
         error::ApiError,
-        request::{self, claimable, readable, require, span},
+        request::{claimable, span},
     },
     requests::Change,
 };
@@ -20,8 +21,8 @@ use crate::{
 const LONGEST_TTL: Duration = Duration::from_secs(365 * 24 * 3600);
 
 /// Requires `root` for the cluster's own values. They hold the whole state of the cluster above, including its secrets.
-pub fn check_own(path: &str) -> Result<(), ApiError> {
-    if path.starts_with(OWN) { require(Need::Right(Right::Root)) } else { Ok(()) }
+pub fn check_own(caller: &Caller, path: &str) -> Result<(), ApiError> {
+    if path.starts_with(OWN) { caller.require(Need::Right(Right::Root)) } else { Ok(()) }
 }
 
 /// The conditions of a request.
@@ -38,7 +39,7 @@ impl From<Vec<v1::ValueCondition>> for Conditions {
 }
 
 /// Adds conditions on values, and the names that must be held.
-pub fn add_conditions(write: &mut Change, Conditions { all, period }: Conditions) -> Result<(), ApiError> {
+pub fn add_conditions(caller: &Caller, write: &mut Change, Conditions { all, period }: Conditions) -> Result<(), ApiError> {
     use value_condition::Condition as Kind;
     if all.len() > MAX_EDITS {
         return Err(ApiError::bad_request(
@@ -51,9 +52,9 @@ pub fn add_conditions(write: &mut Change, Conditions { all, period }: Conditions
         return Err(ApiError::bad_request("period", "needs a condition with older_than"));
     }
     for v1::ValueCondition { path: text, condition } in all {
-        let path = readable("conditions.path", &text)?;
+        let path = caller.readable("conditions.path", &text)?;
         if !matches!(condition, Some(Kind::HeldUnder(_))) {
-            check_own(&text)?;
+            check_own(caller, &text)?;
         }
         match condition.ok_or_else(|| ApiError::bad_request("conditions.condition", "is missing"))? {
             Kind::OlderThan(age) => {
@@ -106,9 +107,9 @@ pub fn content(field: &'static str, value: Vec<u8>) -> Result<Arc<[u8]>, ApiErro
     Ok(value.into())
 }
 
-pub fn range(prefix: String, start: String, end: String) -> Result<PathRange, ApiError> {
-    let prefix = request::prefix("prefix", prefix)?;
-    check_own(&prefix)?;
+pub fn range(caller: &Caller, prefix: String, start: String, end: String) -> Result<PathRange, ApiError> {
+    let prefix = caller.prefix("prefix", prefix)?;
+    check_own(caller, &prefix)?;
     for (field, bound) in [("start_path", &start), ("end_path", &end)] {
         if bound.len() > MAX_PATH || bound.chars().any(char::is_control) {
             return Err(ApiError::bad_request(
@@ -123,7 +124,7 @@ pub fn range(prefix: String, start: String, end: String) -> Result<PathRange, Ap
     // All paths between two bounds share their prefix, which may be hidden.
     let shared: String = start.chars().zip(end.chars()).map_while(|(a, b)| (a == b).then_some(a)).collect();
     if shared.len() > prefix.len() {
-        request::prefix("start_path", shared)?;
+        caller.prefix("start_path", shared)?;
     }
     Ok(PathRange { prefix, start, end })
 }

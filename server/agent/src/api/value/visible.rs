@@ -6,20 +6,20 @@ use quorate_core::{
 };
 
 use crate::{
-    access::{AccessError, Permit},
-    api::shared::{context::Context, error::ApiError},
+    access::AccessError,
+    api::shared::{context::Caller, error::ApiError},
 };
 
 /// How many paths are read at once to get past hidden values, or to count.
 const STRIDE: u32 = 10_000;
 
-impl Context {
+impl Caller {
     /// Reads a page of visible values. It has at least one value if more follow.
     pub(super) async fn visible_values(&self, mut query: Query, latest: bool, sight: &Sight) -> Result<Page, ApiError> {
         let mut first = None;
         loop {
             let mut page = self.read_values(query.clone(), latest).await?;
-            if Permit::current().sight() != *sight {
+            if self.permit.sight() != *sight {
                 return Err(AccessError::NoRules.into());
             }
             // Without history, later reads are newer. A watch continues from the earliest, so it misses no value.

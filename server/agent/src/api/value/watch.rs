@@ -1,6 +1,5 @@
 //! One stream of `WatchValues`. [`Feed`] decides what the reader gets, and this module reads it.
 
-use std::sync::Arc;
 
 use quorate_core::{
     access::Sight,
@@ -14,22 +13,18 @@ use quorate_proto::v1::{
 use tokio::{sync::OwnedSemaphorePermit, time::Instant};
 
 use super::{message::value, request::check_own, visible::at_revision};
-use crate::{
-    access::Permit,
-    api::shared::{
-        context::{Context, Watcher, filtered},
+use crate::api::shared::{
+        context::{Caller, Watcher, filtered},
         cursor::{Point, WHOLE},
         error::ApiError,
         relay::Changes,
-        request::{self, readable},
         watch::{QUIET, Watch},
-    },
-};
+    };
 
 /// One stream of `WatchValues`.
 #[derive(Debug)]
 pub struct ValueWatch {
-    context: Arc<Context>,
+    caller: Caller,
     prefix: String,
     with_previous: bool,
     /// The paths that the reader may see.
@@ -50,19 +45,19 @@ fn mark(sight: &Sight) -> u32 {
 }
 
 impl ValueWatch {
-    pub async fn open(context: &Arc<Context>, request: WatchValuesRequest) -> Result<Self, ApiError> {
+    pub async fn open(caller: &Caller, request: WatchValuesRequest) -> Result<Self, ApiError> {
         let WatchValuesRequest { prefix, cursor, exact, with_previous, after_revision: revision, .. } = request;
-        check_own(&prefix)?;
-        let path = exact.then(|| readable("prefix", &prefix)).transpose()?;
-        let (prefix, sight) = (request::prefix("prefix", prefix)?, Permit::current().sight());
-        if !cursor.is_empty() || revision != 0 || context.expects_cluster().await? {
-            context.check_joined()?;
+        check_own(caller, &prefix)?;
+        let path = exact.then(|| caller.readable("prefix", &prefix)).transpose()?;
+        let (prefix, sight) = (caller.prefix("prefix", prefix)?, caller.permit.sight());
+        if !cursor.is_empty() || revision != 0 || caller.expects_cluster().await? {
+            caller.check_joined()?;
         }
-        let (at, reason) = match context.cursors.read_point(&cursor)? {
+        let (at, reason) = match caller.cursors.read_point(&cursor)? {
             None if revision == 0 => (None, SnapshotReason::Start),
             None => {
                 let probe = Query { revision, count: 1, paths_only: true, ..Query::default() };
-                at_revision(revision, context.read_values(probe, false).await?)?;
+                at_revision(revision, caller.read_values(probe, false).await?)?;
                 (Some(revision), SnapshotReason::HistoryDropped)
             }
             Some(Point { origin: Epoch(0), revision, told }) if told == mark(&sight) => {
@@ -74,18 +69,18 @@ impl ValueWatch {
             Some(_) => return Err(ApiError::BadCursor("is not a cursor of durable values")),
         };
         if with_previous {
-            context.use_features(Features::VALUE_HISTORY).await?;
+            caller.use_features(Features::VALUE_HISTORY).await?;
         }
         let (feed, changes) = (Feed::new(prefix.clone(), path, at), Changes::under(&prefix));
         // A revision does not name its cluster, so the reader gets a cursor at once.
         let quiet_at = if cursor.is_empty() && at.is_some() { Instant::now() } else { Instant::now() + QUIET };
-        let (_watcher, context) = (context.watcher()?, Arc::clone(context));
-        Ok(Self { context, prefix, with_previous, sight, feed, reason, changes, quiet_at, page_permit: None, _watcher })
+        let (_watcher, caller) = (caller.watcher()?, caller.clone());
+        Ok(Self { caller, prefix, with_previous, sight, feed, reason, changes, quiet_at, page_permit: None, _watcher })
     }
 
     /// Reads a page; none if its revision is compacted.
     async fn read(&mut self, query: Query) -> Result<Option<Page>, ApiError> {
-        match Box::pin(self.context.visible_values(query, false, &self.sight)).await {
+        match Box::pin(self.caller.visible_values(query, false, &self.sight)).await {
             Err(ApiError::Compacted { .. }) => Ok(None),
             page => page.map(Some),
         }
@@ -95,7 +90,7 @@ impl ValueWatch {
     async fn advance(&mut self) -> Result<(), ApiError> {
         self.page_permit = None;
         if let Some(query) = self.feed.query() {
-            self.page_permit = self.context.memory.admit_page().await;
+            self.page_permit = self.caller.memory.admit_page().await;
             let page = self.read(query).await?;
             self.feed.on_page(page);
             self.changes.reset();
@@ -105,9 +100,9 @@ impl ValueWatch {
             self.changes.reset();
         }
         let (mut at, quiet) = (self.feed.revision(), self.quiet_at - Instant::now());
-        let since = self.changes.after(&self.context, &mut at, quiet).await?;
-        Permit::current().review(0).await?;
-        let sight = Permit::current().sight();
+        let since = self.changes.after(&self.caller.context, &mut at, quiet).await?;
+        self.caller.permit.review(0).await?;
+        let sight = self.caller.permit.sight();
         if sight != self.sight {
             (self.sight, self.reason) = (sight, SnapshotReason::AccessChanged);
             self.feed.restart();
@@ -146,10 +141,10 @@ impl ValueWatch {
             FeedMessage::Bookmark => (self.feed.revision(), Message::Bookmark(Bookmark {})),
         };
         let point = cursor.map(|at| Point { origin: Epoch(0), revision: Revision(at), told: mark(&self.sight) });
-        let header = self.context.storage_header(revision);
+        let header = self.caller.storage_header(revision);
         Ok(Some(WatchValuesResponse {
             header: filtered(header, &self.sight, &self.prefix),
-            cursor: point.map(|point| self.context.cursors.write_point(point)).unwrap_or_default(),
+            cursor: point.map(|point| self.caller.cursors.write_point(point)).unwrap_or_default(),
             message: Some(message),
             previous,
         }))
