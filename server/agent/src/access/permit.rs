@@ -156,7 +156,7 @@ impl Permit {
     /// Whether the rules hide this path from the caller, or would if they were enforced.
     #[must_use]
     pub fn is_hidden(&self, path: &Path) -> bool {
-        self.with(|call| call.rules.lacks(&call.subject, &Need::Path(path.clone(), Reach::See))).flatten().is_some()
+        !self.has(&Need::Path(path.clone(), Reach::See))
     }
 
     /// Whether the caller may see the rules and the credentials of other callers.
@@ -193,16 +193,11 @@ impl Permit {
     /// Returns the paths that the caller may see.
     #[must_use]
     pub fn sight(&self) -> Sight {
-        let sight =
-            |call: &mut Call| {
-                let mode = call.mode();
-                let Call { rules, subject, sight, .. } = call;
-                sight
-                    .get_or_insert_with(|| {
-                        if mode == AccessMode::Enforced { rules.sight(subject) } else { Sight::default() }
-                    })
-                    .clone()
-            };
+        let sight = |call: &mut Call| {
+            let is_enforced = call.mode() == AccessMode::Enforced;
+            let compute = || if is_enforced { call.rules.sight(&call.subject) } else { Sight::default() };
+            call.sight.get_or_insert_with(compute).clone()
+        };
         self.with(sight).unwrap_or_default()
     }
 
@@ -212,10 +207,8 @@ impl Permit {
     /// [`AccessError::Limit`].
     pub fn watch(&self) -> Result<WatchPlace, AccessError> {
         let place = self.with(|call| {
-            call.gate
-                .usage
-                .watch(&call.subject.account, call.limits().watches)
-                .inspect_err(|_| call.decision = Decision::Limited)
+            let place = call.gate.usage.watch(&call.subject.account, call.limits().watches);
+            place.inspect_err(|_| call.decision = Decision::Limited)
         });
         place.unwrap_or_else(|| Ok(WatchPlace::default()))
     }

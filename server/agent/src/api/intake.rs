@@ -56,7 +56,7 @@ pub struct IntakeLayer {
 }
 
 impl IntakeLayer {
-    /// Creates the layer. `patience` is the timeout for reading a request.
+    /// Creates the layer. `patience` limits the time for reading a request.
     pub fn new(metrics: &Metrics, patience: Duration) -> Self {
         let limit = (memory_limit() / 8).clamp(2 * MAX_CHANGE_BYTES, ROOM);
         Self { room: Room { limit, held: Arc::default(), metrics: metrics.clone() }, patience }

@@ -114,7 +114,7 @@ fn reason(status: &Status) -> (Code, String) {
     (status.code(), status.get_details_error_info().map(|info| info.reason).unwrap_or_default())
 }
 
-/// Summarises a message of an event stream in a few words.
+/// Summarises a message of an event stream as a short text.
 fn said(response: &WatchEventsResponse) -> String {
     assert!(!response.cursor.is_empty() && response.header.is_some());
     match response.message.as_ref().unwrap() {

@@ -17,10 +17,10 @@ use quorate_proto::v1::{
     RevokeAccessKeyRequest, RevokeAccessKeyResponse, SetAccessModeRequest, SetAccessModeResponse, SetSpaceRequest,
     SetSpaceResponse, access_service_server::AccessService,
 };
-use tonic::{Request, Response, Status};
+use tonic::{Request, Response};
 
 use super::shared::{
-    context::{Caller, Handlers},
+    context::{Caller, Handlers, RpcResult},
     error::ApiError,
     map,
     request::span,
@@ -68,7 +68,7 @@ fn key_out((id, key): (&String, &AccessKey)) -> v1::AccessKey {
 
 #[tonic::async_trait]
 impl AccessService for Handlers {
-    async fn get_caller(&self, request: Request<GetCallerRequest>) -> Result<Response<GetCallerResponse>, Status> {
+    async fn get_caller(&self, request: Request<GetCallerRequest>) -> RpcResult<GetCallerResponse> {
         let caller = Caller::of(&request)?;
         let (permit, state) = (&caller.permit, caller.gate.rules.get());
         let credentials = permit.credentials();
@@ -92,7 +92,7 @@ impl AccessService for Handlers {
         }))
     }
 
-    async fn get_access(&self, request: Request<GetAccessRequest>) -> Result<Response<GetAccessResponse>, Status> {
+    async fn get_access(&self, request: Request<GetAccessRequest>) -> RpcResult<GetAccessResponse> {
         let caller = Caller::of(&request)?;
         let state = caller.gate.rules.get();
         Ok(Response::new(GetAccessResponse {
@@ -108,7 +108,7 @@ impl AccessService for Handlers {
     async fn apply_access_rules(
         &self,
         request: Request<ApplyAccessRulesRequest>,
-    ) -> Result<Response<ApplyAccessRulesResponse>, Status> {
+    ) -> RpcResult<ApplyAccessRulesResponse> {
         let caller = Caller::of(&request)?;
         let ApplyAccessRulesRequest { rules, dry_run, expected_revision } = request.into_inner();
         let rules = rules.ok_or_else(|| ApiError::bad_request("rules", "is missing"))?;
@@ -130,7 +130,7 @@ impl AccessService for Handlers {
         Ok(Response::new(ApplyAccessRulesResponse { header: caller.header(), revision: state.revision, changes }))
     }
 
-    async fn set_space(&self, request: Request<SetSpaceRequest>) -> Result<Response<SetSpaceResponse>, Status> {
+    async fn set_space(&self, request: Request<SetSpaceRequest>) -> RpcResult<SetSpaceResponse> {
         let caller = Caller::of(&request)?;
         let SetSpaceRequest { space, remove } = request.into_inner();
         let (path, space) = records::space(space.unwrap_or_default()).map_err(|why| faulty("space", &why))?;
@@ -150,10 +150,7 @@ impl AccessService for Handlers {
         Ok(Response::new(SetSpaceResponse { revision: edited.await?.0.revision, header: caller.header() }))
     }
 
-    async fn set_access_mode(
-        &self,
-        request: Request<SetAccessModeRequest>,
-    ) -> Result<Response<SetAccessModeResponse>, Status> {
+    async fn set_access_mode(&self, request: Request<SetAccessModeRequest>) -> RpcResult<SetAccessModeResponse> {
         let caller = Caller::of(&request)?;
         let SetAccessModeRequest { mode, trial } = request.into_inner();
         let (mode, trial) = (records::mode(mode).map_err(|why| faulty("mode", &why))?, time("trial", trial, TRIAL, 1)?);
@@ -173,7 +170,7 @@ impl AccessService for Handlers {
     async fn confirm_access_mode(
         &self,
         request: Request<ConfirmAccessModeRequest>,
-    ) -> Result<Response<ConfirmAccessModeResponse>, Status> {
+    ) -> RpcResult<ConfirmAccessModeResponse> {
         let caller = Caller::of(&request)?;
         let edited = caller.edit_access(false, |state| {
             if state.mode != AccessMode::Enforced {
@@ -186,10 +183,7 @@ impl AccessService for Handlers {
         Ok(Response::new(ConfirmAccessModeResponse { revision: edited.await?.0.revision, header: caller.header() }))
     }
 
-    async fn create_access_key(
-        &self,
-        request: Request<CreateAccessKeyRequest>,
-    ) -> Result<Response<CreateAccessKeyResponse>, Status> {
+    async fn create_access_key(&self, request: Request<CreateAccessKeyRequest>) -> RpcResult<CreateAccessKeyResponse> {
         let caller = Caller::of(&request)?;
         let CreateAccessKeyRequest { account, ttl } = request.into_inner();
         let (id, secret) = keys::for_account();
@@ -201,7 +195,7 @@ impl AccessService for Handlers {
     async fn create_certificate(
         &self,
         request: Request<CreateCertificateRequest>,
-    ) -> Result<Response<CreateCertificateResponse>, Status> {
+    ) -> RpcResult<CreateCertificateResponse> {
         let caller = Caller::of(&request)?;
         let (key, certificate) = credentials::create_certificate(&caller, request.into_inner()).await?;
         Ok(Response::new(CreateCertificateResponse { header: caller.header(), key: Some(key), certificate }))
@@ -210,16 +204,13 @@ impl AccessService for Handlers {
     async fn renew_certificate(
         &self,
         request: Request<RenewCertificateRequest>,
-    ) -> Result<Response<RenewCertificateResponse>, Status> {
+    ) -> RpcResult<RenewCertificateResponse> {
         let caller = Caller::of(&request)?;
         let (key, certificate) = credentials::renew_certificate(&caller, &request.into_inner().signing_request).await?;
         Ok(Response::new(RenewCertificateResponse { header: caller.header(), key: Some(key), certificate }))
     }
 
-    async fn revoke_access_key(
-        &self,
-        request: Request<RevokeAccessKeyRequest>,
-    ) -> Result<Response<RevokeAccessKeyResponse>, Status> {
+    async fn revoke_access_key(&self, request: Request<RevokeAccessKeyRequest>) -> RpcResult<RevokeAccessKeyResponse> {
         let caller = Caller::of(&request)?;
         let id = request.into_inner().key_id;
         let edited = caller.edit_access(false, |state| {
@@ -229,19 +220,13 @@ impl AccessService for Handlers {
         Ok(Response::new(RevokeAccessKeyResponse { revoked: !edited.await?.1.is_empty(), header: caller.header() }))
     }
 
-    async fn get_access_report(
-        &self,
-        request: Request<GetAccessReportRequest>,
-    ) -> Result<Response<GetAccessReportResponse>, Status> {
+    async fn get_access_report(&self, request: Request<GetAccessReportRequest>) -> RpcResult<GetAccessReportResponse> {
         let caller = Caller::of(&request)?;
         caller.handle.view().view.ok_or(ApiError::NoView)?;
         Ok(Response::new(report::gather(&caller).await))
     }
 
-    async fn explain_access(
-        &self,
-        request: Request<ExplainAccessRequest>,
-    ) -> Result<Response<ExplainAccessResponse>, Status> {
+    async fn explain_access(&self, request: Request<ExplainAccessRequest>) -> RpcResult<ExplainAccessResponse> {
         let caller = Caller::of(&request)?;
         let (allowed, reasons) = explain::explain(&caller.gate.rules.get(), request.get_ref())?;
         Ok(Response::new(ExplainAccessResponse { header: caller.header(), allowed, reasons }))

@@ -4,19 +4,18 @@ mod backup;
 mod restore;
 mod upgrade;
 
-use std::{pin::Pin, time::Duration};
+use std::time::Duration;
 
-use futures_util::Stream;
 use quorate_core::wire::{MAX_VERSION, MIN_VERSION};
 use quorate_proto::v1::{
     Agent, AgentProblem, BackupRequest, BackupResponse, GetAgentRequest, GetAgentResponse, GetUpgradeRequest,
     GetUpgradeResponse, ListSettingsRequest, ListSettingsResponse, RestartAgentRequest, RestartAgentResponse,
     RestoreRequest, RestoreResponse, SetSettingRequest, SetSettingResponse, admin_service_server::AdminService,
 };
-use tonic::{Request, Response, Status, Streaming};
+use tonic::{Request, Response, Streaming};
 
 use self::restore::Restore;
-use super::shared::{context::{Caller, Handlers}, departure::accepts_end, map, settings};
+use super::shared::{context::{Caller, Handlers, RpcResult, RpcStream}, departure::accepts_end, map, settings};
 use crate::problems::Problem;
 
 fn problem(problem: Problem) -> AgentProblem {
@@ -40,23 +39,23 @@ fn only_copy() -> AgentProblem {
 
 #[tonic::async_trait]
 impl AdminService for Handlers {
-    type BackupStream = Pin<Box<dyn Stream<Item = Result<BackupResponse, Status>> + Send>>;
+    type BackupStream = RpcStream<BackupResponse>;
 
-    async fn list_settings(&self, request: Request<ListSettingsRequest>) -> Result<Response<ListSettingsResponse>, Status> {
+    async fn list_settings(&self, request: Request<ListSettingsRequest>) -> RpcResult<ListSettingsResponse> {
         let caller = Caller::of(&request)?;
         let database = caller.database().await?;
         let settings = settings::list(&database.rules);
         Ok(Response::new(ListSettingsResponse { header: caller.header_of(&database), settings }))
     }
 
-    async fn set_setting(&self, request: Request<SetSettingRequest>) -> Result<Response<SetSettingResponse>, Status> {
+    async fn set_setting(&self, request: Request<SetSettingRequest>) -> RpcResult<SetSettingResponse> {
         let caller = Caller::of(&request)?;
         let SetSettingRequest { name, value } = request.into_inner();
         caller.change(settings::change(&name, &value)?).await?;
         Ok(Response::new(SetSettingResponse { header: caller.header() }))
     }
 
-    async fn backup(&self, request: Request<BackupRequest>) -> Result<Response<Self::BackupStream>, Status> {
+    async fn backup(&self, request: Request<BackupRequest>) -> RpcResult<Self::BackupStream> {
         let caller = Caller::of(&request)?;
         // In a box, since the compiler does not lay out futures that nest more deeply.
         let backup =
@@ -66,27 +65,24 @@ impl AdminService for Handlers {
         Ok(Response::new(Box::pin(backup)))
     }
 
-    async fn restore(&self, request: Request<Streaming<RestoreRequest>>) -> Result<Response<RestoreResponse>, Status> {
+    async fn restore(&self, request: Request<Streaming<RestoreRequest>>) -> RpcResult<RestoreResponse> {
         let caller = Caller::of(&request)?;
         let restore = Restore::begin(request.into_inner()).await?;
         Ok(Response::new(restore.carry_out(&caller).await?))
     }
 
-    async fn get_upgrade(&self, request: Request<GetUpgradeRequest>) -> Result<Response<GetUpgradeResponse>, Status> {
+    async fn get_upgrade(&self, request: Request<GetUpgradeRequest>) -> RpcResult<GetUpgradeResponse> {
         Ok(Response::new(upgrade::get(&Caller::of(&request)?, &request.into_inner().node_name).await?))
     }
 
-    async fn restart_agent(
-        &self,
-        request: Request<RestartAgentRequest>,
-    ) -> Result<Response<RestartAgentResponse>, Status> {
+    async fn restart_agent(&self, request: Request<RestartAgentRequest>) -> RpcResult<RestartAgentResponse> {
         let caller = Caller::of(&request)?;
         let accepts_end = accepts_end(request.get_ref().end_quorum, request.metadata());
         upgrade::restart(&caller, request.into_inner(), accepts_end).await?;
         Ok(Response::new(RestartAgentResponse { header: caller.header() }))
     }
 
-    async fn get_agent(&self, request: Request<GetAgentRequest>) -> Result<Response<GetAgentResponse>, Status> {
+    async fn get_agent(&self, request: Request<GetAgentRequest>) -> RpcResult<GetAgentResponse> {
         let caller = Caller::of(&request)?;
         let about = &caller.about;
         // A stopping agent does not report reserved names.

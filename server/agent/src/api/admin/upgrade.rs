@@ -14,7 +14,7 @@ use quorate_proto::{
 use uuid::Uuid;
 
 use crate::{
-    api::shared::{context::{Caller, Context}, error::ApiError},
+    api::shared::{context::{Caller, Context}, error::ApiError, request::node_name},
     members::{ask_member, ask_members},
     upgrade::PATIENCE,
 };
@@ -29,7 +29,7 @@ fn read(answer: Option<Vec<u8>>) -> Option<NodeProgram> {
 
 fn member(context: &Context, text: &str) -> Result<NodeName, ApiError> {
     let view = context.handle.view().view.ok_or(ApiError::NoView)?;
-    let name = NodeName::new(text).map_err(|why| ApiError::bad_request("node_name", why.to_string()))?;
+    let name = node_name("node_name", text)?;
     view.member(&name).map(|_| name.clone()).ok_or_else(|| ApiError::NotMember { name: text.to_owned() })
 }
 

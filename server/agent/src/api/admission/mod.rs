@@ -15,10 +15,10 @@ use quorate_proto::{
         InviteNodeRequest, InviteNodeResponse, NodeInvitation, NodeKey, admission_service_server::AdmissionService,
     },
 };
-use tonic::{Request, Response, Status};
+use tonic::{Request, Response};
 
 use self::leader::NOT_READY;
-use super::shared::{context::{Caller, Handlers}, error::ApiError, map, request};
+use super::shared::{context::{Caller, Handlers, RpcResult}, error::ApiError, map, request};
 use crate::admission::{hex, invitation, pem, registry, sha256};
 
 /// Allowed lifetime of an invitation. The maximum is the default.
@@ -111,18 +111,18 @@ fn time(unix_millis: u64) -> Option<prost_types::Timestamp> {
 
 #[tonic::async_trait]
 impl AdmissionService for Handlers {
-    async fn invite_node(&self, request: Request<InviteNodeRequest>) -> Result<Response<InviteNodeResponse>, Status> {
+    async fn invite_node(&self, request: Request<InviteNodeRequest>) -> RpcResult<InviteNodeResponse> {
         Ok(Response::new(invite(&Caller::of(&request)?, request.into_inner()).await?))
     }
 
     async fn cancel_invitation(
         &self,
         request: Request<CancelInvitationRequest>,
-    ) -> Result<Response<CancelInvitationResponse>, Status> {
+    ) -> RpcResult<CancelInvitationResponse> {
         Ok(Response::new(cancel(&Caller::of(&request)?, request.into_inner()).await?))
     }
 
-    async fn get_admission(&self, request: Request<GetAdmissionRequest>) -> Result<Response<GetAdmissionResponse>, Status> {
+    async fn get_admission(&self, request: Request<GetAdmissionRequest>) -> RpcResult<GetAdmissionResponse> {
         Ok(Response::new(get(&Caller::of(&request)?).await?))
     }
 }

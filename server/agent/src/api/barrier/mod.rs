@@ -1,8 +1,7 @@
 //! `BarrierService`: points that participants pass together or not at all.
 
-use std::{pin::Pin, time::Duration};
+use std::time::Duration;
 
-use futures_util::Stream;
 use quorate_core::{
     coordination::{News, What},
     types::Path,
@@ -16,10 +15,10 @@ use quorate_proto::v1::{
     barrier_plan, barrier_service_server::BarrierService, watch_barrier_response::Message,
 };
 use tokio::time::timeout;
-use tonic::{Extensions, Request, Response, Status};
+use tonic::{Extensions, Request, Response};
 
 use super::shared::{
-    context::{Caller, Handlers, Watcher, filtered},
+    context::{Caller, Handlers, RpcResult, RpcStream, filtered},
     coordination::{barrier, barriers},
     error::ApiError,
     implicit::Implicit,
@@ -120,24 +119,18 @@ async fn enter(caller: &Caller, request: EnterBarrierRequest, from: &Extensions)
 
 #[tonic::async_trait]
 impl BarrierService for Handlers {
-    type AwaitBarrierStream = Pin<Box<dyn Stream<Item = Result<AwaitBarrierResponse, Status>> + Send>>;
-    type WatchBarrierStream = Pin<Box<dyn Stream<Item = Result<WatchBarrierResponse, Status>> + Send>>;
+    type AwaitBarrierStream = RpcStream<AwaitBarrierResponse>;
+    type WatchBarrierStream = RpcStream<WatchBarrierResponse>;
 
-    async fn enter_barrier(
-        &self,
-        request: Request<EnterBarrierRequest>,
-    ) -> Result<Response<EnterBarrierResponse>, Status> {
+    async fn enter_barrier(&self, request: Request<EnterBarrierRequest>) -> RpcResult<EnterBarrierResponse> {
         let caller = Caller::of(&request)?;
         let (_, from, request) = request.into_parts();
         Ok(Response::new(enter(&caller, request, &from).await?))
     }
 
-    async fn await_barrier(
-        &self,
-        request: Request<AwaitBarrierRequest>,
-    ) -> Result<Response<Self::AwaitBarrierStream>, Status> {
-        let caller = Caller::of(&request)?;
+    async fn await_barrier(&self, request: Request<AwaitBarrierRequest>) -> RpcResult<Self::AwaitBarrierStream> {
         use await_barrier_response::Message;
+        let caller = Caller::of(&request)?;
         let (_, from, request) = request.into_parts();
         let request = request.enter.ok_or_else(|| ApiError::bad_request("enter", "is missing"))?;
         Ok(Response::new(Box::pin(async_stream::try_stream! {
@@ -153,10 +146,7 @@ impl BarrierService for Handlers {
         })))
     }
 
-    async fn leave_barrier(
-        &self,
-        request: Request<LeaveBarrierRequest>,
-    ) -> Result<Response<LeaveBarrierResponse>, Status> {
+    async fn leave_barrier(&self, request: Request<LeaveBarrierRequest>) -> RpcResult<LeaveBarrierResponse> {
         let caller = Caller::of(&request)?;
         let request = request.into_inner();
         let (proof, id) = (caller.proof(&request.session)?, request_id(&request.request_id)?);
@@ -168,7 +158,7 @@ impl BarrierService for Handlers {
         Ok(Response::new(LeaveBarrierResponse { header: caller.header_when(at), generation }))
     }
 
-    async fn get_barrier(&self, request: Request<GetBarrierRequest>) -> Result<Response<GetBarrierResponse>, Status> {
+    async fn get_barrier(&self, request: Request<GetBarrierRequest>) -> RpcResult<GetBarrierResponse> {
         let caller = Caller::of(&request)?;
         let wanted = caller.readable("path", &request.into_inner().path)?;
         let (found, at) = caller.look(false, move |access| seen(access, &wanted)).await?;
@@ -176,10 +166,7 @@ impl BarrierService for Handlers {
         Ok(Response::new(GetBarrierResponse { header: caller.header_when(at), barrier }))
     }
 
-    async fn list_barriers(
-        &self,
-        request: Request<ListBarriersRequest>,
-    ) -> Result<Response<ListBarriersResponse>, Status> {
+    async fn list_barriers(&self, request: Request<ListBarriersRequest>) -> RpcResult<ListBarriersResponse> {
         let caller = Caller::of(&request)?;
         let request = request.into_inner();
         let prefix = caller.prefix("prefix", request.prefix)?;
@@ -202,13 +189,9 @@ impl BarrierService for Handlers {
         }))
     }
 
-    async fn watch_barrier(
-        &self,
-        request: Request<WatchBarrierRequest>,
-    ) -> Result<Response<Self::WatchBarrierStream>, Status> {
+    async fn watch_barrier(&self, request: Request<WatchBarrierRequest>) -> RpcResult<Self::WatchBarrierStream> {
         let caller = Caller::of(&request)?;
         let wanted = caller.readable("path", &request.into_inner().path)?;
-        let watcher = caller.watcher()?;
         let name = wanted.clone();
         let concerns = move |news: &News| match &news.what {
             What::Barrier { path, .. } => *path == name,
@@ -217,15 +200,11 @@ impl BarrierService for Handlers {
             _ => false,
         };
         let interest = Interest::paths(wanted.as_str()).and_sessions();
-        let present = Present::new(&caller, interest, move |access| seen(access, &wanted), concerns);
-        let watch = BarrierWatch { caller: caller.clone(), present, _watcher: watcher };
+        let watch = Present::new(&caller, interest, move |access| seen(access, &wanted), concerns)?;
         Ok(Response::new(Box::pin(stream(watch, caller.permit))))
     }
 
-    async fn abort_barrier(
-        &self,
-        request: Request<AbortBarrierRequest>,
-    ) -> Result<Response<AbortBarrierResponse>, Status> {
+    async fn abort_barrier(&self, request: Request<AbortBarrierRequest>) -> RpcResult<AbortBarrierResponse> {
         let caller = Caller::of(&request)?;
         let request = request.into_inner();
         let (proof, id) = (caller.proof(&request.session)?, request_id(&request.request_id)?);
@@ -239,17 +218,11 @@ impl BarrierService for Handlers {
 }
 
 /// One stream of `WatchBarrier`.
-struct BarrierWatch {
-    caller: Caller,
-    present: Present<Option<v1::Barrier>>,
-    _watcher: Watcher,
-}
-
-impl Watch for BarrierWatch {
+impl Watch for Present<Option<v1::Barrier>> {
     type Message = WatchBarrierResponse;
 
     async fn next(&mut self) -> Result<Vec<WatchBarrierResponse>, ApiError> {
-        let (at, message) = match self.present.next(&self.caller).await? {
+        let (at, message) = match self.next_update().await? {
             Seen::Changed(at, Some(barrier)) => (at, Message::Barrier(barrier)),
             Seen::Changed(at, None) => (at, Message::NoBarrier(NoBarrier {})),
             Seen::Quiet(at) => (at, Message::Bookmark(Bookmark {})),

@@ -1,8 +1,8 @@
 //! `CallService`: calls of other services, one after the other on one stream.
 
-use std::{pin::Pin, sync::Arc};
+use std::sync::Arc;
 
-use futures_util::{Stream, StreamExt};
+use futures_util::StreamExt;
 use hyper::{HeaderMap, http::Extensions};
 use quorate_proto::v1::{
     StreamCallsRequest, StreamCallsResponse, barrier_service_server::BarrierService, call_service_server::CallService,
@@ -13,7 +13,7 @@ use tonic::{Request, Response, Status, Streaming, metadata::MetadataMap};
 
 use super::{
     intake::unreadable,
-    shared::{context::{Caller, Context, Handlers}, deadline::within, error::ApiError, request::span},
+    shared::{context::{Caller, Context, Handlers, RpcResult, RpcStream}, deadline::within, error::ApiError, request::span},
 };
 use crate::{
     access::{Method, Permit},
@@ -94,12 +94,12 @@ routes! {
 
 #[tonic::async_trait]
 impl CallService for CallStreams {
-    type StreamCallsStream = Pin<Box<dyn Stream<Item = Result<StreamCallsResponse, Status>> + Send>>;
+    type StreamCallsStream = RpcStream<StreamCallsResponse>;
 
     async fn stream_calls(
         &self,
         request: Request<Streaming<StreamCallsRequest>>,
-    ) -> Result<Response<Self::StreamCallsStream>, Status> {
+    ) -> RpcResult<Self::StreamCallsStream> {
         let (metadata, from, requests) = request.into_parts();
         let client = Client { context: Arc::clone(&self.0), headers: metadata.into_headers(), from };
         Ok(Response::new(Box::pin(async_stream::try_stream! {

@@ -1,8 +1,5 @@
 //! `ElectionService`: elections, which are names with one holder.
 
-use std::pin::Pin;
-
-use futures_util::Stream;
 use quorate_core::{
     coordination::{News, State, What, state::Binding},
     types::Path,
@@ -13,10 +10,10 @@ use quorate_proto::v1::{
     ObserveLeaderResponse, ProclaimRequest, ProclaimResponse, ResignRequest, ResignResponse,
     election_service_server::ElectionService, observe_leader_response::Message,
 };
-use tonic::{Request, Response, Status};
+use tonic::{Request, Response};
 
 use super::shared::{
-    context::{Caller, Handlers, Watcher},
+    context::{Caller, Handlers, RpcResult, RpcStream},
     coordination::{binding, token},
     error::ApiError,
     leader::granted,
@@ -37,9 +34,9 @@ fn leader(state: Option<&State>, path: &Path) -> Result<Option<Binding>, ApiErro
 
 #[tonic::async_trait]
 impl ElectionService for Handlers {
-    type ObserveLeaderStream = Pin<Box<dyn Stream<Item = Result<ObserveLeaderResponse, Status>> + Send>>;
+    type ObserveLeaderStream = RpcStream<ObserveLeaderResponse>;
 
-    async fn campaign(&self, request: Request<CampaignRequest>) -> Result<Response<CampaignResponse>, Status> {
+    async fn campaign(&self, request: Request<CampaignRequest>) -> RpcResult<CampaignResponse> {
         let caller = Caller::of(&request)?;
         let request = request.into_inner();
         let (proof, id) = (caller.proof(&request.session)?, request_id(&request.request_id)?);
@@ -55,7 +52,7 @@ impl ElectionService for Handlers {
         Ok(Response::new(CampaignResponse { header: caller.header_when(at), token: Some(token(granted(&done)?)) }))
     }
 
-    async fn proclaim(&self, request: Request<ProclaimRequest>) -> Result<Response<ProclaimResponse>, Status> {
+    async fn proclaim(&self, request: Request<ProclaimRequest>) -> RpcResult<ProclaimResponse> {
         let caller = Caller::of(&request)?;
         let request = request.into_inner();
         let (proof, id) = (caller.proof(&request.session)?, request_id(&request.request_id)?);
@@ -64,7 +61,7 @@ impl ElectionService for Handlers {
         Ok(Response::new(ProclaimResponse { header: caller.header_when(at) }))
     }
 
-    async fn resign(&self, request: Request<ResignRequest>) -> Result<Response<ResignResponse>, Status> {
+    async fn resign(&self, request: Request<ResignRequest>) -> RpcResult<ResignResponse> {
         let caller = Caller::of(&request)?;
         let request = request.into_inner();
         let (proof, id) = (caller.proof(&request.session)?, request_id(&request.request_id)?);
@@ -73,7 +70,7 @@ impl ElectionService for Handlers {
         Ok(Response::new(ResignResponse { header: caller.header_when(at) }))
     }
 
-    async fn get_leader(&self, request: Request<GetLeaderRequest>) -> Result<Response<GetLeaderResponse>, Status> {
+    async fn get_leader(&self, request: Request<GetLeaderRequest>) -> RpcResult<GetLeaderResponse> {
         let caller = Caller::of(&request)?;
         let GetLeaderRequest { path: text, consistency, .. } = request.into_inner();
         let election = caller.readable("path", &text)?;
@@ -83,37 +80,26 @@ impl ElectionService for Handlers {
         Ok(Response::new(GetLeaderResponse { header: caller.header_when(at), leader }))
     }
 
-    async fn observe_leader(
-        &self,
-        request: Request<ObserveLeaderRequest>,
-    ) -> Result<Response<Self::ObserveLeaderStream>, Status> {
+    async fn observe_leader(&self, request: Request<ObserveLeaderRequest>) -> RpcResult<Self::ObserveLeaderStream> {
         let caller = Caller::of(&request)?;
         let election = caller.readable("path", &request.into_inner().path)?;
-        let watcher = caller.watcher()?;
         let name = election.clone();
         let concerns = move |news: &News| match &news.what {
             What::Bound(binding) | What::Unbound { binding, .. } => binding.path == name,
             _ => false,
         };
         let interest = Interest::paths(election.as_str());
-        let present = Present::new(&caller, interest, move |access| leader(access.state(), &election), concerns);
-        let watch = LeaderWatch { caller: caller.clone(), present, _watcher: watcher };
+        let watch = Present::new(&caller, interest, move |access| leader(access.state(), &election), concerns)?;
         Ok(Response::new(Box::pin(stream(watch, caller.permit))))
     }
 }
 
 /// One stream of `ObserveLeader`.
-struct LeaderWatch {
-    caller: Caller,
-    present: Present<Result<Option<Binding>, ApiError>>,
-    _watcher: Watcher,
-}
-
-impl Watch for LeaderWatch {
+impl Watch for Present<Result<Option<Binding>, ApiError>> {
     type Message = ObserveLeaderResponse;
 
     async fn next(&mut self) -> Result<Vec<ObserveLeaderResponse>, ApiError> {
-        let (at, message) = match self.present.next(&self.caller).await? {
+        let (at, message) = match self.next_update().await? {
             Seen::Changed(at, leader) => match leader? {
                 Some(leader) => (at, Message::Leader(binding(&leader, &self.caller.permit.sight()))),
                 None => (at, Message::NoLeader(NoLeader {})),

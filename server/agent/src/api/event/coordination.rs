@@ -156,7 +156,6 @@ impl Standing {
 }
 
 /// Feed of changes for one reader. The reader may have to wait for the first snapshot.
-#[derive(Debug)]
 pub struct StandingFeed {
     wanted: Wanted,
     /// The reader's position; none before the first snapshot.

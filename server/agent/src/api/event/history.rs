@@ -29,7 +29,7 @@ use crate::{
 /// Default number of records in a page.
 const PAGE: usize = 100;
 
-/// Lists the records asked for.
+/// Lists the requested records.
 ///
 /// # Errors
 /// [`ApiError::BadRequest`], [`ApiError::BadPageToken`], and those of [`Caller::database`].
@@ -37,7 +37,7 @@ pub async fn list(caller: &Caller, request: ListHistoryRequest) -> Result<ListHi
     let size = page::size(request.page_size, PAGE)?;
     let since = wall_time("since_time", request.since_time)?.unwrap_or(WallTime(0));
     let until = wall_time("until_time", request.until_time)?.unwrap_or(WallTime(u64::MAX));
-    let kinds = kinds(&request.kinds)?;
+    let kinds = super::kinds::<HistoryKind>(&request.kinds, "record", 8)?;
     let pages = Listing::of("history", &format!("{} {} {:?}", since.0, until.0, request.kinds));
     let after = pages.number(&request.page_token)?;
     let refusals = kinds.contains(&HistoryKind::Refusal);
@@ -76,16 +76,6 @@ fn without_repeats<'a>(records: impl Iterator<Item = &'a Record>) -> impl Iterat
         (RecordKind::Action(text), None) => seen.insert((record.time, text)),
         _ => true,
     })
-}
-
-fn kinds(asked: &[i32]) -> Result<Vec<HistoryKind>, ApiError> {
-    let known = |number: &i32| match HistoryKind::try_from(*number) {
-        Ok(HistoryKind::Unspecified) | Err(_) => {
-            Err(ApiError::bad_request("kinds", format!("{number} is not a kind of record; allowed are 1 to 8")))
-        }
-        Ok(kind) => Ok(kind),
-    };
-    asked.iter().map(known).collect()
 }
 
 fn kind(kind: &RecordKind) -> HistoryKind {
@@ -147,7 +137,7 @@ fn record(record: &Record, sight: &Sight, sees_rules: bool) -> HistoryRecord {
     }
 }
 
-/// Describes the voter policy in plain words.
+/// Describes the voter policy as text.
 fn chosen(policy: &VoterPolicy) -> String {
     match policy {
         VoterPolicy::Auto { most } => format!("auto, at most {most}"),

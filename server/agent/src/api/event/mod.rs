@@ -5,19 +5,16 @@ mod history;
 mod recovery;
 mod watch;
 
-use std::pin::Pin;
-
-use futures_util::Stream;
 use quorate_core::types::{ViewId, WallTime};
 use quorate_proto::v1::{
-    EventKind, ListEventsRequest, ListEventsResponse, ListHistoryRequest, ListHistoryResponse, WatchEventsRequest,
+    ListEventsRequest, ListEventsResponse, ListHistoryRequest, ListHistoryResponse, WatchEventsRequest,
     WatchEventsResponse, event_service_server::EventService,
 };
-use tonic::{Request, Response, Status};
+use tonic::{Request, Response};
 
 use self::watch::EventWatch;
 use super::shared::{
-    context::{Caller, Handlers},
+    context::{Caller, Handlers, RpcResult, RpcStream},
     error::ApiError,
     events::told_of,
     page::{self, Listing},
@@ -29,15 +26,13 @@ use crate::driver::{ClusterEvent, What};
 /// Default number of events in a page.
 const PAGE: usize = 100;
 
-/// Parses a filter of event kinds.
-fn kinds(asked: &[i32]) -> Result<Vec<EventKind>, ApiError> {
-    let known = |number: &i32| match EventKind::try_from(*number) {
-        Ok(EventKind::Unspecified) | Err(_) => {
-            Err(ApiError::bad_request("kinds", format!("{number} is not a kind of event; allowed are 1 to 9")))
-        }
-        Ok(kind) => Ok(kind),
+/// Parses a filter of the kinds of a `noun`, whose numbers are 1 to `max`.
+fn kinds<K: TryFrom<i32>>(numbers: &[i32], noun: &str, max: u8) -> Result<Vec<K>, ApiError> {
+    let parse = |number: &i32| {
+        let problem = || format!("{number} is not a kind of {noun}; allowed are 1 to {max}");
+        K::try_from(*number).ok().filter(|_| *number != 0).ok_or_else(|| ApiError::bad_request("kinds", problem()))
     };
-    asked.iter().map(known).collect()
+    numbers.iter().map(parse).collect()
 }
 
 async fn list(caller: &Caller, request: ListEventsRequest) -> Result<ListEventsResponse, ApiError> {
@@ -70,27 +65,21 @@ async fn list(caller: &Caller, request: ListEventsRequest) -> Result<ListEventsR
 
 #[tonic::async_trait]
 impl EventService for Handlers {
-    type WatchEventsStream = Pin<Box<dyn Stream<Item = Result<WatchEventsResponse, Status>> + Send>>;
+    type WatchEventsStream = RpcStream<WatchEventsResponse>;
 
-    async fn watch_events(
-        &self,
-        request: Request<WatchEventsRequest>,
-    ) -> Result<Response<Self::WatchEventsStream>, Status> {
+    async fn watch_events(&self, request: Request<WatchEventsRequest>) -> RpcResult<Self::WatchEventsStream> {
         let caller = Caller::of(&request)?;
         let WatchEventsRequest { cursor, kinds: asked, path_prefix, .. } = request.into_inner();
         let prefix = caller.prefix("path_prefix", path_prefix)?;
-        let watch = EventWatch::open(&caller, &cursor, kinds(&asked)?, prefix).await?;
+        let watch = EventWatch::open(&caller, &cursor, kinds(&asked, "event", 9)?, prefix).await?;
         Ok(Response::new(Box::pin(stream(watch, caller.permit))))
     }
 
-    async fn list_history(
-        &self,
-        request: Request<ListHistoryRequest>,
-    ) -> Result<Response<ListHistoryResponse>, Status> {
+    async fn list_history(&self, request: Request<ListHistoryRequest>) -> RpcResult<ListHistoryResponse> {
         Ok(Response::new(history::list(&Caller::of(&request)?, request.into_inner()).await?))
     }
 
-    async fn list_events(&self, request: Request<ListEventsRequest>) -> Result<Response<ListEventsResponse>, Status> {
+    async fn list_events(&self, request: Request<ListEventsRequest>) -> RpcResult<ListEventsResponse> {
         Ok(Response::new(list(&Caller::of(&request)?, request.into_inner()).await?))
     }
 }

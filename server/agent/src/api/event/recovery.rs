@@ -3,8 +3,8 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use quorate_proto::v1::{
-    BlockedService, NoRecovery, NodeFencing, Recovery, RecoveryChange, RecoverySnapshot, RecoveryStep, ServiceInstance,
-    UnplacedInstance, recovery_change::Change,
+    NoRecovery, NodeFencing, Recovery, RecoveryChange, RecoverySnapshot, RecoveryStep, ServiceInstance,
+    recovery_change::Change,
 };
 use tokio::sync::watch;
 
@@ -97,10 +97,10 @@ fn changes(before: &Recovery, now: &Recovery, first: bool) -> Vec<RecoveryChange
     changes.extend(gone.map(|(_, one)| Change::Gone((*one).clone())));
     let other = is.iter().filter(|(key, one)| was.get(*key) != Some(*one));
     changes.extend(other.map(|(_, one)| Change::Instance((*one).clone())));
-    let nowhere: Vec<&UnplacedInstance> = fresh(&before.unplaced, &now.unplaced);
-    changes.extend(nowhere.into_iter().cloned().map(Change::Unplaced));
-    let blocked: Vec<&BlockedService> = fresh(&before.blocked, &now.blocked);
-    changes.extend(blocked.into_iter().cloned().map(Change::Blocked));
+    let unplaced = now.unplaced.iter().filter(|instance| !before.unplaced.contains(instance));
+    changes.extend(unplaced.cloned().map(Change::Unplaced));
+    let blocked = now.blocked.iter().filter(|service| !before.blocked.contains(service));
+    changes.extend(blocked.cloned().map(Change::Blocked));
     let summary = |node: &NodeFencing| {
         (node.stage, node.reason.clone(), node.problems.clone(), node.last_proof.as_ref().map(|proof| proof.time))
     };
@@ -124,13 +124,9 @@ fn instances(recovery: &Recovery) -> BTreeMap<Key<'_>, &ServiceInstance> {
     recovery.instances.iter().map(|one| ((one.service.as_str(), one.instance, one.node_name.as_str()), one)).collect()
 }
 
-fn fresh<'a, T: PartialEq>(before: &[T], now: &'a [T]) -> Vec<&'a T> {
-    now.iter().filter(|one| !before.contains(one)).collect()
-}
-
 #[cfg(test)]
 mod tests {
-    use quorate_proto::v1::{InstanceState, RecoveryStage};
+    use quorate_proto::v1::{BlockedService, InstanceState, RecoveryStage, UnplacedInstance};
 
     use super::*;
 

@@ -4,6 +4,7 @@
 
 use std::time::SystemTime;
 
+use futures_util::future::OptionFuture;
 use quorate_core::{
     access::{Need, Right},
     types::ViewId,
@@ -32,7 +33,6 @@ use crate::{
 };
 
 /// One stream of `WatchEvents`.
-#[derive(Debug)]
 pub struct EventWatch {
     caller: Caller,
     feed: Feed,
@@ -159,22 +159,6 @@ impl EventWatch {
     }
 }
 
-/// Returns the next update of sessions, names and barriers. Never completes if they are filtered out.
-async fn told(standing: &mut Option<StandingFeed>, caller: &Caller) -> Result<Told, ApiError> {
-    match standing {
-        Some(standing) => standing.next(caller).await,
-        None => std::future::pending().await,
-    }
-}
-
-/// Returns the next update of recovery. Never completes if recovery is filtered out.
-async fn news(recovery: &mut Option<RecoveryFeed>) -> Result<News, ApiError> {
-    match recovery {
-        Some(recovery) => recovery.next().await,
-        None => std::future::pending().await,
-    }
-}
-
 /// Returns the next refusal. Never completes if refusals are filtered out. A reader that is minutes behind misses some.
 async fn refusal(refusals: &mut Option<broadcast::Receiver<Refusal>>) -> Refusal {
     while let Some(open) = refusals.as_mut().filter(|open| !open.is_closed()) {
@@ -189,11 +173,13 @@ impl Watch for EventWatch {
     type Message = WatchEventsResponse;
 
     async fn next(&mut self) -> Result<Vec<WatchEventsResponse>, ApiError> {
+        let standing = OptionFuture::from(self.standing.as_mut().map(|feed| feed.next(&self.caller)));
+        let recovery = OptionFuture::from(self.recovery.as_mut().map(RecoveryFeed::next));
         let mut said = tokio::select! {
             biased;
             step = self.feed.next() => { let step = step?; self.on_step(step) }
-            told = told(&mut self.standing, &self.caller) => { let told = told?; self.on_told(told) }
-            news = news(&mut self.recovery) => { let news = news?; self.on_news(news) }
+            Some(told) = standing => { let told = told?; self.on_told(told) }
+            Some(news) = recovery => { let news = news?; self.on_news(news) }
             refusal = refusal(&mut self.refusals) => vec![self.local_event(event::Kind::Refusal(refusal))],
         };
         if self.standing.as_ref().is_some_and(StandingFeed::is_filtered) {

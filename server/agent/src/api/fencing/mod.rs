@@ -20,10 +20,10 @@ use quorate_proto::{
         fencing_service_server::FencingService,
     },
 };
-use tonic::{Request, Response, Status};
+use tonic::{Request, Response};
 
 use super::shared::{
-    context::{Caller, Handlers},
+    context::{Caller, Handlers, RpcResult},
     error::ApiError,
     request::node_name,
 };
@@ -126,24 +126,21 @@ impl FencingService for Handlers {
     async fn configure_fencing(
         &self,
         request: Request<ConfigureFencingRequest>,
-    ) -> Result<Response<ConfigureFencingResponse>, Status> {
+    ) -> RpcResult<ConfigureFencingResponse> {
         Ok(Response::new(configure::configure(&Caller::of(&request)?, request.into_inner()).await?))
     }
 
     async fn get_fencing_config(
         &self,
         request: Request<GetFencingConfigRequest>,
-    ) -> Result<Response<GetFencingConfigResponse>, Status> {
+    ) -> RpcResult<GetFencingConfigResponse> {
         let caller = Caller::of(&request)?;
         let database = caller.database().await?;
         let config = Some(device::config_message(&database.rules.catalog.fencing.config));
         Ok(Response::new(GetFencingConfigResponse { header: caller.header_of(&database), config }))
     }
 
-    async fn test_fencing(
-        &self,
-        request: Request<TestFencingRequest>,
-    ) -> Result<Response<TestFencingResponse>, Status> {
+    async fn test_fencing(&self, request: Request<TestFencingRequest>) -> RpcResult<TestFencingResponse> {
         let caller = Caller::of(&request)?;
         caller.check_features(Features::FENCING).await?;
         let TestFencingRequest { power_off_node, level } = request.into_inner();
@@ -155,10 +152,7 @@ impl FencingService for Handlers {
         Ok(Response::new(TestFencingResponse { header: caller.header() }))
     }
 
-    async fn confirm_fenced(
-        &self,
-        request: Request<ConfirmFencedRequest>,
-    ) -> Result<Response<ConfirmFencedResponse>, Status> {
+    async fn confirm_fenced(&self, request: Request<ConfirmFencedRequest>) -> RpcResult<ConfirmFencedResponse> {
         let caller = Caller::of(&request)?;
         let instances = confirm(&caller, request.into_inner()).await?;
         Ok(Response::new(ConfirmFencedResponse { header: caller.header(), instances }))

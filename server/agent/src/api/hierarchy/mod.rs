@@ -2,20 +2,19 @@
 
 mod watch;
 
-use std::{collections::BTreeMap, pin::Pin};
+use std::collections::BTreeMap;
 
-use futures_util::Stream;
 use prost::Message;
 use quorate_proto::v1::{
     ListLevelsRequest, ListLevelsResponse, ListSitesRequest, ListSitesResponse, NodeState, Site, SiteReport,
     WatchSitesRequest, WatchSitesResponse, hierarchy_service_server::HierarchyService,
 };
-use tonic::{Request, Response, Status};
+use tonic::{Request, Response};
 
 use self::watch::SiteWatch;
 use super::{
     at::AT,
-    shared::{context::{Caller, Context, Handlers}, error::ApiError, map, watch::stream},
+    shared::{context::{Caller, Context, Handlers, RpcResult, RpcStream}, error::ApiError, map, watch::stream},
 };
 
 /// Prefix of the names under which sites report in a cluster of clusters.
@@ -72,19 +71,19 @@ pub(super) async fn check_leave(caller: &Caller) -> Result<(), ApiError> {
 
 #[tonic::async_trait]
 impl HierarchyService for Handlers {
-    type WatchSitesStream = Pin<Box<dyn Stream<Item = Result<WatchSitesResponse, Status>> + Send>>;
+    type WatchSitesStream = RpcStream<WatchSitesResponse>;
 
-    async fn list_levels(&self, request: Request<ListLevelsRequest>) -> Result<Response<ListLevelsResponse>, Status> {
+    async fn list_levels(&self, request: Request<ListLevelsRequest>) -> RpcResult<ListLevelsResponse> {
         let caller = Caller::of(&request)?;
         Ok(Response::new(ListLevelsResponse { header: caller.header(), levels: caller.about.levels.clone() }))
     }
 
-    async fn list_sites(&self, request: Request<ListSitesRequest>) -> Result<Response<ListSitesResponse>, Status> {
+    async fn list_sites(&self, request: Request<ListSitesRequest>) -> RpcResult<ListSitesResponse> {
         let caller = Caller::of(&request)?;
         Ok(Response::new(ListSitesResponse { header: caller.header(), sites: sites(&caller).await? }))
     }
 
-    async fn watch_sites(&self, request: Request<WatchSitesRequest>) -> Result<Response<Self::WatchSitesStream>, Status> {
+    async fn watch_sites(&self, request: Request<WatchSitesRequest>) -> RpcResult<Self::WatchSitesStream> {
         let caller = Caller::of(&request)?;
         let watch = SiteWatch::open(&caller).await?;
         Ok(Response::new(Box::pin(stream(watch, caller.permit))))

@@ -6,7 +6,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use futures_util::{Stream, stream::try_unfold};
+use futures_util::{Stream, future::OptionFuture, stream::try_unfold};
 use quorate_core::{
     coordination::{End, Patience, Reply},
     types::{Path, SessionId, Token},
@@ -62,14 +62,13 @@ struct Held {
 impl Hold {
     /// Creates a hold under a session of the caller, which the caller keeps alive.
     pub fn of(caller: &Caller, claim: Claim, proof: Proof) -> Self {
-        let (caller, told_of_queue) = (caller.clone(), false);
         Self {
-            caller,
+            caller: caller.clone(),
             claim,
             proof,
             own: None,
             asked: None,
-            told_of_queue,
+            told_of_queue: false,
             requires_quorum: false,
             held: None,
             over: false,
@@ -163,9 +162,11 @@ impl Hold {
         let (at, stopping) = (held.at, self.caller.stopping.clone());
         let may_end = self.requires_quorum && self.own.is_none();
         loop {
+            // Only the caller knows how long a session of its own lasts.
+            let extended = OptionFuture::from(self.own.as_mut().map(|(_, until)| until.extended()));
             let reply = tokio::select! {
                 reply = held.call.next() => reply,
-                left = extended(&mut self.own) => return Ok(Some(match left {
+                Some(left) = extended => return Ok(Some(match left {
                     Some(left) => self.say(at, Message::Extended(LockExtended { valid_for: duration(left) })),
                     None => {
                         let text = "the lock was not extended in time, because this agent has no quorum or the client answered \
@@ -245,13 +246,4 @@ pub fn stream(hold: Hold) -> impl Stream<Item = Result<HoldLockResponse, Status>
         }
         Ok(next?.map(|message| (message, hold)))
     })
-}
-
-/// Waits until the implicit session is extended, and returns its remaining time; none if it runs out. Never completes
-/// for a session of the caller, since only the caller knows how long that session lasts.
-async fn extended(own: &mut Option<(Implicit, Until)>) -> Option<Duration> {
-    match own {
-        Some((_, until)) => until.extended().await,
-        None => std::future::pending().await,
-    }
 }

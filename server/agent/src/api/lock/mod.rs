@@ -2,9 +2,8 @@
 
 mod hold;
 
-use std::{pin::Pin, time::Duration};
+use std::time::Duration;
 
-use futures_util::Stream;
 use quorate_core::{
     access::{Need, Reach},
     types::{Epoch, Token},
@@ -14,11 +13,11 @@ use quorate_proto::v1::{
     AcquireLockRequest, AcquireLockResponse, GetLockRequest, GetLockResponse, HoldLockRequest, HoldLockResponse,
     LockClaim, NameMode, ReleaseLockRequest, ReleaseLockResponse, lock_service_server::LockService,
 };
-use tonic::{Request, Response, Status};
+use tonic::{Request, Response};
 
 use self::hold::Hold;
 use super::shared::{
-    context::{Caller, Handlers},
+    context::{Caller, Handlers, RpcResult, RpcStream},
     coordination::{binding, duration, token, weight},
     error::ApiError,
     leader::granted,
@@ -108,23 +107,17 @@ async fn get(caller: &Caller, request: GetLockRequest) -> Result<GetLockResponse
 
 #[tonic::async_trait]
 impl LockService for Handlers {
-    type HoldLockStream = Pin<Box<dyn Stream<Item = Result<HoldLockResponse, Status>> + Send>>;
+    type HoldLockStream = RpcStream<HoldLockResponse>;
 
-    async fn acquire_lock(
-        &self,
-        request: Request<AcquireLockRequest>,
-    ) -> Result<Response<AcquireLockResponse>, Status> {
+    async fn acquire_lock(&self, request: Request<AcquireLockRequest>) -> RpcResult<AcquireLockResponse> {
         Ok(Response::new(acquire(&Caller::of(&request)?, request.into_inner()).await?))
     }
 
-    async fn release_lock(
-        &self,
-        request: Request<ReleaseLockRequest>,
-    ) -> Result<Response<ReleaseLockResponse>, Status> {
+    async fn release_lock(&self, request: Request<ReleaseLockRequest>) -> RpcResult<ReleaseLockResponse> {
         Ok(Response::new(release(&Caller::of(&request)?, request.into_inner()).await?))
     }
 
-    async fn hold_lock(&self, request: Request<HoldLockRequest>) -> Result<Response<Self::HoldLockStream>, Status> {
+    async fn hold_lock(&self, request: Request<HoldLockRequest>) -> RpcResult<Self::HoldLockStream> {
         let caller = Caller::of(&request)?;
         let (_, from, HoldLockRequest { session, claim, ttl, label: text, .. }) = request.into_parts();
         let claim = claimed(claim)?;
@@ -139,7 +132,7 @@ impl LockService for Handlers {
         Ok(Response::new(Box::pin(hold::stream(hold.requiring_quorum(from.get::<RequiresQuorum>().is_some())))))
     }
 
-    async fn get_lock(&self, request: Request<GetLockRequest>) -> Result<Response<GetLockResponse>, Status> {
+    async fn get_lock(&self, request: Request<GetLockRequest>) -> RpcResult<GetLockResponse> {
         Ok(Response::new(get(&Caller::of(&request)?, request.into_inner()).await?))
     }
 }

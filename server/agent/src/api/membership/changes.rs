@@ -84,9 +84,3 @@ impl Changes {
         Ok(News { nodes, forgotten })
     }
 }
-
-impl Default for Changes {
-    fn default() -> Self {
-        Self::new()
-    }
-}

@@ -3,9 +3,8 @@
 pub mod changes;
 mod watch;
 
-use std::{pin::Pin, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
-use futures_util::Stream;
 use quorate_core::{
     DepartureKind, Outcome,
     status::{NodeStatus, Standing},
@@ -16,11 +15,11 @@ use quorate_proto::v1::{
     LeaveRequest, LeaveResponse, ListNodesRequest, ListNodesResponse, ReadmitNodeRequest, ReadmitNodeResponse,
     WatchMembershipRequest, WatchMembershipResponse, membership_service_server::MembershipService,
 };
-use tonic::{Request, Response, Status};
+use tonic::{Request, Response};
 
 use self::watch::{MembershipWatch, figures_interval};
 use super::shared::{
-    context::{Caller, Handlers},
+    context::{Caller, Handlers, RpcResult, RpcStream},
     deadline::in_time,
     departure::accepts_end,
     error::ApiError,
@@ -121,24 +120,24 @@ fn check(outcome: Outcome, name: &NodeName, state: &'static str) -> Result<(), A
 
 #[tonic::async_trait]
 impl MembershipService for Handlers {
-    type WatchMembershipStream = Pin<Box<dyn Stream<Item = Result<WatchMembershipResponse, Status>> + Send>>;
+    type WatchMembershipStream = RpcStream<WatchMembershipResponse>;
 
-    async fn get_view(&self, request: Request<GetViewRequest>) -> Result<Response<GetViewResponse>, Status> {
+    async fn get_view(&self, request: Request<GetViewRequest>) -> RpcResult<GetViewResponse> {
         Ok(Response::new(view(&Caller::of(&request)?)?))
     }
 
-    async fn list_nodes(&self, request: Request<ListNodesRequest>) -> Result<Response<ListNodesResponse>, Status> {
+    async fn list_nodes(&self, request: Request<ListNodesRequest>) -> RpcResult<ListNodesResponse> {
         Ok(Response::new(list(&Caller::of(&request)?, request.into_inner()).await?))
     }
 
-    async fn get_node(&self, request: Request<GetNodeRequest>) -> Result<Response<GetNodeResponse>, Status> {
+    async fn get_node(&self, request: Request<GetNodeRequest>) -> RpcResult<GetNodeResponse> {
         Ok(Response::new(get(&Caller::of(&request)?, request.into_inner()).await?))
     }
 
     async fn watch_membership(
         &self,
         request: Request<WatchMembershipRequest>,
-    ) -> Result<Response<Self::WatchMembershipStream>, Status> {
+    ) -> RpcResult<Self::WatchMembershipStream> {
         let caller = Caller::of(&request)?;
         let request = request.into_inner();
         let interval = figures_interval(request.figures_interval)?;
@@ -146,7 +145,7 @@ impl MembershipService for Handlers {
         Ok(Response::new(Box::pin(stream(watch, caller.permit))))
     }
 
-    async fn leave(&self, request: Request<LeaveRequest>) -> Result<Response<LeaveResponse>, Status> {
+    async fn leave(&self, request: Request<LeaveRequest>) -> RpcResult<LeaveResponse> {
         let caller = Caller::of(&request)?;
         if ![0, caller.about.starts].contains(&request.get_ref().boot_count) {
             let text =
@@ -170,16 +169,13 @@ impl MembershipService for Handlers {
         }))
     }
 
-    async fn evict_node(&self, request: Request<EvictNodeRequest>) -> Result<Response<EvictNodeResponse>, Status> {
+    async fn evict_node(&self, request: Request<EvictNodeRequest>) -> RpcResult<EvictNodeResponse> {
         let caller = Caller::of(&request)?;
         let accepts_end = accepts_end(request.get_ref().end_quorum, request.metadata());
         Ok(Response::new(evict(&caller, request.into_inner(), accepts_end).await?))
     }
 
-    async fn readmit_node(
-        &self,
-        request: Request<ReadmitNodeRequest>,
-    ) -> Result<Response<ReadmitNodeResponse>, Status> {
+    async fn readmit_node(&self, request: Request<ReadmitNodeRequest>) -> RpcResult<ReadmitNodeResponse> {
         Ok(Response::new(readmit(&Caller::of(&request)?, request.into_inner()).await?))
     }
 }

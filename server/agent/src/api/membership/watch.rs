@@ -2,10 +2,8 @@
 
 use std::{iter, sync::Arc, time::Duration};
 
-use quorate_core::{
-    status::NodeStatus,
-    types::{NodeName, ViewId},
-};
+use futures_util::future::OptionFuture;
+use quorate_core::types::ViewId;
 use quorate_proto::v1::{
     Bookmark, MembershipSnapshot, NodeForgotten, SnapshotReason, WatchMembershipResponse, event::Kind,
     watch_membership_response::Message,
@@ -105,16 +103,11 @@ impl MembershipWatch {
         }
     }
 
-    fn nodes(&self, nodes: &[NodeStatus]) -> Vec<Message> {
-        let me = &self.context.about.identity.name;
-        nodes.iter().map(|node| Message::Node(map::node(node, me))).collect()
-    }
-
-    fn news(&self, news: News) -> Vec<Message> {
-        let forgotten = |name: NodeName| Message::NodeForgotten(NodeForgotten { node_name: name.to_string() });
-        let mut messages = self.nodes(&news.nodes);
-        messages.extend(news.forgotten.into_iter().map(forgotten));
-        messages
+    async fn fetch_changes(&mut self) -> Result<Vec<Message>, ApiError> {
+        let News { nodes, forgotten } = self.changes.fetch(&self.context.handle).await?;
+        let nodes = nodes.iter().map(|node| Message::Node(map::node(node, &self.context.about.identity.name)));
+        let forgotten = forgotten.iter().map(|name| NodeForgotten { node_name: name.to_string() });
+        Ok(nodes.chain(forgotten.map(Message::NodeForgotten)).collect())
     }
 
     async fn said(&mut self) -> Result<Vec<Message>, ApiError> {
@@ -132,23 +125,12 @@ impl MembershipWatch {
                     Vec::new()
                 }
             }),
-            () = self.changes.due() => {
-                let news = self.changes.fetch(&self.context.handle).await?;
-                Ok(self.news(news))
-            }
-            () = tick(&mut self.figures) => {
+            () = self.changes.due() => self.fetch_changes().await,
+            Some(_) = OptionFuture::from(self.figures.as_mut().map(Interval::tick)) => {
                 self.changes.all_changed();
-                let news = self.changes.fetch(&self.context.handle).await?;
-                Ok(self.news(news))
+                self.fetch_changes().await
             }
         }
-    }
-}
-
-async fn tick(figures: &mut Option<Interval>) {
-    match figures {
-        Some(figures) => drop(figures.tick().await),
-        None => std::future::pending().await,
     }
 }
 

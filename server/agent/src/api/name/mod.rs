@@ -2,9 +2,6 @@
 
 mod watch;
 
-use std::pin::Pin;
-
-use futures_util::Stream;
 use quorate_core::{
     access::{Need, Reach},
     coordination::state::Binding,
@@ -16,11 +13,11 @@ use quorate_proto::v1::{
     ListNamesRequest, ListNamesResponse, UnbindNameRequest, UnbindNameResponse, WatchNamesRequest, WatchNamesResponse,
     name_service_server::NameService,
 };
-use tonic::{Request, Response, Status};
+use tonic::{Request, Response};
 
 use self::watch::NameWatch;
 use super::shared::{
-    context::{Caller, Handlers, filtered},
+    context::{Caller, Handlers, RpcResult, RpcStream, filtered},
     coordination::{binding, bindings, duration, token, weight},
     error::ApiError,
     page::{self, Listing},
@@ -95,17 +92,17 @@ fn place(text: &str) -> Option<(String, quorate_core::types::SessionId)> {
 
 #[tonic::async_trait]
 impl NameService for Handlers {
-    type WatchNamesStream = Pin<Box<dyn Stream<Item = Result<WatchNamesResponse, Status>> + Send>>;
+    type WatchNamesStream = RpcStream<WatchNamesResponse>;
 
-    async fn bind_name(&self, request: Request<BindNameRequest>) -> Result<Response<BindNameResponse>, Status> {
+    async fn bind_name(&self, request: Request<BindNameRequest>) -> RpcResult<BindNameResponse> {
         Ok(Response::new(bind(&Caller::of(&request)?, request.into_inner()).await?))
     }
 
-    async fn unbind_name(&self, request: Request<UnbindNameRequest>) -> Result<Response<UnbindNameResponse>, Status> {
+    async fn unbind_name(&self, request: Request<UnbindNameRequest>) -> RpcResult<UnbindNameResponse> {
         Ok(Response::new(unbind(&Caller::of(&request)?, request.into_inner()).await?))
     }
 
-    async fn get_name(&self, request: Request<GetNameRequest>) -> Result<Response<GetNameResponse>, Status> {
+    async fn get_name(&self, request: Request<GetNameRequest>) -> RpcResult<GetNameResponse> {
         let caller = Caller::of(&request)?;
         let GetNameRequest { path: text, consistency, .. } = request.into_inner();
         let wanted = caller.readable("path", &text)?;
@@ -122,10 +119,7 @@ impl NameService for Handlers {
         Ok(Response::new(GetNameResponse { header: caller.header_when(at), bindings, binding_count, reserved_for }))
     }
 
-    async fn end_reservation(
-        &self,
-        request: Request<EndReservationRequest>,
-    ) -> Result<Response<EndReservationResponse>, Status> {
+    async fn end_reservation(&self, request: Request<EndReservationRequest>) -> RpcResult<EndReservationResponse> {
         let caller = Caller::of(&request)?;
         let text = request.into_inner().path;
         let path = (!text.is_empty()).then(|| path("path", &text)).transpose()?;
@@ -139,14 +133,11 @@ impl NameService for Handlers {
         Ok(Response::new(EndReservationResponse { header: caller.header_when(at) }))
     }
 
-    async fn list_names(&self, request: Request<ListNamesRequest>) -> Result<Response<ListNamesResponse>, Status> {
+    async fn list_names(&self, request: Request<ListNamesRequest>) -> RpcResult<ListNamesResponse> {
         Ok(Response::new(list(&Caller::of(&request)?, request.into_inner()).await?))
     }
 
-    async fn watch_names(
-        &self,
-        request: Request<WatchNamesRequest>,
-    ) -> Result<Response<Self::WatchNamesStream>, Status> {
+    async fn watch_names(&self, request: Request<WatchNamesRequest>) -> RpcResult<Self::WatchNamesStream> {
         let caller = Caller::of(&request)?;
         let WatchNamesRequest { prefix: text, cursor, .. } = request.into_inner();
         let watch = NameWatch::open(&caller, caller.prefix("prefix", text)?, &cursor).await?;

@@ -1,6 +1,5 @@
 //! One stream of `WatchNames`: all bindings first, then each change in order.
 
-
 use quorate_core::{
     access::Sight,
     coordination::{News, What, state::Binding},
@@ -22,7 +21,6 @@ use crate::api::shared::{
 use crate::{audience::Interest, driver::Access};
 
 /// One stream of `WatchNames`.
-#[derive(Debug)]
 pub struct NameWatch {
     caller: Caller,
     prefix: String,

@@ -2,9 +2,8 @@
 
 mod force;
 
-use std::{collections::BTreeSet, pin::Pin, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-use futures_util::Stream;
 use quorate_core::{
     database::ChangeKind,
     quorum::{Advice, Explanation, Lack, QuorumStatus},
@@ -18,10 +17,10 @@ use quorate_proto::v1::{
     watch_quorum_response::Message,
 };
 use tokio::{sync::watch, time::timeout};
-use tonic::{Request, Response, Status};
+use tonic::{Request, Response};
 
 use super::shared::{
-    context::{Caller, Context, Handlers, Watcher},
+    context::{Caller, Context, Handlers, RpcResult, RpcStream, Watcher},
     error::ApiError,
     map,
     quorum::{lost_for_good, quorum},
@@ -184,40 +183,34 @@ fn advise(advice: &Advice) -> String {
 
 #[tonic::async_trait]
 impl QuorumService for Handlers {
-    type WatchQuorumStream = Pin<Box<dyn Stream<Item = Result<WatchQuorumResponse, Status>> + Send>>;
+    type WatchQuorumStream = RpcStream<WatchQuorumResponse>;
 
-    async fn get_quorum(&self, request: Request<GetQuorumRequest>) -> Result<Response<GetQuorumResponse>, Status> {
+    async fn get_quorum(&self, request: Request<GetQuorumRequest>) -> RpcResult<GetQuorumResponse> {
         let caller = Caller::of(&request)?;
         let status = status(&caller).await?;
         Ok(Response::new(GetQuorumResponse { header: caller.header(), quorum: Some(quorum(&status)) }))
     }
 
-    async fn watch_quorum(&self, request: Request<WatchQuorumRequest>) -> Result<Response<Self::WatchQuorumStream>, Status> {
+    async fn watch_quorum(&self, request: Request<WatchQuorumRequest>) -> RpcResult<Self::WatchQuorumStream> {
         let caller = Caller::of(&request)?;
         let watch = QuorumWatch::open(&caller)?;
         Ok(Response::new(Box::pin(stream::stream(watch, caller.permit))))
     }
 
-    async fn list_voters(&self, request: Request<ListVotersRequest>) -> Result<Response<ListVotersResponse>, Status> {
+    async fn list_voters(&self, request: Request<ListVotersRequest>) -> RpcResult<ListVotersResponse> {
         Ok(Response::new(voters(&Caller::of(&request)?).await?))
     }
 
-    async fn set_voters(&self, request: Request<SetVotersRequest>) -> Result<Response<SetVotersResponse>, Status> {
+    async fn set_voters(&self, request: Request<SetVotersRequest>) -> RpcResult<SetVotersResponse> {
         let caller = Caller::of(&request)?;
         Ok(Response::new(set_voters(&caller, request.into_inner()).await?))
     }
 
-    async fn explain_quorum(
-        &self,
-        request: Request<ExplainQuorumRequest>,
-    ) -> Result<Response<ExplainQuorumResponse>, Status> {
+    async fn explain_quorum(&self, request: Request<ExplainQuorumRequest>) -> RpcResult<ExplainQuorumResponse> {
         Ok(Response::new(explain(&Caller::of(&request)?, request.into_inner()).await?))
     }
 
-    async fn force_new_cluster(
-        &self,
-        request: Request<ForceNewClusterRequest>,
-    ) -> Result<Response<ForceNewClusterResponse>, Status> {
+    async fn force_new_cluster(&self, request: Request<ForceNewClusterRequest>) -> RpcResult<ForceNewClusterResponse> {
         Ok(Response::new(force::force(&Caller::of(&request)?, request.into_inner()).await?))
     }
 }

@@ -60,7 +60,11 @@ impl Recoveries {
             let (mut edits, changes) = plan(catalog, &services, request.prune);
             rights::check_edits(&self.0, catalog, &edits)?;
             let changed = check(catalog, &edits, most)?;
-            self.check_other_sites(catalog, &changed).await?;
+            let fenced = changed.fenced_tickets();
+            let newly_fenced: Vec<_> = fenced.difference(&catalog.fenced_tickets()).map(ToString::to_string).collect();
+            if !newly_fenced.is_empty() {
+                self.check_other_sites().await?;
+            }
             let mut response = ApplyServicesResponse {
                 header: self.0.header_of(&database),
                 revision: catalog.revision,
@@ -71,9 +75,8 @@ impl Recoveries {
                 return Ok(response);
             }
             response.warnings = doubts(&edits, &mut described).await;
-            let fenced = changed.fenced_tickets();
             response.warnings.extend(services.values().filter_map(|one| fencing_warning(&changed, &fenced, one)));
-            response.warnings.extend(self.late_fencing_warnings(catalog, &fenced).await?);
+            response.warnings.extend(self.late_fencing_warnings(newly_fenced).await?);
             for warning in [
                 ticket_warning,
                 rolling_warning,
@@ -135,12 +138,7 @@ impl Recoveries {
     }
 
     /// Returns warnings for the tickets of this site that get fencing while they run. The site may be cut off already.
-    async fn late_fencing_warnings(
-        &self,
-        before: &Catalog,
-        fenced: &BTreeSet<&ServiceName>,
-    ) -> Result<Vec<String>, ApiError> {
-        let mut new: Vec<String> = fenced.difference(&before.fenced_tickets()).map(ToString::to_string).collect();
+    async fn late_fencing_warnings(&self, mut new: Vec<String>) -> Result<Vec<String>, ApiError> {
         let Some(above) = self.0.about.levels.get(1).filter(|_| !new.is_empty()) else { return Ok(Vec::new()) };
         let held = self.0.handle.look(move |access| {
             new.retain(|ticket| {
@@ -157,10 +155,7 @@ impl Recoveries {
     }
 
     /// Refuses new fencing for a service with a ticket while another site would ignore it.
-    async fn check_other_sites(&self, before: &Catalog, after: &Catalog) -> Result<(), ApiError> {
-        if after.fenced_tickets().is_subset(&before.fenced_tickets()) {
-            return Ok(());
-        }
+    async fn check_other_sites(&self) -> Result<(), ApiError> {
         let outdated = self.0.handle.look(|access| {
             let holder = access.state()?.name(OUTDATED_SITE)?.holders.values().next()?;
             Some(String::from_utf8_lossy(&holder.value).into_owned())

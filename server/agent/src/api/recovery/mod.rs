@@ -11,9 +11,8 @@ mod safeguards;
 mod storage;
 mod watch;
 
-use std::{collections::BTreeSet, pin::Pin, sync::Arc};
+use std::{collections::BTreeSet, sync::Arc};
 
-use futures_util::Stream;
 use prost::Message as _;
 use quorate_core::{
     database::{
@@ -33,11 +32,11 @@ use quorate_proto::{
         recovery_service_server::RecoveryService,
     },
 };
-use tonic::{Request, Response, Status, Streaming};
+use tonic::{Request, Response, Streaming};
 
 use self::watch::RecoveryWatch;
 use super::shared::{
-    context::{Caller, Handlers},
+    context::{Caller, Handlers, RpcResult, RpcStream},
     error::ApiError,
     follower,
     page::{self, Listing},
@@ -86,7 +85,7 @@ impl Recoveries {
         let (size, listing) = (page::size(request.page_size, usize::MAX - 1)?, Listing::of("services", ""));
         let after = listing.text(&request.page_token)?.unwrap_or_default();
         let mut database = self.0.database().await?;
-        // The copy of a seat is empty until it has heard from the leader.
+        // The copy of a seat is empty until the leader has sent it data.
         if self.0.about.level > 0 && database.rules.catalog.revision == 0 {
             database = self.0.latest_database().await?;
         }
@@ -188,72 +187,54 @@ fn maintenance((scope, reason): (&Scope, &String)) -> v1::Maintenance {
 
 #[tonic::async_trait]
 impl RecoveryService for Handlers {
-    type WatchRecoveryStream = Pin<Box<dyn Stream<Item = Result<WatchRecoveryResponse, Status>> + Send>>;
-    type ParticipateStream = Pin<Box<dyn Stream<Item = Result<ParticipateResponse, Status>> + Send>>;
+    type WatchRecoveryStream = RpcStream<WatchRecoveryResponse>;
+    type ParticipateStream = RpcStream<ParticipateResponse>;
 
-    async fn apply_services(
-        &self,
-        request: Request<ApplyServicesRequest>,
-    ) -> Result<Response<ApplyServicesResponse>, Status> {
+    async fn apply_services(&self, request: Request<ApplyServicesRequest>) -> RpcResult<ApplyServicesResponse> {
         Ok(Response::new(Recoveries::of(&request)?.apply(request.into_inner()).await?))
     }
 
-    async fn list_services(
-        &self,
-        request: Request<ListServicesRequest>,
-    ) -> Result<Response<ListServicesResponse>, Status> {
+    async fn list_services(&self, request: Request<ListServicesRequest>) -> RpcResult<ListServicesResponse> {
         Ok(Response::new(Recoveries::of(&request)?.list(request.into_inner()).await?))
     }
 
-    async fn control_service(
-        &self,
-        request: Request<ControlServiceRequest>,
-    ) -> Result<Response<ControlServiceResponse>, Status> {
+    async fn control_service(&self, request: Request<ControlServiceRequest>) -> RpcResult<ControlServiceResponse> {
         let call = Recoveries::of(&request)?;
         let revision = call.control(request.into_inner()).await?;
         Ok(Response::new(ControlServiceResponse { header: call.0.header(), revision }))
     }
 
-    async fn get_recovery(&self, request: Request<GetRecoveryRequest>) -> Result<Response<GetRecoveryResponse>, Status> {
+    async fn get_recovery(&self, request: Request<GetRecoveryRequest>) -> RpcResult<GetRecoveryResponse> {
         let call = Recoveries::of(&request)?;
         let recovery = Some(call.status().await?);
         Ok(Response::new(GetRecoveryResponse { header: call.0.header(), recovery }))
     }
 
-    async fn watch_recovery(
-        &self,
-        request: Request<WatchRecoveryRequest>,
-    ) -> Result<Response<Self::WatchRecoveryStream>, Status> {
+    async fn watch_recovery(&self, request: Request<WatchRecoveryRequest>) -> RpcResult<Self::WatchRecoveryStream> {
         let caller = Caller::of(&request)?;
         let watch = RecoveryWatch::open(&caller)?;
         Ok(Response::new(Box::pin(stream(watch, caller.permit))))
     }
 
-    async fn explain_recovery(
-        &self,
-        request: Request<ExplainRecoveryRequest>,
-    ) -> Result<Response<ExplainRecoveryResponse>, Status> {
+    async fn explain_recovery(&self, request: Request<ExplainRecoveryRequest>) -> RpcResult<ExplainRecoveryResponse> {
         Ok(Response::new(Recoveries::of(&request)?.explain(request.into_inner()).await?))
     }
 
     async fn read_service_output(
         &self,
         request: Request<ReadServiceOutputRequest>,
-    ) -> Result<Response<ReadServiceOutputResponse>, Status> {
+    ) -> RpcResult<ReadServiceOutputResponse> {
         Ok(Response::new(Recoveries::of(&request)?.output(request.into_inner()).await?))
     }
 
     async fn list_service_agents(
         &self,
         request: Request<ListServiceAgentsRequest>,
-    ) -> Result<Response<ListServiceAgentsResponse>, Status> {
+    ) -> RpcResult<ListServiceAgentsResponse> {
         Ok(Response::new(Recoveries::of(&request)?.agents(request.into_inner()).await?))
     }
 
-    async fn participate(
-        &self,
-        request: Request<Streaming<ParticipateRequest>>,
-    ) -> Result<Response<Self::ParticipateStream>, Status> {
+    async fn participate(&self, request: Request<Streaming<ParticipateRequest>>) -> RpcResult<Self::ParticipateStream> {
         let program = participate::Program::join(Caller::of(&request)?, request.into_inner()).await?;
         Ok(Response::new(Box::pin(program.stream())))
     }

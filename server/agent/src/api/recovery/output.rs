@@ -6,9 +6,8 @@ use futures_util::future::try_join_all;
 use prost::Message as _;
 use quorate_core::request::{Obstacle, RequestError};
 use quorate_core::types::{NodeName, ServiceName};
-use quorate_proto::store::v1::{recovery_answer, recovery_request};
 use quorate_proto::{
-    store::v1::{OutputPlace, OutputPlaces},
+    store::v1::{OutputPlace, OutputPlaces, recovery_answer, recovery_request},
     v1::{OutputLine, ReadServiceOutputRequest, ReadServiceOutputResponse},
 };
 use tokio::time::{Instant, sleep};

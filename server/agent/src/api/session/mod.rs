@@ -2,9 +2,9 @@
 
 mod tie;
 
-use std::{pin::Pin, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
-use futures_util::{Stream, stream::try_unfold};
+use futures_util::{future::OptionFuture, stream::try_unfold};
 use quorate_core::{
     coordination::{Reply, state},
     types::{Secret, SessionId},
@@ -19,11 +19,11 @@ use tonic::{Extensions, Request, Response, Status, Streaming};
 
 use self::tie::Process;
 use super::shared::{
-    context::{Caller, Handlers, filtered},
+    context::{Caller, Handlers, RpcResult, RpcStream, filtered},
     coordination::{duration, session},
     deadline::in_time,
     error::ApiError,
-    leader::{Answered, PATIENCE, answer, opening},
+    leader::{PATIENCE, answer, opening},
     page::{self, Listing},
     request::{Proof, client_of, label, request_id, session_id, session_token, span},
 };
@@ -97,7 +97,7 @@ async fn next_answer(
     let sign = loop {
         tokio::select! {
             sign = signs.message() => break sign?,
-            over = over(last) => match over {
+            Some(reply) = OptionFuture::from(last.as_mut().map(Call::next)) => match reply {
                 Some(Reply::Lost(_)) => return Err(ApiError::Denied(Denial::SessionEnded).into()),
                 // This agent has missed the session's fate. The next keepalive will show it.
                 _ => *last = None,
@@ -111,14 +111,6 @@ async fn next_answer(
     Ok(Some(answer))
 }
 
-/// Waits for the next reply of a call. Never completes without a call.
-async fn over(call: &mut Option<Call>) -> Option<Reply> {
-    match call {
-        Some(call) => call.next().await,
-        None => std::future::pending().await,
-    }
-}
-
 /// Returns the error that explains why a session does not exist.
 fn absent(state: Option<&state::State>, id: SessionId) -> ApiError {
     let nobody = Secret([0; 16]);
@@ -130,21 +122,15 @@ fn absent(state: Option<&state::State>, id: SessionId) -> ApiError {
 
 #[tonic::async_trait]
 impl SessionService for Handlers {
-    type KeepAliveStream = Pin<Box<dyn Stream<Item = Result<KeepAliveResponse, Status>> + Send>>;
+    type KeepAliveStream = RpcStream<KeepAliveResponse>;
 
-    async fn open_session(
-        &self,
-        request: Request<OpenSessionRequest>,
-    ) -> Result<Response<OpenSessionResponse>, Status> {
+    async fn open_session(&self, request: Request<OpenSessionRequest>) -> RpcResult<OpenSessionResponse> {
         let caller = Caller::of(&request)?;
         let (_, from, request) = request.into_parts();
         Ok(Response::new(open(&caller, request, &from).await?))
     }
 
-    async fn keep_alive(
-        &self,
-        request: Request<Streaming<KeepAliveRequest>>,
-    ) -> Result<Response<Self::KeepAliveStream>, Status> {
+    async fn keep_alive(&self, request: Request<Streaming<KeepAliveRequest>>) -> RpcResult<Self::KeepAliveStream> {
         let caller = Caller::of(&request)?;
         let answers = try_unfold((caller, request.into_inner(), None), async |(caller, mut signs, mut last)| {
             let answer = next_answer(&caller, &mut signs, &mut last).await?;
@@ -153,7 +139,7 @@ impl SessionService for Handlers {
         Ok(Response::new(Box::pin(answers)))
     }
 
-    async fn get_session(&self, request: Request<GetSessionRequest>) -> Result<Response<GetSessionResponse>, Status> {
+    async fn get_session(&self, request: Request<GetSessionRequest>) -> RpcResult<GetSessionResponse> {
         let caller = Caller::of(&request)?;
         let id = session_id("session_id", &request.into_inner().session_id)?;
         let sight = caller.permit.sight();
@@ -169,10 +155,7 @@ impl SessionService for Handlers {
         }))
     }
 
-    async fn list_sessions(
-        &self,
-        request: Request<ListSessionsRequest>,
-    ) -> Result<Response<ListSessionsResponse>, Status> {
+    async fn list_sessions(&self, request: Request<ListSessionsRequest>) -> RpcResult<ListSessionsResponse> {
         let caller = Caller::of(&request)?;
         let ListSessionsRequest { page_size, page_token, .. } = request.into_inner();
         let (size, listing) = (page::size(page_size, PAGE)?, Listing::of("sessions", ""));
@@ -196,7 +179,7 @@ impl SessionService for Handlers {
         }))
     }
 
-    async fn end_session(&self, request: Request<EndSessionRequest>) -> Result<Response<EndSessionResponse>, Status> {
+    async fn end_session(&self, request: Request<EndSessionRequest>) -> RpcResult<EndSessionResponse> {
         let caller = Caller::of(&request)?;
         let EndSessionRequest { session_id: id, release_now } = request.into_inner();
         let session = session_id("session_id", &id)?;
@@ -206,13 +189,10 @@ impl SessionService for Handlers {
         Ok(Response::new(EndSessionResponse { header: caller.header_when(at) }))
     }
 
-    async fn close_session(
-        &self,
-        request: Request<CloseSessionRequest>,
-    ) -> Result<Response<CloseSessionResponse>, Status> {
+    async fn close_session(&self, request: Request<CloseSessionRequest>) -> RpcResult<CloseSessionResponse> {
         let caller = Caller::of(&request)?;
         let proof = caller.proof(&request.into_inner().session)?;
-        let (_, at): Answered = caller.coordinate(Some(proof), None, Act::Close).await?;
+        let (_, at) = caller.coordinate(Some(proof), None, Act::Close).await?;
         Ok(Response::new(CloseSessionResponse { header: caller.header_when(at) }))
     }
 }

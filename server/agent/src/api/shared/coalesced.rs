@@ -1,13 +1,13 @@
 //! Coalesces identical concurrent requests into one.
 
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 
 use futures_util::{
     FutureExt,
     future::{BoxFuture, Shared, WeakShared},
 };
 
-type Asking<A> = Shared<BoxFuture<'static, A>>;
+use crate::lock;
 
 /// The last request, for as long as a caller waits for its response.
 #[derive(Debug)]
@@ -21,12 +21,8 @@ impl<Q, A: Clone> Default for Coalesced<Q, A> {
 
 impl<Q: PartialEq, A: Clone> Coalesced<Q, A> {
     /// Returns the response to `question`. Calls `ask` unless other callers already wait for the same response.
-    pub async fn ask(&self, question: Q, ask: impl FnOnce() -> BoxFuture<'static, A>) -> A {
-        self.asking(question, ask).await
-    }
-
-    fn asking(&self, question: Q, ask: impl FnOnce() -> BoxFuture<'static, A>) -> Asking<A> {
-        let mut last = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+    pub fn ask(&self, question: Q, ask: impl FnOnce() -> BoxFuture<'static, A>) -> Shared<BoxFuture<'static, A>> {
+        let mut last = lock(&self.0);
         let same = last.as_ref().filter(|(known, _)| *known == question);
         // A caller that has the response and asks again wants a newer one.
         let open = same.and_then(|(_, asking)| asking.upgrade()).filter(|asking| asking.peek().is_none());
@@ -53,7 +49,7 @@ mod tests {
     async fn the_same_question_is_asked_once_while_others_wait_for_the_answer() {
         let (news, asked) = (Coalesced::<u64, u64>::default(), Cell::new(0));
         let ask = |question, answer: oneshot::Receiver<u64>| {
-            news.asking(question, || {
+            news.ask(question, || {
                 asked.set(asked.get() + 1);
                 answer.map(Result::unwrap).boxed()
             })

@@ -7,10 +7,11 @@ use std::{
     sync::{Arc, atomic::AtomicU64},
 };
 
-use quorate_core::values::Since;
+use futures_util::stream::BoxStream;
 use quorate_core::{
     access::Sight,
     types::{Address, Identity, Network, ViewId, WallTime},
+    values::Since,
 };
 use quorate_proto::v1::ResponseHeader;
 use tokio::{
@@ -18,7 +19,7 @@ use tokio::{
     time::Instant,
 };
 use tokio_util::sync::CancellationToken;
-use tonic::Request;
+use tonic::{Request, Response, Status};
 
 use super::{
     coalesced::Coalesced, cursor::Cursors, error::ApiError, follower::Follower, map, memory::MemoryBudget, relay::Relay,
@@ -111,6 +112,12 @@ pub struct Caller {
 /// Implements the gRPC services. It has no state, so a request without a [`Caller`] cannot be served (A1).
 #[derive(Clone, Copy, Debug)]
 pub struct Handlers;
+
+/// The result of a handler.
+pub type RpcResult<T> = Result<Response<T>, Status>;
+
+/// The responses of a method that streams.
+pub type RpcStream<T> = BoxStream<'static, Result<T, Status>>;
 
 /// Slot of one open watch stream, released on drop.
 #[derive(Debug)]

@@ -27,6 +27,7 @@ const STABLE: u8 = 2;
 const HAS_UID: u8 = 4;
 /// Maximum length of a cursor's text. Exceeds 4,096 views with the longest names.
 const MAX_TEXT: usize = 512 * 1024;
+const UNREADABLE: ApiError = ApiError::BadCursor("cannot be read");
 
 /// A point in the log of sessions, names and barriers.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -82,30 +83,25 @@ impl Cursors {
         Ok(self.read_both(text)?.0)
     }
 
-    fn read_views(&self, text: &str) -> Result<Option<Seen>, ApiError> {
+    /// Returns the bytes of a cursor after its first byte and its cluster; none if the text is empty.
+    fn decode(&self, text: &str, first_byte: u8) -> Result<Option<Vec<u8>>, ApiError> {
         if text.is_empty() {
             return Ok(None);
         }
-        let unreadable = ApiError::BadCursor("cannot be read");
-        if text.len() > MAX_TEXT {
-            return Err(unreadable);
-        }
-        let bytes = URL_SAFE_NO_PAD.decode(text).map_err(|_| unreadable.clone())?;
-        let mut bytes = bytes.as_slice();
-        if take(&mut bytes) != Some([VERSION]) {
-            return Err(unreadable);
-        }
-        if take(&mut bytes) != Some(self.cluster) {
-            return Err(ApiError::BadCursor("belongs to another cluster"));
-        }
-        let (uid, seen) = read_seen(bytes).ok_or(unreadable)?;
+        let decoded = if text.len() > MAX_TEXT { None } else { URL_SAFE_NO_PAD.decode(text).ok() };
+        let rest = decoded.as_deref().and_then(|bytes| bytes.strip_prefix(&[first_byte])).ok_or(UNREADABLE)?;
+        let rest = rest.strip_prefix(&self.cluster).ok_or(ApiError::BadCursor("belongs to another cluster"))?;
+        Ok(Some(rest.to_vec()))
+    }
+
+    fn read_views(&self, text: &str) -> Result<Option<Seen>, ApiError> {
+        let Some(bytes) = self.decode(text, VERSION)? else { return Ok(None) };
+        let (uid, seen) = read_seen(&bytes).ok_or(UNREADABLE)?;
         let here = *self.uid.borrow();
         let elsewhere = uid.is_some_and(|uid| here.is_some_and(|here| here != uid));
         Ok(Some(if elsewhere { Seen::elsewhere() } else { seen }))
     }
-}
 
-impl Cursors {
     /// Encodes a position in the history of views and, optionally, a point in the log of sessions, names and barriers.
     #[must_use]
     pub fn write_both(&self, seen: &Seen, point: Option<Point>) -> String {
@@ -142,23 +138,12 @@ impl Cursors {
     /// # Errors
     /// [`ApiError::BadCursor`].
     pub fn read_point(&self, text: &str) -> Result<Option<Point>, ApiError> {
-        if text.is_empty() {
-            return Ok(None);
-        }
-        let unreadable = ApiError::BadCursor("cannot be read");
-        let decoded = if text.len() > MAX_TEXT { None } else { URL_SAFE_NO_PAD.decode(text).ok() };
-        let bytes = decoded.ok_or(unreadable.clone())?;
+        let Some(bytes) = self.decode(text, REVISION)? else { return Ok(None) };
         let mut bytes = bytes.as_slice();
-        if take(&mut bytes) != Some([REVISION]) {
-            return Err(unreadable);
-        }
-        if take(&mut bytes) != Some(self.cluster) {
-            return Err(ApiError::BadCursor("belongs to another cluster"));
-        }
         let mut read = || Some((take(&mut bytes)?, take(&mut bytes)?, take(&mut bytes)?, take(&mut bytes)?));
-        let (uid, origin, revision, told): ([u8; 16], _, _, _) = read().ok_or(unreadable.clone())?;
+        let (uid, origin, revision, told): ([u8; 16], _, _, _) = read().ok_or(UNREADABLE)?;
         if !bytes.is_empty() {
-            return Err(unreadable);
+            return Err(UNREADABLE);
         }
         // In a cluster that was formed again by force, the cursor is no point of the log.
         let here = self.uid.borrow().is_none_or(|here| here.0 == uid);

@@ -77,20 +77,13 @@ impl Caller {
 }
 
 impl Context {
-    /// Returns the error of a node that belongs to no cluster. While one may exist, the error sends the caller to another agent.
-    pub fn no_cluster(&self) -> ApiError {
-        match self.handle.readiness().not_ready {
-            Some(_) => ApiError::Stale(StaleReason::NotJoined),
-            None => ApiError::unformed(),
-        }
-    }
-
     /// Checks that this node belongs to a cluster.
     ///
     /// # Errors
-    /// That of [`Self::no_cluster`].
+    /// [`ApiError::Stale`] while one may exist, which sends the caller to another agent. Otherwise [`ApiError::unformed`].
     pub fn check_cluster(&self) -> Result<(), ApiError> {
-        self.handle.cluster().map(drop).ok_or_else(|| self.no_cluster())
+        self.check_joined()
+            .map_err(|stale| if self.handle.readiness().not_ready.is_some() { stale } else { ApiError::unformed() })
     }
 
     /// Checks that this node belongs to a cluster, for a call that another agent may serve without quorum.

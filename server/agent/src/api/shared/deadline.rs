@@ -79,7 +79,7 @@ pub fn patience(most: Duration) -> Duration {
     until.map_or(most, |until| most.min(until.saturating_duration_since(Instant::now())))
 }
 
-/// Runs `work` within the client's [`patience`]; returns none on timeout.
+/// Runs `work` for at most `most`, and not beyond the current call's deadline. Returns none on timeout.
 pub async fn in_time<T>(most: Duration, work: impl Future<Output = T>) -> Option<T> {
     timeout(patience(most), work).await.ok()
 }

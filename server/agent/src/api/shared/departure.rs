@@ -1,9 +1,9 @@
 //! Guards quorum against planned departures: Leave, EvictNode and RestartAgent (Q7).
 //!
-//! Callers at all agents form one queue. Each caller is represented by a session of its agent, and the oldest such
-//! session has the turn. The session keeps the turn until its node is gone, so the next caller is judged without that
-//! node. The session also ends with the agent. A lock would not work: no lock is granted for a while after a restart of
-//! all agents.
+//! Callers at all agents form one queue. Each caller is represented by a session of its agent, and the caller with the
+//! oldest such session may go ahead. Its session stays first until its node is gone, so the next caller is judged
+//! without that node. The session also ends with the agent. A lock would not work: no lock is granted for a while after
+//! a restart of all agents.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -32,14 +32,14 @@ use crate::{driver::Access, members::can_vote};
 
 /// The label of the sessions in the queue.
 const LABEL: &str = "a planned departure of a node";
-/// Longest wait for the turn, and longest turn.
+/// Longest wait in the queue, and longest stay at its head.
 const LIMIT: Duration = Duration::from_secs(60);
 /// Polling interval for the queue.
 const POLL: Duration = Duration::from_millis(20);
 /// User agents of the releases whose CLI checks quorum itself, and cannot say that the user accepts its end.
 const WITHOUT_END_QUORUM: [&str; 3] = ["quorate-rust/0.1.", "quorate-rust/0.2.", "quorate-rust/0.3."];
 
-/// The permission for one node to depart. Dropping it passes the turn to the next caller.
+/// The permission for one node to depart. Dropping it lets the next caller go ahead.
 #[derive(Debug, Default)]
 pub struct Turn(Option<DropGuard>);
 
@@ -142,7 +142,7 @@ fn is_first(access: Access<'_>, place: Option<SessionId>) -> bool {
 }
 
 impl Turn {
-    /// Keeps the turn until the current boot of this member has left the view.
+    /// Keeps the head of the queue until the current boot of this member has left the view.
     pub fn keep_until_gone(self, context: &Context, name: &NodeName) {
         let mut views = context.handle.watch_view();
         let member = views.borrow().view.as_ref().and_then(|view| Some(view.member(name)?.identity.clone()));

@@ -3,7 +3,7 @@
 //! anything.
 
 use std::{
-    sync::{Arc, Mutex, PoisonError},
+    sync::{Arc, Mutex},
     time::Duration,
 };
 
@@ -20,7 +20,7 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 
 use super::page::{PART_BYTES, first_part};
-use crate::driver::Handle;
+use crate::{driver::Handle, lock};
 
 /// Minimum time between two requests.
 const PAUSE: Duration = Duration::from_millis(50);
@@ -110,7 +110,7 @@ impl Follower {
     /// Subscribes to the known state and all later updates.
     #[must_use]
     pub fn watch(&self) -> watch::Receiver<Heard> {
-        let mut following = self.following.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut following = lock(&self.following);
         let sender = following.get_or_insert_with(|| {
             let sender = watch::Sender::new(Heard::Nothing);
             tokio::spawn(self.clone().follow(sender.clone()));
@@ -151,7 +151,7 @@ impl Follower {
 
     /// Whether no stream is left. The next stream then starts another follower.
     fn is_over(&self, sender: &watch::Sender<Heard>) -> bool {
-        let mut following = self.following.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut following = lock(&self.following);
         let over = sender.receiver_count() == 0;
         if over {
             *following = None;

@@ -54,7 +54,7 @@ impl Caller {
         }
     }
 
-    /// Makes a request that may wait for other clients, for as long as the caller waits.
+    /// Makes a request that may queue behind other clients, for as long as the caller waits.
     ///
     /// # Errors
     /// As [`Self::coordinate`].

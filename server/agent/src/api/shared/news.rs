@@ -5,7 +5,7 @@
 //! or sent twice (E1). The stream starts over, and says so, when the reader is too slow, when its agent gets a new
 //! copy, or when the access rules change which paths the reader may see.
 
-use std::{fmt, sync::Arc};
+use std::sync::Arc;
 
 use quorate_core::{
     access::Sight,
@@ -52,12 +52,6 @@ pub struct NewsFeed<T> {
     stale: Option<SnapshotReason>,
     at: Point,
     lull: Lull,
-}
-
-impl<T> fmt::Debug for NewsFeed<T> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("NewsFeed").field("at", &self.at).finish_non_exhaustive()
-    }
 }
 
 impl<T: Send + 'static> NewsFeed<T> {

@@ -1,11 +1,11 @@
 //! Watches one object for one reader: its current state first, then the state after each change. A reader that lags may
 //! miss intermediate states, but never the current one.
 
-use std::{fmt, sync::Arc};
+use std::sync::Arc;
 
 use quorate_core::coordination::{News, Update};
 
-use super::{context::{Caller, Context}, error::ApiError, leader::At, watch::Lull};
+use super::{context::{Caller, Watcher}, error::ApiError, leader::At, watch::Lull};
 use crate::{
     audience::{Interest, Missed, Reader},
     driver::Access,
@@ -22,48 +22,50 @@ pub enum Seen<T> {
 
 /// Watch of the state of one object.
 pub struct Present<T> {
+    /// The reader.
+    pub caller: Caller,
     look: Arc<dyn Fn(Access<'_>) -> T + Send + Sync>,
     concerns: Box<dyn Fn(&News) -> bool + Send + Sync>,
     interest: Interest,
     live: Option<Reader<Update>>,
     last: Option<(At, T)>,
     lull: Lull,
-}
-
-impl<T> fmt::Debug for Present<T> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Present").finish_non_exhaustive()
-    }
+    _watcher: Watcher,
 }
 
 impl<T: Clone + PartialEq + Send + Sync + 'static> Present<T> {
     /// Creates a watch of the state that `look` reads. The state is read again after each change that `concerns`
     /// accepts. `interest` must cover these changes.
+    ///
+    /// # Errors
+    /// Those of [`Caller::watcher`].
     pub fn new(
-        context: &Context,
+        caller: &Caller,
         interest: Interest,
         look: impl Fn(Access<'_>) -> T + Send + Sync + 'static,
         concerns: impl Fn(&News) -> bool + Send + Sync + 'static,
-    ) -> Self {
-        Self {
+    ) -> Result<Self, ApiError> {
+        Ok(Self {
+            _watcher: caller.watcher()?,
+            caller: caller.clone(),
             look: Arc::new(look),
             concerns: Box::new(concerns),
             interest,
             live: None,
             last: None,
-            lull: Lull::new(context),
-        }
+            lull: Lull::new(caller),
+        })
     }
 
     /// Returns the next update.
     ///
     /// # Errors
     /// [`ApiError::Stopping`] and [`ApiError::NotServed`] end the stream.
-    pub async fn next(&mut self, caller: &Caller) -> Result<Seen<T>, ApiError> {
+    pub async fn next_update(&mut self) -> Result<Seen<T>, ApiError> {
         loop {
             if self.live.is_none() || self.last.is_none() {
                 let (look, interest) = (Arc::clone(&self.look), self.interest.clone());
-                let seen = caller.look(false, move |access| (access.watch(interest), look(access)));
+                let seen = self.caller.look(false, move |access| (access.watch(interest), look(access)));
                 let ((live, now), at) = seen.await?;
                 self.live = Some(live);
                 if self.last.as_ref().is_none_or(|(_, last)| *last != now) {

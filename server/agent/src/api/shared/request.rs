@@ -68,10 +68,7 @@ impl Caller {
     /// # Errors
     /// [`ApiError::BadRequest`]; [`ApiError::Access`] when all these paths are hidden.
     pub fn prefix(&self, field: &'static str, text: String) -> Result<String, ApiError> {
-        if text.len() > MAX_PATH || text.chars().any(char::is_control) {
-            let problem = format!("must have at most {MAX_PATH} bytes and no control characters");
-            return Err(ApiError::bad_request(field, problem));
-        }
+        check_text(field, &text, MAX_PATH)?;
         self.require(Need::Prefix(text.clone()))?;
         Ok(text)
     }
@@ -115,11 +112,15 @@ pub fn claimable(field: &'static str, text: &str) -> Result<Path, ApiError> {
 /// # Errors
 /// [`ApiError::BadRequest`].
 pub fn label(field: &'static str, text: &str) -> Result<Arc<str>, ApiError> {
-    if text.len() > MAX_LABEL || text.chars().any(char::is_control) {
-        let problem = format!("must have at most {MAX_LABEL} bytes and no control characters");
-        return Err(ApiError::bad_request(field, problem));
+    check_text(field, text, MAX_LABEL).map(|()| text.into())
+}
+
+/// Checks that a text has at most `max` bytes, and no control characters.
+pub fn check_text(field: &'static str, text: &str, max: usize) -> Result<(), ApiError> {
+    if text.len() > max || text.chars().any(char::is_control) {
+        return Err(ApiError::bad_request(field, format!("must have at most {max} bytes and no control characters")));
     }
-    Ok(text.into())
+    Ok(())
 }
 
 /// Reads a request id, which may be absent.

@@ -5,14 +5,13 @@
 
 use std::{
     collections::VecDeque,
-    future::Future,
     pin::Pin,
     sync::Arc,
     task::{Poll, ready},
     time::Duration,
 };
 
-use futures_util::{Stream, StreamExt, stream::poll_fn};
+use futures_util::{Stream, StreamExt, future::OptionFuture, stream::poll_fn};
 use quorate_core::{status::ViewState, types::NodeName};
 use quorate_proto::v1::SnapshotReason;
 use tokio::{
@@ -154,7 +153,7 @@ impl Feed {
                 tokio::select! {
                     biased;
                     event = self.live.recv() => event.map(Step::Event),
-                    name = changed(&mut self.changes) => match name {
+                    Some(name) = OptionFuture::from(self.changes.as_mut().map(broadcast::Receiver::recv)) => match name {
                         Err(RecvError::Lagged(_)) => Ok(Step::AllChanged),
                         name => name.map(Step::Changed),
                     },
@@ -198,13 +197,6 @@ pub async fn subscribe(context: &Context, cursor: Option<Seen>) -> Result<Subscr
             // Check again after any event, even if some events were missed.
             _ = subscription.live.recv() => {}
         }
-    }
-}
-
-async fn changed(changes: &mut Option<broadcast::Receiver<NodeName>>) -> Result<NodeName, RecvError> {
-    match changes {
-        Some(changes) => changes.recv().await,
-        None => std::future::pending().await,
     }
 }
 

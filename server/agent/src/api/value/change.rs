@@ -3,8 +3,7 @@
 use quorate_core::{
     access::{Need, Reach},
     database::was_skipped_within,
-    types::Epoch,
-    types::Features,
+    types::{Epoch, Features},
     values::{
         Limit, MAX_CHANGE_BYTES, MAX_LEASES, MAX_REQUESTS, MAX_VALUES, MAX_VALUES_BYTES, Outcome, RETRY_WINDOW,
         ValuesChange,

@@ -7,9 +7,6 @@ mod request;
 mod visible;
 mod watch;
 
-use std::pin::Pin;
-
-use futures_util::Stream;
 use quorate_core::{
     access::Need,
     types::Features,
@@ -19,11 +16,11 @@ use quorate_proto::{
     store::v1::LeaseQuery,
     v1::{self, ResponseHeader, value_service_server::ValueService},
 };
-use tonic::{Request, Response, Status};
+use tonic::{Request, Response};
 
 use self::{change::Receipt, message::value, request::check_own, visible::at_revision, watch::ValueWatch};
 use super::shared::{
-    context::{Caller, Handlers, filtered},
+    context::{Caller, Handlers, RpcResult, RpcStream, filtered},
     error::ApiError,
     page::{self, Listing},
     request::{claimable, is_latest},
@@ -33,8 +30,6 @@ use super::staleness::LocalRead;
 
 /// Default number of values in a page.
 const PAGE: usize = 100;
-
-type Reply<T> = Result<Response<T>, Status>;
 
 impl Caller {
     /// Returns the header of a response that a quorum has confirmed.
@@ -48,7 +43,7 @@ impl Caller {
         consistency: i32,
         revision: u64,
         message: impl FnOnce(Option<ResponseHeader>) -> T,
-    ) -> Reply<T> {
+    ) -> RpcResult<T> {
         if is_latest(consistency) {
             return Ok(Response::new(message(self.confirmed_header(revision))));
         }
@@ -85,9 +80,9 @@ impl Caller {
 
 #[tonic::async_trait]
 impl ValueService for Handlers {
-    type WatchValuesStream = Pin<Box<dyn Stream<Item = Result<v1::WatchValuesResponse, Status>> + Send>>;
+    type WatchValuesStream = RpcStream<v1::WatchValuesResponse>;
 
-    async fn get_value(&self, request: Request<v1::GetValueRequest>) -> Reply<v1::GetValueResponse> {
+    async fn get_value(&self, request: Request<v1::GetValueRequest>) -> RpcResult<v1::GetValueResponse> {
         let caller = Caller::of(&request)?;
         let v1::GetValueRequest { path, consistency, revision, .. } = request.into_inner();
         let query = Query { path: Some(caller.readable("path", &path)?), revision, ..Query::default() };
@@ -97,7 +92,7 @@ impl ValueService for Handlers {
         caller.read_response(consistency, page.revision, |header| v1::GetValueResponse { header, value })
     }
 
-    async fn put_value(&self, request: Request<v1::PutValueRequest>) -> Reply<v1::PutValueResponse> {
+    async fn put_value(&self, request: Request<v1::PutValueRequest>) -> RpcResult<v1::PutValueResponse> {
         let caller = Caller::of(&request)?;
         let v1::PutValueRequest { path, value, conditions, request_id, lease_id, ttl, period, request_age } =
             request.into_inner();
@@ -113,7 +108,7 @@ impl ValueService for Handlers {
         Ok(Response::new(v1::PutValueResponse { header, modified_revision: revision, lease_id: lease.max(lease_id) }))
     }
 
-    async fn delete_value(&self, request: Request<v1::DeleteValueRequest>) -> Reply<v1::DeleteValueResponse> {
+    async fn delete_value(&self, request: Request<v1::DeleteValueRequest>) -> RpcResult<v1::DeleteValueResponse> {
         let caller = Caller::of(&request)?;
         let v1::DeleteValueRequest { path, conditions, request_id, request_age } = request.into_inner();
         let edits = vec![Edit { path: claimable("path", &path)?, value: None, lease: 0 }];
@@ -125,7 +120,7 @@ impl ValueService for Handlers {
         }))
     }
 
-    async fn change_values(&self, request: Request<v1::ChangeValuesRequest>) -> Reply<v1::ChangeValuesResponse> {
+    async fn change_values(&self, request: Request<v1::ChangeValuesRequest>) -> RpcResult<v1::ChangeValuesResponse> {
         let caller = Caller::of(&request)?;
         let v1::ChangeValuesRequest { conditions, edits, request_id, period, request_age } = request.into_inner();
         let change = ValuesChange { edits: request::edits(edits)?, ..<_>::default() };
@@ -134,7 +129,7 @@ impl ValueService for Handlers {
         Ok(Response::new(v1::ChangeValuesResponse { header: caller.confirmed_header(revision), revision, changed }))
     }
 
-    async fn delete_values(&self, request: Request<v1::DeleteValuesRequest>) -> Reply<v1::DeleteValuesResponse> {
+    async fn delete_values(&self, request: Request<v1::DeleteValuesRequest>) -> RpcResult<v1::DeleteValuesResponse> {
         let caller = Caller::of(&request)?;
         let v1::DeleteValuesRequest { prefix, start_path, end_path, all, conditions, request_id, request_age } =
             request.into_inner();
@@ -152,7 +147,7 @@ impl ValueService for Handlers {
         Ok(Response::new(v1::DeleteValuesResponse { header: caller.confirmed_header(revision), revision, deleted: changed }))
     }
 
-    async fn count_values(&self, request: Request<v1::CountValuesRequest>) -> Reply<v1::CountValuesResponse> {
+    async fn count_values(&self, request: Request<v1::CountValuesRequest>) -> RpcResult<v1::CountValuesResponse> {
         let caller = Caller::of(&request)?;
         let v1::CountValuesRequest { prefix, start_path, end_path, consistency, revision, .. } = request.into_inner();
         let query =
@@ -165,7 +160,7 @@ impl ValueService for Handlers {
         })
     }
 
-    async fn grant_lease(&self, request: Request<v1::GrantLeaseRequest>) -> Reply<v1::GrantLeaseResponse> {
+    async fn grant_lease(&self, request: Request<v1::GrantLeaseRequest>) -> RpcResult<v1::GrantLeaseResponse> {
         let caller = Caller::of(&request)?;
         let v1::GrantLeaseRequest { ttl, request_id, request_age } = request.into_inner();
         let grant = request::grant(ttl.unwrap_or_default())?;
@@ -177,19 +172,19 @@ impl ValueService for Handlers {
         Ok(Response::new(v1::GrantLeaseResponse { header: caller.confirmed_header(receipt.revision), lease: Some(lease) }))
     }
 
-    async fn renew_lease(&self, request: Request<v1::RenewLeaseRequest>) -> Reply<v1::RenewLeaseResponse> {
+    async fn renew_lease(&self, request: Request<v1::RenewLeaseRequest>) -> RpcResult<v1::RenewLeaseResponse> {
         let caller = Caller::of(&request)?;
         let (header, lease) = caller.query_lease(request.into_inner().lease_id, true).await?;
         Ok(Response::new(v1::RenewLeaseResponse { header, lease }))
     }
 
-    async fn get_lease(&self, request: Request<v1::GetLeaseRequest>) -> Reply<v1::GetLeaseResponse> {
+    async fn get_lease(&self, request: Request<v1::GetLeaseRequest>) -> RpcResult<v1::GetLeaseResponse> {
         let caller = Caller::of(&request)?;
         let (header, lease) = caller.query_lease(request.into_inner().lease_id, false).await?;
         Ok(Response::new(v1::GetLeaseResponse { header, lease }))
     }
 
-    async fn revoke_lease(&self, request: Request<v1::RevokeLeaseRequest>) -> Reply<v1::RevokeLeaseResponse> {
+    async fn revoke_lease(&self, request: Request<v1::RevokeLeaseRequest>) -> RpcResult<v1::RevokeLeaseResponse> {
         let caller = Caller::of(&request)?;
         let v1::RevokeLeaseRequest { lease_id, request_id, request_age } = request.into_inner();
         let change = ValuesChange { revoke: Some(request::lease_id(lease_id)?), ..<_>::default() };
@@ -198,7 +193,7 @@ impl ValueService for Handlers {
         Ok(Response::new(v1::RevokeLeaseResponse { header: caller.confirmed_header(revision), revision, deleted: changed }))
     }
 
-    async fn list_values(&self, request: Request<v1::ListValuesRequest>) -> Reply<v1::ListValuesResponse> {
+    async fn list_values(&self, request: Request<v1::ListValuesRequest>) -> RpcResult<v1::ListValuesResponse> {
         let caller = Caller::of(&request)?;
         let request = request.into_inner();
         let range = caller.range_to_read(request.prefix.clone(), request.start_path, request.end_path).await?;
@@ -227,7 +222,7 @@ impl ValueService for Handlers {
         })
     }
 
-    async fn watch_values(&self, request: Request<v1::WatchValuesRequest>) -> Reply<Self::WatchValuesStream> {
+    async fn watch_values(&self, request: Request<v1::WatchValuesRequest>) -> RpcResult<Self::WatchValuesStream> {
         let caller = Caller::of(&request)?;
         let watch = ValueWatch::open(&caller, request.into_inner()).await?;
         Ok(Response::new(Box::pin(stream(watch, caller.permit))))

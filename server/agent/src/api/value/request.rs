@@ -13,7 +13,7 @@ use crate::{
     api::shared::{
         context::Caller,
         error::ApiError,
-        request::{claimable, span},
+        request::{check_text, claimable, span},
     },
     requests::Change,
 };
@@ -110,14 +110,8 @@ pub fn content(field: &'static str, value: Vec<u8>) -> Result<Arc<[u8]>, ApiErro
 pub fn range(caller: &Caller, prefix: String, start: String, end: String) -> Result<PathRange, ApiError> {
     let prefix = caller.prefix("prefix", prefix)?;
     check_own(caller, &prefix)?;
-    for (field, bound) in [("start_path", &start), ("end_path", &end)] {
-        if bound.len() > MAX_PATH || bound.chars().any(char::is_control) {
-            return Err(ApiError::bad_request(
-                field,
-                format!("must have at most {MAX_PATH} bytes and no control characters"),
-            ));
-        }
-    }
+    check_text("start_path", &start, MAX_PATH)?;
+    check_text("end_path", &end, MAX_PATH)?;
     if !end.is_empty() && end < start {
         return Err(ApiError::bad_request("end_path", "comes before start_path"));
     }

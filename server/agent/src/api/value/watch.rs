@@ -1,6 +1,5 @@
 //! One stream of `WatchValues`. [`Feed`] decides what the reader gets, and this module reads it.
 
-
 use quorate_core::{
     access::Sight,
     types::{Epoch, Features, Revision},
