@@ -8,7 +8,7 @@
 use std::{
     collections::BTreeMap,
     fmt,
-    sync::{Arc, Mutex, PoisonError},
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::{Duration, Instant},
 };
 
@@ -20,7 +20,7 @@ use quorate::{
     },
 };
 use tokio::task::JoinSet;
-use tonic::transport::Endpoint;
+use tonic::transport::Channel;
 
 use crate::{cluster::Cluster, views::Id};
 
@@ -53,7 +53,6 @@ struct Epoch {
     /// Earliest arrival of a yes, and latest request for a yes.
     arrived: Instant,
     asked: Instant,
-    count: u64,
 }
 
 /// Responses of one agent since the probe began or was last checked. A response counts from its arrival.
@@ -115,8 +114,7 @@ impl Probe {
     pub fn with_streams(pause: Duration, cluster: &Cluster) -> Self {
         let mut probe = Self::every(pause, cluster);
         for agent in cluster.agents() {
-            let endpoint = Endpoint::from_shared(format!("http://{}", agent.api())).expect("an address");
-            probe.tasks.spawn(follow(agent.name().to_owned(), endpoint, probe.notes.clone()));
+            probe.tasks.spawn(follow(agent.name().to_owned(), agent.channel(), probe.notes.clone()));
         }
         probe
     }
@@ -137,7 +135,7 @@ impl Probe {
     /// # Panics
     /// When two responses contradict each other.
     pub fn check(&self) -> Seen {
-        let mut notes = self.notes.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut notes = lock(&self.notes);
         assert!(notes.wrong.is_empty(), "{}", notes.wrong.join("\n"));
         let longest_lack = notes.agents.values().map(|told| told.no).max().unwrap_or_default();
         notes.agents.values_mut().for_each(Told::begin_anew);
@@ -151,7 +149,7 @@ impl Probe {
     /// # Panics
     /// When a loser did not say no in time, or no agent has such an epoch.
     pub fn told_first(&self, losers: &[&str], epoch: u64) -> Duration {
-        let notes = self.notes.lock().unwrap_or_else(PoisonError::into_inner);
+        let notes = lock(&self.notes);
         let above = notes.epochs.range(epoch + 1..).map(|(_, epoch)| epoch.arrived).min();
         let granted = above.unwrap_or_else(|| panic!("nobody has an epoch above {epoch}"));
         let ahead = losers.iter().map(|loser| {
@@ -178,28 +176,31 @@ impl Probe {
     /// Returns the responses of an agent since the probe began or was last checked.
     #[must_use]
     pub fn told(&self, name: &str) -> Told {
-        let notes = self.notes.lock().unwrap_or_else(PoisonError::into_inner);
+        let notes = lock(&self.notes);
         let mut told = notes.agents.get(name).cloned().unwrap_or_default();
         told.waited = told.waited.max(told.asked.map_or(Duration::ZERO, |asked| asked.elapsed()));
         told
     }
 }
 
+fn lock(notes: &Mutex<Notes>) -> MutexGuard<'_, Notes> {
+    notes.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
 async fn ask(name: String, client: Client, pause: Duration, notes: Arc<Mutex<Notes>>) {
     loop {
         let asked = Instant::now();
-        notes.lock().unwrap_or_else(PoisonError::into_inner).agents.entry(name.clone()).or_default().asked =
-            Some(asked);
+        lock(&notes).agents.entry(name.clone()).or_default().asked = Some(asked);
         let answer = client.quorum().await;
         let arrived = Instant::now();
-        notes.lock().unwrap_or_else(PoisonError::into_inner).answer(&name, answer, asked, arrived);
+        lock(&notes).answer(&name, answer, asked, arrived);
         tokio::time::sleep(pause).await;
     }
 }
 
 /// Records each no on an agent's stream, and reopens the stream whenever it ends.
-async fn follow(name: String, endpoint: Endpoint, notes: Arc<Mutex<Notes>>) {
-    let mut client = QuorumServiceClient::new(endpoint.connect_lazy());
+async fn follow(name: String, channel: Channel, notes: Arc<Mutex<Notes>>) {
+    let mut client = QuorumServiceClient::new(channel);
     loop {
         if let Ok(stream) = client.watch_quorum(WatchQuorumRequest {}).await {
             let mut stream = stream.into_inner();
@@ -207,8 +208,7 @@ async fn follow(name: String, endpoint: Endpoint, notes: Arc<Mutex<Notes>>) {
                 if let Some(Message::Quorum(quorum)) = told.message
                     && !quorum.granted
                 {
-                    let mut notes = notes.lock().unwrap_or_else(PoisonError::into_inner);
-                    notes.agents.entry(name.clone()).or_default().refuse(&quorum);
+                    lock(&notes).agents.entry(name.clone()).or_default().refuse(&quorum);
                 }
             }
         }
@@ -284,13 +284,12 @@ impl Notes {
                 self.wrong.push(what);
             }
         }
-        let known = self.epochs.entry(epoch).or_insert_with(|| Epoch { view: view.clone(), arrived, asked, count: 0 });
+        let known = self.epochs.entry(epoch).or_insert_with(|| Epoch { view: view.clone(), arrived, asked });
         if known.view != view {
             self.wrong.push(format!("{name} has epoch {epoch} for {view:?}, others for {:?}", known.view));
         }
         known.arrived = known.arrived.min(arrived);
         known.asked = known.asked.max(asked);
-        known.count += 1;
         let (last, higher) = (known.asked, self.epochs.range(epoch + 1..).next());
         debug_assert!(higher.is_none_or(|(_, other)| other.arrived > last) || !self.wrong.is_empty());
     }

@@ -1,7 +1,7 @@
 //! A process under test, with its output in a file. It can be signalled and awaited, and never outlives the test.
 
 use std::{
-    fs::OpenOptions,
+    fs::{self, OpenOptions},
     path::Path,
     process::{Child, Command, ExitStatus, Stdio},
 };
@@ -57,5 +57,24 @@ impl Process {
 impl Drop for Process {
     fn drop(&mut self) {
         self.kill();
+    }
+}
+
+/// Returns the processes whose environment has all these entries, each written `NAME=value`.
+pub(crate) fn with_environment(variables: &[String]) -> impl Iterator<Item = Pid> {
+    fs::read_dir("/proc").expect("/proc can be read").flatten().filter_map(move |entry| {
+        let pid = Pid::from_raw(entry.file_name().to_str()?.parse().ok()?)?;
+        let environment = fs::read(entry.path().join("environ")).ok()?;
+        let is_set = |variable: &String| environment.split(|byte| *byte == 0).any(|set| set == variable.as_bytes());
+        variables.iter().all(is_set).then_some(pid)
+    })
+}
+
+/// Kills the processes whose environment has this entry. Finds all of them first, so that they end together.
+pub(crate) fn kill_with_variable(variable: String) {
+    let pids: Vec<Pid> = with_environment(&[variable]).collect();
+    for pid in pids {
+        // The process may have ended meanwhile.
+        let _ = kill_process(pid, Signal::KILL);
     }
 }

@@ -1,23 +1,16 @@
 //! Services for tests: shell scripts that log their start and end, and detect a second running instance.
 
-use std::{
-    collections::BTreeMap,
-    fs,
-    path::{Path, PathBuf},
-};
+use std::{collections::BTreeMap, fs};
 
 use quorate::v1::{
     self, ApplyServicesRequest, GetRecoveryRequest, InstanceState, Recovery, RecoveryStage, check, placement::Count,
     readiness, recovery_service_client::RecoveryServiceClient, service::Kind,
 };
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::Pid;
 use tempfile::TempDir;
-use tonic::{
-    Status,
-    transport::{Channel, Endpoint},
-};
+use tonic::{Status, transport::Channel};
 
-use crate::{agent::Agent, cluster::Cluster, wait::LIMIT, wait::wait_for};
+use crate::{agent::Agent, process::{kill_with_variable, with_environment}, cluster::Cluster, wait::LIMIT, wait::wait_for};
 
 /// Flags with long timeouts, so that agents keep their view and quorum on a machine so busy that a lease of 0.4 s or a
 /// silence limit of 1 s would expire. After a crash, a session of a few seconds may expire before quorum returns.
@@ -90,36 +83,19 @@ impl Stage {
     /// How many processes of services run on a node.
     #[must_use]
     pub fn processes_named(&self, node: &str) -> usize {
-        self.count(&[format!("QUORATE_TEST={}", self.mark()), format!("QUORATE_NODE={node}")], false)
+        let name = |pid: &Pid| fs::read_to_string(format!("/proc/{}/comm", pid.as_raw_nonzero())).unwrap_or_default();
+        let variables = [self.variable(), format!("QUORATE_NODE={node}")];
+        with_environment(&variables).filter(|pid| name(pid).trim() != "sleep").count()
     }
 
     /// Kills all processes that any of these services has started, as if their machines had lost power.
     pub fn kill(&self) {
-        let left = self.found(&[format!("QUORATE_TEST={}", self.mark())], true);
-        for pid in left.into_iter().filter_map(Pid::from_raw) {
-            // It may have ended meanwhile.
-            let _ = kill_process(pid, Signal::KILL);
-        }
+        kill_with_variable(self.variable());
     }
 
-    fn count(&self, variables: &[String], helpers: bool) -> usize {
-        self.found(variables, helpers).len()
-    }
-
-    fn found(&self, variables: &[String], helpers: bool) -> Vec<i32> {
-        let counts = |folder: &Path| {
-            let environment = fs::read(folder.join("environ")).unwrap_or_default();
-            let has = |wanted: &String| environment.split(|byte| *byte == 0).any(|one| one == wanted.as_bytes());
-            let name = fs::read_to_string(folder.join("comm")).unwrap_or_default();
-            variables.iter().all(has) && (helpers || name.trim() != "sleep")
-        };
-        let all = fs::read_dir("/proc").expect("/proc can be read").flatten();
-        let all = all.filter(|entry| counts(&entry.path()));
-        all.filter_map(|entry| entry.file_name().to_str()?.parse().ok()).collect()
-    }
-
-    fn log(&self) -> PathBuf {
-        self.folder.path().join("log")
+    /// Returns the environment entry that all processes of these services have.
+    fn variable(&self) -> String {
+        format!("QUORATE_TEST={}", self.mark())
     }
 
     fn mark(&self) -> String {
@@ -129,7 +105,7 @@ impl Stage {
     /// Returns the lines that the services have logged.
     #[must_use]
     pub fn lines(&self) -> Vec<String> {
-        fs::read_to_string(self.log()).unwrap_or_default().lines().map(str::to_owned).collect()
+        fs::read_to_string(self.file("log")).unwrap_or_default().lines().map(str::to_owned).collect()
     }
 
     /// Waits until the services have logged `count` lines. A ready service may not have logged its start yet.
@@ -143,13 +119,13 @@ impl Stage {
 
     /// Clears the log.
     pub fn forget(&self) {
-        fs::write(self.log(), "").expect("the log can be written");
+        fs::write(self.file("log"), "").expect("the log can be written");
     }
 
     /// Returns the number of running processes that these services have started.
     #[must_use]
     pub fn processes(&self) -> usize {
-        self.count(&[format!("QUORATE_TEST={}", self.mark())], true)
+        with_environment(&[self.variable()]).count()
     }
 
     /// Waits until no process of these services is left.
@@ -183,8 +159,7 @@ pub fn millis(millis: u64) -> Option<prost_types::Duration> {
 
 /// The recovery service of an agent.
 pub async fn recovery_of(agent: &Agent) -> RecoveryServiceClient<Channel> {
-    let endpoint = Endpoint::from_shared(format!("http://{}", agent.api())).expect("an address");
-    RecoveryServiceClient::new(endpoint.connect_lazy())
+    RecoveryServiceClient::new(agent.channel())
 }
 
 /// Applies definitions, and removes all others.

@@ -35,8 +35,8 @@ impl Shop {
     /// Returns the log's lines, each with a site and a process.
     #[must_use]
     pub fn lines(&self) -> Vec<(String, String)> {
-        let text = fs::read_to_string(self.log()).unwrap_or_default();
-        let whole = text.lines().filter_map(|line| line.split_once(' '));
+        let lines = self.stage.lines();
+        let whole = lines.iter().filter_map(|line| line.split_once(' '));
         whole.map(|(site, process)| (site.to_owned(), process.to_owned())).collect()
     }
 

@@ -197,13 +197,7 @@ impl Sites {
     /// Returns the view's id.
     pub async fn quorum(&self) -> Id {
         let is_up = |cluster: &Cluster| cluster.agents().iter().any(|agent| agent.is_running());
-        let up: Vec<&str> = self
-            .names
-            .iter()
-            .zip(&self.clusters)
-            .filter(|(_, site)| is_up(site))
-            .map(|(name, _)| name.as_str())
-            .collect();
+        let up: Vec<&str> = self.names.iter().map(String::as_str).filter(|name| is_up(self.site(name))).collect();
         let mut sorted = up.clone();
         sorted.sort_unstable();
         wait_for(format!("quorum of the sites {up:?}"), LIMIT, async || {

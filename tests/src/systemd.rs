@@ -2,7 +2,6 @@
 
 use std::{
     collections::{BTreeMap, HashMap},
-    fs,
     os::unix::process::ExitStatusExt as _,
     path::PathBuf,
     process::{ExitStatus, Stdio},
@@ -13,7 +12,7 @@ use std::{
 };
 
 use quorate::v1::{self, service::Kind};
-use rustix::process::{Pid, Signal, kill_process, kill_process_group};
+use rustix::process::{Pid, Signal, kill_process_group};
 use tempfile::TempDir;
 use tokio::{
     net::UnixListener,
@@ -26,6 +25,8 @@ use zbus::{
     connection::Builder,
     message::{Body, Type},
 };
+
+use crate::process::kill_with_variable;
 
 const MANAGER: (&str, &str) = ("/org/freedesktop/systemd1", "org.freedesktop.systemd1.Manager");
 const UNITS: &str = "/org/freedesktop/systemd1/unit/";
@@ -148,20 +149,6 @@ impl Systemd {
         format!("DBUS_SYSTEM_BUS_ADDRESS=unix:path={}", self.folder.path().join("bus").display())
     }
 
-    /// Kills all processes that were pointed to this bus. Otherwise runners would try to reach it forever.
-    fn kill_clients(&self) {
-        let wanted = self.variable();
-        for entry in fs::read_dir("/proc").into_iter().flatten().flatten() {
-            let environment = fs::read(entry.path().join("environ")).unwrap_or_default();
-            let pid = entry.file_name().to_str().and_then(|name| Pid::from_raw(name.parse().ok()?));
-            if let Some(pid) = pid.filter(|_| environment.split(|byte| *byte == 0).any(|one| one == wanted.as_bytes()))
-            {
-                // The process may have ended.
-                let _ = kill_process(pid, Signal::KILL);
-            }
-        }
-    }
-
     /// Adds a unit.
     #[must_use]
     pub fn with(self, name: &str, file: UnitFile) -> Self {
@@ -199,7 +186,8 @@ impl Systemd {
 
 impl Drop for Systemd {
     fn drop(&mut self) {
-        self.kill_clients();
+        // Otherwise runners would try to reach this bus forever.
+        kill_with_variable(self.variable());
         let names: Vec<String> = self.inner.units().keys().cloned().collect();
         names.iter().for_each(|name| self.inner.signal(name, Signal::KILL));
     }
@@ -301,9 +289,7 @@ impl Inner {
             unit.job = Some(job.clone());
             unit.file.queued.clone()
         };
-        while queued.as_ref().is_some_and(|file| !file.exists()) {
-            sleep(Duration::from_millis(10)).await;
-        }
+        wait_for_file(queued).await;
         let child = {
             let mut units = self.units();
             let Some(unit) = units.get_mut(name).filter(|unit| unit.job.as_ref() == Some(&job)) else { return };
@@ -345,25 +331,19 @@ impl Inner {
 
     /// Updates a unit's state and job until its process has ended.
     async fn attend(self: Arc<Self>, name: String, mut child: Child, ready: Option<PathBuf>) {
-        let is_ready = async {
-            while ready.as_ref().is_some_and(|file| !file.exists()) {
-                sleep(Duration::from_millis(10)).await;
-            }
-        };
         let early = tokio::select! {
-            () = is_ready => None,
+            () = wait_for_file(ready) => None,
             end = child.wait() => Some(end),
         };
-        if early.is_none() {
+        let end = if let Some(end) = early {
+            end
+        } else {
             if let Some(unit) = self.units().get_mut(&name).filter(|unit| unit.active == "activating") {
                 (unit.active, unit.sub) = ("active", "running");
             }
             self.changed(&name).await;
             self.finish(&name, "done").await;
-        }
-        let end = match early {
-            Some(end) => end,
-            None => child.wait().await,
+            child.wait().await
         };
         let asked = self.units().get_mut(&name).is_some_and(|unit| unit.ended(end.unwrap_or_default()));
         self.changed(&name).await;
@@ -426,6 +406,13 @@ impl Unit {
         };
         (self.active, self.sub) = if self.result == "success" { ("inactive", "dead") } else { ("failed", "failed") };
         asked
+    }
+}
+
+/// Waits until the file exists, if there is one to wait for.
+async fn wait_for_file(file: Option<PathBuf>) {
+    while file.as_ref().is_some_and(|file| !file.exists()) {
+        sleep(Duration::from_millis(10)).await;
     }
 }
 

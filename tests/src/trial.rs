@@ -71,7 +71,7 @@ impl Trial {
         self.cluster.agents().iter().map(Agent::name).collect()
     }
 
-    /// The views that this agent has installed since the trial began, by its pinned stream.
+    /// The views that this agent has installed since the scenario began, by its pinned stream.
     #[must_use]
     pub fn installed(&self, name: &str) -> Vec<v1::View> {
         let told = self.checker.views_told(&format!("pinned {name}"));

@@ -8,7 +8,6 @@
 
 use std::{
     collections::BTreeMap,
-    fmt,
     sync::{
         Arc, Mutex,
         atomic::{AtomicBool, AtomicU64, Ordering},
@@ -49,6 +48,7 @@ const TTL: Duration = Duration::from_secs(2);
 const MEETING: Duration = Duration::from_secs(5);
 
 /// State that all clients share.
+#[derive(Default)]
 struct Shared {
     recorder: Recorder,
     meetings: Mutex<Vec<Meeting>>,
@@ -322,13 +322,8 @@ impl Worker {
             true => self.client.lock(path).await.map(|lock| lock.holders),
             false => self.client.name(path).await.map(|name| name.bindings),
         };
-        match bindings {
-            Ok(bindings) => {
-                let held = bindings.into_iter().next().map(|held| (held.session_id, held.value));
-                Came::Answered(Answer::Seen(held))
-            }
-            Err(_) => Came::Unknown,
-        }
+        let Ok(bindings) = bindings else { return Came::Unknown };
+        Came::Answered(Answer::Seen(bindings.into_iter().next().map(|held| (held.session_id, held.value))))
     }
 }
 
@@ -395,12 +390,6 @@ enum Fault {
     FreezeOne,
     CutLeader,
     CutOne,
-}
-
-impl fmt::Display for Fault {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{self:?}")
-    }
 }
 
 impl Fault {
@@ -484,45 +473,26 @@ impl Searched {
 async fn all_that_was_answered_can_have_come_about_one_after_the_other() {
     let (_, mut rng) = seeded("faults");
     let seconds = std::env::var("QUORATE_TEST_SECONDS").map_or(20, |text| text.parse().expect("a number of seconds"));
-    let plan = Plan::inside(Lab::new(3, 1)).quorate().flags(&[
-        "--damping-min",
-        "1s",
-        "--damping-max",
-        "2s",
-        "--redial-max",
-        "1s",
-    ]);
-    let mut cluster = plan.start();
-    cluster.quorum_all().await;
-    let shared = Arc::new(Shared {
-        recorder: Recorder::default(),
-        meetings: Mutex::default(),
-        era: AtomicU64::new(0),
-        round: AtomicU64::new(0),
-        rounds: (0..CLIENTS + READERS).map(|_| AtomicU64::new(0)).collect(),
-        over: AtomicBool::new(false),
-        counts: Mutex::default(),
-    });
+    let flags = ["--damping-min=1s", "--damping-max=2s", "--redial-max=1s"];
+    let mut cluster = Plan::inside(Lab::new(3, 1)).flags(&flags).form_quorate().await;
+    let rounds = (0..CLIENTS + READERS).map(|_| AtomicU64::new(0)).collect();
+    let shared = Arc::new(Shared { rounds, ..Shared::default() });
     let client = |endpoints: Vec<String>| {
         Client::new(ClientOptions::new(endpoints).call_timeout(Duration::from_secs(3))).unwrap()
     };
     let names = ["n1", "n2", "n3"];
-    let mut worker = |number: usize, endpoints: Vec<String>| {
-        let (shared, rng, client) = (Arc::clone(&shared), rng.fork(), client(endpoints));
-        let (seen, revisions) = (Duration::ZERO, BTreeMap::new());
-        Worker {
-            number,
-            round: 0,
-            since: Duration::ZERO,
-            shared,
-            client,
-            rng,
-            session: None,
-            seen,
-            revisions,
-            modified: BTreeMap::new(),
-            value: 0,
-        }
+    let mut worker = |number: usize, endpoints: Vec<String>| Worker {
+        number,
+        round: 0,
+        since: Duration::ZERO,
+        shared: Arc::clone(&shared),
+        client: client(endpoints),
+        rng: rng.fork(),
+        session: None,
+        seen: Duration::ZERO,
+        revisions: BTreeMap::new(),
+        modified: BTreeMap::new(),
+        value: 0,
     };
     let mut clients: Vec<_> =
         (0..CLIENTS).map(|number| tokio::spawn(worker(number, cluster.endpoints(names[number % 3])).run())).collect();

@@ -1,12 +1,12 @@
 //! Packet capture: the bytes of all TCP connections on a node.
 
-use std::{collections::BTreeMap, os::fd::OwnedFd, sync::mpsc};
+use std::{collections::BTreeMap, os::fd::OwnedFd};
 
 use rustix::net::{
     AddressFamily, RecvFlags, SocketType, eth, recv, socket, sockopt::set_socket_recv_buffer_size_force,
 };
 
-use super::Lab;
+use super::{Lab, namespaces::spawn_in};
 
 const TCP: u8 = 6;
 const SYN: u8 = 2;
@@ -26,9 +26,8 @@ impl Lab {
     /// When the kernel refuses a packet socket.
     #[must_use]
     pub fn capture(&self, node: usize) -> Capture {
-        let (opened, socket_of_node) = mpsc::channel();
-        self.inside(node, move || drop(opened.send(socket(AddressFamily::PACKET, SocketType::DGRAM, Some(eth::IP)))));
-        let socket = socket_of_node.recv().expect("the thread answers").expect("root can capture");
+        let thread = spawn_in(&self.namespace(node), || socket(AddressFamily::PACKET, SocketType::DGRAM, Some(eth::IP)));
+        let socket = thread.join().expect("the thread answers").expect("root can capture");
         set_socket_recv_buffer_size_force(&socket, 64 << 20).expect("root can have a large buffer");
         Capture { socket, streams: BTreeMap::new() }
     }

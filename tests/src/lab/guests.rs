@@ -1,19 +1,10 @@
 //! Runs, finds and signals programs in the network namespaces of a `Lab`.
 
-use std::{
-    fs::{self, File},
-    os::fd::AsFd,
-    path::Path,
-    process::Command,
-    thread::{self, JoinHandle},
-};
+use std::{fs, path::Path, process::Command, thread::JoinHandle};
 
-use rustix::{
-    process::{Pid, Signal, kill_process},
-    thread::{LinkNameSpaceType, move_into_link_name_space},
-};
+use rustix::process::{Pid, Signal, kill_process};
 
-use super::{API, Lab, host};
+use super::{API, Lab, host, namespaces::spawn_in};
 use crate::agent::in_namespace;
 
 impl Lab {
@@ -29,13 +20,7 @@ impl Lab {
     /// # Panics
     /// When the namespace cannot be entered.
     pub(crate) fn inside(&self, node: usize, work: impl FnOnce() + Send + 'static) -> JoinHandle<()> {
-        let path = Path::new("/var/run/netns").join(self.namespace(node));
-        let file = File::open(&path).unwrap_or_else(|why| panic!("{}: {why}", path.display()));
-        thread::spawn(move || {
-            let network = Some(LinkNameSpaceType::Network);
-            move_into_link_name_space(file.as_fd(), network).expect("root can enter a namespace");
-            work();
-        })
+        spawn_in(&self.namespace(node), work)
     }
 
     /// Address of a node on a network.

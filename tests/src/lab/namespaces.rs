@@ -1,11 +1,16 @@
 //! Creates and removes network namespaces with the command `ip`, and cleans up after killed test runs.
 
 use std::{
+    fs::File,
     io::Write,
+    os::fd::AsFd,
     path::Path,
     process::{Command, Stdio},
     sync::Once,
+    thread::{self, JoinHandle},
 };
+
+use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 
 /// Prefix of the names of this suite's namespaces. The id of the creating process follows it.
 pub(super) const PREFIX: &str = "qrt";
@@ -41,6 +46,16 @@ fn remove_all_stale() {
 /// Removes a namespace, if it exists.
 pub(super) fn remove(name: &str) {
     let _ = Command::new("ip").args(["netns", "del", name]).output();
+}
+
+/// Runs `work` in a new thread in a namespace.
+pub(super) fn spawn_in<T: Send + 'static>(namespace: &str, work: impl FnOnce() -> T + Send + 'static) -> JoinHandle<T> {
+    let path = Path::new("/var/run/netns").join(namespace);
+    let file = File::open(&path).unwrap_or_else(|why| panic!("{}: {why}", path.display()));
+    thread::spawn(move || {
+        move_into_link_name_space(file.as_fd(), Some(LinkNameSpaceType::Network)).expect("root can enter a namespace");
+        work()
+    })
 }
 
 /// Runs `ip`, which must succeed.

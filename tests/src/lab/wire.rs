@@ -10,23 +10,18 @@
 
 use std::{
     collections::BTreeMap,
-    fs::File,
     io::{self, PipeReader, PipeWriter},
     os::fd::AsFd,
-    path::Path,
     sync::mpsc,
-    thread::{self, JoinHandle},
+    thread::JoinHandle,
     time::Instant,
 };
 
 use fastrand::Rng;
-use rustix::{
-    event::{PollFd, PollFlags, Timespec, poll},
-    thread::{LinkNameSpaceType, move_into_link_name_space},
-};
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use tappers::{Interface, Tap};
 
-use super::weather::Weather;
+use super::{namespaces::spawn_in, weather::Weather};
 
 /// Maximum length of a frame.
 const FRAME: usize = 1600;
@@ -54,14 +49,10 @@ impl Wire {
     /// Creates tap devices with these names in the namespace. Carries frames from the first to the second under the
     /// first `Weather`, and back under the second.
     pub(super) fn start(namespace: &str, names: [String; 2], weather: [Weather; 2]) -> Self {
-        let path = Path::new("/var/run/netns").join(namespace);
-        let file = File::open(&path).unwrap_or_else(|why| panic!("{}: {why}", path.display()));
         let (stopped, stop) = io::pipe().expect("a pipe");
         let (made, is_made) = mpsc::channel();
         let devices = names.clone();
-        let thread = thread::spawn(move || {
-            let network = Some(LinkNameSpaceType::Network);
-            move_into_link_name_space(file.as_fd(), network).expect("root can enter a namespace");
+        let thread = spawn_in(namespace, move || {
             let taps = devices.map(|name| tap(&name).unwrap_or_else(|why| panic!("tap device {name}: {why}")));
             let _ = made.send(());
             carry(&taps, weather, &stopped)

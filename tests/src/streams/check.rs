@@ -7,7 +7,7 @@ use quorate::v1::{self, SnapshotReason, ViewState};
 use super::tape::{Entry, Said, Tape};
 use crate::views::{History, Id, id_of, members_of, names_of};
 
-/// Returns the rule violations of a tape, given the history that all agents know at its end.
+/// Returns the rule violations of a recording, given the history that all agents know at its end.
 pub(super) fn check(tape: &Tape, history: &History, may_drop: bool) -> Vec<String> {
     let mut reader = Reader::new(history);
     for entry in &tape.entries {

@@ -1,4 +1,4 @@
-//! Checks that every cursor of a tape resumes on every running agent, with exactly the events that the tape lacked at
+//! Checks that every cursor of a recording resumes on every running agent, with exactly the events that the recording lacked at
 //! that point (E1).
 
 use std::collections::BTreeSet;
@@ -15,7 +15,7 @@ use crate::{
     views::{History, Id, id_of},
 };
 
-/// Returns the problems with the cursors of a tape. Skips the cursors from before history was dropped, which may not
+/// Returns the problems with the cursors of a recording. Skips the cursors from before history was dropped, which may not
 /// resume.
 pub(super) async fn check(name: &str, tape: &Tape, history: &History, cluster: &Cluster) -> Vec<String> {
     let mut problems = Vec::new();
@@ -30,7 +30,7 @@ pub(super) async fn check(name: &str, tape: &Tape, history: &History, cluster: &
     problems
 }
 
-/// Returns each distinct cursor of the tape, with the views seen up to it.
+/// Returns each distinct cursor of the recording, with the views seen up to it.
 fn points(tape: &Tape, history: &History) -> Vec<(String, BTreeSet<Id>)> {
     let mut points: Vec<(String, BTreeSet<Id>)> = Vec::new();
     let mut seen = BTreeSet::new();

@@ -1,6 +1,6 @@
 //! Records event streams throughout a test, and checks them at the end (E1, V2, V3, V4).
 //!
-//! [`tape`] records one stream, [`check`] has the rules for one tape, and [`cursors`] resumes from every cursor on
+//! [`tape`] records one stream, [`check`] has the rules for one recording, and [`cursors`] resumes from every cursor on
 //! every agent. SDK streams fail over to other agents. A pinned stream always returns to its own agent. A roaming
 //! stream moves to another agent after every event.
 
@@ -122,8 +122,7 @@ impl StreamChecker {
 
     /// Returns, for each stream, the time from `since` until it reported a view for which `holds` is true.
     pub fn told_after(&self, since: Instant, holds: impl Fn(&v1::View) -> bool) -> BTreeMap<&str, Duration> {
-        let readers = self.readers.iter();
-        let found = readers.filter_map(|(name, reader)| {
+        let found = self.readers.iter().filter_map(|(name, reader)| {
             let at = lock(&reader.tape).told_at(since, &holds)?;
             Some((name.as_str(), at.duration_since(since)))
         });

@@ -75,8 +75,7 @@ impl Tape {
 
     /// Returns the cursor to resume from; empty at first.
     pub(super) fn cursor(&self) -> &str {
-        let cursors = self.entries.iter().rev().map(|entry| entry.cursor.as_str());
-        cursors.into_iter().find(|cursor| !cursor.is_empty()).unwrap_or_default()
+        self.entries.iter().rfind(|entry| !entry.cursor.is_empty()).map_or("", |entry| entry.cursor.as_str())
     }
 
     /// Returns the views that were reported as events.
@@ -100,8 +99,8 @@ impl Tape {
 
     /// Returns the arrival time of the first view after `since` for which `holds` is true.
     pub(super) fn told_at(&self, since: Instant, holds: impl Fn(&v1::View) -> bool) -> Option<Instant> {
-        let later = self.entries.iter().filter(|entry| entry.at >= since);
-        later.into_iter().find(|entry| matches!(&entry.said, Said::View(view) if holds(view))).map(|entry| entry.at)
+        let mut later = self.entries.iter().filter(|entry| entry.at >= since);
+        later.find(|entry| matches!(&entry.said, Said::View(view) if holds(view))).map(|entry| entry.at)
     }
 }
 

@@ -1,4 +1,4 @@
-//! Tests of the stream rules: each test makes one change to a valid tape, and checks the reported problem.
+//! Tests of the stream rules: each test makes one change to a valid recording, and checks the reported problem.
 
 use quorate::v1::{self, SnapshotReason, ViewState};
 
@@ -72,7 +72,7 @@ fn problems(said: Vec<Said>, may_drop: bool) -> String {
     check(&Tape { entries: said.into_iter().map(entry).collect() }, &history(), may_drop).join("; ")
 }
 
-/// The good tape with one entry exchanged.
+/// The good recording with one entry exchanged.
 fn but(index: usize, said: Said) -> String {
     let mut all = good();
     all[index] = said;

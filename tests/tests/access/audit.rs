@@ -20,11 +20,8 @@ mod as_root {
         let changes = async || cli.stdout(&["history", "--kind=setting", "--kind=action"]).await;
         wait_until("the end of the session is recorded", async || changes().await.contains(" ended\n")).await;
         let before = changes().await;
-        assert_eq!(
-            before.matches(&format!("by admin (key:{}) from 127.0.0.1 at n1", &secret[3..15])).count(),
-            2,
-            "{before}"
-        );
+        let by_admin = format!("by admin (key:{}) from 127.0.0.1 at n1", &secret[3..15]);
+        assert_eq!(before.matches(&by_admin).count(), 2, "{before}");
         assert!(before.contains("mode enforced confirmed\n    by root (os:root) from socket at n1"), "{before}");
 
         let refusals = EventWatchOptions::new().kinds([v1::EventKind::Refusal]);
@@ -38,10 +35,8 @@ mod as_root {
         let metrics = http(n1.http(), "GET /metrics", &[("Host", "localhost")]).await;
         assert!(metrics.contains(r#"quorate_access_decisions_total{right="see",result="refused"} 500"#), "{metrics}");
         denied(until(&mut bob.watch_events(refusals).unwrap(), "Snapshot").await);
-        denied(
-            bob.list_history(v1::ListHistoryRequest { kinds: vec![v1::HistoryKind::Refusal.into()], ..<_>::default() })
-                .await,
-        );
+        let request = v1::ListHistoryRequest { kinds: vec![v1::HistoryKind::Refusal.into()], ..<_>::default() };
+        denied(bob.list_history(request).await);
         let refused = async || cli.json_lines(&["history", "--kind=refusal"]).await;
         wait_until("the refusal is recorded", async || !refused().await.is_empty()).await;
 

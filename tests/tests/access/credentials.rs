@@ -54,8 +54,7 @@ async fn a15_repeated_actions_of_an_account_are_folded_in_the_history() {
     let cluster = enforced(1, "accounts.team.may = ['operate:web']").await;
     let (n1, stage) = (cluster.agent("n1"), Stage::default());
     let (cli, team) = (Cli::new([n1.socket()]), client(n1, "team").await);
-    let services = vec![stage.single("web")];
-    root(n1).apply_services(v1::ApplyServicesRequest { services, ..<_>::default() }).await.unwrap();
+    define(&root(n1), stage.single("web"), false).await.unwrap();
     cli.stdout(&["service", "stop", "web"]).await;
     for _ in 0..300 {
         team.restart_service("web").await.unwrap();
@@ -93,8 +92,7 @@ async fn service_reaches_an_agent_that_asks_for_client_certificates() {
     certificates.secure(plan.specs());
     let cluster = form(plan).await;
     let script = format!("echo $({} access whoami 2>&1); exec sleep 600", cli_program().display());
-    let services = vec![stage.script("job", &script)];
-    root(cluster.agent("n1")).apply_services(v1::ApplyServicesRequest { services, ..<_>::default() }).await.unwrap();
+    define(&root(cluster.agent("n1")), stage.script("job", &script), false).await.unwrap();
     let cli = Cli::new([cluster.agent("n1").socket()]);
     wait_for("the answer", LIMIT, async || {
         let logs = cli.run(&["service", "logs", "job"]).await.stdout;
@@ -121,8 +119,8 @@ async fn backup_is_private_and_status_shows_a_trial_of_rules() {
 #[tokio::test]
 async fn service_show_escapes_control_characters() {
     let (cluster, stage) = (form(Plan::new(1).quorate()).await, Stage::default());
-    let services = vec![v1::Service { description: "x\u{9b}31m red".into(), ..stage.single("web") }];
-    root(cluster.agent("n1")).apply_services(v1::ApplyServicesRequest { services, ..<_>::default() }).await.unwrap();
+    let service = v1::Service { description: "x\u{9b}31m red".into(), ..stage.single("web") };
+    define(&root(cluster.agent("n1")), service, false).await.unwrap();
     let shown = cluster.cli(&["n1"]).stdout(&["service", "show", "web"]).await;
     assert!(shown.contains("31m red") && !shown.contains('\u{9b}'), "{shown}");
 }
@@ -131,10 +129,9 @@ async fn service_show_escapes_control_characters() {
 async fn watch_beyond_the_limit_of_its_account_names_the_limit() {
     let cluster = enforced(1, &format!("{RULES}accounts.bob.limits.watches = 1")).await;
     let n1 = cluster.agent("n1");
-    let file = n1.spec().log.with_extension("key");
-    fs::write(&file, key(n1, "bob").await).unwrap();
+    let file = key_file(n1, "bob").await;
     root(n1).put_value("a", "1").await.unwrap();
-    let (cli, args) = (Cli::new([n1.api()]), ["--key-file", file.to_str().unwrap(), "value", "watch"]);
+    let (cli, args) = (Cli::new([n1.api()]), ["--key-file", file.as_str(), "value", "watch"]);
     let mut first = cli.follow(&args);
     first.next().await;
     let mut second = cli.start(&args);

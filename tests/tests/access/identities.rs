@@ -30,13 +30,8 @@ async fn a_certificate_counts_by_its_alternative_names_or_its_key_and_never_by_i
     certificates.secure(plan.specs());
     let cluster = form(plan).await;
     let (n1, hash) = (cluster.agent("n1"), String::from_utf8(made.stdout).unwrap());
-    apply(
-        n1,
-        &format!(
-            "accounts.reader = {{ shows = ['dns:reader', 'uri:spiffe://prod/reader', 'sha256:{hash}'], may = ['see'] }}"
-        ),
-    )
-    .await;
+    let shows = format!("['dns:reader', 'uri:spiffe://prod/reader', 'sha256:{hash}']");
+    apply(n1, &format!("accounts.reader = {{ shows = {shows}, may = ['see'] }}")).await;
     enforce(&root(n1)).await;
     let made = |name: &str| {
         TlsOptions::new(certificates.ca())

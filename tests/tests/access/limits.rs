@@ -55,13 +55,13 @@ async fn limits_count_for_one_account_at_all_agents() {
 async fn commands_of_several_calls_finish_at_the_lowest_rate() {
     let cluster = enforced(1, &format!("{RULES}accounts.bob.limits.requests_per_second = 1")).await;
     let agent = cluster.agent("n1");
-    let [key_file, export] = ["key", "export"].map(|end| agent.spec().log.with_extension(end).display().to_string());
-    std::fs::write(&key_file, key(agent, "bob").await).unwrap();
+    let file = key_file(agent, "bob").await;
+    let export = agent.spec().log.with_extension("export").display().to_string();
     for path in ["a", "b", "c", "d"] {
         root(agent).put_value(path, vec![b'x'; 1_000_000]).await.unwrap();
     }
     let cli = Cli::new([agent.api()]);
-    let run = async |args: &[&str]| cli.stdout(&[&["--key-file", &key_file, "--timeout=50s"], args].concat()).await;
+    let run = async |args: &[&str]| cli.stdout(&[&["--key-file", &file, "--timeout=50s"], args].concat()).await;
     assert!(run(&["value", "export", "", "-f", &export]).await.starts_with("4 values"));
     assert_eq!(run(&["value", "import", &export]).await, "4 values imported\n");
     let job = ["once", "job", "--every=100years", "--retry", "--", "echo", "ran"];
@@ -82,9 +82,8 @@ async fn d6_rate_limit_refuses_no_renewal() {
 async fn job_that_lacks_a_right_claims_no_period() {
     let cluster = enforced(1, &format!("{RULES}accounts.cron.may = ['use']")).await;
     let agent = cluster.agent("n1");
-    let key_file = agent.spec().log.with_extension("key").display().to_string();
-    std::fs::write(&key_file, key(agent, "cron").await).unwrap();
-    let job = ["--key-file", &key_file, "once", "job", "--every=1h", "--retry", "--", "true"];
+    let file = key_file(agent, "cron").await;
+    let job = ["--key-file", &file, "once", "job", "--every=1h", "--retry", "--", "true"];
     assert_eq!(Cli::new([agent.api()]).run(&job).await.code, 12);
     assert_eq!(root(agent).value("once/job").await.unwrap(), None);
 }
@@ -92,10 +91,10 @@ async fn job_that_lacks_a_right_claims_no_period() {
 #[tokio::test]
 async fn a15_owner_of_a_space_fills_neither_the_rules_nor_the_names_and_takes_no_service_from_its_author() {
     let cluster = enforced(1, &format!("{RULES}accounts.alice.limits.names = 2")).await;
-    let (n1, file) = (cluster.agent("n1"), cluster.agent("n1").spec().log.with_extension("key"));
-    std::fs::write(&file, key(n1, "alice").await).unwrap();
+    let n1 = cluster.agent("n1");
+    let file = key_file(n1, "alice").await;
     let cli = Cli::new([n1.api()]);
-    let run = async |args: &[&str]| cli.run(&[&["--key-file", file.to_str().unwrap()], args].concat()).await;
+    let run = async |args: &[&str]| cli.run(&[&["--key-file", file.as_str()], args].concat()).await;
     let latch = run(&["barrier", "enter", "secret/latch", "--count=1", "--stays-open"]).await;
     assert!(latch.stderr.contains("new barriers that stay open"), "{latch:?}");
     let gift = run(&["access", "space", "set", "secret/gift", "--owner=service:web"]).await;

@@ -19,13 +19,8 @@ async fn a1_a_caller_without_rights_is_refused_by_every_method() {
     for service in schema.file.iter().filter(|file| file.package() == "quorate.v1").flat_map(|file| &file.service) {
         // WatchQuorum is allowed, and never ends.
         for method in service.method.iter().map(|method| method.name()).filter(|name| *name != "WatchQuorum") {
-            let answer = grpc_web(
-                cluster.agent("n1").api(),
-                &format!("quorate.v1.{}/{method}", service.name()),
-                &[("Host", "localhost")],
-                &[],
-            )
-            .await;
+            let path = format!("quorate.v1.{}/{method}", service.name());
+            let answer = grpc_web(cluster.agent("n1").api(), &path, &[("Host", "localhost")], &[]).await;
             if answer.status() != Some(tonic::Code::PermissionDenied as u32) {
                 served.insert(method);
             }
@@ -117,10 +112,8 @@ async fn a5_nobody_locks_themselves_out() {
     admin.restore(&before, None, false).await.unwrap();
     let own = admin.access().await.unwrap().keys.remove(0);
     fails(admin.revoke_access_key(&own.key_id).await, Reason::ClusterState);
-    fails(
-        root(n1).apply_access_rules(v1::ApplyAccessRulesRequest { expected_revision: Some(0), ..nobody.clone() }).await,
-        Reason::Conflict,
-    );
+    let stale = v1::ApplyAccessRulesRequest { expected_revision: Some(0), ..nobody.clone() };
+    fails(root(n1).apply_access_rules(stale).await, Reason::Conflict);
     root(n1).apply_access_rules(nobody).await.unwrap();
     root(n1).set_access_mode(AccessMode::Open, None).await.unwrap();
 }

@@ -4,7 +4,7 @@ use std::{fs, os::unix::fs::MetadataExt};
 
 use prost::Message;
 use quorate::{
-    Client, Error, Reason,
+    Reason,
     v1::{self, service::Kind},
 };
 use quorate_tests::{LIMIT, Plan, services::Stage, wait_for, wait_until, web::grpc_web};
@@ -17,10 +17,6 @@ fn service(stage: &Stage, name: &str, user: &str, group: &str) -> v1::Service {
         (program.user, program.group) = (user.into(), group.into());
     }
     service
-}
-
-async fn define(client: &Client, service: v1::Service, prune: bool) -> Result<v1::ApplyServicesResponse, Error> {
-    client.apply_services(v1::ApplyServicesRequest { services: vec![service], prune, ..<_>::default() }).await
 }
 
 #[tokio::test]
@@ -61,12 +57,8 @@ async fn a12_a13_define_runs_nothing_as_another_user_and_a_service_has_its_own_a
 
     let line = wait_for("the service prints its key", LIMIT, async || {
         let output = dev.service_output(v1::ReadServiceOutputRequest { service: "web".into(), ..<_>::default() }).await;
-        output
-            .unwrap_or_default()
-            .lines
-            .into_iter()
-            .find(|line| line.stream() == v1::OutputStream::Stdout)
-            .ok_or("nothing")
+        let mut lines = output.unwrap_or_default().lines.into_iter();
+        lines.find(|line| line.stream() == v1::OutputStream::Stdout).ok_or("nothing")
     });
     let line = line.await.text;
     let ["nobody", key, file] = line.split(' ').collect::<Vec<_>>()[..] else { panic!("{line}") };
@@ -129,9 +121,8 @@ async fn a15_definition_needs_a_right_for_each_service_of_others_that_it_can_mov
         define(&trusted, service, false).await.unwrap();
     }
     define(&root(n1), placed(v1::Placement { with: "db".into(), ..<_>::default() }), false).await.unwrap();
-    let file = n1.spec().log.with_extension("key");
-    fs::write(&file, key(n1, "keeper").await).unwrap();
-    let maintain = ["--key-file", file.to_str().unwrap(), "maintenance", "on", "--service=own", "--reason=test"];
+    let file = key_file(n1, "keeper").await;
+    let maintain = ["--key-file", &file, "maintenance", "on", "--service=own", "--reason=test"];
     let refused = cluster.cli(&["n1"]).run(&maintain).await;
     assert!(refused.stderr.contains("operate:db"), "{refused:?}");
     define(&team, own, false).await.unwrap();
@@ -185,9 +176,7 @@ async fn the_page_changes_nothing_without_the_right_even_in_the_mode_open() {
         [("x".to_owned(), 16), ("qs.x".to_owned(), 7), (key(n1, "bob").await, 7), (key(n1, "admin").await, 0)]
     {
         let headers = [("Host", "localhost"), ("Authorization", &format!("Bearer {key}"))];
-        assert_eq!(
-            grpc_web(n1.http(), "quorate.v1.RecoveryService/ControlService", &headers, &drain).await.status(),
-            Some(status)
-        );
+        let response = grpc_web(n1.http(), "quorate.v1.RecoveryService/ControlService", &headers, &drain).await;
+        assert_eq!(response.status(), Some(status));
     }
 }

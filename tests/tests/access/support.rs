@@ -62,6 +62,13 @@ pub async fn key(agent: &Agent, account: &str) -> String {
     root(agent).create_access_key(account, Duration::from_secs(3600)).await.unwrap().secret
 }
 
+/// Writes a new key of an account to a file, and returns its path. Each call for an agent writes the same file.
+pub async fn key_file(agent: &Agent, account: &str) -> String {
+    let file = agent.spec().log.with_extension("key");
+    fs::write(&file, key(agent, account).await).unwrap();
+    file.display().to_string()
+}
+
 pub fn with_key(agent: &Agent, key: &str) -> Client {
     Client::new(options(agent.api()).key(key)).unwrap()
 }
@@ -73,6 +80,10 @@ pub async fn client(agent: &Agent, account: &str) -> Client {
 
 pub async fn session(client: &Client) -> Session {
     client.open_session(SessionOptions::new().ttl(LIMIT)).await.unwrap()
+}
+
+pub async fn define(client: &Client, service: v1::Service, prune: bool) -> Result<v1::ApplyServicesResponse, Error> {
+    client.apply_services(v1::ApplyServicesRequest { services: vec![service], prune, ..<_>::default() }).await
 }
 
 pub fn claim(path: &str) -> v1::LockClaim {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use quorate_tests::{Cli, Cluster, LIMIT, Plan, free_port, id_of, wait_for, wait_until};
+use quorate_tests::{Cli, Cluster, LIMIT, Plan, free_address, id_of, wait_for, wait_until};
 use serde_json::{Value, json};
 
 fn names(list: &Value) -> BTreeSet<&str> {
@@ -115,14 +115,12 @@ async fn events_are_followed_over_a_crash_and_a_return() {
     assert_eq!(told, history, "following begins with the history");
 
     // The followed agent dies: the command continues at another agent, and reports the death.
-    cluster.agent_mut("n1").kill_dash_nine();
-    let without = cluster.agree_all().await;
+    let without = cluster.kill_and_agree("n1").await;
     told.push(follow.next().await);
     let last = told.last().unwrap();
     assert_eq!(incarnation(last), id_of(&without).0, "{last}");
     assert_eq!(last["view"]["transition"]["causes"][0]["kind"], "lost");
-    cluster.agent_mut("n1").restart();
-    let with = cluster.agree_all().await;
+    let with = cluster.restart_and_agree("n1").await;
     while incarnation(told.last().unwrap()) != id_of(&with).0 {
         told.push(follow.next().await);
     }
@@ -170,7 +168,7 @@ async fn membership_is_changed() {
 async fn exit_codes_are_as_documented() {
     let cluster = Cluster::form(1).await;
     let cli = cluster.cli(&["n1"]);
-    let nowhere = Cli::new([format!("127.0.0.1:{}", free_port("127.0.0.1"))]);
+    let nowhere = Cli::new([free_address("127.0.0.1")]);
     for args in [&["status"][..], &["members"], &["nodes"], &["links"], &["events"], &["agent"], &["leave", "--yes"]] {
         let output = nowhere.run(args).await;
         assert_eq!(output.code, 3, "{args:?}: {}", output.stderr);
@@ -190,7 +188,7 @@ async fn exit_codes_are_as_documented() {
         assert!(output.stdout.is_empty() && !output.stderr.is_empty(), "{args:?}: {output:?}");
     }
     // One responding endpoint is enough, and the output names the dead endpoint.
-    let dead = format!("127.0.0.1:{}", free_port("127.0.0.1"));
+    let dead = free_address("127.0.0.1");
     let both = Cli::new([dead.as_str(), cluster.agent("n1").api()]);
     let status = both.json(&["status"]).await;
     assert_eq!(status["agents"][0]["endpoint"], dead.as_str());

@@ -1,11 +1,11 @@
 //! Tests that a command does not outlast its grant when `quorate` or its guard is paused or killed.
 
-use std::{fs, process::Command};
+use std::fs;
 
 use quorate_tests::{Cli, wait_until};
 use tokio::process::Child;
 
-use crate::values::single;
+use crate::support::{is_running, send_signal, single_node};
 
 /// `quorate`, and the ids of the processes below it.
 struct Holder {
@@ -31,25 +31,17 @@ fn args<'a>(line: &'a str, script: &'a str) -> Vec<&'a str> {
     line.split(' ').chain(["--ttl", "5s", "--", "sh", "-c", script]).collect()
 }
 
-fn send(signal: &str, pid: u32) {
-    assert!(Command::new("sh").args(["-c", &format!("kill -{signal} {pid}")]).status().unwrap().success());
-}
-
-fn is_running(pid: u32) -> bool {
-    fs::read_to_string(format!("/proc/{pid}/stat")).is_ok_and(|stat| !stat.contains(") Z"))
-}
-
 #[tokio::test]
 async fn s1_command_of_paused_holder_ends_before_next_one_starts() {
-    let (_cluster, cli) = single().await;
+    let (_cluster, cli) = single_node().await;
     let check = async |line| {
         let mut first = Holder::start(&cli, line).await;
-        send("STOP", first.quorate.id().unwrap());
+        send_signal("STOP", first.quorate.id().unwrap());
         // Ctrl-Z reaches the guard, too.
-        send("TSTP", first.guard);
+        send_signal("TSTP", first.guard);
         let script = format!("kill -0 {} || kill -0 {} || echo alone", first.command, first.worker);
         assert_eq!(cli.run(&args(line, &script)).await.stdout, "alone\n", "{line}");
-        send("CONT", first.quorate.id().unwrap());
+        send_signal("CONT", first.quorate.id().unwrap());
         assert_eq!(first.quorate.wait().await.unwrap().code(), Some(9), "{line}");
     };
     tokio::join!(
@@ -62,20 +54,20 @@ async fn s1_command_of_paused_holder_ends_before_next_one_starts() {
 
 #[tokio::test]
 async fn s1_killed_guard_leaves_no_process() {
-    let (_cluster, cli) = single().await;
+    let (_cluster, cli) = single_node().await;
     let mut holder = Holder::start(&cli, "lock a").await;
-    send("KILL", holder.guard);
+    send_signal("KILL", holder.guard);
     assert_eq!(holder.quorate.wait().await.unwrap().code(), Some(137));
     assert!(!is_running(holder.command) && !is_running(holder.worker));
 }
 
 #[tokio::test]
 async fn s1_command_ends_without_help_of_quorate_or_guard() {
-    let (_cluster, cli) = single().await;
+    let (_cluster, cli) = single_node().await;
     let holder = Holder::start(&cli, "lock a").await;
-    send("STOP", holder.quorate.id().unwrap());
-    send("KILL", holder.guard);
+    send_signal("STOP", holder.quorate.id().unwrap());
+    send_signal("KILL", holder.guard);
     wait_until("the command is gone", async || !is_running(holder.command)).await;
-    send("CONT", holder.quorate.id().unwrap());
+    send_signal("CONT", holder.quorate.id().unwrap());
     wait_until("its worker is gone", async || !is_running(holder.worker)).await;
 }

@@ -3,27 +3,14 @@
 use std::{
     fs,
     path::Path,
-    process::{Command, Stdio},
+    process::Stdio,
     time::{Duration, Instant},
 };
 
-use quorate_tests::{Agent, Cli, Cluster, Output, Plan, agent_program, wait_until};
+use quorate_tests::{Agent, Cli, Plan, agent_program, wait_until};
 use serde_json::Value;
-use tokio::task::JoinHandle;
 
-const ALL: [&str; 3] = ["n1", "n2", "n3"];
-
-async fn cluster() -> Cluster {
-    let cluster = Plan::new(3).quorate().form().await;
-    cluster.quorum_all().await;
-    cluster
-}
-
-/// Runs a command in the background.
-pub fn start(cli: &Cli, args: &[&str]) -> JoinHandle<Output> {
-    let (cli, args) = (cli.clone(), args.iter().map(ToString::to_string).collect::<Vec<_>>());
-    tokio::spawn(async move { cli.run(&args.iter().map(String::as_str).collect::<Vec<_>>()).await })
-}
+use crate::support::{assert_exit, is_running, send_signal, spawn, three_nodes};
 
 async fn holders(cli: &Cli, lock: &str) -> Vec<Value> {
     cli.json(&["lock", lock, "--show"]).await["holders"].as_array().unwrap().clone()
@@ -31,8 +18,7 @@ async fn holders(cli: &Cli, lock: &str) -> Vec<Value> {
 
 #[tokio::test]
 async fn a_command_runs_while_a_lock_is_held() {
-    let cluster = cluster().await;
-    let cli = cluster.cli(&ALL);
+    let (_cluster, cli) = three_nodes(&[]).await;
     let script = "echo $QUORATE_LOCK $QUORATE_TOKEN $QUORATE_EPOCH.$QUORATE_COUNTER; exit 3";
     let ran = cli.run(&["lock", "a/b", "--", "sh", "-c", script]).await;
     let words: Vec<&str> = ran.stdout.split_whitespace().collect();
@@ -51,11 +37,9 @@ async fn a_command_runs_while_a_lock_is_held() {
     let told = held.next().await;
     assert_eq!((&told["event"], &told["path"]), (&"held".into(), &"a/b".into()));
     assert_eq!(holders(&cli, "a/b").await[0]["value"], "me");
-    let refused = cli.run(&["lock", "a/b", "--no-wait", "--", "true"]).await;
-    assert!(refused.code == 8 && refused.stderr.contains("NAME_HELD"), "{refused:?}");
-    let late = cli.run(&["lock", "a/b", "--wait", "200ms", "--", "true"]).await;
-    assert!(late.code == 8 && late.stderr.contains("timed out after 200ms"), "{late:?}");
-    let waiting = start(&cli, &["lock", "a/b", "--", "echo", "mine"]);
+    assert_exit(cli.run(&["lock", "a/b", "--no-wait", "--", "true"]).await, 8, "NAME_HELD");
+    assert_exit(cli.run(&["lock", "a/b", "--wait", "200ms", "--", "true"]).await, 8, "timed out after 200ms");
+    let waiting = spawn(&cli, &["lock", "a/b", "--", "echo", "mine"]);
     wait_until("it queues", async || cli.json(&["lock", "a/b", "--show"]).await["waiting"] == 1).await;
     assert_eq!(held.interrupt().await, Some(0));
     let after = waiting.await.unwrap();
@@ -70,14 +54,13 @@ async fn a_command_runs_while_a_lock_is_held() {
 
 #[tokio::test]
 async fn s1_a_command_is_stopped_before_anybody_else_has_its_lock() {
-    let mut cluster = cluster().await;
-    let cli = cluster.cli(&ALL);
+    let (mut cluster, cli) = three_nodes(&[]).await;
     let folder = tempfile::tempdir().unwrap();
     let file = |name: &str| folder.path().join(name).display().to_string();
     let (ready, asked) = (file("ready"), file("asked"));
     // The command records SIGTERM, but does not exit.
     let script = format!("trap 'echo >{asked}' TERM; echo >{ready}; while :; do sleep 0.1; done");
-    let running = start(&cli, &["lock", "a", "--ttl", "8s", "--", "sh", "-c", &script]);
+    let running = spawn(&cli, &["lock", "a", "--ttl", "8s", "--", "sh", "-c", &script]);
     wait_until("it runs", async || Path::new(&ready).exists()).await;
 
     // The loss of one agent does no harm.
@@ -105,36 +88,31 @@ async fn s1_a_command_is_stopped_before_anybody_else_has_its_lock() {
 /// Whichever signal ends `quorate`, no process of its command runs beside the next holder.
 #[tokio::test]
 async fn s1_a_lock_leaves_no_process_behind() {
-    let cluster = cluster().await;
-    let cli = cluster.cli(&ALL);
+    let (_cluster, cli) = three_nodes(&[]).await;
     let folder = tempfile::tempdir().unwrap();
     // The shell waits for its own child, which does not get the shell's signals.
     let left = |number: usize| folder.path().join(number.to_string());
     for (number, signal) in ["TERM", "QUIT", "USR1", "KILL"].into_iter().enumerate() {
         let file = left(number).display().to_string();
         let script = format!("setsid sleep 1000 & echo $! >{file}.new; mv {file}.new {file}; wait; true");
-        let running = start(&cli, &["lock", "a", "--ttl", "5s", "--", "sh", "-c", &script]);
+        let running = spawn(&cli, &["lock", "a", "--ttl", "5s", "--", "sh", "-c", &script]);
         wait_until("it runs", async || left(number).exists()).await;
         let session = &holders(&cli, "a").await[0]["session_id"];
         let sessions = cli.json(&["sessions"]).await;
         let of = sessions["sessions"].as_array().unwrap().iter().find(|one| one["session_id"] == *session).unwrap();
         let pid = of["label"].as_str().unwrap().trim_start_matches("quorate ").to_owned();
-        assert!(Command::new("sh").args(["-c", &format!("kill -{signal} {pid}")]).status().unwrap().success());
+        send_signal(signal, pid);
         // `quorate` may or may not have been killed by the signal.
         let _ = running.await;
-        let child = fs::read_to_string(left(number)).unwrap();
-        let stat = format!("/proc/{}/stat", child.trim());
-        wait_until("its children are gone", async || {
-            !fs::read_to_string(&stat).is_ok_and(|stat| !stat.contains(") Z"))
-        })
-        .await;
+        let child: u32 = fs::read_to_string(left(number)).unwrap().trim().parse().unwrap();
+        wait_until("its children are gone", async || !is_running(child)).await;
     }
 }
 
 /// `timeout -s KILL` and job control do this.
 #[tokio::test]
 async fn s1_a_command_ends_when_the_process_group_of_quorate_is_killed() {
-    let cluster = cluster().await;
+    let (cluster, _) = three_nodes(&[]).await;
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("pid");
     let script = format!("echo $$ >{0}.new; mv {0}.new {0}; exec sleep 100", file.display());
@@ -142,29 +120,25 @@ async fn s1_a_command_ends_when_the_process_group_of_quorate_is_killed() {
     quorate.args(["--endpoint", cluster.agent("n1").api(), "lock", "a", "--", "sh", "-c", &script]);
     let quorate = quorate.stdin(Stdio::null()).process_group(0).kill_on_drop(true).spawn().unwrap();
     wait_until("it runs", async || file.exists()).await;
-    let kill = format!("kill -KILL -{}", quorate.id().unwrap());
-    assert!(Command::new("sh").args(["-c", &kill]).status().unwrap().success());
-    let stat = format!("/proc/{}/stat", fs::read_to_string(&file).unwrap().trim());
-    wait_until("the command is gone", async || !fs::read_to_string(&stat).is_ok_and(|stat| !stat.contains(") Z")))
-        .await;
+    send_signal("KILL", format!("-{}", quorate.id().unwrap()));
+    let command: u32 = fs::read_to_string(&file).unwrap().trim().parse().unwrap();
+    wait_until("the command is gone", async || !is_running(command)).await;
 }
 
 #[tokio::test]
 async fn waiting_covers_everything_that_takes_time() {
-    let mut cluster = Plan::new(1).quorate().form().await;
-    cluster.quorum_all().await;
+    let mut cluster = Plan::new(1).form_quorate().await;
     let cli = cluster.cli(&["n1"]);
     assert_eq!(cli.run(&["lock", "free", "--wait", "0s", "--", "true"]).await.code, 0);
     let mut web = cli.follow(&["bind", "web", "1"]);
     web.next().await;
-    let late = cli.run(&["bind", "web", "2", "--wait", "300ms", "--", "true"]).await;
-    assert!(late.code == 8 && late.stderr.contains("timed out after 300ms"), "{late:?}");
-    let next = start(&cli, &["bind", "web", "2", "--wait", "1m", "--", "echo", "bound"]);
+    assert_exit(cli.run(&["bind", "web", "2", "--wait", "300ms", "--", "true"]).await, 8, "timed out after 300ms");
+    let next = spawn(&cli, &["bind", "web", "2", "--wait", "1m", "--", "echo", "bound"]);
     assert_eq!(web.interrupt().await, Some(0));
     assert_eq!(next.await.unwrap().stdout, "bound\n");
     // No agent runs yet.
     cluster.agent_mut("n1").kill_dash_nine();
-    let early = start(&cli, &["lock", "early", "--wait", "1m", "--", "echo", "held"]);
+    let early = spawn(&cli, &["lock", "early", "--wait", "1m", "--", "echo", "held"]);
     cluster.agent_mut("n1").restart();
     let early = early.await.unwrap();
     assert_eq!((early.code, early.stdout.as_str()), (0, "held\n"), "{early:?}");
@@ -172,8 +146,7 @@ async fn waiting_covers_everything_that_takes_time() {
 
 #[tokio::test]
 async fn who_led_stands_again() {
-    let cluster = cluster().await;
-    let cli = cluster.cli(&ALL);
+    let (_cluster, cli) = three_nodes(&[]).await;
     let folder = tempfile::tempdir().unwrap();
     let terms = folder.path().join("terms");
     let script = format!("echo >>{}; exit 1", terms.display());
@@ -184,22 +157,16 @@ async fn who_led_stands_again() {
 
 #[tokio::test]
 async fn another_candidate_leads_when_the_first_is_killed() {
-    let cluster = cluster().await;
-    let cli = cluster.cli(&ALL);
+    let (_cluster, cli) = three_nodes(&[]).await;
     let mut observed = cli.follow(&["elect", "office", "--observe"]);
     assert_eq!(observed.next().await["leader"], Value::Null);
     let mut one = cli.follow(&["elect", "office", "--value", "one", "--ttl", "5s"]);
     assert_eq!(one.next().await["event"], "leading");
     assert_eq!(observed.next().await["leader"]["value"], "one");
-    let two = start(&cli, &["elect", "office", "--value", "two", "--", "echo", "two leads"]);
+    let two = spawn(&cli, &["elect", "office", "--value", "two", "--", "echo", "two leads"]);
     wait_until("two stands for it", async || {
-        cli.json(&["sessions"]).await["sessions"]
-            .as_array()
-            .unwrap()
-            .iter()
-            .filter(|s| s["paths"] == serde_json::json!(["office"]))
-            .count()
-            == 2
+        let list = cli.json(&["sessions"]).await;
+        list["sessions"].as_array().unwrap().iter().filter(|s| s["paths"] == serde_json::json!(["office"])).count() == 2
     })
     .await;
     drop(one);
@@ -215,8 +182,7 @@ async fn another_candidate_leads_when_the_first_is_killed() {
 
 #[tokio::test]
 async fn names_are_bound_listed_and_watched() {
-    let cluster = cluster().await;
-    let cli = cluster.cli(&ALL);
+    let (cluster, cli) = three_nodes(&[]).await;
     let mut watch = cluster.cli(&["n3"]).follow(&["watch", "services/"]);
     let first = watch.next().await;
     assert_eq!((&first["event"], &first["bindings"]), (&"snapshot".into(), &serde_json::json!([])));
@@ -224,8 +190,7 @@ async fn names_are_bound_listed_and_watched() {
     assert_eq!(web.next().await["event"], "bound");
     let told = watch.next().await;
     assert_eq!((&told["event"], &told["binding"]["value"]), (&"bound".into(), &"10.0.0.1:80".into()));
-    let taken = cli.run(&["bind", "services/web", "10.0.0.2:80", "--", "true"]).await;
-    assert_eq!(taken.code, 5, "{taken:?}");
+    assert_exit(cli.run(&["bind", "services/web", "10.0.0.2:80", "--", "true"]).await, 5, "");
     let names = cli.json(&["names", "services"]).await;
     assert_eq!(
         (&names["bindings"][0]["path"], &names["bindings"][0]["kind"]),
@@ -239,13 +204,10 @@ async fn names_are_bound_listed_and_watched() {
 
 #[tokio::test]
 async fn b1_scripts_meet_at_a_barrier() {
-    let cluster = cluster().await;
-    let cli = cluster.cli(&ALL);
+    let (_cluster, cli) = three_nodes(&[]).await;
     let enter = |name: &'static str, more: &[&str]| {
-        start(
-            &cli,
-            &[&["barrier", "enter", name, "--count", "3"], more, &["--", "sh", "-c", "echo $QUORATE_BARRIER"]].concat(),
-        )
+        let command = ["--", "sh", "-c", "echo $QUORATE_BARRIER"];
+        spawn(&cli, &[&["barrier", "enter", name, "--count", "3"], more, &command].concat())
     };
     let first = [enter("start", &[]), enter("start", &[])];
     wait_until("two are there", async || {
@@ -254,8 +216,7 @@ async fn b1_scripts_meet_at_a_barrier() {
     })
     .await;
     assert!(cli.stdout(&["barrier", "list"]).await.contains("gathering"));
-    let alone = cli.run(&["barrier", "enter", "start", "--count", "2"]).await;
-    assert!(alone.code == 5 && alone.stderr.contains("BARRIER_MISMATCH"), "{alone:?}");
+    assert_exit(cli.run(&["barrier", "enter", "start", "--count", "2"]).await, 5, "BARRIER_MISMATCH");
     let third = enter("start", &[]).await.unwrap();
     for passed in first {
         assert_eq!(passed.await.unwrap().stdout, "start\n");
@@ -269,8 +230,7 @@ async fn b1_scripts_meet_at_a_barrier() {
     }
     let broken = cli.run(&["barrier", "enter", "late", "--count", "2", "--deadline", "300ms"]).await;
     assert!(broken.code == 5 && broken.stderr.contains("BARRIER_BROKEN"), "{broken:?}");
-    let given_up = cli.run(&["barrier", "enter", "late", "--count", "2", "--wait", "300ms"]).await;
-    assert_eq!(given_up.code, 8, "{given_up:?}");
+    assert_exit(cli.run(&["barrier", "enter", "late", "--count", "2", "--wait", "300ms"]).await, 8, "");
     assert_eq!(cli.run(&["barrier", "enter", "late"]).await.code, 2, "it must be said whom it waits for");
     assert_eq!(cli.run(&["barrier", "show", "nowhere"]).await.code, 4);
 
@@ -287,7 +247,7 @@ async fn b1_scripts_meet_at_a_barrier() {
     let mut died = cli.start(&worker);
     wait_until("it is there", async || cli.run(&["barrier", "show", "round"]).await.code == 0).await;
     died.kill().await.unwrap();
-    let again = start(&cli, &worker);
+    let again = spawn(&cli, &worker);
     wait_until("it has its place again", async || {
         let shown = cli.json(&["barrier", "show", "round"]).await;
         let arrived = shown["barriers"][0]["arrived_session_ids"].as_array().map(Vec::len);
@@ -295,6 +255,6 @@ async fn b1_scripts_meet_at_a_barrier() {
         (arrived, sessions) == (Some(1), Some(2))
     })
     .await;
-    let other = start(&cli, &["barrier", "enter", "round", "--count", "2", "--participant", "w2"]);
+    let other = spawn(&cli, &["barrier", "enter", "round", "--count", "2", "--participant", "w2"]);
     assert_eq!((again.await.unwrap().code, other.await.unwrap().code), (0, 0));
 }

@@ -26,8 +26,7 @@ fn texts(lines: &str) -> Vec<(String, String, String)> {
 
 #[tokio::test]
 async fn what_a_service_prints_is_read_through_any_agent_wherever_it_ran() {
-    let cluster = Plan::new(3).quorate().flags(&PATIENT).form().await;
-    cluster.quorum_all().await;
+    let cluster = Plan::new(3).flags(&PATIENT).form_quorate().await;
     let toml = r#"
 [services.talk]
 command = ["/bin/sh", "-c", 'printf "hello\tfrom \033[1m$QUORATE_NODE\n"; echo oops >&2; exec sleep 1000']
@@ -70,8 +69,7 @@ fn request(service: &str, after: Vec<u8>) -> ReadServiceOutputRequest {
 /// Without quorum the status of services is unknown, but their output stays available. It is needed most at that time.
 #[tokio::test]
 async fn output_needs_no_quorum() {
-    let mut cluster = Plan::new(3).quorate().flags(&PATIENT).form().await;
-    cluster.quorum_all().await;
+    let mut cluster = Plan::new(3).flags(&PATIENT).form_quorate().await;
     define(&cluster, "[services.talk]\ncommand = ['/bin/sh', '-c', 'echo here; exec sleep 1000']\nplacement = { every_member = true }\n").await;
     let cli = cluster.cli(&["n1"]);
     wait_until("a line", async || cli.stdout(&["service", "logs", "talk", "--node", "n1"]).await.contains("here"))
@@ -86,8 +84,7 @@ async fn output_needs_no_quorum() {
 /// `why` shows what an operator needs next: which check fails and how, and the service's output.
 #[tokio::test]
 async fn why_shows_the_failing_check_and_the_last_lines() {
-    let cluster = Plan::new(1).quorate().form().await;
-    cluster.quorum_all().await;
+    let cluster = Plan::new(1).form_quorate().await;
     let port = free_port("127.0.0.1");
     let toml = format!(
         "[services.deaf]\ncommand = ['/bin/sh', '-c', 'echo no such file: deaf.conf >&2; exec sleep 1000']\n\
@@ -115,11 +112,10 @@ async fn what_units_print_comes_from_the_journal() {
     fs::set_permissions(&tool, fs::Permissions::from_mode(0o755)).unwrap();
     let systemd = Systemd::start("n1")
         .with("good.service", UnitFile::running(&Stage::default().script("good", "exec sleep 1000")));
-    let mut plan = Plan::new(1).quorate();
+    let mut plan = Plan::new(1);
     let path = format!("PATH={}:{}", folder.path().display(), std::env::var("PATH").unwrap());
     plan.specs()[0].launcher = systemd.launcher().into_iter().chain([path]).collect();
-    let cluster = plan.form().await;
-    cluster.quorum_all().await;
+    let cluster = plan.form_quorate().await;
     let n1 = cluster.agent("n1");
     apply(n1, vec![unit_service("good", "good.service")]).await.unwrap();
     wait_until("it to run", async || {

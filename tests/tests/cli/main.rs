@@ -10,4 +10,5 @@ mod once;
 mod services;
 mod status;
 mod stuck;
+mod support;
 mod values;

@@ -11,7 +11,7 @@ use tokio::{
     sync::Notify,
 };
 
-use crate::{held::start, values::single};
+use crate::support::{assert_exit, single_node, spawn};
 
 /// A job whose period does not end during a test.
 fn job(script: &str) -> [&str; 11] {
@@ -28,7 +28,7 @@ async fn wait_for_queue(cli: &Cli, waiting: u32) {
 
 #[tokio::test]
 async fn late_run_does_not_cancel_next_period() {
-    let (_cluster, cli) = single().await;
+    let (_cluster, cli) = single_node().await;
     for (offset, expected) in [(3000, "ran\n"), (0, "ran\n"), (3000, "")] {
         let now = u64::try_from(UNIX_EPOCH.elapsed().unwrap().as_millis()).unwrap();
         tokio::time::sleep(Duration::from_millis(8000 - (now - offset) % 8000)).await;
@@ -38,11 +38,11 @@ async fn late_run_does_not_cancel_next_period() {
 
 #[tokio::test]
 async fn failed_job_is_repeated_by_one_waiting_machine() {
-    let (_cluster, cli) = single().await;
+    let (_cluster, cli) = single_node().await;
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().display();
     let script = format!("cd {path}; if mkdir first; then until [ -e fail ]; do sleep 0.1; done; exit 7; fi; echo ran");
-    let machines = [(); 3].map(|()| start(&cli, &job(&script)));
+    let machines = [(); 3].map(|()| spawn(&cli, &job(&script)));
     wait_for_queue(&cli, 2).await;
     std::fs::write(folder.path().join("fail"), "").unwrap();
     let ends = futures_util::future::try_join_all(machines).await.unwrap();
@@ -54,12 +54,12 @@ async fn failed_job_is_repeated_by_one_waiting_machine() {
 
 #[tokio::test]
 async fn waiting_machine_reports_no_success_after_a_restore() {
-    let (cluster, cli) = single().await;
+    let (cluster, cli) = single_node().await;
     let client = cluster.agent("n1").client();
     let backup = client.backup().await.unwrap();
     let mut first = cli.start(&job("sleep 600"));
     wait_for_queue(&cli, 0).await;
-    let second = start(&cli, &job("echo ran"));
+    let second = spawn(&cli, &job("echo ran"));
     wait_for_queue(&cli, 1).await;
     client.restore(&backup, None, false).await.unwrap();
     first.kill().await.unwrap();
@@ -69,7 +69,7 @@ async fn waiting_machine_reports_no_success_after_a_restore() {
 
 #[tokio::test]
 async fn waiting_machine_queues_again_after_its_session_has_expired() {
-    let (_cluster, cli) = single().await;
+    let (_cluster, cli) = single_node().await;
     let mut first = cli.start(&job("sleep 600"));
     wait_for_queue(&cli, 0).await;
     let mut second = cli.start(&job("exit 7"));
@@ -85,11 +85,11 @@ async fn waiting_machine_queues_again_after_its_session_has_expired() {
 
 #[tokio::test]
 async fn success_is_recorded_after_the_marker_was_rewritten() {
-    let (_cluster, cli) = single().await;
+    let (_cluster, cli) = single_node().await;
     let folder = tempfile::tempdir().unwrap();
     let [began, done] = ["began", "done"].map(|name| folder.path().join(name));
     let script = format!("touch {}; until [ -e {} ]; do sleep 0.1; done", began.display(), done.display());
-    let first = start(&cli, &job(&script));
+    let first = spawn(&cli, &job(&script));
     wait_until("the job runs", async || began.exists()).await;
     // Rewrite the marker, as a machine that takes over does.
     let due = cli.stdout(&["value", "get", "once/job/.pending"]).await;
@@ -101,7 +101,7 @@ async fn success_is_recorded_after_the_marker_was_rewritten() {
 
 #[tokio::test]
 async fn job_named_like_a_marker_does_not_repeat_another_job() {
-    let (_cluster, cli) = single().await;
+    let (_cluster, cli) = single_node().await;
     assert_eq!(cli.stdout(&job("echo ran")).await, "ran\n");
     cli.stdout(&["once", "job/.pending", "--every", "1h", "--", "true"]).await;
     let refused = cli.run(&job("echo ran")).await;
@@ -110,7 +110,7 @@ async fn job_named_like_a_marker_does_not_repeat_another_job() {
 
 #[tokio::test]
 async fn success_during_a_pause_of_quorate_is_recorded() {
-    let (_cluster, cli) = single().await;
+    let (_cluster, cli) = single_node().await;
     let folder = tempfile::tempdir().unwrap();
     let [began, done] = ["began", "done"].map(|name| folder.path().join(name));
     let script = format!("touch {}; until [ -e {} ]; do sleep 0.1; done", began.display(), done.display());
@@ -128,11 +128,11 @@ async fn success_during_a_pause_of_quorate_is_recorded() {
 
 #[tokio::test]
 async fn job_of_killed_machine_is_taken_over() {
-    let (_cluster, cli) = single().await;
+    let (_cluster, cli) = single_node().await;
     let mut first = cli.start(&job("sleep 600"));
     wait_for_queue(&cli, 0).await;
     let claimed = cli.stdout(&["value", "get", "once/job"]).await;
-    let second = start(&cli, &job("echo ran"));
+    let second = spawn(&cli, &job("echo ran"));
     wait_for_queue(&cli, 1).await;
     first.kill().await.unwrap();
     assert_eq!(second.await.unwrap().stdout, "ran\n");
@@ -141,7 +141,7 @@ async fn job_of_killed_machine_is_taken_over() {
 
 #[tokio::test]
 async fn interrupted_job_stays_due_whatever_its_exit_code() {
-    let (_cluster, cli) = single().await;
+    let (_cluster, cli) = single_node().await;
     // The parent of the shell is the guard, whose parent is quorate.
     let script = "trap 'exit 0' TERM; read _ _ _ quorate _ </proc/$PPID/stat; kill $quorate; sleep 60 & wait";
     assert_eq!(cli.run(&job(script)).await.code, 143);
@@ -150,7 +150,7 @@ async fn interrupted_job_stays_due_whatever_its_exit_code() {
 
 #[tokio::test]
 async fn misleading_periods_get_warning() {
-    let (_cluster, cli) = single().await;
+    let (_cluster, cli) = single_node().await;
     for (period, warns) in [("0s", true), ("1month", true), ("3M", true), ("1year", true), ("27days", false)] {
         let ran = cli.run(&["once", period, "--every", period, "--", "echo", "ran"]).await;
         assert_eq!((ran.stdout.as_str(), ran.stderr.starts_with("warning:")), ("ran\n", warns), "{period}");
@@ -159,7 +159,7 @@ async fn misleading_periods_get_warning() {
 
 #[tokio::test]
 async fn job_under_nohup_ignores_sighup() {
-    let (_cluster, cli) = single().await;
+    let (_cluster, cli) = single_node().await;
     let inner = "read _ _ _ quorate _ </proc/$PPID/stat; kill -HUP $quorate $$; echo ran";
     let script = format!("nohup /proc/$PPID/exe once inner --every 100years --retry -- sh -c '{inner}'");
     assert_eq!(cli.stdout(&job(&script)).await, "ran\n");
@@ -167,20 +167,19 @@ async fn job_under_nohup_ignores_sighup() {
 
 #[tokio::test]
 async fn import_does_not_repeat_the_job_that_made_the_export() {
-    let (_cluster, cli) = single().await;
+    let (_cluster, cli) = single_node().await;
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&file, cli.stdout(&job("/proc/$PPID/exe value export")).await).unwrap();
-    let imported = cli.run(&["value", "import", file.path().to_str().unwrap()]).await;
-    assert!(imported.code == 0 && imported.stderr.contains("1 job under once/"), "{imported:?}");
+    assert_exit(cli.run(&["value", "import", file.path().to_str().unwrap()]).await, 0, "1 job under once/");
     assert_eq!(cli.stdout(&job("echo again")).await, "");
 }
 
 #[tokio::test]
 async fn waiting_machine_takes_over_after_a_restart_of_the_cluster() {
-    let (mut cluster, cli) = single().await;
+    let (mut cluster, cli) = single_node().await;
     let _first = cli.start(&job("sleep 600"));
     wait_for_queue(&cli, 0).await;
-    let second = start(&cli, &job("echo ran"));
+    let second = spawn(&cli, &job("echo ran"));
     wait_for_queue(&cli, 1).await;
     cluster.agent_mut("n1").kill_dash_nine();
     cluster.agent_mut("n1").restart();
@@ -190,7 +189,7 @@ async fn waiting_machine_takes_over_after_a_restart_of_the_cluster() {
 
 #[tokio::test]
 async fn children_of_a_failed_job_end_before_the_next_run() {
-    let (_cluster, cli) = single().await;
+    let (_cluster, cli) = single_node().await;
     let child = cli.run(&job("sleep 60 >/dev/null 2>&1 & echo $!; kill $$")).await.stdout;
     let child: u32 = child.trim().parse().unwrap();
     assert_eq!(cli.stdout(&job(&format!("[ -e /proc/{child} ] || echo alone"))).await, "alone\n");
@@ -198,8 +197,8 @@ async fn children_of_a_failed_job_end_before_the_next_run() {
 
 #[tokio::test]
 async fn success_is_recorded_after_an_outage_that_ends_the_session() {
-    let (mut cluster, cli) = single().await;
-    let first = start(&cli, &job(&format!("kill -9 {}", cluster.agent("n1").pid())));
+    let (mut cluster, cli) = single_node().await;
+    let first = spawn(&cli, &job(&format!("kill -9 {}", cluster.agent("n1").pid())));
     cluster.agent_mut("n1").exit().await;
     // This sleep is the outage under test.
     tokio::time::sleep(Duration::from_secs(8)).await;
@@ -210,15 +209,14 @@ async fn success_is_recorded_after_an_outage_that_ends_the_session() {
 
 #[tokio::test]
 async fn c1_job_learns_that_its_change_was_made_although_the_output_failed() {
-    let (_cluster, cli) = single().await;
-    let ran = cli.run(&job("/proc/$PPID/exe value put a 1 >/dev/full")).await;
-    assert!(ran.code == 1 && ran.stderr.contains("change has been made"), "{ran:?}");
+    let (_cluster, cli) = single_node().await;
+    assert_exit(cli.run(&job("/proc/$PPID/exe value put a 1 >/dev/full")).await, 1, "change has been made");
     assert_eq!(cli.stdout(&["value", "get", "a"]).await.trim(), "1");
 }
 
 #[tokio::test]
 async fn refused_session_options_claim_no_period() {
-    let (_cluster, cli) = single().await;
+    let (_cluster, cli) = single_node().await;
     for option in ["--ttl=2h", "--label=a\tb"] {
         assert_eq!(cli.run(&["once", "job", "--every=1week", "--retry", option, "--", "true"]).await.code, 2);
         assert_eq!(cli.stdout(&["value", "count"]).await.trim(), "0");
@@ -227,13 +225,13 @@ async fn refused_session_options_claim_no_period() {
 
 #[tokio::test]
 async fn waiting_machine_reports_no_success_after_the_record_was_made_again() {
-    let (_cluster, cli) = single().await;
+    let (_cluster, cli) = single_node().await;
     let mut first = cli.start(&job("sleep 600"));
     wait_for_queue(&cli, 0).await;
-    let waiting = start(&cli, &job("true"));
+    let waiting = spawn(&cli, &job("true"));
     wait_for_queue(&cli, 1).await;
     cli.stdout(&["value", "delete", "once/job"]).await;
-    let again = start(&cli, &job("exit 7"));
+    let again = spawn(&cli, &job("exit 7"));
     wait_for_queue(&cli, 2).await;
     first.kill().await.unwrap();
     assert_eq!((waiting.await.unwrap().code, again.await.unwrap().code), (9, 7));
@@ -241,12 +239,11 @@ async fn waiting_machine_reports_no_success_after_the_record_was_made_again() {
 
 #[tokio::test]
 async fn signal_before_the_record_reports_the_success() {
-    let (cluster, cli) = single().await;
+    let (cluster, cli) = single_node().await;
     // The signal comes when quorate has reaped the guard, which is the parent of the shell.
     let signal = "(while [ -e /proc/$PPID ]; do sleep 0.1; done; kill $quorate) >/dev/null 2>&1 &";
     let script = format!("kill -9 {}; read _ _ _ quorate _ </proc/$PPID/stat; {signal}", cluster.agent("n1").pid());
-    let ended = cli.run(&job(&script)).await;
-    assert!(ended.code == 143 && ended.stderr.contains("succeeded, but"), "{ended:?}");
+    assert_exit(cli.run(&job(&script)).await, 143, "succeeded, but");
 }
 
 /// A proxy that holds the responses back from the first request for the job until `release` is notified. Then it closes that connection.
@@ -279,9 +276,9 @@ async fn lossy_proxy(agent: &str, release: Arc<Notify>) -> Cli {
 
 #[tokio::test]
 async fn late_claim_does_not_run_beside_the_next_period() {
-    let ((cluster, cli), release) = (single().await, Arc::new(Notify::new()));
+    let ((cluster, cli), release) = (single_node().await, Arc::new(Notify::new()));
     let args = ["once", "job", "--every", "2s", "--", "echo", "ran"];
-    let late = start(&lossy_proxy(cluster.agent("n1").api(), release.clone()).await, &args);
+    let late = spawn(&lossy_proxy(cluster.agent("n1").api(), release.clone()).await, &args);
     wait_until("the claim", async || cli.run(&["value", "get", "once/job"]).await.code == 0).await;
     for _ in 0..2 {
         wait_until("a later period", async || cli.stdout(&args).await == "ran\n").await;
@@ -293,9 +290,9 @@ async fn late_claim_does_not_run_beside_the_next_period() {
 
 #[tokio::test]
 async fn job_runs_although_the_first_response_is_lost() {
-    let ((cluster, _), release) = (single().await, Arc::new(Notify::new()));
+    let ((cluster, _), release) = (single_node().await, Arc::new(Notify::new()));
     let args = [&["--timeout", "1s"], &job("echo ran")[..]].concat();
-    let job = start(&lossy_proxy(cluster.agent("n1").api(), release.clone()).await, &args);
+    let job = spawn(&lossy_proxy(cluster.agent("n1").api(), release.clone()).await, &args);
     // This sleep is the outage under test.
     tokio::time::sleep(Duration::from_secs(3)).await;
     release.notify_one();
@@ -304,9 +301,9 @@ async fn job_runs_although_the_first_response_is_lost() {
 
 #[tokio::test]
 async fn signal_during_a_claim_reports_the_missed_run() {
-    let (cluster, cli) = single().await;
+    let (cluster, cli) = single_node().await;
     let proxy = lossy_proxy(cluster.agent("n1").api(), Arc::default()).await;
-    let job = start(&proxy, &["once", "job", "--every", "1day", "--", "true"]);
+    let job = spawn(&proxy, &["once", "job", "--every", "1day", "--", "true"]);
     wait_until("the claim", async || cli.run(&["value", "get", "once/job"]).await.code == 0).await;
     let claim = cli.stdout(&["value", "get", "once/job"]).await;
     let pid = claim.split_whitespace().last().unwrap().parse().unwrap();

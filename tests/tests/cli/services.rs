@@ -2,8 +2,10 @@
 
 use std::fs;
 
-use quorate_tests::{Cli, Cluster, Plan, services::PATIENT};
+use quorate_tests::{Cli, services::PATIENT};
 use serde_json::Value;
+
+use crate::support::{assert_exit, three_nodes};
 
 /// How long recovery may take on a busy machine.
 const WAIT: &str = "--wait=60s";
@@ -35,12 +37,6 @@ without_quorum = "carry-on"
 stop_timeout = "1s"
 "#;
 
-async fn cluster() -> Cluster {
-    let cluster = Plan::new(3).quorate().flags(&PATIENT).form().await;
-    cluster.quorum_all().await;
-    cluster
-}
-
 /// Applies TOML, and waits until all services run.
 async fn apply(cli: &Cli, toml: &str) -> Value {
     let folder = tempfile::tempdir().unwrap();
@@ -63,8 +59,7 @@ fn nodes<'a>(recovery: &'a Value, service: &str) -> Vec<&'a str> {
 
 #[tokio::test]
 async fn services_are_applied_run_and_are_exported_as_they_are() {
-    let cluster = cluster().await;
-    let cli = cluster.cli(&["n1", "n2", "n3"]);
+    let (_cluster, cli) = three_nodes(&PATIENT).await;
     let applied = apply(&cli, SERVICES).await;
     assert_eq!((&applied["applied"], applied["changes"].as_array().unwrap().len()), (&true.into(), 4), "{applied}");
     assert_eq!(nodes(&applied, "db"), ["n1"], "{applied}");
@@ -104,8 +99,7 @@ async fn services_are_applied_run_and_are_exported_as_they_are() {
 
 #[tokio::test]
 async fn operators_stop_move_drain_and_remove() {
-    let cluster = cluster().await;
-    let cli = cluster.cli(&["n1", "n2", "n3"]);
+    let (_cluster, cli) = three_nodes(&PATIENT).await;
     apply(&cli, SERVICES).await;
 
     let stopped = cli.json(&["service", "stop", "db", WAIT]).await;
@@ -123,26 +117,22 @@ async fn operators_stop_move_drain_and_remove() {
     let drained = cli.json(&["drain", "n2", "--reason", "new disk", WAIT]).await;
     let left = drained["recovery"]["instances"].as_array().unwrap();
     assert!(left.iter().all(|one| one["node_name"] != "n2"), "{drained}");
-    let refused = cli.run(&["service", "move", "db", "n2"]).await;
-    assert_eq!(refused.code, 5, "{refused:?}");
+    assert_exit(cli.run(&["service", "move", "db", "n2"]).await, 5, "");
     cli.json(&["undrain", "n2", WAIT]).await;
 
     cli.json(&["service", "disable", "beacon", "--reason", "too loud", WAIT]).await;
-    let refused = cli.run(&["service", "start", "beacon"]).await;
-    assert_eq!(refused.code, 5, "{refused:?}");
+    assert_exit(cli.run(&["service", "start", "beacon"]).await, 5, "");
     cli.json(&["service", "enable", "beacon", WAIT]).await;
     let removed = cli.json(&["service", "remove", "beacon", "web", "--yes", WAIT]).await;
     assert_eq!(removed["changes"].as_array().unwrap().len(), 2, "{removed}");
     let list = cli.json(&["service", "list"]).await;
     assert_eq!(states(&list), [("db", "ready"), ("seed", "ready")], "{list}");
-    let unknown = cli.run(&["service", "why", "web"]).await;
-    assert_eq!(unknown.code, 4, "{unknown:?}");
+    assert_exit(cli.run(&["service", "why", "web"]).await, 4, "");
 }
 
 #[tokio::test]
 async fn u4_a_wait_succeeds_only_when_services_stay_up() {
-    let cluster = cluster().await;
-    let cli = cluster.cli(&["n1", "n2", "n3"]);
+    let (_cluster, cli) = three_nodes(&PATIENT).await;
     apply(&cli, SERVICES).await;
     let folder = tempfile::tempdir().unwrap();
     let (path, bad) = (folder.path().join("bad.toml"), folder.path().join("bad"));
@@ -151,15 +141,9 @@ async fn u4_a_wait_succeeds_only_when_services_stay_up() {
     let definition = format!("[services.bad]\ncommand = ['/bin/sh', '-c', '{command}']\nrestart = {{ tries = 1 }}\n");
     fs::write(&path, definition).unwrap();
     let failed = cli.run(&["service", "apply", path.to_str().unwrap(), "--yes", WAIT]).await;
-    assert_eq!(failed.code, 10, "{failed:?}");
-    assert!(
-        failed.stderr.contains("keeps failing: exited with 1 (failed 2 times); see `quorate service why bad`"),
-        "{failed:?}"
-    );
+    assert_exit(failed, 10, "keeps failing: exited with 1 (failed 2 times); see `quorate service why bad`");
     for command in [&["service", "restart", "bad", WAIT][..], &["recovery", WAIT]] {
-        let failed = cli.run(command).await;
-        assert_eq!(failed.code, 10, "{failed:?}");
-        assert!(failed.stderr.contains("keeps failing"), "{failed:?}");
+        assert_exit(cli.run(command).await, 10, "keeps failing");
     }
     let others = cli.run(&["service", "restart", "web", WAIT]).await;
     assert_eq!(others.code, 0, "what it does not need does not matter: {others:?}");
@@ -170,16 +154,14 @@ async fn u4_a_wait_succeeds_only_when_services_stay_up() {
 
 #[tokio::test]
 async fn recovery_is_watched_over_a_crash() {
-    let mut cluster = cluster().await;
-    let cli = cluster.cli(&["n1", "n2", "n3"]);
+    let (mut cluster, cli) = three_nodes(&PATIENT).await;
     apply(&cli, SERVICES).await;
     let mut watch = cli.follow(&["recovery", "--watch"]);
     let first = watch.next().await;
     assert_eq!(first["recovery"]["stage"], "recovered", "{first}");
     let epoch = first["recovery"]["epoch"].as_u64().unwrap();
 
-    cluster.agent_mut("n1").kill_dash_nine();
-    cluster.agree_all().await;
+    cluster.kill_and_agree("n1").await;
     let last = loop {
         let now = watch.next().await;
         let recovery = &now["recovery"];
@@ -197,8 +179,7 @@ async fn recovery_is_watched_over_a_crash() {
 /// response.
 #[tokio::test]
 async fn many_large_definitions_are_applied_at_once_and_listed() {
-    let cluster = cluster().await;
-    let cli = cluster.cli(&["n1", "n2", "n3"]);
+    let (_cluster, cli) = three_nodes(&PATIENT).await;
     let folder = tempfile::tempdir().unwrap();
     let text = "x".repeat(5000);
     for round in 0..5 {

@@ -1,13 +1,12 @@
 //! Tests of `quorate status` on unhealthy clusters.
 
-use quorate_tests::{Cli, LIMIT, Plan, free_port, services::PATIENT, wait_for};
+use quorate_tests::{Cli, LIMIT, Plan, free_address, services::PATIENT, wait_for};
 use serde_json::Value;
 
 /// The old majority comes back after the cluster was formed anew without it: both have quorum.
 #[tokio::test]
 async fn two_clusters_of_one_name_are_told_apart() {
-    let mut cluster = Plan::new(3).quorate().flags(&PATIENT).start();
-    cluster.quorum_all().await;
+    let mut cluster = Plan::new(3).flags(&PATIENT).form_quorate().await;
     let uid = cluster.quorum("n1").await.cluster_uid;
     for name in ["n2", "n3"] {
         cluster.agent_mut(name).kill_dash_nine();
@@ -17,7 +16,7 @@ async fn two_clusters_of_one_name_are_told_apart() {
     // The old majority would stop if it found n1 at a known address.
     let forced = cluster.agent_mut("n1");
     forced.kill_dash_nine();
-    forced.spec_mut().peers[0].1 = quorate_tests::free_address("127.0.0.1");
+    forced.spec_mut().peers[0].1 = free_address("127.0.0.1");
     forced.restart();
     cluster.quorum_of(&["n1"]).await;
     for name in ["n2", "n3"] {
@@ -44,9 +43,8 @@ async fn two_clusters_of_one_name_are_told_apart() {
 
 #[tokio::test]
 async fn an_endpoint_that_does_not_answer_is_unknown() {
-    let cluster = Plan::new(1).quorate().form().await;
-    cluster.quorum_all().await;
-    let dead = format!("127.0.0.1:{}", free_port("127.0.0.1"));
+    let cluster = Plan::new(1).form_quorate().await;
+    let dead = free_address("127.0.0.1");
     let cli = Cli::new([dead.as_str(), cluster.agent("n1").api()]);
     let text = wait_for("a good status", LIMIT, async || match cli.run(&["status", "--check"]).await {
         output if output.code == 0 => Ok(output.stdout),

@@ -1,14 +1,13 @@
 //! Tests of the operator commands for a stuck lock.
 
+use quorate_tests::wait_until;
 use serde_json::Value;
 
-use quorate_tests::{Plan, wait_until};
+use crate::support::{assert_exit, three_nodes};
 
 #[tokio::test]
 async fn an_operator_frees_a_lock_whose_program_is_stuck() {
-    let cluster = Plan::new(3).quorate().form().await;
-    cluster.quorum_all().await;
-    let cli = cluster.cli(&["n1", "n2", "n3"]);
+    let (_cluster, cli) = three_nodes(&[]).await;
     let mut stuck = cli.start(&["lock", "job", "--ttl", "30s", "--label", "nightly", "--", "sleep", "600"]);
     wait_until("the lock is held", async || holder(&cli.json(&["lock", "job", "--show"]).await).is_some()).await;
     let names = cli.stdout(&["names"]).await;
@@ -28,15 +27,12 @@ async fn an_operator_frees_a_lock_whose_program_is_stuck() {
     assert_eq!(freed["reserved_seconds"], Value::Null, "{freed}");
     cli.stdout(&["lock", "job", "--no-wait", "--", "true"]).await;
 
-    let refused = cli.run(&["sessions", "end", "1-999999", "--yes"]).await;
-    assert_eq!(refused.code, 4, "{refused:?}");
+    assert_exit(cli.run(&["sessions", "end", "1-999999", "--yes"]).await, 4, "");
 }
 
 #[tokio::test]
 async fn an_operator_frees_what_is_reserved_after_a_full_restart() {
-    let mut cluster = Plan::new(3).quorate().form().await;
-    cluster.quorum_all().await;
-    let cli = cluster.cli(&["n1", "n2", "n3"]);
+    let (mut cluster, cli) = three_nodes(&[]).await;
     let mut holder = cli.start(&["lock", "job", "--ttl", "5m", "--", "sleep", "600"]);
     wait_until("the lock is held", async || self::holder(&cli.json(&["lock", "job", "--show"]).await).is_some()).await;
     let names = ["n1", "n2", "n3"];
@@ -45,8 +41,7 @@ async fn an_operator_frees_what_is_reserved_after_a_full_restart() {
     names.iter().for_each(|name| cluster.agent_mut(name).restart());
     cluster.quorum_all().await;
 
-    let taken = cli.run(&["lock", "other", "--no-wait", "--", "true"]).await;
-    assert_eq!(taken.code, 8, "{taken:?}");
+    assert_exit(cli.run(&["lock", "other", "--no-wait", "--", "true"]).await, 8, "");
     let left = cli.json(&["names"]).await["all_reserved_seconds"].as_f64();
     assert!(left.is_some_and(|left| left > 60.0), "{left:?}");
     let status = cli.stdout(&["status"]).await;

@@ -2,15 +2,9 @@
 
 use std::{fs, process::Command};
 
-use quorate_tests::{Cli, Cluster, Plan, agent_program, wait_until};
+use quorate_tests::{Plan, agent_program, wait_until};
 
-/// Starts a cluster of one node.
-pub async fn single() -> (Cluster, Cli) {
-    let cluster = Plan::new(1).quorate().form().await;
-    let cli = cluster.cli(&["n1"]);
-    wait_until("values are served", async || cli.run(&words("value count")).await.code == 0).await;
-    (cluster, cli)
-}
+use crate::support::{assert_exit, single_node};
 
 fn words(line: &str) -> Vec<&str> {
     line.split(' ').collect()
@@ -18,7 +12,7 @@ fn words(line: &str) -> Vec<&str> {
 
 #[tokio::test]
 async fn ranges_are_deleted_and_stay_readable_at_older_revision() {
-    let (_cluster, cli) = single().await;
+    let (_cluster, cli) = single_node().await;
     let old = cli.json(&words("value txn --put a/1=x --put a/2=x --put a/3=x --put b=x")).await["revision"].take();
     for (refused, code) in [("b --if-revision 99", 5), ("--prefix ", 2), ("--prefix a/ --end ", 2), ("b --end c", 2)] {
         assert_eq!(cli.run(&words(&format!("value delete {refused}"))).await.code, code, "{refused}");
@@ -33,7 +27,7 @@ async fn ranges_are_deleted_and_stay_readable_at_older_revision() {
 
 #[tokio::test]
 async fn values_end_with_their_lease() {
-    let (_cluster, cli) = single().await;
+    let (_cluster, cli) = single_node().await;
     let lease: u64 = cli.stdout(&words("value lease grant 10m")).await.trim().parse().unwrap();
     cli.stdout(&words(&format!("value put a x --lease {lease}"))).await;
     cli.stdout(&words(&format!("value txn --put b=x --lease {lease}"))).await;
@@ -46,7 +40,7 @@ async fn values_end_with_their_lease() {
 
 #[tokio::test]
 async fn watch_of_one_path_starts_after_revision_or_cursor() {
-    let (_cluster, cli) = single().await;
+    let (_cluster, cli) = single_node().await;
     let old = cli.json(&words("value put a 1")).await["revision"].take();
     for change in ["value put ab 1", "value put a 2", "value delete a"] {
         cli.stdout(&words(change)).await;
@@ -59,8 +53,7 @@ async fn watch_of_one_path_starts_after_revision_or_cursor() {
 
 #[tokio::test]
 async fn local_read_works_without_quorum() {
-    let mut cluster = Plan::new(3).quorate().form().await;
-    cluster.quorum_all().await;
+    let mut cluster = Plan::new(3).form_quorate().await;
     let cli = cluster.cli(&["n1"]);
     cli.stdout(&words("value put a 1")).await;
     wait_until("n1 has it", async || cli.run(&words("value get a --local")).await.code == 0).await;
@@ -72,7 +65,7 @@ async fn local_read_works_without_quorum() {
 
 #[tokio::test]
 async fn import_restores_export_exactly_and_writes_nothing_of_cut_file() {
-    let (_cluster, cli) = single().await;
+    let (_cluster, cli) = single_node().await;
     let folder = tempfile::tempdir().unwrap();
     let [bytes, export, cut] = ["bytes", "export", "cut"].map(|name| folder.path().join(name).display().to_string());
     let content: Vec<u8> = (0..=255).cycle().take(1 << 20).collect();
@@ -83,8 +76,7 @@ async fn import_restores_export_exactly_and_writes_nothing_of_cut_file() {
     assert_eq!(cli.json(&["value", "export", "--file", &export]).await["value_count"], 3);
     cli.stdout(&words("value delete --all")).await;
     fs::write(&cut, fs::read_to_string(&export).unwrap().trim_end().rsplit_once('\n').unwrap().0).unwrap();
-    let refused = cli.run(&["value", "import", &cut]).await;
-    assert!(refused.code == 2 && refused.stderr.contains("cut short"), "{refused:?}");
+    assert_exit(cli.run(&["value", "import", &cut]).await, 2, "cut short");
     assert_eq!(cli.stdout(&words("value count")).await, "0\n");
     assert_eq!(cli.stdout(&["value", "import", &export]).await, "3 values imported\n");
     assert!(cli.start(&["value", "get", "ü/c d"]).wait_with_output().await.unwrap().stdout == content);
@@ -92,7 +84,7 @@ async fn import_restores_export_exactly_and_writes_nothing_of_cut_file() {
 
 #[tokio::test]
 async fn nested_command_is_fenced_by_each_grant() {
-    let (_cluster, cli) = single().await;
+    let (_cluster, cli) = single_node().await;
     let program = agent_program().with_file_name("quorate").display().to_string();
     let nested = async |script: &str| {
         // With this time to live, no keep-alive tells a holder of its loss before the script ends.
@@ -110,7 +102,7 @@ async fn nested_command_is_fenced_by_each_grant() {
 
 #[tokio::test]
 async fn bounds_without_prefix_need_all() {
-    let (_cluster, cli) = single().await;
+    let (_cluster, cli) = single_node().await;
     cli.stdout(&words("value txn --put a=x --put z=x")).await;
     for bound in ["--start", "--end"] {
         assert_eq!(cli.run(&["value", "delete", "--prefix", "", bound, "m"]).await.code, 2);
@@ -121,7 +113,7 @@ async fn bounds_without_prefix_need_all() {
 
 #[tokio::test]
 async fn one_pipe_fills_several_values() {
-    let (_cluster, cli) = single().await;
+    let (_cluster, cli) = single_node().await;
     let program = agent_program().with_file_name("quorate").display().to_string();
     let script = "echo hi | $0 value txn --put-file a=- --put-file b=- --put-file c=/dev/stdin --put-file d=/dev/null";
     cli.stdout(&["lock", "shell", "--", "sh", "-c", script, &program]).await;
@@ -132,7 +124,7 @@ async fn one_pipe_fills_several_values() {
 
 #[tokio::test]
 async fn force_replaces_only_regular_files() {
-    let (_cluster, cli) = single().await;
+    let (_cluster, cli) = single_node().await;
     let folder = tempfile::tempdir().unwrap();
     let script = "echo old >file && ln -s file link && ln -s missing dangling && mkfifo pipe";
     assert!(Command::new("sh").args(["-c", script]).current_dir(&folder).status().unwrap().success());
@@ -147,7 +139,7 @@ async fn force_replaces_only_regular_files() {
 
 #[tokio::test]
 async fn grant_of_another_cluster_with_the_same_name_is_no_fence() {
-    let ((_first, first), (_second, second)) = tokio::join!(single(), single());
+    let ((_first, first), (_second, second)) = tokio::join!(single_node(), single_node());
     let foreign = first.stdout(&words("lock x -- printenv QUORATE_HELD")).await;
     for (held, code) in [("$0", 2), ("$0\n$QUORATE_HELD", 0)] {
         let script = format!("QUORATE_TOKEN= QUORATE_HELD=\"{held}\" /proc/$PPID/exe value put a 1 --fenced");
@@ -158,14 +150,14 @@ async fn grant_of_another_cluster_with_the_same_name_is_no_fence() {
 
 #[tokio::test]
 async fn revision_zero_is_not_read_as_the_current_one() {
-    let (_cluster, cli) = single().await;
+    let (_cluster, cli) = single_node().await;
     cli.stdout(&words("value put a 1")).await;
     assert_eq!(cli.run(&words("value get a --revision 0")).await.code, 2);
 }
 
 #[tokio::test]
 async fn c1_local_failures_of_restores_and_imports_name_their_cause() {
-    let (_cluster, cli) = single().await;
+    let (_cluster, cli) = single_node().await;
     for (script, cause) in [
         ("$Q backup - | $Q restore - --yes >/dev/full", "change has been made"),
         ("$Q backup - | TMPDIR=/missing $Q restore - --yes", "/missing (TMPDIR)"),
@@ -179,7 +171,7 @@ async fn c1_local_failures_of_restores_and_imports_name_their_cause() {
 #[tokio::test]
 async fn watch_without_an_agent_says_so() {
     use tokio::io::{AsyncBufReadExt, BufReader};
-    let (mut cluster, cli) = single().await;
+    let (mut cluster, cli) = single_node().await;
     cluster.agent_mut("n1").kill_dash_nine();
     let mut watch = cli.start(&words("value watch"));
     let mut lines = BufReader::new(watch.stderr.take().unwrap()).lines();
@@ -189,8 +181,7 @@ async fn watch_without_an_agent_says_so() {
 
 #[tokio::test]
 async fn confirmed_read_after_a_restart_gives_no_warning() {
-    let mut cluster = Plan::new(1).quorate().flags(&quorate_tests::services::PATIENT).start();
-    cluster.quorum_all().await;
+    let mut cluster = Plan::new(1).flags(&quorate_tests::services::PATIENT).form_quorate().await;
     cluster.agent_mut("n1").kill_dash_nine();
     cluster.agent_mut("n1").restart();
     let cli = cluster.cli(&["n1"]);

@@ -8,10 +8,10 @@ use std::{
 
 use quorate::{Client, SessionOptions};
 use quorate_proto::v1::{
-    BarrierPlan, EndReason, Event, EventKind, LockClaim, SnapshotReason, WatchEventsRequest, barrier_plan::Parties,
+    BarrierPlan, EndReason, Event, EventKind, SnapshotReason, WatchEventsRequest, barrier_plan::Parties,
     event::Kind, event_service_client::EventServiceClient, name_change, session_change, watch_events_response::Message,
 };
-use quorate_tests::{Cluster, LIMIT, Plan, wait_for, wait_until};
+use quorate_tests::{Cluster, LIMIT, Plan, wait_for, wait_until, lock_claim};
 use tokio::{sync::watch, task::JoinHandle};
 
 /// Events about sessions, names and barriers that a reader has received.
@@ -100,10 +100,9 @@ async fn live(cluster: &Cluster, round: u32) {
     let (one, two) = (open("n1", 5).await, open("n2", 5).await);
     let (Some(one), Some(two)) = (one, two) else { return };
     let _ = one.bind(&format!("names/{round}"), round.to_string()).await;
-    let _ = one.acquire(LockClaim { path: "lock".into(), ..<_>::default() }).await;
+    let _ = one.acquire(lock_claim("lock")).await;
     let plan = BarrierPlan { parties: Some(Parties::Count(2)), ..<_>::default() };
-    let (a, b) = tokio::join!(one.enter_barrier("gate", plan.clone()), two.enter_barrier("gate", plan));
-    drop((a, b));
+    let _ = tokio::join!(one.enter_barrier("gate", plan.clone()), two.enter_barrier("gate", plan));
     let _ = one.close().await;
     // The second session is not closed, so it expires.
     drop(two);
@@ -123,8 +122,7 @@ async fn caught_up(cluster: &Cluster, readers: &[&Arc<Mutex<Told>>]) {
 
 #[tokio::test]
 async fn e1_one_cursor_goes_through_views_sessions_names_and_barriers() {
-    let mut cluster = Plan::new(3).quorate().form().await;
-    cluster.quorum_all().await;
+    let mut cluster = Plan::new(3).form_quorate().await;
     let excluded = watch::Sender::new(None);
     let (first, reader_one) = read(cluster.endpoints("n1"), excluded.subscribe());
     let (second, reader_two) = read(cluster.endpoints("n3"), excluded.subscribe());
@@ -141,8 +139,7 @@ async fn e1_one_cursor_goes_through_views_sessions_names_and_barriers() {
         // So the readers stay away until they have passed that point.
         excluded.send_replace(Some(cluster.agent(victim).api().to_owned()));
         caught_up(&cluster, &[&first, &second]).await;
-        cluster.agent_mut(victim).restart();
-        cluster.agree_all().await;
+        cluster.restart_and_agree(victim).await;
         cluster.quorum_all().await;
         wait_for("the new copy", LIMIT, async || cluster.agent(victim).client().sessions().await).await;
         caught_up(&cluster, &[&first, &second]).await;
@@ -179,8 +176,7 @@ async fn e1_one_cursor_goes_through_views_sessions_names_and_barriers() {
 
 #[tokio::test]
 async fn filters_choose_kinds_and_paths() {
-    let cluster = Plan::new(1).quorate().form().await;
-    cluster.quorum_all().await;
+    let cluster = Plan::new(1).form_quorate().await;
     let agent = cluster.agent("n1");
     let mut client = EventServiceClient::connect(format!("http://{}", agent.api())).await.unwrap();
     let one = agent.client().open_session(SessionOptions::new().label("one")).await.unwrap();

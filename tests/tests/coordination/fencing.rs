@@ -147,8 +147,7 @@ impl Holder {
 
 #[tokio::test]
 async fn s1_a_store_that_looks_at_tokens_loses_nothing() {
-    let cluster = Plan::new(3).quorate().form().await;
-    cluster.quorum_all().await;
+    let cluster = Plan::new(3).form_quorate().await;
     let cli = cluster.cli(&["n1", "n2", "n3"]);
     let folder = tempfile::tempdir().unwrap();
     let (fenced, trusting) = (Store::start(true).await, Store::start(false).await);
@@ -169,12 +168,9 @@ async fn s1_a_store_that_looks_at_tokens_loses_nothing() {
     }
     let (fenced, trusting) = (fenced.counter.lock().unwrap(), trusting.counter.lock().unwrap());
     println!("with tokens {fenced:?}; without {trusting:?}");
-    assert_eq!(
-        (fenced.value, fenced.acknowledged),
-        (ROUNDS as u64, ROUNDS as u64),
-        "nothing that was acknowledged is lost"
-    );
-    assert_eq!(fenced.refused, ROUNDS as u64, "whoever came too late was told so");
-    assert_eq!(trusting.acknowledged, 2 * ROUNDS as u64);
-    assert_eq!(trusting.value, ROUNDS as u64, "half of what was acknowledged is lost");
+    let rounds = ROUNDS as u64;
+    assert_eq!((fenced.value, fenced.acknowledged), (rounds, rounds), "nothing that was acknowledged is lost");
+    assert_eq!(fenced.refused, rounds, "whoever came too late was told so");
+    assert_eq!(trusting.acknowledged, 2 * rounds);
+    assert_eq!(trusting.value, rounds, "half of what was acknowledged is lost");
 }

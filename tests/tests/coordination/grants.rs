@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use quorate_proto::v1::{
     AcquireLockRequest, BarrierPlan, BindNameRequest, CampaignRequest, CloseSessionRequest, Consistency, EndReason,
-    EnterBarrierRequest, GetBarrierRequest, GetLeaderRequest, GetLockRequest, GetNameRequest, GetSessionRequest,
+    EnterBarrierRequest, GetBarrierRequest, GetLeaderRequest, GetLockRequest, GetLockResponse, GetNameRequest, GetSessionRequest,
     HoldLockRequest, HoldLockResponse, KeepAliveRequest, LeaveBarrierRequest, ListNamesRequest, LockClaim,
     ObserveLeaderRequest, OpenSessionRequest, OpenSessionResponse, ReleaseLockRequest, ResignRequest,
     WatchNamesRequest, barrier_plan::Parties, barrier_service_client::BarrierServiceClient,
@@ -13,14 +13,11 @@ use quorate_proto::v1::{
     name_service_client::NameServiceClient, observe_leader_response, session_service_client::SessionServiceClient,
     watch_names_response::Message,
 };
-use quorate_tests::{Agent, Cluster, Plan, wait_for, wait_until};
+use quorate_tests::{Agent, Plan, wait_for, wait_until, LIMIT, lock_claim, next_message};
 use tokio::{sync::mpsc, time::timeout};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Status, Streaming};
 use tonic_types::StatusExt;
-
-/// Timeout; longer than any step here takes.
-const LIMIT: Duration = Duration::from_secs(60);
 
 pub(crate) fn reason(status: &Status) -> String {
     let info = status.get_details_error_info().unwrap_or_else(|| panic!("no ErrorInfo in {status:?}"));
@@ -31,26 +28,28 @@ fn secs(seconds: i64) -> Option<prost_types::Duration> {
     Some(prost_types::Duration { seconds, nanos: 0 })
 }
 
-async fn cluster(size: usize) -> Cluster {
-    let cluster = Plan::new(size).quorate().form().await;
-    cluster.quorum_all().await;
-    cluster
-}
-
 async fn open(agent: &Agent, ttl: i64) -> OpenSessionResponse {
     let request = OpenSessionRequest { ttl: secs(ttl), label: "test".into(), ..OpenSessionRequest::default() };
     SessionServiceClient::new(agent.channel()).open_session(request).await.unwrap().into_inner()
 }
 
-fn claim(path: &str) -> Option<LockClaim> {
-    Some(LockClaim { path: path.into(), ..LockClaim::default() })
-}
-
 async fn acquire(agent: &Agent, session: &str, path: &str) -> Result<(u64, u64), Status> {
-    let request = AcquireLockRequest { session: session.into(), claim: claim(path), ..AcquireLockRequest::default() };
+    let request = AcquireLockRequest { session: session.into(), claim: Some(lock_claim(path)), ..<_>::default() };
     let answer = timeout(LIMIT, async { LockServiceClient::new(agent.channel()).acquire_lock(request).await });
     let token = answer.await.expect("an answer in time")?.into_inner().token.unwrap();
     Ok((token.epoch, token.counter))
+}
+
+/// Requests a lock without waiting, and returns the reason of the refusal.
+async fn refusal_reason(agent: &Agent, session: &str, path: &str) -> String {
+    let claim = Some(LockClaim { no_wait: true, ..lock_claim(path) });
+    let request = AcquireLockRequest { session: session.into(), claim, ..<_>::default() };
+    reason(&LockServiceClient::new(agent.channel()).acquire_lock(request).await.unwrap_err())
+}
+
+async fn latest_lock(agent: &Agent, path: &str) -> GetLockResponse {
+    let request = GetLockRequest { path: path.into(), consistency: Consistency::Latest.into(), require_quorum: false };
+    LockServiceClient::new(agent.channel()).get_lock(request).await.unwrap().into_inner()
 }
 
 /// Keeps a session alive for as long as the sender lives.
@@ -78,18 +77,11 @@ async fn keep_alive(agent: &Agent, session: &str) -> mpsc::Sender<KeepAliveReque
 
 #[tokio::test]
 async fn s1_a_lock_goes_from_holder_to_waiter_through_different_agents() {
-    let cluster = cluster(3).await;
+    let cluster = Plan::new(3).form_quorate().await;
     let (one, two) = (open(cluster.agent("n1"), 60).await, open(cluster.agent("n2"), 60).await);
     let first = acquire(cluster.agent("n2"), &one.session, "db/migrate").await.unwrap();
     assert_eq!(acquire(cluster.agent("n3"), &one.session, "db/migrate").await.unwrap(), first, "a retry elsewhere");
-    let get = || async {
-        let request = GetLockRequest {
-            path: "db/migrate".into(),
-            consistency: Consistency::Latest.into(),
-            require_quorum: false,
-        };
-        LockServiceClient::new(cluster.agent("n1").channel()).get_lock(request).await.unwrap().into_inner()
-    };
+    let get = || latest_lock(cluster.agent("n1"), "db/migrate");
     let waiter = async { acquire(cluster.agent("n3"), &two.session, "db/migrate").await.unwrap() };
     let release = async {
         wait_until("the other one queues", async || get().await.waiting_session_ids == [two.session_id.clone()]).await;
@@ -99,18 +91,12 @@ async fn s1_a_lock_goes_from_holder_to_waiter_through_different_agents() {
     let (second, ()) = tokio::join!(waiter, release);
     assert!(second > first, "{second:?} after {first:?}");
     assert_eq!(get().await.holders[0].session_id, two.session_id);
-    let held = AcquireLockRequest {
-        session: one.session.clone(),
-        claim: Some(LockClaim { no_wait: true, ..claim("db/migrate").unwrap() }),
-        ..<_>::default()
-    };
-    let refused = LockServiceClient::new(cluster.agent("n1").channel()).acquire_lock(held).await.unwrap_err();
-    assert_eq!(reason(&refused), "NAME_HELD");
+    assert_eq!(refusal_reason(cluster.agent("n1"), &one.session, "db/migrate").await, "NAME_HELD");
 }
 
 #[tokio::test]
 async fn s2_what_was_granted_survives_kill_dash_nine_of_whoever_leads() {
-    let mut cluster = cluster(3).await;
+    let mut cluster = Plan::new(3).form_quorate().await;
     let leader = cluster.holder().await;
     let others: Vec<String> = cluster.others(&leader).into_iter().map(str::to_owned).collect();
     let session = open(cluster.agent(&leader), 20).await;
@@ -130,13 +116,7 @@ async fn s2_what_was_granted_survives_kill_dash_nine_of_whoever_leads() {
     assert_eq!(again.modified_revision, first.modified_revision, "a retry is answered alike, by another leader");
     assert_eq!(acquire(cluster.agent(&others[0]), &session.session, "lock").await.unwrap(), token);
     let rival = open(cluster.agent(&others[1]), 20).await;
-    let request = AcquireLockRequest {
-        session: rival.session,
-        claim: Some(LockClaim { no_wait: true, ..claim("lock").unwrap() }),
-        ..<_>::default()
-    };
-    let refused = LockServiceClient::new(cluster.agent(&others[1]).channel()).acquire_lock(request).await;
-    assert_eq!(reason(&refused.unwrap_err()), "NAME_HELD");
+    assert_eq!(refusal_reason(cluster.agent(&others[1]), &rival.session, "lock").await, "NAME_HELD");
     // The restarted agent has the same state, and reports it under a later epoch.
     cluster.agent_mut(&leader).restart();
     cluster.quorum_all().await;
@@ -150,7 +130,7 @@ async fn s2_what_was_granted_survives_kill_dash_nine_of_whoever_leads() {
 
 #[tokio::test]
 async fn s1_after_a_loss_of_the_state_no_name_is_granted_before_all_lost_sessions_are_over() {
-    let mut cluster = cluster(3).await;
+    let mut cluster = Plan::new(3).form_quorate().await;
     // This session's client never calls again, so it never learns that the session was lost.
     let begun = Instant::now();
     let lost = open(cluster.agent("n1"), 10).await;
@@ -163,16 +143,8 @@ async fn s1_after_a_loss_of_the_state_no_name_is_granted_before_all_lost_session
     // Keep the session alive at two agents, of which at most one will be killed.
     let _alive =
         (keep_alive(cluster.agent("n2"), &next.session).await, keep_alive(cluster.agent("n3"), &next.session).await);
-    let request = AcquireLockRequest {
-        session: next.session.clone(),
-        claim: Some(LockClaim { no_wait: true, ..claim("lock").unwrap() }),
-        ..<_>::default()
-    };
-    let refused = LockServiceClient::new(cluster.agent("n2").channel()).acquire_lock(request).await;
-    assert_eq!(reason(&refused.unwrap_err()), "NAME_DELAYED");
-    let request =
-        GetLockRequest { path: "lock".into(), consistency: Consistency::Latest.into(), require_quorum: false };
-    let seen = LockServiceClient::new(cluster.agent("n3").channel()).get_lock(request).await.unwrap().into_inner();
+    assert_eq!(refusal_reason(cluster.agent("n2"), &next.session, "lock").await, "NAME_DELAYED");
+    let seen = latest_lock(cluster.agent("n3"), "lock").await;
     assert!(seen.delayed && seen.holders.is_empty(), "{seen:?}");
     let bind = BindNameRequest { session: next.session.clone(), path: "service/a".into(), ..<_>::default() };
     let refused = NameServiceClient::new(cluster.agent("n3").channel()).bind_name(bind).await;
@@ -187,8 +159,7 @@ async fn s1_after_a_loss_of_the_state_no_name_is_granted_before_all_lost_session
 
 #[tokio::test]
 async fn locks_wait_for_a_missing_voter_as_long_as_the_setting_of_the_cluster_says() {
-    let mut cluster = Plan::new(3).quorate().flags(&["--voter-grace=1h"]).form().await;
-    cluster.quorum_all().await;
+    let mut cluster = Plan::new(3).flags(&["--voter-grace=1h"]).form_quorate().await;
     cluster.agent("n1").client().set_setting("voter_grace", "1s").await.unwrap();
     let lost = open(cluster.agent("n1"), 2).await;
     ["n2", "n3"].iter().for_each(|name| cluster.agent_mut(name).kill_dash_nine());
@@ -202,7 +173,7 @@ async fn locks_wait_for_a_missing_voter_as_long_as_the_setting_of_the_cluster_sa
 
 #[tokio::test]
 async fn a_session_that_is_not_heard_of_expires_and_one_that_is_lives() {
-    let cluster = cluster(3).await;
+    let cluster = Plan::new(3).form_quorate().await;
     let begun = Instant::now();
     let (silent, alive) = (open(cluster.agent("n1"), 10).await, open(cluster.agent("n2"), 10).await);
     let _alive = keep_alive(cluster.agent("n3"), &alive.session).await;
@@ -236,15 +207,14 @@ async fn a_session_that_is_not_heard_of_expires_and_one_that_is_lives() {
 }
 
 async fn hold(agent: &Agent, path: &str) -> Streaming<HoldLockResponse> {
-    let request = HoldLockRequest { claim: claim(path), ttl: secs(2), ..HoldLockRequest::default() };
+    let request = HoldLockRequest { claim: Some(lock_claim(path)), ttl: secs(2), ..HoldLockRequest::default() };
     LockServiceClient::new(agent.channel()).hold_lock(request).await.unwrap().into_inner()
 }
 
 /// Returns the next message that is more than a confirmation that the lock is still held.
 async fn told(stream: &mut Streaming<HoldLockResponse>) -> hold_lock_response::Message {
     loop {
-        let message = timeout(LIMIT, stream.message()).await.expect("a message in time").unwrap().unwrap();
-        match message.message.unwrap() {
+        match next_message(stream).await.message.unwrap() {
             hold_lock_response::Message::Extended(_) => {}
             other => return other,
         }
@@ -253,16 +223,13 @@ async fn told(stream: &mut Streaming<HoldLockResponse>) -> hold_lock_response::M
 
 #[tokio::test]
 async fn a_call_without_a_session_holds_a_lock_for_as_long_as_it_lasts() {
-    let cluster = cluster(3).await;
+    let cluster = Plan::new(3).form_quorate().await;
     let mut first = hold(cluster.agent("n1"), "lock").await;
     let hold_lock_response::Message::Held(held) = told(&mut first).await else { panic!("not held") };
     let mut second = hold(cluster.agent("n2"), "lock").await;
     let hold_lock_response::Message::Queued(queued) = told(&mut second).await else { panic!("not queued") };
     assert_eq!((queued.ahead, queued.holder_session_ids, queued.delayed), (0, vec![held.session_id], false));
-    let request =
-        GetLockRequest { path: "lock".into(), consistency: Consistency::Latest.into(), require_quorum: false };
-    let mut locks = LockServiceClient::new(cluster.agent("n3").channel());
-    assert_eq!(locks.get_lock(request).await.unwrap().into_inner().waiting, 1);
+    assert_eq!(latest_lock(cluster.agent("n3"), "lock").await.waiting, 1);
     drop(first);
     let hold_lock_response::Message::Held(again) = told(&mut second).await else { panic!("not held") };
     let second = again.token.unwrap();
@@ -270,7 +237,8 @@ async fn a_call_without_a_session_holds_a_lock_for_as_long_as_it_lasts() {
     assert!((second.epoch, second.counter) > (first.epoch, first.counter));
     // When another client closes the session, the holder is notified.
     let session = open(cluster.agent("n1"), 60).await;
-    let request = HoldLockRequest { session: session.session.clone(), claim: claim("mine"), ..<_>::default() };
+    let claim = Some(lock_claim("mine"));
+    let request = HoldLockRequest { session: session.session.clone(), claim, ..<_>::default() };
     let mut locks = LockServiceClient::new(cluster.agent("n1").channel());
     let mut mine = locks.hold_lock(request).await.unwrap().into_inner();
     assert!(matches!(told(&mut mine).await, hold_lock_response::Message::Held(_)));
@@ -285,9 +253,9 @@ async fn a_call_without_a_session_holds_a_lock_for_as_long_as_it_lasts() {
 /// A client that cancels many calls at once keeps its connection, and everything that it holds over that connection.
 #[tokio::test]
 async fn cancelled_calls_leave_a_connection_alone() {
-    let cluster = cluster(1).await;
+    let cluster = Plan::new(1).form_quorate().await;
     let channel = cluster.agent("n1").channel();
-    let request = HoldLockRequest { claim: claim("lock"), ttl: secs(2), ..HoldLockRequest::default() };
+    let request = HoldLockRequest { claim: Some(lock_claim("lock")), ttl: secs(2), ..HoldLockRequest::default() };
     let mut held = LockServiceClient::new(channel.clone()).hold_lock(request).await.unwrap().into_inner();
     assert!(matches!(told(&mut held).await, hold_lock_response::Message::Held(_)));
     for _ in 0..10 {
@@ -298,14 +266,13 @@ async fn cancelled_calls_leave_a_connection_alone() {
         let _ = timeout(Duration::from_millis(2), futures_util::future::join_all(calls)).await;
     }
     for _ in 0..2 {
-        let still = timeout(LIMIT, held.message()).await.expect("a message in time").unwrap();
-        assert!(matches!(still.unwrap().message, Some(hold_lock_response::Message::Extended(_))));
+        assert!(matches!(next_message(&mut held).await.message, Some(hold_lock_response::Message::Extended(_))));
     }
 }
 
 #[tokio::test]
 async fn b1_a_double_barrier_is_passed_and_left_together() {
-    let cluster = cluster(3).await;
+    let cluster = Plan::new(3).form_quorate().await;
     let plan = || Some(BarrierPlan { parties: Some(Parties::Count(3)), is_double: true, ..BarrierPlan::default() });
     let pass = async |name: &str| {
         let agent = cluster.agent(name);
@@ -341,15 +308,14 @@ async fn b1_a_double_barrier_is_passed_and_left_together() {
 
 #[tokio::test]
 async fn an_election_is_observed_across_kill_dash_nine_of_whoever_leads_the_log() {
-    let mut cluster = cluster(3).await;
+    let mut cluster = Plan::new(3).form_quorate().await;
     let holder = cluster.holder().await;
     let others: Vec<String> = cluster.others(&holder).into_iter().map(str::to_owned).collect();
     let mut elections = ElectionServiceClient::new(cluster.agent(&others[0]).channel());
     let observe = ObserveLeaderRequest { path: "boss".into(), require_quorum: false };
     let mut seen = elections.observe_leader(observe).await.unwrap().into_inner();
     let mut leader = async || loop {
-        let message = timeout(LIMIT, seen.message()).await.expect("a message in time").unwrap().unwrap();
-        match message.message.unwrap() {
+        match next_message(&mut seen).await.message.unwrap() {
             observe_leader_response::Message::Leader(leader) => return Some(leader.value),
             observe_leader_response::Message::NoLeader(_) => return None,
             observe_leader_response::Message::Bookmark(_) => {}
@@ -385,7 +351,7 @@ async fn an_election_is_observed_across_kill_dash_nine_of_whoever_leads_the_log(
 
 #[tokio::test]
 async fn e1_a_watch_resumes_at_another_agent() {
-    let cluster = cluster(3).await;
+    let cluster = Plan::new(3).form_quorate().await;
     let session = open(cluster.agent("n1"), 60).await.session;
     let bind = async |path: &str| {
         let request = BindNameRequest { session: session.clone(), path: path.into(), ..BindNameRequest::default() };
@@ -400,7 +366,7 @@ async fn e1_a_watch_resumes_at_another_agent() {
     };
     let mut stream = watch("n2", "").await;
     let mut next = async || loop {
-        let message = timeout(LIMIT, stream.message()).await.expect("a message in time").unwrap().unwrap();
+        let message = next_message(&mut stream).await;
         match message.message.unwrap() {
             Message::Snapshot(snapshot) => {
                 let paths: Vec<_> = snapshot.bindings.into_iter().map(|binding| binding.path).collect();
@@ -423,8 +389,7 @@ async fn e1_a_watch_resumes_at_another_agent() {
     let mut resumed = watch("n3", &cursor).await;
     let mut paths = Vec::new();
     while paths.len() < 2 {
-        let message = timeout(LIMIT, resumed.message()).await.expect("a message in time").unwrap().unwrap();
-        if let Some(Message::Bound(binding)) = message.message {
+        if let Some(Message::Bound(binding)) = next_message(&mut resumed).await.message {
             paths.push(binding.path);
         }
     }
@@ -441,7 +406,7 @@ async fn e1_a_watch_resumes_at_another_agent() {
 
 #[tokio::test]
 async fn bad_input_is_named_and_changes_nothing() {
-    let cluster = cluster(1).await;
+    let cluster = Plan::new(1).form_quorate().await;
     let agent = cluster.agent("n1");
     let session = open(agent, 60).await;
     let mut names = NameServiceClient::new(agent.channel());

@@ -11,18 +11,12 @@ use quorate::{
     Client, Code, Error, Loss, NameWatchOptions, Reason, Session, SessionOptions,
     v1::{BarrierPlan, LockClaim, barrier_plan::Parties, watch_names_response::Message},
 };
-use quorate_tests::{Cluster, LIMIT, Plan, wait_until};
+use quorate_tests::{Cluster, LIMIT, Plan, wait_until, lock_claim};
 use tokio::time::timeout;
 
 const TTL: Duration = Duration::from_secs(5);
 /// Time to live in tests that kill agents: far longer than the other agents need to respond.
 const LONG_TTL: Duration = Duration::from_secs(12);
-
-async fn cluster(size: usize) -> Cluster {
-    let cluster = Plan::new(size).quorate().form().await;
-    cluster.quorum_all().await;
-    cluster
-}
 
 async fn open(cluster: &Cluster, first: &str) -> Session {
     open_for(TTL, cluster, first).await
@@ -33,15 +27,11 @@ async fn open_for(ttl: Duration, cluster: &Cluster, first: &str) -> Session {
     client.open_session(SessionOptions::new().ttl(ttl).label("test")).await.unwrap()
 }
 
-fn claim(path: &str) -> LockClaim {
-    LockClaim { path: path.to_owned(), ..LockClaim::default() }
-}
-
 #[tokio::test]
 async fn a_session_outlives_the_agents_that_keep_it_alive() {
-    let mut cluster = cluster(3).await;
+    let mut cluster = Plan::new(3).form_quorate().await;
     let session = open_for(LONG_TTL, &cluster, "n1").await;
-    let token = session.acquire(claim("a")).await.unwrap().token;
+    let token = session.acquire(lock_claim("a")).await.unwrap().token;
     for agent in ["n1", "n2"] {
         cluster.agent_mut(agent).kill_dash_nine();
         let killed = Instant::now();
@@ -50,7 +40,7 @@ async fn a_session_outlives_the_agents_that_keep_it_alive() {
             killed.elapsed() > LONG_TTL + Duration::from_secs(1)
         })
         .await;
-        assert_eq!(session.acquire(claim("a")).await.unwrap().token, token, "the lock is still held");
+        assert_eq!(session.acquire(lock_claim("a")).await.unwrap().token, token, "the lock is still held");
         cluster.agent_mut(agent).restart();
         cluster.quorum_all().await;
     }
@@ -59,9 +49,9 @@ async fn a_session_outlives_the_agents_that_keep_it_alive() {
 
 #[tokio::test]
 async fn a_session_is_taken_up_by_its_token_by_another_client() {
-    let cluster = cluster(3).await;
+    let cluster = Plan::new(3).form_quorate().await;
     let session = open(&cluster, "n1").await;
-    let held = session.acquire(claim("a")).await.unwrap().token;
+    let held = session.acquire(lock_claim("a")).await.unwrap().token;
     let (id, token) = (session.id().to_owned(), session.token().to_owned());
     // As when its program dies: the session is neither kept alive nor closed.
     drop(session);
@@ -74,7 +64,7 @@ async fn a_session_is_taken_up_by_its_token_by_another_client() {
         taken_up.elapsed() > TTL + Duration::from_secs(1)
     })
     .await;
-    assert_eq!(session.acquire(claim("a")).await.unwrap().token, held, "the lock is still held");
+    assert_eq!(session.acquire(lock_claim("a")).await.unwrap().token, held, "the lock is still held");
     session.close().await.unwrap();
     let error = client.resume_session(&token).await.unwrap_err();
     assert_eq!(error.reason(), Some(&Reason::SessionEnded));
@@ -84,37 +74,32 @@ async fn a_session_is_taken_up_by_its_token_by_another_client() {
 
 #[tokio::test]
 async fn s1_its_holder_knows_first_that_it_is_over() {
-    let cluster = cluster(3).await;
+    let cluster = Plan::new(3).form_quorate().await;
     let (holder, waiter) = (open(&cluster, "n1").await, open(&cluster, "n2").await);
-    let first = holder.acquire(claim("a")).await.unwrap().token;
-    let lost = async {
-        // With all agents frozen, no session can be kept alive, and the agents' time stands still.
-        cluster.agents().iter().for_each(quorate_tests::Agent::sigstop);
-        assert_eq!(holder.lost(Duration::ZERO).await, Loss::Silent);
-        assert!(!holder.is_live());
-        cluster.agents().iter().for_each(quorate_tests::Agent::sigcont);
-        wait_until("it is found again", async || holder.is_live()).await;
-    };
-    lost.await;
-    assert_eq!(holder.acquire(claim("a")).await.unwrap().token, first, "it had what was left of its time");
+    let first = holder.acquire(lock_claim("a")).await.unwrap().token;
+    // With all agents frozen, no session can be kept alive, and the agents' time stands still.
+    cluster.agents().iter().for_each(quorate_tests::Agent::sigstop);
+    assert_eq!(holder.lost(Duration::ZERO).await, Loss::Silent);
+    assert!(!holder.is_live());
+    cluster.agents().iter().for_each(quorate_tests::Agent::sigcont);
+    wait_until("it is found again", async || holder.is_live()).await;
+    assert_eq!(holder.acquire(lock_claim("a")).await.unwrap().token, first, "it had what was left of its time");
 
-    let ended = {
-        let (id, client) = (holder.id().to_owned(), Client::connect(cluster.endpoints("n3")).await.unwrap());
-        drop(holder);
-        let second = waiter.acquire(claim("a")).await.unwrap().token.unwrap();
-        assert!(Some(second) > first, "{second:?} after {first:?}");
-        wait_until("all know that it expired", async || {
-            client.session(&id).await.is_err_and(|error| error.reason() == Some(&Reason::SessionEnded))
-        })
-        .await;
-        client.session(&id).await.unwrap_err()
-    };
+    let (id, client) = (holder.id().to_owned(), Client::connect(cluster.endpoints("n3")).await.unwrap());
+    drop(holder);
+    let second = waiter.acquire(lock_claim("a")).await.unwrap().token.unwrap();
+    assert!(Some(second) > first, "{second:?} after {first:?}");
+    wait_until("all know that it expired", async || {
+        client.session(&id).await.is_err_and(|error| error.reason() == Some(&Reason::SessionEnded))
+    })
+    .await;
+    let ended = client.session(&id).await.unwrap_err();
     assert!(matches!(ended, Error::Refused(refusal) if refusal.code == Code::FailedPrecondition));
 }
 
 #[tokio::test]
 async fn a_session_that_somebody_else_closed_is_lost_at_once() {
-    let cluster = cluster(1).await;
+    let cluster = Plan::new(1).form_quorate().await;
     let session = open(&cluster, "n1").await;
     session.bind("a", "value").await.unwrap();
     let other = session.clone();
@@ -129,7 +114,7 @@ async fn a_session_that_somebody_else_closed_is_lost_at_once() {
 
 #[tokio::test]
 async fn everything_a_session_can_do_is_done() {
-    let cluster = cluster(3).await;
+    let cluster = Plan::new(3).form_quorate().await;
     let (one, two) = (open(&cluster, "n1").await, open(&cluster, "n2").await);
     let client = Client::connect(cluster.endpoints("n3")).await.unwrap();
     let mut names = client.watch_names(NameWatchOptions::new("office")).unwrap();
@@ -181,14 +166,14 @@ async fn everything_a_session_can_do_is_done() {
     let known = client.session(one.id()).await.unwrap().session.unwrap();
     assert_eq!((known.label.as_str(), known.node_name.as_str()), ("test", "n1"));
     assert_eq!(client.sessions().await.unwrap().sessions.len(), 2);
-    one.acquire(claim("lock")).await.unwrap();
+    one.acquire(lock_claim("lock")).await.unwrap();
     one.release("lock").await.unwrap();
     wait_until("it is free", async || client.lock("lock").await.unwrap().holders.is_empty()).await;
 }
 
 #[tokio::test]
 async fn a_session_ends_with_the_process_that_it_is_tied_to() {
-    let cluster = cluster(3).await;
+    let cluster = Plan::new(3).form_quorate().await;
     let cli = cluster.cli(&["n1"]);
     let mut holder = cli.start(&["lock", "a", "--tied", "--ttl", "1h"]);
     let client = Client::connect(cluster.endpoints("n3")).await.unwrap();
@@ -215,13 +200,13 @@ async fn a_session_ends_with_the_process_that_it_is_tied_to() {
 /// Tasks that share a session hold a lock one after the other. A task that stops waiting does not get the lock later.
 #[tokio::test]
 async fn a_lock_is_held_by_one_task_and_given_up_with_it() {
-    let cluster = cluster(3).await;
+    let cluster = Plan::new(3).form_quorate().await;
     let (session, other) = (open(&cluster, "n1").await, open(&cluster, "n2").await);
     let inside = AtomicUsize::new(0);
     let work = async || {
-        let held = session.lock(claim("a")).await.unwrap();
+        let held = session.lock(lock_claim("a")).await.unwrap();
         assert_eq!(inside.fetch_add(1, Ordering::SeqCst), 0, "two tasks hold it");
-        let taken = session.lock(LockClaim { no_wait: true, ..claim("a") }).await.unwrap_err();
+        let taken = session.lock(LockClaim { no_wait: true, ..lock_claim("a") }).await.unwrap_err();
         assert_eq!(taken.reason(), Some(&Reason::NameHeld));
         tokio::task::yield_now().await;
         inside.fetch_sub(1, Ordering::SeqCst);
@@ -229,8 +214,8 @@ async fn a_lock_is_held_by_one_task_and_given_up_with_it() {
     };
     futures_util::future::join_all((0..5).map(|_| work())).await;
 
-    let held = other.lock(claim("a")).await.unwrap();
-    assert!(timeout(Duration::from_millis(300), session.lock(claim("a"))).await.is_err());
+    let held = other.lock(lock_claim("a")).await.unwrap();
+    assert!(timeout(Duration::from_millis(300), session.lock(lock_claim("a"))).await.is_err());
     let leads = timeout(LIMIT, session.lead("office", "x")).await.expect("another path is free");
     drop(leads.unwrap());
     // Dropped, as by a panic.
@@ -245,11 +230,11 @@ async fn a_lock_is_held_by_one_task_and_given_up_with_it() {
 
 #[tokio::test]
 async fn who_waits_leaves_an_agent_that_is_silent() {
-    let cluster = cluster(3).await;
+    let cluster = Plan::new(3).form_quorate().await;
     let session = open(&cluster, "n1").await;
     let holder = open(&cluster, "n2").await;
-    let held = holder.lock(claim("a")).await.unwrap();
-    let waits = tokio::spawn(async move { session.lock(claim("a")).await.map(|held| held.token()) });
+    let held = holder.lock(lock_claim("a")).await.unwrap();
+    let waits = tokio::spawn(async move { session.lock(lock_claim("a")).await.map(|held| held.token()) });
     let queued = async || cluster.agent("n2").client().lock("a").await.is_ok_and(|lock| lock.waiting == 1);
     wait_until("it waits", queued).await;
     cluster.agent("n1").sigstop();
@@ -263,17 +248,17 @@ async fn who_waits_leaves_an_agent_that_is_silent() {
 /// A frozen agent still has the request, and executes it when it resumes.
 #[tokio::test]
 async fn what_was_given_up_at_a_silent_agent_is_not_taken_later() {
-    let cluster = cluster(3).await;
+    let cluster = Plan::new(3).form_quorate().await;
     let session = open(&cluster, "n1").await;
     cluster.agent("n1").sigstop();
     for (number, path) in ["a", "b", "c"].into_iter().enumerate() {
         let wait = Duration::from_millis(50 * (number as u64 + 1));
-        assert!(timeout(wait, session.lock(claim(path))).await.is_err(), "the agent is silent");
+        assert!(timeout(wait, session.lock(lock_claim(path))).await.is_err(), "the agent is silent");
     }
     cluster.agent("n1").sigcont();
     // These requests are ordered after the abandoned requests for the same paths.
     for path in ["a", "b", "c"] {
-        session.lock(claim(path)).await.unwrap().release().await.unwrap();
+        session.lock(lock_claim(path)).await.unwrap().release().await.unwrap();
     }
     wait_until("nobody has or wants any of them", async || {
         let client = cluster.agent("n2").client();

@@ -3,11 +3,11 @@
 use std::time::{Duration, Instant};
 
 use quorate::v1::{
-    AwaitBarrierRequest, BarrierPlan, EnterBarrierRequest, HoldLockRequest, HoldLockResponse, LockClaim,
+    AwaitBarrierRequest, BarrierPlan, EnterBarrierRequest, HoldLockRequest, HoldLockResponse,
     OpenSessionRequest, await_barrier_response, barrier_plan::Parties, barrier_service_client::BarrierServiceClient,
     hold_lock_response::Message, lock_service_client::LockServiceClient, session_service_client::SessionServiceClient,
 };
-use quorate_tests::{Agent, Cluster, LIMIT, Plan, services::PATIENT};
+use quorate_tests::{Agent, LIMIT, Plan, services::PATIENT, lock_claim, next_message};
 use tokio::{
     io::copy_bidirectional,
     net::{TcpListener, TcpStream},
@@ -16,24 +16,14 @@ use tokio::{
 };
 use tonic::{Streaming, transport::Channel};
 
-async fn cluster() -> Cluster {
-    let cluster = Plan::new(1).quorate().flags(&PATIENT).start();
-    cluster.quorum_all().await;
-    cluster
-}
-
 async fn session(agent: &Agent) -> String {
     let request = OpenSessionRequest { ttl: Duration::from_secs(600).try_into().ok(), ..<_>::default() };
     SessionServiceClient::new(agent.channel()).open_session(request).await.unwrap().into_inner().session
 }
 
 async fn hold(channel: Channel, request: HoldLockRequest) -> Streaming<HoldLockResponse> {
-    let claim = Some(LockClaim { path: "job".into(), ..LockClaim::default() });
+    let claim = Some(lock_claim("job"));
     LockServiceClient::new(channel).hold_lock(HoldLockRequest { claim, ..request }).await.unwrap().into_inner()
-}
-
-async fn next<T>(stream: &mut Streaming<T>) -> T {
-    timeout(LIMIT, stream.message()).await.expect("a message in time").unwrap().expect("the stream goes on")
 }
 
 /// Returns a channel through a relay, and a sender that stops the relay. The connection stays open then, as that of a frozen client does.
@@ -54,7 +44,7 @@ async fn relay(agent: &Agent) -> (Channel, oneshot::Sender<()>) {
 /// Waits for the grant. Returns a time until which the lock is valid, if the call began after `begun`.
 async fn granted(stream: &mut Streaming<HoldLockResponse>, begun: Instant) -> Instant {
     loop {
-        if let Some(Message::Held(held)) = next(stream).await.message {
+        if let Some(Message::Held(held)) = next_message(stream).await.message {
             return begun + Duration::try_from(held.valid_for.unwrap()).unwrap();
         }
     }
@@ -68,8 +58,7 @@ fn with_ttl(seconds: u64) -> HoldLockRequest {
 async fn a_holder_that_cannot_hear_of_the_end_of_its_call_keeps_the_lock_for_the_promised_time() {
     let check = async |stops_agent: bool| {
         let keepalive = if stops_agent { "--keepalive=30s" } else { "--keepalive=1s" };
-        let cluster = Plan::new(3).quorate().flags(&PATIENT).flags(&[keepalive]).start();
-        cluster.quorum_all().await;
+        let cluster = Plan::new(3).flags(&PATIENT).flags(&[keepalive]).form_quorate().await;
         let leader = cluster.holder().await;
         let follower = if leader == "n1" { "n2" } else { "n1" };
         let ((channel, freeze), begun) = (relay(cluster.agent(follower)).await, Instant::now());
@@ -88,7 +77,7 @@ async fn a_holder_that_cannot_hear_of_the_end_of_its_call_keeps_the_lock_for_the
 
 #[tokio::test]
 async fn a_holder_that_ends_its_call_or_connection_after_a_silence_frees_the_lock_at_once() {
-    let cluster = cluster().await;
+    let cluster = Plan::new(1).flags(&PATIENT).form_quorate().await;
     let n1 = cluster.agent("n1");
     for keeps_connection in [true, false] {
         let channel = n1.channel();
@@ -98,7 +87,7 @@ async fn a_holder_that_ends_its_call_or_connection_after_a_silence_frees_the_loc
         let mut second = hold(n1.channel(), HoldLockRequest::default()).await;
         // The second message comes after 5 s.
         for _ in 0..2 {
-            assert!(matches!(next(&mut second).await.message, Some(Message::Queued(_))));
+            assert!(matches!(next_message(&mut second).await.message, Some(Message::Queued(_))));
         }
         drop(first);
         timeout(LIMIT, granted(&mut second, Instant::now())).await.expect("the lock is free");
@@ -107,7 +96,7 @@ async fn a_holder_that_ends_its_call_or_connection_after_a_silence_frees_the_loc
 
 #[tokio::test]
 async fn a_client_of_hold_lock_that_falls_silent_loses_its_lock() {
-    let cluster = cluster().await;
+    let cluster = Plan::new(1).flags(&PATIENT).form_quorate().await;
     let n1 = cluster.agent("n1");
     let (channel, freeze) = relay(n1).await;
     let mut first = hold(channel, with_ttl(3)).await;
@@ -115,13 +104,13 @@ async fn a_client_of_hold_lock_that_falls_silent_loses_its_lock() {
     let mut second = hold(n1.channel(), HoldLockRequest::default()).await;
     // The second message comes after more than the TTL: a client that answers keeps its lock.
     for _ in 0..2 {
-        assert!(matches!(next(&mut second).await.message, Some(Message::Queued(_))));
+        assert!(matches!(next_message(&mut second).await.message, Some(Message::Queued(_))));
     }
 
     freeze.send(()).unwrap();
     // The agent closes a connection without answers only after 40 s.
     for _ in 0..4 {
-        if matches!(next(&mut second).await.message, Some(Message::Held(_))) {
+        if matches!(next_message(&mut second).await.message, Some(Message::Held(_))) {
             return;
         }
     }
@@ -130,17 +119,17 @@ async fn a_client_of_hold_lock_that_falls_silent_loses_its_lock() {
 
 #[tokio::test]
 async fn a_lock_of_a_session_is_confirmed_again_and_again() {
-    let cluster = cluster().await;
+    let cluster = Plan::new(1).flags(&PATIENT).form_quorate().await;
     let n1 = cluster.agent("n1");
     let mut held = hold(n1.channel(), HoldLockRequest { session: session(n1).await, ..<_>::default() }).await;
-    while !matches!(next(&mut held).await.message, Some(Message::Held(_))) {}
-    assert!(matches!(next(&mut held).await.message, Some(Message::Extended(_))));
+    while !matches!(next_message(&mut held).await.message, Some(Message::Held(_))) {}
+    assert!(matches!(next_message(&mut held).await.message, Some(Message::Extended(_))));
 }
 
 #[tokio::test]
 async fn await_barrier_sends_bookmarks_until_all_have_arrived() {
     use await_barrier_response::Message::{Bookmark, Passed};
-    let cluster = cluster().await;
+    let cluster = Plan::new(1).flags(&PATIENT).form_quorate().await;
     let n1 = cluster.agent("n1");
     let arrive = async |session| {
         let plan = Some(BarrierPlan { parties: Some(Parties::Count(2)), ..<_>::default() });
@@ -150,11 +139,11 @@ async fn await_barrier_sends_bookmarks_until_all_have_arrived() {
     };
     let mut first = arrive(String::new()).await;
     for _ in 0..2 {
-        assert!(matches!(next(&mut first).await.message, Some(Bookmark(_))));
+        assert!(matches!(next_message(&mut first).await.message, Some(Bookmark(_))));
     }
     let second = arrive(session(n1).await).await;
     for mut stream in [first, second] {
-        while !matches!(next(&mut stream).await.message, Some(Passed(_))) {}
+        while !matches!(next_message(&mut stream).await.message, Some(Passed(_))) {}
         assert_eq!(stream.message().await.unwrap(), None);
     }
 }

@@ -4,21 +4,15 @@ use std::time::Duration;
 
 use quorate::{Client, ClientOptions, SessionOptions};
 use quorate_proto::v1::{
-    AcquireLockRequest, LockClaim, PutValueRequest, StreamCallsRequest, StreamCallsResponse,
+    AcquireLockRequest, PutValueRequest, StreamCallsRequest, StreamCallsResponse,
     call_service_client::CallServiceClient, stream_calls_request::Call, stream_calls_response::Call as Answer,
 };
-use quorate_tests::{Agent, Cluster, LIMIT, Plan, wait_until};
+use quorate_tests::{Agent, LIMIT, Plan, wait_until, lock_claim};
 use tokio::time::timeout;
 use tokio_stream::StreamExt;
 use tonic::{Code, Request, Status, Streaming};
 
 use crate::grants::reason;
-
-async fn single() -> Cluster {
-    let cluster = Plan::new(1).quorate().form().await;
-    cluster.quorum_all().await;
-    cluster
-}
 
 /// Opens a stream that sends these requests and stays open.
 async fn open(
@@ -28,8 +22,7 @@ async fn open(
 ) -> Result<Streaming<StreamCallsResponse>, Status> {
     let mut request = Request::new(tokio_stream::iter(requests).chain(tokio_stream::pending()));
     request.metadata_mut().insert("quorate-at", at.parse().unwrap());
-    let mut stub = CallServiceClient::connect(format!("http://{}", agent.api())).await.unwrap();
-    Ok(stub.stream_calls(request).await?.into_inner())
+    Ok(CallServiceClient::new(agent.channel()).stream_calls(request).await?.into_inner())
 }
 
 async fn stream(agent: &Agent, requests: Vec<StreamCallsRequest>) -> Streaming<StreamCallsResponse> {
@@ -45,13 +38,9 @@ fn put(path: &str) -> StreamCallsRequest {
     StreamCallsRequest { timeout: None, call: Some(Call::PutValue(put)), require_quorum: false }
 }
 
-fn claim(path: &str) -> LockClaim {
-    LockClaim { path: path.into(), ..<_>::default() }
-}
-
 #[tokio::test]
 async fn calls_are_executed_in_order_until_one_fails() {
-    let cluster = single().await;
+    let cluster = Plan::new(1).form_quorate().await;
     let agent = cluster.agent("n1");
     for bad in [put(""), StreamCallsRequest::default()] {
         let mut responses = stream(agent, vec![put("a"), put("b"), bad, put("c")]).await;
@@ -68,25 +57,22 @@ async fn calls_are_executed_in_order_until_one_fails() {
 
 #[tokio::test]
 async fn a_call_ends_at_its_timeout_and_its_session_keeps_the_place() {
-    let cluster = single().await;
+    let cluster = Plan::new(1).form_quorate().await;
     let (agent, client) = (cluster.agent("n1"), cluster.agent("n1").client());
     let session = async || client.open_session(SessionOptions::new().ttl(LIMIT)).await.unwrap();
     let (holder, waiter) = (session().await, session().await);
-    holder.acquire(claim("a")).await.unwrap();
-    let acquire = AcquireLockRequest { session: waiter.token().into(), claim: Some(claim("a")), ..<_>::default() };
+    holder.acquire(lock_claim("a")).await.unwrap();
+    let acquire = AcquireLockRequest { session: waiter.token().into(), claim: Some(lock_claim("a")), ..<_>::default() };
     let timeout = Duration::from_millis(500).try_into().ok();
-    let mut responses = stream(
-        agent,
-        vec![StreamCallsRequest { timeout, call: Some(Call::AcquireLock(acquire)), require_quorum: false }],
-    )
-    .await;
+    let request = StreamCallsRequest { timeout, call: Some(Call::AcquireLock(acquire)), require_quorum: false };
+    let mut responses = stream(agent, vec![request]).await;
     assert_eq!(next(&mut responses).await.unwrap_err().code(), Code::DeadlineExceeded);
     wait_until("the session is in the queue", async || client.lock("a").await.unwrap().waiting == 1).await;
 }
 
 #[tokio::test]
 async fn an_open_stream_ends_with_the_agent_and_the_sdk_opens_another_one() {
-    let mut cluster = single().await;
+    let mut cluster = Plan::new(1).form_quorate().await;
     let agent = cluster.agent_mut("n1");
     // One round: a stream that has ended must not cost an attempt.
     let client = Client::new(ClientOptions::new([agent.api()]).call_timeout(LIMIT).rounds(1)).unwrap();
@@ -103,21 +89,21 @@ async fn an_open_stream_ends_with_the_agent_and_the_sdk_opens_another_one() {
 
 #[tokio::test]
 async fn a_call_that_waits_holds_up_no_other_one() {
-    let cluster = single().await;
+    let cluster = Plan::new(1).form_quorate().await;
     let client = cluster.agent("n1").client();
     let session = async || client.open_session(SessionOptions::new().ttl(LIMIT)).await.unwrap();
     let (holder, waiter) = (session().await, session().await);
-    holder.acquire(claim("a")).await.unwrap();
+    holder.acquire(lock_claim("a")).await.unwrap();
     let release = async {
         wait_until("the session is in the queue", async || client.lock("a").await.unwrap().waiting == 1).await;
         holder.release("a").await
     };
-    timeout(LIMIT, async { tokio::try_join!(waiter.acquire(claim("a")), release) }).await.unwrap().unwrap();
+    timeout(LIMIT, async { tokio::try_join!(waiter.acquire(lock_claim("a")), release) }).await.unwrap().unwrap();
 }
 
 #[tokio::test]
 async fn a_stream_cannot_be_about_another_level() {
-    let cluster = single().await;
+    let cluster = Plan::new(1).form_quorate().await;
     let refused = open(cluster.agent("n1"), "above", vec![put("a")]).await.unwrap_err();
     assert_eq!(reason(&refused), "BAD_REQUEST");
     assert!(refused.message().contains("StreamCalls"), "{refused}");

@@ -10,9 +10,7 @@ use tokio::time::timeout;
 
 /// Three voters, and `n4`, which has no copy of the values.
 async fn cluster() -> Cluster {
-    let cluster = Plan::new(4).quorate().flags(&PATIENT).flags(&["--event-buffer=16"]).form().await;
-    cluster.quorum_all().await;
-    cluster
+    Plan::new(4).flags(&PATIENT).flags(&["--event-buffer=16"]).form_quorate().await
 }
 
 fn client(cluster: &Cluster, name: &str) -> Client {

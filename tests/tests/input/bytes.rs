@@ -18,9 +18,9 @@ const OPEN_CHANNEL: &[u8] = b"\0\0\0\x02\x0a\0";
 /// Start of a TLS handshake; most of the message is missing.
 const CLIENT_HELLO: &[u8] = b"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03";
 
-fn ports(agent: &Agent) -> [(&'static str, String); 3] {
+fn ports(agent: &Agent) -> [String; 3] {
     let spec = agent.spec();
-    [("peers", spec.peers[0].1.clone()), ("api", spec.api.clone()), ("http", spec.http.clone())]
+    [spec.peers[0].1.clone(), spec.api.clone(), spec.http.clone()]
 }
 
 /// Waits until the agent has ended the connection.
@@ -50,7 +50,7 @@ async fn garbage_on_all_ports_does_no_harm() {
     let calm = Calm::before(&cluster).await;
     let first = fastrand::u64(..1_000_000);
     println!("garbage of seeds {first} to {}", first + 300);
-    for (_, address) in ports(cluster.agent("n1")) {
+    for address in ports(cluster.agent("n1")) {
         let throw = (first..first + 300).map(async |seed| {
             let mut tcp = TcpStream::connect(&address).await.unwrap();
             // The agent may hang up in the middle.
@@ -113,7 +113,7 @@ async fn loris(cluster: &Cluster, opening: &[u8]) {
     let calm = Calm::before(cluster).await;
     let n1 = cluster.agent("n1");
     let mut all = Vec::new();
-    for (_, address) in ports(n1) {
+    for address in ports(n1) {
         for how in [Slow::Mute, Slow::Opening, Slow::Dripping] {
             all.extend((0..20).map(|_| (address.clone(), how, opening)));
         }

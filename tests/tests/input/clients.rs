@@ -6,7 +6,7 @@ use quorate::v1::{
     self, SnapshotReason, WatchEventsRequest, WatchEventsResponse, event, event_service_client::EventServiceClient,
     membership_service_client::MembershipServiceClient, watch_events_response::Message,
 };
-use quorate_tests::{Agent, Calm, Id, LIMIT, Plan, id_of, services::PATIENT, wait_for};
+use quorate_tests::{Agent, Calm, Id, LIMIT, Plan, id_of, services::PATIENT, wait_for, next_message};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
@@ -43,8 +43,7 @@ fn reason(status: &Status) -> (Code, String, Option<String>) {
 }
 
 async fn message(stream: &mut Streaming<WatchEventsResponse>) -> Message {
-    let message = timeout(LIMIT, stream.message()).await.expect("a message in time").unwrap();
-    message.expect("the stream goes on").message.expect("a message that says something")
+    next_message(stream).await.message.expect("a message that says something")
 }
 
 /// Reads until the stream reports this view. Returns the reasons of the snapshots that restarted the stream.
@@ -212,8 +211,7 @@ async fn ten_thousand_watchers_see_a_new_view() {
     let full = (Code::ResourceExhausted, "LIMIT_REACHED".to_owned(), Some("watch streams".to_owned()));
     assert_eq!(reason(&status), full, "{status}");
     println!("{} KiB resident with {} watchers", n1.memory("VmRSS") / 1024, readers.len());
-    cluster.agent_mut("n3").kill_dash_nine();
-    let view = id_of(&cluster.agree(&["n1", "n2"]).await);
+    let view = id_of(&cluster.kill_and_agree("n3").await);
     while let Some(told) = readers.join_next().await {
         assert_eq!(told.unwrap(), view);
     }
@@ -234,10 +232,8 @@ async fn e1_a_reader_that_lags_is_told_so() {
     let before = cluster.agent("n1").memory("VmRSS");
     // Each start and each crash is three events.
     for _ in 0..5 {
-        cluster.agent_mut("n3").kill_dash_nine();
-        cluster.agree(&["n1", "n2"]).await;
-        cluster.agent_mut("n3").restart();
-        cluster.agree_all().await;
+        cluster.kill_and_agree("n3").await;
+        cluster.restart_and_agree("n3").await;
     }
     let grown = cluster.agent("n1").memory("VmRSS").saturating_sub(before);
     assert!(grown < 64 * 1024 * 1024, "{grown} bytes more");
@@ -246,7 +242,6 @@ async fn e1_a_reader_that_lags_is_told_so() {
     assert!(begun.contains(&SnapshotReason::Lagged), "{begun:?}");
     assert_eq!(begun.first(), Some(&SnapshotReason::Start), "{begun:?}");
     // From here on, the reader receives every event.
-    cluster.agent_mut("n3").kill_dash_nine();
-    let last = id_of(&cluster.agree(&["n1", "n2"]).await);
+    let last = id_of(&cluster.kill_and_agree("n3").await);
     assert!(told_of(&mut slow, &last).await.is_empty(), "it began anew although it reads");
 }

@@ -10,34 +10,24 @@ use futures_util::{StreamExt, stream};
 use quorate::{
     Client, ClientOptions, Error, Reason, Session, SessionOptions,
     v1::{
-        self, AcquireLockRequest, BarrierPlan, GetLockRequest, LockClaim, OpenSessionRequest, WatchNamesRequest,
+        self, AcquireLockRequest, BarrierPlan, GetLockRequest, OpenSessionRequest, WatchNamesRequest,
         barrier_plan::Parties, lock_service_client::LockServiceClient, name_service_client::NameServiceClient,
         session_service_client::SessionServiceClient,
     },
 };
-use quorate_tests::{Agent, Calm, Cluster, LIMIT, Plan, services::PATIENT};
-use tonic::{Code, Status, transport::Channel};
+use quorate_tests::{Agent, Calm, Cluster, LIMIT, Plan, services::PATIENT, lock_claim};
+use tonic::{Code, Status};
 use tonic_types::StatusExt;
 
 /// Number of concurrent requests in a flood.
 const AT_ONCE: usize = 256;
 
 async fn cluster(flags: &[&str]) -> Cluster {
-    let cluster = Plan::new(3).quorate().flags(&PATIENT).flags(flags).form().await;
-    cluster.quorum_all().await;
-    cluster
-}
-
-async fn connect(agent: &Agent) -> Channel {
-    Channel::from_shared(format!("http://{}", agent.api())).unwrap().connect().await.unwrap()
+    Plan::new(3).flags(&PATIENT).flags(flags).form_quorate().await
 }
 
 async fn open(agent: &Agent) -> Session {
     agent.client().open_session(SessionOptions::new().ttl(Duration::from_secs(60))).await.unwrap()
-}
-
-fn claim(path: &str) -> LockClaim {
-    LockClaim { path: path.to_owned(), ..LockClaim::default() }
 }
 
 fn reason(status: &Status) -> (Code, String) {
@@ -58,7 +48,7 @@ async fn others_go_on(agent: &Agent, while_there: impl Future<Output = ()>) -> D
     loop {
         let start = Instant::now();
         let once = async {
-            session.acquire(claim("others")).await.unwrap();
+            session.acquire(lock_claim("others")).await.unwrap();
             session.release("others").await.unwrap();
         };
         tokio::select! {
@@ -74,7 +64,7 @@ async fn l1_a_client_that_opens_too_many_sessions_hurts_nobody_else() {
     let allowed = asked / 10;
     let cluster = cluster(&["--max-client-sessions", &allowed.to_string()]).await;
     let calm = Calm::before(&cluster).await;
-    let (flooded, other) = (connect(cluster.agent("n1")).await, cluster.agent("n2"));
+    let (flooded, other) = (cluster.agent("n1").channel(), cluster.agent("n2"));
     let flood = async {
         let open = |_| {
             let mut client = SessionServiceClient::new(flooded.clone());
@@ -110,9 +100,9 @@ async fn l1_a_lock_that_is_flooded_hurts_nobody_else() {
     let cluster = cluster(&["--max-queue", "50"]).await;
     let calm = Calm::before(&cluster).await;
     let holder = open(cluster.agent("n1")).await;
-    holder.acquire(claim("flooded")).await.unwrap();
+    holder.acquire(lock_claim("flooded")).await.unwrap();
     let flood = async {
-        let wait = |_| async { refused(open(cluster.agent("n1")).await.acquire(claim("flooded")).await) };
+        let wait = |_| async { refused(open(cluster.agent("n1")).await.acquire(lock_claim("flooded")).await) };
         // The requests that fit into the queue keep waiting.
         let mut answers = stream::iter(0..200).map(wait).buffer_unordered(200);
         for _ in 0..150 {
@@ -132,14 +122,14 @@ async fn what_is_wrong_is_named() {
     let n1 = cluster.agent("n1");
     let session = open(n1).await;
     for path in ["", "/a", "a/", "a//b", "a/./b", "..", "a\nb", &"x".repeat(1025), &"y".repeat(256)] {
-        assert_eq!(refused(session.acquire(claim(path)).await), Reason::BadRequest, "{path:?}");
+        assert_eq!(refused(session.acquire(lock_claim(path)).await), Reason::BadRequest, "{path:?}");
         assert_eq!(refused(session.bind(path, "").await), Reason::BadRequest, "{path:?}");
     }
     assert_eq!(refused(session.bind("a", vec![0; 64 * 1024 + 1]).await), Reason::LimitReached);
     session.bind("a", vec![0; 64 * 1024]).await.unwrap();
 
     // Sessions that are invalid, or belong to another client.
-    let mut locks = LockServiceClient::new(connect(n1).await);
+    let mut locks = LockServiceClient::new(n1.channel());
     let token = session.token().to_owned();
     let (id, secret) = token.split_once('.').unwrap();
     let wrong = format!("{id}.{}", if secret.starts_with('0') { secret.replace('0', "1") } else { "0".repeat(32) });
@@ -149,7 +139,7 @@ async fn what_is_wrong_is_named() {
         (&format!("999-1.{secret}"), Code::NotFound, "SESSION_UNKNOWN"),
         (&wrong, Code::PermissionDenied, "SESSION_TOKEN_WRONG"),
     ] {
-        let request = AcquireLockRequest { session: text.to_owned(), claim: Some(claim("b")), ..<_>::default() };
+        let request = AcquireLockRequest { session: text.to_owned(), claim: Some(lock_claim("b")), ..<_>::default() };
         let status = locks.acquire_lock(request).await.unwrap_err();
         assert_eq!(reason(&status), (code, expected.to_owned()), "{text}");
     }
@@ -157,12 +147,12 @@ async fn what_is_wrong_is_named() {
     assert_eq!(reason(&status).1, "NAME_MISMATCH");
     for cursor in ["x", "AAAA", "%%%"] {
         let request = WatchNamesRequest { cursor: cursor.into(), ..<_>::default() };
-        let status = NameServiceClient::new(connect(n1).await).watch_names(request).await.unwrap_err();
+        let status = NameServiceClient::new(n1.channel()).watch_names(request).await.unwrap_err();
         assert_eq!(reason(&status), (Code::InvalidArgument, "BAD_CURSOR".to_owned()));
     }
     for ttl in [Duration::from_millis(999), Duration::from_secs(3601)] {
         let request = OpenSessionRequest { ttl: Some(ttl.try_into().unwrap()), ..<_>::default() };
-        let status = SessionServiceClient::new(connect(n1).await).open_session(request).await.unwrap_err();
+        let status = SessionServiceClient::new(n1.channel()).open_session(request).await.unwrap_err();
         assert_eq!(reason(&status), (Code::InvalidArgument, "BAD_REQUEST".to_owned()), "{status}");
     }
 

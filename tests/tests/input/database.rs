@@ -15,8 +15,7 @@ const META: TableDefinition<'static, &str, &[u8]> = TableDefinition::new("meta")
 
 /// Starts three voters, and kills the last. Also returns the path of that voter's database file.
 async fn with_one_stopped() -> (Cluster, Probe, PathBuf) {
-    let mut cluster = Plan::new(3).quorate().flags(&PATIENT).flags(&["--damping-min", "1s"]).start();
-    cluster.quorum_all().await;
+    let mut cluster = Plan::new(3).flags(&PATIENT).flags(&["--damping-min", "1s"]).form_quorate().await;
     cluster.agent_mut("n3").kill_dash_nine();
     cluster.quorum_of(&["n1", "n2"]).await;
     let file = cluster.agent("n3").spec().data.join(FILE);
@@ -137,10 +136,9 @@ async fn the_file_of_a_later_version_is_refused() {
 
 #[tokio::test]
 async fn two_agents_on_one_folder_are_one_too_many() {
-    let cluster = Plan::new(3).quorate().flags(&PATIENT).start();
+    let mut cluster = Plan::new(3).quorate().flags(&PATIENT).start();
     let epoch = cluster.quorum_all().await;
     let probe = Probe::start(&cluster);
-    let mut cluster = cluster;
     let folder = cluster.agent("n3").spec().data.clone();
     let mut second = cluster.add("second", |spec| {
         spec.data.clone_from(&folder);

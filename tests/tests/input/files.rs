@@ -54,7 +54,6 @@ async fn l1_clients_leave_the_agent_the_files_that_it_needs() {
     .await;
     drop(held);
     cluster.agree(&["n1", "n2"]).await;
-    cluster.agent_mut("n3").restart();
-    cluster.agree_all().await;
+    cluster.restart_and_agree("n3").await;
     assert!(!cluster.agent("n1").log().contains("Too many open files"), "{}", cluster.agent("n1").log());
 }

@@ -3,9 +3,9 @@
 use prost::Message as _;
 use quorate::v1::{self, GetViewRequest, membership_service_client::MembershipServiceClient};
 use quorate_tests::{
-    Agent, LIMIT, Plan, metrics,
-    services::{Stage, recovery_of},
-    wait_for,
+    Agent, Plan, metrics,
+    services::{Stage, apply, recovery_of},
+    wait_until,
     web::{self, grpc_web, http},
 };
 use tonic::transport::Endpoint;
@@ -24,8 +24,7 @@ async fn call_from_page(agent: &Agent, name: &str, method: &str, message: &[u8])
 
 #[tokio::test]
 async fn a_page_that_rebinds_its_name_cannot_run_programs() {
-    let cluster = Plan::new(1).quorate().form().await;
-    cluster.quorum_all().await;
+    let cluster = Plan::new(1).form_quorate().await;
     let (n1, stage) = (cluster.agent("n1"), Stage::default());
     let script = format!("echo run >> {}; exec sleep 100000", stage.file("log"));
     let request = v1::ApplyServicesRequest { services: vec![stage.script("evil", &script)], ..<_>::default() };
@@ -44,10 +43,8 @@ async fn a_page_that_rebinds_its_name_cannot_run_programs() {
     // The same request succeeds from a page of this node, so the host name caused the refusal.
     let accepted = call_from_page(n1, "localhost", APPLY, &request).await;
     assert_eq!(accepted.status(), Some(0), "{accepted:?}");
-    let runs = async || if stage.lines() == ["run"] { Ok(()) } else { Err("it does not run yet") };
-    wait_for("the service to run", LIMIT, runs).await;
-    let none = v1::ApplyServicesRequest { prune: true, ..<_>::default() };
-    recovery_of(n1).await.apply_services(none).await.unwrap();
+    wait_until("the service to run", async || stage.lines() == ["run"]).await;
+    apply(n1, Vec::new()).await.unwrap();
     stage.empty().await;
 }
 

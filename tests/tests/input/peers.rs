@@ -82,10 +82,7 @@ fn hello(agent: &Agent, name: &str) -> pb::Hello {
         identity: Some(identity),
         endpoints: vec![pb::Endpoint { network: "default".to_owned(), address: "127.0.0.1:1".to_owned() }],
         network: "default".to_owned(),
-        features: 0,
-        cluster_uid: Vec::new(),
-        promised: 0,
-        site_epoch: None,
+        ..pb::Hello::default()
     }
 }
 
@@ -104,8 +101,7 @@ async fn refusal(agent: &Agent, hello: pb::Hello) -> pb::Refuse {
 
 #[tokio::test]
 async fn an_end_is_reported_only_by_whom_it_concerns() {
-    let cluster = Plan::new(1).quorate().form().await;
-    cluster.quorum_all().await;
+    let cluster = Plan::new(1).form_quorate().await;
     let session = Some(pb::SessionId { epoch: 1, number: 1 });
     let ended = pb::HolderEnded { path: "db".to_owned(), token: Some(pb::Token { epoch: 1, counter: 1 }) };
     let (secret, id) = (vec![7; 16], String::new());
@@ -233,8 +229,8 @@ async fn a_peer_that_makes_no_sense_changes_nothing() {
         for frame in script {
             caller.say(frame).await;
         }
-        let (say, _) = mpsc::channel(1);
-        drop(std::mem::replace(&mut caller.say, say));
+        // Dropping the sender ends the request stream.
+        caller.say = mpsc::channel(1).0;
         caller.end().await;
     }
     calm.after(&cluster).await;

@@ -29,10 +29,7 @@ async fn a_folder_that_cannot_be_written_is_named() {
     // Root may write everywhere but here.
     let said = refused(&mut cluster, "x1", |spec| spec.data = "/proc/self/data".into()).await;
     assert!(said.contains("cannot make the data folder /proc/self/data"), "{said}");
-    let said = refused(&mut cluster, "x2", |spec| {
-        fs::write(&spec.data, "a file").unwrap();
-    })
-    .await;
+    let said = refused(&mut cluster, "x2", |spec| fs::write(&spec.data, "a file").unwrap()).await;
     assert!(said.contains("cannot make the data folder") && said.contains("x2"), "{said}");
     calm.after(&cluster).await;
 }
@@ -41,8 +38,7 @@ async fn a_folder_that_cannot_be_written_is_named() {
 #[tokio::test]
 async fn a_damaged_file_is_named_and_kept() {
     let mut cluster = Cluster::form(3).await;
-    cluster.agent_mut("n3").kill_dash_nine();
-    cluster.agree(&["n1", "n2"]).await;
+    cluster.kill_and_agree("n3").await;
     let path = identity(cluster.agent("n3"));
     let whole = fs::read(&path).unwrap();
     let seed = fastrand::u64(..);
@@ -67,8 +63,7 @@ async fn a_damaged_file_is_named_and_kept() {
         let kept =
             fs::read_dir(&cluster.agent("n3").spec().data).unwrap().map(|entry| entry.unwrap().path().join(FILE));
         assert!(kept.into_iter().any(|file| fs::read(file).is_ok_and(|found| found == bytes)), "it is kept");
-        cluster.agent_mut("n3").kill_dash_nine();
-        cluster.agree(&["n1", "n2"]).await;
+        cluster.kill_and_agree("n3").await;
     }
 }
 
@@ -101,10 +96,8 @@ async fn the_folder_of_another_node_or_cluster_is_refused() {
 /// A file as a later version would write it: magic, version, length, checksum of these two and the body, body.
 fn newer() -> Vec<u8> {
     let (version, length) = (7_u32.to_le_bytes(), 0_u32.to_le_bytes());
-    let sum = [version, length].concat().iter().fold(!0_u32, |sum, byte| {
-        (0..8).fold(sum ^ u32::from(*byte), |sum, _| if sum & 1 == 1 { (sum >> 1) ^ 0xedb8_8320 } else { sum >> 1 })
-    });
-    [&b"QUORATE\n"[..], &version, &length, &(!sum).to_le_bytes()].concat()
+    let sum = crc32fast::hash(&[version, length].concat());
+    [&b"QUORATE\n"[..], &version, &length, &sum.to_le_bytes()].concat()
 }
 
 /// A member with a broken disk cannot promise a view, so no view includes it until the disk works again. The member
@@ -124,11 +117,8 @@ async fn v2_nothing_is_promised_that_cannot_be_written() {
     let alone = cluster.agree(&["n1"]).await;
     assert!(id_of(&alone) > id_of(&first));
     let stuck = cluster.agent("n2").view().await.unwrap();
-    assert_eq!(
-        stuck.view.as_ref().map(id_of),
-        Some(id_of(&first)),
-        "n2 acted on a view it had not promised: {stuck:?}"
-    );
+    let installed = stuck.view.as_ref().map(id_of);
+    assert_eq!(installed, Some(id_of(&first)), "n2 acted on a view it had not promised: {stuck:?}");
     let told = cluster.agent("n2").client().agent().await.unwrap().agent.unwrap_or_default().problems;
     assert!(told.iter().any(|problem| problem.subject == "data_folder"), "{told:?}");
     let failures = async || {
@@ -141,8 +131,7 @@ async fn v2_nothing_is_promised_that_cannot_be_written() {
     disk.mend();
     cluster.agent("n2").logged(&["the data folder can be written again"]).await;
     cluster.agree(&["n1", "n2"]).await;
-    cluster.agent_mut("n3").restart();
-    let last = cluster.agree_all().await;
+    let last = cluster.restart_and_agree("n3").await;
     checker.all_told(&last).await;
     // V1, V4: one history, in which n2 is in no view that it did not install.
     cluster.history().await;
@@ -206,10 +195,8 @@ mod as_root {
         let mut cluster = plan.form().await;
         disk.fill();
         for _ in 0..3 {
-            cluster.agent_mut("n3").kill_dash_nine();
-            cluster.agree(&["n1", "n2"]).await;
-            cluster.agent_mut("n3").restart();
-            cluster.agree_all().await;
+            cluster.kill_and_agree("n3").await;
+            cluster.restart_and_agree("n3").await;
         }
         disk.free();
         cluster.history().await;

@@ -48,8 +48,7 @@ async fn advertised_names_are_looked_up_at_the_configured_dns_server() {
     let mut cluster = plan.form().await;
     every_pair(&cluster, "a direct channel", &["n1", "n2", "n3"], |link| has_trusted(link, 1)).await;
     cluster.quorum_all().await;
-    cluster.agent_mut("n1").kill_dash_nine();
-    cluster.agree(&["n2", "n3"]).await;
+    cluster.kill_and_agree("n1").await;
     cluster.quorum_of(&["n2", "n3"]).await;
 }
 
@@ -65,12 +64,10 @@ async fn a_stranger_at_the_address_of_a_lost_seed_joins_only_when_it_asks() {
 
 /// The first `seeds` nodes are the seeds of the cluster.
 async fn stranger_at_n3(seeds: usize) {
-    let mut plan = Plan::new(3).quorate().flags(&PATIENT);
+    let mut plan = Plan::new(3).flags(&PATIENT);
     plan.specs().iter_mut().for_each(|spec| spec.seeds.truncate(seeds));
-    let mut cluster = plan.form().await;
-    cluster.quorum_all().await;
-    cluster.agent_mut("n3").kill_dash_nine();
-    cluster.agree(&["n1", "n2"]).await;
+    let mut cluster = plan.form_quorate().await;
+    cluster.kill_and_agree("n3").await;
 
     let lost = cluster.agent("n3").spec().peers.clone();
     let mut stranger = cluster.add("b1", |spec| (spec.peers, spec.seeds) = (lost, Vec::new()));

@@ -43,8 +43,7 @@ async fn crash_and_return(cluster: &mut Cluster, name: &str) {
     println!("kill -9 {name}: view {:?} told after {:?}", id_of(&without), checker.told_after(killed, |_| true));
 
     let started = Instant::now();
-    cluster.agent_mut(name).restart();
-    let with = cluster.agree_all().await;
+    let with = cluster.restart_and_agree(name).await;
     let back = |view: &v1::View| view.members.len() == first.members.len();
     checker.all_told(&with).await;
     println!("start of {name}: view {:?} told after {:?}", id_of(&with), checker.told_after(started, back));
@@ -106,10 +105,8 @@ async fn two_of_five_crash_together() {
 async fn v6_one_crash_counts_as_one_failure() {
     let mut cluster = Cluster::form(3).await;
     let first = cluster.agree_all().await;
-    cluster.agent_mut("n3").kill_dash_nine();
-    cluster.agree(&["n1", "n2"]).await;
-    cluster.agent_mut("n3").restart();
-    cluster.agree_all().await;
+    cluster.kill_and_agree("n3").await;
+    cluster.restart_and_agree("n3").await;
     for name in ["n1", "n2"] {
         let link = cluster.agent(name).client().node("n3").await.unwrap().node.unwrap().link.unwrap();
         let failures: Vec<_> = link.channels.iter().map(|channel| channel.failures).collect();
@@ -128,10 +125,8 @@ async fn v2_incarnations_rise_over_several_crashes() {
     let checker = StreamChecker::follow(&cluster).await;
     let mut last = incarnation(&cluster.agree_all().await);
     for _ in 0..3 {
-        cluster.agent_mut("n2").kill_dash_nine();
-        cluster.agree(&["n1", "n3"]).await;
-        cluster.agent_mut("n2").restart();
-        let view = cluster.agree_all().await;
+        cluster.kill_and_agree("n2").await;
+        let view = cluster.restart_and_agree("n2").await;
         assert!(incarnation(&view) > last + 1, "V2: {view:?}");
         last = incarnation(&view);
     }

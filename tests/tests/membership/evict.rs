@@ -72,8 +72,7 @@ async fn an_eviction_survives_a_stop_of_all() {
 #[tokio::test]
 async fn a_node_that_is_down_can_be_evicted() {
     let mut cluster = Cluster::form(3).await;
-    cluster.agent_mut("n2").kill_dash_nine();
-    let without = cluster.agree(&["n1", "n3"]).await;
+    let without = cluster.kill_and_agree("n2").await;
     cluster.agent("n3").client().evict("n2", REASON).await.unwrap();
     cluster.agent_mut("n2").restart();
     cluster.agent("n2").logged(&["refused by a peer", "Evicted", REASON]).await;
