@@ -69,7 +69,7 @@ fn founder(view: &ViewRecord) -> NodeId {
 }
 
 /// All checkers of a run.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Checkers {
     violation: Option<Violation>,
     views: BTreeMap<(ViewId, NodeId), Vec<Identity>>,
@@ -105,23 +105,11 @@ impl Checkers {
     pub fn new(hosts: usize) -> Self {
         let never = |number| Host::new(number, 1.0).identity;
         Self {
-            violation: None,
-            views: BTreeMap::new(),
-            streams: BTreeMap::new(),
-            last: BTreeMap::new(),
-            links: BTreeMap::new(),
             now: (0..hosts).map(never).collect(),
             numbers: (0..hosts).map(|number| (crate::host::name(number), number)).collect(),
-            installs: Vec::new(),
-            installed: BTreeSet::new(),
             told: vec![None; hosts],
-            epochs: BTreeMap::new(),
-            gaps: Gaps::default(),
-            outsiders: Outsiders::default(),
-            coordinated: Coordinated::default(),
             recovered: Recovered::new(hosts),
-            seats: Seats::default(),
-            sizes: BTreeMap::new(),
+            ..Self::default()
         }
     }
 
@@ -326,7 +314,7 @@ impl Checkers {
         {
             return self.fail(time, "Q2", format!("n{host} is granted epoch {epoch} after {highest:?}"));
         }
-        let awake = |other: &usize| hosts[*other].node.is_some() && hosts[*other].paused.is_none();
+        let awake = |other: &usize| hosts[*other].is_awake();
         // A node that has stopped in favour of the next grant is about to get it, and does not act meanwhile.
         let renews = |other: usize| {
             let lack = hosts[other].node.as_ref().and_then(|node| node.quorum_status(hosts[other].now(time)).lack);

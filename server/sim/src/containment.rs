@@ -1,15 +1,12 @@
 //! Scenario for failure containment. In a quiet cluster one service keeps failing, and an unrelated instance is killed.
 //! That instance must restart at once (U2), and no other service may be affected (U1).
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::collections::BTreeSet;
 
 use quorate_core::{
     database::catalog::Catalog,
     recovery::RecoveryStatus,
-    types::{
-        Duration, ServiceName, Slot,
-        service::{Count, Service},
-    },
+    types::{Duration, ServiceName, Slot, service::Count},
 };
 
 use crate::{dice::Dice, world::World};
@@ -27,10 +24,9 @@ pub fn pass(world: &mut World, dice: &mut Dice) {
     let catalog = world.catalog().unwrap_or_default();
     // Two colocated services can land on a node where one of them always fails. The other is healthy there, and is not
     // moved again before those failures are forgotten.
-    let fails_somewhere = |service: &Arc<Service>| (0..world.hosts.len()).any(|host| world.fails(service, host));
     let may_be_stranded = catalog.services.get(&slot.service).is_some_and(|service| {
         let partner = service.placement.with.as_ref().and_then(|name| catalog.services.get(name));
-        partner.is_some_and(|partner| fails_somewhere(service) || fails_somewhere(partner))
+        partner.is_some_and(|partner| world.fails_somewhere(service) || world.fails_somewhere(partner))
     });
     if may_be_stranded || is_worn_out(world, &catalog, &slot) {
         return world.forget_service(&stuck);
@@ -51,7 +47,7 @@ pub fn pass(world: &mut World, dice: &mut Dice) {
         let why = unplaced(world, &slot);
         let what =
             format!("{slot} is not ready {AGAIN:?} after it was killed, while {stuck} fails: {why}; {service:?}");
-        return world.check.fail(world.time, "U2", what);
+        return world.fail("U2", what);
     }
     let (now, may_end) = (world.instances(), concerned(world, &catalog, &slot.service));
     let lost = before.iter().find(|one| !may_end.contains(&one.1.service) && !now.contains(one));
@@ -59,7 +55,7 @@ pub fn pass(world: &mut World, dice: &mut Dice) {
         let what = format!(
             "n{host} has ended {other}, which needs neither {slot}, which was killed, nor {stuck}, which fails"
         );
-        world.check.fail(world.time, "U1", what);
+        world.fail("U1", what);
     }
     world.forget_service(&stuck);
 }
@@ -89,8 +85,7 @@ fn unplaced(world: &World, slot: &Slot) -> String {
 /// Returns the services that may be affected: `name` and those that fail on some host; and, transitively, their
 /// dependents, the services that they must run with, and those that must be apart from them, whichever side says so.
 fn concerned(world: &World, catalog: &Catalog, name: &ServiceName) -> BTreeSet<ServiceName> {
-    let fails =
-        catalog.services.values().filter(|service| (0..world.hosts.len()).any(|host| world.fails(service, host)));
+    let fails = catalog.services.values().filter(|service| world.fails_somewhere(service));
     let mut all: BTreeSet<_> = fails.map(|service| service.name.clone()).chain([name.clone()]).collect();
     loop {
         let mut new = BTreeSet::new();

@@ -2,13 +2,13 @@
 //! follow the faults of a random run, so each begins in the state that those have left. In half of them the agents
 //! first lose their seeds, and can find only the peers that they remember.
 //!
-//! | what goes wrong | what may follow |
+//! | fault | allowed result |
 //! |---|---|
 //! | a bad pair, one of two networks | nothing (V6) |
-//! | a bad pair, then a third host dies | one view without that one, by way of relays (V7) |
+//! | a bad pair, then a third host dies | one view without that one, through relays (V7) |
 //! | a host hears nobody, or nobody hears it; it flaps | one view without it (V6) |
 //! | some do not hear a host, or it does not hear them | that, or nothing (V6) |
-//! | a process sleeps, also in the middle of a transition | nobody else goes out (V6) |
+//! | a process sleeps, also in the middle of a transition | no other host is excluded (V6) |
 //! | a disk hangs, and another host dies | one view without both (V7) |
 //! | hosts die together; a split | one view of those that are left, one on each side (V7) |
 //!
@@ -17,14 +17,12 @@
 //!
 //! [`join`] is an episode for the beginning of a run: agents that start together join together (V7).
 
-use std::collections::BTreeSet;
-
 use quorate_core::{settings::MAX_VOTERS, types::Duration};
 
 use crate::{
     dice::Dice,
+    fault::{Fault, Trap},
     host,
-    plan::{Fault, Trap},
     world::{World, recovered},
 };
 
@@ -106,9 +104,8 @@ impl Episode {
         world.disarm(false);
         world.heal();
         world.start_all();
-        let all: Vec<usize> = (0..world.hosts.len()).collect();
-        if !world.run_while(TOGETHER, |world| world.agree(&all)) {
-            world.check.fail(world.time, "V5", format!("no common view {TOGETHER:?} after {self:?}"));
+        if !world.run_while(TOGETHER, World::all_agree) {
+            world.fail("V5", format!("no common view {TOGETHER:?} after {self:?}"));
         }
         if world.serves() {
             recovered(world);
@@ -188,7 +185,7 @@ fn nothing(world: &mut World, fault: &Fault) {
     world.run_for(LOOK);
     let more = world.check.installs.len() - begun;
     if more > 0 {
-        world.check.fail(world.time, "V6", format!("{more} installed views after {fault:?}"));
+        world.fail("V6", format!("{more} installed views after {fault:?}"));
     }
 }
 
@@ -203,7 +200,7 @@ fn one_view(world: &mut World, invariant: &'static str, begun: usize, hosts: &[u
         let came_together = strangers && sizes.len() <= STRANGERS && sizes.is_sorted();
         if sizes != [hosts.len()] && !came_together {
             let what = format!("n{host} installs views of {sizes:?} members where one of {} will do", hosts.len());
-            return world.check.fail(world.time, invariant, what);
+            return world.fail(invariant, what);
         }
     }
 }
@@ -247,12 +244,7 @@ fn flapping(world: &mut World, host: usize) {
     let begun = world.check.installs.len();
     let left = others(world, &[host]);
     for up in [2000, 4500, 4500, 4500, 4500] {
-        for network in 0..world.network.networks {
-            Fault::CutNetwork(host, network).apply(world);
-        }
-        world.run_for(Duration::from_secs(2));
-        world.heal();
-        world.run_for(Duration::from_millis(up));
+        world.flap(&[host], Duration::from_secs(2), Duration::from_millis(up));
     }
     one_view(world, "V6", begun, &left);
 }
@@ -260,8 +252,7 @@ fn flapping(world: &mut World, host: usize) {
 /// Checks that a paused host blames no other host, and that only the affected hosts leave the view (V6).
 fn pause(world: &mut World, host: usize, killed: Option<usize>, midway: bool, wait: Duration, span: Duration) {
     let begun = world.check.installs.len();
-    let out: BTreeSet<usize> = killed.into_iter().chain([host]).collect();
-    let left = others(world, &out.iter().copied().collect::<Vec<_>>());
+    let left = others(world, &[host, killed.unwrap_or(host)]);
     if midway {
         let fault = Box::new(Fault::Pause(host, span));
         world.set_trap(Trap { host, write: Duration::ZERO, wait, fault });
@@ -276,7 +267,7 @@ fn pause(world: &mut World, host: usize, killed: Option<usize>, midway: bool, wa
         let sizes = installed(world, begun, other);
         if sizes.len() > 3 || sizes.iter().any(|size| *size < left.len()) {
             let what = format!("n{other} installs views of {sizes:?} members though {} are well", left.len());
-            return world.check.fail(world.time, "V6", what);
+            return world.fail("V6", what);
         }
     }
 }
@@ -332,7 +323,7 @@ fn only_growing(world: &mut World, begun: usize, sides: usize) {
         if !sizes.is_sorted() || sizes.len() > sides + 1 {
             let what =
                 format!("n{host} installs views of {sizes:?} members while {sides} sides part and come together");
-            return world.check.fail(world.time, "V6", what);
+            return world.fail("V6", what);
         }
     }
 }
@@ -341,22 +332,17 @@ fn only_growing(world: &mut World, begun: usize, sides: usize) {
 fn quiet(world: &mut World) {
     let begun = world.check.installs.len();
     world.run_for(LOOK);
-    let mut said = cost(world);
-    for _ in 0..HOLDS {
-        if said.is_none() {
-            break;
-        }
-        said = cost(world);
-    }
+    // The first measurement without an excess ends the series. Otherwise the last one counts.
+    let said = (0..=HOLDS).try_fold(String::new(), |_, _| cost(world));
     let more = world.check.installs.len() - begun;
     if more > 0 {
-        world.check.fail(world.time, "V6", format!("{more} more installed views though nothing happens"));
+        world.fail("V6", format!("{more} more installed views though nothing happens"));
     }
     if let Some(said) = said {
-        world.check.fail(world.time, "V8", said);
+        world.fail("V8", said);
     }
     if !world.run_while(LOOK, World::share_news) {
-        world.check.fail(world.time, "V5", "the newest report of a node does not come to all others".to_owned());
+        world.fail("V5", "the newest report of a node does not come to all others".to_owned());
     }
 }
 

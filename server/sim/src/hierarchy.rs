@@ -215,7 +215,7 @@ impl Hierarchy {
                 }
             }
             if let Some((invariant, what)) = check.violation(&self.sites) {
-                self.above.check.fail(self.above.time, invariant, what);
+                self.above.fail(invariant, what);
             }
         }
     }
@@ -292,7 +292,7 @@ fn tick(world: &mut World) -> Option<Reign> {
     world.check.quorum(world.time, &world.hosts);
     let all: Vec<Reign> = reigns(world).collect();
     if all.len() > 1 {
-        world.check.fail(world.time, "H1", format!("several nodes may represent the cluster: {all:?}"));
+        world.fail("H1", format!("several nodes may represent the cluster: {all:?}"));
     }
     all.into_iter().find(|(host, _)| world.hosts[*host].paused.is_none())
 }

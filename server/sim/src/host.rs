@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use quorate_core::{
-    Durable, Effect, Event, Node, Settings,
+    Effect, Event, Node, Settings,
     status::Standing,
     types::{
         Address, Boot, ConnId, Duration, Identity, Instant, Network, NodeId, NodeName, Now, Profile, Secret, WallTime,
@@ -57,7 +57,6 @@ pub struct Host {
     /// Maximum number of views that the agent may keep.
     pub history: usize,
     next_accepted: u64,
-    started: Time,
 }
 
 impl Host {
@@ -84,7 +83,6 @@ impl Host {
             profile: Arc::default(),
             history: 0,
             next_accepted: 0,
-            started: Time::ZERO,
         }
     }
 
@@ -92,8 +90,8 @@ impl Host {
     ///
     /// # Panics
     /// When the settings are out of range: the run is set up wrongly.
-    pub fn start(&mut self, now: Time, networks: usize, tune: Tune, seed: u64) {
-        let (durable, count): (Durable, u64) = self.disk.start();
+    pub fn start(&mut self, networks: usize, tune: Tune, seed: u64) {
+        let (durable, count) = self.disk.start();
         self.starts += 1;
         self.identity = identity(self.number, self.number_of_disk, (count, self.starts));
         if self.site.is_some() {
@@ -121,7 +119,6 @@ impl Host {
         self.departs = false;
         self.conns.clear();
         self.next_accepted = 0;
-        self.started = now;
     }
 
     /// Replaces the disk with an empty one, so that the next agent is a new node with the same name.
@@ -168,6 +165,12 @@ impl Host {
             node.handle(now, event, &mut out);
         }
         out
+    }
+
+    /// Whether the agent runs, and is not paused.
+    #[must_use]
+    pub fn is_awake(&self) -> bool {
+        self.node.is_some() && self.paused.is_none()
     }
 
     /// Whether the agent is leaving.

@@ -2,13 +2,14 @@
 //! seed.
 //!
 //! ```text
-//!   plan (faults) --> World: queue of events, hosts, network, disks --> Checkers of the invariants
+//!   random faults --> World: queue of events, hosts, network, disks --> Checkers of the invariants
 //! ```
 //!
 //! The same seed always gives the same run, frame by frame. [`run::random`] generates a cluster and a series of faults,
 //! and checks the invariants at every step. `quorate-sim --seed N --trace` shows the run.
 
 pub mod check;
+mod config;
 pub mod containment;
 pub mod dice;
 pub mod disk;
@@ -19,7 +20,7 @@ pub mod host;
 pub mod maintenance;
 pub mod moves;
 pub mod network;
-pub mod plan;
+mod plan;
 pub mod replacement;
 pub mod returns;
 pub mod run;

@@ -124,7 +124,7 @@ fn values(args: &Args) -> bool {
     failed == 0
 }
 
-/// Runs many seeds and tells of each that fails; a panic of the core counts as a failure of its seed.
+/// Runs many seeds and reports each that fails; a panic of the core counts as a failure of its seed.
 fn campaign(runs: &[(u64, Size)], args: &Args) -> bool {
     let begun = Instant::now();
     let (next, failed, views, resumed) =

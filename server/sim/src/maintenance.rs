@@ -22,10 +22,10 @@ pub fn pass(world: &mut World, dice: &mut Dice) {
         return;
     }
     if !world.run_while(BEGINS, |world| world.is_kept() || world.is_told_wrongly().is_some()) {
-        return world.check.fail(world.time, "maintenance", format!("not all that is ready is kept after {BEGINS:?}"));
+        return world.fail("maintenance", format!("not all that is ready is kept after {BEGINS:?}"));
     }
     if let Some((host, slot)) = world.is_told_wrongly() {
-        return world.check.fail(world.time, "maintenance", format!("{slot} is said to run on without n{host}"));
+        return world.fail("maintenance", format!("{slot} is said to run on without n{host}"));
     }
     let (before, launched) = (world.instances(), world.runners.launched);
     for host in dice.some(world.hosts.len(), world.hosts.len()) {
@@ -37,8 +37,7 @@ pub fn pass(world: &mut World, dice: &mut Dice) {
     // Instances that were starting may be ready by now.
     let now = world.instances();
     if !before.iter().all(|one| now.contains(one)) || world.runners.launched != launched {
-        let what = format!("{before:?} ran when maintenance began, now {now:?}");
-        return world.check.fail(world.time, "maintenance", what);
+        return world.fail("maintenance", format!("{before:?} ran when maintenance began, now {now:?}"));
     }
     // The instances of a node that is away must not start elsewhere (S1).
     let host = dice.below(world.hosts.len());
@@ -54,7 +53,7 @@ pub fn pass(world: &mut World, dice: &mut Dice) {
         is_over = world.maintain(false);
     }
     if !is_over {
-        return world.check.fail(world.time, "maintenance", format!("it cannot be ended within {BEGINS:?}"));
+        return world.fail("maintenance", format!("it cannot be ended within {BEGINS:?}"));
     }
     recovered(world);
 }

@@ -4,7 +4,7 @@
 
 use quorate_core::{
     Effect, Event,
-    types::{Duration, Slot, service::Service},
+    types::{Duration, Slot},
     wire::{Frame, Hello},
 };
 
@@ -25,8 +25,7 @@ const MOST: usize = 4;
 
 /// Whether all services are healthy on every host.
 fn is_steady(world: &World) -> bool {
-    let does_well = |service: &Service| (0..world.hosts.len()).all(|host| !world.fails(service, host));
-    world.catalog().is_some_and(|catalog| catalog.services.values().all(|service| does_well(service)))
+    world.catalog().is_some_and(|catalog| catalog.services.values().all(|service| !world.fails_somewhere(service)))
 }
 
 /// Returns the instances that must keep running where they are. The next seat does not know of failures, so a service
@@ -35,11 +34,6 @@ fn staying(world: &World) -> Vec<(usize, Slot, u64)> {
     let catalog = world.catalog().unwrap_or_default();
     let keeps = |slot: &Slot| catalog.services.get(&slot.service).is_some_and(|service| service.placement.keep);
     world.instances().into_iter().filter(|(_, slot, _)| keeps(slot)).collect()
-}
-
-/// Returns an instance that ran before and no longer runs.
-fn stopped(before: &[(usize, Slot, u64)], after: &[(usize, Slot, u64)]) -> Option<(usize, Slot, u64)> {
-    before.iter().find(|one| !after.contains(one)).cloned()
 }
 
 /// How often the links of the other seats to a site have failed.
@@ -63,7 +57,7 @@ fn greet_late(world: &mut World, site: usize, hello: &Hello) {
     };
     let knows = |peer: &&Host| peer.number != site && world.check.knows_seat(peer, &world.hosts[site]);
     if let Some(peer) = world.hosts.iter().filter(knows).find(welcomes) {
-        world.check.fail(world.time, "H1", format!("n{} welcomes an earlier seat of n{site}", peer.number));
+        world.fail("H1", format!("n{} welcomes an earlier seat of n{site}", peer.number));
     }
 }
 
@@ -92,6 +86,7 @@ pub fn pass(world: &mut World, dice: &mut Dice) {
             greet_late(world, first, &hello);
         }
         let more = world.check.installed.len() - views;
+        let stopped = |instance: &&(usize, Slot, u64)| count == 1 && !world.instances().contains(instance);
         let what = if more > 0 {
             format!("{more} new views because {count} seats moved")
         } else if count == 1 && link_failures(world, first) > failures {
@@ -100,11 +95,11 @@ pub fn pass(world: &mut World, dice: &mut Dice) {
             format!("{AGAIN:?} after {count} seats moved, not all have quorum")
         } else if world.check.coordinated.seen.lost > lost {
             format!("sessions, names and barriers are lost because {count} seats moved")
-        } else if let Some((host, slot, _)) = stopped(&running, &world.instances()).filter(|_| count == 1) {
+        } else if let Some((host, slot, _)) = running.iter().find(stopped) {
             format!("{slot} was stopped in n{host} because its seat or another one moved")
         } else {
             continue;
         };
-        return world.check.fail(world.time, "H2", what);
+        return world.fail("H2", what);
     }
 }

@@ -29,7 +29,7 @@ pub struct Network {
     pub datagrams: bool,
     /// Share of frames that arrive twice (datagrams only).
     pub doubled: f64,
-    /// Timeout of a connection attempt. It is shorter where the host is told that there is no route.
+    /// Timeout of a connection attempt. It is shorter where the kernel reports that there is no route.
     pub connect: Duration,
     /// Number of route changes so far.
     pub changes: u64,

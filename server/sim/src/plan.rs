@@ -2,8 +2,10 @@
 
 use quorate_core::types::Duration;
 
-pub use crate::fault::{Fault, Trap};
-use crate::world::World;
+use crate::{
+    fault::{Fault, Trap},
+    world::World,
+};
 
 impl Fault {
     /// Draws a fault for a world.
@@ -14,10 +16,8 @@ impl Fault {
         let serving = world.serves();
         let sites = world.has_sites();
         let dice = &mut world.dice;
-        let (a, b) = {
-            let two = dice.some(2, hosts);
-            (two[0], *two.get(1).unwrap_or(&two[0]))
-        };
+        let two = dice.some(2, hosts);
+        let (a, b) = (two[0], *two.get(1).unwrap_or(&two[0]));
         let ms = Duration::from_millis;
         let which = if networks > 1 && dice.chance(0.5) { Some(dice.below(networks)) } else { None };
         if sites && dice.chance(0.4) {
@@ -25,13 +25,12 @@ impl Fault {
             return Self::Move(a, gap, dice.chance(0.5).then(|| gap + dice.span(ms(0), ms(3000))));
         }
         // Faults that concern only leases are drawn only in runs with leases.
-        match dice.below(if serving {
-            145
-        } else if quorate {
-            125
-        } else {
-            115
-        }) {
+        let total_weight = match (serving, quorate) {
+            (true, _) => 145,
+            (false, true) => 125,
+            (false, false) => 115,
+        };
+        match dice.below(total_weight) {
             0..15 => Self::Crash(a),
             15..32 => Self::Start(a),
             32..33 => Self::PowerCut,
@@ -74,16 +73,8 @@ impl Fault {
             Self::Pause(host, span) => world.pause(*host, *span, false),
             Self::Suspend(host, span) => world.pause(*host, *span, true),
             Self::CutOneWay(from, to, network) => cut(world, *from, *to, *network),
-            Self::CutPair(a, b, network) => {
-                cut(world, *a, *b, *network);
-                cut(world, *b, *a, *network);
-            }
-            Self::CutNetwork(host, network) => {
-                for other in others(*host) {
-                    cut(world, *host, other, Some(*network));
-                    cut(world, other, *host, Some(*network));
-                }
-            }
+            Self::CutPair(a, b, network) => cut_pair(world, *a, *b, *network),
+            Self::CutNetwork(host, network) => others(*host).for_each(|b| cut_pair(world, *host, b, Some(*network))),
             Self::Split(side) => {
                 for a in 0..hosts {
                     for b in others(a).filter(|b| side.contains(&a) != side.contains(b)) {
@@ -108,10 +99,7 @@ impl Fault {
             Self::SlowDisk(host, most) => world.hosts[*host].sync.1 = *most,
             Self::Alone(host) => {
                 world.crash(*host);
-                for other in others(*host) {
-                    cut(world, *host, other, None);
-                    cut(world, other, *host, None);
-                }
+                others(*host).for_each(|other| cut_pair(world, *host, other, None));
                 world.start(*host);
             }
             Self::Trap(trap) => world.set_trap(trap.clone()),
@@ -119,6 +107,23 @@ impl Fault {
             Self::Heal => world.heal(),
         }
     }
+}
+
+impl World {
+    /// Cuts all links of these hosts for `down`, and then heals them for `up`.
+    pub fn flap(&mut self, hosts: &[usize], down: Duration, up: Duration) {
+        for &host in hosts {
+            (0..self.network.networks).for_each(|network| Fault::CutNetwork(host, network).apply(self));
+        }
+        self.run_for(down);
+        self.heal();
+        self.run_for(up);
+    }
+}
+
+fn cut_pair(world: &mut World, a: usize, b: usize, network: Option<usize>) {
+    cut(world, a, b, network);
+    cut(world, b, a, network);
 }
 
 fn cut(world: &mut World, from: usize, to: usize, network: Option<usize>) {

@@ -34,17 +34,14 @@ pub fn pass(world: &mut World, dice: &mut Dice) {
         world.start(host);
         if !world.run_while(RETURN, is_whole) {
             let what = format!("n{host} was replaced, and after {RETURN:?} not all have quorum with voters that exist");
-            return world.check.fail(world.time, "Q6", what);
+            return world.fail("Q6", what);
         }
     }
 }
 
 /// Whether all hosts are in one view that has quorum, and all voters in force are current nodes.
 pub(crate) fn is_whole(world: &World) -> bool {
-    let all: Vec<usize> = (0..world.hosts.len()).collect();
     let here: BTreeSet<NodeId> = world.hosts.iter().map(|host| host.identity.id).collect();
-    let granted =
-        |host: &crate::host::Host| host.node.as_ref().is_some_and(|node| node.granted(host.now(world.time)).is_some());
     let voters = world.voters();
-    world.agree(&all) && world.hosts.iter().all(granted) && voters.len() == 1 && voters[0].is_subset(&here)
+    world.all_agree() && world.all_have_quorum() && voters.len() == 1 && voters[0].is_subset(&here)
 }

@@ -37,11 +37,7 @@ pub fn pass(world: &mut World, dice: &mut Dice) {
             world.crash(host);
             world.start(host);
             if !world.run_while(HOLD, is_whole) {
-                return world.check.fail(
-                    world.time,
-                    "U5",
-                    format!("n{host} was started anew, and not all have quorum"),
-                );
+                return world.fail("U5", format!("n{host} was started anew, and not all have quorum"));
             }
         }
         // A node that restarted repeatedly is held back for a while, so others may reach it only through this host.
@@ -61,11 +57,11 @@ pub fn pass(world: &mut World, dice: &mut Dice) {
         world.start(host);
         if !world.run_while(HOLD, is_whole) {
             let what = format!("n{host} came back, and after {HOLD:?} not all have quorum with voters that exist");
-            return world.check.fail(world.time, "U5", what);
+            return world.fail("U5", what);
         }
         let views = world.check.installed.len() - before;
         if views > VIEWS + if is_between { APART } else { 0 } {
-            return world.check.fail(world.time, "U5", format!("{views} views because n{host} came back"));
+            return world.fail("U5", format!("{views} views because n{host} came back"));
         }
     }
 }

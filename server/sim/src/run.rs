@@ -1,94 +1,20 @@
 //! Complete simulator runs: a random run for each seed, and the parts that scripted runs share.
 
-use quorate_core::{Settings, types::Duration, wire::Frame};
+use quorate_core::{types::Duration, wire::Frame};
 
+pub use crate::config::{Size, tune, tune_seats};
 use crate::{
     check::{Follower, Reader, Recoveries, Seen, Violation},
+    config::{CONVERGENCE, tune_eager, tune_forgetful},
     containment,
     dice::Dice,
-    episode, hierarchy, maintenance, moves,
+    episode,
+    fault::Fault,
+    hierarchy, maintenance, moves,
     network::Network,
-    plan::Fault,
-    replacement, returns,
-    site::SEAT_SILENCE,
-    storm,
+    replacement, returns, storm,
     world::{World, recovered},
 };
-
-/// The size and length of random runs, and the agents' timing and features.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Size {
-    /// Minimum number of hosts.
-    pub least: usize,
-    /// Maximum number of hosts.
-    pub most: usize,
-    /// Maximum number of faults.
-    pub faults: usize,
-    /// Whether agents act on a map that was steady for only slightly longer than reports take to arrive, instead of the
-    /// default `settle_time`.
-    pub eager: bool,
-    /// Whether the hosts form a cluster with voters and quorum.
-    pub quorum: bool,
-    /// Whether the cluster also runs services, which requires quorum.
-    pub services: bool,
-    /// Whether the nodes are the seats of sites; with quorum.
-    pub sites: bool,
-    /// Whether the nodes inside these sites are simulated, too.
-    pub nested: bool,
-}
-
-impl Size {
-    /// Clusters in which every node watches all others.
-    pub const SMALL: Self = Self {
-        least: 2,
-        most: 9,
-        faults: 40,
-        eager: false,
-        quorum: false,
-        services: false,
-        sites: false,
-        nested: false,
-    };
-    /// The same, with quorum.
-    pub const QUORATE: Self = Self { quorum: true, ..Self::SMALL };
-    /// The same, with services.
-    pub const SERVING: Self = Self { services: true, ..Self::QUORATE };
-    /// Without quorum, with eager agents.
-    pub const EAGER: Self = Self { eager: true, ..Self::SMALL };
-    /// Clusters in which no node watches all others.
-    pub const LARGE: Self = Self { least: 10, most: 20, ..Self::SMALL };
-    /// Clusters in which the best-ranked nodes have more links than there are watchers.
-    pub const WIDE: Self = Self { least: 21, most: 28, faults: 10, ..Self::SMALL };
-    /// Clusters of clusters.
-    pub const SITES: Self = Self { least: 3, most: 7, faults: 20, sites: true, ..Self::QUORATE };
-    /// The same, with tickets for groups of services.
-    pub const TICKETS: Self = Self { services: true, ..Self::SITES };
-    /// The same, with faults of the nodes inside the sites.
-    pub const NESTED: Self = Self { most: 5, nested: true, ..Self::TICKETS };
-
-    /// Returns the command that replays a run.
-    #[must_use]
-    pub fn replay(&self, seed: u64) -> String {
-        let Self { least, most, faults, eager, quorum, services, sites, nested } = self;
-        let flag = |is_set: &bool, flag| if *quorum && *is_set { flag } else { "" };
-        let quorum = [
-            flag(quorum, " --quorum"),
-            flag(services, " --services"),
-            flag(sites, " --sites"),
-            flag(nested, " --nested"),
-        ]
-        .concat();
-        let eager = if *eager { " --eager" } else { "" };
-        let flags = format!("--seed {seed} --least {least} --most {most} --faults {faults}{eager}{quorum} --trace");
-        format!("replay: cargo run --profile test -p quorate-sim -- {flags}")
-    }
-}
-
-impl Default for Size {
-    fn default() -> Self {
-        Self::SMALL
-    }
-}
 
 /// The random runs of `make check-seeds`: how many seeds, from 1, of each size. Most mutants in
 /// `server/sim/mutants` name one of these runs.
@@ -114,10 +40,6 @@ pub fn checked() -> Vec<(u64, Size)> {
     runs.into_iter().map(|(_, seed, size)| (seed, size)).collect()
 }
 
-/// Time limit for the cluster to merge after all faults have ended: the longest hold, the longest pause between two
-/// attempts to connect, the wait for unresponsive members, and a margin.
-pub(crate) const CONVERGENCE: Duration = Duration::from_secs(120);
-
 /// The result of a run.
 #[derive(Clone, Debug)]
 pub struct Outcome {
@@ -137,30 +59,6 @@ pub struct Outcome {
     pub recovered: Recoveries,
     /// The trace, if one was wanted.
     pub trace: Vec<String>,
-}
-
-/// Settings of random runs: holds are kept short, so that the end of a run need not wait for long ones.
-pub fn tune(settings: &mut Settings) {
-    settings.damping_max = Duration::from_secs(20);
-}
-
-/// The same, with the shortest history allowed.
-fn tune_forgetful(settings: &mut Settings) {
-    tune(settings);
-    settings.history = 16;
-}
-
-/// The same, for eager agents.
-fn tune_eager(settings: &mut Settings) {
-    tune(settings);
-    settings.settle_time = Duration::from_millis(30);
-}
-
-/// The same, for the seats of sites: slower than the sites themselves.
-pub fn tune_seats(settings: &mut Settings) {
-    tune(settings);
-    settings.detect_timeout = SEAT_SILENCE;
-    settings.lease = SEAT_SILENCE;
 }
 
 /// Generates a cluster and a series of faults, and checks every step. Then repairs all faults, and expects one view of
@@ -216,21 +114,17 @@ pub fn weighed(seed: u64, size: Size, trace: bool, weigh: Option<fn(&Frame) -> u
     }
     mend(&mut world);
     world.settle();
-    let all: Vec<usize> = (0..hosts).collect();
     // A seat starts with the view that its site has stored. That view means nothing until the others have heard from
     // the seat.
-    if !world.run_while(CONVERGENCE, |world| world.agree(&all) && (!size.sites || world.share_news())) {
+    if !world.run_while(CONVERGENCE, |world| world.all_agree() && (!size.sites || world.share_news())) {
         let views: Vec<_> = world.hosts.iter().map(|host| host.node.as_ref().map(|node| node.view())).collect();
         let shown: Vec<_> = views.iter().flatten().map(|s| (s.view.as_ref().map(|view| &view.id), s.state)).collect();
-        let what = format!("no common view of all {hosts} after {CONVERGENCE:?}: {shown:?}");
-        world.check.fail(world.time, "V5", what);
+        world.fail("V5", format!("no common view of all {hosts} after {CONVERGENCE:?}: {shown:?}"));
     }
     let before = world.check.installed.len();
     world.run_for(Duration::from_secs(15));
     if size.quorum {
         quorate(&mut world);
-    }
-    if size.quorum {
         follow(&mut world, &mut followers);
         world.rest();
     }
@@ -244,7 +138,7 @@ pub fn weighed(seed: u64, size: Size, trace: bool, weigh: Option<fn(&Frame) -> u
     }
     if world.check.installed.len() > before {
         let more = world.check.installed.len() - before;
-        world.check.fail(world.time, "V6", format!("{more} more views though nothing happens"));
+        world.fail("V6", format!("{more} more views though nothing happens"));
     }
     if size.sites && world.check.violation().is_none() {
         moves::pass(&mut world, &mut Dice::new(seed ^ 0x5ea7));
@@ -271,28 +165,23 @@ fn outcome(mut world: World, readers: &[Reader]) -> Outcome {
 
 /// Runs the scenarios for a quiet cluster, one after the other. Each injects a fault and checks its consequences.
 fn after(world: &mut World, dice: &mut Dice, seed: u64, size: Size) {
-    let hosts = world.hosts.len();
+    let has_services = world.serves();
+    let run = |world: &mut World, applies: bool, salt: u64, scenario: fn(&mut World, &mut Dice)| {
+        if applies && world.check.violation().is_none() {
+            scenario(world, &mut Dice::new(seed ^ salt));
+        }
+    };
     if world.check.violation().is_none() {
         episode::play(world);
     }
-    if world.check.violation().is_none() && world.serves() {
-        containment::pass(world, &mut Dice::new(seed ^ 0x0c0_7a1));
-    }
-    if world.check.violation().is_none() && world.serves() {
-        maintenance::pass(world, &mut Dice::new(seed ^ 0x3a17));
-    }
-    if world.check.violation().is_none() && hosts > 2 && dice.chance(0.1) {
+    run(world, has_services, 0x0c0_7a1, containment::pass);
+    run(world, has_services, 0x3a17, maintenance::pass);
+    if world.check.violation().is_none() && world.hosts.len() > 2 && dice.chance(0.1) {
         episode::play_stuck_disk(world);
     }
-    if world.check.violation().is_none() && size.quorum {
-        storm::pass(world, &mut Dice::new(seed ^ 0x5_7024));
-    }
-    if world.check.violation().is_none() && size.quorum {
-        replacement::pass(world, &mut Dice::new(seed ^ 0x4e9));
-    }
-    if world.check.violation().is_none() && size.quorum {
-        returns::pass(world, &mut Dice::new(seed ^ 0x0e7));
-    }
+    run(world, size.quorum, 0x5_7024, storm::pass);
+    run(world, size.quorum, 0x4e9, replacement::pass);
+    run(world, size.quorum, 0x0e7, returns::pass);
 }
 
 /// Checks that all hosts, which are healthy and in one view, have quorum for that view.
@@ -307,7 +196,7 @@ fn quorate(world: &mut World) {
             host.node.as_ref().and_then(|node| node.quorum_status(host.now(world.time)).lack)
         };
         let lacks: Vec<_> = world.hosts.iter().map(lacks).collect();
-        world.check.fail(world.time, "quorum", format!("all agree, but not all have quorum: {all:?} {lacks:?}"));
+        world.fail("quorum", format!("all agree, but not all have quorum: {all:?} {lacks:?}"));
     }
 }
 
@@ -316,7 +205,7 @@ fn quorate(world: &mut World) {
 fn coordinated(world: &mut World) {
     if !world.run_while(Duration::from_secs(1), |world| uncoordinated(world).is_none()) {
         let what = uncoordinated(world).unwrap_or_default();
-        world.check.fail(world.time, "copies", what);
+        world.fail("copies", what);
     }
 }
 

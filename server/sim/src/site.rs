@@ -32,10 +32,9 @@ pub struct Site {
     pub outlet: Outlet,
 }
 
-impl Site {
-    /// A site that never had a seat.
-    #[must_use]
-    pub fn new() -> Self {
+impl Default for Site {
+    /// Returns a site that never had a seat.
+    fn default() -> Self {
         Self {
             machine: 0,
             doors: Vec::new(),
@@ -47,7 +46,9 @@ impl Site {
             outlet: Outlet::new(&Kept::default()),
         }
     }
+}
 
+impl Site {
     /// Starts a new seat, and returns the stored state.
     pub fn take_seat(&mut self) -> Kept {
         self.number = next_number(self.number, self.epoch);
@@ -61,11 +62,5 @@ impl Site {
         let arrived = dice.below(self.in_flight.len() + 1);
         self.in_flight.drain(..arrived).for_each(|(_, change)| self.stored.apply(change));
         self.in_flight.clear();
-    }
-}
-
-impl Default for Site {
-    fn default() -> Self {
-        Self::new()
     }
 }

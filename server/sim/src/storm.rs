@@ -2,9 +2,9 @@
 //! them apart once the networks are healthy again (Q5). `world/prompt.rs` checks continuously that quorum returns in
 //! time.
 //!
-//! | what goes wrong | and then |
+//! | fault | end state |
 //! |---|---|
-//! | switches flap: all links of some hosts, or of all, fail and heal in turn | the networks are well |
+//! | switches flap: all links of some hosts, or of all, fail and heal in turn | the networks are healthy |
 //! | a host flaps, and is held back | so many others are killed that it is needed |
 //! | agents are killed and started, one of them also stopped for a while, in any order | all run |
 
@@ -12,7 +12,6 @@ use quorate_core::types::Duration;
 
 use crate::{
     dice::Dice,
-    plan::Fault,
     world::{PROMPT, World},
 };
 
@@ -68,11 +67,9 @@ impl Storm {
 
     fn pass(&self, world: &mut World, dice: &mut Dice) {
         match self {
-            Self::Switches { hosts, times, down, up } => {
-                (0..*times).for_each(|_| flap(world, hosts, *down, *up));
-            }
+            Self::Switches { hosts, times, down, up } => (0..*times).for_each(|_| world.flap(hosts, *down, *up)),
             Self::Needed { flapping, killed } => {
-                (0..5).for_each(|_| flap(world, &[*flapping], PROMPT / 2, PROMPT / 2));
+                (0..5).for_each(|_| world.flap(&[*flapping], PROMPT / 2, PROMPT / 2));
                 world.run_for(dice.span(Duration::ZERO, PROMPT));
                 killed.iter().for_each(|&host| world.crash(host));
             }
@@ -86,16 +83,6 @@ impl Storm {
             }
         }
     }
-}
-
-/// Cuts all links of these hosts for `down`, and then heals them for `up`.
-fn flap(world: &mut World, hosts: &[usize], down: Duration, up: Duration) {
-    for &host in hosts {
-        (0..world.network.networks).for_each(|network| Fault::CutNetwork(host, network).apply(world));
-    }
-    world.run_for(down);
-    world.heal();
-    world.run_for(up);
 }
 
 fn restart(world: &mut World, dice: &mut Dice, host: usize) {

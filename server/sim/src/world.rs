@@ -69,7 +69,7 @@ enum SimEvent {
     Resume { host: usize },
     /// A step of the consensus model.
     Consensus(Step),
-    /// It is a client's turn.
+    /// An event for a client.
     Client(usize, Turn),
     /// A step of a service's process, or a check by its runner.
     Process { host: usize, number: u64, step: runner::Step },
@@ -203,6 +203,11 @@ impl World {
         if let Some(trace) = &mut self.trace {
             trace.push(format!("{:>14?}  {}", self.time, line()));
         }
+    }
+
+    /// Records a violation at the current time, unless an earlier one exists.
+    pub fn fail(&mut self, invariant: &'static str, what: String) {
+        self.check.fail(self.time, invariant, what);
     }
 
     fn schedule(&mut self, at: Time, event: SimEvent) {
@@ -422,7 +427,7 @@ impl World {
         self.say(|| format!("n{host} starts"));
         self.kill_rest(host);
         let seed = self.dice.number();
-        self.hosts[host].start(self.time, self.network.networks, self.tune, seed);
+        self.hosts[host].start(self.network.networks, self.tune, seed);
         self.check.started(self.time, host, &self.hosts[host].identity);
         self.check.resumed(self.time, &self.hosts[host]);
         self.programs_join(host);
@@ -561,6 +566,18 @@ impl World {
             };
             *id.get_or_insert(view.id.clone()) == view.id && view.contains(&self.hosts[host].identity)
         })
+    }
+
+    /// Whether all hosts are in one stable view.
+    #[must_use]
+    pub fn all_agree(&self) -> bool {
+        self.agree(&Vec::from_iter(0..self.hosts.len()))
+    }
+
+    /// Whether all hosts have quorum.
+    #[must_use]
+    pub fn all_have_quorum(&self) -> bool {
+        self.hosts.iter().all(|host| host.node.as_ref().is_some_and(|node| node.granted(host.now(self.time)).is_some()))
     }
 
     /// Whether all running agents know each other's newest report.

@@ -6,7 +6,7 @@
 //! its runner saw it ready while the member followed the grant, when it has failed, or when it exceeded its time limit.
 //! A service with a level of its own depends on everything on lower levels, and so does a participant. Instances that
 //! the primary did not want at that moment do not count, and neither do participants that were isolated or have left.
-//! The checker looks for this moment after each step of the primary, which is before the orders arrive anywhere. No
+//! The checker searches for this moment after each step of the primary, which is before the orders arrive anywhere. No
 //! service starts in an epoch in which its requirements were never ready. After a member has left a view, nothing
 //! starts there on orders of the view's grant.
 //!

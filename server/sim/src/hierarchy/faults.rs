@@ -4,11 +4,11 @@ use quorate_core::{Settings, types::Duration};
 
 use super::{Hierarchy, works};
 use crate::{
+    config::{CONVERGENCE, Size, tune_seats},
     dice::Dice,
     fault::Fault,
     host,
     network::Network,
-    run::{CONVERGENCE, Size, tune_seats},
     world::World,
 };
 
@@ -40,7 +40,7 @@ pub fn random(seed: u64, size: Size, trace: bool) -> World {
     split(&mut both, &mut dice);
     converge(&mut both);
     if let Some(what) = mix_seeds(seed) {
-        both.above.check.fail(both.above.time, "H6", what);
+        both.above.fail("H6", what);
     }
     both.above
 }
@@ -73,7 +73,7 @@ pub fn converge(both: &mut Hierarchy) {
     if !both.run_while(CONVERGENCE, |both| is_whole(&both.above) && both.sites.iter().all(is_whole)) {
         let whole: Vec<bool> = both.sites.iter().map(is_whole).collect();
         let what = format!("no view of all sites with quorum after {CONVERGENCE:?}; sites that are whole: {whole:?}");
-        both.above.check.fail(both.above.time, "H8", what);
+        both.above.fail("H8", what);
     }
 }
 
@@ -86,11 +86,7 @@ fn kill_leader(both: &mut Hierarchy, site: usize) {
     both.run_for(QUIET);
     let more = both.above.check.installed.len() - views;
     if more > 0 {
-        both.above.check.fail(
-            both.above.time,
-            "H2",
-            format!("{more} new views because the leader of n{site} was killed"),
-        );
+        both.above.fail("H2", format!("{more} new views because the leader of n{site} was killed"));
     }
 }
 
@@ -102,7 +98,7 @@ fn split(both: &mut Hierarchy, dice: &mut Dice) {
     let rest: Vec<usize> = (0..sites).filter(|site| !side.contains(site)).collect();
     Fault::Split(side.clone()).apply(&mut both.above);
     if !both.run_while(CONVERGENCE, |both| both.above.agree(&side) && both.above.agree(&rest)) {
-        both.above.check.fail(both.above.time, "H8", format!("no views of exactly {side:?} and {rest:?}"));
+        both.above.fail("H8", format!("no views of exactly {side:?} and {rest:?}"));
     }
 }
 

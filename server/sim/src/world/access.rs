@@ -61,11 +61,7 @@ impl World {
                 self.access.outdated += 1;
             }
             (Some((host, true)), Ok(done)) => {
-                self.check.fail(
-                    self.time,
-                    "A6",
-                    format!("host {host} allowed a request by replaced rules, and it passed: {done:?}"),
-                );
+                self.fail("A6", format!("host {host} allowed a request by replaced rules, and it passed: {done:?}"));
             }
             _ => {}
         }

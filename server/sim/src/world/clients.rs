@@ -344,7 +344,7 @@ impl World {
             && now < live.deadline
         {
             let what = format!("client {number} is told that its session {:?} is over, before its time", live.id);
-            self.check.fail(self.time, "S1", what);
+            self.fail("S1", what);
         }
     }
 
@@ -439,8 +439,7 @@ impl World {
     /// S2: a granted name is held for as long as its session lives.
     fn silent_loss(&mut self, number: usize, act: &Act, denial: &Denial) {
         if let (Act::Release { path, .. }, Denial::NotHeld) = (act, denial) {
-            let what = format!("client {number} held {path}, and does no more, though its session lives");
-            self.check.fail(self.time, "S2", what);
+            self.fail("S2", format!("client {number} held {path}, and does no more, though its session lives"));
         }
     }
 
@@ -449,8 +448,7 @@ impl World {
             Denial::SessionEnded => self.expect_over(number),
             Denial::SessionLost => {}
             Denial::UnknownSession | Denial::WrongSecret | Denial::NoSession | Denial::OtherRequest => {
-                let what = format!("client {number} is refused as {denial:?}");
-                return self.check.fail(self.time, "S2", what);
+                return self.fail("S2", format!("client {number} is refused as {denial:?}"));
             }
             _ => return,
         }

@@ -89,12 +89,6 @@ impl Consensus {
     pub(super) fn restore(&mut self, host: usize, seat: Seat) {
         self.seats[host] = Seat { last: self.seats[host].last, ..seat };
     }
-
-    /// Returns the highest epoch of each cluster.
-    #[must_use]
-    pub fn epochs(&self) -> Vec<u64> {
-        self.logs.values().map(|log| log.database.epoch.0).collect()
-    }
 }
 
 /// Maximum number of hosts that may vote.
@@ -249,9 +243,8 @@ impl World {
 
     /// Whether two hosts can exchange messages now.
     fn meets(&self, a: usize, b: usize) -> bool {
-        let awake = |host: usize| self.hosts[host].node.is_some() && self.hosts[host].paused.is_none();
         let open = (0..self.network.networks).any(|network| self.network.open(a, b, network));
-        awake(a) && awake(b) && (a == b || open)
+        self.hosts[a].is_awake() && self.hosts[b].is_awake() && (a == b || open)
     }
 
     /// Whether a host can exchange messages with a majority of the voters now.
@@ -424,10 +417,8 @@ impl World {
         let rules = self.commit_change(|Database { rules, .. }| {
             let mut catalog = Catalog::clone(&rules.catalog);
             catalog.apply(edits.clone());
-            catalog
-                .faults_within(most)
-                .is_empty()
-                .then_some(ChangeKind::Catalog { edits, expected: rules.catalog.revision })
+            let is_valid = catalog.faults_within(most).is_empty();
+            is_valid.then_some(ChangeKind::Catalog { edits, expected: rules.catalog.revision })
         });
         Some(rules?.catalog)
     }
@@ -489,27 +480,23 @@ impl World {
             (told.voters, told.voters_index) = (now.clone(), index);
             told.learners.clear();
         });
-        if !joint {
-            // A new voter has the entry from the leader, or the change would not have been accepted.
-            let leader = Some(self.hosts[host].identity.id);
-            let votes = |other: &usize| *other != host && voters.contains_key(&self.hosts[*other].identity.id);
-            for other in
-                (0..self.hosts.len()).filter(votes).filter(|&other| self.meets(host, other)).collect::<Vec<_>>()
-            {
+        if joint {
+            let step = Step::Voters { host, start, term, number, voters, joint: false };
+            let after = self.consensus.dice.span(Duration::from_millis(1), Duration::from_millis(200));
+            return self.schedule(self.time + after, SimEvent::Consensus(step));
+        }
+        // A new voter has the entry from the leader, or the change would not have been accepted.
+        let leader = Some(self.hosts[host].identity.id);
+        for other in (0..self.hosts.len()).filter(|other| *other != host) {
+            if voters.contains_key(&self.hosts[other].identity.id) && self.meets(host, other) {
                 self.tell(other, |told| {
                     (told.term, told.leader, told.leading, told.confirmed) = (term, leader, false, true);
                     (told.voters, told.voters_index) = (now.clone(), index);
                 });
             }
         }
-        if joint {
-            let step = Step::Voters { host, start, term, number, voters, joint: false };
-            let after = self.consensus.dice.span(Duration::from_millis(1), Duration::from_millis(200));
-            self.schedule(self.time + after, SimEvent::Consensus(step));
-        } else {
-            self.fact(host, Fact::Done { number, applied: Some(Applied::Done) });
-            self.tick_soon();
-        }
+        self.fact(host, Fact::Done { number, applied: Some(Applied::Done) });
+        self.tick_soon();
     }
 
     fn tick_soon(&mut self) {

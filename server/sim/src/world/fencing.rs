@@ -62,7 +62,7 @@ pub struct Fences {
     last_quorum: BTreeMap<usize, Time>,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 struct Feeder {
     fed: Time,
     deadlines: BTreeMap<Slot, Instant>,
@@ -140,13 +140,7 @@ impl World {
 
     fn update_feeder(&mut self, host: usize, work: &FenceWork) {
         let Some(device) = &work.watchdog else { return };
-        let new = Feeder {
-            fed: self.time,
-            deadlines: BTreeMap::new(),
-            inherited: BTreeMap::new(),
-            confirmed: <_>::default(),
-        };
-        let feeder = self.fences.feeders.entry(host).or_insert(new);
+        let feeder = self.fences.feeders.entry(host).or_insert(Feeder { fed: self.time, ..Feeder::default() });
         let confirmed = (self.hosts[host].starts, work.deadlines.iter().map(|(_, serial, _)| *serial).collect());
         if feeder.confirmed.0 != confirmed.0 {
             feeder.inherited.append(&mut feeder.deadlines);
@@ -224,7 +218,7 @@ impl World {
         } else {
             return;
         };
-        self.check.fail(self.time, invariant, format!("n{host} switches n{target} off {why}"));
+        self.fail(invariant, format!("n{host} switches n{target} off {why}"));
     }
 
     /// Returns the disks that a new process opens: its own, and those of the process that it follows. No other host may have one (F8).
@@ -239,7 +233,7 @@ impl World {
                     "{} opens {disks:?} on n{host}, and {} has {:?} on n{other}",
                     service.name, user.slot, user.disks
                 );
-                self.check.fail(self.time, "F8", what);
+                self.fail("F8", what);
             }
         }
         disks
@@ -262,10 +256,6 @@ impl World {
             None if self.hosts.iter().all(|one| one.starts > 1 || one.node.is_none()) => "F6",
             None => "F1",
         };
-        self.check.fail(
-            self.time,
-            invariant,
-            format!("{slot} starts on n{host}, and is still there on n{other}; proof: {proof:?}"),
-        );
+        self.fail(invariant, format!("{slot} starts on n{host}, and is still there on n{other}; proof: {proof:?}"));
     }
 }

@@ -118,7 +118,7 @@ impl World {
     /// Stops all changes by operators, and all failures of services that can be healthy.
     pub fn settle(&mut self) {
         self.operators.resting = true;
-        self.runners.tame();
+        self.runners.tame = true;
     }
 
     /// Gives an operator the chance to make a change.

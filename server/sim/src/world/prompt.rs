@@ -20,7 +20,7 @@ use quorate_core::{
 };
 
 use super::World;
-use crate::host::Time;
+use crate::host::{Host, Time};
 
 /// Time limit for the return of quorum.
 pub const PROMPT: Duration = Duration::from_secs(5);
@@ -78,23 +78,18 @@ impl World {
         let Some(enough) = self.enough_voters() else { return };
         let took = self.time.since(self.prompt.since);
         let all = self.prompt.situation.voters.iter().flatten().all(|id| enough.contains(id));
-        let works = |host: &&crate::host::Host| {
+        let works = |host: &Host| {
             let node = host.node.as_ref().filter(|_| enough.contains(&host.identity.id));
             node.is_some_and(|node| node.granted(host.now(self.time)).is_some() && (!all || node.is_served()))
         };
-        if self.hosts.iter().any(|host| works(&host)) {
+        if self.hosts.iter().any(works) {
             self.prompt.there = true;
             self.prompt.longest = self.prompt.longest.max(took);
             self.say(|| format!("quorum is there {took:?} after the last change"));
         } else if took > self.longest_allowed() {
-            let names: Vec<String> = self
-                .hosts
-                .iter()
-                .filter(|host| enough.contains(&host.identity.id))
-                .map(|host| host.identity.name.to_string())
-                .collect();
-            let what = format!("no quorum for {took:?} though {} can work together", names.join(", "));
-            self.check.fail(self.time, "Q5", what);
+            let hosts = self.hosts.iter().filter(|host| enough.contains(&host.identity.id));
+            let names: Vec<&str> = hosts.map(|host| host.identity.name.as_str()).collect();
+            self.fail("Q5", format!("no quorum for {took:?} though {} can work together", names.join(", ")));
         }
     }
 
@@ -113,10 +108,7 @@ impl World {
     }
 
     fn situation(&self) -> Situation {
-        let runs = |host: &crate::host::Host| {
-            let runs = host.node.is_some() && host.paused.is_none();
-            runs.then(|| (host.starts, host.is_leaving(self.time)))
-        };
+        let runs = |host: &Host| host.is_awake().then(|| (host.starts, host.is_leaving(self.time)));
         let apart =
             |a: usize, b: usize| !(0..self.network.networks).any(|network| self.network.is_usual(a, b, network));
         let pairs = (0..self.hosts.len()).flat_map(|a| (0..a).map(move |b| (a, b)));

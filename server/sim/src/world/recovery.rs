@@ -23,7 +23,7 @@ const RECOVERY: Duration = Duration::from_secs(240);
 pub fn recovered(world: &mut World) {
     if !world.run_while(RECOVERY, |world| world.unrecovered().is_none()) {
         let what = world.unrecovered().unwrap_or_default();
-        world.check.fail(world.time, "recovery", format!("after {RECOVERY:?}: {what}"));
+        world.fail("recovery", format!("after {RECOVERY:?}: {what}"));
     }
 }
 

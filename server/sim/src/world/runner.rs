@@ -3,8 +3,8 @@
 //!
 //! ```text
 //!   started --ready--> ready        started, ready --exits--> gone
-//!   any --told to end, agent gone, right over--> ending --in time, or killed--> gone
-//!   any --right over, if it freezes--> frozen --right back, told to--> any        frozen --told to end--> gone
+//!   any --stop order, agent gone, right expired--> stopping --in time, or killed--> gone
+//!   any --right expired, if it freezes--> frozen --right renewed, thaw order--> any        frozen --stop order--> gone
 //! ```
 //!
 //! After each of its steps, the agent renews the right of each run. When a right expires, the runner acts on its own:
@@ -12,6 +12,7 @@
 //! without resuming. A suspended machine runs nothing. When it wakes up, the right may have expired long ago. The
 //! runner then acts at once, but the process may work for up to [`STUN`].
 
+mod check;
 mod leftover;
 
 use std::{collections::BTreeSet, sync::Arc};
@@ -27,12 +28,8 @@ use quorate_core::{
     wire::Request,
 };
 
-use super::{DISK, SimEvent, World, trace::brief};
-use crate::{
-    check::Launch,
-    dice::Dice,
-    host::{Host, number},
-};
+use super::{SimEvent, World, trace::brief};
+use crate::{check::Launch, dice::Dice};
 
 /// How long a process with an expired right may work after its machine woke up.
 const STUN: Duration = Duration::from_millis(50);
@@ -52,7 +49,7 @@ pub struct Runners {
     all: Vec<Vec<Process>>,
     next: u64,
     /// Whether services that can be healthy have stopped failing.
-    tame: bool,
+    pub(super) tame: bool,
     /// Whether a scenario defines the services. Then the order of their stops is checked (U7).
     pub(super) is_scripted: bool,
     /// Whether every stop must get its `stop_timeout` (U7).
@@ -162,11 +159,6 @@ impl Runners {
         self.launched + self.ended
     }
 
-    /// Stops all failures of services that can be healthy.
-    pub fn tame(&mut self) {
-        self.tame = true;
-    }
-
     /// Whether the program of a service never gets ready on a host.
     #[must_use]
     pub fn is_bad(&self, service: &Service, host: usize) -> bool {
@@ -177,11 +169,8 @@ impl Runners {
         if self.is_scripted {
             return if *service.body == *b"broken" { Nature::Exits } else { Nature::Good };
         }
-        let name = service
-            .name
-            .as_str()
-            .bytes()
-            .fold(self.seed, |hash, byte| (hash ^ u64::from(byte)).wrapping_mul(0x0000_0100_0000_01b3));
+        let mix = |hash: u64, byte: u8| (hash ^ u64::from(byte)).wrapping_mul(0x0000_0100_0000_01b3);
+        let name = service.name.as_str().bytes().fold(self.seed, mix);
         let mut dice = Dice::new(name ^ service.version);
         let nature = match dice.below(24) {
             0 => Nature::Hangs,
@@ -259,29 +248,10 @@ impl World {
         ready.map(|(host, one)| (host, one.slot.clone(), one.number)).collect()
     }
 
-    /// Whether all ready processes are in maintenance.
+    /// Whether the program of a service never gets ready on at least one host.
     #[must_use]
-    pub fn is_kept(&self) -> bool {
-        self.runners.all.iter().flatten().all(|process| process.kept || !process.ready)
-    }
-
-    /// Returns an instance that the status shows as in maintenance although its process is not.
-    #[must_use]
-    pub fn is_told_wrongly(&self) -> Option<(usize, Slot)> {
-        let status = |host: &Host| host.node.as_ref()?.recovers().status(host.now(self.time).at);
-        let units = self.hosts.iter().filter_map(status).flat_map(|status| status.units);
-        let told = units.filter(|unit| unit.report.as_ref().is_some_and(|report| report.unattended));
-        // The process of a task that is finished may be about to end.
-        let catalog = self.catalog().unwrap_or_default();
-        let told = told.filter(|unit| !catalog.is_finished(&unit.slot, &unit.node));
-        let mut told = told.map(|unit| (number(&unit.node), unit.slot));
-        told.find(|(host, slot)| self.runners.all[*host].iter().any(|process| process.slot == *slot && !process.kept))
-    }
-
-    /// Whether the program of a service never gets ready on a host.
-    #[must_use]
-    pub fn fails(&self, service: &Service, host: usize) -> bool {
-        self.runners.is_bad(service, host)
+    pub fn fails_somewhere(&self, service: &Service) -> bool {
+        (0..self.hosts.len()).any(|host| self.runners.is_bad(service, host))
     }
 
     /// Kills the process of a service.
@@ -302,7 +272,7 @@ impl World {
         let Launch { host, slot, service, token, .. } = launch.clone();
         if self.runners.all[host].iter().any(|process| process.slot == slot) {
             let what = format!("n{host} starts {slot} while its process of an earlier run is there");
-            return self.check.fail(self.time, "process", what);
+            return self.fail("process", what);
         }
         let ms = Duration::from_millis;
         let nature = self.runners.nature(&service, host);
@@ -384,24 +354,6 @@ impl World {
         }
         let due = self.hosts[host].when(killed);
         self.schedule(due, SimEvent::Process { host, number, step: Step::Look });
-    }
-
-    /// Checks that a process is stopped after its dependents, and with its full timeout (U7). The model has no stop
-    /// order without an agent.
-    fn check_stop(&mut self, host: usize, at: usize, within: Duration) {
-        let (all, is_checked) = (&self.runners.all[host], self.runners.is_scripted && !self.fences.is_active);
-        let Process { slot, service, .. } = &all[at];
-        let dependent = all.iter().find(|other| other.service.requires.contains(&slot.service));
-        let disks = service.body.strip_prefix(DISK).filter(|_| within >= service.stop_timeout).unwrap_or_default();
-        let is_user =
-            |other: &Process| !other.ending && !other.kept && disks.iter().any(|disk| other.disks.contains(disk));
-        if let Some(other) = dependent.filter(|_| is_checked && self.hosts[host].node.is_some()) {
-            self.check.fail(self.time, "U7", format!("n{host} stops {slot} before {}", other.slot));
-        } else if let Some(other) = all.iter().find(|other| other.slot != *slot && is_user(other)) {
-            self.check.fail(self.time, "U7", format!("n{host} stops {slot} while {} works on its disk", other.slot));
-        } else if self.runners.expects_orderly_stops && within < service.stop_timeout {
-            self.check.fail(self.time, "U7", format!("n{host} gives {slot} only {within:?} to stop"));
-        }
     }
 
     fn thaw(&mut self, host: usize, at: usize) {
@@ -502,10 +454,8 @@ impl World {
         if self.fences.is_stuck(host, &process.service) {
             let number = process.number;
             process.ending = true;
-            return self.schedule(
-                self.time + Duration::from_millis(200),
-                SimEvent::Process { host, number, step: Step::Exit },
-            );
+            let later = self.time + Duration::from_millis(200);
+            return self.schedule(later, SimEvent::Process { host, number, step: Step::Exit });
         }
         let is_void = self.runners.all[host][at].void;
         let kind = if is_void { ProcessFactKind::Lapsed } else { ProcessFactKind::Gone(why.to_owned()) };
@@ -587,30 +537,6 @@ impl World {
             process.watched = true;
             let number = process.number;
             self.schedule(self.time, SimEvent::Process { host, number, step: Step::Look });
-        }
-    }
-
-    /// Whether a process does work. On a machine that woke up too late, work before the runner acts does not count:
-    /// only the fencing token guards against that.
-    fn works(&self, host: usize, process: &Process) -> bool {
-        !process.frozen && !process.stunned && !self.hosts[host].suspended
-    }
-
-    /// Checks that a single instance that begins to work on this host works nowhere else.
-    fn check_single(&mut self, host: usize, slot: &Slot) {
-        let works = |host: usize| {
-            let mut own = self.runners.all[host].iter();
-            own.find(|process| process.slot == *slot && process.service.is_exclusive() && self.works(host, process))
-        };
-        if works(host).is_none() {
-            return;
-        }
-        if self.has_sites() {
-            return self.check_ticket(host, slot);
-        }
-        if let Some(other) = (0..self.hosts.len()).find(|&other| other != host && works(other).is_some()) {
-            let what = format!("{slot} works on n{host} and on n{other}");
-            self.check.fail(self.time, "S1", what);
         }
     }
 }

@@ -25,7 +25,7 @@ const WRITE: (Duration, Duration) = (Duration::from_micros(300), Duration::from_
 impl World {
     /// From here on each host is a site.
     pub fn represent(&mut self) {
-        self.hosts.iter_mut().for_each(|host| host.site = Some(Site::new()));
+        self.hosts.iter_mut().for_each(|host| host.site = Some(Site::default()));
     }
 
     /// Whether the hosts are sites.

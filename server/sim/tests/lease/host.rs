@@ -6,10 +6,11 @@ use quorate_core::{
     Settings,
     channel::{Leases, Pulse, Support, Word, at_least},
     quorum::{Effect, Quorum},
-    types::{Boot, ClusterUid, Duration, Epoch, Identity, Instant, NodeId, Now, Voter},
+    types::{ClusterUid, Duration, Epoch, Identity, Instant, Now, Voter},
     wire::{Beat, Validity, Vote},
 };
-use quorate_sim::host::name;
+
+use crate::shared::identity;
 
 /// The resolution of time.
 pub const TICK: Duration = Duration::from_millis(1);
@@ -29,7 +30,7 @@ pub struct Host {
     /// The lease and the vote that its heartbeats carry.
     pub leases: Leases,
     /// The newest lease and the newest vote that were sent to the others.
-    told: [Option<Epoch>; 2],
+    pub told: [Option<Epoch>; 2],
     /// The deadline of the node's timer.
     pub due: Option<Instant>,
 }
@@ -72,14 +73,7 @@ impl Host {
     }
 
     pub fn crash(&mut self) {
-        *self = Self {
-            identity: self.identity.clone(),
-            quorum: None,
-            asleep: false,
-            leases: Leases::default(),
-            told: [None; 2],
-            due: None,
-        };
+        *self = Self { identity: self.identity.clone(), ..Self::new(0) };
     }
 
     /// Runs an action on the node, and applies the effects that concern the node itself. An error is a failed assertion
@@ -103,13 +97,9 @@ impl Host {
         self.news().into_iter().zip(self.told).any(|(news, told)| news.is_some() && news != told)
     }
 
-    fn news(&self) -> [Option<Epoch>; 2] {
+    pub fn news(&self) -> [Option<Epoch>; 2] {
         let Leases { lease, support } = &self.leases;
         [lease.as_ref().map(|lease| lease.epoch), support.as_ref().map(|support| support.epoch)]
-    }
-
-    pub fn told(&mut self) {
-        self.told = self.news();
     }
 
     /// Returns the contents of the next heartbeat to a peer, and the times at which its lease and its vote expire.
@@ -156,9 +146,4 @@ impl Spoken {
 /// Returns the time at which a lease or a vote expires.
 pub fn until(since: Instant, validity: Validity) -> Instant {
     since + at_least(validity.left)
-}
-
-fn identity(number: usize, count: u64) -> Identity {
-    let id = [number as u8; 16];
-    Identity { name: name(number), id: NodeId(id), boot: Boot { count, id } }
 }

@@ -6,8 +6,8 @@
 //! and recognises visited states by their hash.
 //!
 //! ```text
-//!   steps: what may happen     world: links, heartbeats, one clock     witness: Q1 to Q3 by what is answered and published
-//!                              views: as integration gives them        consensus: one log, its leader, its answers
+//!   steps: possible events     world: links, heartbeats, one clock     checker: Q1 to Q3, from responses and publications
+//!                              views: as integration gives them        consensus: one log, its leader, its responses
 //! ```
 //!
 //! All three are in one view that has quorum, and their leases are fresh. From there, any of these events may happen at
@@ -16,7 +16,7 @@
 //! installs it at any time), a node that campaigns and is elected by a majority, a grant that a majority records, a
 //! leader that learns that it was replaced, a crash, a start with a new boot, a suspended machine, a heartbeat that
 //! arrives at any time after it was sent, late messages between two nodes, a recorded grant of which the proposer is
-//! not told.
+//! not informed.
 //!
 //! Q1 is checked after every event, also in the middle of a step, and for all running nodes, including suspended ones:
 //! each node must answer correctly if it is asked. Q2 and Q3 are checked when a node publishes, as in the simulator.

@@ -5,16 +5,7 @@ use std::collections::BTreeMap;
 
 use quorate_core::types::{Epoch, ViewId};
 
-use crate::world::NODES;
-
-/// A violation of an invariant.
-#[derive(Clone, Debug, Hash, PartialEq, Eq)]
-pub struct Violation {
-    /// The id of the invariant, or "core" for an assertion.
-    pub invariant: &'static str,
-    /// A description of the evidence.
-    pub what: String,
-}
+use crate::{shared::Violation, world::NODES};
 
 /// The publications so far, as far as the invariants need them.
 #[derive(Clone, Debug, Default, Hash)]

@@ -185,7 +185,7 @@ impl World {
         }
         for number in (0..NODES).filter(|number| awake(self, number)).collect::<Vec<_>>() {
             if self.hosts[number].has_news() {
-                self.hosts[number].change(Host::told);
+                self.hosts[number].change(|host| host.told = host.news());
                 others(number).for_each(|to| self.exchange(number, to));
                 return Some(());
             }

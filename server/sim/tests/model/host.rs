@@ -9,10 +9,12 @@ use std::{
 use quorate_core::{
     Settings,
     integration::{Effect, Integration},
-    types::{Address, Boot, Duration, Identity, Incarnation, Instant, NodeId, Now, WallTime},
+    types::{Address, Duration, Identity, Incarnation, Instant, Now, WallTime},
     wire::{Hello, MAX_VERSION, MIN_VERSION},
 };
-use quorate_sim::host::{name, network_name};
+use quorate_sim::host::network_name;
+
+use crate::shared::identity;
 
 /// The constant time of the model.
 pub const NOW: Now = Now { at: Instant::ZERO, wall: WallTime(0) };
@@ -126,11 +128,6 @@ fn settings(identity: &Identity, blame: bool) -> Settings {
         form_time: Duration::ZERO,
         ..Settings::new("model", identity.clone(), vec![(network_name(0), Address::new("nowhere"))])
     }
-}
-
-fn identity(number: usize, count: u64) -> Identity {
-    let id = [number as u8; 16];
-    Identity { name: name(number), id: NodeId(id), boot: Boot { count, id } }
 }
 
 fn said(panic: &(dyn std::any::Any + Send)) -> String {

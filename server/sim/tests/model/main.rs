@@ -5,7 +5,7 @@
 //! (stateright) takes every possible next step, and recognises visited states by their hash.
 //!
 //! ```text
-//!   steps: what may happen     world: links, disks, three hosts     witness: V1 to V4 by what is published
+//!   steps: possible events     world: links, disks, three hosts     checker: V1 to V4, from the publications
 //! ```
 //!
 //! These events may happen at any point, in any order: a message of the two phases (links keep the order and lose
@@ -179,18 +179,10 @@ fn sides_meet_and_limits_run_out() {
 #[test]
 #[ignore = "slow"]
 fn larger_bounds() {
-    let bounds = |crashes, cuts, splits, late, timeouts, incarnation| Bounds {
-        crashes,
-        cuts,
-        splits,
-        late,
-        timeouts,
-        incarnation,
-        blame: false,
-    };
-    check(Begin::Formed, bounds(1, 0, 0, 0, 0, 3), all_agree_anew());
-    check(Begin::Formed, bounds(1, 0, 0, 0, 1, 2), two_go_on());
-    check(Begin::Formed, bounds(0, 0, 1, 0, 0, 3), both_sides_meet());
-    check(Begin::Parted, bounds(1, 0, 0, 0, 0, 3), both_sides_meet());
-    check(Begin::Formed, bounds(1, 0, 0, 1, 0, 2), two_go_on());
+    let one_crash = Bounds { crashes: 1, incarnation: 3, ..Bounds::default() };
+    check(Begin::Formed, one_crash, all_agree_anew());
+    check(Begin::Formed, Bounds { timeouts: 1, incarnation: 2, ..one_crash }, two_go_on());
+    check(Begin::Formed, Bounds { splits: 1, incarnation: 3, ..Bounds::default() }, both_sides_meet());
+    check(Begin::Parted, one_crash, both_sides_meet());
+    check(Begin::Formed, Bounds { late: 1, incarnation: 2, ..one_crash }, two_go_on());
 }

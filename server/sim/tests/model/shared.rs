@@ -1,4 +1,4 @@
-//! Copy-on-write parts of a model's state. Most steps leave them unchanged, so states share them and hash them once.
+//! Code that both models use: violations, identities, and copy-on-write parts of a state.
 
 use std::{
     hash::{DefaultHasher, Hash, Hasher},
@@ -6,7 +6,26 @@ use std::{
     sync::{Arc, OnceLock},
 };
 
-/// A part of a state. Two parts are equal if their digests are, which is how the checker compares whole states.
+use quorate_core::types::{Boot, Identity, NodeId};
+use quorate_sim::host::name;
+
+/// A violation of an invariant.
+#[derive(Clone, Debug, Hash, PartialEq, Eq)]
+pub struct Violation {
+    /// The id of the invariant, or "core" for an assertion.
+    pub invariant: &'static str,
+    /// A description of the evidence.
+    pub what: String,
+}
+
+/// Returns the identity of a node at its start number `count`.
+pub fn identity(number: usize, count: u64) -> Identity {
+    let id = [number as u8; 16];
+    Identity { name: name(number), id: NodeId(id), boot: Boot { count, id } }
+}
+
+/// A part of a state. Most steps leave it unchanged, so states share it and hash it once. Two parts are equal if their
+/// digests are, which is how the checker compares whole states.
 #[derive(Clone, Debug)]
 pub struct Shared<T>(Arc<Part<T>>);
 

@@ -4,6 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_core::types::{Identity, Incarnation, NodeName, ViewId, ViewRecord};
 
+use crate::shared::Violation;
+
 /// The views that one start of an agent has published.
 #[derive(Clone, Debug, Default, Hash)]
 struct Stream {
@@ -12,15 +14,6 @@ struct Stream {
     /// The current view of the node: installed and not left.
     standing: Option<ViewId>,
     runs: bool,
-}
-
-/// A violation of an invariant.
-#[derive(Clone, Debug, Hash, PartialEq, Eq)]
-pub struct Violation {
-    /// The id of the invariant, or "core" for an assertion.
-    pub invariant: &'static str,
-    /// A description of the evidence.
-    pub what: String,
 }
 
 /// The publications so far, as far as the invariants need them.
@@ -88,7 +81,7 @@ impl Witness {
 
     /// V3: no running member is still in an earlier view.
     fn check_left(&mut self, me: &Identity, view: &ViewRecord) {
-        for Member { identity, stream } in self.members(view) {
+        for (identity, stream) in self.members(view) {
             let stands = stream.standing.filter(|standing| stream.runs && *standing < view.id);
             if let Some(standing) = stands {
                 self.fail("V3", format!("{me:?} acts on {} while {identity:?} stands in {standing}", view.id));
@@ -99,7 +92,7 @@ impl Witness {
     /// V4: this node has published each view that a member has installed before.
     fn check_history(&mut self, me: &Identity, view: &ViewRecord) {
         let seen = self.stream(me).seen.clone();
-        for Member { identity, stream } in self.members(view) {
+        for (identity, stream) in self.members(view) {
             let hidden = stream.installed.into_iter().find(|id| *id < view.id && !seen.contains(id));
             if let Some(hidden) = hidden {
                 self.fail("V4", format!("{me:?} installs {} without {hidden}, which {identity:?} had", view.id));
@@ -118,24 +111,16 @@ impl Witness {
         }
     }
 
-    fn members(&self, view: &ViewRecord) -> Vec<Member> {
+    fn members(&self, view: &ViewRecord) -> Vec<(Identity, Stream)> {
         let stream = |identity: &Identity| self.streams.get(identity).cloned().unwrap_or_default();
-        let member = |identity: &Identity| Member { identity: identity.clone(), stream: stream(identity) };
-        view.members.iter().map(|member| &member.identity).map(member).collect()
+        view.members.iter().map(|member| (member.identity.clone(), stream(&member.identity))).collect()
     }
 
     /// Whether a view with these members and this number of parents has become stable.
     pub fn saw_stable(&self, names: &[NodeName], parents: usize) -> bool {
-        let is_it = |id: &&ViewId| {
-            let members = self.views.get(*id).into_iter().flatten().map(|identity| &identity.name);
-            members.collect::<BTreeSet<_>>() == names.iter().collect() && self.parents.get(*id) == Some(&parents)
-        };
-        self.stable.iter().any(|id| is_it(&id))
+        self.stable.iter().any(|id| {
+            let members = self.views.get(id).into_iter().flatten().map(|identity| &identity.name);
+            members.collect::<BTreeSet<_>>() == names.iter().collect() && self.parents.get(id) == Some(&parents)
+        })
     }
-}
-
-/// A member of a view, with its publications.
-struct Member {
-    identity: Identity,
-    stream: Stream,
 }

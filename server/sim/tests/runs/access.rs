@@ -4,9 +4,9 @@ use quorate_core::{
     access::Space,
     types::{Duration, Path},
 };
-use quorate_sim::{fault::Fault, network::Network, run, world::World};
+use quorate_sim::{fault::Fault, run, world::World};
 
-use crate::common::S;
+use crate::common::{S, with_voters};
 
 /// The checker of S1 runs too, so a refusal that made two holders would fail this test (A7).
 #[test]
@@ -14,9 +14,7 @@ fn a6_a7_a8_no_write_passes_by_old_rules_and_all_members_learn_of_new_ones() {
     let seeds = std::env::var("QUORATE_ACCESS_SEEDS").map_or(12, |count| count.parse().unwrap());
     let mut outdated = 0;
     for seed in 0..seeds {
-        let network = Network::new(1, Duration::from_micros(50), Duration::from_millis(2));
-        let mut world = World::new(seed, 3 + seed as usize % 6, network, run::tune);
-        world.enfranchise();
+        let mut world = with_voters(seed, 3 + seed as usize % 6, Duration::from_millis(2), run::tune);
         world.employ(6);
         world.start_all();
         let mut revision = 0;
@@ -33,12 +31,8 @@ fn a6_a7_a8_no_write_passes_by_old_rules_and_all_members_learn_of_new_ones() {
         }
         run::mend(&mut world);
         let all_know = |world: &World| {
-            world.hosts.iter().all(|host| {
-                host.node
-                    .as_ref()
-                    .and_then(|node| node.coordinated())
-                    .is_some_and(|(state, _)| state.rules_revision() == revision)
-            })
+            let mut states = world.hosts.iter().map(|host| host.node.as_ref()?.coordinated());
+            states.all(|state| state.is_some_and(|(state, _)| state.rules_revision() == revision))
         };
         assert!(world.run_while(S * 300, all_know), "seed {seed}: {:?}", world.check.violation());
         world.run_for(S * 5);

@@ -6,32 +6,46 @@ use quorate_core::{
     database::catalog::Edit,
     types::{Duration, service::Service},
 };
-use quorate_sim::{network::Network, run, world::World};
+use quorate_sim::{
+    host::{self, Tune},
+    network::Network,
+    run,
+    world::World,
+};
 
 /// A second.
 pub const S: Duration = Duration::from_secs(1);
+
+/// Returns `n` hosts with votes on one network, whose agents do not run yet.
+pub fn with_voters(seed: u64, n: usize, jitter: Duration, tune: Tune) -> World {
+    let mut world = World::new(seed, n, Network::new(1, Duration::from_micros(50), jitter), tune);
+    world.enfranchise();
+    world
+}
+
+/// Returns the edit that drains a host.
+pub fn drain(host: usize) -> Edit {
+    Edit::Drain(host::name(host), Some(String::new()))
+}
 
 /// `n` agents on `networks` networks, all in one stable view, and with all the links that they need.
 pub fn formed(seed: u64, n: usize, networks: usize) -> World {
     let network = Network::new(networks, Duration::from_micros(50), Duration::from_micros(100));
     let mut world = World::new(seed, n, network, |_| ());
     world.start_all();
-    let all: Vec<usize> = (0..n).collect();
-    assert!(world.run_while(S * 60, |world| world.agree(&all)), "{n} agents agree; {:?}", world.check.violation());
+    assert!(world.run_while(S * 60, World::all_agree), "{n} agents agree; {:?}", world.check.violation());
     world.run_for(S * 15);
     world
 }
 
-/// Fails when a checker found something.
+/// Fails if a checker has found a violation.
 pub fn clean(world: &World) {
     assert_eq!(world.check.violation(), None);
 }
 
 /// Returns `n` agents with quorum.
 pub fn quorate(seed: u64, n: usize) -> World {
-    let mut world =
-        World::new(seed, n, Network::new(1, Duration::from_micros(50), Duration::from_millis(1)), run::tune);
-    world.enfranchise();
+    let mut world = with_voters(seed, n, Duration::from_millis(1), run::tune);
     world.start_all();
     world.run_for(S * 15);
     world
@@ -49,7 +63,7 @@ pub fn run_services(world: &mut World, services: Vec<Service>, instances: usize)
 pub fn expect(world: &mut World, invariant: &'static str, limit: Duration, holds: impl Fn(&World) -> bool) {
     if !world.run_while(limit, holds) {
         let what = format!("{}: {:?} are ready; {:?}", Location::caller(), world.instances(), world.unrecovered());
-        world.check.fail(world.time, invariant, what);
+        world.fail(invariant, what);
     }
     clean(world);
 }

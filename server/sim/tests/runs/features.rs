@@ -2,9 +2,9 @@
 //! more feature.
 
 use quorate_core::types::{Duration, Features};
-use quorate_sim::{fault::Fault, network::Network, run, world::World};
+use quorate_sim::{fault::Fault, run, world::World};
 
-use crate::common::S;
+use crate::common::{S, with_voters};
 
 /// The feature of the later release.
 const NEW: Features = Features(1 << 40);
@@ -31,11 +31,10 @@ fn settle(world: &mut World, seed: u64, hosts: &[usize]) {
 
 /// Plays one seed with the checkers of all other invariants. Returns whether an old host ran while the feature started.
 fn play(seed: u64) -> bool {
-    let (size, network) = (3 + seed as usize % 6, Network::new(1, Duration::from_micros(50), Duration::from_millis(2)));
-    let mut world = World::new(seed, size, network, run::tune);
+    let size = 3 + seed as usize % 6;
+    let mut world = with_voters(seed, size, Duration::from_millis(2), run::tune);
     let all: Vec<usize> = (0..size).collect();
     world.trace = std::env::var_os("QUORATE_TRACE").map(|_| Vec::new());
-    world.enfranchise();
     world.employ(6);
     world.start_all();
     for _ in 0..12 {

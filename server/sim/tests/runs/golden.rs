@@ -6,7 +6,7 @@
 use std::{env, fs, path::Path};
 
 use crate::common::{S, clean, formed};
-use quorate_sim::{plan::Fault, world::World};
+use quorate_sim::{fault::Fault, world::World};
 
 /// Runs `act` on `n` agents, and compares their publications with the script.
 fn script(name: &str, n: usize, act: impl FnOnce(&mut World)) {

@@ -1,10 +1,7 @@
 //! Random runs with fixed seeds. `make check-seeds` runs more of them, and `make campaign` new ones.
 
 use std::{
-    sync::{
-        Mutex,
-        atomic::{AtomicUsize, Ordering},
-    },
+    sync::atomic::{AtomicUsize, Ordering},
     thread,
 };
 
@@ -240,7 +237,7 @@ const FOUND: &[(u64, Size)] = &[
 ];
 
 const SMALL: Size = Size::SMALL;
-const QUORATE: Size = Size { quorum: true, ..Size::SMALL };
+const QUORATE: Size = Size::QUORATE;
 const SERVING: Size = Size::SERVING;
 const TICKETS: Size = Size::TICKETS;
 const TO_FORTY: Size = Size { least: 10, most: 40, ..Size::SMALL };
@@ -248,25 +245,18 @@ const TO_FORTY: Size = Size { least: 10, most: 40, ..Size::SMALL };
 /// Runs all seeds in parallel. Fails with every violation and the command that replays it.
 fn all(runs: &[(u64, Size)]) {
     let next = AtomicUsize::new(0);
-    let failures = Mutex::new(Vec::new());
-    thread::scope(|scope| {
-        for _ in 0..2 {
-            scope.spawn(|| {
-                while let Some((seed, size)) = runs.get(next.fetch_add(1, Ordering::Relaxed)) {
-                    let outcome = std::panic::catch_unwind(|| random(*seed, *size, false));
-                    let what = match outcome {
-                        Ok(outcome) => outcome.violation.map(|found| format!("{}: {}", found.invariant, found.what)),
-                        Err(_) => Some("the core panicked".to_owned()),
-                    };
-                    if let Some(what) = what {
-                        let line = format!("seed {seed}: {what}\n  {}", size.replay(*seed));
-                        failures.lock().unwrap_or_else(|poisoned| poisoned.into_inner()).push(line);
-                    }
-                }
-            });
-        }
-    });
-    let failures = failures.into_inner().unwrap_or_else(|poisoned| poisoned.into_inner());
+    let failure = |&(seed, size): &(u64, Size)| {
+        let what = match std::panic::catch_unwind(|| random(seed, size, false)) {
+            Ok(outcome) => outcome.violation.map(|found| format!("{}: {}", found.invariant, found.what))?,
+            Err(_) => "the core panicked".to_owned(),
+        };
+        Some(format!("seed {seed}: {what}\n  {}", size.replay(seed)))
+    };
+    let work = || -> Vec<String> {
+        std::iter::from_fn(|| runs.get(next.fetch_add(1, Ordering::Relaxed))).filter_map(failure).collect()
+    };
+    let failures = thread::scope(|scope| [scope.spawn(work), scope.spawn(work)].map(|worker| worker.join().unwrap()));
+    let failures = failures.concat();
     assert!(failures.is_empty(), "{} of {} runs failed\n{}", failures.len(), runs.len(), failures.join("\n"));
 }
 

@@ -2,30 +2,19 @@
 
 use std::sync::Arc;
 
-use crate::common::{S, clean, formed};
+use crate::common::{S, clean, formed, with_voters};
 use quorate_core::{
     status::LinkState,
     types::{Duration, Profile},
 };
-use quorate_sim::{
-    host::{Host, name},
-    network::Network,
-    plan::Fault,
-    world::World,
-};
+use quorate_sim::{fault::Fault, host::name, network::Network, world::World};
 
 /// `n` agents that have quorum, on one network.
 fn quorate(seed: u64, n: usize) -> World {
-    let mut world = World::new(seed, n, Network::new(1, Duration::from_micros(50), Duration::from_micros(100)), |_| ());
-    world.enfranchise();
+    let mut world = with_voters(seed, n, Duration::from_micros(100), |_| ());
     world.start_all();
     world.run_for(S * 15);
-    assert!(
-        world
-            .hosts
-            .iter()
-            .all(|host| host.node.as_ref().is_some_and(|node| node.granted(host.now(world.time)).is_some()))
-    );
+    assert!(world.all_have_quorum());
     world
 }
 
@@ -76,12 +65,7 @@ fn v6_a_flapping_node_costs_one_view_change() {
     for (down, up) in [(2, 2), (3, 3), (2, 4), (20, 20)] {
         let mut world = formed(4, 5, 1);
         let views = views_during(&mut world, |world| {
-            for _ in 0..(120 / (down + up)) {
-                Fault::CutNetwork(4, 0).apply(world);
-                world.run_for(S * down);
-                world.heal();
-                world.run_for(S * up);
-            }
+            (0..120 / (down + up)).for_each(|_| world.flap(&[4], S * down, S * up));
             Fault::CutNetwork(4, 0).apply(world);
         });
         // One view without the node, and the node's view of itself alone.
@@ -95,12 +79,7 @@ fn v6_a_node_that_flaps_for_about_the_time_of_a_silence_costs_one_view_change() 
     for down in (900..1500).step_by(10) {
         let mut world = formed(4, 4, 1);
         let views = views_during(&mut world, |world| {
-            for _ in 0..20 {
-                Fault::CutNetwork(3, 0).apply(world);
-                world.run_for(S / 1000 * down);
-                world.heal();
-                world.run_for(S * 2);
-            }
+            (0..20).for_each(|_| world.flap(&[3], S / 1000 * down, S * 2));
             Fault::CutNetwork(3, 0).apply(world);
         });
         assert_eq!(views, 2, "down {down} ms");
@@ -116,10 +95,7 @@ fn v6_a_node_that_is_back_while_the_others_agree_to_do_without_it_is_out() {
         // A connection attempt fails at once for lack of a route, so the node may be back at any time.
         world.network.connect = S / 50;
         let views = views_during(&mut world, |world| {
-            Fault::CutNetwork(3, 0).apply(world);
-            world.run_for(S / 1000 * down);
-            world.heal();
-            world.run_for(S * 2);
+            world.flap(&[3], S / 1000 * down, S * 2);
             Fault::CutNetwork(3, 0).apply(world);
         });
         assert_eq!(views, 2, "seed {seed}");
@@ -219,8 +195,7 @@ fn v5_a_cluster_that_was_split_in_three_comes_together_in_one_transition() {
     }
     let before = world.check.installed.len();
     world.heal();
-    let all: Vec<usize> = (0..7).collect();
-    assert!(world.run_while(S * 60, |world| world.agree(&all)));
+    assert!(world.run_while(S * 60, World::all_agree));
     world.run_for(S * 10);
     clean(&world);
     let views = world.check.installed.len() - before;
@@ -252,8 +227,7 @@ fn q1_a_founder_that_nobody_heard_has_no_cluster_of_its_own() {
         let together = world.run_while(S * 120, |world| world.agree(&[0, 1, 2]));
         world.run_for(S * 10);
         clean(&world);
-        let has = |host: &Host| host.node.as_ref().is_some_and(|node| node.granted(host.now(world.time)).is_some());
-        assert!(together && world.hosts.iter().all(has), "seed {seed}: all are in one cluster");
+        assert!(together && world.all_have_quorum(), "seed {seed}: all are in one cluster");
     }
 }
 
@@ -262,16 +236,10 @@ fn q1_a_founder_that_nobody_heard_has_no_cluster_of_its_own() {
 fn q5_a_switch_that_flaps_for_everybody_keeps_nobody_apart() {
     for (n, down, up) in [(3, 3, 3), (5, 2, 4), (4, 5, 1)] {
         let mut world = quorate(13, n);
-        for _ in 0..8 {
-            (0..n).for_each(|host| Fault::CutNetwork(host, 0).apply(&mut world));
-            world.run_for(S * down);
-            world.heal();
-            world.run_for(S * up);
-        }
+        (0..8).for_each(|_| world.flap(&Vec::from_iter(0..n), S * down, S * up));
         world.run_for(S * 10);
         clean(&world);
-        let all: Vec<usize> = (0..n).collect();
-        assert!(world.agree(&all), "{n} nodes are together again");
+        assert!(world.all_agree(), "{n} nodes are together again");
     }
 }
 
@@ -375,8 +343,7 @@ fn q5_a_leader_that_has_stepped_down_campaigns_at_once_whatever_its_rank() {
 /// Otherwise nothing could be committed once another voter loses its disk.
 #[test]
 fn q6_voters_that_missed_the_founding_count_once_they_are_back() {
-    let mut world = World::new(10, 5, Network::new(1, Duration::from_micros(50), Duration::from_micros(100)), |_| ());
-    world.enfranchise();
+    let mut world = with_voters(10, 5, Duration::from_micros(100), |_| ());
     world.start_all();
     let mut agree = || {
         world.run_for(Duration::from_millis(1));
@@ -386,15 +353,11 @@ fn q6_voters_that_missed_the_founding_count_once_they_are_back() {
     Fault::Split(vec![3, 4]).apply(&mut world);
     world.run_for(S * 5);
     world.heal();
-    let all_have_quorum = |world: &World| {
-        let has = |host: &Host| host.node.as_ref().is_some_and(|node| node.granted(host.now(world.time)).is_some());
-        world.hosts.iter().all(has)
-    };
-    assert!(world.run_while(S * 60, all_have_quorum), "{:?}", world.check.violation());
+    assert!(world.run_while(S * 60, World::all_have_quorum), "{:?}", world.check.violation());
     world.run_for(S);
     world.replace(2);
     world.start(2);
-    assert!(world.run_while(S * 30, all_have_quorum), "{:?}", world.check.violation());
+    assert!(world.run_while(S * 30, World::all_have_quorum), "{:?}", world.check.violation());
     clean(&world);
 }
 
@@ -413,8 +376,7 @@ fn q4_a_node_far_away_costs_no_quorum() {
         let mut lacks = 0;
         for _ in 0..20_000 {
             world.run_for(ms(1));
-            let has = |host: &Host| host.node.as_ref().is_some_and(|node| node.granted(host.now(world.time)).is_some());
-            lacks += usize::from(!world.hosts.iter().all(has));
+            lacks += usize::from(!world.all_have_quorum());
         }
         clean(&world);
         assert_eq!(lacks, 0, "n{far} is far away");

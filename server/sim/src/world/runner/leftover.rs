@@ -3,7 +3,7 @@
 use quorate_core::{
     Event,
     recovery::{ProcessFact, ProcessFactKind},
-    types::{Duration, Instant, Slot, service::WithoutQuorum},
+    types::{Duration, Instant, service::WithoutQuorum},
 };
 
 use super::{STUN, Step};
@@ -89,14 +89,5 @@ impl World {
         for slot in slots {
             self.check_single(host, &slot);
         }
-    }
-
-    /// Checks that a group of services that has started in a site has no process left in any other site (H3, H4).
-    pub(super) fn check_ticket(&mut self, host: usize, slot: &Slot) {
-        let is_there = |other: &usize| self.runners.all[*other].iter().any(|process| process.slot == *slot);
-        let Some(other) = (0..self.hosts.len()).find(|other| *other != host && is_there(other)) else { return };
-        let ends = self.runners.all[other].iter().any(|process| process.slot == *slot && process.ending);
-        let (invariant, how) = if ends { ("H4", "has not stopped") } else { ("H3", "still runs") };
-        self.check.fail(self.time, invariant, format!("{slot} starts in n{host}, and {how} in n{other}"));
     }
 }

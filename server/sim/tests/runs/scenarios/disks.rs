@@ -119,7 +119,7 @@ fn run(seed: u64, trace: Option<Vec<String>>) -> World {
     world.amend(resumption(&world));
     let is_whole = |world: &World| world.catalog().is_some_and(|all| all.services.len() == world.instances().len());
     if !world.run_while(S * 120, is_whole) {
-        world.check.fail(world.time, "recovery", format!("{:?}", world.unrecovered()));
+        world.fail("recovery", format!("{:?}", world.unrecovered()));
     }
     world
 }

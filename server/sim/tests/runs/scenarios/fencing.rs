@@ -1,17 +1,17 @@
 //! Fencing (F1 to F7).
 
-use quorate_core::{
-    database::catalog::Edit,
-    types::service::{Fencing, Safeguards},
-};
+use quorate_core::types::service::{Fencing, Safeguards};
 use quorate_sim::{
     dice::Dice,
+    fault::Fault,
     host,
-    plan::Fault,
-    world::{DeviceFault, World},
+    world::{
+        DeviceFault::{Fails, Hangs, IgnoresOff},
+        World,
+    },
 };
 
-use crate::common::{S, clean, expect, quorate, run_services};
+use crate::common::{S, clean, drain, expect, quorate, run_services};
 
 /// Returns a cluster in which host 0 runs storage with fencing, and a service that needs it.
 fn with_storage(seed: u64, hosts: usize, has_agent: bool, has_watchdog: bool) -> World {
@@ -62,7 +62,7 @@ fn f1_a_forced_cluster_neither_fences_nor_starts_storage() {
 #[test]
 fn f2_an_executor_without_quorum_cancels_its_job() {
     let mut world = with_storage(2, 3, true, false);
-    world.fences.fault = Some(DeviceFault::Hangs);
+    world.fences.fault = Some(Hangs);
     cut_off_stuck(&mut world);
     world.run_for(S * 6);
     Fault::Split(vec![1]).apply(&mut world);
@@ -72,7 +72,7 @@ fn f2_an_executor_without_quorum_cancels_its_job() {
 
 #[test]
 fn f3_a_faulty_device_gives_no_proof_until_it_is_repaired() {
-    for fault in [DeviceFault::IgnoresOff, DeviceFault::Fails, DeviceFault::Hangs] {
+    for fault in [IgnoresOff, Fails, Hangs] {
         let mut world = with_storage(3, 3, true, false);
         world.fences.fault = Some(fault);
         cut_off_stuck(&mut world);
@@ -88,7 +88,7 @@ fn f4_a_failed_stop_fences_a_member_only_when_quorum_can_spare_it() {
     world.power_off(2);
     world.fences.stuck.insert(0);
     world.run_for(S * 3);
-    assert!(world.amend(vec![Edit::Drain(host::name(0), Some(String::new()))]));
+    assert!(world.amend(vec![drain(0)]));
     world.run_for(S * 30);
     world.start(2);
     expect(&mut world, "recovery", S * 60, has_moved);
@@ -98,7 +98,7 @@ fn f4_a_failed_stop_fences_a_member_only_when_quorum_can_spare_it() {
 fn f4_no_member_is_fenced_just_after_another_voter_has_fallen_silent() {
     let mut world = with_storage(4, 3, true, false);
     world.fences.stuck.insert(0);
-    assert!(world.amend(vec![Edit::Drain(host::name(0), Some(String::new()))]));
+    assert!(world.amend(vec![drain(0)]));
     let is_stuck = |world: &World| {
         world.hosts[0].node.as_ref().unwrap().recovers().units().iter().any(|unit| unit.safety.is_stuck)
     };
@@ -208,15 +208,7 @@ pub fn strike(world: &mut World, dice: &mut Dice) {
         3 => world.power_off(host),
         4 | 5 => world.pause(host, dice.span(S / 10, S * 15), dice.chance(0.5)),
         6 => world.leave(host),
-        7 => {
-            world.fences.fault = *dice.pick(&[
-                None,
-                None,
-                Some(DeviceFault::Fails),
-                Some(DeviceFault::Hangs),
-                Some(DeviceFault::IgnoresOff),
-            ])
-        }
+        7 => world.fences.fault = *dice.pick(&[None, None, Some(Fails), Some(Hangs), Some(IgnoresOff)]),
         8 => (0..world.hosts.len()).for_each(|host| world.crash(host)),
         9 => world.start_all(),
         _ => {

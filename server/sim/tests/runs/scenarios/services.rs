@@ -10,9 +10,9 @@ use quorate_core::{
         service::{Count, Service},
     },
 };
-use quorate_sim::{host, plan::Fault, world::World};
+use quorate_sim::{fault::Fault, host, world::World};
 
-use crate::common::{S, clean, expect, quorate, run_services};
+use crate::common::{S, clean, drain, expect, quorate, run_services};
 
 /// Returns three hosts, of which host 0 runs a chain of three services.
 fn with_chain(seed: u64) -> World {
@@ -32,11 +32,16 @@ fn with_replicas(seed: u64) -> (World, Service) {
     (world, service)
 }
 
+/// Returns the edit that makes each new instance of a service fail.
+fn put_broken(service: &Service) -> Edit {
+    Edit::Put(Service { body: (*b"broken").into(), ..service.clone() }.into())
+}
+
 /// Makes changes, and checks for a minute that at least `least` instances stay ready.
 fn keeps_ready(world: &mut World, invariant: &'static str, least: usize, edits: Vec<Edit>) {
     assert!(world.amend(edits));
     if world.run_while(S * 60, |world| world.instances().len() < least) {
-        world.check.fail(world.time, invariant, format!("only {:?} are ready", world.instances()));
+        world.fail(invariant, format!("only {:?} are ready", world.instances()));
     }
     clean(world);
 }
@@ -70,23 +75,13 @@ fn u8_changes_and_drains_take_one_instance_at_a_time() {
         let (mut world, service) = with_replicas(seed);
         let (first, old) = (world.catalog().unwrap().services[&service.name].clone(), world.instances());
         let unchanged = |world: &World| world.instances().iter().filter(|one| old.contains(one)).count();
-        keeps_ready(
-            &mut world,
-            "U8",
-            2,
-            vec![Edit::Put(Service { body: (*b"broken").into(), ..service.clone() }.into())],
-        );
+        keeps_ready(&mut world, "U8", 2, vec![put_broken(&service)]);
         keeps_ready(&mut world, "U8", 2, vec![Edit::Revert(first)]);
         assert_eq!((world.instances().len(), unchanged(&world)), (3, 2));
         keeps_ready(&mut world, "U8", 2, vec![Edit::Put(service.into())]);
         assert_eq!((world.instances().len(), unchanged(&world)), (3, 0));
         let drained: Vec<_> = world.instances().iter().take(2).map(|one| one.0).collect();
-        keeps_ready(
-            &mut world,
-            "U8",
-            2,
-            drained.iter().map(|host| Edit::Drain(host::name(*host), Some(String::new()))).collect(),
-        );
+        keeps_ready(&mut world, "U8", 2, drained.iter().copied().map(drain).collect());
         assert_eq!(world.instances().iter().filter(|one| !drained.contains(&one.0)).count(), 3);
     }
 }
@@ -99,8 +94,7 @@ fn u8_a_group_changes_on_one_node_at_a_time() {
         group.iter_mut().for_each(|service| service.placement.count = Count::Exactly(3));
         run_services(&mut world, group.clone(), 9);
         let (old, edits) = (world.instances(), Vec::from_iter(group.iter().map(|one| Edit::Put(one.clone().into()))));
-        let broken = Edit::Put(Service { body: (*b"broken").into(), ..group[2].clone() }.into());
-        keeps_ready(&mut world, "U8", 6, vec![edits[0].clone(), broken]);
+        keeps_ready(&mut world, "U8", 6, vec![edits[0].clone(), put_broken(&group[2])]);
         keeps_ready(&mut world, "U8", 6, edits);
         assert_eq!(world.instances().iter().filter(|one| !old.contains(one)).count(), 9, "seed {seed}");
     }
@@ -139,7 +133,7 @@ fn u8_a_change_stays_halted_when_the_node_of_its_failure_is_lost() {
     service.placement.count = Count::Exactly(3);
     (service.placement.preferred, service.placement.only_preferred) = ((0..3).map(host::name).collect(), true);
     run_services(&mut world, vec![service.clone()], 3);
-    keeps_ready(&mut world, "U8", 2, vec![Edit::Put(Service { body: (*b"broken").into(), ..service }.into())]);
+    keeps_ready(&mut world, "U8", 2, vec![put_broken(&service)]);
     let old = world.instances();
     world.leave((0..3).find(|host| old.iter().all(|one| one.0 != *host)).unwrap());
     world.run_for(S * 30);
@@ -159,7 +153,7 @@ fn u8_old_instances_keep_a_requirement_that_their_broken_successor_drops() {
 #[test]
 fn u8_an_instance_without_a_new_place_waits_for_its_turn_in_a_drain() {
     let (mut world, _) = with_replicas(3);
-    let drains = world.instances().iter().map(|one| Edit::Drain(host::name(one.0), Some(String::new()))).collect();
+    let drains = world.instances().iter().map(|one| drain(one.0)).collect();
     keeps_ready(&mut world, "U8", 1, drains);
 }
 
@@ -206,10 +200,8 @@ fn q5_quorum_returns_within_a_second_after_the_switch_and_services_run_on() {
         world.run_for(outage);
         world.heal();
         let has_quorum = |world: &World| {
-            world
-                .hosts
-                .iter()
-                .all(|host| host.node.as_ref().unwrap().quorum_status(host.now(world.time)).lack.is_none())
+            let mut hosts = world.hosts.iter();
+            hosts.all(|host| host.node.as_ref().unwrap().quorum_status(host.now(world.time)).lack.is_none())
         };
         expect(&mut world, "Q5", S, has_quorum);
         world.run_for(S * 20);

@@ -1,0 +1,108 @@
+//! The sizes, time limit and agent settings of random runs, on one level or on both.
+
+use quorate_core::{Settings, types::Duration};
+
+use crate::site::SEAT_SILENCE;
+
+/// Time limit for the cluster to merge after all faults have ended: the longest hold, the longest pause between two
+/// attempts to connect, the wait for unresponsive members, and a margin.
+pub(crate) const CONVERGENCE: Duration = Duration::from_secs(120);
+
+/// The size and length of random runs, and the agents' timing and features.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Size {
+    /// Minimum number of hosts.
+    pub least: usize,
+    /// Maximum number of hosts.
+    pub most: usize,
+    /// Maximum number of faults.
+    pub faults: usize,
+    /// Whether agents act on a map that was steady for only slightly longer than reports take to arrive, instead of the
+    /// default `settle_time`.
+    pub eager: bool,
+    /// Whether the hosts form a cluster with voters and quorum.
+    pub quorum: bool,
+    /// Whether the cluster also runs services, which requires quorum.
+    pub services: bool,
+    /// Whether the nodes are the seats of sites; with quorum.
+    pub sites: bool,
+    /// Whether the nodes inside these sites are simulated, too.
+    pub nested: bool,
+}
+
+impl Size {
+    /// Clusters in which every node watches all others.
+    pub const SMALL: Self = Self {
+        least: 2,
+        most: 9,
+        faults: 40,
+        eager: false,
+        quorum: false,
+        services: false,
+        sites: false,
+        nested: false,
+    };
+    /// The same, with quorum.
+    pub const QUORATE: Self = Self { quorum: true, ..Self::SMALL };
+    /// The same, with services.
+    pub const SERVING: Self = Self { services: true, ..Self::QUORATE };
+    /// Without quorum, with eager agents.
+    pub const EAGER: Self = Self { eager: true, ..Self::SMALL };
+    /// Clusters in which no node watches all others.
+    pub const LARGE: Self = Self { least: 10, most: 20, ..Self::SMALL };
+    /// Clusters in which the best-ranked nodes have more links than there are watchers.
+    pub const WIDE: Self = Self { least: 21, most: 28, faults: 10, ..Self::SMALL };
+    /// Clusters of clusters.
+    pub const SITES: Self = Self { least: 3, most: 7, faults: 20, sites: true, ..Self::QUORATE };
+    /// The same, with tickets for groups of services.
+    pub const TICKETS: Self = Self { services: true, ..Self::SITES };
+    /// The same, with faults of the nodes inside the sites.
+    pub const NESTED: Self = Self { most: 5, nested: true, ..Self::TICKETS };
+
+    /// Returns the command that replays a run.
+    #[must_use]
+    pub fn replay(&self, seed: u64) -> String {
+        let Self { least, most, faults, eager, quorum, services, sites, nested } = self;
+        let flag = |is_set: &bool, flag| if *quorum && *is_set { flag } else { "" };
+        let quorum = [
+            flag(quorum, " --quorum"),
+            flag(services, " --services"),
+            flag(sites, " --sites"),
+            flag(nested, " --nested"),
+        ]
+        .concat();
+        let eager = if *eager { " --eager" } else { "" };
+        let flags = format!("--seed {seed} --least {least} --most {most} --faults {faults}{eager}{quorum} --trace");
+        format!("replay: cargo run --profile test -p quorate-sim -- {flags}")
+    }
+}
+
+impl Default for Size {
+    fn default() -> Self {
+        Self::SMALL
+    }
+}
+
+/// Settings of random runs: holds are kept short, so that the end of a run need not wait for long ones.
+pub fn tune(settings: &mut Settings) {
+    settings.damping_max = Duration::from_secs(20);
+}
+
+/// The same, with the shortest history allowed.
+pub(crate) fn tune_forgetful(settings: &mut Settings) {
+    tune(settings);
+    settings.history = 16;
+}
+
+/// The same, for eager agents.
+pub(crate) fn tune_eager(settings: &mut Settings) {
+    tune(settings);
+    settings.settle_time = Duration::from_millis(30);
+}
+
+/// The same, for the seats of sites: slower than the sites themselves.
+pub fn tune_seats(settings: &mut Settings) {
+    tune(settings);
+    settings.detect_timeout = SEAT_SILENCE;
+    settings.lease = SEAT_SILENCE;
+}
