@@ -8,12 +8,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result};
 use quorate::{Client, ClientOptions, SessionOptions, v1};
 
-use crate::{
-    args::Plan,
-    machine::Machine,
-    report::{facts, section},
-    spread::Spread,
-};
+use crate::{args::Plan, machine::Machine, report::Report, spread::Spread};
 
 /// Accounts in the rules; each has a space.
 const ACCOUNTS: usize = 1000;
@@ -43,7 +38,7 @@ pub(crate) async fn measure(plan: &Plan, machine: &Machine) -> Result<String> {
         }
     }
     let ratios: Vec<_> = enforced.iter().zip(&open).map(|(with, without)| with / without).collect();
-    let mut text = format!(
+    let text = format!(
         "# Cost of access rules\n\nA lock and its release, {} pairs of rounds.\n\n\
          - open, without rules: {:.3} ms\n- enforced, with a key, limits, {ACCOUNTS} accounts and spaces: {:.3} ms\n\
          - difference: {:+.1} % (target: at most 3 %)\n",
@@ -52,9 +47,7 @@ pub(crate) async fn measure(plan: &Plan, machine: &Machine) -> Result<String> {
         median(&enforced)? * 1000.0,
         (median(&ratios)? - 1.0) * 100.0,
     );
-    section(&mut text, "The machine", facts(machine));
-    std::fs::write(plan.out.join("access.md"), &text)?;
-    Ok(text)
+    Ok(Report(text).machine(machine).save(plan, "access")?)
 }
 
 fn rules(count: usize) -> v1::AccessRules {

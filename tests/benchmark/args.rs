@@ -5,7 +5,7 @@ use std::{path::PathBuf, time::Duration};
 use anyhow::ensure;
 use clap::Parser;
 
-/// Most members that fit into one network of a laboratory.
+/// Maximum number of members in one network of a `Lab`.
 const MOST: usize = 200;
 
 /// Measures how long members of Quorate, Corosync and Serf take to agree and to notice failures, what they cost while
@@ -73,7 +73,7 @@ impl Part {
 pub(crate) struct Plan {
     /// Numbers of members.
     pub(crate) sizes: Vec<usize>,
-    /// Whether an impression is enough.
+    /// Whether to run a shortened benchmark.
     pub(crate) quick: bool,
     /// Whether Corosync and Serf are measured too.
     pub(crate) peers: bool,
@@ -89,9 +89,9 @@ pub(crate) struct Plan {
     pub(crate) idle: Vec<usize>,
     /// The same with quorum, beside members without.
     pub(crate) quorate: Vec<usize>,
-    /// How long it is measured.
+    /// Duration of an idle measurement.
     pub(crate) window: Duration,
-    /// How long clients write.
+    /// Duration of a write measurement.
     pub(crate) writing: Duration,
     /// Numbers of durable values whose cost is measured.
     pub(crate) values: Vec<usize>,
@@ -108,47 +108,22 @@ impl Args {
         for size in &self.sizes {
             ensure!((3..=MOST).contains(size), "--sizes: {size} is not within 3 to {MOST}");
         }
-        let seconds = Duration::from_secs;
-        let peers = !self.no_peers;
-        let parts = self.only.map_or(Part::ALL.to_vec(), |part| vec![part]);
-        let whole = Plan {
-            sizes: vec![3, 5, 16, 32, 64],
-            quick: self.quick,
-            peers,
+        let (quick, seconds) = (self.quick, Duration::from_secs);
+        let sizes_or = |default: Vec<usize>| if self.sizes.is_empty() { default } else { self.sizes.clone() };
+        Ok(Plan {
+            sizes: sizes_or(if quick { vec![3, 5] } else { vec![3, 5, 16, 32, 64] }),
+            idle: sizes_or(if quick { vec![3] } else { vec![3, 16, 64] }),
+            quick,
+            peers: !self.no_peers,
             out: self.out,
-            runs: 7,
-            budget: seconds(25),
-            total: seconds(25 * 60),
-            idle: vec![3, 16, 64],
-            quorate: vec![3, 9],
-            window: seconds(15),
-            writing: seconds(3),
-            values: vec![100_000, 1_000_000],
-            parts,
-        };
-        let mut plan = if whole.quick {
-            let (budget, total, window, writing) = (seconds(5), seconds(180), seconds(3), seconds(1));
-            let (sizes, idle, quorate) = (vec![3, 5], vec![3], vec![3]);
-            Plan {
-                sizes,
-                runs: 2,
-                budget,
-                total,
-                idle,
-                quorate,
-                window,
-                writing,
-                values: vec![10_000, 100_000],
-                ..whole
-            }
-        } else {
-            whole
-        };
-        if !self.sizes.is_empty() {
-            plan.idle.clone_from(&self.sizes);
-            plan.sizes = self.sizes;
-        }
-        plan.runs = self.runs.map_or(plan.runs, usize::from);
-        Ok(plan)
+            runs: self.runs.map_or(if quick { 2 } else { 7 }, usize::from),
+            budget: seconds(if quick { 5 } else { 25 }),
+            total: seconds(if quick { 180 } else { 25 * 60 }),
+            quorate: if quick { vec![3] } else { vec![3, 9] },
+            window: seconds(if quick { 3 } else { 15 }),
+            writing: seconds(if quick { 1 } else { 3 }),
+            values: if quick { vec![10_000, 100_000] } else { vec![100_000, 1_000_000] },
+            parts: self.only.map_or(Part::ALL.to_vec(), |part| vec![part]),
+        })
     }
 }

@@ -36,8 +36,7 @@ impl Api {
     /// # Errors
     /// When the request is refused or not answered.
     pub(crate) async fn put(&mut self, key: &str, value: &str) -> Result<(), Status> {
-        let put = Put { key: key.into(), value: value.into(), lease: 0 };
-        self.ask::<_, Nothing>("/etcdserverpb.KV/Put", put).await.map(drop)
+        self.put_leased(key, value, 0).await
     }
 
     /// Writes many keys in one transaction.
@@ -47,12 +46,12 @@ impl Api {
     pub(crate) async fn put_all(&mut self, all: impl Iterator<Item = (String, Vec<u8>)>) -> Result<(), Status> {
         let put = |(key, value): (String, Vec<u8>)| Put { key: key.into(), value, lease: 0 };
         let success = all.map(|one| RequestOp { put: Some(put(one)) }).collect();
-        self.ask::<_, Nothing>("/etcdserverpb.KV/Txn", Txn { success }).await.map(drop)
+        self.ask::<_, Nothing>("/etcdserverpb.KV/Txn", Txn { compare: Vec::new(), success }).await.map(drop)
     }
 
-    /// Reads a key linearizably, which a member cannot do without a majority.
+    /// Reads a key linearizably, which is etcd's default. A member cannot do that without a majority.
     pub(crate) async fn read(&mut self, key: &str) -> Result<(), Status> {
-        self.ask::<_, Nothing>("/etcdserverpb.KV/Range", Range { key: key.into() }).await.map(drop)
+        self.ask::<_, Nothing>("/etcdserverpb.KV/Range", Keys { key: key.into(), range_end: Vec::new() }).await.map(drop)
     }
 
     async fn status(&mut self) -> Result<MemberStatus, Status> {
@@ -82,11 +81,22 @@ struct Put {
     lease: i64,
 }
 
-/// `etcdserverpb.TxnRequest` without conditions.
+/// `etcdserverpb.TxnRequest`.
 #[derive(Clone, PartialEq, prost::Message)]
 struct Txn {
+    #[prost(message, repeated, tag = "1")]
+    compare: Vec<Compare>,
     #[prost(message, repeated, tag = "2")]
     success: Vec<RequestOp>,
+}
+
+/// `etcdserverpb.Compare` with the default target (version) and the default result (equal).
+#[derive(Clone, PartialEq, prost::Message)]
+struct Compare {
+    #[prost(bytes = "vec", tag = "3")]
+    key: Vec<u8>,
+    #[prost(int64, optional, tag = "4")]
+    version: Option<i64>,
 }
 
 /// `etcdserverpb.RequestOp` that puts.
@@ -96,11 +106,13 @@ struct RequestOp {
     put: Option<Put>,
 }
 
-/// `etcdserverpb.RangeRequest` of one key; reads are linearizable by default.
+/// Fields that `etcdserverpb.RangeRequest`, `DeleteRangeRequest` and `WatchCreateRequest` have in common.
 #[derive(Clone, PartialEq, prost::Message)]
-struct Range {
+struct Keys {
     #[prost(bytes = "vec", tag = "1")]
     key: Vec<u8>,
+    #[prost(bytes = "vec", tag = "2")]
+    range_end: Vec<u8>,
 }
 
 /// `etcdserverpb.StatusRequest`; also stands for responses whose content is ignored.
@@ -124,11 +136,4 @@ struct MemberStatus {
 struct Header {
     #[prost(uint64, tag = "2")]
     member_id: u64,
-}
-
-impl MemberStatus {
-    /// The id of the member that answers.
-    fn member(&self) -> u64 {
-        self.header.as_ref().map_or(0, |header| header.member_id)
-    }
 }

@@ -1,6 +1,6 @@
 //! Results of the membership benchmark, and the queries that the report runs on them.
 
-use std::{fmt, time::Duration};
+use std::{collections::BTreeSet, fmt, time::Duration};
 
 use crate::{
     idle::Idle,
@@ -75,11 +75,8 @@ impl Figures {
     }
 
     /// Returns the cluster sizes that were tried, smallest first.
-    pub(crate) fn sizes(&self) -> Vec<usize> {
-        let mut sizes: Vec<_> = self.runs.iter().map(|run| run.size).collect();
-        sizes.sort_unstable();
-        sizes.dedup();
-        sizes
+    pub(crate) fn sizes(&self) -> BTreeSet<usize> {
+        self.runs.iter().map(|run| run.size).collect()
     }
 
     /// The systems that were tried, in the order of the report.

@@ -61,10 +61,9 @@ fn count_all(group: &dyn Group) -> Result<Vec<Counted>, String> {
 
 fn count(pid: u32) -> Option<Counted> {
     let stat = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
-    let status = fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
     let interfaces = fs::read_to_string(format!("/proc/{pid}/net/dev")).ok()?;
     let (packets, bytes) = sent(&interfaces)?;
-    Some(Counted { processor: processor(&stat)?, memory: memory(&status)?, packets, bytes })
+    Some(Counted { processor: processor(&stat)?, memory: resident(pid)?, packets, bytes })
 }
 
 /// Parses the user and kernel processor time, in seconds. The name in the second field may contain any character, and

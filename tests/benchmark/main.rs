@@ -6,10 +6,10 @@
 //!   args --> measure: for each size and system, runs until there are enough or the time is up
 //!              run: a fresh group that forms, then one fault or an idle window
 //!                systems/: quorate (event streams), corosync and serf (their own lines), all in a `Lab`
-//!                  sightings: what each member saw, and when
+//!                  member_counts: the view sizes that each member saw, and when
 //!        --> figures --> report (Markdown, every run), plots (SVG), aims
-//!   args --> quorum: time without it, writes, cost while idle, with a report of its own
-//!   args --> coordination: what a client waits for, with a report of its own
+//!   args --> quorum: time without quorum, writes, cost while idle, with a report of its own
+//!   args --> coordination: latencies of clients, with a report of its own
 //!   args --> failover: an address that moves, with a report of its own
 //!   args --> recovery: services whose node is killed, with a report of its own
 //!   args --> sites: services whose site is lost, with a report of its own
@@ -64,15 +64,9 @@ fn main() -> anyhow::Result<()> {
     quorate_tests::build_programs();
     for part in &plan.parts {
         let mut runtime = match part {
-            Part::Membership
-            | Part::Quorum
-            | Part::Writes
-            | Part::Values
-            | Part::Failover
-            | Part::Recovery
-            | Part::Sites => Builder::new_multi_thread(),
             // One thread, to measure the members and not the wake-ups between the client's threads.
             Part::Coordination | Part::Access => Builder::new_current_thread(),
+            _ => Builder::new_multi_thread(),
         };
         let text = runtime.enable_all().build()?.block_on(async {
             match part {
@@ -98,7 +92,7 @@ async fn membership(plan: &Plan, machine: &Machine) -> anyhow::Result<String> {
     figures.warn_of_missing();
     let table = Neighbours::make_room();
     Measurement::new(plan, &mut figures).run(&systems).await;
-    figures.notes.extend(table.problem().map(str::to_owned));
+    figures.notes.extend(table.problem.clone());
     plots::draw(&plan.out, &figures)?;
     Ok(report::write(plan, machine, &figures)?)
 }

@@ -1,6 +1,7 @@
-//! Executes the runs of the membership benchmark in order. A failed run is recorded, and does not stop the others.
+//! Executes the runs of the membership benchmark in order, and logs the progress of the other benchmarks. A failed run
+//! is recorded, and does not stop the others.
 
-use std::{any::Any, panic::AssertUnwindSafe, time::Instant};
+use std::{any::Any, fmt::Display, panic::AssertUnwindSafe, time::Instant};
 
 use futures_util::FutureExt;
 
@@ -58,8 +59,7 @@ impl<'a> Measurement<'a> {
             }
         }
         if self.plan.idle.contains(&size) && self.may(system, size, "idle") {
-            let seen = seen(in_peace(system, size, self.plan.window)).await;
-            self.note(Run { system, size, fault: None, seen });
+            self.observe(system, size, None, 0).await;
         }
     }
 
@@ -70,19 +70,58 @@ impl<'a> Measurement<'a> {
             if self.obstacle(system, size).is_some() || number > 0 && start.elapsed() > self.plan.budget {
                 return;
             }
-            let seen = seen(with_fault(system, size, fault, number)).await;
-            self.note(Run { system, size, fault: Some(fault), seen });
+            self.observe(system, size, Some(fault), number).await;
         }
     }
 
-    fn note(&mut self, run: Run) {
+    /// Executes and records one run. Without a fault, the run measures the idle cost.
+    async fn observe(&mut self, system: System, size: usize, fault: Option<Fault>, number: usize) {
+        let mut seen = Seen::default();
+        let result = match fault {
+            Some(fault) => guarded(with_fault(system, size, fault, number, &mut seen)).await,
+            None => guarded(in_peace(system, size, self.plan.window, &mut seen)).await,
+        };
+        seen.problem = result.flatten().err();
+        let run = Run { system, size, fault, seen };
         eprintln!("{:4} s: {run}", self.start.elapsed().as_secs());
         self.figures.runs.push(run);
     }
 }
 
-async fn seen(run: impl Future<Output = Seen>) -> Seen {
-    guarded(run).await.unwrap_or_else(|why| Seen { problem: Some(why), ..Seen::default() })
+/// Progress log of a benchmark, on standard error.
+pub(crate) struct Progress {
+    start: Instant,
+    /// Notes on failed and skipped measurements, for the report.
+    pub(crate) notes: Vec<String>,
+}
+
+impl Progress {
+    pub(crate) fn start() -> Self {
+        Self { start: Instant::now(), notes: Vec::new() }
+    }
+
+    pub(crate) fn log(&self, message: impl Display) {
+        eprintln!("{:4} s: {message}", self.start.elapsed().as_secs());
+    }
+
+    pub(crate) fn fail(&mut self, note: String) {
+        self.log(format!("FAILED: {note}"));
+        self.notes.push(note);
+    }
+
+    /// Awaits a run. Notes its error or panic under `label`.
+    pub(crate) async fn attempt<T>(&mut self, label: &str, run: impl Future<Output = Result<T, String>>) -> Option<T> {
+        guarded(run).await.flatten().map_err(|error| self.fail(format!("{label}: {error}"))).ok()
+    }
+
+    /// Like `attempt`, and logs the result.
+    pub(crate) async fn record<T: Display>(
+        &mut self,
+        label: &str,
+        run: impl Future<Output = Result<T, String>>,
+    ) -> Option<T> {
+        self.attempt(label, run).await.inspect(|result| self.log(result))
+    }
 }
 
 /// Awaits a run, and catches its panic.

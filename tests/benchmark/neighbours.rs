@@ -14,7 +14,8 @@ const LIMITS: [(&str, u32); 3] = [("gc_thresh3", 65_536), ("gc_thresh2", 32_768)
 #[derive(Debug)]
 pub(crate) struct Neighbours {
     before: Vec<(&'static str, u32)>,
-    problem: Option<String>,
+    /// The reason why the table is too small, if it is.
+    pub(crate) problem: Option<String>,
 }
 
 impl Neighbours {
@@ -33,11 +34,6 @@ impl Neighbours {
             }
         }
         room
-    }
-
-    /// Returns the reason why the table is too small, if it is.
-    pub(crate) fn problem(&self) -> Option<&str> {
-        self.problem.as_deref()
     }
 }
 

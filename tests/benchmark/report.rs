@@ -1,4 +1,4 @@
-//! Report of the membership benchmark: Markdown for people, and every run as CSV.
+//! Markdown formatting for all benchmarks, and the report of the membership benchmark with every run as CSV.
 
 use std::{fmt::Write, fs, io};
 
@@ -19,41 +19,60 @@ use crate::{
 const HOW: &str = include_str!("how.md");
 
 /// Writes `figures.md` and `runs.csv`, and returns the former.
-///
-/// # Errors
-/// When they cannot be written.
 pub(crate) fn write(plan: &Plan, machine: &Machine, figures: &Figures) -> io::Result<String> {
-    let text = render(machine, figures);
-    fs::write(plan.out.join("figures.md"), &text)?;
     fs::write(plan.out.join("runs.csv"), raw(figures))?;
-    Ok(text)
-}
-
-fn render(machine: &Machine, figures: &Figures) -> String {
-    let mut text = String::from("# Views beside Corosync and Serf\n");
-    section(&mut text, "The machine", facts(machine));
-    section(&mut text, "Aims", aims_table(aims::all(figures)));
-    let kill = Time::Notice(Fault::Kill);
-    section(&mut text, "kill -9 of a member, until all survivors see the new membership", times(figures, kill));
-    let cut = Time::Notice(Fault::Cut);
-    section(&mut text, "A member falls silent, until all survivors see the new membership", times(figures, cut));
-    section(&mut text, "Started together, until all see all", times(figures, Time::Form));
-    section(&mut text, "Idle: the median of all members, and the greatest", idle(figures));
-    section(&mut text, "What did not work", problems(figures));
+    let [kill, cut] = [Fault::Kill, Fault::Cut].map(Time::Notice);
     let plots = PLOTS.map(|plot| format!("[{plot}]({plot})")).join(", ");
-    section(&mut text, "How it was measured", format!("{HOW}\nPlots: {plots}. Every run: [runs.csv](runs.csv)."));
-    text
+    Report::new("Views beside Corosync and Serf", machine)
+        .aims(aims::all(figures))
+        .section("kill -9 of a member, until all survivors see the new membership", times(figures, kill))
+        .section("A member falls silent, until all survivors see the new membership", times(figures, cut))
+        .section("Started together, until all see all", times(figures, Time::Form))
+        .section("Idle: the median of all members, and the greatest", idle(figures))
+        .problems(&problems(figures))
+        .section("How it was measured", format!("{HOW}\nPlots: {plots}. Every run: [runs.csv](runs.csv)."))
+        .save(plan, "figures")
 }
 
-/// Adds a section.
-pub(crate) fn section(text: &mut String, title: &str, body: String) {
-    // Writing to a String cannot fail.
-    let _ = writeln!(text, "\n## {title}\n\n{}", body.trim_end());
-}
+/// Markdown text of a report.
+pub(crate) struct Report(pub(crate) String);
 
-/// Formats the machine's facts as a table.
-pub(crate) fn facts(machine: &Machine) -> String {
-    table(&["", ""], machine.facts.iter().map(|(label, value)| vec![(*label).into(), value.clone()]))
+impl Report {
+    pub(crate) fn new(title: &str, machine: &Machine) -> Self {
+        Self(format!("# {title}\n")).machine(machine)
+    }
+
+    pub(crate) fn section(self, title: &str, body: String) -> Self {
+        Self(format!("{}\n## {title}\n\n{}\n", self.0, body.trim_end()))
+    }
+
+    pub(crate) fn machine(self, machine: &Machine) -> Self {
+        let rows = machine.facts.iter().map(|(label, value)| vec![(*label).into(), value.clone()]);
+        self.section("The machine", table(&["", ""], rows))
+    }
+
+    pub(crate) fn aims(self, aims: Vec<aims::Aim>) -> Self {
+        let row = |aim: aims::Aim| vec![aim.what.into(), aim.seen.clone().unwrap_or_default(), aim.verdict().into()];
+        self.section("Aims", table(&["aim", "seen", "verdict"], aims.into_iter().map(row)))
+    }
+
+    /// Lists the failed and skipped measurements.
+    pub(crate) fn problems(self, notes: &[String]) -> Self {
+        let list: String = notes.iter().map(|note| format!("- {note}\n")).collect();
+        self.section("What did not work", if list.is_empty() { "Everything did.".into() } else { list })
+    }
+
+    /// Writes `NAME.md`, and returns its text.
+    pub(crate) fn save(self, plan: &Plan, name: &str) -> io::Result<String> {
+        fs::write(plan.out.join(format!("{name}.md")), &self.0)?;
+        Ok(self.0)
+    }
+
+    /// Like `save`, but also writes `NAME.csv`, and adds a last section: `method`, followed by a link to that file.
+    pub(crate) fn save_with_csv(self, plan: &Plan, name: &str, method: &str, csv: String) -> io::Result<String> {
+        fs::write(plan.out.join(format!("{name}.csv")), csv)?;
+        self.section("How it was measured", format!("{method}: [{name}.csv]({name}.csv).")).save(plan, name)
+    }
 }
 
 /// Formats a Markdown table.
@@ -62,12 +81,6 @@ pub(crate) fn table(head: &[&str], rows: impl IntoIterator<Item = Vec<String>>) 
     table.load_style(ASCII_MARKDOWN).set_content_arrangement(ContentArrangement::Disabled);
     table.set_header(head.iter().copied()).add_rows(rows);
     table.to_string()
-}
-
-/// Formats the aims and their measured values as a table.
-pub(crate) fn aims_table(aims: Vec<aims::Aim>) -> String {
-    let row = |aim: aims::Aim| vec![aim.what.into(), aim.seen.clone().unwrap_or_default(), aim.verdict().into()];
-    table(&["aim", "seen", "verdict"], aims.into_iter().map(row))
 }
 
 fn times(figures: &Figures, time: Time) -> String {
@@ -107,9 +120,8 @@ fn seconds(spread: Option<Spread>) -> [String; 3] {
 }
 
 fn idle(figures: &Figures) -> String {
-    idle_table(
-        pairs(figures).filter_map(|(size, system)| Some((size, system.to_string(), figures.idle(system, size)?))),
-    )
+    let row = |(size, system): (usize, System)| Some((size, system.to_string(), figures.idle(system, size)?));
+    idle_table(pairs(figures).filter_map(row))
 }
 
 /// Formats idle costs as a table. Each item has the number of members, the system and the cost.
@@ -123,12 +135,10 @@ pub(crate) fn idle_table(all: impl IntoIterator<Item = (usize, String, Idle)>) -
     table(&head, rows)
 }
 
-fn problems(figures: &Figures) -> String {
-    let missing = figures.missing.iter().map(|system| format!("- {system} is not installed and was not measured.\n"));
-    let failed = figures.problems().map(|(system, size, why)| format!("- {system} with {size} members {why}\n"));
-    let notes = figures.notes.iter().map(|note| format!("- {note}\n"));
-    let all: String = missing.chain(failed).chain(notes).collect();
-    if all.is_empty() { "Everything did.".to_owned() } else { all }
+fn problems(figures: &Figures) -> Vec<String> {
+    let missing = figures.missing.iter().map(|system| format!("{system} is not installed and was not measured."));
+    let failed = figures.problems().map(|(system, size, why)| format!("{system} with {size} members {why}"));
+    missing.chain(failed).chain(figures.notes.iter().cloned()).collect()
 }
 
 /// Returns every run as CSV, in order. Missing values are empty.

@@ -38,51 +38,35 @@ pub(crate) struct Seen {
 }
 
 /// Runs a group with a fault at one member: the last member in even runs, the first in odd runs.
-pub(crate) async fn with_fault(system: System, size: usize, fault: Fault, number: usize) -> Seen {
-    let mut seen = Seen::default();
-    if let Some(mut group) = form(system, size, &mut seen).await {
-        sleep(CALM).await;
-        let victim = if number.is_multiple_of(2) { size } else { 1 };
-        match strike(system, group.as_mut(), fault, victim).await {
-            Ok(after) => seen.noticed = Some(after),
-            Err(why) => seen.problem = Some(why),
-        }
-    }
-    seen
+pub(crate) async fn with_fault(
+    system: System,
+    size: usize,
+    fault: Fault,
+    number: usize,
+    seen: &mut Seen,
+) -> Result<(), String> {
+    let mut group = form(system, size, seen).await?;
+    sleep(CALM).await;
+    let victim = if number.is_multiple_of(2) { size } else { 1 };
+    seen.noticed = Some(strike(system, group.as_mut(), fault, victim).await?);
+    Ok(())
 }
 
 /// Runs a group without a fault, and measures its idle cost.
-pub(crate) async fn in_peace(system: System, size: usize, window: Duration) -> Seen {
-    let mut seen = Seen::default();
-    if let Some(group) = form(system, size, &mut seen).await {
-        sleep(2 * CALM).await;
-        match idle::measure(group.as_ref(), window).await {
-            Ok(idle) => seen.idle = Some(idle),
-            Err(why) => seen.problem = Some(why),
-        }
-    }
-    seen
+pub(crate) async fn in_peace(system: System, size: usize, window: Duration, seen: &mut Seen) -> Result<(), String> {
+    let group = form(system, size, seen).await?;
+    sleep(2 * CALM).await;
+    seen.idle = Some(idle::measure(group.as_ref(), window).await?);
+    Ok(())
 }
 
-async fn form(system: System, size: usize, seen: &mut Seen) -> Option<Box<dyn Group>> {
-    let group = match system.start(size) {
-        Ok(group) => group,
-        Err(why) => {
-            seen.problem = Some(why);
-            return None;
-        }
-    };
+async fn form(system: System, size: usize, seen: &mut Seen) -> Result<Box<dyn Group>, String> {
+    let group = system.start(size)?;
     let formed = all_see(group.sightings(), size, group.started(), system.limit(size)).await;
     seen.counts = group.sightings().iter().map(Sightings::different).max().unwrap_or_default();
-    match formed {
-        Ok(after) => seen.formed = Some(after),
-        Err(why) => {
-            let words = group.last_words(size);
-            seen.problem = Some(format!("did not form: {why}; the last member said: {words}"));
-            return None;
-        }
-    }
-    Some(group)
+    let explain = |why: String| format!("did not form: {why}; the last member said: {}", group.last_words(size));
+    seen.formed = Some(formed.map_err(explain)?);
+    Ok(group)
 }
 
 async fn strike(system: System, group: &mut dyn Group, fault: Fault, victim: usize) -> Result<Duration, String> {

@@ -32,12 +32,9 @@ impl Enforced {
         let channel = Channel::from_shared(format!("http://{endpoint}"))?.connect().await?;
         let mut this = Self { service: AccessServiceClient::new(channel), keys: BTreeMap::new() };
         accounts.insert(RUNNER.to_owned(), vec!["root".to_owned()]);
+        let account = |(name, may)| v1::Account { name, may, ..Default::default() };
         let rules = Some(v1::AccessRules {
-            accounts: accounts
-                .clone()
-                .into_iter()
-                .map(|(name, may)| v1::Account { name, may, ..Default::default() })
-                .collect(),
+            accounts: accounts.clone().into_iter().map(account).collect(),
             spaces: spaces.into_iter().map(|(path, owner)| v1::Space { path, owner, ..Default::default() }).collect(),
         });
         this.service.apply_access_rules(v1::ApplyAccessRulesRequest { rules, ..Default::default() }).await?;

@@ -10,16 +10,9 @@ pub type Kept = BTreeMap<String, Value>;
 /// Returns `value` with each `$name` replaced by the saved value.
 pub fn filled(value: &Value, kept: &Kept) -> Value {
     match value {
-        Value::String(text) => match text.strip_prefix('$').and_then(|name| kept.get(name)) {
-            Some(value) => value.clone(),
-            None => value.clone(),
-        },
+        Value::String(text) => text.strip_prefix('$').and_then(|name| kept.get(name)).unwrap_or(value).clone(),
         Value::Array(values) => values.iter().map(|value| filled(value, kept)).collect(),
-        Value::Object(fields) => {
-            let fields: Map<String, Value> =
-                fields.iter().map(|(key, value)| (key.clone(), filled(value, kept))).collect();
-            Value::Object(fields)
-        }
+        Value::Object(fields) => fields.iter().map(|(key, value)| (key.clone(), filled(value, kept))).collect(),
         _ => value.clone(),
     }
 }

@@ -1,7 +1,7 @@
-//! Plays the scenarios of `scenarios/` with the driver of each SDK, and shows the table of what came of it.
+//! Runs the scenarios of `scenarios/` with the driver of each SDK, and prints a table of the results.
 //!
 //! ```text
-//!   scenarios/*.yaml --> scenario: steps --> play: programs (drivers), agents, what is expected --> the table
+//!   scenarios/*.yaml --> scenario: steps --> runner: programs (drivers), agents, expectations --> the table
 //! ```
 //!
 //! See `README.md` beside this file for what scenarios and drivers are.
@@ -51,7 +51,7 @@ struct Args {
     write: bool,
 }
 
-/// Between these the table stands.
+/// Markers before and after the table in the README.
 const TABLE: [&str; 2] = ["<!-- table -->\n", "<!-- end of the table -->"];
 
 /// Result of a scenario with a driver: success, or the reason of its failure.
@@ -79,9 +79,8 @@ async fn main() -> Result<ExitCode> {
     }
     let mut failed = false;
     for (name, outcomes) in &played {
-        for (scenario, why) in
-            scenarios.iter().zip(outcomes).filter_map(|(one, outcome)| Some((one, outcome.as_ref().err()?)))
-        {
+        for (scenario, outcome) in scenarios.iter().zip(outcomes) {
+            let Err(why) = outcome else { continue };
             println!("{name}: {} FAILED: {why}", scenario.name);
             failed = true;
         }
@@ -89,7 +88,7 @@ async fn main() -> Result<ExitCode> {
     Ok(if failed { ExitCode::FAILURE } else { ExitCode::SUCCESS })
 }
 
-/// All scenarios with one driver.
+/// Runs all scenarios with one driver.
 async fn played<'a>(name: &'a str, command: &[String], scenarios: &[Scenario]) -> (&'a str, Vec<Outcome>) {
     let mut outcomes = Vec::new();
     for scenario in scenarios {

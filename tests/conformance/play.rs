@@ -9,13 +9,13 @@ use anyhow::{Context, Result, bail, ensure};
 use quorate::{Client, Session, SessionOptions};
 use quorate_tests::{Cluster, Lab, Plan, services::PATIENT};
 use rustix::process::Signal;
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 use tokio::{sync::oneshot, time::timeout};
 
 use crate::{
     access::Enforced,
     expect::{Kept, filled, fits, is_consistent},
-    program::Program,
+    program::{Answer, Program},
     proxy::{Fault, Proxy},
     scenario::{Scenario, Step},
 };
@@ -28,8 +28,6 @@ const PAUSE: Duration = Duration::from_millis(50);
 const OWN: [&str; 8] = ["on", "do", "expect", "fails", "save", "begin", "until", "endpoints"];
 /// An address without a listener.
 const NOBODY: &str = "127.0.0.1:1";
-
-type Answer = Map<String, Value>;
 
 /// State of a scenario that runs with one driver.
 struct Stage<'a> {
@@ -165,12 +163,8 @@ impl Stage<'_> {
 
     async fn tell(&self, step: &Step) -> Result<oneshot::Receiver<Answer>> {
         let program = self.program(step.text("on").context("a step is on a program")?)?;
-        let mut told: Answer = step.0.clone();
-        told.retain(|key, _| !OWN.contains(&key.as_str()));
-        let mut told = match filled(&Value::Object(told), &self.kept) {
-            Value::Object(told) => told,
-            _ => Answer::new(),
-        };
+        let fields = step.0.iter().filter(|(key, _)| !OWN.contains(&key.as_str()));
+        let mut told: Answer = fields.map(|(key, value)| (key.clone(), filled(value, &self.kept))).collect();
         told.insert("op".to_owned(), step.text("do").context("a step does something")?.into());
         if let Some(Value::Array(endpoints)) = step.0.get("endpoints") {
             let endpoints: Vec<String> = endpoints.iter().map(|endpoint| self.endpoint(endpoint)).collect();
@@ -226,10 +220,10 @@ impl Stage<'_> {
     async fn read(&mut self, step: &Step, watch: &str) -> Result<()> {
         let paths = step.0.get("paths").and_then(Value::as_u64).context("how many")?;
         let next = json!({"on": step.text("on"), "do": "next", "watch": watch, "timeout": 30});
+        let next: Step = serde_json::from_value(next)?;
         let mut known = BTreeSet::new();
         while (known.len() as u64) < paths {
-            let Value::Object(next) = next.clone() else { bail!("a step is an object") };
-            let answer = answer(self.tell(&Step(next)).await?).await?;
+            let answer = answer(self.tell(&next).await?).await?;
             let message = answer.get("ok").with_context(|| format!("it failed: {answer:?}"))?;
             let listed = message.get("paths").and_then(Value::as_array).cloned().unwrap_or_default();
             known.extend(listed.iter().chain(message.get("path")).filter_map(|path| path.as_str().map(str::to_owned)));

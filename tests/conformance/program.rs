@@ -4,7 +4,7 @@ use std::{
     collections::BTreeMap,
     process::Stdio,
     sync::{
-        Arc, Mutex, PoisonError,
+        Arc, Mutex,
         atomic::{AtomicU64, Ordering},
     },
 };
@@ -18,7 +18,11 @@ use tokio::{
     sync::oneshot,
 };
 
-type Waiting = Arc<Mutex<BTreeMap<u64, oneshot::Sender<Map<String, Value>>>>>;
+use crate::proxy::locked;
+
+/// A request to a driver, or its response.
+pub type Answer = Map<String, Value>;
+type Waiting = Arc<Mutex<BTreeMap<u64, oneshot::Sender<Answer>>>>;
 
 /// A running driver; killed when this value is dropped.
 pub struct Program {
@@ -58,7 +62,7 @@ impl Program {
     }
 
     /// Sends a step to the driver. Returns a receiver for the response.
-    pub async fn tell(&self, mut step: Map<String, Value>) -> Result<oneshot::Receiver<Map<String, Value>>> {
+    pub async fn tell(&self, mut step: Answer) -> Result<oneshot::Receiver<Answer>> {
         let number = self.numbers.fetch_add(1, Ordering::Relaxed);
         step.insert("id".to_owned(), number.into());
         let (sender, receiver) = oneshot::channel();
@@ -75,8 +79,4 @@ impl Program {
         let id = self.child.id().and_then(|id| i32::try_from(id).ok()).and_then(Pid::from_raw);
         kill_process(id.context("the driver has ended")?, signal).map_err(|why| anyhow!("{signal:?}: {why}"))
     }
-}
-
-fn locked(waiting: &Waiting) -> std::sync::MutexGuard<'_, BTreeMap<u64, oneshot::Sender<Map<String, Value>>>> {
-    waiting.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -4,9 +4,9 @@
 //! ```text
 //!   program <-- HTTP/2 --> proxy <-- HTTP/2 --> agent
 //!                            |
-//!            an answer is lost: the agent has given it, then the program's connection is cut
-//!            it is withheld:    the same, but the scenario says when the connection is cut
-//!            a later version:   fields, enum values, kinds of messages and reasons that nobody knows yet
+//!            a response is lost: the agent has sent it, then the program's connection is cut
+//!            it is withheld:     the same, but the scenario says when the connection is cut
+//!            a later version:    fields, enum values, kinds of messages and reasons that nobody knows yet
 //! ```
 
 use std::{
@@ -111,14 +111,8 @@ impl Proxy {
         let listener = TcpListener::bind("127.0.0.1:0").await.context("the proxy's port")?;
         let address = listener.local_addr()?;
         let client = Client::builder(TokioExecutor::new()).http2_only(true).build_http();
-        let way = Way {
-            agent: agent.to_owned(),
-            client,
-            faults: Mutex::default(),
-            held: watch::Sender::new(None),
-            newer: AtomicBool::new(false),
-        };
-        let way = Arc::new(way);
+        let (faults, held, newer) = (Mutex::default(), watch::Sender::new(None), AtomicBool::new(false));
+        let way = Arc::new(Way { agent: agent.to_owned(), client, faults, held, newer });
         let serving = tokio::spawn(accept(listener, Arc::clone(&way)));
         Ok(Self { address, way, serving })
     }
@@ -187,15 +181,9 @@ async fn serve(stream: TcpStream, way: Arc<Way>) {
 async fn carried(mut request: Request<Incoming>, way: &Arc<Way>, cut: &Arc<Notify>) -> Response<Body> {
     let path = request.uri().path().to_owned();
     let method = path.rsplit('/').next().unwrap_or_default().to_owned();
-    let uri = format!("http://{}{path}", way.agent);
-    let answer = match uri.parse() {
-        Ok(uri) => {
-            *request.uri_mut() = uri;
-            way.client.request(request).await.ok()
-        }
-        Err(_) => None,
-    };
-    let Some(answer) = answer else { return gone(cut).await };
+    let Ok(uri) = format!("http://{}{path}", way.agent).parse() else { return gone(cut).await };
+    *request.uri_mut() = uri;
+    let Ok(answer) = way.client.request(request).await else { return gone(cut).await };
     let is_watch = matches!(method.as_str(), "WatchValues" | "WatchNames");
     let fault = if is_watch { None } else { locked(&way.faults).remove(&method) };
     if let Some(fault) = fault {
@@ -215,16 +203,12 @@ async fn carried(mut request: Request<Incoming>, way: &Arc<Way>, cut: &Arc<Notif
     }
     let (mut head, body) = answer.into_parts();
     rename_reason(&mut head.headers);
-    let mut messages = Messages::new(&method);
-    let body = body.map_frame(move |frame| match frame.into_data() {
-        Ok(data) => Frame::data(messages.later(&data)),
-        Err(frame) => match frame.into_trailers() {
-            Ok(mut trailers) => {
-                rename_reason(&mut trailers);
-                Frame::trailers(trailers)
-            }
-            Err(other) => other,
-        },
+    let mut messages = Messages { method, is_first: true, rest: BytesMut::new() };
+    let body = body.map_frame(move |mut frame| {
+        if let Some(trailers) = frame.trailers_mut() {
+            rename_reason(trailers);
+        }
+        frame.map_data(|data| messages.later(&data))
     });
     Response::from_parts(head, body.boxed_unsync())
 }
@@ -237,11 +221,9 @@ fn lossy(body: Incoming, way: Arc<Way>, cut: Arc<Notify>) -> Body {
         let mut faults = locked(&way.faults);
         // A refusal ends the stream, and does not name its method.
         let is_refusal = frame.as_ref().ok().and_then(Frame::trailers_ref).is_some_and(|it| it.contains_key(DETAILS));
-        let held = faults
-            .iter()
-            .find(|(_, fault)| is_refusal && **fault == Fault::HoldAnswer)
-            .map(|(method, _)| method.clone());
-        let fault = method.or(held).and_then(|method| faults.remove(&method));
+        let held = faults.iter().find(|(_, fault)| is_refusal && **fault == Fault::HoldAnswer);
+        let method = method.or(held.map(|(method, _)| method.clone()));
+        let fault = method.and_then(|method| faults.remove(&method));
         let (way, cut) = (Arc::clone(&way), Arc::clone(&cut));
         async move {
             if let Some(fault) = fault {
@@ -305,10 +287,6 @@ struct Messages {
 }
 
 impl Messages {
-    fn new(method: &str) -> Self {
-        Self { method: method.to_owned(), is_first: true, rest: BytesMut::new() }
-    }
-
     /// Returns the complete messages so far, as a later version would send them.
     fn later(&mut self, data: &[u8]) -> Bytes {
         self.rest.extend_from_slice(data);
@@ -346,6 +324,6 @@ fn renamed(details: &[u8]) -> Option<String> {
     Some(BASE64_STANDARD_NO_PAD.encode(status.encode_to_vec()))
 }
 
-fn locked<T>(mutex: &Mutex<T>) -> std::sync::MutexGuard<'_, T> {
+pub fn locked<T>(mutex: &Mutex<T>) -> std::sync::MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

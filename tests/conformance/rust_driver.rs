@@ -30,7 +30,7 @@ type Key = (String, String);
 /// Messages of a watch in the driver's response format, each with its cursor.
 type Messages = Pin<Box<dyn Stream<Item = Result<Value, Error>> + Send>>;
 
-/// Why a step failed.
+/// The reason for the failure of a step.
 enum Failure {
     Sdk(Error),
     /// The step timed out.
@@ -144,7 +144,7 @@ impl Driver {
         if args.contains_key("key") {
             options = options.key(text(args, "key"));
         }
-        options = options.require_quorum(args.get("require_quorum") == Some(&Value::Bool(true)));
+        options = options.require_quorum(flag(args, "require_quorum"));
         if args.contains_key("at") {
             options = options.at(text(args, "at"));
         }
@@ -222,15 +222,11 @@ impl Driver {
     /// Carries out a step of an operator.
     async fn operate(&self, args: &Args) -> Result<Value, Failure> {
         let (client, path) = (self.client(args)?, text(args, "path"));
-        Ok(match text(args, "op").as_str() {
-            "end_session" => {
-                let now = args.get("release_now").and_then(Value::as_bool).unwrap_or_default();
-                client.end_session(&text(args, "session_id"), now).await.map(|_| json!({}))?
-            }
-            _ => {
-                client.end_reservation(Some(path.as_str()).filter(|path| !path.is_empty())).await.map(|_| json!({}))?
-            }
-        })
+        match text(args, "op").as_str() {
+            "end_session" => _ = client.end_session(&text(args, "session_id"), flag(args, "release_now")).await?,
+            _ => _ = client.end_reservation(Some(path.as_str()).filter(|path| !path.is_empty())).await?,
+        }
+        Ok(json!({}))
     }
 
     async fn open(&self, args: &Args) -> Result<Value, Failure> {
@@ -277,8 +273,7 @@ impl Driver {
             "proclaim" => session.proclaim(&path, value).await.map(|_| json!({}))?,
             "resign" => session.resign(&path).await.map(|_| json!({}))?,
             "bind" => {
-                let shared = args.get("shared").and_then(Value::as_bool).unwrap_or_default();
-                let expected_revision = number(args, "expected_revision");
+                let (shared, expected_revision) = (flag(args, "shared"), number(args, "expected_revision"));
                 let request = v1::BindNameRequest { path, value, shared, expected_revision, ..<_>::default() };
                 let answer = session.bind_name(request).await?;
                 json!({"token": token(answer.token), "revision": answer.modified_revision})
@@ -452,10 +447,10 @@ fn plan(args: &Args) -> v1::BarrierPlan {
     };
     v1::BarrierPlan {
         parties: count.map(v1::barrier_plan::Parties::Count),
-        is_double: args.get("double").and_then(Value::as_bool).unwrap_or_default(),
+        is_double: flag(args, "double"),
         departure: departure.into(),
         deadline: seconds(args, "deadline").and_then(|deadline| deadline.try_into().ok()),
-        stays_open: args.get("stays_open").and_then(Value::as_bool).unwrap_or_default(),
+        stays_open: flag(args, "stays_open"),
     }
 }
 

@@ -59,13 +59,10 @@ impl Participations {
         let name = text(args, "participant");
         let none = || odd("no such program takes part");
         match text(args, "op").as_str() {
-            "phase" => {
-                let phases = locked(&self.0).get(&name).map(|one| Arc::clone(&one.phases));
-                next(args, &phases.ok_or_else(none)?).await
-            }
-            "notice" => {
-                let notices = locked(&self.0).get(&name).map(|one| Arc::clone(&one.notices));
-                next(args, &notices.ok_or_else(none)?).await
+            op @ ("phase" | "notice") => {
+                let queue = |one: &Participation| Arc::clone(if op == "phase" { &one.phases } else { &one.notices });
+                let queue = locked(&self.0).get(&name).map(queue);
+                next(args, &queue.ok_or_else(none)?).await
             }
             "finish" => {
                 let finish = locked(&self.0).get(&name).ok_or_else(none)?.finish.clone();

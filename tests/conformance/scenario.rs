@@ -5,7 +5,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, ensure};
 use serde::Deserialize;
 use serde_json::{Map, Value};
 
@@ -53,9 +53,7 @@ pub fn read_all(folder: &Path, part: &str) -> Result<Vec<Scenario>> {
     paths.sort();
     let name = |path: &PathBuf| path.file_stem().map(|stem| stem.to_string_lossy().into_owned()).unwrap_or_default();
     paths.retain(|path| name(path).contains(part));
-    if paths.is_empty() {
-        bail!("no scenario's name contains {part:?}");
-    }
+    ensure!(!paths.is_empty(), "no scenario's name contains {part:?}");
     let read = |path: PathBuf| {
         let text = fs::read_to_string(&path)?;
         let scenario: Scenario = serde_saphyr::from_str(&text).with_context(|| path.display().to_string())?;

@@ -17,13 +17,13 @@ use crate::{
     wait::{LIMIT, wait_for},
 };
 
-/// How long an agent may take to answer on a busy machine.
+/// Time that an agent may take to respond on a busy machine.
 const ANSWER: Duration = Duration::from_secs(30);
-/// How many lines of a log are shown when a test fails.
+/// Number of log lines that are shown when a test fails.
 const TAIL: usize = 120;
 
 /// Start parameters of an agent.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub struct Spec {
     /// Name of the node.
     pub name: String,
@@ -93,6 +93,34 @@ impl Spec {
         std::os::unix::fs::symlink(program, &next).expect("the folder of the cluster can be written");
         fs::rename(next, &path).expect("the link can be renamed");
         self.program = Some(path);
+    }
+
+    /// Returns the client options for these endpoints of agents with this spec.
+    pub(crate) fn client_options(&self, endpoints: impl IntoIterator<Item = String>) -> ClientOptions {
+        let options = ClientOptions::new(endpoints);
+        match &self.tls {
+            Some(tls) => options.tls(tls.clone()),
+            None => options,
+        }
+    }
+
+    fn command(&self) -> Command {
+        let program = self.program.as_ref().unwrap_or(&binaries().quorated);
+        let mut command = match &self.inside {
+            Some(inside) => in_namespace(&inside.namespace, program),
+            None => launched(&self.launcher, program),
+        };
+        command.args(["run", "--die-with-parent", &std::process::id().to_string()]);
+        command.args(["--cluster", &self.cluster, "--node-name", &self.name]).arg("--data-dir").arg(&self.data);
+        command.args(["--api-listen", &self.api, "--http-listen", &self.http]);
+        for (network, address) in &self.peers {
+            command.arg("--peer-listen").arg(format!("{network}={address}"));
+        }
+        for seed in &self.seeds {
+            command.args(["--seed", seed]);
+        }
+        command.args(&self.flags);
+        command
     }
 }
 
@@ -258,15 +286,6 @@ impl Agent {
         wait_for(what, LIMIT, found).await
     }
 
-    fn print_log(&self) {
-        let log = self.log();
-        let lines: Vec<_> = log.lines().collect();
-        println!("---- {}: last lines of its log", self.spec.name);
-        for line in &lines[lines.len().saturating_sub(TAIL)..] {
-            println!("{line}");
-        }
-    }
-
     fn running(&self) -> &Process {
         self.process.as_ref().unwrap_or_else(|| panic!("{} does not run", self.spec.name))
     }
@@ -275,51 +294,20 @@ impl Agent {
 impl Drop for Agent {
     fn drop(&mut self) {
         if std::thread::panicking() {
-            self.print_log();
+            let log = self.log();
+            let lines: Vec<_> = log.lines().collect();
+            println!("---- {}: last lines of its log", self.spec.name);
+            lines[lines.len().saturating_sub(TAIL)..].iter().for_each(|line| println!("{line}"));
         }
-    }
-}
-
-impl Spec {
-    /// Returns the client options for these endpoints of agents with this spec.
-    pub(crate) fn client_options(&self, endpoints: impl IntoIterator<Item = String>) -> ClientOptions {
-        let options = ClientOptions::new(endpoints);
-        match &self.tls {
-            Some(tls) => options.tls(tls.clone()),
-            None => options,
-        }
-    }
-
-    fn command(&self) -> Command {
-        let program = self.program.as_ref().unwrap_or(&binaries().quorated);
-        let mut command = match &self.inside {
-            Some(inside) => in_namespace(&inside.namespace, program),
-            None => launched(&self.launcher, program),
-        };
-        command.args(["run", "--die-with-parent", &std::process::id().to_string()]);
-        command.args(["--cluster", &self.cluster, "--node-name", &self.name]).arg("--data-dir").arg(&self.data);
-        command.args(["--api-listen", &self.api, "--http-listen", &self.http]);
-        for (network, address) in &self.peers {
-            command.arg("--peer-listen").arg(format!("{network}={address}"));
-        }
-        for seed in &self.seeds {
-            command.args(["--seed", seed]);
-        }
-        command.args(&self.flags);
-        command
     }
 }
 
 /// Returns the command for a program, wrapped in the launcher if there is one.
 fn launched(launcher: &[String], program: &Path) -> Command {
-    match launcher.split_first() {
-        Some((first, rest)) => {
-            let mut command = Command::new(first);
-            command.args(rest).arg(program);
-            command
-        }
-        None => Command::new(program),
-    }
+    let Some((first, rest)) = launcher.split_first() else { return Command::new(program) };
+    let mut command = Command::new(first);
+    command.args(rest).arg(program);
+    command
 }
 
 /// Returns the command for a program in a network namespace. `ip` replaces itself with the program, so the process id

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, ops::Range};
 
-use quorate::v1::{self, ViewState};
+use quorate::v1::{self, Recovery, RecoveryStage, ViewState};
 use tempfile::TempDir;
 
 use crate::{
@@ -10,7 +10,7 @@ use crate::{
     cli::Cli,
     lab::Lab,
     ports::free_address,
-    services::PATIENT,
+    services::{PATIENT, recovery},
     views::{History, Id, id_of, members_of, names_of},
     wait::{LIMIT, wait_for},
 };
@@ -46,12 +46,7 @@ impl Plan {
                 api: free_address("127.0.0.1"),
                 http: free_address("127.0.0.1"),
                 peers,
-                seeds: Vec::new(),
-                flags: Vec::new(),
-                launcher: Vec::new(),
-                program: None,
-                tls: None,
-                inside: None,
+                ..Spec::default()
             }
         };
         let specs = (1..=size).map(spec).collect();
@@ -329,6 +324,21 @@ impl Cluster {
         wait_for(format!("{name} to know {count} voters"), LIMIT, async || {
             let voters = self.voters(name).await;
             if voters.len() == count { Ok(voters) } else { Err(format!("{voters:?}")) }
+        })
+        .await
+    }
+
+    /// Waits until recovery is complete at these nodes and `also` holds. Queries the first node.
+    pub async fn recovered(&self, names: &[&str], also: impl Fn(&Recovery) -> Result<(), String>) -> Recovery {
+        let first = self.agent(names[0]);
+        // Many services take long on a busy machine.
+        wait_for("recovery to be complete", 2 * LIMIT, async || {
+            let now = recovery(first).await.map_err(|why| why.to_string())?;
+            let nodes: Vec<&str> = now.nodes.iter().map(|node| node.node_name.as_str()).collect();
+            if now.stage() != RecoveryStage::Recovered || nodes != names {
+                return Err(format!("stage {:?} {} at {nodes:?}, waits: {:?}", now.stage(), now.level, now.waits));
+            }
+            also(&now).map(|()| now)
         })
         .await
     }

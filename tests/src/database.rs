@@ -16,17 +16,9 @@ impl Agent {
         let (store, identity, _) = Store::open(&spec.data, &spec.cluster, &name).expect("a good folder");
         let lease = std::time::Duration::from_millis(400);
         let runtime = tokio::runtime::Handle::current();
-        let council = Council::open(
-            &spec.data,
-            &identity,
-            Some(store.watermark()),
-            lease,
-            1 << 24,
-            &runtime,
-            Problems::default(),
-        )
-        .await
-        .expect("a good file");
+        let (watermark, problems) = (Some(store.watermark()), Problems::default());
+        let council = Council::open(&spec.data, &identity, watermark, lease, 1 << 24, &runtime, problems);
+        let council = council.await.expect("a good file");
         let (reply, copy) = tokio::sync::oneshot::channel();
         council.copy(reply);
         let database = copy.await.ok().flatten();

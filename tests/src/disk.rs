@@ -109,10 +109,10 @@ int fsync(int file) {
 }
 
 int clock_gettime(clockid_t clock, struct timespec *now) {
-    int told = ((int (*)(clockid_t, struct timespec *))dlsym(RTLD_NEXT, "clock_gettime"))(clock, now);
+    int result = ((int (*)(clockid_t, struct timespec *))dlsym(RTLD_NEXT, "clock_gettime"))(clock, now);
     const char *wrong = getenv("WRONG_CLOCK");
     if (wrong && clock == CLOCK_REALTIME) now->tv_sec += atol(wrong);
-    return told;
+    return result;
 }
 
 int fdatasync(int file) {

@@ -15,15 +15,14 @@ use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 use tokio::{
     io::copy_bidirectional,
     net::TcpStream,
-    sync::oneshot::{Receiver, Sender, channel},
+    sync::oneshot::{Sender, channel},
 };
 
 /// A running forwarder; ends when it is dropped.
 #[derive(Debug)]
 pub(crate) struct Forwarder {
     address: String,
-    stop: Option<Sender<()>>,
-    thread: Option<JoinHandle<()>>,
+    _task: NamespaceTask,
 }
 
 impl Forwarder {
@@ -32,17 +31,7 @@ impl Forwarder {
         let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
         listener.set_nonblocking(true).expect("a listener can be made non-blocking");
         let address = listener.local_addr().expect("a listener has an address").to_string();
-        let path = Path::new("/var/run/netns").join(namespace);
-        let file = File::open(&path).unwrap_or_else(|why| panic!("{}: {why}", path.display()));
-        let (stop, stopped) = channel();
-        let target = target.to_owned();
-        let thread = thread::spawn(move || {
-            let network = Some(LinkNameSpaceType::Network);
-            move_into_link_name_space(file.as_fd(), network).expect("root can enter a namespace");
-            let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
-            runtime.block_on(serve(listener, target, stopped));
-        });
-        Self { address, stop: Some(stop), thread: Some(thread) }
+        Self { address, _task: NamespaceTask::spawn(namespace, serve(listener, target.to_owned())) }
     }
 
     /// Returns the address on the host that clients connect to.
@@ -51,16 +40,10 @@ impl Forwarder {
     }
 }
 
-async fn serve(listener: TcpListener, target: String, mut stopped: Receiver<()>) {
+async fn serve(listener: TcpListener, target: String) {
     let listener = tokio::net::TcpListener::from_std(listener).expect("a listener");
     loop {
-        let mut here = tokio::select! {
-            _ = &mut stopped => return,
-            accepted = listener.accept() => match accepted {
-                Ok((here, _)) => here,
-                Err(_) => continue,
-            },
-        };
+        let Ok((mut here, _)) = listener.accept().await else { continue };
         let target = target.clone();
         tokio::spawn(async move {
             // If the target does not listen, the client's connection is closed. The client needs no more detail.
@@ -73,7 +56,30 @@ async fn serve(listener: TcpListener, target: String, mut stopped: Receiver<()>)
     }
 }
 
-impl Drop for Forwarder {
+/// An asynchronous task on its own thread in a network namespace; ends when it is dropped.
+#[derive(Debug)]
+pub(crate) struct NamespaceTask {
+    stop: Option<Sender<()>>,
+    thread: Option<JoinHandle<()>>,
+}
+
+impl NamespaceTask {
+    pub(crate) fn spawn(namespace: &str, task: impl Future<Output = ()> + Send + 'static) -> Self {
+        let path = Path::new("/var/run/netns").join(namespace);
+        let file = File::open(&path).unwrap_or_else(|why| panic!("{}: {why}", path.display()));
+        let (stop, stopped) = channel::<()>();
+        let thread = thread::spawn(move || {
+            let network = Some(LinkNameSpaceType::Network);
+            move_into_link_name_space(file.as_fd(), network).expect("root can enter a namespace");
+            let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
+            runtime.spawn(task);
+            let _ = runtime.block_on(stopped);
+        });
+        Self { stop: Some(stop), thread: Some(thread) }
+    }
+}
+
+impl Drop for NamespaceTask {
     fn drop(&mut self) {
         drop(self.stop.take());
         if let Some(thread) = self.thread.take() {

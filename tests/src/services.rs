@@ -3,14 +3,14 @@
 use std::{collections::BTreeMap, fs};
 
 use quorate::v1::{
-    self, ApplyServicesRequest, GetRecoveryRequest, InstanceState, Recovery, RecoveryStage, check, placement::Count,
+    self, ApplyServicesRequest, GetRecoveryRequest, InstanceState, Recovery, check, placement::Count,
     readiness, recovery_service_client::RecoveryServiceClient, service::Kind,
 };
 use rustix::process::Pid;
 use tempfile::TempDir;
 use tonic::{Status, transport::Channel};
 
-use crate::{agent::Agent, process::{kill_with_variable, with_environment}, cluster::Cluster, wait::LIMIT, wait::wait_for};
+use crate::{agent::Agent, process::{kill_with_variable, with_environment}, wait::LIMIT, wait::wait_for};
 
 /// Flags with long timeouts, so that agents keep their view and quorum on a machine so busy that a lease of 0.4 s or a
 /// silence limit of 1 s would expire. After a crash, a session of a few seconds may expire before quorum returns.
@@ -188,23 +188,6 @@ pub fn ready(recovery: &Recovery) -> BTreeMap<String, Vec<String>> {
         ready.entry(instance.service.clone()).or_default().push(instance.node_name.clone());
     }
     ready
-}
-
-impl Cluster {
-    /// Waits until recovery is complete at these nodes and `also` holds. Queries the first node.
-    pub async fn recovered(&self, names: &[&str], also: impl Fn(&Recovery) -> Result<(), String>) -> Recovery {
-        let first = self.agent(names[0]);
-        // Many services take long on a busy machine.
-        wait_for("recovery to be complete", 2 * LIMIT, async || {
-            let now = recovery(first).await.map_err(|why| why.to_string())?;
-            let nodes: Vec<&str> = now.nodes.iter().map(|node| node.node_name.as_str()).collect();
-            if now.stage() != RecoveryStage::Recovered || nodes != names {
-                return Err(format!("stage {:?} {} at {nodes:?}, waits: {:?}", now.stage(), now.level, now.waits));
-            }
-            also(&now).map(|()| now)
-        })
-        .await
-    }
 }
 
 /// Returns the reason of the last failure by service and node, once each of `services` has failed on each of `nodes`.

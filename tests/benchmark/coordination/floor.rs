@@ -3,7 +3,7 @@
 use std::{
     io::{BufRead, BufReader, Read, stdin},
     pin::Pin,
-    process::{Child, Command, Stdio},
+    process::{Command, Stdio},
     time::Instant,
 };
 
@@ -21,6 +21,8 @@ use tonic::{
     Request, Response, Status, Streaming,
     transport::{Server, server::TcpIncoming},
 };
+
+use crate::systems::Process;
 
 /// Number of warm-up round trips.
 const WARM: usize = 200;
@@ -53,7 +55,7 @@ pub(super) async fn measure(count: usize) -> Result<[Vec<f64>; 2], String> {
 
 /// Process of the echo server. It runs until this value is dropped or the benchmark ends.
 pub(crate) struct BareServer {
-    child: Child,
+    _process: Process,
     pub(crate) address: String,
 }
 
@@ -62,18 +64,10 @@ impl BareServer {
         let program = std::env::current_exe().map_err(|why| why.to_string())?;
         let mut command = Command::new(program);
         let child = command.arg("--serve-floor").stdin(Stdio::piped()).stdout(Stdio::piped()).spawn();
-        let mut server = Self { child: child.map_err(|why| why.to_string())?, address: String::new() };
-        let said = server.child.stdout.take().ok_or("no output of the bare server")?;
-        BufReader::new(said).read_line(&mut server.address).map_err(|why| why.to_string())?;
-        server.address.truncate(server.address.trim_end().len());
-        Ok(server)
-    }
-}
-
-impl Drop for BareServer {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
+        let mut process = child.map(Process).map_err(|why| why.to_string())?;
+        let (stdout, mut line) = (process.0.stdout.take().ok_or("no output of the bare server")?, String::new());
+        BufReader::new(stdout).read_line(&mut line).map_err(|why| why.to_string())?;
+        Ok(Self { _process: process, address: line.trim_end().to_owned() })
     }
 }
 

@@ -53,7 +53,7 @@ pub(super) struct Figure {
     pub(super) system: System,
     pub(super) what: What,
     /// Duration of each operation in seconds, sorted.
-    seconds: Vec<f64>,
+    pub(super) seconds: Vec<f64>,
     /// Operations per second, over all clients.
     pub(super) per_second: Option<f64>,
     turns: u32,
@@ -78,10 +78,6 @@ impl Figure {
     pub(super) fn at(&self, share: f64) -> Option<f64> {
         let last = self.seconds.len().checked_sub(1)?;
         self.seconds.get((share * last as f64).round() as usize).copied()
-    }
-
-    pub(super) fn seconds(&self) -> &[f64] {
-        &self.seconds
     }
 }
 

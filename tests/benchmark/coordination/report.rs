@@ -1,6 +1,6 @@
 //! Report of the coordination benchmark: `coordination.md` for people, and `coordination.csv` with every sample.
 
-use std::{collections::BTreeSet, fmt::Write, fs, io};
+use std::{collections::BTreeSet, fmt::Write, io};
 
 use super::{
     Figure, Findings,
@@ -11,34 +11,21 @@ use crate::{
     aims::Aim,
     args::Plan,
     machine::Machine,
-    report::{aims_table, facts, ratio, section, table},
+    report::{Report, ratio, table},
 };
 
 const HOW: &str = include_str!("how.md");
 
 /// Writes `coordination.md` and `coordination.csv`, and returns the former.
-///
-/// # Errors
-/// When they cannot be written.
-pub(super) fn write(plan: &Plan, machine: &Machine, found: &Findings) -> io::Result<String> {
-    let mut text = String::from("# Locks, names, barriers and watches, beside etcd and ZooKeeper\n");
-    section(&mut text, "The machine", facts(machine));
-    section(&mut text, "Aims", aims_table(found.aims()));
-    section(
-        &mut text,
-        "Medians and p99, in milliseconds; in brackets how many times as long the others took",
-        found.table(),
-    );
-    section(&mut text, "All clients together, in a second", found.rates());
-    let notes: String = found.notes.iter().map(|note| format!("- {note}\n")).collect();
-    section(&mut text, "What did not work", if notes.is_empty() { "Everything did.".into() } else { notes });
-    let plots: Vec<String> =
-        found.things().into_iter().map(plots::name).map(|name| format!("[{name}]({name})")).collect();
-    let how = format!("{HOW}\nPlots: {}. Every time: [coordination.csv](coordination.csv).", plots.join(", "));
-    section(&mut text, "How it was measured", how);
-    fs::write(plan.out.join("coordination.md"), &text)?;
-    fs::write(plan.out.join("coordination.csv"), found.raw())?;
-    Ok(text)
+pub(super) fn write(plan: &Plan, machine: &Machine, found: &Findings, notes: &[String]) -> io::Result<String> {
+    let plots: Vec<String> = found.things().into_iter().map(plots::name).map(|name| format!("[{name}]({name})")).collect();
+    let method = format!("{HOW}\nPlots: {}. Every time", plots.join(", "));
+    Report::new("Locks, names, barriers and watches, beside etcd and ZooKeeper", machine)
+        .aims(found.aims())
+        .section("Medians and p99, in milliseconds; in brackets how many times as long the others took", found.table())
+        .section("All clients together, in a second", found.rates())
+        .problems(notes)
+        .save_with_csv(plan, "coordination", &method, found.raw())
 }
 
 impl Findings {
@@ -66,35 +53,21 @@ impl Findings {
         let trips = ours(What::Lock(1)).zip(ours(What::Stream)).map(|(lock, trip)| lock / trip);
         let rates = rate(System::Quorate).zip(rate(System::Etcd)).map(|(ours, theirs)| ours / theirs);
         let many = ours(What::LockAmong(super::MANY)).zip(ours(What::Lock(1))).map(|(many, few)| many / few);
-        let double = What::DoubleBarrier(3);
+        let etcd_lock = self.times(System::Etcd, What::Lock(1));
+        let etcd_barrier = self.times(System::Etcd, What::DoubleBarrier(3));
+        let zookeeper_barrier = self.times(System::ZooKeeper, What::DoubleBarrier(3));
+        let etcd_fan_out = self.times(System::Etcd, What::FanOut(1000));
         let times = |value: f64| format!("{value:.1} times");
         let millis = |value: f64| format!("{:.2} ms", 1e3 * value);
         vec![
-            Aim::new(
-                "lock and unlock: etcd takes 6 times as long",
-                self.times(System::Etcd, What::Lock(1)),
-                times,
-                |v| v >= 6.0,
-            ),
+            Aim::new("lock and unlock: etcd takes 6 times as long", etcd_lock, times, |v| v >= 6.0),
             Aim::new("no longer than 6 bare round trips on a stream", trips, |v| format!("{v:.1}"), |v| v <= 6.0),
             Aim::new("64 clients: 8 times as many locks a second as etcd", rates, times, |v| v >= 8.0),
             Aim::new("hand-off: below 1 ms", ours(What::HandOff(250)), millis, |v| v < 1e-3),
-            Aim::new("double barrier of 3: etcd takes 5 times as long", self.times(System::Etcd, double), times, |v| {
-                v >= 5.0
-            }),
-            Aim::new(
-                "double barrier of 3: ZooKeeper takes 30 times as long",
-                self.times(System::ZooKeeper, double),
-                times,
-                |v| v >= 30.0,
-            ),
+            Aim::new("double barrier of 3: etcd takes 5 times as long", etcd_barrier, times, |v| v >= 5.0),
+            Aim::new("double barrier of 3: ZooKeeper takes 30 times as long", zookeeper_barrier, times, |v| v >= 30.0),
             Aim::new("last of 1,000 watchers: below 10 ms", ours(What::FanOut(1000)), millis, |v| v < 10e-3),
-            Aim::new(
-                "last of 1,000 watchers: etcd takes 1.5 times as long",
-                self.times(System::Etcd, What::FanOut(1000)),
-                times,
-                |v| v >= 1.5,
-            ),
+            Aim::new("last of 1,000 watchers: etcd takes 1.5 times as long", etcd_fan_out, times, |v| v >= 1.5),
             Aim::new("a lock among 32 members: at most twice one among 3", many, times, |v| v <= 2.0),
         ]
     }
@@ -129,7 +102,7 @@ impl Findings {
     fn raw(&self) -> String {
         let mut text = String::from("system,what,seconds\n");
         for figure in &self.figures {
-            for seconds in figure.seconds() {
+            for seconds in &figure.seconds {
                 // Writing to a String cannot fail.
                 let _ = writeln!(text, "{},\"{}\",{seconds:.6}", figure.system, figure.what);
             }

@@ -1,13 +1,14 @@
 //! Measurement loops of the coordination benchmark, one for each operation.
 
 use std::{
-    process::{Child, Command, Stdio},
+    any::Any,
+    process::Command,
     sync::Arc,
     time::{Duration, Instant},
 };
 
 use futures_util::future::try_join_all;
-use quorate_tests::{Cli, Following};
+use quorate_tests::Cli;
 use tokio::{
     sync::{Barrier, mpsc},
     task::JoinSet,
@@ -15,6 +16,7 @@ use tokio::{
 };
 
 use super::group::{Client, Group, Party, Watch};
+use crate::systems::Process;
 
 /// Minimum time that a program holds the lock before it is killed. The maximum is twice as long.
 const QUEUED: Duration = Duration::from_millis(700);
@@ -203,47 +205,28 @@ pub(super) async fn succession(group: &Group, tied: bool, rounds: usize) -> Resu
     for round in 0..rounds {
         let path = format!("office/{tied}/{round}");
         let mut watch = group.connect(1)?.watch(&path).await?;
-        let program = Program::start(group, tied, &path)?;
+        let program = start_lock_holder(group, tied, &path)?;
         next_change(&mut watch).await?;
         let mut next = group.client(1).await?;
         let waiting = tokio::spawn(async move { next.lock(&path).await.map(|_| Instant::now()) });
         // After this pause the waiter is queued, and the program's last keep-alive lies a random time back.
         sleep(QUEUED + QUEUED.mul_f64(fastrand::f64())).await;
         let start = Instant::now();
-        program.kill();
+        drop(program);
         let got = waiting.await.map_err(|why| why.to_string())??;
         taken.push(got.saturating_duration_since(start).as_secs_f64());
     }
     Ok(taken)
 }
 
-/// A command-line program that holds a lock, as in a script.
-enum Program {
-    Quorate(Box<Following>),
-    Etcd(Child),
-}
-
-impl Program {
-    fn start(group: &Group, tied: bool, path: &str) -> Result<Self, String> {
-        let endpoints = group.endpoints();
-        if matches!(group, Group::Quorate(..)) {
-            let args: Vec<&str> = ["lock", path, "--ttl", "1s"].into_iter().chain(tied.then_some("--tied")).collect();
-            return Ok(Self::Quorate(Box::new(Cli::new(endpoints).follow(&args))));
-        }
-        let mut command = Command::new("etcdctl");
-        command.env("ETCDCTL_API", "3").args(["--endpoints", &endpoints.join(","), "lock", "--ttl", "1", path]);
-        let child = command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).spawn();
-        child.map(Self::Etcd).map_err(|why| format!("etcdctl cannot be started: {why}"))
+/// Starts a command-line program that holds a lock, as in a script. Dropping the result kills it with signal 9.
+fn start_lock_holder(group: &Group, tied: bool, path: &str) -> Result<Box<dyn Any>, String> {
+    let endpoints = group.endpoints();
+    if matches!(group, Group::Quorate(..)) {
+        let args: Vec<&str> = ["lock", path, "--ttl", "1s"].into_iter().chain(tied.then_some("--tied")).collect();
+        return Ok(Box::new(Cli::new(endpoints).follow(&args)));
     }
-
-    /// Kills the program with signal 9.
-    fn kill(self) {
-        match self {
-            Self::Quorate(running) => drop(running),
-            Self::Etcd(mut child) => {
-                let _ = child.kill();
-                let _ = child.wait();
-            }
-        }
-    }
+    let mut command = Command::new("etcdctl");
+    command.env("ETCDCTL_API", "3").args(["--endpoints", &endpoints.join(","), "lock", "--ttl", "1", path]);
+    Ok(Box::new(Process::start_silent(&mut command).map_err(|why| format!("etcdctl cannot be started: {why}"))?))
 }

@@ -3,7 +3,7 @@
 use std::{path::Path, process::Stdio, time::Duration};
 
 use tokio::{
-    io::{AsyncBufReadExt, AsyncWriteExt, BufReader},
+    io::{AsyncBufReadExt, BufReader},
     process::Command,
     time::timeout,
 };
@@ -31,9 +31,7 @@ pub(super) fn is_there() -> bool {
 pub(super) async fn measure(quick: bool, mut tell: impl FnMut(Figure)) -> Result<(), String> {
     let folder = tempfile::tempdir().map_err(|why| why.to_string())?;
     let script = folder.path().join("zookeeper.py");
-    let mut file = tokio::fs::File::create(&script).await.map_err(|why| why.to_string())?;
-    file.write_all(PROGRAM.as_bytes()).await.map_err(|why| why.to_string())?;
-    file.flush().await.map_err(|why| why.to_string())?;
+    std::fs::write(&script, PROGRAM).map_err(|why| why.to_string())?;
     let mut command = Command::new(PYTHON);
     command.arg(&script).arg(folder.path().join("data")).arg(if quick { "quick" } else { "whole" });
     command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).kill_on_drop(true);

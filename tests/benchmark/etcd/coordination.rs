@@ -1,10 +1,10 @@
 //! etcd client for leases, locks, exclusive keys and watches.
 
-use futures_util::stream;
+use futures_util::{StreamExt, stream};
 use tonic::{Request, Status, Streaming, codegen::http::uri::PathAndQuery};
 use tonic_prost::ProstCodec;
 
-use super::{Api, Nothing, Put};
+use super::{Api, Compare, Keys, Nothing, Put, RequestOp, Txn};
 
 impl Api {
     /// Takes a lease for `seconds`.
@@ -27,7 +27,7 @@ impl Api {
         self.ask::<_, Nothing>("/v3lockpb.Lock/Unlock", Unlock { key }).await.map(drop)
     }
 
-    /// Writes a key that lasts as long as a lease.
+    /// Writes a key that lasts as long as a lease; 0 is no lease.
     pub(crate) async fn put_leased(&mut self, key: &str, value: &str, lease: i64) -> Result<(), Status> {
         let put = Put { key: key.into(), value: value.into(), lease };
         self.ask::<_, Nothing>("/etcdserverpb.KV/Put", put).await.map(drop)
@@ -57,12 +57,7 @@ impl Api {
         }
         let create = WatchRequest { create: Some(Keys { key: prefix.into(), range_end }) };
         // The stream of requests must stay open.
-        let requests = stream::unfold(Some(create), |next| async {
-            match next {
-                Some(request) => Some((request, None)),
-                None => std::future::pending().await,
-            }
-        });
+        let requests = stream::iter([create]).chain(stream::pending());
         let path = PathAndQuery::from_static("/etcdserverpb.Watch/Watch");
         let codec = ProstCodec::<WatchRequest, WatchResponse>::default();
         let stream = self.0.streaming(Request::new(requests), path, codec).await?.into_inner();
@@ -121,45 +116,11 @@ struct Unlock {
     key: Vec<u8>,
 }
 
-/// `etcdserverpb.TxnRequest`.
-#[derive(Clone, PartialEq, prost::Message)]
-struct Txn {
-    #[prost(message, repeated, tag = "1")]
-    compare: Vec<Compare>,
-    #[prost(message, repeated, tag = "2")]
-    success: Vec<RequestOp>,
-}
-
-/// `etcdserverpb.Compare` with the default target (version) and the default result (equal).
-#[derive(Clone, PartialEq, prost::Message)]
-struct Compare {
-    #[prost(bytes = "vec", tag = "3")]
-    key: Vec<u8>,
-    #[prost(int64, optional, tag = "4")]
-    version: Option<i64>,
-}
-
-/// `etcdserverpb.RequestOp`.
-#[derive(Clone, PartialEq, prost::Message)]
-struct RequestOp {
-    #[prost(message, optional, tag = "2")]
-    put: Option<Put>,
-}
-
 /// `etcdserverpb.TxnResponse`.
 #[derive(Clone, PartialEq, prost::Message)]
 struct TxnDone {
     #[prost(bool, tag = "2")]
     succeeded: bool,
-}
-
-/// Fields that `etcdserverpb.DeleteRangeRequest` and `WatchCreateRequest` have in common.
-#[derive(Clone, PartialEq, prost::Message)]
-struct Keys {
-    #[prost(bytes = "vec", tag = "1")]
-    key: Vec<u8>,
-    #[prost(bytes = "vec", tag = "2")]
-    range_end: Vec<u8>,
 }
 
 /// `etcdserverpb.WatchRequest`.

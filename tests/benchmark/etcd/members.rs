@@ -3,7 +3,7 @@
 use std::{
     fs::OpenOptions,
     path::PathBuf,
-    process::{Child, Command, Stdio},
+    process::{Command, Stdio},
 };
 
 use quorate_tests::{Lab, free_port};
@@ -12,7 +12,7 @@ use tempfile::TempDir;
 use tokio::time::{sleep, timeout};
 
 use super::{Api, LIMIT, MemberStatus, PAUSE};
-use crate::systems::tail;
+use crate::systems::{Process, tail};
 
 const HOST: &str = "127.0.0.1";
 /// Peer port of the members in a `Lab`.
@@ -21,7 +21,8 @@ const PEER_PORT: u16 = 2380;
 /// Running members; all end when this value is dropped.
 pub(crate) struct Members {
     places: Vec<Place>,
-    children: Vec<Child>,
+    // Field order: the processes end before their namespaces and folders are removed.
+    children: Vec<Process>,
     lab: Option<Lab>,
     folder: TempDir,
 }
@@ -71,7 +72,7 @@ impl Members {
         Ok(members)
     }
 
-    fn spawn(&self, member: usize) -> Result<Child, String> {
+    fn spawn(&self, member: usize) -> Result<Process, String> {
         let Place { peer, listen, .. } = &self.places[member];
         let name = format!("n{member}");
         let log = self.folder.path().join(format!("{name}.log"));
@@ -89,7 +90,7 @@ impl Members {
         // A million values of 2 kB exceed etcd's default quota of 2 GB.
         command.env("ETCD_QUOTA_BACKEND_BYTES", "8589934592");
         command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(log);
-        command.spawn().map_err(|why| format!("etcd cannot be started: {why}"))
+        command.spawn().map(Process).map_err(|why| format!("etcd cannot be started: {why}"))
     }
 
     /// Returns the number of members.
@@ -104,7 +105,7 @@ impl Members {
 
     /// Returns the process id of a member.
     pub(crate) fn pid(&self, member: usize) -> u32 {
-        self.children[member].id()
+        self.children[member].0.id()
     }
 
     /// Returns the data folder of a member.
@@ -124,7 +125,8 @@ impl Members {
     pub(crate) async fn leader(&self) -> Result<usize, String> {
         let all: Vec<usize> = (0..self.len()).collect();
         let told = self.agreed(&all, 0).await?;
-        told.iter().position(|one| one.member() == one.leader).ok_or_else(|| "a stranger leads".to_owned())
+        let is_leader = |one: &MemberStatus| one.header.as_ref().is_some_and(|header| header.member_id == one.leader);
+        told.iter().position(is_leader).ok_or_else(|| "a stranger leads".to_owned())
     }
 
     /// Waits until the `asked` members agree on a leader in a term later than `after`, and returns that term.
@@ -155,7 +157,7 @@ impl Members {
 
     /// Sends a signal to a member.
     pub(crate) fn signal(&self, member: usize, signal: Signal) {
-        let pid = i32::try_from(self.children[member].id()).ok().and_then(Pid::from_raw);
+        let pid = i32::try_from(self.pid(member)).ok().and_then(Pid::from_raw);
         // A member that has ended needs no signal.
         let _ = pid.map(|pid| kill_process(pid, signal));
     }
@@ -165,18 +167,8 @@ impl Members {
     /// # Errors
     /// When the member cannot be started.
     pub(crate) fn restart(&mut self, member: usize) -> Result<(), String> {
-        let _ = self.children[member].kill();
-        let _ = self.children[member].wait();
+        self.children[member].kill();
         self.children[member] = self.spawn(member)?;
         Ok(())
-    }
-}
-
-impl Drop for Members {
-    fn drop(&mut self) {
-        for child in &mut self.children {
-            let _ = child.kill();
-            let _ = child.wait();
-        }
     }
 }

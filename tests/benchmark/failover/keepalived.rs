@@ -1,18 +1,15 @@
 //! Address failover with keepalived (VRRP), at one advertisement per second (the default) or ten. A web server runs on
 //! each node all the time.
 
-use std::{
-    fs,
-    path::Path,
-    process::{Child, Command, Stdio},
-};
+use std::{fs, path::Path, process::Command};
 
 use quorate_tests::{
     Lab,
-    failover::{ADDRESS, Fault, PORT, program},
+    failover::{ADDRESS, Fault, PORT, number, program},
 };
 
-use super::{Holder, NODES, Round, Watch, number};
+use super::{Holder, NODES, Round, Watch};
+use crate::systems::Process;
 
 /// Returns a minimal configuration, which changes no other default.
 fn configuration(quick: bool) -> String {
@@ -27,8 +24,8 @@ fn configuration(quick: bool) -> String {
 
 /// Daemons and web servers; all end when this value is dropped.
 struct Daemons {
+    children: Vec<Process>,
     lab: Lab,
-    children: Vec<Child>,
 }
 
 /// Runs one round with keepalived.
@@ -75,8 +72,8 @@ impl Daemons {
     }
 
     fn spawn(&mut self, mut command: Command) -> Result<(), String> {
-        command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
-        self.children.push(command.spawn().map_err(|why| format!("{command:?} cannot be started: {why}"))?);
+        let process = Process::start_silent(&mut command);
+        self.children.push(process.map_err(|why| format!("{command:?} cannot be started: {why}"))?);
         Ok(())
     }
 }
@@ -85,9 +82,5 @@ impl Drop for Daemons {
     /// Kills the daemons and their children before the namespaces are removed.
     fn drop(&mut self) {
         (1..=NODES).for_each(|node| self.lab.kill_all(node));
-        for child in &mut self.children {
-            let _ = child.kill();
-            let _ = child.wait();
-        }
     }
 }

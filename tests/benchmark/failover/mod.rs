@@ -3,7 +3,7 @@
 //!
 //! ```text
 //!   mod --> quorate: agents that run the example      \
-//!       --> keepalived: daemons, and web servers       } under one visitor, and one look at every kernel
+//!       --> keepalived: daemons, and web servers       } observed by one web client, and by a probe of every kernel
 //!       --> report (Markdown, every round)
 //! ```
 
@@ -11,10 +11,7 @@ mod keepalived;
 mod quorate;
 mod report;
 
-use std::{
-    fmt,
-    time::{Duration, Instant},
-};
+use std::{fmt, time::Duration};
 
 use quorate_tests::{
     Lab,
@@ -23,7 +20,7 @@ use quorate_tests::{
 };
 use tokio::time::sleep;
 
-use crate::{args::Plan, machine::Machine, measure::guarded, run::CALM, systems::is_there};
+use crate::{args::Plan, machine::Machine, measure::Progress, run::CALM, systems::is_there};
 
 /// Number of nodes that can own the address. The client runs on an extra node.
 const NODES: usize = 3;
@@ -58,8 +55,6 @@ struct Round {
 #[derive(Debug, Default)]
 struct Findings {
     rounds: Vec<Round>,
-    /// Notes on failed and skipped measurements.
-    notes: Vec<String>,
 }
 
 /// Runs the benchmark, and returns the report.
@@ -67,13 +62,12 @@ struct Findings {
 /// # Errors
 /// When the report cannot be written.
 pub(crate) async fn measure(plan: &Plan, machine: &Machine) -> anyhow::Result<String> {
-    let start = Instant::now();
-    let mut found = Findings::default();
+    let (mut progress, mut found) = (Progress::start(), Findings::default());
     let mut holders = vec![Holder::Quorate, Holder::QuorateQuick];
     match (plan.peers, is_there("keepalived")) {
         (true, true) => holders.extend([Holder::Keepalived, Holder::KeepalivedQuick]),
         (true, false) => {
-            found.notes.push("keepalived is not installed and was not measured (Debian package keepalived)".into());
+            progress.notes.push("keepalived is not installed and was not measured (Debian package keepalived)".into());
         }
         (false, _) => {}
     }
@@ -81,21 +75,11 @@ pub(crate) async fn measure(plan: &Plan, machine: &Machine) -> anyhow::Result<St
     for _ in 0..plan.runs {
         for fault in FAULTS {
             for &holder in &holders {
-                let seconds = start.elapsed().as_secs();
-                match guarded(holder.round(fault)).await.flatten() {
-                    Ok(round) => {
-                        eprintln!("{seconds:4} s: {round}");
-                        found.rounds.push(round);
-                    }
-                    Err(why) => {
-                        eprintln!("{seconds:4} s: FAILED: {holder}, {fault}: {why}");
-                        found.notes.push(format!("{holder}, {fault}: {why}"));
-                    }
-                }
+                found.rounds.extend(progress.record(&format!("{holder}, {fault}"), holder.round(fault)).await);
             }
         }
     }
-    Ok(report::write(plan, machine, &found)?)
+    Ok(report::write(plan, machine, &found, &progress.notes)?)
 }
 
 impl Holder {
@@ -149,11 +133,6 @@ async fn owner(visitor: &Visitor, but: Option<&str>) -> String {
         found.ok_or("there is none")
     })
     .await
-}
-
-/// Returns the number in a node's name.
-fn number(node: &str) -> usize {
-    node.strip_prefix('n').and_then(|number| number.parse().ok()).expect("nodes are called n1, n2, ...")
 }
 
 impl fmt::Display for Holder {

@@ -1,6 +1,6 @@
 //! Report of the failover benchmark: `failover.md` for people, and `failover.csv` with every round.
 
-use std::{fmt::Write, fs, io};
+use std::{fmt::Write, io};
 
 use quorate_tests::failover::Fault;
 
@@ -8,26 +8,18 @@ use super::{FAULTS, Findings, Holder};
 use crate::{
     args::Plan,
     machine::Machine,
-    report::{facts, ratio, section, table},
+    report::{Report, ratio, table},
     spread::Spread,
 };
 
 const HOW: &str = include_str!("how.md");
 
 /// Writes `failover.md` and `failover.csv`, and returns the former.
-///
-/// # Errors
-/// When they cannot be written.
-pub(super) fn write(plan: &Plan, machine: &Machine, found: &Findings) -> io::Result<String> {
-    let mut text = String::from("# An address that moves, beside keepalived\n");
-    section(&mut text, "The machine", facts(machine));
-    section(&mut text, "For how long nobody answers, in seconds", found.gaps());
-    let notes: String = found.notes.iter().map(|note| format!("- {note}\n")).collect();
-    section(&mut text, "What did not work", if notes.is_empty() { "Everything did.".into() } else { notes });
-    section(&mut text, "How it was measured", format!("{HOW}\nEvery round: [failover.csv](failover.csv)."));
-    fs::write(plan.out.join("failover.md"), &text)?;
-    fs::write(plan.out.join("failover.csv"), found.raw())?;
-    Ok(text)
+pub(super) fn write(plan: &Plan, machine: &Machine, found: &Findings, notes: &[String]) -> io::Result<String> {
+    Report::new("An address that moves, beside keepalived", machine)
+        .section("For how long nobody answers, in seconds", found.gaps())
+        .problems(notes)
+        .save_with_csv(plan, "failover", &format!("{HOW}\nEvery round"), found.raw())
 }
 
 impl Findings {
@@ -77,7 +69,7 @@ mod tests {
             round(Holder::Keepalived, 3.0, Some(1.0)),
             round(Holder::Keepalived, 5.0, None),
         ];
-        let found = Findings { rounds, notes: Vec::new() };
+        let found = Findings { rounds };
         let gaps = found.gaps();
         let lines: Vec<Vec<&str>> = gaps.lines().map(|line| line.split('|').map(str::trim).collect()).collect();
         let cut = "the network is cut";

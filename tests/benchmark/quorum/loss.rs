@@ -68,7 +68,7 @@ impl Case {
 
     /// Returns the cases of a quick run.
     pub(super) fn quick() -> impl Iterator<Item = Self> {
-        Self::all().filter(|case| matches!((case.fault, case.leader), (Fault::Kill | Fault::Cut, _)))
+        Self::all().filter(|case| matches!(case.fault, Fault::Kill | Fault::Cut))
     }
 }
 

@@ -12,8 +12,6 @@ mod loss;
 mod report;
 mod writes;
 
-use std::time::Instant;
-
 use tokio::time::sleep;
 
 use self::{
@@ -24,7 +22,7 @@ use crate::{
     args::Plan,
     idle::{self, Idle},
     machine::Machine,
-    measure::guarded,
+    measure::Progress,
     run::CALM,
     systems::{Agents, Group, is_there},
 };
@@ -42,8 +40,6 @@ struct Findings {
     rates: Vec<Rate>,
     /// Number of members, whether they have quorum, and their idle cost.
     idle: Vec<(usize, bool, Idle)>,
-    /// Notes on failed and skipped measurements.
-    notes: Vec<String>,
 }
 
 /// Runs the benchmark, with the faults only if `faults` is set, and returns the report.
@@ -51,23 +47,24 @@ struct Findings {
 /// # Errors
 /// When the report cannot be written.
 pub(crate) async fn measure(plan: &Plan, machine: &Machine, faults: bool) -> anyhow::Result<String> {
-    let mut run = Run { plan, peer: plan.peers && is_there("etcd"), start: Instant::now(), found: Findings::default() };
+    let peer = plan.peers && is_there("etcd");
+    let mut run = Run { plan, peer, progress: Progress::start(), found: Findings::default() };
     if plan.peers && !run.peer {
-        run.note("etcd is not installed and was not measured (Debian package etcd-server)".into());
+        run.progress.fail("etcd is not installed and was not measured (Debian package etcd-server)".into());
     }
     if faults {
         run.losses().await;
     }
     run.writes().await;
     run.idle().await;
-    Ok(report::write(plan, machine, &run.found)?)
+    Ok(report::write(plan, machine, &run.found, &run.progress.notes)?)
 }
 
 struct Run<'a> {
     plan: &'a Plan,
     /// Whether etcd is measured too.
     peer: bool,
-    start: Instant,
+    progress: Progress,
     found: Findings,
 }
 
@@ -77,22 +74,10 @@ impl Run<'_> {
         // The systems take turns, so that other load on the machine affects both.
         for _ in 0..self.plan.runs.min(ROUNDS_OF_FAULTS) {
             for &case in &cases {
-                match guarded(loss::quorate(case)).await {
-                    Ok(loss) => {
-                        self.say(&format!("{loss}"));
-                        self.found.losses.push(loss);
-                    }
-                    Err(why) => self.note(format!("{case}: {why}")),
-                }
-                if !self.peer {
-                    continue;
-                }
-                match guarded(loss::etcd(case)).await.flatten() {
-                    Ok(gap) => {
-                        self.say(&format!("{gap}"));
-                        self.found.gaps.push(gap);
-                    }
-                    Err(why) => self.note(format!("etcd, {case}: {why}")),
+                let round = async { Ok(loss::quorate(case).await) };
+                self.found.losses.extend(self.progress.record(&case.to_string(), round).await);
+                if self.peer {
+                    self.found.gaps.extend(self.progress.record(&format!("etcd, {case}"), loss::etcd(case)).await);
                 }
             }
         }
@@ -103,22 +88,14 @@ impl Run<'_> {
         for _ in 0..self.plan.runs.min(ROUNDS_OF_WRITES) {
             let mut groups = Vec::new();
             for &store in stores {
-                match guarded(writes::Group::start(store)).await.flatten() {
-                    Ok(group) => groups.push(group),
-                    Err(why) => self.note(format!("writes to {store}: {why}")),
-                }
+                groups.extend(self.progress.attempt(&format!("writes to {store}"), writes::Group::start(store)).await);
             }
             sleep(CALM).await;
             // The systems take turns at each load, because the speed of a virtual machine changes within seconds.
             for load in Load::ALL {
                 for group in &groups {
-                    match guarded(group.measure(load, self.plan.writing)).await.flatten() {
-                        Ok(rate) => {
-                            self.say(&format!("{rate}"));
-                            self.found.rates.push(rate);
-                        }
-                        Err(why) => self.note(format!("writes to {}: {why}", group.store)),
-                    }
+                    let work = group.measure(load, self.plan.writing);
+                    self.found.rates.extend(self.progress.record(&format!("writes to {}", group.store), work).await);
                 }
             }
         }
@@ -127,30 +104,18 @@ impl Run<'_> {
     async fn idle(&mut self) {
         for &size in &self.plan.quorate {
             for quorum in [false, true] {
-                match guarded(idle_group(size, quorum, self.plan.window)).await.flatten() {
-                    Ok(idle) => {
-                        let (processor, memory) = (idle.processor.median, idle.memory.median);
-                        self.say(&format!("{size} idle, quorum {quorum}: {processor:.2} % of a core, {memory:.1} MB"));
-                        self.found.idle.push((size, quorum, idle));
-                    }
-                    Err(why) => self.note(format!("{size} idle members: {why}")),
-                }
+                let work = idle_group(size, quorum, self.plan.window);
+                let Some(idle) = self.progress.attempt(&format!("{size} idle members"), work).await else { continue };
+                let (processor, memory) = (idle.processor.median, idle.memory.median);
+                self.progress.log(format!("{size} idle, quorum {quorum}: {processor:.2} % of a core, {memory:.1} MB"));
+                self.found.idle.push((size, quorum, idle));
             }
         }
-    }
-
-    fn say(&self, what: &str) {
-        eprintln!("{:4} s: {what}", self.start.elapsed().as_secs());
-    }
-
-    fn note(&mut self, what: String) {
-        self.say(&format!("FAILED: {what}"));
-        self.found.notes.push(what);
     }
 }
 
 async fn idle_group(size: usize, quorum: bool, window: std::time::Duration) -> Result<Idle, String> {
-    let agents = if quorum { Agents::quorate(size) } else { Agents::start(size) };
+    let agents = Agents::start(size, quorum);
     agents.have(quorum).await;
     sleep(2 * CALM).await;
     idle::measure(&agents as &dyn Group, window).await

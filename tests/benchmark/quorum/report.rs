@@ -1,6 +1,6 @@
 //! Report of the quorum benchmark: `quorum.md` for people, and `quorum.csv` with every round.
 
-use std::{fmt::Write, fs, io};
+use std::{fmt::Write, io};
 
 use super::{
     Findings,
@@ -11,29 +11,21 @@ use crate::{
     aims::{Aim, milliseconds},
     args::Plan,
     machine::Machine,
-    report::{aims_table, facts, idle_table, ratio, section, table},
+    report::{Report, idle_table, ratio, table},
     spread::Spread,
 };
 
 const HOW: &str = include_str!("how.md");
 
 /// Writes `quorum.md` and `quorum.csv`, and returns the former.
-///
-/// # Errors
-/// When they cannot be written.
-pub(super) fn write(plan: &Plan, machine: &Machine, found: &Findings) -> io::Result<String> {
-    let mut text = String::from("# Quorum and the cluster database, beside etcd\n");
-    section(&mut text, "The machine", facts(machine));
-    section(&mut text, "Aims", aims_table(found.aims()));
-    section(&mut text, "Without quorum, in seconds: the median of all rounds, and the worst", found.losses_table());
-    section(&mut text, "Durable writes of three members, medians of all rounds", found.rates_table());
-    section(&mut text, "Idle: the median of all members, and the greatest", found.idle_table());
-    let notes: String = found.notes.iter().map(|note| format!("- {note}\n")).collect();
-    section(&mut text, "What did not work", if notes.is_empty() { "Everything did.".into() } else { notes });
-    section(&mut text, "How it was measured", format!("{HOW}\nEvery round: [quorum.csv](quorum.csv)."));
-    fs::write(plan.out.join("quorum.md"), &text)?;
-    fs::write(plan.out.join("quorum.csv"), found.raw())?;
-    Ok(text)
+pub(super) fn write(plan: &Plan, machine: &Machine, found: &Findings, notes: &[String]) -> io::Result<String> {
+    Report::new("Quorum and the cluster database, beside etcd", machine)
+        .aims(found.aims())
+        .section("Without quorum, in seconds: the median of all rounds, and the worst", found.losses_table())
+        .section("Durable writes of three members, medians of all rounds", found.rates_table())
+        .section("Idle: the median of all members, and the greatest", found.idle_table())
+        .problems(notes)
+        .save_with_csv(plan, "quorum", &format!("{HOW}\nEvery round"), found.raw())
 }
 
 impl Findings {
@@ -62,19 +54,10 @@ impl Findings {
         let [at_leader, at_other] =
             [true, false].map(|leader| self.times_etcd(Store::Quorate, Load { clients: 64, leader }));
         let times = |value: f64| format!("{value:.1} times");
+        let (outage, gap) = (worst(|loss| loss.no), worst(|loss| loss.between));
         vec![
-            Aim::new(
-                "no survivor says no, whatever the fault, in every round",
-                worst(|loss| loss.no),
-                milliseconds,
-                |v| v == 0.0,
-            ),
-            Aim::new(
-                "below 500 ms between two yeses of a survivor, in every round",
-                worst(|loss| loss.between),
-                milliseconds,
-                |v| v < 0.5,
-            ),
+            Aim::new("no survivor says no, whatever the fault, in every round", outage, milliseconds, |v| v == 0.0),
+            Aim::new("below 500 ms between two yeses of a survivor, in every round", gap, milliseconds, |v| v < 0.5),
             Aim::new("writes of 64 clients at the leader: at least twice etcd's", at_leader, times, |v| v >= 2.0),
             Aim::new("writes of 64 clients at another member: at least twice etcd's", at_other, times, |v| v >= 2.0),
         ]
@@ -94,11 +77,9 @@ impl Findings {
             |spread: Option<Spread>| spread.map_or("-".to_owned(), |s| format!("{:.3} ({:.3})", s.median, s.max));
         let measured = |case: &Case| self.losses.iter().any(|loss| loss.case == *case);
         let rows = Case::all().filter(measured).map(|case| {
-            let [no, between, renewed] = [
-                self.spread(case, |loss| loss.no),
-                self.spread(case, |loss| loss.between),
-                self.spread(case, |loss| loss.renewed),
-            ];
+            let no = self.spread(case, |loss| loss.no);
+            let between = self.spread(case, |loss| loss.between);
+            let renewed = self.spread(case, |loss| loss.renewed);
             let theirs = self.gap(case);
             let times = theirs.zip(between).map_or("-".to_owned(), |(theirs, ours)| ratio(theirs.median / ours.median));
             let rounds = self.losses.iter().filter(|loss| loss.case == case).count().to_string();

@@ -3,8 +3,8 @@
 //!
 //! ```text
 //!   mod --> round: a fresh cluster, of which one node runs everything, and is killed
-//!             witness: what the survivors tell, and what the programs themselves tell
-//!               story: when each phase was over
+//!             observers: events from the survivors, and from the programs themselves
+//!               timeline: the end of each phase
 //!       --> report (Markdown, every round)
 //! ```
 
@@ -13,10 +13,10 @@ mod round;
 mod story;
 mod witness;
 
-use std::{fmt, time::Instant};
+use std::fmt;
 
 use self::story::Times;
-use crate::{args::Plan, machine::Machine, measure::guarded};
+use crate::{args::Plan, machine::Machine, measure::Progress};
 
 /// Number of services on the node, and their dependencies.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -39,8 +39,6 @@ struct Round {
 #[derive(Debug, Default)]
 struct Findings {
     rounds: Vec<Round>,
-    /// Notes on failed measurements.
-    notes: Vec<String>,
 }
 
 /// Runs the benchmark, and returns the report.
@@ -48,28 +46,16 @@ struct Findings {
 /// # Errors
 /// When the report cannot be written.
 pub(crate) async fn measure(plan: &Plan, machine: &Machine) -> anyhow::Result<String> {
-    let start = Instant::now();
-    let mut found = Findings::default();
+    let (mut progress, mut found) = (Progress::start(), Findings::default());
     let cases: &[Case] = if plan.quick { &Case::FEW } else { &Case::ALL };
     // The cases take turns, so that other load on the machine affects all alike.
     for number in 0..plan.runs {
         for &case in cases {
             let led = !number.is_multiple_of(2);
-            let round = guarded(round::run(case, led)).await.flatten();
-            let seconds = start.elapsed().as_secs();
-            match round {
-                Ok(round) => {
-                    eprintln!("{seconds:4} s: {round}");
-                    found.rounds.push(round);
-                }
-                Err(why) => {
-                    eprintln!("{seconds:4} s: FAILED: {case}: {why}");
-                    found.notes.push(format!("{case}: {why}"));
-                }
-            }
+            found.rounds.extend(progress.record(&case.to_string(), round::run(case, led)).await);
         }
     }
-    Ok(report::write(plan, machine, &found)?)
+    Ok(report::write(plan, machine, &found, &progress.notes)?)
 }
 
 impl Case {

@@ -1,6 +1,6 @@
 //! Report of the recovery benchmark: `recovery.md` for people, and `recovery.csv` with every round.
 
-use std::{fmt::Write, fs, io};
+use std::{fmt::Write, io};
 
 use quorate_core::types::service::LossTimes;
 
@@ -8,7 +8,7 @@ use super::{Case, Findings, Round};
 use crate::{
     args::Plan,
     machine::Machine,
-    report::{facts, section, table},
+    report::{Report, table},
     spread::Spread,
 };
 
@@ -17,20 +17,12 @@ const HOW: &str = include_str!("how.md");
 const KEPT: f64 = 0.5 + 0.5 + LossTimes::LOCAL.margin.as_millis() as f64 / 1e3;
 
 /// Writes `recovery.md` and `recovery.csv`, and returns the former.
-///
-/// # Errors
-/// When they cannot be written.
-pub(super) fn write(plan: &Plan, machine: &Machine, found: &Findings) -> io::Result<String> {
-    let mut text = String::from("# Services whose node is killed\n");
-    section(&mut text, "The machine", facts(machine));
-    section(&mut text, "From kill -9 until all is ready elsewhere, in seconds: medians of all rounds", found.phases());
-    section(&mut text, "The same in all, in seconds", found.totals());
-    let notes: String = found.notes.iter().map(|note| format!("- {note}\n")).collect();
-    section(&mut text, "What did not work", if notes.is_empty() { "Everything did.".into() } else { notes });
-    section(&mut text, "How it was measured", format!("{HOW}\nEvery round: [recovery.csv](recovery.csv)."));
-    fs::write(plan.out.join("recovery.md"), &text)?;
-    fs::write(plan.out.join("recovery.csv"), found.raw())?;
-    Ok(text)
+pub(super) fn write(plan: &Plan, machine: &Machine, found: &Findings, notes: &[String]) -> io::Result<String> {
+    Report::new("Services whose node is killed", machine)
+        .section("From kill -9 until all is ready elsewhere, in seconds: medians of all rounds", found.phases())
+        .section("The same in all, in seconds", found.totals())
+        .problems(notes)
+        .save_with_csv(plan, "recovery", &format!("{HOW}\nEvery round"), found.raw())
 }
 
 impl Findings {
@@ -101,7 +93,7 @@ mod tests {
             let (started, ready, ran) = (1.75, 2.0 + more, 1.9);
             Round { case: Case::ALL[1], led, times: Times { left, view, quorum, reported, started, ready, ran } }
         };
-        let found = Findings { rounds: vec![round(false, 0.0), round(true, 0.5)], notes: Vec::new() };
+        let found = Findings { rounds: vec![round(false, 0.0), round(true, 0.5)] };
         let line = |table: &str| -> Vec<String> {
             let lines: Vec<&str> = table.lines().collect();
             assert_eq!(lines.len(), 3, "what was not measured is left out:\n{table}");

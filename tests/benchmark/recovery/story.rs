@@ -1,6 +1,9 @@
 //! Timeline of a recovery: derives the end of each phase from the observed events.
 
-use std::{collections::BTreeSet, time::Instant};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Instant,
+};
 
 /// An observed event. Survivors are numbered from 0.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -63,12 +66,8 @@ pub(super) struct Story {
     ran: Option<Instant>,
 }
 
-/// Survivors that have completed a phase, and the time of the latest.
-#[derive(Debug, Default)]
-struct Tally {
-    these: BTreeSet<usize>,
-    last: Option<Instant>,
-}
+/// Time at which each survivor first completed a phase.
+type Tally = BTreeMap<usize, Instant>;
 
 impl Story {
     /// Creates the timeline of a kill at the instant `kill`, during `epoch`.
@@ -93,17 +92,17 @@ impl Story {
     pub(super) fn see(&mut self, at: Instant, sight: Sight) {
         match sight {
             Sight::Left => _ = self.left.get_or_insert(at),
-            Sight::View { survivor, members } if members == self.survivors => self.have_view.add(survivor, at),
-            Sight::Granted { survivor, epoch } if epoch > self.epoch => self.have_quorum.add(survivor, at),
+            Sight::View { survivor, members } if members == self.survivors => {
+                self.have_view.entry(survivor).or_insert(at);
+            }
+            Sight::Granted { survivor, epoch } if epoch > self.epoch => {
+                self.have_quorum.entry(survivor).or_insert(at);
+            }
             Sight::Recovery { epoch, reported, started, ready, over } if epoch > self.epoch => {
                 let all = over && ready == self.services;
-                for (told, when) in
-                    [(reported, &mut self.reported), (started > 0, &mut self.started), (all, &mut self.ready)]
-                {
-                    if told {
-                        when.get_or_insert(at);
-                    }
-                }
+                self.reported = self.reported.or(reported.then_some(at));
+                self.started = self.started.or((started > 0).then_some(at));
+                self.ready = self.ready.or(all.then_some(at));
             }
             Sight::Ran(name) => {
                 self.running.insert(name);
@@ -118,7 +117,7 @@ impl Story {
     /// Returns the end of each phase, once all phases are over.
     pub(super) fn times(&self) -> Option<Times> {
         let since = |at: Option<Instant>| at.map(|at| at.saturating_duration_since(self.kill).as_secs_f64());
-        let all = |tally: &Tally| tally.last.filter(|_| tally.these.len() == self.survivors);
+        let all = |tally: &Tally| tally.values().max().copied().filter(|_| tally.len() == self.survivors);
         Some(Times {
             left: since(self.left)?,
             view: since(all(&self.have_view))?,
@@ -128,15 +127,6 @@ impl Story {
             ready: since(self.ready)?,
             ran: since(self.ran)?,
         })
-    }
-}
-
-impl Tally {
-    /// Adds a survivor, unless it is counted already.
-    fn add(&mut self, survivor: usize, at: Instant) {
-        if self.these.insert(survivor) {
-            self.last = Some(at);
-        }
     }
 }
 

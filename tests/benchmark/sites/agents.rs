@@ -15,8 +15,8 @@ use super::{LIMIT, ROUND_TRIP, SITES, Times, delay, journal::Journal, node};
 pub(super) const LEVEL: &str = "sites";
 /// Port on which the first agent of each site listens for other sites.
 pub(super) const PORT: &str = "7701";
-/// The arbitrator.
-const ARBITRATOR: &str = "rome";
+/// The arbitrator. No fault hits it.
+pub(super) const ARBITRATOR: &str = "rome";
 /// Number of agents per site.
 const AGENTS: usize = 3;
 
@@ -59,16 +59,6 @@ impl Sites {
     /// Returns the command line client, through the first agent of a site.
     pub(super) fn cli(&self, site: &str) -> Cli {
         Cli::new([self.first(site)])
-    }
-
-    /// Returns the arbitrator's client of the cluster of clusters. No fault hits the arbitrator.
-    pub(super) fn witness(&self) -> Result<Client, String> {
-        self.above(ARBITRATOR)
-    }
-
-    /// The command line client of the arbitrator.
-    pub(super) fn operator(&self) -> Cli {
-        self.cli(ARBITRATOR)
     }
 
     /// The agent that represents a site.
@@ -138,7 +128,7 @@ fn agent(place: &Spec, site: &str, number: usize, count: usize, times: Times) ->
     let name = format!("{site}-{number}");
     let folder = place.data.parent().unwrap_or(&place.data);
     let (data, log) = (folder.join(&name), folder.join(format!("{name}.log")));
-    let own = if site == ARBITRATOR { SITES.len() + 1 } else { node(site) };
+    let own = node(site);
     let others = (1..=SITES.len() + 1).filter(|&other| other != own);
     let seeds: Vec<String> = others.map(|node| format!("{}:{PORT}", host(node))).collect();
     let vote = if site == ARBITRATOR { "vote = \"witness\"\n" } else { "" };

@@ -1,10 +1,6 @@
 //! Site failover with booth: a daemon beside each Pacemaker cluster, and an arbitrator. `boothd` is taken from `PATH`.
 
-use std::{
-    fs,
-    process::{Command, Stdio},
-    time::Duration,
-};
+use std::{fs, process::Command, time::Duration};
 
 use quorate_tests::wait_for;
 use tokio::time::sleep;
@@ -15,7 +11,7 @@ use super::{
     node,
     pacemaker::{Clusters, succeed},
 };
-use crate::run::CALM;
+use crate::{run::CALM, systems::Process};
 
 /// How long a daemon may take to answer after its start.
 const START: Duration = Duration::from_secs(20);
@@ -44,8 +40,7 @@ pub(super) async fn run(times: Times, fault: Fault, phase: f64) -> Result<Vec<(W
     let granted = tokio::time::Instant::now();
     let moved = journal.runs_in(second, moment).await;
     tokio::time::sleep_until(granted + Duration::from_secs(expire).mul_f64((1.0 + phase) / 2.0)).await;
-    let gap = journal.gap(first, &moved, 0.0).ok_or("the service did not run before")?;
-    let mut values = vec![(What::Moved, moved.time - moment), (What::MoveGap, gap)];
+    let mut values = journal.move_times(first, &moved, moment)?;
 
     let moment = now();
     match fault {
@@ -68,19 +63,9 @@ async fn start(clusters: &mut Clusters, keys: &str) -> Result<String, String> {
             Some(site) => clusters.inside(site, "setpriv")?,
             None => clusters.lab.command(node, "setpriv"),
         };
-        command.args([
-            "--pdeathsig",
-            "KILL",
-            "boothd",
-            "daemon",
-            "-S",
-            "-c",
-            &config,
-            "-l",
-            &format!("{config}.{node}"),
-        ]);
-        command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
-        clusters.children.push(command.spawn().map_err(|why| why.to_string())?);
+        command.args(["--pdeathsig", "KILL", "boothd", "daemon", "-S"]);
+        command.args(["-c", &config, "-l", &format!("{config}.{node}")]);
+        clusters.children.push(Process::start_silent(&mut command).map_err(|why| why.to_string())?);
         let list = async || succeed(client(clusters, node, &["list", "-c", &config])).await;
         wait_for("boothd to answer (that of Debian 12 hangs on Linux 6.9 and later)", START, list).await;
     }

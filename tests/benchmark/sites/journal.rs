@@ -82,8 +82,13 @@ impl Journal {
         let first = self.runs_in(new, moment).await;
         // By then, the journal shows whether the service still runs in the old site.
         tokio::time::sleep(CALM).await;
-        let gap = self.gap(old, &first, 0.0).ok_or("the service did not run before")?;
+        let gap = self.gap(old, &first)?;
         Ok(vec![(What::Lost(fault), first.time - moment), (What::Twice(fault), (-gap).max(0.0))])
+    }
+
+    /// Returns the times of a planned move from the site `old` at `moment`. `first` is the first line of the new site.
+    pub(super) fn move_times(&self, old: &str, first: &Line, moment: f64) -> Result<Vec<(What, f64)>, String> {
+        Ok(vec![(What::Moved, first.time - moment), (What::MoveGap, self.gap(old, first)?)])
     }
 
     /// The longest time without a line since that time.
@@ -94,9 +99,9 @@ impl Journal {
 
     /// Returns the seconds from the last line of the site `old` to the line `new`. Negative when both sites ran the
     /// service.
-    pub(super) fn gap(&self, old: &str, new: &Line, since: f64) -> Option<f64> {
-        let last = self.since(since).into_iter().rfind(|line| line.site == old)?;
-        Some(new.time - last.time)
+    fn gap(&self, old: &str, new: &Line) -> Result<f64, String> {
+        let last = self.since(0.0).into_iter().rfind(|line| line.site == old);
+        Ok(new.time - last.ok_or("the service did not run before")?.time)
     }
 }
 
@@ -125,7 +130,7 @@ mod tests {
         fs::write(journal.file(), text).expect("a file");
         let first = journal.since(11.0)[0].clone();
         assert_eq!(first, Line { site: "paris".into(), process: 9, time: 12.0 });
-        assert_eq!(journal.gap("berlin", &first, 0.0), Some(1.5));
+        assert_eq!(journal.gap("berlin", &first), Ok(1.5));
         assert!((journal.longest_pause(11.0) - 0.02).abs() < 1e-6);
         assert_eq!(journal.since(0.0).len(), 4, "half a line is none");
     }

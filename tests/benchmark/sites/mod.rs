@@ -2,7 +2,7 @@
 //! sites.
 //!
 //! ```text
-//!   mod --> round: one thing after the other happens to fresh sites
+//!   mod --> round: a sequence of measurements on fresh sites
 //!             agents: Quorate, three agents in each site        journal: when the service ran, and where
 //!       --> pacemaker: two clusters of Pacemaker; their ticket is moved by hand, as booth moves it
 //!       --> booth: the same clusters with booth and its arbitrator
@@ -16,14 +16,11 @@ mod pacemaker;
 mod report;
 mod round;
 
-use std::{
-    fmt,
-    time::{Duration, Instant},
-};
+use std::{fmt, time::Duration};
 
 use quorate_tests::{Lab, Weather};
 
-use crate::{args::Plan, machine::Machine, measure::guarded, systems::is_there};
+use crate::{args::Plan, machine::Machine, measure::Progress, systems::is_there};
 
 /// The sites that can have the ticket, the preferred site first.
 const SITES: [&str; 2] = ["berlin", "paris"];
@@ -52,7 +49,7 @@ enum Times {
 }
 
 /// Fault of the site that has the ticket.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Fault {
     /// All its processes are killed.
     Killed,
@@ -60,8 +57,8 @@ enum Fault {
     Cut,
 }
 
-/// Measured quantity, in seconds unless stated otherwise.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+/// Measured quantity, in seconds unless stated otherwise. The report lists them in this order.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum What {
     /// From the fault until the service runs in the other site.
     Lost(Fault),
@@ -95,8 +92,6 @@ struct Value {
 #[derive(Debug, Default)]
 struct Findings {
     values: Vec<Value>,
-    /// Notes on failed and skipped measurements.
-    notes: Vec<String>,
 }
 
 /// Runs the benchmark, and returns the report.
@@ -104,45 +99,50 @@ struct Findings {
 /// # Errors
 /// When the report cannot be written.
 pub(crate) async fn measure(plan: &Plan, machine: &Machine) -> anyhow::Result<String> {
-    let start = Instant::now();
-    let mut found = Findings::default();
+    let (mut progress, mut found) = (Progress::start(), Findings::default());
     let all: &[Times] = if plan.quick { &[Times::Default] } else { &[Times::Default, Times::Long] };
     let faults: &[Fault] = if plan.quick { &[Fault::Killed] } else { &[Fault::Killed, Fault::Cut] };
     // Pacemaker's clusters need half a minute to start.
-    let pacemaker = plan.peers && !plan.quick && pacemaker_is_there(&mut found);
+    let pacemaker = plan.peers && !plan.quick && pacemaker_is_there(&mut progress.notes);
     let booth = pacemaker && is_there("boothd");
     if pacemaker && !booth {
-        found.notes.push("booth was not measured: there is no `boothd` in PATH.".into());
+        progress.notes.push("booth was not measured: there is no `boothd` in PATH.".into());
     }
     let rounds = if plan.quick { 1 } else { plan.runs.min(MOST) };
+    let mut add = |progress: &Progress, system: System, values: Option<Vec<(What, f64)>>| {
+        for (what, value) in values.unwrap_or_default() {
+            progress.log(format!("{system}, {what}: {value:.3}"));
+            found.values.push(Value { system, what, value });
+        }
+    };
     for number in 0..rounds {
         for &times in all {
-            let system = System::Quorate(times);
             for &fault in faults {
                 // Quantities that depend on neither the fault nor the times are measured once per turn.
                 let whole = fault == Fault::Killed && times == Times::Default;
-                let values = guarded(round::run(times, fault, whole)).await.flatten();
-                found.note(start, system, &format!("round {number}, {fault}"), values);
+                let label = |system: System| format!("{system}, round {number}, {fault}");
+                let values = progress.attempt(&label(System::Quorate(times)), round::run(times, fault, whole)).await;
+                add(&progress, System::Quorate(times), values);
                 if booth {
                     let phase = (number as f64 + 0.5) / rounds as f64;
-                    let values = guarded(booth::run(times, fault, phase)).await.flatten();
-                    found.note(start, System::Booth(times), &format!("round {number}, {fault}"), values);
+                    let values = progress.attempt(&label(System::Booth(times)), booth::run(times, fault, phase)).await;
+                    add(&progress, System::Booth(times), values);
                 }
             }
         }
         if pacemaker {
-            let values = guarded(pacemaker::run()).await.flatten();
-            found.note(start, System::Pacemaker, &format!("round {number}"), values);
+            let values = progress.attempt(&format!("{}, round {number}", System::Pacemaker), pacemaker::run()).await;
+            add(&progress, System::Pacemaker, values);
         }
     }
-    Ok(report::write(plan, machine, &found)?)
+    Ok(report::write(plan, machine, &found, &progress.notes)?)
 }
 
-fn pacemaker_is_there(found: &mut Findings) -> bool {
+fn pacemaker_is_there(notes: &mut Vec<String>) -> bool {
     let all = ["corosync", "pacemakerd", "crm_ticket"].into_iter().all(is_there);
     if !all {
         let packages = "Debian packages corosync, pacemaker and pacemaker-cli-utils";
-        found.notes.push(format!("Pacemaker is not installed and was not measured ({packages})."));
+        notes.push(format!("Pacemaker is not installed and was not measured ({packages})."));
     }
     all
 }
@@ -157,24 +157,6 @@ fn delay(lab: &Lab, round_trip: Duration) {
 /// The number of the namespace of a site.
 fn node(site: &str) -> usize {
     SITES.iter().position(|&known| known == site).map_or(SITES.len() + 1, |index| index + 1)
-}
-
-impl Findings {
-    fn note(&mut self, start: Instant, system: System, round: &str, values: Result<Vec<(What, f64)>, String>) {
-        let seconds = start.elapsed().as_secs();
-        match values {
-            Ok(values) => {
-                for (what, value) in values {
-                    eprintln!("{seconds:4} s: {system}, {what}: {value:.3}");
-                    self.values.push(Value { system, what, value });
-                }
-            }
-            Err(why) => {
-                eprintln!("{seconds:4} s: FAILED: {system}, {round}: {why}");
-                self.notes.push(format!("{system}, {round}: {why}"));
-            }
-        }
-    }
 }
 
 impl Times {
@@ -194,22 +176,6 @@ impl System {
         Self::Quorate(Times::Long),
         Self::Booth(Times::Long),
         Self::Pacemaker,
-    ];
-}
-
-impl What {
-    const ALL: [Self; 11] = [
-        Self::Lost(Fault::Killed),
-        Self::Lost(Fault::Cut),
-        Self::Twice(Fault::Killed),
-        Self::Twice(Fault::Cut),
-        Self::Moved,
-        Self::MoveGap,
-        Self::Views,
-        Self::Pause,
-        Self::Trip,
-        Self::NearLock,
-        Self::FarLock,
     ];
 }
 

@@ -1,17 +1,13 @@
 //! Site failover with Pacemaker: two clusters of one node each, whose service needs a ticket. The ticket is moved with
 //! `crm_ticket`, which booth also calls. The rounds with booth use the same clusters.
 
-use std::{
-    fs,
-    path::Path,
-    process::{Child, Command, Stdio},
-};
+use std::{fs, path::Path, process::Command};
 
 use quorate_tests::{Lab, wait_for};
 use tokio::time::sleep;
 
 use super::{LIMIT, ROUND_TRIP, SITES, What, delay, journal::Journal, journal::now, node};
-use crate::run::CALM;
+use crate::{run::CALM, systems::Process};
 
 const SCRIPT: &str = include_str!("pacemaker.sh");
 /// Timeout of a command, in seconds.
@@ -19,9 +15,9 @@ const PATIENCE: &str = "30";
 
 /// Running clusters; all end when this is dropped.
 pub(super) struct Clusters {
+    pub(super) children: Vec<Process>,
     pub(super) lab: Lab,
     pub(super) journal: Journal,
-    pub(super) children: Vec<Child>,
 }
 
 /// Runs one round: revokes the ticket in one site, and grants it to the other at once.
@@ -39,8 +35,7 @@ pub(super) async fn run() -> Result<Vec<(What, f64)>, String> {
     clusters.ticket(new, "--grant").await?;
     let first = clusters.journal.runs_in(new, moment).await;
     sleep(CALM).await;
-    let gap = clusters.journal.gap(old, &first, 0.0).ok_or("the service did not run before")?;
-    Ok(vec![(What::Moved, first.time - moment), (What::MoveGap, gap)])
+    clusters.journal.move_times(old, &first, moment)
 }
 
 impl Clusters {
@@ -58,8 +53,7 @@ impl Clusters {
         }
         for site in SITES {
             wait_for(format!("Pacemaker in {site} to know the service"), LIMIT, async || {
-                let known = clusters.command(site, &["crm_resource", "--wait"]).await;
-                known?;
+                clusters.command(site, &["crm_resource", "--wait"]).await?;
                 clusters.command(site, &["crm_resource", "--resource", "service", "--locate"]).await
             })
             .await;
@@ -68,14 +62,13 @@ impl Clusters {
     }
 
     /// Starts Pacemaker for a site. Pacemaker and its children die with the benchmark, however the benchmark ends.
-    fn spawn(&self, site: &str, script: &Path) -> Result<Child, String> {
+    fn spawn(&self, site: &str, script: &Path) -> Result<Process, String> {
         let own = self.journal.folder().join(site);
         let mut command = self.lab.command(node(site), "setpriv");
         command.args(["--pdeathsig", "KILL", "unshare", "--mount", "--pid", "--fork", "--mount-proc", "--kill-child"]);
         command.arg("bash").arg(script).arg(site).arg(own);
         command.arg(self.journal.program()).arg(self.journal.file());
-        command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
-        command.spawn().map_err(|why| format!("{command:?} cannot be started: {why}"))
+        Process::start_silent(&mut command).map_err(|why| format!("{command:?} cannot be started: {why}"))
     }
 
     async fn ticket(&self, site: &str, what: &str) -> Result<(), String> {
@@ -110,9 +103,5 @@ impl Drop for Clusters {
     /// Kills all processes before the namespaces are removed.
     fn drop(&mut self) {
         (1..=self.lab.size()).for_each(|node| self.lab.kill_all(node));
-        for child in &mut self.children {
-            let _ = child.kill();
-            let _ = child.wait();
-        }
     }
 }

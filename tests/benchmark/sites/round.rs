@@ -11,7 +11,7 @@ use tokio::{
 
 use super::{
     Fault, ROUND_TRIP, SITES, Times, What,
-    agents::{LEVEL, PORT, Sites},
+    agents::{ARBITRATOR, LEVEL, PORT, Sites},
     delay,
     journal::now,
     node,
@@ -95,7 +95,7 @@ async fn representative(sites: &mut Sites) -> Result<Vec<(What, f64)>, String> {
     let beside = if killed == "berlin-1" { "berlin-2" } else { "berlin-1" };
     sites.cli(SITES[0]).stdout(&["service", "move", "--wait", "shop", beside]).await;
     sleep(CALM).await;
-    let witness = sites.witness()?;
+    let witness = sites.above(ARBITRATOR)?;
     let view = async || witness.view().await.map(|answer| answer.view.as_ref().map(id_of));
     let before = view().await.map_err(|why| why.to_string())?.ok_or("the sites have no view")?;
     let mut views = BTreeSet::from([before]);
@@ -117,10 +117,9 @@ async fn representative(sites: &mut Sites) -> Result<Vec<(What, f64)>, String> {
 async fn planned(sites: &Sites) -> Result<Vec<(What, f64)>, String> {
     let [old, new] = SITES;
     let moment = now();
-    sites.operator().stdout(&["--at", LEVEL, "service", "move", "shop", new]).await;
+    sites.cli(ARBITRATOR).stdout(&["--at", LEVEL, "service", "move", "shop", new]).await;
     let first = sites.journal.runs_in(new, moment).await;
-    let gap = sites.journal.gap(old, &first, 0.0).ok_or("the service did not run before")?;
-    Ok(vec![(What::Moved, first.time - moment), (What::MoveGap, gap)])
+    sites.journal.move_times(old, &first, moment)
 }
 
 /// Measures the loss of the site that has the ticket.

@@ -4,7 +4,7 @@ use std::{fmt::Write, fs, path::Path, process::Command};
 
 use quorate_tests::Lab;
 
-use super::daemons::{Daemons, Reader};
+use super::daemons::Daemons;
 
 /// A token time-out in milliseconds, instead of the default of 3,000. Corosync adds 650 for each member over two.
 pub(super) const TOKEN: u32 = 1000;
@@ -19,7 +19,7 @@ pub(super) fn start(size: usize, token: Option<u32>) -> Result<Daemons, String> 
     let config = folder.path().join("corosync.conf");
     fs::write(&config, configuration(&lab, token)).map_err(|why| why.to_string())?;
     let home = folder.path().to_owned();
-    Daemons::start(lab, folder, |lab, node| command(lab, node, &home, &config), || Members)
+    Daemons::start(lab, folder, |lab, node| command(lab, node, &home, &config), member_count)
 }
 
 /// Returns a minimal `corosync.conf`, which changes no default except the token time-out.
@@ -54,24 +54,20 @@ fn command(lab: &Lab, node: usize, home: &Path, config: &Path) -> Command {
     command
 }
 
-/// Parser of log lines such as `[QUORUM] Members[3]: 1 2 3`.
-struct Members;
-
-impl Reader for Members {
-    fn read(&mut self, line: &str) -> Option<usize> {
-        let (_, rest) = line.split_once("[QUORUM] Members[")?;
-        rest.split_once(']')?.0.parse().ok()
-    }
+/// Parses a log line such as `[QUORUM] Members[3]: 1 2 3`.
+fn member_count(line: &str) -> Option<usize> {
+    let (_, rest) = line.split_once("[QUORUM] Members[")?;
+    rest.split_once(']')?.0.parse().ok()
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{Members, Reader};
+    use super::member_count;
 
     #[test]
     fn a_line_tells_the_number_of_members() {
         let line = "Nov 22 15:29:43.671 notice  [QUORUM] Members[3]: 1 2 3";
-        assert_eq!(Members.read(line), Some(3));
-        assert_eq!(Members.read("Nov 22 15:29:43.667 notice  [QUORUM] Sync members[3]: 1 2 3"), None);
+        assert_eq!(member_count(line), Some(3));
+        assert_eq!(member_count("Nov 22 15:29:43.667 notice  [QUORUM] Sync members[3]: 1 2 3"), None);
     }
 }

@@ -24,12 +24,6 @@ use crate::sightings::Sightings;
 /// Interval of the checks whether a killed daemon is gone.
 const PAUSE: Duration = Duration::from_millis(1);
 
-/// Parser that extracts the member count from log lines.
-pub(super) trait Reader: Send + 'static {
-    /// Returns the member count after this line, if the line reports it.
-    fn read(&mut self, line: &str) -> Option<usize>;
-}
-
 /// Running daemons.
 pub(super) struct Daemons {
     started: Instant,
@@ -40,16 +34,17 @@ pub(super) struct Daemons {
 }
 
 impl Daemons {
-    /// Starts a daemon on each node of a `Lab`, all together. `command` creates the command of a node, and `reader` the
-    /// parser of its log. The output is also stored in the folder.
+    /// Starts a daemon on each node of a `Lab`, all together. `command` creates the command of a node. A clone of
+    /// `parse` gets each line of a log, and returns the member count if the line reports it. The output is also stored
+    /// in the folder.
     ///
     /// # Errors
     /// When a daemon cannot be started.
-    pub(super) fn start<R: Reader>(
+    pub(super) fn start(
         lab: Lab,
         folder: TempDir,
         command: impl Fn(&Lab, usize) -> std::process::Command,
-        reader: impl Fn() -> R,
+        parse: impl FnMut(&str) -> Option<usize> + Clone + Send + 'static,
     ) -> Result<Self, String> {
         let (sightings, children) = (Vec::new(), Vec::new());
         let mut daemons = Self { started: Instant::now(), sightings, children, lab, folder };
@@ -59,8 +54,8 @@ impl Daemons {
             let mut child = command.spawn().map_err(|why| format!("{command:?} cannot be started: {why}"))?;
             let sightings = Sightings::default();
             let log = daemons.log(node);
-            follow(child.stdout.take(), &log, reader(), &sightings)?;
-            follow(child.stderr.take(), &log, reader(), &sightings)?;
+            follow(child.stdout.take(), &log, parse.clone(), &sightings)?;
+            follow(child.stderr.take(), &log, parse.clone(), &sightings)?;
             daemons.children.push(child);
             daemons.sightings.push(sightings);
         }
@@ -117,7 +112,7 @@ impl Drop for Daemons {
 fn follow(
     output: Option<impl AsyncRead + Send + Unpin + 'static>,
     log: &PathBuf,
-    mut reader: impl Reader,
+    mut parse: impl FnMut(&str) -> Option<usize> + Send + 'static,
     sightings: &Sightings,
 ) -> Result<(), String> {
     let opened = OpenOptions::new().create(true).append(true).open(log);
@@ -126,7 +121,7 @@ fn follow(
     let mut lines = BufReader::new(output.ok_or("a daemon without output")?).lines();
     tokio::spawn(async move {
         while let Ok(Some(line)) = lines.next_line().await {
-            if let Some(count) = reader.read(&line) {
+            if let Some(count) = parse(&line) {
                 sightings.see(count);
             }
             // The log serves only for diagnosis, so write errors are ignored.

@@ -6,8 +6,9 @@ mod quorate;
 mod serf;
 
 use std::{
-    env, fmt,
+    env, fmt, io,
     path::Path,
+    process::{Child, Command, Stdio},
     time::{Duration, Instant},
 };
 
@@ -80,7 +81,7 @@ impl System {
     /// When they cannot be started.
     pub(crate) fn start(self, size: usize) -> Result<Box<dyn Group>, String> {
         Ok(match self {
-            Self::Quorate => Box::new(Agents::start(size)),
+            Self::Quorate => Box::new(Agents::start(size, false)),
             Self::Corosync => Box::new(corosync::start(size, None)?),
             Self::CorosyncToken => Box::new(corosync::start(size, Some(corosync::TOKEN))?),
             Self::Serf => Box::new(serf::start(size)?),
@@ -96,6 +97,28 @@ impl fmt::Display for System {
             Self::CorosyncToken => "Corosync, token 1000",
             Self::Serf => "Serf",
         })
+    }
+}
+
+/// A child process that is killed when this value is dropped.
+pub(crate) struct Process(pub(crate) Child);
+
+impl Process {
+    /// Starts a process without input and output.
+    pub(crate) fn start_silent(command: &mut Command) -> io::Result<Self> {
+        command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).spawn().map(Self)
+    }
+
+    /// Kills the process with signal 9, and waits for its end.
+    pub(crate) fn kill(&mut self) {
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
+
+impl Drop for Process {
+    fn drop(&mut self) {
+        self.kill();
     }
 }
 

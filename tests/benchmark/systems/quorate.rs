@@ -25,26 +25,10 @@ pub(crate) struct Agents {
 }
 
 impl Agents {
-    /// Starts `size` agents together, with the defaults.
-    pub(crate) fn start(size: usize) -> Self {
-        Self::run(size, |plan| plan)
-    }
-
-    /// Like `start`, but the agents form a cluster with quorum.
-    pub(crate) fn quorate(size: usize) -> Self {
-        Self::run(size, Plan::quorate)
-    }
-
-    /// Waits until all agents agree on a view and, if `quorum` is set, have quorum.
-    pub(crate) async fn have(&self, quorum: bool) {
-        self.cluster.agree_all().await;
-        if quorum {
-            self.cluster.quorum_all().await;
-        }
-    }
-
-    fn run(size: usize, change: impl FnOnce(Plan) -> Plan) -> Self {
-        let plan = change(Plan::inside(Lab::new(size, 1)));
+    /// Starts `size` agents together, with the defaults. With `quorum`, they form a cluster with quorum.
+    pub(crate) fn start(size: usize, quorum: bool) -> Self {
+        let plan = Plan::inside(Lab::new(size, 1));
+        let plan = if quorum { plan.quorate() } else { plan };
         let started = Instant::now();
         let cluster = plan.start();
         let sightings: Vec<_> = (0..size).map(|_| Sightings::default()).collect();
@@ -53,6 +37,14 @@ impl Agents {
             clients.spawn(follow(format!("http://{}", agent.api()), seen.clone()));
         }
         Self { started, sightings, cluster, _clients: clients }
+    }
+
+    /// Waits until all agents agree on a view and, if `quorum` is set, have quorum.
+    pub(crate) async fn have(&self, quorum: bool) {
+        self.cluster.agree_all().await;
+        if quorum {
+            self.cluster.quorum_all().await;
+        }
     }
 
     fn agent(&self, node: usize) -> &Agent {

@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, process::Command};
 
 use quorate_tests::Lab;
 
-use super::daemons::{Daemons, Reader};
+use super::daemons::Daemons;
 
 /// Number of members, from the first on, that serve as seeds.
 const SEEDS: usize = 3;
@@ -15,7 +15,8 @@ const SEEDS: usize = 3;
 /// When an agent cannot be started.
 pub(super) fn start(size: usize) -> Result<Daemons, String> {
     let folder = tempfile::tempdir().map_err(|why| why.to_string())?;
-    Daemons::start(Lab::new(size, 1), folder, command, Members::default)
+    let mut alive = BTreeSet::new();
+    Daemons::start(Lab::new(size, 1), folder, command, move |line: &str| member_count(&mut alive, line))
 }
 
 /// Returns the command of an agent with default settings, except that it retries a join after 1 s instead of 30 s. All
@@ -31,36 +32,30 @@ fn command(lab: &Lab, node: usize) -> Command {
     command
 }
 
-/// Names of the live members, parsed from log lines such as `serf: EventMemberJoin: n3 10.90.0.3`.
-#[derive(Default)]
-struct Members {
-    alive: BTreeSet<String>,
-}
-
-impl Reader for Members {
-    fn read(&mut self, line: &str) -> Option<usize> {
-        let (_, event) = line.split_once("serf: EventMember")?;
-        let (kind, rest) = event.split_once(": ")?;
-        let name = rest.split_whitespace().next()?;
-        match kind {
-            "Join" => self.alive.insert(name.to_owned()),
-            "Failed" | "Leave" | "Reap" => self.alive.remove(name),
-            _ => return None,
-        };
-        Some(self.alive.len())
-    }
+/// Applies a log line such as `serf: EventMemberJoin: n3 10.90.0.3` to the live members, and returns their number.
+fn member_count(alive: &mut BTreeSet<String>, line: &str) -> Option<usize> {
+    let (_, event) = line.split_once("serf: EventMember")?;
+    let (kind, rest) = event.split_once(": ")?;
+    let name = rest.split_whitespace().next()?;
+    match kind {
+        "Join" => alive.insert(name.to_owned()),
+        "Failed" | "Leave" | "Reap" => alive.remove(name),
+        _ => return None,
+    };
+    Some(alive.len())
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{Members, Reader};
+    use super::*;
 
     #[test]
     fn lines_tell_who_comes_and_goes() {
-        let mut members = Members::default();
-        assert_eq!(members.read("2026/11/22 15:00:00 [INFO] serf: EventMemberJoin: n1 10.90.0.1"), Some(1));
-        assert_eq!(members.read("2026/11/22 15:00:01 [INFO] serf: EventMemberJoin: n2 10.90.0.2"), Some(2));
-        assert_eq!(members.read("2026/11/22 15:00:02 [INFO] memberlist: Suspect n2 has failed"), None);
-        assert_eq!(members.read("2026/11/22 15:00:03 [INFO] serf: EventMemberFailed: n2 10.90.0.2"), Some(1));
+        let mut alive = BTreeSet::new();
+        let mut count = |line: &str| member_count(&mut alive, line);
+        assert_eq!(count("2026/11/22 15:00:00 [INFO] serf: EventMemberJoin: n1 10.90.0.1"), Some(1));
+        assert_eq!(count("2026/11/22 15:00:01 [INFO] serf: EventMemberJoin: n2 10.90.0.2"), Some(2));
+        assert_eq!(count("2026/11/22 15:00:02 [INFO] memberlist: Suspect n2 has failed"), None);
+        assert_eq!(count("2026/11/22 15:00:03 [INFO] serf: EventMemberFailed: n2 10.90.0.2"), Some(1));
     }
 }

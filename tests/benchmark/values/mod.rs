@@ -12,7 +12,7 @@ use crate::{
     idle::resident,
     machine::Machine,
     measure::guarded,
-    report::{facts, section, table},
+    report::{Report, table},
     run::CALM,
     systems::is_there,
 };
@@ -56,23 +56,20 @@ struct Cost {
 /// # Errors
 /// When the report cannot be written.
 pub(crate) async fn measure(plan: &Plan, machine: &Machine) -> anyhow::Result<String> {
-    let (mut costs, mut notes) = (Vec::new(), String::new());
+    let (mut costs, mut notes) = (Vec::new(), Vec::new());
     let quorate = async { fill("Quorate", quorate::Cluster::start().await, plan, &mut costs).await };
     if let Err(why) = guarded(quorate).await.flatten() {
-        notes += &format!("- Quorate: {why}\n");
+        notes.push(format!("Quorate: {why}"));
     }
     if plan.peers && is_there("etcd") {
         let etcd = async { fill("etcd", etcd::Cluster::start().await?, plan, &mut costs).await };
         if let Err(why) = guarded(etcd).await.flatten() {
-            notes += &format!("- etcd: {why}\n");
+            notes.push(format!("etcd: {why}"));
         }
     }
-    let mut text = String::from("# Many durable values\n");
-    section(&mut text, "The machine", facts(machine));
-    section(&mut text, &format!("Values of {VALUE_BYTES} bytes, {MEMBERS} members"), costs_table(&costs));
-    section(&mut text, "What did not work", if notes.is_empty() { "Everything did.".into() } else { notes });
-    fs::write(plan.out.join("values.md"), &text)?;
-    Ok(text)
+    let title = format!("Values of {VALUE_BYTES} bytes, {MEMBERS} members");
+    let report = Report::new("Many durable values", machine).section(&title, costs_table(&costs));
+    Ok(report.problems(&notes).save(plan, "values")?)
 }
 
 async fn fill(name: &'static str, mut store: impl Store, plan: &Plan, costs: &mut Vec<Cost>) -> Result<(), String> {
@@ -125,16 +122,14 @@ fn size(folder: &Path) -> f64 {
 
 fn costs_table(costs: &[Cost]) -> String {
     let head = ["values", "store", "written a second", "MB of memory", "MB after a restart", "MB on disk", "restart s"];
-    table(
-        &head,
-        costs.iter().map(|cost| {
-            let Cost { store, values, per_second, memory: [full, fresh], disk, restart } = cost;
-            let mut row = vec![values.to_string(), (*store).to_owned()];
-            row.extend([per_second, full, fresh, disk].map(|value| format!("{value:.0}")));
-            row.push(format!("{restart:.2}"));
-            row
-        }),
-    )
+    let rows = costs.iter().map(|cost| {
+        let Cost { store, values, per_second, memory: [full, fresh], disk, restart } = cost;
+        let mut row = vec![values.to_string(), (*store).to_owned()];
+        row.extend([per_second, full, fresh, disk].map(|value| format!("{value:.0}")));
+        row.push(format!("{restart:.2}"));
+        row
+    });
+    table(&head, rows)
 }
 
 /// Path of a value.
@@ -144,13 +139,7 @@ fn path(number: usize) -> String {
 
 /// Bytes that do not compress, and differ from value to value.
 fn value(number: usize) -> Vec<u8> {
-    let mut seed = number as u64 + 1;
-    let mut word = || {
-        // xorshift64
-        seed ^= seed << 13;
-        seed ^= seed >> 7;
-        seed ^= seed << 17;
-        seed.to_le_bytes()
-    };
-    (0..VALUE_BYTES / 8).flat_map(|_| word()).collect()
+    let mut bytes = vec![0; VALUE_BYTES];
+    fastrand::Rng::with_seed(number as u64).fill(&mut bytes);
+    bytes
 }

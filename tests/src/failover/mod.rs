@@ -2,8 +2,8 @@
 //! observes it.
 //!
 //! ```text
-//!   nodes 1..3: agents, which run the programs of tests/examples/ip-failover     Residence: on which node is the address?
-//!   last node: no agent                                                           Visitor: who answers at the address?
+//!   nodes 1..3: agents, which run the programs of tests/examples/ip-failover     AddressProbe: node with the address
+//!   last node: no agent                                                           WebClient: node that responds there
 //! ```
 
 mod definitions;

@@ -92,7 +92,7 @@ impl fmt::Display for Overlap {
 mod tests {
     use super::*;
 
-    /// Builds sightings from node, time of the request and time of the response, in milliseconds.
+    /// Builds a log from node, time of the request and time of the response, in milliseconds.
     fn seen(all: &[(&str, u64, u64)]) -> Sightings {
         let (sightings, zero) = (Sightings::default(), Instant::now());
         let at = |millis| zero + Duration::from_millis(millis);

@@ -3,19 +3,17 @@
 use std::{
     io,
     net::Ipv4Addr,
-    thread::JoinHandle,
     time::{Duration, Instant},
 };
 
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::TcpStream,
-    sync::oneshot::{Receiver, Sender, channel},
     time::{MissedTickBehavior, interval, timeout},
 };
 
 use super::sightings::Sightings;
-use crate::lab::Lab;
+use crate::{forward::NamespaceTask, lab::Lab};
 
 /// Time between two requests. The next one is made whether or not the last one was answered.
 const EVERY: Duration = Duration::from_millis(5);
@@ -26,21 +24,15 @@ const PATIENCE: Duration = Duration::from_millis(300);
 #[derive(Debug)]
 pub struct Visitor {
     seen: Sightings,
-    stop: Option<Sender<()>>,
-    thread: Option<JoinHandle<()>>,
+    _task: NamespaceTask,
 }
 
 impl Visitor {
     /// Starts sending requests from `node`.
     #[must_use]
     pub fn start(lab: &Lab, node: usize, address: Ipv4Addr, port: u16) -> Self {
-        let (seen, (stop, stopped)) = (Sightings::default(), channel());
-        let noted = seen.clone();
-        let thread = lab.inside(node, move || {
-            let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
-            runtime.block_on(visit(address, port, noted, stopped));
-        });
-        Self { seen, stop: Some(stop), thread: Some(thread) }
+        let seen = Sightings::default();
+        Self { _task: NamespaceTask::spawn(&lab.namespace(node), visit(address, port, seen.clone())), seen }
     }
 
     /// Returns the record of the nodes that responded.
@@ -50,14 +42,11 @@ impl Visitor {
     }
 }
 
-async fn visit(address: Ipv4Addr, port: u16, seen: Sightings, mut stopped: Receiver<()>) {
+async fn visit(address: Ipv4Addr, port: u16, seen: Sightings) {
     let mut ticks = interval(EVERY);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
-        tokio::select! {
-            _ = &mut stopped => return,
-            _ = ticks.tick() => {}
-        }
+        ticks.tick().await;
         let seen = seen.clone();
         tokio::spawn(async move {
             let asked = Instant::now();
@@ -77,13 +66,4 @@ async fn ask(address: Ipv4Addr, port: u16) -> io::Result<String> {
     let whole = answer.strip_prefix("HTTP/1.1 200 ").and_then(|rest| rest.split_once("\r\n\r\n"));
     let node = whole.and_then(|(_, body)| body.strip_suffix('\n'));
     node.map(str::to_owned).ok_or_else(|| io::Error::other("it is no answer"))
-}
-
-impl Drop for Visitor {
-    fn drop(&mut self) {
-        drop(self.stop.take());
-        if let Some(thread) = self.thread.take() {
-            let _ = thread.join();
-        }
-    }
 }

@@ -1,10 +1,10 @@
 //! Records the requests and responses of clients, and checks these histories for linearizability.
 //!
 //! ```text
-//!   clients --calls--> agents      record: each call with when it began and ended
-//!                                  model: what one register, held by one session at a time, may answer
+//!   clients --calls--> agents      record: each call with its start and end time
+//!                                  model: valid responses of a register that one session holds at a time
 //!                                  check: an order of all calls that fits both, by search
-//!                                  meetings: generations of barriers, which need no search
+//!                                  barriers: generations of barriers, which need no search
 //! ```
 
 mod check;

@@ -91,8 +91,7 @@ impl Register {
     pub fn after(&self, ask: &Ask, answer: Option<&Answer>) -> Option<Self> {
         match (ask, answer) {
             (Ask::Take { session, value, expected }, answer) => self.take(session, value, *expected, answer),
-            (Ask::Leave { session }, None) => self.is_of(session).then(|| Self { held: None, ..self.clone() }),
-            (Ask::Leave { session }, Some(Answer::Left)) => {
+            (Ask::Leave { session }, None | Some(Answer::Left)) | (Ask::End { session }, _) => {
                 self.is_of(session).then(|| Self { held: None, ..self.clone() })
             }
             (Ask::Leave { session }, Some(Answer::NotHeld)) => (!self.is_of(session)).then(|| self.clone()),
@@ -102,21 +101,13 @@ impl Register {
             }
             (Ask::Set { value, expected }, answer) => self.set(value.as_deref(), *expected, answer),
             (Ask::Read, Some(Answer::Value(seen))) => self.shows(seen.as_ref()),
-            (Ask::End { session }, _) => self.is_of(session).then(|| Self { held: None, ..self.clone() }),
             _ => None,
         }
     }
 
     fn set(&self, value: Option<&[u8]>, expected: Option<u64>, answer: Option<&Answer>) -> Option<Self> {
         let modified = self.value.as_ref().map(|(_, revision)| *revision);
-        let (may_fit, may_differ) = match (expected, modified) {
-            (None, _) | (Some(0), None) => (true, false),
-            (Some(0), Some(_)) | (Some(_), None) => (false, true),
-            (Some(expected), Some(revision)) => (
-                revision.is_none_or(|revision| revision == expected),
-                revision.is_none_or(|revision| revision != expected),
-            ),
-        };
+        let (may_fit, may_differ) = compare_revision(expected, modified);
         let changed = |told: Option<u64>| Self {
             value: value.map(|value| (value.to_vec(), told)),
             revision: told.unwrap_or(self.revision),
@@ -153,11 +144,7 @@ impl Register {
 
     fn take(&self, session: &str, value: &[u8], expected: Option<u64>, answer: Option<&Answer>) -> Option<Self> {
         let own = self.held.as_ref().filter(|held| held.session == session);
-        let fits = match (expected, own) {
-            (None, _) | (Some(0), None) => true,
-            (Some(0), Some(_)) | (Some(_), None) => false,
-            (Some(expected), Some(held)) => held.revision.is_none_or(|revision| revision == expected),
-        };
+        let (fits, differs) = compare_revision(expected, own.map(|held| held.revision));
         match answer {
             Some(Answer::Taken { token, revision }) => {
                 let free = self.held.is_none() && *token > self.token;
@@ -177,15 +164,19 @@ impl Register {
                 (fits && (self.held.is_none() || own.is_some())).then(|| Self { held: Some(held), ..self.clone() })
             }
             Some(Answer::Busy) => (self.held.is_some() && own.is_none()).then(|| self.clone()),
-            Some(Answer::Changed) => {
-                let differs = match (expected, own) {
-                    (None, _) | (Some(0), None) => false,
-                    (Some(0), Some(_)) | (Some(_), None) => true,
-                    (Some(expected), Some(held)) => held.revision.is_none_or(|revision| revision != expected),
-                };
-                differs.then(|| self.clone())
-            }
+            Some(Answer::Changed) => differs.then(|| self.clone()),
             _ => None,
         }
+    }
+}
+
+/// Returns whether the `expected` revision may match the current one, and whether it may differ. `current` is `None`
+/// without a binding or value, and `Some(None)` when the revision is unknown.
+fn compare_revision(expected: Option<u64>, current: Option<Option<u64>>) -> (bool, bool) {
+    match (expected, current) {
+        (None, _) | (Some(0), None) => (true, false),
+        (Some(0), Some(_)) | (Some(_), None) => (false, true),
+        (Some(_), Some(None)) => (true, true),
+        (Some(expected), Some(Some(revision))) => (revision == expected, revision != expected),
     }
 }

@@ -2,7 +2,8 @@
 //! confirmed rows.
 
 use std::{
-    path::{Path, PathBuf},
+    ffi::OsString,
+    path::Path,
     process::Stdio,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::{Duration, Instant},
@@ -29,19 +30,16 @@ pub struct Client {
 /// Runs `psql` against the database.
 #[derive(Clone)]
 struct Psql {
-    programs: PathBuf,
-    /// The command prefix that runs a program on the client's machine.
-    launcher: Vec<String>,
+    /// The command that runs `psql` on the client's machine.
+    program: OsString,
+    args: Vec<OsString>,
 }
 
 impl Client {
     /// Creates the table, and starts to write rows.
     pub async fn start(lab: &Lab, node: usize, programs: &Path) -> Result<Self> {
-        let command = lab.command(node, "true");
-        let words = std::iter::once(command.get_program()).chain(command.get_args());
-        let mut launcher: Vec<String> = words.map(|word| word.to_string_lossy().into_owned()).collect();
-        launcher.pop();
-        let psql = Psql { programs: programs.to_owned(), launcher };
+        let command = lab.command(node, programs.join("psql"));
+        let psql = Psql { program: command.get_program().into(), args: command.get_args().map(Into::into).collect() };
         wait_for("the table to be made", LIMIT, async || {
             psql.ask("create table if not exists written (number bigint primary key)").await
         })
@@ -93,8 +91,8 @@ async fn write(psql: Psql, confirmed: Confirmed) {
 
 impl Psql {
     async fn ask(&self, what: &str) -> Result<String> {
-        let mut command = Command::new(&self.launcher[0]);
-        command.args(&self.launcher[1..]).arg(self.programs.join("psql"));
+        let mut command = Command::new(&self.program);
+        command.args(&self.args);
         command.args(["-XAtq", "-v", "ON_ERROR_STOP=1", "-h", &ADDRESS.to_string(), "-U", "postgres", "-c", what]);
         command.stdin(Stdio::null()).kill_on_drop(true);
         let output = timeout(PATIENCE, command.output()).await.context("the database does not answer")??;

@@ -1,7 +1,5 @@
 //! The faults that the experiment injects into a machine.
 
-use std::fmt;
-
 use quorate::v1::{self, control_service_request::Action};
 use quorate_tests::{Cluster, Weather, failover::number, services::control};
 use rustix::process::Signal;
@@ -10,7 +8,7 @@ use rustix::process::Signal;
 const FRONT: usize = 0;
 const BACK: usize = 1;
 
-/// A fault of the node that it strikes; an [`Fault::is_of_another`] strikes one where the database does not run.
+/// A fault of one node: usually the node of the database, see [`Fault::is_of_another`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Fault {
     AgentKilled,
@@ -35,31 +33,32 @@ pub enum Fault {
     AgentStopped,
 }
 
-impl Fault {
-    pub const ALL: [Self; 20] = [
-        Self::AgentKilled,
-        Self::OtherAgentKilled,
-        Self::LeaderKilled,
-        Self::PowerLost,
-        Self::OtherPowerLost,
-        Self::AgentFrozen,
-        Self::AllFrozen,
-        Self::FrontUnplugged,
-        Self::BackUnplugged,
-        Self::Isolated,
-        Self::OtherIsolated,
-        Self::PairParted,
-        Self::Lossy,
-        Self::LongPacketsLost,
-        Self::Flapping,
-        Self::DatabaseKilled,
-        Self::DatabaseFrozen,
-        Self::HolderKilled,
-        Self::Drained,
-        Self::AgentStopped,
-    ];
+/// All faults, with their descriptions.
+pub const FAULTS: [(Fault, &str); 20] = [
+    (Fault::AgentKilled, "the agent beside the database is killed"),
+    (Fault::OtherAgentKilled, "another agent is killed"),
+    (Fault::LeaderKilled, "the agent that leads is killed"),
+    (Fault::PowerLost, "all processes beside the database are killed"),
+    (Fault::OtherPowerLost, "all processes of another node are killed"),
+    (Fault::AgentFrozen, "the agent beside the database is frozen"),
+    (Fault::AllFrozen, "all processes beside the database are frozen"),
+    (Fault::FrontUnplugged, "the database's network has no cable"),
+    (Fault::BackUnplugged, "the other network has no cable"),
+    (Fault::Isolated, "the database's node is cut off"),
+    (Fault::OtherIsolated, "another node is cut off"),
+    (Fault::PairParted, "two nodes cannot reach each other"),
+    (Fault::Lossy, "a fifth of all packets is lost"),
+    (Fault::LongPacketsLost, "long packets are lost on the other network"),
+    (Fault::Flapping, "another node's second network comes and goes"),
+    (Fault::DatabaseKilled, "the database is killed"),
+    (Fault::DatabaseFrozen, "the database is frozen"),
+    (Fault::HolderKilled, "the program that holds the address is killed"),
+    (Fault::Drained, "an operator drains the node"),
+    (Fault::AgentStopped, "the agent is stopped as for an upgrade"),
+];
 
-    /// Whether it strikes a node where the database does not run.
+impl Fault {
+    /// Whether the fault hits a node where the database does not run.
     pub fn is_of_another(self) -> bool {
         matches!(self, Self::OtherAgentKilled | Self::OtherPowerLost | Self::OtherIsolated | Self::Flapping)
     }
@@ -142,32 +141,5 @@ impl Fault {
             }
             Self::Flapping | Self::DatabaseKilled | Self::DatabaseFrozen | Self::HolderKilled => {}
         }
-    }
-}
-
-impl fmt::Display for Fault {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(match self {
-            Self::AgentKilled => "the agent beside the database is killed",
-            Self::OtherAgentKilled => "another agent is killed",
-            Self::LeaderKilled => "the agent that leads is killed",
-            Self::PowerLost => "all processes beside the database are killed",
-            Self::OtherPowerLost => "all processes of another node are killed",
-            Self::AgentFrozen => "the agent beside the database is frozen",
-            Self::AllFrozen => "all processes beside the database are frozen",
-            Self::FrontUnplugged => "the database's network has no cable",
-            Self::BackUnplugged => "the other network has no cable",
-            Self::Isolated => "the database's node is cut off",
-            Self::OtherIsolated => "another node is cut off",
-            Self::PairParted => "two nodes cannot reach each other",
-            Self::Lossy => "a fifth of all packets is lost",
-            Self::LongPacketsLost => "long packets are lost on the other network",
-            Self::Flapping => "another node's second network comes and goes",
-            Self::DatabaseKilled => "the database is killed",
-            Self::DatabaseFrozen => "the database is frozen",
-            Self::HolderKilled => "the program that holds the address is killed",
-            Self::Drained => "an operator drains the node",
-            Self::AgentStopped => "the agent is stopped as for an upgrade",
-        })
     }
 }

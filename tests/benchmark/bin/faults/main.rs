@@ -13,7 +13,7 @@ use std::{path::PathBuf, time::Duration};
 use anyhow::{Result, ensure};
 use clap::Parser;
 use comfy_table::{Table, presets::ASCII_MARKDOWN};
-use fault::Fault;
+use fault::FAULTS;
 use stack::Stack;
 
 /// Runs a database, a web server and a virtual address through twenty faults.
@@ -27,7 +27,7 @@ struct Args {
     only: String,
 }
 
-/// For how long a fault lasts, so that all it leads to can be seen.
+/// Duration of a fault: long enough for all its effects to show.
 const LASTS: Duration = Duration::from_secs(6);
 
 #[tokio::main]
@@ -38,13 +38,13 @@ async fn main() -> Result<()> {
     table.load_style(ASCII_MARKDOWN);
     table.set_header(["fault", "at", "no answer of the database", "it then runs on", "unrelated services that ended"]);
     let mut harmed = 0;
-    for fault in Fault::ALL.into_iter().filter(|fault| fault.to_string().contains(&args.only)) {
+    for (fault, description) in FAULTS.into_iter().filter(|(_, description)| description.contains(&args.only)) {
         let seen = stack.suffer(fault, LASTS).await?;
-        eprintln!("{fault} at {}: {:.1?}, now {}; ended: {:?}", seen.at, seen.silence, seen.now, seen.ended);
+        eprintln!("{description} at {}: {:.1?}, now {}; ended: {:?}", seen.at, seen.silence, seen.now, seen.ended);
         harmed += seen.ended.len();
         let ended = if seen.ended.is_empty() { "none".to_owned() } else { seen.ended.join(", ") };
         let silence = format!("{:.1} s", seen.silence.as_secs_f64());
-        table.add_row([fault.to_string(), seen.at, silence, seen.now, ended]);
+        table.add_row([description.to_owned(), seen.at, silence, seen.now, ended]);
     }
     println!("{table}");
     let rows = stack.end().await?;

@@ -40,7 +40,7 @@ pub struct Stack {
 
 /// The effects of a fault.
 pub struct Seen {
-    /// The node that the fault struck.
+    /// The node that the fault hit.
     pub at: String,
     /// The longest time in which the database confirmed nothing.
     pub silence: Duration,

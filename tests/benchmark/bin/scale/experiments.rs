@@ -11,9 +11,9 @@ use quorate_sim::{
 
 use crate::{report::Report, weight::weigh};
 
-/// How long experiments with faults go on, and the quiet after them.
+/// Duration of an experiment with faults.
 const EXPERIMENT: Duration = Duration::from_secs(120);
-/// How long a quiet cluster is looked at.
+/// Observation time of an idle cluster.
 const QUIET: Duration = Duration::from_secs(20);
 
 /// One experiment.
@@ -65,7 +65,7 @@ fn form(world: &mut World) -> bool {
     world.run_while(Duration::from_secs(120), |world| world.agree(&all))
 }
 
-/// A cluster that experiments with one begin with: made once, since that takes longest.
+/// The formed cluster that experiments start from. It is built once, since that takes longest.
 #[derive(Debug)]
 pub struct Formed {
     nodes: usize,
@@ -74,7 +74,7 @@ pub struct Formed {
 }
 
 impl Formed {
-    /// A cluster of so many nodes, which is made when it is asked for.
+    /// Describes a cluster of `nodes` nodes, which is built at its first use.
     pub fn new(nodes: usize, seed: u64) -> Self {
         Self { nodes, seed, world: OnceCell::new() }
     }
@@ -112,14 +112,14 @@ fn bootstrap(nodes: usize, seed: u64) -> Report {
     let mut report = Report::new(format!("bootstrap: {nodes} nodes start within a second"));
     let mut world = world(nodes, seed);
     let agreed = form(&mut world);
-    let took = world.time;
-    report.line(format!("one view of all after {:.1} s of virtual time", took.since(Default::default()).as_secs_f64()));
+    let took = world.time.since(Default::default());
+    report.line(format!("one view of all after {:.1} s of virtual time", took.as_secs_f64()));
     report.line(format!("views: {}", world.check.installed.len()));
     let seen = sizes(&world);
     report.sizes(&seen);
     let all: Vec<usize> = (0..nodes).collect();
-    report.traffic(&world, &all, &vec![Traffic::default(); nodes], took.since(Default::default()));
-    report.aim("all agree within 15 s", agreed && took.since(Default::default()) <= Duration::from_secs(15));
+    report.traffic(&world, &all, &vec![Traffic::default(); nodes], took);
+    report.aim("all agree within 15 s", agreed && took <= Duration::from_secs(15));
     report.aim("at most 4 sizes seen", seen.len() <= 4);
     report.check(&world)
 }
@@ -143,7 +143,7 @@ fn crash(mut world: World) -> Report {
     report.check(&world)
 }
 
-/// Faults go on at some; the others shall agree on a view without them, and then be quiet.
+/// Applies continuous faults to the `faulty` hosts. The others must agree on a view without them, and keep it.
 fn remove(mut report: Report, mut world: World, faulty: &[usize], mut step: impl FnMut(&mut World, u32)) -> Report {
     let (before, begun) = (world.traffic.clone(), world.time);
     let left = others(&world, faulty);
@@ -174,7 +174,7 @@ fn remove(mut report: Report, mut world: World, faulty: &[usize], mut step: impl
     report.check(&world)
 }
 
-/// How many views these hosts have installed.
+/// Returns the number of views that these hosts have installed.
 fn seen_by(world: &World, hosts: &[usize]) -> usize {
     let sizes = |id: &&quorate_core::types::ViewId| {
         hosts.iter().any(|&host| {
@@ -190,9 +190,8 @@ fn flip_flop(mut world: World) -> Report {
     let (nodes, faulty) = (world.hosts.len(), faulty(&mut world));
     let title =
         format!("flip-flop: {} of {nodes} receive nothing for 20 s, then all for 20 s, and so on", faulty.len());
-    let hosts = faulty.clone();
-    remove(Report::new(title), world, &faulty, move |world, turn| {
-        for &to in &hosts {
+    remove(Report::new(title), world, &faulty, |world, turn| {
+        for &to in &faulty {
             for from in 0..world.hosts.len() {
                 world.network.change_all(from, to, |way| way.cut = turn % 2 == 0);
             }
@@ -204,9 +203,8 @@ fn flip_flop(mut world: World) -> Report {
 fn loss(mut world: World) -> Report {
     let (nodes, faulty) = (world.hosts.len(), faulty(&mut world));
     let title = format!("loss: {} of {nodes} lose 80 % of what they send", faulty.len());
-    let hosts = faulty.clone();
-    remove(Report::new(title), world, &faulty, move |world, turn| {
-        for &from in hosts.iter().filter(|_| turn == 0) {
+    remove(Report::new(title), world, &faulty, |world, turn| {
+        for &from in faulty.iter().filter(|_| turn == 0) {
             for to in (0..world.hosts.len()).filter(|to| *to != from) {
                 world.network.change_all(from, to, |way| way.loss = 0.8);
             }

@@ -36,23 +36,17 @@ impl Report {
 
     /// Adds the traffic that `hosts` have sent since `before`, in `span`.
     pub fn traffic(&mut self, world: &World, hosts: &[usize], before: &[Traffic], span: Duration) {
-        let sent = |host: usize| {
-            let (now, then) = (world.traffic[host], before[host]);
-            (now.frames - then.frames, now.messages - then.messages, now.bytes - then.bytes)
+        let mean_and_max = |counter: fn(&Traffic) -> u64| {
+            let sent: Vec<u64> = hosts.iter().map(|&host| counter(&world.traffic[host]) - counter(&before[host])).collect();
+            [sent.iter().sum::<u64>() / hosts.len().max(1) as u64, sent.into_iter().max().unwrap_or_default()]
         };
-        let count = hosts.len().max(1) as u64;
-        let all: Vec<_> = hosts.iter().map(|&host| sent(host)).collect();
-        let mean = |of: fn(&(u64, u64, u64)) -> u64| all.iter().map(of).sum::<u64>() / count;
-        let most = |of: fn(&(u64, u64, u64)) -> u64| all.iter().map(of).max().unwrap_or_default();
+        let [frames, max_frames] = mean_and_max(|traffic| traffic.frames);
+        let [messages, max_messages] = mean_and_max(|traffic| traffic.messages);
+        let [kb, max_kb] = mean_and_max(|traffic| traffic.bytes).map(|bytes| bytes / 1000);
         self.line(format!(
-            "sent per node in {:.1} s: frames {} (most {}), of these not heartbeats {} ({}), kB {} ({})",
+            "sent per node in {:.1} s: frames {frames} (most {max_frames}), of these not heartbeats {messages} \
+             ({max_messages}), kB {kb} ({max_kb})",
             span.as_secs_f64(),
-            mean(|sent| sent.0),
-            most(|sent| sent.0),
-            mean(|sent| sent.1),
-            most(|sent| sent.1),
-            mean(|sent| sent.2) / 1000,
-            most(|sent| sent.2) / 1000,
         ));
     }
 
