@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, time::Instant};
 
 use quorate_tests::{Cluster, Plan, StreamChecker, id_of, names_of, services::PATIENT};
 
-/// Returns the distinct view sizes that each agent saw on the way to its first view of all.
+/// Returns the distinct view sizes that each agent saw before its first view of all.
 async fn sizes_seen(cluster: &Cluster) -> Vec<BTreeSet<usize>> {
     let histories = cluster.histories().await;
     let installed = histories.values().map(|history| history.values().filter(|view| !view.missed));

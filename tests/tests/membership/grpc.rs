@@ -33,21 +33,20 @@ fn check_refusal<T: std::fmt::Debug>(result: Result<T, Status>, code: Code, reas
     assert!(!status.message().is_empty());
 }
 
-/// Asks for the list of services with the stubs of one version of the reflection protocol.
-macro_rules! reflected_services {
-    ($version:ident, $channel:expr) => {{
+/// Sends a request with the stubs of one version of the reflection protocol. Returns the response, which must be of
+/// the given kind.
+macro_rules! reflect {
+    ($version:ident, $channel:expr, $request:ident($argument:expr), $response:ident) => {{
         use tonic_reflection::pb::$version::{
             ServerReflectionRequest, server_reflection_client::ServerReflectionClient,
             server_reflection_request::MessageRequest, server_reflection_response::MessageResponse,
         };
-        let message_request = Some(MessageRequest::ListServices(String::new()));
+        let message_request = Some(MessageRequest::$request($argument));
         let request = ServerReflectionRequest { host: String::new(), message_request };
         let mut client = ServerReflectionClient::new($channel);
-        let mut answers = client.server_reflection_info(once(request)).await.unwrap().into_inner();
-        match answers.message().await.unwrap().unwrap().message_response {
-            Some(MessageResponse::ListServicesResponse(list)) => {
-                list.service.into_iter().map(|service| service.name).collect::<BTreeSet<_>>()
-            }
+        let mut responses = client.server_reflection_info(once(request)).await.unwrap().into_inner();
+        match responses.message().await.unwrap().unwrap().message_response {
+            Some(MessageResponse::$response(response)) => response,
             other => panic!("{other:?}"),
         }
     }};
@@ -57,7 +56,10 @@ macro_rules! reflected_services {
 async fn reflection_lists_the_services() {
     let cluster = Cluster::form(1).await;
     let channel = cluster.agent("n1").channel();
-    for services in [reflected_services!(v1, channel.clone()), reflected_services!(v1alpha, channel.clone())] {
+    let current = reflect!(v1, channel.clone(), ListServices(String::new()), ListServicesResponse).service;
+    let alpha = reflect!(v1alpha, channel, ListServices(String::new()), ListServicesResponse).service;
+    let current: BTreeSet<_> = current.into_iter().map(|service| service.name).collect();
+    for services in [current, alpha.into_iter().map(|service| service.name).collect()] {
         for service in SERVICES {
             assert!(services.contains(service), "{service} is missing in {services:?}");
         }
@@ -68,16 +70,9 @@ async fn reflection_lists_the_services() {
 /// grpcurl prints the details of an error only if reflection knows their type.
 #[tokio::test]
 async fn reflection_knows_the_details_of_errors() {
-    use tonic_reflection::pb::v1::{
-        ServerReflectionRequest, server_reflection_client::ServerReflectionClient,
-        server_reflection_request::MessageRequest, server_reflection_response::MessageResponse,
-    };
     let cluster = Cluster::form(1).await;
-    let message_request = Some(MessageRequest::FileContainingSymbol("google.rpc.ErrorInfo".into()));
-    let request = once(ServerReflectionRequest { host: String::new(), message_request });
-    let answers = ServerReflectionClient::new(cluster.agent("n1").channel()).server_reflection_info(request).await;
-    let answer = answers.unwrap().into_inner().message().await.unwrap().unwrap().message_response;
-    assert!(matches!(answer, Some(MessageResponse::FileDescriptorResponse(_))), "{answer:?}");
+    let channel = cluster.agent("n1").channel();
+    reflect!(v1, channel, FileContainingSymbol("google.rpc.ErrorInfo".into()), FileDescriptorResponse);
 }
 
 async fn health(agent: &Agent, service: &str) -> Result<ServingStatus, Status> {
@@ -159,8 +154,7 @@ async fn a_cursor_of_another_cluster_is_refused() {
 #[tokio::test]
 async fn listings_have_pages() {
     let mut cluster = Cluster::form(3).await;
-    cluster.agent_mut("n3").kill_dash_nine();
-    cluster.agree_all().await;
+    cluster.kill_and_agree("n3").await;
     let channel = cluster.agent("n1").channel();
     let mut members = MembershipServiceClient::new(channel.clone());
     let whole = members.list_nodes(ListNodesRequest::default()).await.unwrap().into_inner();

@@ -5,6 +5,8 @@ use std::time::{Duration, Instant};
 use quorate::v1::{self, CauseKind};
 use quorate_tests::{Cluster, Plan, StreamChecker, causes_of, id_of};
 
+use super::stop;
+
 /// Detection timeout of the agents in these tests. A departure is seen much sooner.
 const DETECT: Duration = Duration::from_secs(30);
 
@@ -22,10 +24,8 @@ async fn sigterm_is_a_clean_leave() {
     let mut cluster = patient().form().await;
     let checker = StreamChecker::follow(&cluster).await;
     let asked = Instant::now();
-    cluster.agent("n3").sigterm();
-    let status = cluster.agent_mut("n3").exit().await;
+    stop(&mut cluster, &["n3"]).await;
     let exited = asked.elapsed();
-    assert_eq!(status.code(), Some(0));
     let view = cluster.agree(&["n1", "n2"]).await;
     check_left(&view, "n3");
     checker.all_told(&view).await;
@@ -49,8 +49,7 @@ async fn the_controller_leaves_by_command() {
     checker.verify(&cluster, &[]).await;
 
     // The node may return at any time.
-    cluster.agent_mut(&controller).restart();
-    let view = cluster.agree_all().await;
+    let view = cluster.restart_and_agree(&controller).await;
     assert_eq!(view.members.len(), 3);
     checker.verify(&cluster, &[]).await;
 }
@@ -59,8 +58,7 @@ async fn the_controller_leaves_by_command() {
 async fn all_leave_one_after_the_other() {
     let mut cluster = Cluster::form(3).await;
     for name in ["n1", "n2", "n3"] {
-        cluster.agent(name).sigterm();
-        assert_eq!(cluster.agent_mut(name).exit().await.code(), Some(0), "{name}");
+        stop(&mut cluster, &[name]).await;
         if name != "n3" {
             check_left(&cluster.agree_all().await, name);
         }
@@ -72,21 +70,15 @@ async fn all_leave_one_after_the_other() {
 async fn all_leave_together() {
     let mut cluster = Cluster::form(3).await;
     let asked = Instant::now();
-    for agent in cluster.agents() {
-        agent.sigterm();
-    }
-    for name in ["n1", "n2", "n3"] {
-        assert_eq!(cluster.agent_mut(name).exit().await.code(), Some(0), "{name}");
-    }
+    stop(&mut cluster, &["n1", "n2", "n3"]).await;
     println!("all three have ended {:?} after SIGTERM", asked.elapsed());
 }
 
 #[tokio::test]
 async fn only_member_finishes_its_departure_also_with_long_times() {
-    let mut cluster = Plan::new(1).flags(&["--lease=3s", "--heartbeat=500ms", "--detect-timeout=5s"]).quorate().start();
-    cluster.quorum_all().await;
-    cluster.agent("n1").sigterm();
-    assert_eq!(cluster.agent_mut("n1").exit().await.code(), Some(0));
+    let long_timeouts = ["--lease=3s", "--heartbeat=500ms", "--detect-timeout=5s"];
+    let mut cluster = Plan::new(1).flags(&long_timeouts).form_quorate().await;
+    stop(&mut cluster, &["n1"]).await;
     let log = cluster.agent("n1").log();
     assert!(!log.contains("took too long"), "{log}");
 }

@@ -4,6 +4,9 @@
 
 use std::{fs, io::ErrorKind, path::Path};
 
+use quorate::v1;
+use quorate_tests::{Agent, Cluster, LIMIT, wait_for, wait_until};
+
 mod addresses;
 mod crash;
 mod evict;
@@ -17,6 +20,35 @@ mod returned;
 mod returns;
 mod seeds;
 mod wire;
+
+/// Kills these agents, and then starts them again.
+fn kill_and_restart(cluster: &mut Cluster, names: &[&str]) {
+    names.iter().for_each(|name| cluster.agent_mut(name).kill_dash_nine());
+    names.iter().for_each(|name| cluster.agent_mut(name).restart());
+}
+
+/// Sends SIGTERM to all these agents at once, and checks that each exits with code 0.
+async fn stop(cluster: &mut Cluster, names: &[&str]) {
+    names.iter().for_each(|name| cluster.agent(name).sigterm());
+    for name in names {
+        assert_eq!(cluster.agent_mut(name).exit().await.code(), Some(0), "{name}");
+    }
+}
+
+async fn wait_for_view(agent: &Agent, description: &str, condition: impl Fn(&v1::View) -> bool) {
+    let view = async || agent.view().await.ok().and_then(|response| response.view);
+    wait_until(description, async || view().await.is_some_and(|view| condition(&view))).await;
+}
+
+/// Waits until all nodes vote and are present, according to the agent `name`.
+async fn wait_for_all_voters(cluster: &Cluster, name: &str) {
+    wait_for("all to vote", LIMIT, async || {
+        let voters = cluster.agent(name).client().voters().await.map_err(|why| why.to_string())?.voters;
+        let all = voters.len() == cluster.agents().len() && voters.iter().all(|voter| voter.present);
+        if all { Ok(()) } else { Err(format!("{voters:?}")) }
+    })
+    .await;
+}
 
 /// Copies a data folder while its agent runs.
 fn copy(from: &Path, to: &Path) {

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use quorate::v1::CauseKind;
 use quorate_tests::{Plan, StreamChecker, causes_of, id_of};
 
-/// How long an agent is frozen at least.
+/// Minimum time for which an agent is frozen.
 const FROZEN: Duration = Duration::from_secs(3);
 
 #[tokio::test]
@@ -26,7 +26,7 @@ async fn a_frozen_agent_leaves_and_comes_back() {
 
     cluster.agent("n3").sigcont();
     let with = cluster.agree_all().await;
-    assert_eq!(with.members.iter().map(|m| &m.boot_id).collect::<Vec<_>>().len(), 3);
+    assert_eq!(with.members.len(), 3);
     for member in &first.members {
         assert!(with.members.iter().any(|other| other.boot_id == member.boot_id), "the boots are the same: {with:?}");
     }

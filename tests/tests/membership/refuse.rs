@@ -2,7 +2,7 @@
 
 use quorate_tests::{Cluster, StreamChecker, id_of, names_of, wait_until};
 
-use super::copy;
+use super::{copy, wait_for_view};
 
 #[tokio::test]
 async fn an_agent_of_another_cluster_is_refused() {
@@ -30,11 +30,7 @@ async fn a_name_that_is_taken_is_refused_on_the_newcomer() {
     cluster.agent("n1").logged(&["WARN", "peer refused", "NameTaken"]).await;
     cluster.agent("n2").logged(&["WARN", "peer refused", "NameTaken"]).await;
     // The newcomer stays alone, and the others continue without a view change.
-    wait_until("the newcomer to be alone", async || {
-        let view = newcomer.view().await.ok().and_then(|answer| answer.view);
-        view.is_some_and(|view| view.members.len() == 1 && names_of(&view) == ["n2"])
-    })
-    .await;
+    wait_for_view(&newcomer, "the newcomer to be alone", |view| names_of(view) == ["n2"]).await;
     assert_eq!(id_of(&cluster.agree_all().await), id_of(&view));
     assert!(checker.views_told("n1").is_empty(), "V6");
     checker.verify(&cluster, &[]).await;
@@ -64,9 +60,8 @@ async fn a_copied_data_folder_is_refused() {
     // admitted, the other learns the reason, and the name is in the view once.
     let told = async || [cluster.agent("n2").log(), copy.log()].iter().any(|log| was_refused(log));
     wait_until("one of the two to be refused", told).await;
-    wait_until("n1 to be in a view with one n2", async || {
-        let now = cluster.agent("n1").view().await.ok().and_then(|answer| answer.view);
-        now.is_some_and(|now| names_of(&now) == ["n1", "n2"] && id_of(&now) >= id_of(&view))
+    wait_for_view(cluster.agent("n1"), "n1 to be in a view with one n2", |now| {
+        names_of(now) == ["n1", "n2"] && id_of(now) >= id_of(&view)
     })
     .await;
 }

@@ -2,18 +2,18 @@
 
 use quorate_tests::{Cluster, StreamChecker, id_of};
 
+use super::{kill_and_restart, stop};
+
 /// Each of the three agents gets SIGTERM, exits and restarts, with a stream open on each agent throughout.
 #[tokio::test]
 async fn e1_streams_survive_a_rolling_restart() {
     let mut cluster = Cluster::form(3).await;
     let checker = StreamChecker::follow(&cluster).await;
     for name in ["n1", "n2", "n3"] {
-        cluster.agent(name).sigterm();
-        assert_eq!(cluster.agent_mut(name).exit().await.code(), Some(0), "{name}");
+        stop(&mut cluster, &[name]).await;
         let without = cluster.agree_all().await;
         checker.all_told(&without).await;
-        cluster.agent_mut(name).restart();
-        let with = cluster.agree_all().await;
+        let with = cluster.restart_and_agree(name).await;
         assert!(id_of(&with) > id_of(&without), "V2");
         checker.all_told(&with).await;
     }
@@ -29,10 +29,8 @@ async fn e1_streams_survive_a_rolling_restart_in_haste() {
     let mut cluster = Cluster::form(3).await;
     let checker = StreamChecker::follow(&cluster).await;
     for name in ["n3", "n2", "n1"] {
-        cluster.agent(name).sigterm();
-        cluster.agent_mut(name).exit().await;
-        cluster.agent_mut(name).restart();
-        cluster.agree_all().await;
+        stop(&mut cluster, &[name]).await;
+        cluster.restart_and_agree(name).await;
     }
     checker.verify(&cluster, &[]).await;
 }
@@ -43,13 +41,8 @@ async fn v2_incarnations_rise_over_a_stop_of_all() {
     let mut cluster = Cluster::form(3).await;
     let mut last = id_of(&cluster.agree_all().await);
     let checker = StreamChecker::follow(&cluster).await;
-    for round in 0..2 {
-        for agent in cluster.agents() {
-            agent.sigterm();
-        }
-        for name in ["n1", "n2", "n3"] {
-            assert_eq!(cluster.agent_mut(name).exit().await.code(), Some(0), "{name} in round {round}");
-        }
+    for _ in 0..2 {
+        stop(&mut cluster, &["n1", "n2", "n3"]).await;
         for name in ["n1", "n2", "n3"] {
             cluster.agent_mut(name).restart();
         }
@@ -65,12 +58,7 @@ async fn v2_incarnations_rise_over_a_stop_of_all() {
 async fn v2_incarnations_rise_over_a_crash_of_all() {
     let mut cluster = Cluster::form(3).await;
     let before = id_of(&cluster.agree_all().await);
-    for name in ["n1", "n2", "n3"] {
-        cluster.agent_mut(name).kill_dash_nine();
-    }
-    for name in ["n1", "n2", "n3"] {
-        cluster.agent_mut(name).restart();
-    }
+    kill_and_restart(&mut cluster, &["n1", "n2", "n3"]);
     let after = id_of(&cluster.agree_all().await);
     assert!(after.0 > before.0, "V2: {after:?} after {before:?}");
 }

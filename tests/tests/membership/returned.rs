@@ -3,23 +3,14 @@
 
 use std::fs;
 
-use quorate_tests::{Cluster, LIMIT, Plan, Probe, id_of, services::PATIENT, wait_for, wait_until};
+use quorate_tests::{LIMIT, Plan, Probe, id_of, services::PATIENT, wait_for};
 
-use super::copy;
-
-async fn votes(cluster: &Cluster, name: &str) {
-    wait_until("all to vote, and to be there", async || {
-        let voters = cluster.agent(name).client().voters().await.map(|answer| answer.voters).unwrap_or_default();
-        voters.len() == 3 && voters.iter().all(|voter| voter.present)
-    })
-    .await;
-}
+use super::{copy, wait_for_all_voters, wait_for_view};
 
 /// As after a restore from a backup that is some starts old.
 #[tokio::test]
 async fn u5_a_restored_data_folder_is_set_aside() {
-    let mut cluster = Plan::new(3).quorate().flags(&PATIENT).start();
-    cluster.quorum_all().await;
+    let mut cluster = Plan::new(3).flags(&PATIENT).form_quorate().await;
     let data = cluster.agent("n1").spec().data.clone();
     let old = data.with_extension("old");
     copy(&data, &old);
@@ -37,15 +28,14 @@ async fn u5_a_restored_data_folder_is_set_aside() {
     cluster.agent_mut("n1").restart();
     cluster.agent("n1").logged(&["WARN", "old copy", "joins as a new one", "set-aside"]).await;
     cluster.quorum_all().await;
-    votes(&cluster, "n1").await;
+    wait_for_all_voters(&cluster, "n1").await;
     probe.without_a_gap(&["n2", "n3"]);
 }
 
 /// As when a virtual machine is cloned.
 #[tokio::test]
 async fn u5_a_copy_stays_out_while_its_node_runs() {
-    let mut cluster = Plan::new(3).quorate().flags(&PATIENT).start();
-    cluster.quorum_all().await;
+    let mut cluster = Plan::new(3).flags(&PATIENT).form_quorate().await;
     let (view, probe) = (cluster.agree_all().await, Probe::start(&cluster));
     let data = cluster.agent("n2").spec().data.clone();
     let mut clone = cluster.add("clone", |spec| {
@@ -62,19 +52,16 @@ async fn u5_a_copy_stays_out_while_its_node_runs() {
         })
         .await;
     }
-    votes(&cluster, "n1").await;
+    wait_for_all_voters(&cluster, "n1").await;
     assert_eq!(id_of(&cluster.agree_all().await), id_of(&view));
     probe.without_a_gap(&["n1", "n2", "n3"]);
     // The clone replaces the original node once that node is gone. The original returns once the clone is gone.
     cluster.agent_mut("n2").kill_dash_nine();
-    wait_until("the clone to be in the view", async || {
-        clone.view().await.is_ok_and(|answer| answer.view.is_some_and(|view| view.members.len() == 3))
-    })
-    .await;
+    wait_for_view(&clone, "the clone to be in the view", |view| view.members.len() == 3).await;
     clone.kill_dash_nine();
     cluster.quorum_of(&["n1", "n3"]).await;
     cluster.agent_mut("n2").restart();
     cluster.quorum_all().await;
-    votes(&cluster, "n2").await;
+    wait_for_all_voters(&cluster, "n2").await;
     probe.without_a_gap(&["n1", "n3"]);
 }

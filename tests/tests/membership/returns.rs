@@ -9,7 +9,7 @@ use std::{
 use fastrand::Rng;
 use quorate_tests::{Cluster, LIMIT, Plan, Probe, seeded, services::PATIENT, wait_for, wrong_clock};
 
-use super::copy;
+use super::{copy, wait_for_all_voters};
 
 /// Environment variable that overrides the number of returns.
 const RETURNS: &str = "QUORATE_RETURNS";
@@ -75,8 +75,7 @@ async fn u5_random_returns_disturb_nobody() {
         println!("{}. {name}: {with:?}", number + 1);
         let probe = Probe::start(&machines.cluster);
         machines.bring_back(&name, with).await;
-        let others: Vec<&str> = NODES.into_iter().filter(|other| *other != name).collect();
-        probe.without_a_gap(&others);
+        probe.without_a_gap(&machines.cluster.others(&name));
     }
 }
 
@@ -117,7 +116,7 @@ impl Machines {
             self.help(name, &data, with).await;
         }
         self.cluster.quorum_all().await;
-        all_vote(&self.cluster, name).await;
+        wait_for_all_voters(&self.cluster, name).await;
     }
 
     fn prepare(&mut self, name: &str, data: &Path, with: With) {
@@ -168,16 +167,6 @@ impl Machines {
         fs::remove_dir_all(data).unwrap();
         agent.restart();
     }
-}
-
-/// Waits until all nodes vote and are present.
-async fn all_vote(cluster: &Cluster, name: &str) {
-    wait_for("all to vote", LIMIT, async || {
-        let voters = cluster.agent(name).client().voters().await.map_err(|why| why.to_string())?.voters;
-        let all = voters.len() == NODES.len() && voters.iter().all(|voter| voter.present);
-        if all { Ok(()) } else { Err(format!("{voters:?}")) }
-    })
-    .await;
 }
 
 fn old(data: &Path) -> PathBuf {

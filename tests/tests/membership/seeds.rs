@@ -5,6 +5,8 @@ use std::fs;
 use quorate::v1::{ChannelState, LinkState, Node};
 use quorate_tests::{LIMIT, Plan, StreamChecker, services::PATIENT, wait_for, wait_until};
 
+use super::kill_and_restart;
+
 /// The only seed is down when the others start. Once up, it introduces them to each other.
 #[tokio::test]
 async fn a_seed_that_comes_late_brings_all_together() {
@@ -17,8 +19,7 @@ async fn a_seed_that_comes_late_brings_all_together() {
     cluster.agree(&["n1"]).await;
     cluster.agree(&["n2"]).await;
     let checker = StreamChecker::follow_some(&cluster, &["n1", "n2"]).await;
-    cluster.agent_mut("n3").restart();
-    cluster.agree_all().await;
+    cluster.restart_and_agree("n3").await;
     // The streams of each side report the other side's history.
     checker.verify(&cluster, &[]).await;
 }
@@ -32,20 +33,14 @@ async fn all_find_each_other_again_when_no_seed_is_left() {
         spec.seeds = vec![seed.clone()];
     }
     let mut cluster = plan.form().await;
-    cluster.agent_mut("n1").kill_dash_nine();
-    cluster.agree(&["n2", "n3"]).await;
+    cluster.kill_and_agree("n1").await;
     for (name, other) in [("n2", "n3"), ("n3", "n2")] {
         let file = cluster.agent(name).spec().data.join("peers.txt");
         let address = &cluster.agent(other).spec().peers[0].1;
         let is_saved = async || fs::read_to_string(&file).is_ok_and(|text| text.contains(address));
         wait_until(format!("{name} to have saved the address of {other}"), is_saved).await;
     }
-    for name in ["n2", "n3"] {
-        cluster.agent_mut(name).kill_dash_nine();
-    }
-    for name in ["n2", "n3"] {
-        cluster.agent_mut(name).restart();
-    }
+    kill_and_restart(&mut cluster, &["n2", "n3"]);
     cluster.agree(&["n2", "n3"]).await;
 }
 

@@ -6,11 +6,9 @@ use std::time::Instant;
 use quorate::v1::ViewState;
 use quorate_tests::{Agent, Id, Trial, exchange, id_of, names_of, seeded, wait_until};
 
-use super::QUICK;
+use super::{A_WHILE, QUICK};
 
 const ALL: [&str; 5] = ["n1", "n2", "n3", "n4", "n5"];
-/// Frames from each peer: about twice the silence after which a channel is down.
-const A_WHILE: u64 = 60;
 
 /// Whether the agent has left its view and has no other yet.
 async fn is_in_transition(agent: &Agent) -> bool {
@@ -40,8 +38,7 @@ async fn v5_a_controller_that_is_frozen_in_a_transition_is_passed_over() {
     trial.cluster.agent("n1").sigcont();
     let with = trial.cluster.agree(&["n1", "n2", "n3", "n4"]).await;
     println!("controller goes on: {:?} after {:?}", id_of(&with), frozen.elapsed());
-    trial.cluster.agent_mut("n5").restart();
-    trial.cluster.agree_all().await;
+    trial.cluster.restart_and_agree("n5").await;
     trial.only_grew(&rest);
     trial.end("controller frozen in a transition", &["pinned n5"]).await;
 }

@@ -9,10 +9,7 @@ use quorate_tests::{
     links::{both_ways, every_pair, flows_over, has_trusted, is_dead, is_relayed},
 };
 
-use super::QUICK;
-
-/// Frames from each peer: about twice the silence after which a channel is down.
-const A_WHILE: u64 = 60;
+use super::{A_WHILE, QUICK};
 
 /// One of two networks fails for everybody: links fail over and back, and nobody leaves.
 #[tokio::test]

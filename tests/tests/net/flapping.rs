@@ -9,7 +9,7 @@ use quorate_tests::{Trial, exchange, seeded};
 
 use super::CALM;
 
-/// How long a node flaps.
+/// Time for which a node flaps.
 const FLAPPING: Duration = Duration::from_secs(120);
 /// Length of each down and up period, in frames between healthy nodes: one to four times the silence after which a
 /// channel is down.

@@ -19,11 +19,13 @@ use std::{
 };
 
 use fastrand::Rng;
-use quorate_tests::{Cluster, LIMIT, Lab, Plan, Probe, Told, exchange, seeded, services::PATIENT, wait_for};
+use quorate_tests::{
+    Cluster, LIMIT, Lab, Plan, Probe, Told, exchange, failover::number, seeded, services::PATIENT, wait_for,
+};
 
-/// Flags that let a silent node return a second after it is heard again, however often it was silent before.
+/// Flags that let a silent node return a second after it is reachable again, however often it was silent before.
 const QUICK_RETURN: [&str; 3] = ["--damping-min=1s", "--damping-max=1s", "--redial-max=1s"];
-/// More than three times what the API promises.
+/// Limit of the response time: more than three times what the API promises.
 const LONGEST_ANSWER: Duration = Duration::from_secs(3);
 /// Maximum number of voters that a cluster chooses by itself.
 const MOST_VOTERS: usize = 5;
@@ -69,14 +71,7 @@ impl Fault {
 
 impl fmt::Display for Fault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(match self {
-            Self::Pause => "pause",
-            Self::Freeze => "freeze",
-            Self::Cut => "cut",
-            Self::Kill => "kill",
-            Self::Restart => "restart",
-            Self::Leave => "leave",
-        })
+        f.pad(&format!("{self:?}").to_lowercase())
     }
 }
 
@@ -86,8 +81,8 @@ fn seconds() -> Option<Duration> {
     Some(Duration::from_secs(given.parse().expect("QUORATE_TEST_SECONDS is a number")))
 }
 
-/// Returns the fault in `QUORATE_TEST_FAULT`, or else `some`. Together the sizes cover all faults, and a long run has
-/// all faults at each size.
+/// Returns the fault in `QUORATE_TEST_FAULT`, or else the given faults. Together the sizes cover all faults, and a
+/// long run has all faults at each size.
 fn faults(some: &[Fault]) -> Vec<Fault> {
     let Ok(asked) = env::var("QUORATE_TEST_FAULT") else {
         return if seconds().is_some() { Fault::ALL.to_vec() } else { some.to_vec() };
@@ -97,7 +92,7 @@ fn faults(some: &[Fault]) -> Vec<Fault> {
     found
 }
 
-/// How many voters a cluster of this size has: an odd number.
+/// Returns the number of voters of a cluster of this size, which is odd.
 fn voters_of(size: usize) -> usize {
     MOST_VOTERS.min(size - 1 + size % 2)
 }
@@ -221,10 +216,6 @@ impl Trial {
         println!("{}", self.probe.check());
         assert!(self.gaps.is_empty(), "Q4:\n{}", self.gaps.join("\n"));
     }
-}
-
-fn number(name: &str) -> usize {
-    name.trim_start_matches('n').parse().unwrap()
 }
 
 /// Picks a random fault, and a random number of victims that leaves a majority.

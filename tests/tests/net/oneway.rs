@@ -5,10 +5,8 @@ use quorate_tests::{
     links::{both_ways, has_trusted, is_relayed},
 };
 
-use super::QUICK;
+use super::{A_WHILE, QUICK};
 
-/// Frames from each peer: about twice the silence after which a channel is down.
-const A_WHILE: u64 = 60;
 const ALL: [&str; 4] = ["n1", "n2", "n3", "n4"];
 
 /// Frames from n2 to n3, or from n3 to n2, are lost on every network: a third node relays, and no node leaves.

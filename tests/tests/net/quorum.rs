@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use quorate_tests::{
     Cluster, Lab, Plan, Probe, Weather, exchange,
+    failover::number,
     links::{both_ways, is_relayed},
     wait_until,
 };
@@ -31,10 +32,6 @@ async fn quorate_with_witness() -> (Cluster, Probe) {
     let mut plan = Plan::inside(Lab::new(3, 1));
     plan.specs()[2].flags.extend(["--vote", "witness"].map(str::to_owned));
     quorate(plan).await
-}
-
-fn number(name: &str) -> usize {
-    name.trim_start_matches('n').parse().unwrap()
 }
 
 /// Checks that the losers report their loss of quorum, and did so before the winners had a new grant. Returns the new

@@ -12,8 +12,7 @@ use super::{QUICK, staleness::assert_stale};
 /// Restarts all agents in turn, each as soon as `is_ready` holds for the previous agent, while a command runs under a
 /// lock.
 async fn roll(is_network_late: bool, is_ready: impl AsyncFn(&Agent) -> bool) {
-    let mut cluster = Plan::inside(Lab::new(3, 1)).quorate().flags(&QUICK).start();
-    cluster.quorum_all().await;
+    let mut cluster = Plan::inside(Lab::new(3, 1)).flags(&QUICK).form_quorate().await;
     let mut command = cluster.cli(&["n1", "n2", "n3"]).start(&["lock", "job", "--ttl=20s", "--", "sleep", "1000"]);
     wait_until("the lock to be held", async || holders(&cluster).await.contains("exclusive")).await;
     let before = holders(&cluster).await;
@@ -75,7 +74,6 @@ async fn c5_the_first_node_is_ready_alone_and_a_new_disk_behind_a_late_network_i
     cluster.lab().reconnect(3);
     wait_until("n3 to be ready", async || cluster.agent("n3").is_ready().await).await;
     cluster.agent_mut("n2").kill_dash_nine();
-    cluster.agree(&["n1", "n3"]).await;
     cluster.quorum_of(&["n1", "n3"]).await;
 }
 
@@ -90,8 +88,7 @@ async fn c5_a_new_node_is_not_ready_while_the_names_of_its_seeds_have_no_address
 
 #[tokio::test]
 async fn c5_q7_voters_that_talk_through_a_third_node_do_not_survive_its_departure() {
-    let mut cluster = Plan::inside(Lab::new(3, 1)).quorate().flags(&QUICK).start();
-    cluster.quorum_all().await;
+    let mut cluster = Plan::inside(Lab::new(3, 1)).flags(&QUICK).form_quorate().await;
     cluster.so_many_voters("n1", 3).await;
     cluster.agent("n3").sigterm();
     cluster.agent_mut("n3").exit().await;

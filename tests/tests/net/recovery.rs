@@ -14,13 +14,11 @@ use quorate_tests::{
 /// slow.
 const PROMPT: Duration = Duration::from_secs(15);
 const ALL: [&str; 3] = ["n1", "n2", "n3"];
-/// How often the switch fails.
+/// Number of failures of the switch.
 const FLAPS: usize = 4;
 
 async fn quorate() -> Cluster {
-    let cluster = Plan::inside(Lab::new(3, 1)).quorate().start();
-    cluster.quorum_all().await;
-    cluster
+    Plan::inside(Lab::new(3, 1)).form_quorate().await
 }
 
 /// Waits until an agent opens a session: it has quorum, and the state of coordination.
@@ -71,8 +69,7 @@ async fn q5_a_node_that_is_held_back_counts_when_it_is_needed() {
 
 #[tokio::test]
 async fn q5_a_new_leader_does_not_send_large_values_to_a_voter_that_has_them() {
-    let mut cluster = Plan::inside(Lab::new(3, 1)).quorate().flags(&quorate_tests::services::PATIENT).start();
-    cluster.quorum_all().await;
+    let mut cluster = Plan::inside(Lab::new(3, 1)).flags(&quorate_tests::services::PATIENT).form_quorate().await;
     let (holder, file) = (cluster.holder().await, tempfile::NamedTempFile::new().unwrap());
     std::fs::write(&file, vec![7; 900_000]).unwrap();
     for _ in 0..8 {
@@ -92,8 +89,7 @@ async fn q5_a_new_leader_does_not_send_large_values_to_a_voter_that_has_them() {
     };
     let before = sent_bytes(&cluster);
     cluster.agent_mut(&holder).kill_dash_nine();
-    let others: Vec<&str> = others.iter().map(String::as_str).collect();
-    cluster.agree(&others).await;
+    let others = cluster.others(&holder);
     cluster.quorum_of(&others).await;
     cluster.cli(&others).stdout(&["value", "put", "small", "2"]).await;
     // One voter may have lacked the last values.

@@ -8,6 +8,7 @@ use std::time::Instant;
 use quorate::v1::{self, Recovery};
 use quorate_tests::{
     Cluster, LIMIT, Lab, Plan, Weather,
+    failover::number,
     links::{both_ways, is_dead},
     services::*,
     wait_for,
@@ -35,8 +36,7 @@ fn three(but: &str) -> impl Fn(&Recovery) -> Result<(), String> {
 
 async fn only_the_lost_node_s_service_moves(strike: impl FnOnce(&Cluster, &str), mend: impl FnOnce(&Cluster, &str)) {
     let stage = Stage::default();
-    let cluster = Plan::inside(Lab::new(3, 2)).quorate().flags(&PATIENT).flags(&FLAGS).form().await;
-    cluster.quorum_all().await;
+    let cluster = Plan::inside(Lab::new(3, 2)).flags(&PATIENT).flags(&FLAGS).form_quorate().await;
     apply(cluster.agent("n1"), ALL.map(|node| at(&stage, node)).into()).await.unwrap();
     cluster.recovered(&ALL, three("")).await;
     let leader = wait_for("a leader of the database", LIMIT, async || {
@@ -74,8 +74,7 @@ async fn only_the_lost_node_s_service_moves(strike: impl FnOnce(&Cluster, &str),
 #[tokio::test]
 async fn u2_a_service_goes_where_its_network_works() {
     let stage = Stage::default();
-    let cluster = Plan::inside(Lab::new(3, 2)).quorate().flags(&PATIENT).flags(&FLAGS).form().await;
-    cluster.quorum_all().await;
+    let cluster = Plan::inside(Lab::new(3, 2)).flags(&PATIENT).flags(&FLAGS).form_quorate().await;
     let placement =
         v1::Placement { preferred: ALL.map(str::to_owned).into(), network: "net0".to_owned(), ..<_>::default() };
     let vip = v1::Service { placement: Some(placement), ..stage.single("vip") };
@@ -96,7 +95,7 @@ async fn u2_a_service_goes_where_its_network_works() {
     // The service has logged its start and its end at n1, and its start at this node.
     stage.wrote(3).await;
     cluster.lab().plug_in(0, 1);
-    // Without this wait, the network would connect no nodes for a moment, and n2 would be as good a place as any.
+    // Without this wait, the network would connect no nodes for a moment, and n2 would be as good as any node.
     both_ways(&cluster, "net0 works again", ["n1", "n3"], |link| !is_dead(link, "net0")).await;
     let silent = Instant::now();
     cluster.lab().spoil(0, 2, [Weather::losing(1.0); 2]);
@@ -115,7 +114,6 @@ async fn u1_the_leader_s_agent_freezes() {
 
 #[tokio::test]
 async fn u1_both_cables_of_the_leader_are_pulled() {
-    let number = |name: &str| name.trim_start_matches('n').parse().unwrap();
     let pull = |cluster: &Cluster, name: &str| cluster.lab().cut_off(number(name));
     let plug = |cluster: &Cluster, name: &str| cluster.lab().reconnect(number(name));
     only_the_lost_node_s_service_moves(pull, plug).await;

@@ -147,11 +147,9 @@ async fn c3_a_command_keeps_its_lock_when_the_agent_of_its_session_hangs_or_is_c
 
 #[tokio::test]
 async fn c3_an_agent_with_a_new_disk_ends_no_call_that_another_could_answer() {
-    let mut cluster = Plan::new(3).quorate().flags(&PATIENT).start();
-    cluster.quorum_all().await;
+    let mut cluster = Plan::new(3).flags(&PATIENT).form_quorate().await;
     cluster.cli(&["n1"]).stdout(&["value", "put", "config/mode", "fast"]).await;
     cluster.agent_mut("n3").restart_alone_with_new_disk().await;
-    cluster.agree(&["n1", "n2"]).await;
     cluster.quorum_of(&["n1", "n2"]).await;
 
     let cli = cluster.cli(&["n3", "n1", "n2"]);

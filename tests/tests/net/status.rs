@@ -36,8 +36,7 @@ async fn follow_advice(cluster: &Cluster, status: &Value, kind: &str) -> String 
 
 #[tokio::test]
 async fn a_partition_is_shown_from_the_side_that_has_quorum() {
-    let cluster = Plan::inside(Lab::new(3, 2)).quorate().flags(&QUICK).start();
-    cluster.quorum_all().await;
+    let cluster = Plan::inside(Lab::new(3, 2)).flags(&QUICK).form_quorate().await;
     every_pair(&cluster, "both networks up", &["n1", "n2", "n3"], |link| has_trusted(link, 2)).await;
     // The node that will be cut off is asked first, and it will have the higher view id of the two.
     let cli = cluster.cli(&["n3", "n1", "n2"]);
@@ -73,8 +72,7 @@ async fn a_partition_is_shown_from_the_side_that_has_quorum() {
 
 #[tokio::test]
 async fn a_network_that_fails_is_named_once() {
-    let cluster = Plan::inside(Lab::new(3, 2)).quorate().flags(&QUICK).start();
-    cluster.quorum_all().await;
+    let cluster = Plan::inside(Lab::new(3, 2)).flags(&QUICK).form_quorate().await;
     every_pair(&cluster, "both networks up", &["n1", "n2", "n3"], |link| has_trusted(link, 2)).await;
     (1..=3).for_each(|node| cluster.lab().unplug(1, node));
     let cli = cluster.cli(&["n1", "n2", "n3"]);

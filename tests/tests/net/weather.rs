@@ -87,8 +87,7 @@ async fn v6_a_node_comes_back_behind_a_path_that_loses_long_packets() {
     let (mut trial, _session, [leader, far]) = without_long_packets(&[]).await;
     trial.cluster.agent_mut(&far).kill_dash_nine();
     trial.cluster.agree(&trial.cluster.others(&far)).await;
-    trial.cluster.agent_mut(&far).restart();
-    trial.cluster.agree_all().await;
+    trial.cluster.restart_and_agree(&far).await;
     trial.cluster.quorum_all().await;
     both_ways(&trial.cluster, "relayed after a restart", [&leader, &far], is_relayed).await;
 
@@ -150,8 +149,7 @@ async fn e1_a_cursor_may_be_ahead_of_an_agent() {
 
     trial.cluster.agent_mut("n4").kill_dash_nine();
     trial.cluster.agree(&OTHERS).await;
-    trial.cluster.agent_mut("n4").restart();
-    trial.cluster.agree_all().await;
+    trial.cluster.restart_and_agree("n4").await;
     trial.installed_at_most(&OTHERS, 2);
     trial.end("a crash with n3 300 ms late", &["pinned n4"]).await;
 }
@@ -170,8 +168,7 @@ async fn v6_doubled_and_reordered_frames_are_no_view_change() {
     trial.cluster.agent_mut("n4").kill_dash_nine();
     trial.cluster.agree(&OTHERS).await;
     trial.installed_at_most(&OTHERS, 1);
-    trial.cluster.agent_mut("n4").restart();
-    trial.cluster.agree_all().await;
+    trial.cluster.restart_and_agree("n4").await;
     trial.installed_at_most(&OTHERS, 2);
     // A restarted agent knows no history until it is admitted.
     trial.end("doubled and reordered frames everywhere", &["pinned n4"]).await;

@@ -7,9 +7,7 @@ use quorate::v1::{self, QuorumReason};
 use quorate_tests::{Cluster, LIMIT, Plan, Probe, seeded, services::PATIENT, wait_for, wait_until};
 
 async fn quorate(size: usize) -> Cluster {
-    let cluster = Plan::new(size).quorate().flags(&["--damping-min", "1s"]).start();
-    cluster.quorum_all().await;
-    cluster
+    Plan::new(size).flags(&["--damping-min", "1s"]).form_quorate().await
 }
 
 /// Kills an agent, waits until the others have quorum without it, restarts it, and waits until all have quorum.
@@ -107,11 +105,10 @@ async fn a_leader_that_leaves_hands_over_first() {
     let probe = Probe::start(&cluster);
     let before = cluster.quorum_all().await;
     let leader = cluster.holder().await;
-    let rest: Vec<String> = cluster.others(&leader).into_iter().map(str::to_owned).collect();
     probe.check();
     cluster.agent(&leader).sigterm();
     assert!(cluster.agent_mut(&leader).exit().await.success());
-    let epoch = cluster.quorum_of(&rest.iter().map(String::as_str).collect::<Vec<_>>()).await;
+    let epoch = cluster.quorum_of(&cluster.others(&leader)).await;
     assert!(epoch > before, "Q2");
     println!("SIGTERM {leader}: {}", probe.check());
 }
@@ -131,10 +128,9 @@ async fn nobody_forms_a_cluster_before_enough_have_met() {
 
 #[tokio::test]
 async fn two_clusters_of_one_name_never_merge() {
-    let one = quorate(1).await;
+    let mut one = quorate(1).await;
     // A second cluster with the same name forms separately, and finds the first cluster later.
     let seed = one.agents()[0].spec().peers[0].1.clone();
-    let mut one = one;
     let mut other = one.add("m1", |spec| spec.seeds.clear());
     wait_until("the other one to have quorum", async || quorum_at(&other).await.granted).await;
     let uids = [one.quorum("n1").await.cluster_uid, quorum_at(&other).await.cluster_uid];
@@ -150,8 +146,7 @@ async fn two_clusters_of_one_name_never_merge() {
 
 #[tokio::test]
 async fn voters_are_changed_while_all_goes_on() {
-    let cluster = Plan::new(5).quorate().flags(&PATIENT).start();
-    cluster.quorum_all().await;
+    let cluster = Plan::new(5).flags(&PATIENT).form_quorate().await;
     let probe = Probe::start(&cluster);
     assert_eq!(cluster.so_many_voters("n4", 5).await, ["n1", "n2", "n3", "n4", "n5"]);
     // Any agent accepts the command, even one that does not lead and will not vote.
@@ -174,8 +169,7 @@ async fn voters_are_changed_while_all_goes_on() {
 
 #[tokio::test]
 async fn a_voter_that_does_not_come_back_is_replaced() {
-    let plan = Plan::new(4).flags(&["--bootstrap-expect", "3", "--voter-grace", "1s"]);
-    let mut cluster = plan.start();
+    let mut cluster = Plan::new(4).flags(&["--bootstrap-expect", "3", "--voter-grace", "1s"]).start();
     cluster.quorum_all().await;
     let gone = cluster.so_many_voters("n1", 3).await.into_iter().find(|name| name != "n1").unwrap();
     cluster.agent_mut(&gone).kill_dash_nine();

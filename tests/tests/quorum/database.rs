@@ -6,7 +6,7 @@ use std::{
 };
 
 use quorate::{
-    EventWatchOptions, Reason,
+    Client, EventWatchOptions, Reason,
     v1::{self, HistoryKind, SnapshotReason, history_record::Kind},
 };
 use quorate_tests::{Cluster, LIMIT, Plan, Probe, services::PATIENT, wait_for, wait_until};
@@ -14,9 +14,7 @@ use tokio_stream::StreamExt;
 
 /// Starts `size` agents, of which an odd number votes.
 async fn quorate(size: usize) -> Cluster {
-    let cluster = Plan::new(size).quorate().flags(&PATIENT).flags(&["--damping-min", "1s"]).start();
-    cluster.quorum_all().await;
-    cluster
+    Plan::new(size).flags(&PATIENT).flags(&["--damping-min", "1s"]).form_quorate().await
 }
 
 async fn history(cluster: &Cluster, at: &str, kinds: &[HistoryKind]) -> Vec<v1::HistoryRecord> {
@@ -26,20 +24,49 @@ async fn history(cluster: &Cluster, at: &str, kinds: &[HistoryKind]) -> Vec<v1::
     wait_for(format!("the history at {at}"), LIMIT, async || client.list_history(filter.clone()).await).await.records
 }
 
-fn kill_all(cluster: &mut Cluster) {
+/// Waits until the records of these kinds, at the agent `at`, meet a condition.
+async fn wait_for_history(
+    cluster: &Cluster,
+    at: &str,
+    kinds: &[HistoryKind],
+    condition: impl Fn(&[v1::HistoryRecord]) -> bool,
+) {
+    wait_for(format!("the expected records of {kinds:?} at {at}"), LIMIT, async || {
+        let records = history(cluster, at, kinds).await;
+        if condition(&records) { Ok(()) } else { Err(format!("{records:?}")) }
+    })
+    .await;
+}
+
+/// Waits for the grant after a restore, whose epoch is above all that can have followed `before`. Returns its epoch.
+async fn wait_for_epoch_jump(cluster: &Cluster, before: u64) -> u64 {
+    wait_for("a grant above all epochs there can have been", LIMIT, async || {
+        let epoch = cluster.quorum_all().await;
+        if epoch > before + 999_999_999 { Ok(epoch) } else { Err(epoch.to_string()) }
+    })
+    .await
+}
+
+async fn wait_for_voter_grace(client: &Client, value: &str) {
+    let is_set = async || client.settings().await.unwrap().settings[0].value == value;
+    wait_until(format!("voter_grace to be {value}"), is_set).await;
+}
+
+/// Kills all running agents, starts all agents with or without their data, and waits until all have quorum.
+async fn restart_all(cluster: &mut Cluster, keeps_data: bool) {
     let names: Vec<_> = cluster.agents().iter().map(|agent| agent.name().to_owned()).collect();
     for name in &names {
         if cluster.agent(name).is_running() {
             cluster.agent_mut(name).kill_dash_nine();
         }
     }
-}
-
-fn restart_all(cluster: &mut Cluster) {
-    let names: Vec<_> = cluster.agents().iter().map(|agent| agent.name().to_owned()).collect();
     for name in &names {
+        if !keeps_data {
+            fs::remove_dir_all(&cluster.agent(name).spec().data).unwrap();
+        }
         cluster.agent_mut(name).restart();
     }
+    cluster.quorum_all().await;
 }
 
 #[tokio::test]
@@ -50,9 +77,7 @@ async fn d1_a_setting_holds_everywhere_and_survives_that_all_are_killed() {
     let non_voter = non_voter.into_iter().find(|name| !voting.contains(name)).unwrap();
     let client = cluster.agent(&non_voter).client();
     client.set_setting("voter_grace", "1s").await.unwrap();
-    kill_all(&mut cluster);
-    restart_all(&mut cluster);
-    cluster.quorum_all().await;
+    restart_all(&mut cluster, true).await;
     for agent in cluster.agents() {
         // The agent's copy may be a moment behind.
         let answer = wait_for(format!("the setting at {}", agent.name()), LIMIT, async || {
@@ -92,20 +117,13 @@ async fn history_tells_what_happened_before_all_were_killed() {
     let begun = SystemTime::now() - Duration::from_secs(60);
     cluster.agent_mut("n4").kill_dash_nine();
     cluster.quorum_of(&["n1", "n2", "n3"]).await;
-    kill_all(&mut cluster);
-    restart_all(&mut cluster);
-    cluster.quorum_all().await;
-    let non_voter_too = ["n1", "n2", "n3", "n4"];
-    for name in non_voter_too {
-        wait_for(format!("{name} to remember that n4 was lost"), LIMIT, async || {
-            let views = history(&cluster, name, &[HistoryKind::View]).await;
-            let lost = views.iter().any(|record| match &record.kind {
-                Some(Kind::View(view)) => view.went == ["n4"] && view.causes.iter().any(|cause| cause.contains("n4")),
-                _ => false,
-            });
-            if lost { Ok(()) } else { Err(format!("{views:?}")) }
-        })
-        .await;
+    restart_all(&mut cluster, true).await;
+    let is_loss_of_n4 = |record: &v1::HistoryRecord| match &record.kind {
+        Some(Kind::View(view)) => view.went == ["n4"] && view.causes.iter().any(|cause| cause.contains("n4")),
+        _ => false,
+    };
+    for name in ["n1", "n2", "n3", "n4"] {
+        wait_for_history(&cluster, name, &[HistoryKind::View], |views| views.iter().any(is_loss_of_n4)).await;
         let grants = history(&cluster, name, &[HistoryKind::Grant]).await;
         assert!(grants.is_sorted_by(|a, b| a.epoch < b.epoch), "Q2: {grants:?}");
     }
@@ -131,16 +149,14 @@ async fn history_tells_what_happened_before_all_were_killed() {
 async fn an_eviction_is_remembered_by_the_database() {
     let cluster = quorate(3).await;
     cluster.agent("n1").client().evict("n9", "bad disk").await.unwrap();
+    let is_evicted = |records: &[v1::HistoryRecord]| match records {
+        [v1::HistoryRecord { kind: Some(Kind::Eviction(eviction)), .. }] => {
+            eviction.node_name == "n9" && eviction.reason == "bad disk"
+        }
+        _ => false,
+    };
     for name in ["n1", "n2", "n3"] {
-        wait_for(format!("{name} to remember the eviction"), LIMIT, async || {
-            let records = history(&cluster, name, &[HistoryKind::Eviction]).await;
-            let is = |record: &v1::HistoryRecord| match &record.kind {
-                Some(Kind::Eviction(eviction)) => eviction.node_name == "n9" && eviction.reason == "bad disk",
-                _ => false,
-            };
-            if records.len() == 1 && is(&records[0]) { Ok(()) } else { Err(format!("{records:?}")) }
-        })
-        .await;
+        wait_for_history(&cluster, name, &[HistoryKind::Eviction], is_evicted).await;
     }
 }
 
@@ -151,8 +167,7 @@ async fn q2_a_backup_is_restored_while_all_runs() {
     let client = cluster.agent("n2").client();
     client.set_setting("voter_grace", "2m").await.unwrap();
     // A backup has the copy of the queried agent, and that copy may be a moment behind.
-    let third = cluster.agent("n3").client();
-    wait_until("the setting at n3", async || third.settings().await.unwrap().settings[0].value == "2m").await;
+    wait_for_voter_grace(cluster.agent("n3").client(), "2m").await;
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("q.backup");
     let file = path.to_str().unwrap();
@@ -162,26 +177,18 @@ async fn q2_a_backup_is_restored_while_all_runs() {
     assert!(again.code == 2 && again.stderr.contains("--force"), "{again:?}");
 
     client.set_setting("voter_grace", "5m").await.unwrap();
-    wait_until("the later setting at n2", async || client.settings().await.unwrap().settings[0].value == "5m").await;
+    wait_for_voter_grace(client, "5m").await;
     let before = cluster.quorum_all().await;
     let tried = cluster.cli(&["n1"]).run(&["restore", file, "--dry-run"]).await;
     assert!(tried.code == 0 && tried.stdout.contains("can be restored"), "{tried:?}");
     assert_eq!(client.settings().await.unwrap().settings[0].value, "5m");
     let said = cluster.cli(&["n1"]).run(&["restore", file, "--yes"]).await;
     assert_eq!(said.code, 0, "{said:?}");
-    wait_until("the setting of the backup at n2", async || client.settings().await.unwrap().settings[0].value == "2m")
-        .await;
-    let after = wait_for("a grant above all epochs there can have been", LIMIT, async || {
-        let epoch = cluster.quorum_all().await;
-        if epoch > before + 999_999_999 { Ok(epoch) } else { Err(epoch.to_string()) }
-    })
-    .await;
+    wait_for_voter_grace(client, "2m").await;
+    let after = wait_for_epoch_jump(&cluster, before).await;
     println!("epoch {before} -> {after}; {}", probe.check());
-    wait_for("two settings and a restore at n1", LIMIT, async || {
-        let restores = history(&cluster, "n1", &[HistoryKind::Restore, HistoryKind::Setting]).await;
-        if restores.len() == 3 { Ok(()) } else { Err(format!("{restores:?}")) }
-    })
-    .await;
+    // Two settings and a restore.
+    wait_for_history(&cluster, "n1", &[HistoryKind::Restore, HistoryKind::Setting], |all| all.len() == 3).await;
 }
 
 #[tokio::test]
@@ -194,10 +201,7 @@ async fn a_file_that_is_no_backup_of_this_cluster_changes_nothing() {
     let middle = flipped.len() / 2;
     flipped[middle] ^= 1;
     // The history gets its entry about the backup a moment later.
-    wait_until("the entry about the backup", async || {
-        !history(&cluster, "n1", &[HistoryKind::Action]).await.is_empty()
-    })
-    .await;
+    wait_for_history(&cluster, "n1", &[HistoryKind::Action], |actions| !actions.is_empty()).await;
     let revision = client.settings().await.unwrap().header.unwrap().revision;
     let other = quorate(1).await;
     let foreign = other.agent("n1").client().backup().await.unwrap();
@@ -227,28 +231,15 @@ async fn q2_a_cluster_formed_on_empty_machines_gets_back_what_the_lost_one_had()
     let backup = client.backup().await.unwrap();
     let lost = cluster.quorum("n1").await;
     let cursor = cluster_cursor(&cluster, "n1").await;
-    kill_all(&mut cluster);
-    for agent in cluster.agents() {
-        fs::remove_dir_all(&agent.spec().data).unwrap();
-    }
-    restart_all(&mut cluster);
-    cluster.quorum_all().await;
+    restart_all(&mut cluster, false).await;
     let refused = client.restore(&backup, None, false).await.unwrap_err();
     assert_eq!(refused.reason(), Some(&Reason::BadBackup), "{refused}");
     assert!(refused.to_string().contains(&lost.cluster_uid), "{refused}");
     client.restore(&backup, Some(&lost.cluster_uid), false).await.unwrap();
-    let epoch = wait_for("epochs above all that the lost cluster can have had", LIMIT, async || {
-        let epoch = cluster.quorum_all().await;
-        if epoch > lost.epoch + 999_999_999 { Ok(epoch) } else { Err(epoch.to_string()) }
-    })
-    .await;
-    wait_until("the setting of the lost cluster", async || client.settings().await.unwrap().settings[0].value == "2m")
-        .await;
-    wait_for("the grant to be remembered after others", LIMIT, async || {
-        let grants = history(&cluster, "n1", &[HistoryKind::Grant]).await;
-        if grants.iter().skip(1).any(|grant| grant.epoch == epoch) { Ok(()) } else { Err(format!("{grants:?}")) }
-    })
-    .await;
+    let epoch = wait_for_epoch_jump(&cluster, lost.epoch).await;
+    wait_for_voter_grace(&client, "2m").await;
+    let has_later_grant = |grants: &[v1::HistoryRecord]| grants.iter().skip(1).any(|grant| grant.epoch == epoch);
+    wait_for_history(&cluster, "n1", &[HistoryKind::Grant], has_later_grant).await;
     // A cursor of the lost cluster is no position in the history of the new cluster, even if view ids match.
     assert_eq!(resumed(&cluster, "n1", cursor).await, SnapshotReason::HistoryDropped);
 }
@@ -321,11 +312,8 @@ async fn a_cluster_is_formed_anew_from_a_minority_and_the_majority_stays_out() {
     let whole = cluster.quorum_all().await;
     assert!(whole > epoch);
     assert_eq!(cluster.quorum("n1").await.cluster_uid, new);
-    wait_for("n5 to remember who formed it", LIMIT, async || {
-        match &history(&cluster, "n5", &[HistoryKind::Forced]).await[..] {
-            [v1::HistoryRecord { kind: Some(Kind::Forced(forced)), .. }] if forced.node_name == node => Ok(()),
-            records => Err(format!("{records:?}")),
-        }
+    wait_for_history(&cluster, "n5", &[HistoryKind::Forced], |records| {
+        matches!(records, [v1::HistoryRecord { kind: Some(Kind::Forced(forced)), .. }] if forced.node_name == node)
     })
     .await;
 }

@@ -12,8 +12,7 @@ use tonic::Status;
 use tonic_types::StatusExt;
 
 async fn ready(size: usize) -> Cluster {
-    let cluster = Plan::new(size).quorate().flags(&PATIENT).start();
-    cluster.quorum_all().await;
+    let cluster = Plan::new(size).flags(&PATIENT).form_quorate().await;
     cluster.so_many_voters("n1", size).await;
     for agent in cluster.agents() {
         wait_until("readiness", async || agent.is_ready().await).await;
@@ -25,11 +24,8 @@ async fn ready(size: usize) -> Cluster {
 fn is_allowed<T>(outcome: Result<T, Status>) -> bool {
     let Err(status) = outcome else { return true };
     let info = status.get_details_error_info().unwrap_or_else(|| panic!("{status:?}"));
-    assert_eq!(
-        (&*info.reason, info.metadata.get("state")),
-        ("CLUSTER_STATE", Some(&"ends_quorum".into())),
-        "{status:?}"
-    );
+    assert_eq!(info.reason, "CLUSTER_STATE", "{status:?}");
+    assert_eq!(info.metadata.get("state").map(String::as_str), Some("ends_quorum"), "{status:?}");
     false
 }
 
@@ -45,9 +41,8 @@ async fn evict(agent: &Agent, name: &str) -> bool {
 async fn restart(agent: &Agent) -> bool {
     let mut admin = AdminServiceClient::new(agent.channel());
     let boot_id = admin.get_agent(GetAgentRequest {}).await.unwrap().into_inner().agent.unwrap().boot_id;
-    is_allowed(
-        admin.restart_agent(RestartAgentRequest { node_name: agent.name().into(), boot_id, end_quorum: false }).await,
-    )
+    let request = RestartAgentRequest { node_name: agent.name().into(), boot_id, end_quorum: false };
+    is_allowed(admin.restart_agent(request).await)
 }
 
 #[tokio::test]
@@ -79,7 +74,6 @@ async fn q7_an_eviction_and_a_leave_at_once_do_not_end_quorum() {
     let remaining = [("n1", false), ("n2", is_evicted), ("n3", has_left)];
     let remaining: Vec<_> = remaining.iter().filter(|(_, is_gone)| !is_gone).map(|(name, _)| *name).collect();
     assert!(remaining.len() < 3);
-    cluster.agree(&remaining).await;
     cluster.quorum_of(&remaining).await;
 }
 
@@ -94,10 +88,9 @@ async fn q7_a_voter_that_has_just_fallen_silent_does_not_count() {
 
 #[tokio::test]
 async fn q7_a_voter_whose_disk_fails_does_not_count() {
-    let mut plan = Plan::new(3).quorate().flags(&PATIENT);
+    let mut plan = Plan::new(3).flags(&PATIENT);
     let disk = BrokenDisk::under(&mut plan.specs()[2]);
-    let cluster = plan.start();
-    cluster.quorum_all().await;
+    let cluster = plan.form_quorate().await;
     wait_until("n3 to be ready", async || cluster.agent("n3").is_ready().await).await;
     disk.break_down();
     wait_until("n3 to notice", async || {

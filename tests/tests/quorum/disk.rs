@@ -12,11 +12,9 @@ use quorate_tests::{
 
 /// Three voters, one of them on a disk that can fail.
 async fn quorate<D>(failing: usize, disk: impl FnOnce(&mut Spec) -> D) -> (Cluster, D) {
-    let mut plan = Plan::new(3).quorate().flags(&PATIENT).flags(&["--damping-min", "1s"]);
+    let mut plan = Plan::new(3).flags(&PATIENT).flags(&["--damping-min", "1s"]);
     let disk = disk(&mut plan.specs()[failing]);
-    let cluster = plan.start();
-    cluster.quorum_all().await;
-    (cluster, disk)
+    (plan.form_quorate().await, disk)
 }
 
 /// Writes to the database by setting the maximum of voters. With three nodes, three vote whatever `most` is.

@@ -5,12 +5,12 @@ use std::fs;
 
 use quorate_tests::{Agent, Cluster, LIMIT, Plan, Probe, services::PATIENT, wait_for, wait_until};
 
-/// Whether quorum is kept, according to `explain` at the agent `asked`.
+/// Whether quorum is kept, according to `explain` at this agent.
 async fn forecast(cluster: &Cluster, asked: &str, how: &str, node: &str) -> bool {
     cluster.cli(&[asked]).json(&["explain", how, node]).await["kept"].as_bool().unwrap()
 }
 
-/// Returns the ids of the voters, according to the agent `asked`.
+/// Returns the ids of the voters, according to this agent.
 async fn voters(cluster: &Cluster, asked: &str) -> Vec<String> {
     let client = cluster.agent(asked).client();
     let answer = wait_for(format!("{asked} to name the voters"), LIMIT, async || client.voters().await).await;
@@ -41,8 +41,7 @@ async fn q6_old_machines_leave_after_new_ones_have_joined() {
 /// Each machine leaves first, and then its replacement joins.
 #[tokio::test]
 async fn q6_old_machines_leave_before_new_ones_join() {
-    let mut cluster = Plan::new(3).quorate().flags(&PATIENT).start();
-    cluster.quorum_all().await;
+    let mut cluster = Plan::new(3).flags(&PATIENT).form_quorate().await;
     let mut new: Vec<Agent> = Vec::new();
     for (old, name) in [("n1", "m1"), ("n2", "m2"), ("n3", "m3")] {
         leave(&mut cluster, old).await;
@@ -64,8 +63,7 @@ async fn q6_old_machines_leave_before_new_ones_join() {
 /// Machines get an empty disk and keep their name, each as soon as the previous machine votes again.
 #[tokio::test]
 async fn q6_machines_are_imaged_anew_one_after_the_other() {
-    let mut cluster = Plan::new(3).quorate().flags(&PATIENT).start();
-    cluster.quorum_all().await;
+    let mut cluster = Plan::new(3).flags(&PATIENT).form_quorate().await;
     for (name, other) in [("n3", "n1"), ("n2", "n1"), ("n1", "n2")] {
         let before = voters(&cluster, other).await;
         cluster.agent_mut(name).kill_dash_nine();
@@ -83,8 +81,7 @@ async fn q6_machines_are_imaged_anew_one_after_the_other() {
 /// A cluster of five shrinks to one. Before the nodes that stay would lose quorum, `--yes` is not enough.
 #[tokio::test]
 async fn q6_a_cluster_shrinks_and_quorum_ends_only_when_that_is_confirmed() {
-    let mut cluster = Plan::new(5).quorate().flags(&PATIENT).start();
-    cluster.quorum_all().await;
+    let mut cluster = Plan::new(5).flags(&PATIENT).form_quorate().await;
     for name in ["n5", "n4", "n3"] {
         assert!(forecast(&cluster, "n1", "--leave", name).await, "{name} may leave");
         leave(&mut cluster, name).await;
@@ -109,8 +106,7 @@ async fn q6_a_cluster_shrinks_and_quorum_ends_only_when_that_is_confirmed() {
 
 #[tokio::test]
 async fn q6_quorum_ends_when_exactly_that_is_confirmed() {
-    let mut cluster = Plan::new(3).quorate().flags(&PATIENT).start();
-    cluster.quorum_all().await;
+    let mut cluster = Plan::new(3).flags(&PATIENT).form_quorate().await;
     leave(&mut cluster, "n3").await;
     cluster.quorum_of(&["n1", "n2"]).await;
     cluster.cli(&["n2"]).json(&["leave", "--yes", "--end-quorum"]).await;

@@ -73,11 +73,9 @@ async fn ids(cluster: &Cluster) -> Vec<(String, String)> {
 /// its old identity.
 #[tokio::test]
 async fn a_voter_that_lost_its_disk_takes_its_own_place() {
-    let mut cluster = Plan::new(3).quorate().flags(&SOON).start();
-    cluster.quorum_all().await;
+    let mut cluster = Plan::new(3).flags(&SOON).form_quorate().await;
     // The old folder has seen more starts than the new one will.
-    cluster.agent_mut("n3").kill_dash_nine();
-    cluster.agree(&["n1", "n2"]).await;
+    cluster.kill_and_agree("n3").await;
     cluster.agent_mut("n3").restart();
     let before = cluster.quorum_all().await;
     let probe = Probe::start(&cluster);

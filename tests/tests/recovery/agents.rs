@@ -7,7 +7,9 @@ use std::{
 };
 
 use quorate::v1::{self, InstanceState, placement::Count, service::Kind};
-use quorate_tests::{Cluster, LIMIT, Plan, services::*, wait_for, wait_until};
+use quorate_tests::{Cluster, LIMIT, services::*, wait_for, wait_until};
+
+use super::{plan, ready_count};
 
 /// A resource agent that logs its calls, and counts as running while its state file exists. Files beside the state file
 /// control its behaviour.
@@ -48,18 +50,20 @@ fn thing(folder: &Path, name: &str, instances: u32) -> v1::Service {
     v1::Service { name: name.to_owned(), kind: Some(Kind::Ocf(agent)), placement, restart, ..<_>::default() }
 }
 
-async fn cluster(folder: &Path) -> Cluster {
+fn install_agent(folder: &Path, name: &str, script: &str) {
     let agents = folder.join("ocf/resource.d/test");
     fs::create_dir_all(&agents).unwrap();
-    fs::write(agents.join("Thing"), AGENT).unwrap();
-    fs::set_permissions(agents.join("Thing"), fs::Permissions::from_mode(0o755)).unwrap();
-    let mut plan = Plan::new(2).quorate().flags(&PATIENT);
+    fs::write(agents.join(name), script).unwrap();
+    fs::set_permissions(agents.join(name), fs::Permissions::from_mode(0o755)).unwrap();
+}
+
+async fn cluster(folder: &Path) -> Cluster {
+    install_agent(folder, "Thing", AGENT);
+    let mut plan = plan(2);
     for spec in plan.specs().iter_mut() {
         spec.launcher = ["env".to_owned(), format!("OCF_ROOT={}", folder.join("ocf").display())].into();
     }
-    let cluster = plan.form().await;
-    cluster.quorum_all().await;
-    cluster
+    plan.form_quorate().await
 }
 
 fn calls(folder: &Path) -> Vec<String> {
@@ -84,11 +88,7 @@ async fn agents_get_what_pacemaker_gives_them_and_their_codes_are_understood() {
     let cluster = cluster(folder).await;
     let n1 = cluster.agent("n1");
     apply(n1, vec![thing(folder, "one", 2)]).await.unwrap();
-    let both = |now: &v1::Recovery| match ready(now).get("one") {
-        Some(nodes) if nodes.len() == 2 => Ok(()),
-        other => Err(format!("{other:?}")),
-    };
-    cluster.recovered(&["n1", "n2"], both).await;
+    cluster.recovered(&["n1", "n2"], ready_count(2)).await;
     assert_eq!(states(folder).len(), 2);
     let has = |line: &str| calls(folder).iter().any(|call| call == line);
     assert!(has("start one 25000 0") && has("start one:1 25000 0"), "{:?}", calls(folder));
@@ -120,9 +120,7 @@ async fn an_agent_is_started_when_its_command_has_ended_whatever_its_daemon_says
     // This resource agent lacks a parameter, and reports that for every action.
     let lacks = v1::OcfAgent { agent: "test:Lacks".to_owned(), ..<_>::default() };
     let lacks = v1::Service { kind: Some(Kind::Ocf(lacks)), ..thing(folder, "lacks", 1) };
-    let agents = folder.join("ocf/resource.d/test");
-    fs::write(agents.join("Lacks"), "#!/bin/sh\necho 'ocf-exit-reason:no database is given' >&2\nexit 6\n").unwrap();
-    fs::set_permissions(agents.join("Lacks"), fs::Permissions::from_mode(0o755)).unwrap();
+    install_agent(folder, "Lacks", "#!/bin/sh\necho 'ocf-exit-reason:no database is given' >&2\nexit 6\n");
     let missing = v1::OcfAgent { agent: "test:Nothing".to_owned(), ..<_>::default() };
     let missing = v1::Service { kind: Some(Kind::Ocf(missing)), ..thing(folder, "missing", 1) };
     apply(n1, vec![thing(folder, "hasty", 1), missing, lacks]).await.unwrap();
@@ -136,11 +134,8 @@ async fn an_agent_is_started_when_its_command_has_ended_whatever_its_daemon_says
     let why = |service: &str| why[&(service.to_owned(), "n1".to_owned())].as_str();
     assert_eq!(why("hasty"), "the start command exited with 1");
     assert_eq!(why("lacks"), "the start command exited with 6: no database is given");
-    assert!(
-        why("missing").starts_with("resource agent test:Nothing is not installed on this node"),
-        "{}",
-        why("missing")
-    );
+    let missing = why("missing");
+    assert!(missing.starts_with("resource agent test:Nothing is not installed on this node"), "{missing}");
     apply(n1, Vec::new()).await.unwrap();
 }
 
@@ -152,11 +147,7 @@ async fn u4_a_restarted_agent_says_why_an_earlier_run_does_not_end() {
     let placement = v1::Placement { count: Some(Count::EveryMember(v1::EveryMember {})), ..<_>::default() };
     let everywhere = v1::Service { placement: Some(placement), ..thing(folder, "one", 1) };
     apply(cluster.agent("n2"), vec![everywhere]).await.unwrap();
-    let both = |now: &v1::Recovery| match ready(now).get("one") {
-        Some(nodes) if nodes.len() == 2 => Ok(()),
-        other => Err(format!("{other:?}")),
-    };
-    cluster.recovered(&["n1", "n2"], both).await;
+    cluster.recovered(&["n1", "n2"], ready_count(2)).await;
     fs::write(folder.join("busy"), "").unwrap();
     cluster.agent_mut("n1").kill_dash_nine();
     cluster.agent_mut("n1").restart();
@@ -167,7 +158,7 @@ async fn u4_a_restarted_agent_says_why_an_earlier_run_does_not_end() {
     })
     .await;
     fs::remove_file(folder.join("busy")).unwrap();
-    cluster.recovered(&["n1", "n2"], both).await;
+    cluster.recovered(&["n1", "n2"], ready_count(2)).await;
     apply(cluster.agent("n2"), Vec::new()).await.unwrap();
 }
 

@@ -3,14 +3,14 @@
 use std::fs;
 
 use quorate::v1::{self, service::Kind};
-use quorate_tests::{Cluster, Plan, services::*, wait_until};
+use quorate_tests::{Cluster, services::*, wait_until};
+
+use super::plan;
 
 async fn start(launcher: &[&str]) -> Cluster {
-    let mut plan = Plan::new(1).quorate().flags(&PATIENT);
+    let mut plan = plan(1);
     plan.specs()[0].launcher = launcher.iter().map(ToString::to_string).collect();
-    let cluster = plan.form().await;
-    cluster.quorum_all().await;
-    cluster
+    plan.form_quorate().await
 }
 
 #[tokio::test]
@@ -43,9 +43,8 @@ async fn worker_gets_the_stop_signal_after_the_main_process_has_ended() {
          (trap 'echo worker >> {log}; exit' TERM; echo up >> {log}
           while :; do [ -e {request} ] && touch {reply}; sleep 0.05; done) & wait"
     );
-    apply(cluster.agent("n1"), vec![v1::Service { stop_main_only: true, ..stage.script("db", &script) }])
-        .await
-        .unwrap();
+    let service = v1::Service { stop_main_only: true, ..stage.script("db", &script) };
+    apply(cluster.agent("n1"), vec![service]).await.unwrap();
     stage.wrote(1).await;
     apply(cluster.agent("n1"), vec![]).await.unwrap();
     assert_eq!(stage.wrote(3).await, ["up", "main", "worker"]);

@@ -3,12 +3,13 @@
 use std::fs;
 
 use quorate::v1;
-use quorate_tests::{Plan, services::*, wait_until};
+use quorate_tests::{services::*, wait_until};
+
+use super::{plan, preferring};
 
 #[tokio::test]
 async fn u6_group_moves_to_the_only_node_where_its_third_member_works() {
-    let (cluster, stage) = (Plan::new(3).quorate().flags(&PATIENT).form().await, Stage::default());
-    cluster.quorum_all().await;
+    let (cluster, stage) = (plan(3).form_quorate().await, Stage::default());
     let text = "groups.shop = ['fs', 'db', 'web']
         services.fs = { command = ['sleep', '1000'], placement.preferred = ['n1', 'n2'] }
         services.db.command = ['sleep', '1000']
@@ -21,10 +22,9 @@ async fn u6_group_moves_to_the_only_node_where_its_third_member_works() {
 
 #[tokio::test]
 async fn u9_forecasts_know_quorum_manual_failover_and_restarts() {
-    let (cluster, stage) = (Plan::new(3).quorate().flags(&PATIENT).form().await, Stage::default());
-    cluster.quorum_all().await;
+    let (cluster, stage) = (plan(3).form_quorate().await, Stage::default());
     let on = |name: &str, node: &str| {
-        let placement = Some(v1::Placement { preferred: vec![node.into()], ..<_>::default() });
+        let placement = preferring(node);
         v1::Service { placement, failover: v1::Failover::Manual.into(), ..stage.single(name) }
     };
     let mut services = vec![on("db", "n3"), requiring(on("web", "n1"), &["db"])];

@@ -3,11 +3,9 @@
 use std::collections::BTreeMap;
 
 use quorate::v1::{self, control_service_request::Action};
-use quorate_tests::{
-    Cluster, Plan,
-    services::{PATIENT, Stage, apply, control, ready, recovery_of},
-    wait_until,
-};
+use quorate_tests::{Cluster, services::*, wait_until};
+
+use super::{plan, ready_count};
 
 const ALL: [&str; 3] = ["n1", "n2", "n3"];
 
@@ -25,22 +23,13 @@ async fn maintained(cluster: &Cluster) {
     cluster.cli(&ALL).json(&["maintenance", "on", "--reason", "upgrade"]).await;
 }
 
-async fn attended(cluster: &Cluster) {
-    control(cluster.agent("n1"), Action::EndMaintenance(v1::Maintenance::default())).await.unwrap();
-}
-
 #[tokio::test]
 async fn services_run_on_while_all_agents_are_restarted() {
     let stage = Stage::default();
-    let mut cluster = Plan::new(3).quorate().flags(&PATIENT).form().await;
-    cluster.quorum_all().await;
+    let mut cluster = plan(3).form_quorate().await;
     let services = vec![stage.single("db"), stage.single("web"), stage.everywhere("agent")];
     apply(cluster.agent("n1"), services).await.unwrap();
-    let all = |now: &v1::Recovery| match ready(now).values().map(Vec::len).sum::<usize>() {
-        5 => Ok(()),
-        other => Err(format!("{other} run")),
-    };
-    cluster.recovered(&ALL, all).await;
+    cluster.recovered(&ALL, ready_count(5)).await;
     let before = stage.wrote(5).await;
     maintained(&cluster).await;
 
@@ -53,19 +42,17 @@ async fn services_run_on_while_all_agents_are_restarted() {
     wait_until("db and web alone to run on", async || shells() == 2).await;
     ALL.iter().for_each(|name| cluster.agent_mut(name).restart());
     cluster.quorum_all().await;
-    cluster.recovered(&ALL, all).await;
+    cluster.recovered(&ALL, ready_count(5)).await;
     assert_eq!(stage.lines(), before, "nothing was started, ended or told");
 
-    attended(&cluster).await;
+    control(cluster.agent("n1"), Action::EndMaintenance(v1::Maintenance::default())).await.unwrap();
     let is_attended = |now: &v1::Recovery| match now.instances.iter().find(|one| one.unattended) {
-        None => all(now),
+        None => ready_count(5)(now),
         Some(one) => Err(format!("{one:?}")),
     };
     cluster.recovered(&ALL, is_attended).await;
-    assert_eq!(
-        starts(&stage),
-        [("agent", 3), ("db", 1), ("web", 1)].map(|(name, count)| (name.to_owned(), count)).into()
-    );
+    let expected = [("agent", 3), ("db", 1), ("web", 1)].map(|(name, count)| (name.to_owned(), count));
+    assert_eq!(starts(&stage), expected.into());
     // The services are managed again: an instance that ends is restarted.
     stage.kill();
     wait_until("all have started again", async || starts(&stage).values().sum::<usize>() == 10).await;
@@ -74,16 +61,13 @@ async fn services_run_on_while_all_agents_are_restarted() {
 #[tokio::test]
 async fn what_may_still_run_on_a_node_that_is_away_is_started_nowhere_else() {
     let stage = Stage::default();
-    let mut cluster = Plan::new(3).quorate().flags(&PATIENT).form().await;
-    cluster.quorum_all().await;
+    let mut cluster = plan(3).form_quorate().await;
     apply(cluster.agent("n1"), vec![stage.single("db")]).await.unwrap();
-    let one = |now: &v1::Recovery| if ready(now).contains_key("db") { Ok(()) } else { Err("not yet".to_owned()) };
-    let at = ready(&cluster.recovered(&ALL, one).await)["db"][0].clone();
+    let at = ready(&cluster.recovered(&ALL, ready_count(1)).await)["db"][0].clone();
     stage.wrote(1).await;
     maintained(&cluster).await;
     cluster.agent_mut(&at).kill_dash_nine();
-    let others: Vec<String> = cluster.others(&at).into_iter().map(str::to_owned).collect();
-    let others: Vec<&str> = others.iter().map(String::as_str).collect();
+    let others = cluster.others(&at);
     cluster.quorum_of(&others).await;
     let other = cluster.agent(others[0]);
     control(other, Action::EndMaintenance(v1::Maintenance::default())).await.unwrap();
@@ -98,7 +82,7 @@ async fn what_may_still_run_on_a_node_that_is_away_is_started_nowhere_else() {
     stage.kill();
     wait_until("it has ended", async || stage.processes() == 0).await;
     control(other, Action::ConfirmStopped(at.clone())).await.unwrap();
-    cluster.recovered(&others, one).await;
+    cluster.recovered(&others, ready_count(1)).await;
     stage.wrote(2).await;
     assert_eq!(starts(&stage)["db"], 2);
     let refused = control(other, Action::ConfirmStopped(others[1].to_owned())).await.unwrap_err();
@@ -107,8 +91,7 @@ async fn what_may_still_run_on_a_node_that_is_away_is_started_nowhere_else() {
 
 #[tokio::test]
 async fn the_status_includes_each_confirmed_decision() {
-    let cluster = Plan::new(1).quorate().flags(&PATIENT).form().await;
-    cluster.quorum_all().await;
+    let cluster = plan(1).form_quorate().await;
     let mut stub = recovery_of(cluster.agent("n1")).await;
     let actions = [Action::Maintain(v1::Maintenance::default()), Action::EndMaintenance(v1::Maintenance::default())];
     for action in actions.into_iter().cycle().take(200) {

@@ -1,14 +1,15 @@
 //! Test of many services with a deep graph of dependencies.
 
 use quorate::v1::{self, placement::Count};
-use quorate_tests::{Plan, services::*};
+use quorate_tests::services::*;
+
+use super::{plan, ready_count, remove_services};
 
 /// Two hundred services on five nodes, each of which requires up to three of those before it, in forty levels.
 #[tokio::test]
 async fn two_hundred_services_in_a_deep_graph_follow_a_killed_node() {
     let stage = Stage::default();
-    let mut cluster = Plan::new(5).flags(&PATIENT).quorate().form().await;
-    cluster.quorum_all().await;
+    let mut cluster = plan(5).form_quorate().await;
     let service = |number: usize| {
         let before: Vec<String> = (1..=3)
             .filter_map(|step| {
@@ -22,12 +23,7 @@ async fn two_hundred_services_in_a_deep_graph_follow_a_killed_node() {
     };
     let services: Vec<v1::Service> = (0..200).map(service).collect();
     apply(cluster.agent("n1"), services.clone()).await.unwrap();
-    let all = |now: &v1::Recovery| match ready(now).values().map(Vec::len).sum::<usize>() {
-        200 => Ok(()),
-        ready => Err(format!("{ready} are ready, level {}", now.level)),
-    };
-    let names = ["n1", "n2", "n3", "n4", "n5"];
-    cluster.recovered(&names, all).await;
+    cluster.recovered(&["n1", "n2", "n3", "n4", "n5"], ready_count(200)).await;
     // On a busy machine quorum may be lost meanwhile, and then services restart.
     let lines = stage.lines();
     assert!(lines.len() >= 200, "{} started", lines.len());
@@ -37,10 +33,9 @@ async fn two_hundred_services_in_a_deep_graph_follow_a_killed_node() {
         assert!(service.requires.iter().all(|on| first(on) < started), "{} started too early", service.name);
     }
     cluster.agent_mut("n4").kill_dash_nine();
-    let now = cluster.recovered(&["n1", "n2", "n3", "n5"], all).await;
+    let now = cluster.recovered(&["n1", "n2", "n3", "n5"], ready_count(200)).await;
     println!("recovered after {:?}", now.took);
-    apply(cluster.agent("n1"), Vec::new()).await.unwrap();
-    stage.empty().await;
+    remove_services(&stage, &cluster).await;
 }
 
 fn place(lines: &[String], line: &str) -> usize {

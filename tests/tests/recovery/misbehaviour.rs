@@ -4,34 +4,30 @@
 use std::fs;
 
 use quorate::v1::{self, InstanceState};
-use quorate_tests::{Plan, services::*};
+use quorate_tests::services::*;
 
-const TRIES_ONE: fn() -> Option<v1::RestartPolicy> =
-    || Some(v1::RestartPolicy { tries: Some(1), pause: millis(50), ..<_>::default() });
+use super::{plan, preferring, ready_at};
+
+fn one_retry() -> Option<v1::RestartPolicy> {
+    Some(v1::RestartPolicy { tries: Some(1), pause: millis(50), ..<_>::default() })
+}
 
 #[tokio::test]
 async fn u1_what_misbehaves_is_named_and_keeps_nothing_else_down() {
     let stage = Stage::default();
-    let cluster = Plan::new(2).quorate().flags(&PATIENT).form().await;
-    cluster.quorum_all().await;
+    let cluster = plan(2).form_quorate().await;
     let n1 = cluster.agent("n1");
-    let notify =
-        v1::Readiness { kind: Some(v1::readiness::Kind::Notify(v1::NotifyReadiness {})), ..v1::Readiness::default() };
+    let notify = v1::Readiness { kind: Some(v1::readiness::Kind::Notify(<_>::default())), ..<_>::default() };
     let hang = v1::Service {
         readiness: Some(notify),
         start_timeout: millis(500),
-        restart: TRIES_ONE(),
+        restart: one_retry(),
         ..stage.script("hang", "exec sleep 100000")
     };
-    let exits = v1::Service { restart: TRIES_ONE(), ..stage.script("exits", "echo no; exit 3") };
-    let missing = v1::Service {
-        kind: Some(v1::service::Kind::Program(v1::Program {
-            command: vec!["/no/such/program".to_owned()],
-            ..v1::Program::default()
-        })),
-        restart: TRIES_ONE(),
-        ..stage.script("missing", "")
-    };
+    let exits = v1::Service { restart: one_retry(), ..stage.script("exits", "echo no; exit 3") };
+    let program = v1::Program { command: vec!["/no/such/program".to_owned()], ..<_>::default() };
+    let kind = Some(v1::service::Kind::Program(program));
+    let missing = v1::Service { kind, restart: one_retry(), ..stage.script("missing", "") };
     let deaf =
         v1::Service { stop_timeout: millis(300), ..stage.script("deaf", "trap '' TERM; while :; do sleep 0.05; done") };
     let forks =
@@ -75,20 +71,15 @@ async fn u1_what_misbehaves_is_named_and_keeps_nothing_else_down() {
 #[tokio::test]
 async fn what_flaps_goes_elsewhere() {
     let stage = Stage::default();
-    let cluster = Plan::new(2).quorate().flags(&PATIENT).form().await;
-    cluster.quorum_all().await;
+    let cluster = plan(2).form_quorate().await;
     let n1 = cluster.agent("n1");
     let flaps = v1::Service {
-        placement: Some(v1::Placement { preferred: vec!["n2".to_owned()], ..<_>::default() }),
+        placement: preferring("n2"),
         restart: Some(v1::RestartPolicy { tries: Some(2), pause: millis(20), ..<_>::default() }),
         ..stage.script("flaps", "[ $QUORATE_NODE = n2 ] && sleep 0.1 && exit 7; exec sleep 100000")
     };
     apply(n1, vec![flaps]).await.unwrap();
-    let moved = |now: &v1::Recovery| match ready(now).get("flaps") {
-        Some(nodes) if *nodes == ["n1"] => Ok(()),
-        other => Err(format!("it is ready at {other:?}")),
-    };
-    let now = cluster.recovered(&["n1", "n2"], moved).await;
+    let now = cluster.recovered(&["n1", "n2"], ready_at("flaps", "n1")).await;
     let failed = now.instances.iter().find(|one| one.node_name == "n2").unwrap();
     assert_eq!((failed.state(), failed.reason.as_str()), (InstanceState::Failed, "exited with 7"));
 }

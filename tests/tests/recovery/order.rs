@@ -5,10 +5,12 @@ use quorate::{
     EventWatchOptions, Watch,
     v1::{self, control_service_request::Action, event::Kind, recovery_change::Change, watch_events_response::Message},
 };
-use quorate_tests::{Agent, Cluster, LIMIT, Plan, services::*};
+use quorate_tests::{Agent, Cluster, LIMIT, services::*};
 use tokio::time::timeout;
 use tonic::Code;
 use tonic_types::StatusExt;
+
+use super::{plan, ready_count};
 
 fn chain(stage: &Stage) -> Vec<v1::Service> {
     let single = |name: &str| stage.ready_when_written(stage.single(name));
@@ -17,15 +19,13 @@ fn chain(stage: &Stage) -> Vec<v1::Service> {
     vec![single("db"), web, requiring(single("top"), &["web"]), stage.everywhere("every")]
 }
 
-fn has(count: usize) -> impl Fn(&v1::Recovery) -> Result<(), String> {
-    move |now| {
-        let ready: usize = ready(now).values().map(Vec::len).sum();
-        if ready == count { Ok(()) } else { Err(format!("{ready} instances are ready: {:?}", now.instances)) }
-    }
-}
-
-fn place(lines: &[String], begin: &str) -> usize {
-    lines.iter().position(|line| line.starts_with(begin)).unwrap_or_else(|| panic!("no {begin:?} in {lines:?}"))
+/// Checks that the first lines with these prefixes come in this order.
+#[track_caller]
+fn assert_order(lines: &[String], prefixes: &[&str]) {
+    let positions = prefixes.iter().map(|prefix| {
+        lines.iter().position(|line| line.starts_with(*prefix)).unwrap_or_else(|| panic!("no {prefix:?} in {lines:?}"))
+    });
+    assert!(positions.is_sorted(), "{prefixes:?} in {lines:?}");
 }
 
 /// Opens a watch of recovery events, and skips the initial status.
@@ -60,36 +60,30 @@ async fn told_until_recovered(events: &mut Watch<v1::WatchEventsResponse>, epoch
 
 async fn started(stage: &Stage, cluster: &Cluster) -> v1::Recovery {
     apply(cluster.agent("n2"), chain(stage)).await.unwrap();
-    cluster.recovered(&["n1", "n2", "n3"], has(6)).await
+    cluster.recovered(&["n1", "n2", "n3"], ready_count(6)).await
 }
 
 #[tokio::test]
 async fn r1_services_start_in_order_and_follow_a_killed_node() {
     let stage = Stage::default();
-    let mut cluster = Plan::new(3).quorate().flags(&PATIENT).form().await;
-    cluster.quorum_all().await;
+    let mut cluster = plan(3).form_quorate().await;
     let before = started(&stage, &cluster).await;
-    let lines = stage.lines();
-    assert!(place(&lines, "start db") < place(&lines, "start web"), "{lines:?}");
-    assert!(place(&lines, "start web") < place(&lines, "start top"), "{lines:?}");
+    assert_order(&stage.lines(), &["start db", "start web", "start top"]);
     let at = ready(&before)["db"][0].clone();
     assert_eq!(ready(&before)["web"], ready(&before)["db"]);
     stage.forget();
-    let left: Vec<String> = cluster.others(&at).into_iter().map(str::to_owned).collect();
-    let left: Vec<&str> = left.iter().map(String::as_str).collect();
-    let mut events = events(cluster.agent(left[1])).await;
+    let mut events = events(cluster.agent(cluster.others(&at)[1])).await;
     cluster.agent_mut(&at).kill_dash_nine();
-    let after = cluster.recovered(&left, has(5)).await;
+    let after = cluster.recovered(&cluster.others(&at), ready_count(5)).await;
     let told = told_until_recovered(&mut events, after.epoch).await;
     for service in ["db", "web"] {
-        let order = [format!("{service} gone {at}"), format!("{service} READY {}", ready(&after)[service][0])];
-        let places = order.map(|one| place(&told, &one));
-        assert!(places[0] < places[1], "{service} in {told:?}");
+        let new_node = &ready(&after)[service][0];
+        assert_order(&told, &[&format!("{service} gone {at}"), &format!("{service} READY {new_node}")]);
     }
-    assert!(place(&told, "db READY") < place(&told, "web READY"), "{told:?}");
+    assert_order(&told, &["db READY", "web READY"]);
     println!("recovered after {:?}", after.took);
     let lines = stage.lines();
-    assert!(place(&lines, "start db") < place(&lines, "start web"), "{lines:?}");
+    assert_order(&lines, &["start db", "start web"]);
     assert!(!lines.iter().any(|line| line.starts_with("TWICE")), "{lines:?}");
     let token = |of: &v1::Recovery| {
         let db = of.instances.iter().find(|instance| instance.service == "db").unwrap().token.unwrap();
@@ -101,45 +95,34 @@ async fn r1_services_start_in_order_and_follow_a_killed_node() {
 #[tokio::test]
 async fn operators_drain_move_stop_and_disable() {
     let stage = Stage::default();
-    let cluster = Plan::new(3).quorate().flags(&PATIENT).form().await;
-    cluster.quorum_all().await;
+    let cluster = plan(3).form_quorate().await;
     let before = started(&stage, &cluster).await;
     let (n1, all) = (cluster.agent("n1"), ["n1", "n2", "n3"]);
     let at = ready(&before)["db"][0].clone();
     stage.forget();
     let drain = v1::DrainNode { node_name: at.clone(), reason: "new disk".to_owned() };
     control(n1, Action::Drain(drain)).await.unwrap();
-    let now = cluster.recovered(&all, has(5)).await;
+    let now = cluster.recovered(&all, ready_count(5)).await;
     assert!(!ready(&now).values().flatten().any(|node| *node == at), "{:?}", now.instances);
-    let lines = stage.lines();
-    assert!(place(&lines, "end top") < place(&lines, "end web"), "{lines:?}");
-    assert!(place(&lines, "end web") < place(&lines, "end db"), "{lines:?}");
-    assert!(place(&lines, "end db") < place(&lines, "start db"), "{lines:?}");
+    assert_order(&stage.lines(), &["end top", "end web", "end db", "start db"]);
     control(n1, Action::Undrain(at.clone())).await.unwrap();
-    cluster.recovered(&all, has(6)).await;
+    cluster.recovered(&all, ready_count(6)).await;
 
     let shift = v1::MoveService { service: "db".to_owned(), instance: 0, node_name: at.clone() };
     control(n1, Action::Move(shift)).await.unwrap();
-    let moved = |now: &v1::Recovery| if ready(now)["db"] == [at.clone()] { has(6)(now) } else { Err("not yet".into()) };
-    cluster.recovered(&all, moved).await;
+    let has_moved = |now: &v1::Recovery| ready(now)["db"] == [at.clone()];
+    cluster.recovered(&all, |now| if has_moved(now) { ready_count(6)(now) } else { Err("not yet".into()) }).await;
     control(n1, Action::Stop("web".to_owned())).await.unwrap();
-    cluster.recovered(&all, has(4)).await;
+    cluster.recovered(&all, ready_count(4)).await;
     control(n1, Action::Start("web".to_owned())).await.unwrap();
-    cluster.recovered(&all, has(6)).await;
+    cluster.recovered(&all, ready_count(6)).await;
     stage.forget();
     control(n1, Action::Restart("top".to_owned())).await.unwrap();
-    cluster
-        .recovered(&all, |now| {
-            if stage.lines().iter().any(|line| line.starts_with("start top")) {
-                has(6)(now)
-            } else {
-                Err("not yet".into())
-            }
-        })
-        .await;
+    let has_restarted = || stage.lines().iter().any(|line| line.starts_with("start top"));
+    cluster.recovered(&all, |now| if has_restarted() { ready_count(6)(now) } else { Err("not yet".into()) }).await;
     let disable = v1::DisableService { service: "top".to_owned(), reason: "too dear".to_owned() };
     control(n1, Action::Disable(disable)).await.unwrap();
-    cluster.recovered(&all, has(5)).await;
+    cluster.recovered(&all, ready_count(5)).await;
 
     let refused = |status: tonic::Status| (status.code(), status.get_details_error_info().unwrap().reason);
     let start = control(n1, Action::Start("top".to_owned())).await.unwrap_err();
@@ -155,7 +138,7 @@ async fn operators_drain_move_stop_and_disable() {
     assert_eq!(refused(bad), (Code::InvalidArgument, "SERVICE_INVALID".to_owned()));
 
     apply(n1, Vec::new()).await.unwrap();
-    cluster.recovered(&all, has(0)).await;
+    cluster.recovered(&all, ready_count(0)).await;
     stage.empty().await;
     assert!(!stage.lines().iter().any(|line| line.starts_with("TWICE")), "{:?}", stage.lines());
 }
@@ -163,18 +146,14 @@ async fn operators_drain_move_stop_and_disable() {
 #[tokio::test]
 async fn a_node_that_leaves_hands_its_services_over_first() {
     let stage = Stage::default();
-    let mut cluster = Plan::new(3).quorate().flags(&PATIENT).form().await;
-    cluster.quorum_all().await;
+    let mut cluster = plan(3).form_quorate().await;
     let before = started(&stage, &cluster).await;
     let at = ready(&before)["db"][0].clone();
     stage.forget();
     cluster.agent(&at).sigterm();
     assert!(cluster.agent_mut(&at).exit().await.success());
-    let left: Vec<String> = cluster.others(&at).into_iter().map(str::to_owned).collect();
-    let left: Vec<&str> = left.iter().map(String::as_str).collect();
-    cluster.recovered(&left, has(5)).await;
+    cluster.recovered(&cluster.others(&at), ready_count(5)).await;
     let lines = stage.lines();
-    assert!(place(&lines, "end web") < place(&lines, "end db"), "{lines:?}");
-    assert!(place(&lines, "end db") < place(&lines, "start db"), "{lines:?}");
+    assert_order(&lines, &["end web", "end db", "start db"]);
     assert!(!lines.iter().any(|line| line.starts_with("TWICE")), "{lines:?}");
 }

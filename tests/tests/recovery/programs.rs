@@ -4,10 +4,12 @@ use quorate::v1::{
     self, ParticipateRequest, ParticipateResponse, Phase, participate_request::Message as Said,
     participate_response::Message as Told,
 };
-use quorate_tests::{Agent, LIMIT, Plan, services::*, wait_for};
+use quorate_tests::{Agent, LIMIT, services::*, wait_for};
 use tokio::{sync::mpsc, time::timeout};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Streaming;
+
+use super::plan;
 
 struct Program {
     say: mpsc::Sender<ParticipateRequest>,
@@ -57,8 +59,7 @@ impl Program {
 #[tokio::test]
 async fn r1_programs_recover_level_by_level_across_the_cluster() {
     let stage = Stage::default();
-    let mut cluster = Plan::new(3).flags(&PATIENT).quorate().form().await;
-    cluster.quorum_all().await;
+    let mut cluster = plan(3).form_quorate().await;
     apply(cluster.agent("n1"), vec![stage.single("db")]).await.unwrap();
     cluster.recovered(&["n1", "n2", "n3"], |_| Ok(())).await;
     let mut low = Program::join(cluster.agent("n1"), "low", 1, 60_000).await;
@@ -98,8 +99,7 @@ async fn r1_programs_recover_level_by_level_across_the_cluster() {
 
 #[tokio::test]
 async fn a15_status_names_the_participant_that_recovery_waits_for() {
-    let mut cluster = Plan::new(3).flags(&PATIENT).quorate().form().await;
-    cluster.quorum_all().await;
+    let mut cluster = plan(3).form_quorate().await;
     let mut slow = Program::join(cluster.agent("n1"), "slow", 1, 120_000).await;
     for phase in [Phase::Prepare, Phase::Recover, Phase::Resume] {
         slow.does(phase).await;

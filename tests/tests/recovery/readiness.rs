@@ -5,6 +5,8 @@ use std::{fs, os::unix::fs::PermissionsExt, path::Path};
 use quorate::v1::{self, check, readiness, service::Kind};
 use quorate_tests::{LIMIT, Plan, services::*, wait_for};
 
+use super::{command_check, ready_at, remove_services};
+
 /// Only its owner can access the data folder, but the service can still reach the socket.
 #[tokio::test]
 async fn a_service_of_another_user_says_that_it_is_ready() {
@@ -15,8 +17,7 @@ async fn a_service_of_another_user_says_that_it_is_ready() {
             fs::set_permissions(above, fs::Permissions::from_mode(0o711)).unwrap();
         }
     }
-    let cluster = plan.quorate().form().await;
-    cluster.quorum_all().await;
+    let cluster = plan.form_quorate().await;
     let tell = r#"import os, socket, time
 socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM).sendto(b"READY=1", os.environ["NOTIFY_SOCKET"])
 time.sleep(100000)"#;
@@ -27,9 +28,7 @@ time.sleep(100000)"#;
     }
     told.readiness = Some(v1::Readiness { kind: Some(readiness::Kind::Notify(<_>::default())), ..<_>::default() });
     apply(cluster.agent("n1"), vec![told]).await.unwrap();
-    let is_ready =
-        |now: &v1::Recovery| if ready(now).contains_key("told") { Ok(()) } else { Err(format!("{:?}", now.instances)) };
-    cluster.recovered(&["n1"], is_ready).await;
+    cluster.recovered(&["n1"], ready_at("told", "n1")).await;
     let data = &cluster.agent("n1").spec().data;
     assert_eq!(fs::metadata(data).unwrap().permissions().mode() & 0o777, 0o711);
     assert_eq!(fs::metadata(data.join("services/told.0/unit.json")).unwrap().permissions().mode() & 0o777, 0o600);
@@ -44,13 +43,8 @@ async fn the_commands_that_look_at_a_service_run_as_its_user() {
     fs::write(&seen, "").unwrap();
     fs::set_permissions(&seen, fs::Permissions::from_mode(0o666)).unwrap();
     fs::set_permissions(Path::new(&seen).parent().unwrap(), fs::Permissions::from_mode(0o711)).unwrap();
-    let cluster = Plan::new(1).quorate().form().await;
-    cluster.quorum_all().await;
-    let check = |what: &str| {
-        let script = format!("echo {what} $(id -un) $ROLE >> {seen}");
-        let command = ["/bin/sh", "-c", &script].map(str::to_owned).into();
-        v1::Check { kind: Some(check::Kind::Command(v1::CommandCheck { command })), ..<_>::default() }
-    };
+    let cluster = Plan::new(1).form_quorate().await;
+    let check = |what: &str| command_check(&format!("echo {what} $(id -un) $ROLE >> {seen}"));
     let mut service = stage.script("own", "exec sleep 100000");
     if let Some(Kind::Program(program)) = &mut service.kind {
         program.user = "nobody".to_owned();
@@ -66,8 +60,7 @@ async fn the_commands_that_look_at_a_service_run_as_its_user() {
         if has("readiness nobody store") && has("health nobody store") { Ok(()) } else { Err(lines) }
     })
     .await;
-    apply(cluster.agent("n1"), Vec::new()).await.unwrap();
-    stage.empty().await;
+    remove_services(&stage, &cluster).await;
 }
 
 /// Tests that run a service as another user.
@@ -80,8 +73,7 @@ mod as_root {
         let stage = Stage::default();
         let mut plan = Plan::new(1);
         let above = plan.specs()[0].data.parent().unwrap().to_owned();
-        let cluster = plan.quorate().form().await;
-        cluster.quorum_all().await;
+        let cluster = plan.form_quorate().await;
         let n1 = cluster.agent("n1");
         let mut web = stage.script("web", "exec sleep 100000");
         let https = v1::Check { kind: Some(check::Kind::Http("https://127.0.0.1/".to_owned())), ..<_>::default() };
@@ -101,7 +93,6 @@ mod as_root {
             if whys.iter().any(|why| why.starts_with(&wanted)) { Ok(()) } else { Err(format!("{whys:?}")) }
         };
         wait_for("the reason", LIMIT, async || says(&recovery(n1).await.unwrap_or_default())).await;
-        apply(n1, Vec::new()).await.unwrap();
-        stage.empty().await;
+        remove_services(&stage, &cluster).await;
     }
 }

@@ -10,6 +10,8 @@ use std::{
 use quorate::v1::{self, WithoutQuorum};
 use quorate_tests::{Agent, Plan, services::*, tls::Certificates, wait_until};
 
+use super::{plan, preferring, ready_count, remove_services};
+
 fn only(service: &'static str, not_at: String) -> impl Fn(&v1::Recovery) -> Result<(), String> {
     move |now| match ready(now).get(service) {
         Some(nodes) if nodes.len() == 1 && nodes[0] != not_at => Ok(()),
@@ -21,8 +23,7 @@ fn only(service: &'static str, not_at: String) -> impl Fn(&v1::Recovery) -> Resu
 #[tokio::test]
 async fn s1_a_frozen_agent_s_service_is_over_before_the_next_one_starts() {
     let stage = Stage::default();
-    let cluster = Plan::new(3).quorate().flags(&PATIENT).form().await;
-    cluster.quorum_all().await;
+    let cluster = plan(3).form_quorate().await;
     apply(cluster.agent("n1"), vec![stage.single("db")]).await.unwrap();
     let before = cluster.recovered(&["n1", "n2", "n3"], only("db", String::new())).await;
     let at = ready(&before)["db"][0].clone();
@@ -38,8 +39,8 @@ async fn s1_a_frozen_agent_s_service_is_over_before_the_next_one_starts() {
     assert_eq!(lines[1], format!("end db {at}"), "it was asked to end: {lines:?}");
 }
 
-/// How long a service may continue without the right to act, and how long it may then take to end. Both are far longer
-/// than a busy machine needs to restart the service.
+/// Time that a service may continue without the right to act, and time that it may then take to end. Both are far
+/// longer than a busy machine needs to restart the service.
 const GRACE: Duration = Duration::from_secs(2);
 const LOSS: Duration = Duration::from_secs(2);
 
@@ -50,28 +51,25 @@ async fn s1_a_service_whose_agent_was_killed_is_not_waited_for() {
     let certificates = Certificates::new("test");
     for leads in [false, true] {
         let stage = Stage::default();
-        let mut plan = Plan::new(3).quorate();
+        let mut plan = Plan::new(3);
         if leads {
             plan.specs().iter_mut().for_each(|spec| certificates.secure_peers(spec));
         }
-        let mut cluster = plan.form().await;
-        cluster.quorum_all().await;
+        let mut cluster = plan.form_quorate().await;
         let leader = cluster.holder().await;
         let at = if leads { leader } else { cluster.others(&leader)[0].to_owned() };
         let db = v1::Service {
             grace: GRACE.try_into().ok(),
             loss_timeout: LOSS.try_into().ok(),
-            placement: Some(v1::Placement { preferred: vec![at.clone()], ..<_>::default() }),
+            placement: preferring(&at),
             ..stage.single("db")
         };
-        let left: Vec<String> = cluster.others(&at).into_iter().map(str::to_owned).collect();
-        let left: Vec<&str> = left.iter().map(String::as_str).collect();
-        apply(cluster.agent(left[0]), vec![db]).await.unwrap();
+        apply(cluster.agent(cluster.others(&at)[0]), vec![db]).await.unwrap();
         let before = cluster.recovered(&["n1", "n2", "n3"], only("db", String::new())).await;
         assert_eq!(ready(&before)["db"], std::slice::from_ref(&at));
         let killed = Instant::now();
         cluster.agent_mut(&at).kill_dash_nine();
-        cluster.recovered(&left, only("db", at.clone())).await;
+        cluster.recovered(&cluster.others(&at), only("db", at.clone())).await;
         let took = killed.elapsed();
         println!("{at} was killed, which led: {leads}; db runs again after {took:?}");
         assert!(took < GRACE + LOSS, "{took:?}");
@@ -94,8 +92,7 @@ fn executed_again(agent: &Agent) -> bool {
 #[tokio::test]
 async fn what_ends_takes_its_time() {
     let stage = Stage::default();
-    let cluster = Plan::new(3).flags(&PATIENT).quorate().form().await;
-    cluster.quorum_all().await;
+    let cluster = plan(3).form_quorate().await;
     let log = stage.file("log");
     let script = format!(
         "trap 'sleep 4; echo end slow >> {log}; exit 0' TERM; echo start slow >> {log}; while :; do sleep 0.05; done"
@@ -104,8 +101,7 @@ async fn what_ends_takes_its_time() {
     apply(cluster.agent("n1"), vec![slow]).await.unwrap();
     cluster.recovered(&["n1", "n2", "n3"], only("slow", String::new())).await;
     stage.wrote(1).await;
-    apply(cluster.agent("n1"), Vec::new()).await.unwrap();
-    stage.empty().await;
+    remove_services(&stage, &cluster).await;
     assert_eq!(stage.lines(), ["start slow", "end slow"]);
 }
 
@@ -113,8 +109,7 @@ async fn what_ends_takes_its_time() {
 #[tokio::test]
 async fn a_service_outlives_the_loss_of_every_other_node() {
     let stage = Stage::default();
-    let mut cluster = Plan::new(3).flags(&PATIENT).quorate().form().await;
-    cluster.quorum_all().await;
+    let mut cluster = plan(3).form_quorate().await;
     // When the leader is lost, the next leader waits as long as any node's right to act may last.
     let patient = v1::Service { grace: millis(3_000), ..stage.single("db") };
     apply(cluster.agent("n1"), vec![patient]).await.unwrap();
@@ -125,8 +120,7 @@ async fn a_service_outlives_the_loss_of_every_other_node() {
     for lost in &others {
         cluster.agent_mut(lost).kill_dash_nine();
         cluster.recovered(&cluster.others(lost), stays).await;
-        cluster.agent_mut(lost).restart();
-        cluster.agree_all().await;
+        cluster.restart_and_agree(lost).await;
         cluster.recovered(&["n1", "n2", "n3"], stays).await;
     }
     let lines = stage.lines();
@@ -138,11 +132,10 @@ async fn a_service_outlives_the_loss_of_every_other_node() {
 #[tokio::test]
 async fn a_killed_agent_leaves_nothing_behind_and_finds_what_outlived_it() {
     let stage = Stage::default();
-    let mut plan = Plan::new(3).flags(&PATIENT).quorate();
+    let mut plan = plan(3);
     let with_more_open = ["/bin/sh", "-c", "exec 9</dev/null; exec \"$@\"", "sh"].map(str::to_owned);
     plan.specs().iter_mut().for_each(|spec| spec.launcher = with_more_open.to_vec());
-    let mut cluster = plan.form().await;
-    cluster.quorum_all().await;
+    let mut cluster = plan.form_quorate().await;
     let tough = v1::Service {
         without_quorum: WithoutQuorum::CarryOn.into(),
         outlive_agent: millis(60_000),
@@ -150,12 +143,7 @@ async fn a_killed_agent_leaves_nothing_behind_and_finds_what_outlived_it() {
     };
     let fifty = (0..50).map(|number| stage.everywhere(&format!("s{number}")));
     apply(cluster.agent("n1"), fifty.chain([tough]).collect()).await.unwrap();
-    let all = |nodes: usize| {
-        move |now: &v1::Recovery| match ready(now).values().map(Vec::len).sum::<usize>() {
-            ready if ready == nodes * 51 => Ok(()),
-            ready => Err(format!("{ready} are ready")),
-        }
-    };
+    let all = |nodes: usize| ready_count(nodes * 51);
     cluster.recovered(&["n1", "n2", "n3"], all(3)).await;
     wait_until("153 processes", async || stage.processes() == 153).await;
     // Wait for all log lines: a late line would be mistaken for a later start.
@@ -165,15 +153,13 @@ async fn a_killed_agent_leaves_nothing_behind_and_finds_what_outlived_it() {
     cluster.agent_mut("n3").kill_dash_nine();
     wait_until("the services of the killed agent are gone", async || stage.processes() == 103).await;
     cluster.recovered(&["n1", "n2"], all(2)).await;
-    cluster.agent_mut("n3").restart();
-    cluster.agree_all().await;
+    cluster.restart_and_agree("n3").await;
     cluster.recovered(&["n1", "n2", "n3"], all(3)).await;
     let again = stage.wrote(50).await;
     assert!(!again.iter().any(|line| line == "start tough n3"), "it was taken over: {again:?}");
     let names: BTreeSet<&String> = again.iter().collect();
     assert_eq!(names.len(), 50, "{names:?}");
-    apply(cluster.agent("n1"), Vec::new()).await.unwrap();
-    stage.empty().await;
+    remove_services(&stage, &cluster).await;
 }
 
 /// The runners of a killed agent may still be stopping instances when the next agent starts its services. That does not
@@ -181,21 +167,15 @@ async fn a_killed_agent_leaves_nothing_behind_and_finds_what_outlived_it() {
 #[tokio::test]
 async fn what_ends_still_is_waited_for() {
     let stage = Stage::default();
-    let mut cluster = Plan::new(3).quorate().form().await;
-    cluster.quorum_all().await;
+    let mut cluster = Plan::new(3).form_quorate().await;
     let stubborn = stage.script("stubborn", "trap '' TERM; while :; do sleep 0.05; done");
     let placement = stage.everywhere("stubborn").placement;
     let stubborn = v1::Service { placement, loss_timeout: millis(3_500), ..stubborn };
     apply(cluster.agent("n1"), vec![stubborn]).await.unwrap();
-    let everywhere = |now: &v1::Recovery| match ready(now).get("stubborn") {
-        Some(nodes) if nodes.len() == 3 => Ok(()),
-        nodes => Err(format!("ready at {nodes:?}")),
-    };
-    cluster.recovered(&["n1", "n2", "n3"], everywhere).await;
+    cluster.recovered(&["n1", "n2", "n3"], ready_count(3)).await;
     cluster.agent_mut("n3").kill_dash_nine();
-    cluster.agent_mut("n3").restart();
-    cluster.agree_all().await;
-    let now = cluster.recovered(&["n1", "n2", "n3"], everywhere).await;
+    cluster.restart_and_agree("n3").await;
+    let now = cluster.recovered(&["n1", "n2", "n3"], ready_count(3)).await;
     let tries: Vec<_> = now.instances.iter().map(|instance| instance.tries).collect();
     assert_eq!(tries, [0, 0, 0], "{now:?}");
     apply(cluster.agent("n1"), Vec::new()).await.unwrap();
@@ -205,8 +185,7 @@ async fn what_ends_still_is_waited_for() {
 #[tokio::test]
 async fn without_quorum_services_end_freeze_or_carry_on() {
     let stage = Stage::default();
-    let mut cluster = Plan::new(3).quorate().form().await;
-    cluster.quorum_all().await;
+    let mut cluster = Plan::new(3).form_quorate().await;
     let counts = |name: &str| {
         let file = stage.file(&format!("{name}.$QUORATE_NODE"));
         let script = format!("while :; do echo >> {file}; sleep 0.05; done");
@@ -216,17 +195,10 @@ async fn without_quorum_services_end_freeze_or_carry_on() {
     let freezes = v1::Service { without_quorum: WithoutQuorum::Freeze.into(), ..counts("freezes") };
     let goes_on = v1::Service { without_quorum: WithoutQuorum::CarryOn.into(), ..counts("goes-on") };
     apply(cluster.agent("n1"), vec![ends, freezes, goes_on]).await.unwrap();
-    let all = |count: usize| {
-        move |now: &v1::Recovery| match ready(now).values().map(Vec::len).sum::<usize>() {
-            ready if ready == count => Ok(()),
-            ready => Err(format!("{ready} are ready")),
-        }
-    };
-    cluster.recovered(&["n1", "n2", "n3"], all(9)).await;
+    cluster.recovered(&["n1", "n2", "n3"], ready_count(9)).await;
     let last = cluster.holder().await;
-    for other in cluster.others(&last).into_iter().map(str::to_owned).collect::<Vec<_>>() {
-        cluster.agent_mut(&other).kill_dash_nine();
-    }
+    let others: Vec<_> = cluster.others(&last).into_iter().map(str::to_owned).collect();
+    others.iter().for_each(|name| cluster.agent_mut(name).kill_dash_nine());
     cluster.minority(&last).await;
     let bytes = |name: &str| fs::metadata(stage.file(&format!("{name}.{last}"))).map_or(0, |data| data.len());
     let grows = async |name: &str, by: u64| {
@@ -240,11 +212,9 @@ async fn without_quorum_services_end_freeze_or_carry_on() {
     })
     .await;
     wait_until("one is left as it was, one is frozen", async || stage.processes_named(&last) == 2).await;
-    for other in cluster.others(&last).into_iter().map(str::to_owned).collect::<Vec<_>>() {
-        cluster.agent_mut(&other).restart();
-    }
+    others.iter().for_each(|name| cluster.agent_mut(name).restart());
     cluster.quorum_all().await;
-    cluster.recovered(&["n1", "n2", "n3"], all(9)).await;
+    cluster.recovered(&["n1", "n2", "n3"], ready_count(9)).await;
     for name in ["ends", "freezes", "goes-on"] {
         grows(name, 1).await;
     }

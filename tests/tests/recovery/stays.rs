@@ -5,8 +5,10 @@ use std::{fs, time::Duration};
 use quorate::v1::{
     self, InstanceState, check, control_service_request::Action, placement::Count, readiness, service::Kind,
 };
-use quorate_tests::{Cluster, Plan, SmallDisk, services::*, wait_for, wait_until};
+use quorate_tests::{SmallDisk, services::*, wait_for, wait_until};
 use rustix::process::{Pid, Signal, kill_process};
+
+use super::{command_check, plan, preferring, ready_at, remove_services};
 
 const MINUTE: Duration = Duration::from_secs(60);
 
@@ -26,12 +28,6 @@ fn kill(process: i32) {
     kill_process(Pid::from_raw(process).unwrap(), Signal::KILL).unwrap();
 }
 
-async fn cluster(nodes: usize) -> Cluster {
-    let cluster = Plan::new(nodes).quorate().flags(&PATIENT).form().await;
-    cluster.quorum_all().await;
-    cluster
-}
-
 fn runs<'a>(services: &'a [&str]) -> impl Fn(&v1::Recovery) -> Result<(), String> + 'a {
     move |now| match services.iter().find(|name| !ready(now).contains_key(**name)) {
         None => Ok(()),
@@ -39,16 +35,10 @@ fn runs<'a>(services: &'a [&str]) -> impl Fn(&v1::Recovery) -> Result<(), String
     }
 }
 
-/// Removes all services, and waits until no process is left.
-async fn end(stage: &Stage, cluster: &Cluster) {
-    apply(cluster.agent("n1"), Vec::new()).await.unwrap();
-    stage.empty().await;
-}
-
 #[tokio::test]
 async fn u1_a_crashed_service_waits_for_nothing_that_it_does_not_need() {
     let stage = Stage::default();
-    let cluster = cluster(2).await;
+    let cluster = plan(2).form_quorate().await;
     let n1 = cluster.agent("n1");
     let sleeps = "exec sleep 100000";
     let db = || noted(&stage, "db", sleeps);
@@ -93,14 +83,13 @@ async fn u1_a_crashed_service_waits_for_nothing_that_it_does_not_need() {
 #[tokio::test]
 async fn u1_instances_go_on_when_only_what_is_said_of_them_changes() {
     let stage = Stage::default();
-    let cluster = cluster(2).await;
+    let cluster = plan(2).form_quorate().await;
     let n1 = cluster.agent("n1");
     let web = || noted(&stage, "web", "exec sleep 100000");
     apply(n1, vec![web()]).await.unwrap();
     cluster.recovered(&["n1", "n2"], runs(&["web"])).await;
     stage.wrote(1).await;
-    let command = ["/bin/sh", "-c", &format!("echo looked >> {}", stage.file("looks"))].map(str::to_owned).into();
-    let check = v1::Check { kind: Some(check::Kind::Command(v1::CommandCheck { command })), ..<_>::default() };
+    let check = command_check(&format!("echo looked >> {}", stage.file("looks")));
     let health = Some(v1::HealthCheck { check: Some(check), interval: millis(100), failures: 1 });
     let other = || v1::Service { description: "the shop".to_owned(), health: health.clone(), ..web() };
     let answer = apply(n1, vec![other()]).await.unwrap();
@@ -111,13 +100,13 @@ async fn u1_instances_go_on_when_only_what_is_said_of_them_changes() {
     let answer = apply(n1, vec![v1::Service { stop_signal: "SIGINT".to_owned(), ..other() }]).await.unwrap();
     assert!(!answer.changes[0].goes_on, "{answer:?}");
     wait_until("it is started anew", async || starts(&stage, "web").len() == 2).await;
-    end(&stage, &cluster).await;
+    remove_services(&stage, &cluster).await;
 }
 
 #[tokio::test]
 async fn a_finished_task_stays_finished_until_it_is_run_again() {
     let stage = Stage::default();
-    let mut cluster = cluster(2).await;
+    let mut cluster = plan(2).form_quorate().await;
     let mut task = noted(&stage, "task", "exit 0");
     if let Some(Kind::Program(program)) = task.kind.take() {
         task.kind = Some(Kind::Task(program));
@@ -141,13 +130,13 @@ async fn a_finished_task_stays_finished_until_it_is_run_again() {
     control(cluster.agent("n1"), Action::Restart("task".to_owned())).await.unwrap();
     wait_until("it does its work again", async || starts(&stage, "task").len() == 2).await;
     cluster.recovered(&["n1", "n2"], runs(&["task", "after"])).await;
-    end(&stage, &cluster).await;
+    remove_services(&stage, &cluster).await;
 }
 
 #[tokio::test]
 async fn u3_what_failed_everywhere_runs_within_a_minute_after_its_cause_is_gone() {
     let stage = Stage::default();
-    let cluster = cluster(2).await;
+    let cluster = plan(2).form_quorate().await;
     let n1 = cluster.agent("n1");
     let away = stage.file("away");
     let service = v1::Service {
@@ -167,20 +156,18 @@ async fn u3_what_failed_everywhere_runs_within_a_minute_after_its_cause_is_gone(
     fs::remove_file(&away).unwrap();
     wait_for("it to run again", MINUTE, async || runs(&["web"])(&recovery(n1).await.map_err(|why| why.to_string())?))
         .await;
-    end(&stage, &cluster).await;
+    remove_services(&stage, &cluster).await;
 }
 
 #[tokio::test]
 async fn u2_what_is_unwell_on_one_node_only_goes_to_another() {
     let stage = Stage::default();
-    let cluster = cluster(2).await;
+    let cluster = plan(2).form_quorate().await;
     let n1 = cluster.agent("n1");
-    let script = "test $QUORATE_NODE != n1".to_owned();
-    let command = ["/bin/sh".to_owned(), "-c".to_owned(), script].into();
-    let check = v1::Check { kind: Some(check::Kind::Command(v1::CommandCheck { command })), ..<_>::default() };
+    let check = command_check("test $QUORATE_NODE != n1");
     let service = v1::Service {
         health: Some(v1::HealthCheck { check: Some(check), interval: millis(200), failures: 1 }),
-        placement: Some(v1::Placement { preferred: vec!["n1".to_owned()], ..<_>::default() }),
+        placement: preferring("n1"),
         // Each try takes longer than the restart policy's window.
         restart: Some(v1::RestartPolicy { window: millis(500), pause: millis(300), ..<_>::default() }),
         ..noted(&stage, "web", "exec sleep 100000")
@@ -188,13 +175,10 @@ async fn u2_what_is_unwell_on_one_node_only_goes_to_another() {
     apply(n1, vec![service]).await.unwrap();
     wait_for("it to run where it is well", MINUTE, async || {
         let now = recovery(n1).await.map_err(|why| why.to_string())?;
-        match ready(&now).get("web") {
-            Some(nodes) if *nodes == ["n2"] => Ok(()),
-            other => Err(format!("it runs on {other:?}")),
-        }
+        ready_at("web", "n2")(&now)
     })
     .await;
-    end(&stage, &cluster).await;
+    remove_services(&stage, &cluster).await;
 }
 
 /// Tests that mount a small disk.
@@ -204,18 +188,14 @@ mod as_root {
     #[tokio::test]
     async fn u2_services_are_started_again_though_the_disk_is_full() {
         let stage = Stage::default();
-        let mut plan = Plan::new(3).quorate().flags(&PATIENT);
+        let mut plan = plan(3);
         let disk = SmallDisk::under(&mut plan.specs()[2], "24m");
-        let cluster = plan.start();
-        cluster.quorum_all().await;
+        let cluster = plan.form_quorate().await;
         let (n1, sleeps) = (cluster.agent("n1"), "exec sleep 100000");
         let every = v1::Placement { count: Some(Count::EveryMember(v1::EveryMember {})), ..<_>::default() };
-        let services = || {
-            let every = v1::Service { placement: Some(every.clone()), ..noted(&stage, "every", sleeps) };
-            let preferred = v1::Placement { preferred: vec!["n3".to_owned()], ..<_>::default() };
-            vec![every, v1::Service { placement: Some(preferred), ..noted(&stage, "one", sleeps) }]
-        };
-        apply(n1, services()).await.unwrap();
+        let every = v1::Service { placement: Some(every), ..noted(&stage, "every", sleeps) };
+        let single = v1::Service { placement: preferring("n3"), ..noted(&stage, "one", sleeps) };
+        apply(n1, vec![every, single]).await.unwrap();
         cluster.recovered(&["n1", "n2", "n3"], runs(&["every", "one"])).await;
         stage.wrote(4).await;
         disk.fill();
@@ -229,16 +209,13 @@ mod as_root {
             kill(*starts(&stage, "one").last().unwrap());
             wait_for("both to run again", MINUTE, async || {
                 let starts = (on_n3("every").len(), starts(&stage, "one").len());
-                if starts == (round + 1, round + 1) {
-                    Ok(())
-                } else {
-                    Err(format!("they were started {starts:?} times"))
-                }
+                let expected = (round + 1, round + 1);
+                if starts == expected { Ok(()) } else { Err(format!("they were started {starts:?} times")) }
             })
             .await;
         }
         disk.free();
         cluster.recovered(&["n1", "n2", "n3"], runs(&["every", "one"])).await;
-        end(&stage, &cluster).await;
+        remove_services(&stage, &cluster).await;
     }
 }

@@ -6,14 +6,15 @@ use quorate::v1::{self, InstanceState, WithoutQuorum, placement::Count};
 use quorate_tests::{Cluster, Plan, services::*, systemd::*, wait_until};
 use rustix::process::{Pid, Signal, kill_process};
 
+use super::{plan, preferring};
+
 fn once(service: v1::Service) -> v1::Service {
     let restart = v1::RestartPolicy { tries: Some(0), pause: millis(50), ..<_>::default() };
     v1::Service { restart: Some(restart), ..service }
 }
 
 fn best_on_n1(service: v1::Service) -> v1::Service {
-    let placement = v1::Placement { preferred: vec!["n1".to_owned()], ..<_>::default() };
-    v1::Service { placement: Some(placement), ..service }
+    v1::Service { placement: preferring("n1"), ..service }
 }
 
 /// A unit that cannot be started is isolated, with systemd's explanation. The other node has no system bus.
@@ -29,11 +30,10 @@ async fn a_unit_is_ready_when_it_is_active_and_says_why_it_is_not() {
         .with("exits.service", exits)
         .with("masked.service", file("masked").masked())
         .with("enabled.service", file("enabled").enabled());
-    let mut plan = Plan::new(2).quorate().flags(&PATIENT);
+    let mut plan = plan(2);
     plan.specs()[0].launcher = systemd.launcher();
     plan.specs()[1].launcher = ["env", "DBUS_SYSTEM_BUS_ADDRESS=unix:path=/no/bus"].map(str::to_owned).into();
-    let cluster = plan.form().await;
-    cluster.quorum_all().await;
+    let cluster = plan.form_quorate().await;
     let n1 = cluster.agent("n1");
     let good = v1::Service { restart: None, ..unit_service("good", "good.service") };
     let slow = unit_service("slow", "slow.service");
@@ -82,10 +82,9 @@ async fn s1_a_unit_that_waits_for_another_one_is_not_started_later() {
     let late = UnitFile::running(&stage.single("late")).queued_until(stage.file("may-go"));
     let unmet = UnitFile::running(&stage.single("unmet")).needing_path("/no/such/file");
     let systemd = Systemd::start("n1").with("late.service", late).with("unmet.service", unmet);
-    let mut plan = Plan::new(1).quorate();
+    let mut plan = Plan::new(1);
     plan.specs()[0].launcher = systemd.launcher();
-    let cluster = plan.form().await;
-    cluster.quorum_all().await;
+    let cluster = plan.form_quorate().await;
     let late = v1::Service { start_timeout: millis(300), ..unit_service("late", "late.service") };
     let all = [late, unit_service("unmet", "unmet.service")].map(once).into();
     apply(cluster.agent("n1"), all).await.unwrap();
@@ -115,14 +114,10 @@ fn runner(cluster: &Cluster, node: &str, instance: &str) -> Pid {
 #[tokio::test]
 async fn s1_a_unit_is_over_before_it_starts_elsewhere() {
     let stage = Stage::default();
-    let deaf = stage.file("deaf.lock");
-    let deaf = stage.script(
-        "deaf",
-        &format!(
-            "exec 9>{deaf}; flock -n 9 || echo TWICE >> {}; trap '' TERM; while :; do sleep 0.05; done",
-            stage.file("log")
-        ),
-    );
+    let (lock, log) = (stage.file("deaf.lock"), stage.file("log"));
+    let script =
+        format!("exec 9>{lock}; flock -n 9 || echo TWICE >> {log}; trap '' TERM; while :; do sleep 0.05; done");
+    let deaf = stage.script("deaf", &script);
     let names = ["n1", "n2", "n3"];
     let machines = names.map(|node| {
         Systemd::start(node)
@@ -131,12 +126,11 @@ async fn s1_a_unit_is_over_before_it_starts_elsewhere() {
             .with("tough.service", UnitFile::running(&stage.everywhere("tough")))
     });
     let systemd = |node: &str| &machines[names.iter().position(|name| *name == node).unwrap()];
-    let mut plan = Plan::new(3).quorate().flags(&PATIENT);
+    let mut plan = plan(3);
     for spec in plan.specs() {
         spec.launcher = systemd(&spec.name).launcher();
     }
-    let mut cluster = plan.form().await;
-    cluster.quorum_all().await;
+    let mut cluster = plan.form_quorate().await;
     // This unit must have time to stop by itself, also on a busy machine.
     let db = v1::Service { loss_timeout: millis(3_000), ..unit_service("db", "db.service") };
     let with = v1::Placement { with: "db".to_owned(), ..<_>::default() };
@@ -173,8 +167,7 @@ async fn s1_a_unit_is_over_before_it_starts_elsewhere() {
     let active = || ["db", "deaf", "tough"].map(|name| systemd(&at).active(&format!("{name}.service")));
     let over = ["inactive", "failed", "active"];
     wait_until("one to be stopped, one killed, and one left alone", async || active() == over).await;
-    cluster.agent_mut(&at).restart();
-    cluster.agree_all().await;
+    cluster.restart_and_agree(&at).await;
     cluster.recovered(&names, all(3)).await;
     assert_eq!(starts("tough"), 3, "it was taken over: {:?}", stage.lines());
     assert!(!stage.lines().iter().any(|line| line.starts_with("TWICE")), "{:?}", stage.lines());

@@ -31,7 +31,7 @@ async fn an_arbitrator_decides_between_two_sites_and_runs_nothing() {
     assert_eq!(shop.sites(), [at.as_str(), other], "it never ran at the arbitrator");
 }
 
-/// A cluster with one agent, and the continent that it is a part of.
+/// A site with one agent, and the continent that it is a part of.
 struct Place {
     cluster: Cluster,
     continent: &'static str,
@@ -41,7 +41,7 @@ const WORLD: &str = "world";
 const PLACES: [(&str, &str, usize); 5] =
     [("berlin", "eu", 3), ("paris", "eu", 3), ("rome", "eu", 3), ("boston", "us", 1), ("tokyo", "asia", 1)];
 
-/// Starts all places: the sites of a continent form a cluster, and the continents form the world.
+/// Starts all sites: the sites of a continent form a cluster, and the continents form the world.
 fn start() -> Vec<Place> {
     let (mut doors, mut gates) = (Vec::<(&str, String)>::new(), Vec::new());
     let mut places = Vec::new();
@@ -61,13 +61,13 @@ fn start() -> Vec<Place> {
     places
 }
 
-/// Returns a client of one level, through the agents of these places.
+/// Returns a client of one level, through the agents of these sites.
 fn client(places: &[Place], level: &str) -> Client {
     let endpoints = places.iter().map(|place| place.cluster.agent("n1").api().to_owned());
     Client::new(ClientOptions::new(endpoints).at(level).call_timeout(LIMIT).rounds(100)).unwrap()
 }
 
-/// Waits until a place sees quorum in a stable view of the world with all continents. Returns the view.
+/// Waits until a site sees quorum in a stable view of the world with all continents. Returns the view.
 async fn whole(place: &Place) -> v1::View {
     wait_for(format!("the world to be whole for {}", place.continent), LIMIT, async || {
         let client = client(std::slice::from_ref(place), WORLD);

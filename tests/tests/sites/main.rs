@@ -20,10 +20,12 @@ use quorate_tests::{
     Cli, LIMIT,
     shop::Shop,
     sites::{LEVEL, Sites},
-    wait_for,
+    wait_for, wait_until,
 };
 
-/// Holds a lock of the cluster of clusters, and says whether it still does.
+use crate::support::{THREE, force_new_cluster, says, wait_for_copy};
+
+/// Holds a lock of the cluster of clusters, and checks whether it still does.
 struct Holder {
     session: quorate::Session,
     token: v1::Token,
@@ -88,9 +90,9 @@ async fn h1_a_frozen_leader_that_wakes_up_does_not_represent_its_site_any_more()
     let mut sites = Sites::form(&[("berlin", 3), ("paris", 1), ("rome", 1)]).await;
     let view = sites.quorum().await;
     let leader = sites.site("berlin").holder().await;
-    let others: Vec<String> = sites.site("berlin").others(&leader).into_iter().map(str::to_owned).collect();
+    let other = sites.site("berlin").others(&leader)[0];
     sites.site("berlin").agent(&leader).sigstop();
-    sites.site("berlin").held_by_another(&others[0], &leader).await;
+    sites.site("berlin").held_by_another(other, &leader).await;
     sites.client("paris").put_value("a", "1").await.unwrap();
     sites.site_mut("berlin").agent_mut(&leader).sigcont();
     sites.site("berlin").quorum_all().await;
@@ -104,16 +106,9 @@ async fn h9_after_a_power_failure_of_all_sites_everything_is_there_again() {
     let mut sites = Sites::form(&[("berlin", 2), ("paris", 1), ("rome", 1)]).await;
     let before = sites.quorum().await;
     sites.client("paris").put_value("a", "1").await.unwrap();
-    let all = ["berlin", "paris", "rome"];
-    let agents = |sites: &Sites, site: &str| -> Vec<String> {
-        sites.site(site).agents().iter().map(|agent| agent.name().to_owned()).collect()
-    };
-    for site in all {
-        agents(&sites, site).iter().for_each(|name| sites.site_mut(site).agent_mut(name).kill_dash_nine());
-    }
-    for site in all {
-        agents(&sites, site).iter().for_each(|name| sites.site_mut(site).agent_mut(name).restart());
-    }
+    let all = [("berlin", "n1"), ("berlin", "n2"), ("paris", "n1"), ("rome", "n1")];
+    all.iter().for_each(|(site, name)| sites.site_mut(site).agent_mut(name).kill_dash_nine());
+    all.iter().for_each(|(site, name)| sites.site_mut(site).agent_mut(name).restart());
     let after = sites.quorum().await;
     assert!(after >= before, "{after:?} after {before:?}");
     assert_eq!(sites.client("rome").value("a").await.unwrap().unwrap().value, b"1");
@@ -121,7 +116,7 @@ async fn h9_after_a_power_failure_of_all_sites_everything_is_there_again() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_site_that_is_lost_leaves_the_view_and_comes_back() {
-    let mut sites = Sites::form(&[("berlin", 1), ("paris", 1), ("rome", 1)]).await;
+    let mut sites = Sites::form(&THREE).await;
     let before = sites.quorum().await;
     sites.site_mut("rome").agent_mut("n1").kill_dash_nine();
     let without = sites.quorum().await;
@@ -183,10 +178,8 @@ async fn h3_what_has_a_ticket_runs_in_one_site_at_a_time_and_outlives_its_leader
     above.stdout(&["--at", LEVEL, "recovery", "--wait"]).await;
     assert_eq!(shop.runs_in("berlin").await, process, "the service went on");
 
-    for name in sites.site("berlin").agents().iter().map(|agent| agent.name().to_owned()).collect::<Vec<_>>() {
-        if sites.site("berlin").agent(&name).is_running() {
-            sites.site_mut("berlin").agent_mut(&name).kill_dash_nine();
-        }
+    for name in ["n1", "n2", "n3"].into_iter().filter(|name| *name != leader) {
+        sites.site_mut("berlin").agent_mut(name).kill_dash_nine();
     }
     shop.runs_in("paris").await;
     assert_eq!(shop.sites(), ["berlin", "paris"], "it never ran in two sites");
@@ -204,7 +197,7 @@ async fn h3_a_ticket_that_is_given_back_waits_for_its_services_also_when_the_lea
     }
     let process = shop.runs_in("berlin").await;
     above.stdout(&["--at", LEVEL, "service", "move", "shop", "paris"]).await;
-    wait_for("the service to begin to stop", LIMIT, async || if stopping.exists() { Ok(()) } else { Err("") }).await;
+    wait_until("the service to begin to stop", async || stopping.exists()).await;
     sites.site_mut("berlin").agent_mut(&leader).kill_dash_nine();
     // The next primary above may not know of the move any more.
     wait_for("the service to run again", LIMIT, async || match shop.lines().pop() {
@@ -217,7 +210,7 @@ async fn h3_a_ticket_that_is_given_back_waits_for_its_services_also_when_the_lea
 
 #[tokio::test(flavor = "multi_thread")]
 async fn h3_a_site_does_not_get_a_ticket_whose_services_may_run_on_for_too_long() {
-    let sites = Sites::form(&[("berlin", 1), ("paris", 1), ("rome", 1)]).await;
+    let sites = Sites::form(&THREE).await;
     let shop = Shop::default();
     for (site, limit) in [("berlin", "2s"), ("paris", "500ms")] {
         let keys = format!("loss_timeout = {limit:?}\n");
@@ -243,10 +236,8 @@ async fn every_site_is_listed_with_what_it_reports() {
     .await;
     let members = |site: &v1::Site| (site.site_name.clone(), site.is_self, site.report.clone().unwrap().member_count);
     let expected = [("berlin", false, 2), ("paris", false, 1), ("rome", true, 1)];
-    assert_eq!(
-        listed.iter().map(members).collect::<Vec<_>>(),
-        expected.map(|(name, own, count)| (name.into(), own, count))
-    );
+    let actual: Vec<_> = listed.iter().map(members).collect();
+    assert_eq!(actual, expected.map(|(name, own, count)| (name.to_owned(), own, count)));
 
     // The agent that represents a site also has the metrics of the site's node above.
     let figures = quorate_tests::metrics(sites.site("rome").agent("n1")).await.unwrap();
@@ -286,24 +277,11 @@ async fn of_two_sites_an_operator_moves_the_ticket_when_one_is_lost() {
     let keys = format!("sites = [{voter:?}, {other:?}]\nfailover = \"manual\"\n");
     shop.allow(&above, &keys).await;
     shop.runs_in(&voter).await;
-    wait_for("a copy of the database", LIMIT, async || {
-        let answer = sites.client(other).voters().await.map_err(|why| why.to_string())?;
-        if answer.copy_names == [other] { Ok(()) } else { Err(format!("{answer:?}")) }
-    })
-    .await;
+    wait_for_copy(&sites, other).await;
 
     sites.site_mut(&voter).agent_mut("n1").kill_dash_nine();
-    let uid = wait_for("the loss of quorum", LIMIT, async || {
-        let quorum = sites.client(other).quorum().await.map_err(|why| why.to_string())?.quorum.unwrap_or_default();
-        if quorum.granted { Err(format!("{quorum:?}")) } else { Ok(quorum.cluster_uid) }
-    })
-    .await;
-    above.stdout(&["--at", LEVEL, "force-new-cluster", "--cluster-uid", &uid]).await;
-    wait_for("the advice to free the ticket", LIMIT, async || {
-        let why = above.run(&["--at", LEVEL, "service", "why", "shop"]).await.stdout;
-        if why.contains("quorate --at eu free _quorate/services/shop/0") { Ok(()) } else { Err(why) }
-    })
-    .await;
+    force_new_cluster(&sites, other, &above).await;
+    says(&above, &["--at", LEVEL, "service", "why", "shop"], "quorate --at eu free _quorate/services/shop/0").await;
     // The state of the lost site is lost, too.
     let reserved = above.run(&["--at", LEVEL, "free", "--yes", "_quorate/services/shop/0"]).await;
     assert!(reserved.stderr.contains("--all-reserved"), "{reserved:?}");
@@ -320,27 +298,16 @@ async fn of_two_sites_an_operator_moves_the_ticket_when_one_is_lost() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_site_that_has_left_stays_out_until_it_is_to_join_again() {
-    let mut sites = Sites::form(&[("berlin", 1), ("paris", 1), ("rome", 1)]).await;
+    let mut sites = Sites::form(&THREE).await;
     let rome = sites.site("rome").cli(&["n1"]);
     rome.stdout(&["--at", LEVEL, "leave", "--yes"]).await;
-    wait_for("rome to say that it has left", LIMIT, async || {
-        let status = rome.run(&["status"]).await.stdout;
-        if status.contains("change above.rejoin") { Ok(()) } else { Err(status) }
-    })
-    .await;
+    says(&rome, &["status"], "change above.rejoin").await;
     assert!(!sites.site("rome").agent("n1").log().contains("panicked"));
-    let members = async |sites: &Sites| {
-        let view = sites.client("berlin").view().await.unwrap().view.unwrap();
-        view.members.into_iter().map(|member| member.node_name).collect::<Vec<_>>()
-    };
     sites.site_mut("rome").agent_mut("n1").kill_dash_nine();
     sites.site_mut("rome").agent_mut("n1").restart();
-    wait_for("rome to say so again", LIMIT, async || {
-        let status = rome.run(&["status"]).await.stdout;
-        if status.contains("change above.rejoin") { Ok(()) } else { Err(status) }
-    })
-    .await;
-    assert_eq!(members(&sites).await, ["berlin", "paris"]);
+    says(&rome, &["status"], "change above.rejoin").await;
+    let view = sites.client("berlin").view().await.unwrap().view.unwrap();
+    assert_eq!(Vec::from_iter(view.members.into_iter().map(|member| member.node_name)), ["berlin", "paris"]);
     sites.rejoin("rome");
     sites.site_mut("rome").agent_mut("n1").kill_dash_nine();
     sites.site_mut("rome").agent_mut("n1").restart();

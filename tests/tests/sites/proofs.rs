@@ -38,11 +38,9 @@ async fn h10_ticket_waits_for_the_process_of_a_removed_service() {
 async fn open_with_failing_stop(sites: &mut Sites, shop: &Shop) -> PathBuf {
     let (root, file) = (shop.file("ocf"), shop.file("ocf/resource.d/test/Disk"));
     fs::create_dir_all(file.parent().unwrap()).unwrap();
-    fs::write(
-        &file,
-        "#!/bin/sh\ncase $1 in start) touch $0.on;; stop) test ! -e $0.on;; monitor) test -e $0.on || exit 7;; esac\n",
-    )
-    .unwrap();
+    let script =
+        "#!/bin/sh\ncase $1 in start) touch $0.on;; stop) test ! -e $0.on;; monitor) test -e $0.on || exit 7;; esac\n";
+    fs::write(&file, script).unwrap();
     fs::set_permissions(&file, fs::Permissions::from_mode(0o755)).unwrap();
     let agent = sites.site_mut("berlin").agent_mut("n1");
     agent.kill_dash_nine();
@@ -91,12 +89,7 @@ async fn h10_failed_stop_holds_the_ticket_through_a_restart_of_the_only_agent() 
 #[tokio::test(flavor = "multi_thread")]
 async fn h3_ticket_with_required_fencing_leaves_a_lost_site_only_after_a_proof() {
     let (mut sites, shop) = (Sites::form(&THREE).await, Shop::default());
-    for site in ["berlin", "paris"] {
-        shop.define(&sites, site, &shop.script(site), "fencing = 'required'\n").await;
-    }
-    let rome = cli(&sites, "rome");
-    shop.allow(&rome, TICKET).await;
-    shop.runs_in("berlin").await;
+    let rome = open_with_fencing(&sites, &shop, "rome").await;
     rome.stdout(&["--at", LEVEL, "service", "move", "shop", "paris", "--wait"]).await;
     shop.runs_in("paris").await;
     is_healthy(&rome).await;
@@ -138,14 +131,20 @@ async fn h10_failed_stop_is_reported_in_every_site_and_holds_the_ticket_also_aft
     shop.runs_in("paris").await;
 }
 
-/// Runs a shop that requires fencing in berlin, and waits until paris has lost that site.
-async fn lose_site_with_fencing(sites: &mut Sites, shop: &Shop) -> Cli {
+/// Runs a shop that requires fencing in berlin. Defines its ticket with the CLI of the site `through`, and returns it.
+async fn open_with_fencing(sites: &Sites, shop: &Shop, through: &str) -> Cli {
     for site in ["berlin", "paris"] {
         shop.define(sites, site, &shop.script(site), "fencing = 'required'\n").await;
     }
-    let paris = cli(sites, "paris");
-    shop.allow(&paris, TICKET).await;
+    let cli = cli(sites, through);
+    shop.allow(&cli, TICKET).await;
     shop.runs_in("berlin").await;
+    cli
+}
+
+/// Runs a shop that requires fencing in berlin, and waits until paris has lost that site.
+async fn lose_site_with_fencing(sites: &mut Sites, shop: &Shop) -> Cli {
+    let paris = open_with_fencing(sites, shop, "paris").await;
     sites.site_mut("berlin").agent_mut("n1").kill_dash_nine();
     says(&paris, &["--at", LEVEL, "fence", "list"], "berlin may still run shop/0").await;
     paris
@@ -240,12 +239,7 @@ async fn h10_ticket_waits_for_a_later_member_of_its_group() {
 #[tokio::test(flavor = "multi_thread")]
 async fn shutdown_of_a_site_is_a_proof() {
     let (sites, shop) = (Sites::form(&[("berlin", 3), ("paris", 1), ("rome", 1)]).await, Shop::default());
-    for site in ["berlin", "paris"] {
-        shop.define(&sites, site, &shop.script(site), "fencing = 'required'\n").await;
-    }
-    let berlin = cli(&sites, "berlin");
-    shop.allow(&berlin, TICKET).await;
-    shop.runs_in("berlin").await;
+    let berlin = open_with_fencing(&sites, &shop, "berlin").await;
     is_healthy(&berlin).await;
     let output = berlin.run(&["shutdown", "--yes"]).await;
     assert!(output.code == 0 && output.stderr.contains("the ticket shop will move"), "{output:?}");

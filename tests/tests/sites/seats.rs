@@ -3,14 +3,14 @@
 use std::fs;
 
 use quorate_tests::{
-    Cli, LIMIT,
+    Cli,
     shop::Shop,
     sites::{LEVEL, Sites},
     tls::Certificates,
-    wait_for, wait_until,
+    wait_until,
 };
 
-use crate::support::{THREE, TICKET, cli, is_healthy, says};
+use crate::support::{THREE, TICKET, cli, force_new_cluster, is_healthy, says, wait_for_copy};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn h3_former_voter_stands_down_when_it_meets_its_successor() {
@@ -20,22 +20,14 @@ async fn h3_former_voter_stands_down_when_it_meets_its_successor() {
     shop.open(&sites, &["berlin", "paris"]).await;
     shop.allow(&paris, &format!("{TICKET}failover = 'manual'\n")).await;
     shop.runs_in("berlin").await;
-    wait_until("a copy of the database in paris", async || {
-        sites.client("paris").voters().await.is_ok_and(|answer| answer.copy_names == ["paris"])
-    })
-    .await;
+    wait_for_copy(&sites, "paris").await;
     wait_until("paris to know the ticket", async || {
         sites.client("paris").services().await.is_ok_and(|answer| !answer.services.is_empty())
     })
     .await;
 
     sites.site_mut("berlin").agent_mut("n1").kill_dash_nine();
-    let uid = wait_for("the loss of quorum", LIMIT, async || {
-        let quorum = sites.client("paris").quorum().await.map_err(|why| why.to_string())?.quorum.unwrap_or_default();
-        if quorum.granted { Err(format!("{quorum:?}")) } else { Ok(quorum.cluster_uid) }
-    })
-    .await;
-    paris.stdout(&["--at", LEVEL, "force-new-cluster", "--cluster-uid", &uid]).await;
+    force_new_cluster(&sites, "paris", &paris).await;
     says(&paris, &["--at", LEVEL, "service", "why", "shop"], " free ").await;
     paris.stdout(&["--at", LEVEL, "free", "--all-reserved", "--yes"]).await;
     shop.runs_in("paris").await;

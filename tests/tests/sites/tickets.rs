@@ -1,15 +1,15 @@
 //! Tests of the operator commands for tickets.
 
 use quorate_tests::{
-    LIMIT,
     shop::Shop,
     sites::{LEVEL, Sites},
-    wait_for,
 };
+
+use crate::support::{THREE, says};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_ticket_needs_its_copy_and_is_explained_moved_held_and_freed() {
-    let mut sites = Sites::form(&[("berlin", 1), ("paris", 1), ("rome", 1)]).await;
+    let mut sites = Sites::form(&THREE).await;
     let shop = Shop::default();
     let copy = "[services.copy]\ncommand = [\"/bin/sleep\", \"600\"]\n";
     for (site, keys) in [("berlin", ""), ("paris", copy), ("rome", copy)] {
@@ -18,19 +18,12 @@ async fn a_ticket_needs_its_copy_and_is_explained_moved_held_and_freed() {
     }
     let cli = sites.site("berlin").cli(&["n1"]);
     let order = async |args: &[&str]| cli.stdout(&[&["--at", LEVEL], args].concat()).await;
-    let says = async |args: &[&str], words: &str| {
-        wait_for(format!("{args:?} to say {words:?}"), LIMIT, async || {
-            let output = cli.run(&[&["--at", LEVEL], args].concat()).await;
-            if output.stdout.contains(words) { Ok(()) } else { Err(format!("{output:?}")) }
-        })
-        .await;
-    };
 
     shop.allow(&cli, "sites = [\"berlin\", \"paris\", \"rome\"]\nneeds = [\"copy\"]\nstop_within = \"2s\"\n").await;
     shop.runs_in("paris").await;
     let refused = cli.run(&["--at", LEVEL, "service", "move", "shop", "berlin"]).await;
     assert!(refused.stderr.contains("copy is not ready"), "{refused:?}");
-    says(&["recovery", "what-if", "--fail", "paris"], "rome").await;
+    says(&cli, &["--at", LEVEL, "recovery", "what-if", "--fail", "paris"], "rome").await;
     order(&["service", "move", "--wait", "shop", "rome"]).await;
     shop.runs_in("rome").await;
 
@@ -39,7 +32,7 @@ async fn a_ticket_needs_its_copy_and_is_explained_moved_held_and_freed() {
     sites.site_mut("rome").agent_mut("n1").kill_dash_nine();
     sites.quorum().await;
     order(&["maintenance", "off", "--service", "shop"]).await;
-    says(&["service", "why", "shop"], "confirm-stopped").await;
+    says(&cli, &["--at", LEVEL, "service", "why", "shop"], "confirm-stopped").await;
     assert_eq!(shop.sites(), ["paris", "rome"]);
     order(&["maintenance", "confirm-stopped", "--yes", "rome"]).await;
     shop.runs_in("paris").await;

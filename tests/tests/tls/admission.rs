@@ -91,10 +91,8 @@ async fn a9_a_node_without_an_invitation_gets_nothing() {
 
     let (address, tls) = (&cluster.agent("n1").spec().peers[0].1, issued::dialling(None, |_, _| Ok(())));
     for asked in [Asked::AuthorityKey(1), Asked::Read(true), Asked::Invite(Default::default())] {
-        assert_eq!(
-            ask_admission(address, &Dns::default(), tls.clone(), asked).await.unwrap().0.refusal(),
-            AdmissionRefusal::BadRequest
-        );
+        let response = ask_admission(address, &Dns::default(), tls.clone(), asked).await.unwrap().0;
+        assert_eq!(response.refusal(), AdmissionRefusal::BadRequest);
     }
     let tcp = TcpStream::connect(address).await.unwrap();
     let mut stream = Some(TlsConnector::from(tls).connect("n1".try_into().unwrap(), tcp).await.unwrap());

@@ -47,8 +47,7 @@ async fn the_cli_and_the_sdk_work_over_tls() {
     let plain_endpoints = cluster.cli(&["n1"]);
     let members = plain_endpoints.stdout(&[&["members"], &flags[..]].concat()).await;
     assert!(members.contains("n3"), "without a scheme the flags decide: {members}");
-    cluster.agent_mut("n2").kill_dash_nine();
-    let view = cluster.agree(&["n1", "n3"]).await;
+    let view = cluster.kill_and_agree("n2").await;
     checker.all_told(&view).await;
     cluster.agent_mut("n2").restart();
     checker.all_told(&cluster.agree_all().await).await;
@@ -65,19 +64,12 @@ async fn a_client_that_does_not_fit_is_told_why_and_disturbs_nobody() {
     let strange = theirs.issue(&Subject::client("bob"));
     let over = ours.issue(&expired(Subject::client("carol")));
     let none = "its certificate is not signed by the cluster's CA";
+    let (speaks_tls, speaks_plain) =
+        ("it speaks TLS, this side speaks plain text", "it speaks plain text, this side speaks TLS");
+    let anonymous = TlsOptions::new(ours.ca());
     for (name, tls, at_client, at_agent) in [
-        (
-            "plain text",
-            None,
-            "it speaks TLS, this side speaks plain text",
-            "it speaks plain text, this side speaks TLS",
-        ),
-        (
-            "no certificate",
-            Some(TlsOptions::new(ours.ca())),
-            "there is none, and it wants one",
-            "it has no certificate",
-        ),
+        ("plain text", None, speaks_tls, speaks_plain),
+        ("no certificate", Some(anonymous), "there is none, and it wants one", "it has no certificate"),
         ("wrong CA", Some(shown(&good, &theirs.ca())), none, "it is not signed by the CA trusted there"),
         ("of another CA", Some(shown(&strange, &ours.ca())), "it is not signed by the CA trusted there", none),
         ("expired", Some(shown(&over, &ours.ca())), "it is expired, or not valid yet", "its certificate is expired"),

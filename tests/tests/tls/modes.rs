@@ -8,8 +8,7 @@ use crate::invited::{OWN_AUTHORITY, expiry};
 
 /// Restarts each agent in each mode. The other two must keep quorum meanwhile.
 async fn migrate(modes: &[&str], configure: impl Fn(&mut Spec)) -> Cluster {
-    let mut cluster = Plan::new(3).flags(&PATIENT).quorate().start();
-    cluster.quorum_all().await;
+    let mut cluster = Plan::new(3).flags(&PATIENT).form_quorate().await;
     let refused = cluster.cli(&["n1"]).run(&["node", "invite", "n4"]).await;
     assert!(refused.code == 5 && refused.stderr.contains("no CA of its own"), "{refused:?}");
     for mode in modes {

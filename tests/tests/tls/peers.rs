@@ -14,7 +14,7 @@ use quorate_tests::{
     tls::{Certificates, expired, node},
     wait_until,
 };
-use quorate_tls::Subject;
+use quorate_tls::{Pair, Subject};
 
 /// Validity of a certificate that expires during a test.
 const SHORT: Duration = Duration::from_secs(10);
@@ -27,18 +27,18 @@ fn plan(size: usize, certificates: &Certificates) -> Plan {
     plan
 }
 
-/// Whether an agent's channels to `peer` report these words as their last failure.
+/// Whether an agent's channels to `peer` report this text as their last failure.
 async fn says(agent: &Agent, peer: &str, words: &str) -> bool {
     let Ok(answer) = agent.client().node(peer).await else { return false };
     let link = answer.node.and_then(|node| node.link);
     link.is_some_and(|link| link.channels.iter().any(|channel| channel.last_failure.contains(words)))
 }
 
-/// Waits until the agent is in a view of its own.
-async fn alone(agent: &Agent) {
-    wait_until("the agent to be alone", async || {
+/// Waits until the agent is in a view of exactly these members.
+async fn wait_for_members(agent: &Agent, members: &[&str]) {
+    wait_until(format!("a view of {members:?}"), async || {
         let view = agent.view().await.ok().and_then(|answer| answer.view);
-        view.is_some_and(|view| names_of(&view) == [agent.spec().name.as_str()])
+        view.is_some_and(|view| names_of(&view) == members)
     })
     .await;
 }
@@ -49,12 +49,10 @@ async fn a_cluster_forms_in_tls_and_notices_a_crash_at_once() {
     let mut plan = plan(3, &certificates);
     plan.specs().iter_mut().for_each(|spec| certificates.secure_api(spec));
     let mut cluster = plan.form().await;
-    cluster.agent_mut("n3").kill_dash_nine();
-    let view = cluster.agree(&["n1", "n2"]).await;
+    let view = cluster.kill_and_agree("n3").await;
     let causes = format!("{:?}", causes_of(&view, "n3"));
     assert!(causes.contains("connection reset") || causes.contains("connection refused"), "not by silence: {causes}");
-    cluster.agent_mut("n3").restart();
-    cluster.agree_all().await;
+    cluster.restart_and_agree("n3").await;
     for agent in cluster.agents() {
         assert!(!agent.log().contains("not trusted"), "{} distrusts somebody", agent.name());
     }
@@ -73,12 +71,12 @@ async fn a_stranger_is_refused_and_both_ends_say_why() {
     let why = "its certificate is not signed by the cluster's CA";
     other_ca.logged(&["WARN", "connection to a peer given up", why]).await;
     cluster.agent("n1").logged(&["WARN", "peer turned away", "127.0.0.1", "it refused this side's certificate"]).await;
-    alone(&other_ca).await;
+    wait_for_members(&other_ca, &["other-ca"]).await;
 
     let plain = cluster.add("plain", |spec| spec.flags.clear());
     plain.logged(&["WARN", "connection to a peer given up", "it speaks TLS, this side speaks plain text"]).await;
     cluster.agent("n1").logged(&["WARN", "peer turned away", "it speaks plain text, this side speaks TLS"]).await;
-    alone(&plain).await;
+    wait_for_members(&plain, &["plain"]).await;
     calm.after(&cluster).await;
 }
 
@@ -90,7 +88,7 @@ async fn an_agent_in_tls_is_refused_by_a_cluster_in_plain_text() {
     let secure = cluster.add("secure", |spec| certificates.secure_peers(spec));
     secure.logged(&["WARN", "connection to a peer given up", "it speaks plain text, this side speaks TLS"]).await;
     cluster.agent("n1").logged(&["WARN", "peer turned away", "it speaks TLS, this side speaks plain text"]).await;
-    alone(&secure).await;
+    wait_for_members(&secure, &["secure"]).await;
     calm.after(&cluster).await;
 }
 
@@ -98,38 +96,25 @@ async fn an_agent_in_tls_is_refused_by_a_cluster_in_plain_text() {
 async fn an_agent_does_not_start_with_files_that_peers_would_refuse() {
     let (ours, theirs) = (Certificates::new("ours"), Certificates::new("theirs"));
     let mut cluster = Cluster::form(1).await;
-    let mut ended = async |label: &str, words: &[&str], change: &dyn Fn(&mut Spec)| {
-        let mut agent = cluster.add(label, change);
+    let peer = |pair: Pair| ours.peer_flags(&pair).to_vec();
+    let only_ca = vec!["--peer-tls-ca=/nowhere".to_owned()];
+    let missing = vec!["--api-tls-certificate=/nowhere".to_owned(), "--api-tls-key=/nowhere".to_owned()];
+    let wrong_usage = "a node's certificate must be for both serverAuth and clientAuth";
+    for (label, flags, words) in [
+        ("a", peer(ours.issue(&expired(node("a")))), vec!["tls.peer", "a.pem cannot be used: it is expired"]),
+        ("b", peer(ours.node("other")), vec!["it is for other, localhost, and this node is b"]),
+        ("c", peer(theirs.node("c")), vec!["c.pem cannot be used: it is not signed by", "ca.pem"]),
+        ("d", peer(ours.issue(&Subject::client("d"))), vec![wrong_usage]),
+        ("e", only_ca, vec!["--peer-tls-ca", "tls.peer.certificate and tls.peer.key must be set too"]),
+        ("f", missing, vec!["tls.api: cannot read /nowhere"]),
+    ] {
+        let mut agent = cluster.add(label, |spec| spec.flags.extend(flags));
         assert_eq!(agent.exit().await.code(), Some(2), "{label}: {}", agent.log());
         assert!(!agent.spec().data.exists(), "{label} has made a data folder");
         for word in words {
             assert!(agent.log().contains(word), "{label}: no {word:?} in {}", agent.log());
         }
-    };
-    ended("a", &["tls.peer", "a.pem cannot be used: it is expired"], &|spec| {
-        spec.flags.extend(ours.peer_flags(&ours.issue(&expired(node("a")))));
-    })
-    .await;
-    ended("b", &["it is for other, localhost, and this node is b"], &|spec| {
-        spec.flags.extend(ours.peer_flags(&ours.node("other")));
-    })
-    .await;
-    ended("c", &["c.pem cannot be used: it is not signed by", "ca.pem"], &|spec| {
-        spec.flags.extend(ours.peer_flags(&theirs.node("c")));
-    })
-    .await;
-    ended("d", &["a node's certificate must be for both serverAuth and clientAuth"], &|spec| {
-        spec.flags.extend(ours.peer_flags(&ours.issue(&Subject::client("d"))));
-    })
-    .await;
-    ended("e", &["--peer-tls-ca", "tls.peer.certificate and tls.peer.key must be set too"], &|spec| {
-        spec.flags.push("--peer-tls-ca=/nowhere".to_owned());
-    })
-    .await;
-    ended("f", &["tls.api: cannot read /nowhere"], &|spec| {
-        spec.flags.extend(["--api-tls-certificate=/nowhere", "--api-tls-key=/nowhere"].map(str::to_owned));
-    })
-    .await;
+    }
 }
 
 #[tokio::test]
@@ -141,20 +126,16 @@ async fn an_expired_certificate_is_refused_until_it_is_renewed() {
     let late = cluster.add("late", |spec| {
         spec.flags = certificates.peer_flags(&certificates.issue(&Subject { until, ..node("late") })).to_vec();
     });
-    alone(&late).await;
+    wait_for_members(&late, &["late"]).await;
     wait_until("the certificate to expire", async || SystemTime::now() > until + Duration::from_secs(1)).await;
     cluster.agent_mut("n1").restart();
     cluster.agent("n1").logged(&["WARN", "peer turned away", "its certificate is expired"]).await;
     late.logged(&["WARN", "it refused this side's certificate: it is expired, or not valid yet"]).await;
-    alone(&late).await;
+    wait_for_members(&late, &["late"]).await;
 
     let _ = certificates.node("late");
     late.logged(&["INFO", "certificate files have changed: new connections use them"]).await;
-    wait_until("the two to be in one view", async || {
-        let view = late.view().await.ok().and_then(|answer| answer.view);
-        view.is_some_and(|view| names_of(&view) == ["late", "n1"])
-    })
-    .await;
+    wait_for_members(&late, &["late", "n1"]).await;
 }
 
 /// All certificates expire at once, as when they were made on one day and forgotten. Frozen and restarted nodes are
@@ -180,28 +161,20 @@ async fn a_cluster_stays_together_when_its_certificates_expire() {
     cluster.agree_all().await;
     for name in ["n1", "n3"] {
         cluster.agent_mut(name).kill_dash_nine();
-        cluster.agent_mut(name).restart();
-        cluster.agree_all().await;
+        cluster.restart_and_agree(name).await;
     }
-    wait_until("n3 to tell of its certificate", async || {
-        let problems = cluster.agent("n3").client().agent().await.unwrap().agent.unwrap().problems;
-        problems.iter().any(|problem| problem.subject == "certificate")
-    })
-    .await;
+    let problems = async || cluster.agent("n3").client().agent().await.unwrap().agent.unwrap().problems;
+    let is_reported = async || problems().await.iter().any(|problem| problem.subject == "certificate");
+    wait_until("n3 to report its certificate", is_reported).await;
     let _ = certificates.node("n3");
-    wait_until("the renewal to be noticed", async || {
-        let agent = cluster.agent("n3").client().agent().await.unwrap().agent.unwrap();
-        agent.problems.is_empty()
-    })
-    .await;
+    wait_until("the renewal to be noticed", async || problems().await.is_empty()).await;
 }
 
 #[tokio::test]
 async fn why_a_known_peer_is_not_trusted_is_seen_beside_its_channels() {
     let (ours, theirs) = (Certificates::new("ours"), Certificates::new("theirs"));
     let mut cluster = plan(3, &ours).form().await;
-    cluster.agent_mut("n3").kill_dash_nine();
-    cluster.agree(&["n1", "n2"]).await;
+    cluster.kill_and_agree("n3").await;
     let own = cluster.agent("n3").spec().clone();
     let wrong = Agent::start(Spec { flags: theirs.peer_flags(&theirs.node("n3")).to_vec(), ..own });
     for name in ["n1", "n2"] {
@@ -211,8 +184,7 @@ async fn why_a_known_peer_is_not_trusted_is_seen_beside_its_channels() {
         assert!(shown.contains(why), "{shown}");
     }
     drop(wrong);
-    cluster.agent_mut("n3").restart();
-    cluster.agree_all().await;
+    cluster.restart_and_agree("n3").await;
 }
 
 #[tokio::test]

@@ -3,11 +3,7 @@
 use std::fs;
 
 use quorate::v1;
-use quorate_tests::{
-    Plan, agent_program,
-    services::{PATIENT, Stage},
-    wait_until,
-};
+use quorate_tests::{agent_program, services::Stage, wait_until};
 
 use crate::support::*;
 
@@ -16,7 +12,7 @@ const NODES: [&str; 3] = ["n1", "n2", "n3"];
 #[tokio::test(flavor = "multi_thread")]
 async fn one_endpoint_upgrades_all_nodes_and_the_leader_goes_last() {
     let (previous, stage) = (Previous::latest(), Stage::default());
-    let mut cluster = previous.form(3).await;
+    let mut cluster = previous.plan(3).form_quorate().await;
     let (cli, client) = (cluster.cli(&["n1"]), client(&cluster));
     let services = vec![stage.everywhere("web")];
     client.apply_services(v1::ApplyServicesRequest { services, ..<_>::default() }).await.unwrap();
@@ -26,11 +22,8 @@ async fn one_endpoint_upgrades_all_nodes_and_the_leader_goes_last() {
 
     NODES.iter().for_each(|node| cluster.agent_mut(node).spec_mut().install(agent_program()));
     let plan = cli.json(&["upgrade"]).await;
-    assert_eq!(
-        (&plan["nodes"][2]["role"], &plan["nodes"][0]["kept_services"][0]),
-        (&"leader".into(), &"web".into()),
-        "{plan}"
-    );
+    assert_eq!(plan["nodes"][2]["role"], "leader", "{plan}");
+    assert_eq!(plan["nodes"][0]["kept_services"][0], "web", "{plan}");
     assert_eq!(running_program(&cluster, "n1"), previous.file("quorated"), "a plan restarts nothing");
     let restarted = cli.json_lines(&RUN).await;
     let names = |all: &[serde_json::Value]| all.iter().map(|one| one["node_name"].clone()).collect::<Vec<_>>();
@@ -47,11 +40,9 @@ async fn one_endpoint_upgrades_all_nodes_and_the_leader_goes_last() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn nothing_restarts_with_a_bad_configuration_a_bad_program_or_a_missing_voter() {
-    let mut plan = Plan::new(3).flags(&PATIENT).quorate();
-    plan.specs().iter_mut().for_each(|spec| spec.install(agent_program()));
+    let mut plan = plan_with(agent_program(), 3);
     plan.specs()[1].configure("");
-    let mut cluster = plan.start();
-    cluster.quorum_all().await;
+    let mut cluster = plan.form_quorate().await;
     let (cli, client) = (cli(&cluster), client(&cluster));
     let refused = async |words: &str| {
         let output = cli.run(&[&RUN[..], &["--all"]].concat()).await;
@@ -82,10 +73,7 @@ async fn nothing_restarts_with_a_bad_configuration_a_bad_program_or_a_missing_vo
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_upgrade_stops_at_a_node_that_does_not_return_and_a_later_run_completes_it() {
-    let mut plan = Plan::new(3).flags(&PATIENT).quorate();
-    plan.specs().iter_mut().for_each(|spec| spec.install(agent_program()));
-    let mut cluster = plan.start();
-    cluster.quorum_all().await;
+    let mut cluster = plan_with(agent_program(), 3).form_quorate().await;
     let (cli, client) = (cli(&cluster), client(&cluster));
     let first = cli.json(&["upgrade", "--all"]).await["nodes"][0]["node_name"].as_str().unwrap().to_owned();
     // This program passes the check, and fails when it is to run.
@@ -93,14 +81,8 @@ async fn an_upgrade_stops_at_a_node_that_does_not_return_and_a_later_run_complet
     let script =
         format!("#!/bin/sh\ncase \"$*\" in *--describe) exec {} \"$@\";; esac\nexit 1\n", agent_program().display());
     fs::write(broken.with_extension("txt"), script).unwrap();
-    assert!(
-        std::process::Command::new("install")
-            .arg(broken.with_extension("txt"))
-            .arg(&broken)
-            .status()
-            .unwrap()
-            .success()
-    );
+    let installed = std::process::Command::new("install").arg(broken.with_extension("txt")).arg(&broken).status();
+    assert!(installed.unwrap().success());
     cluster.agent_mut(&first).spec_mut().install(&broken);
     let others = async || {
         let all = client.programs(None).await.unwrap().programs;
@@ -122,10 +104,7 @@ async fn an_upgrade_stops_at_a_node_that_does_not_return_and_a_later_run_complet
 
 #[tokio::test(flavor = "multi_thread")]
 async fn q7_two_upgrades_at_once_take_turns() {
-    let mut plan = Plan::new(3).flags(&PATIENT).quorate();
-    plan.specs().iter_mut().for_each(|spec| spec.install(agent_program()));
-    let cluster = plan.start();
-    cluster.quorum_all().await;
+    let cluster = plan_with(agent_program(), 3).form_quorate().await;
     let (cli, client) = (cli(&cluster), client(&cluster));
     let before = client.programs(None).await.unwrap().programs;
     // Both commands wait behind this holder, so they start at the same time.

@@ -1,4 +1,4 @@
-//! Tests that a feature starts when all members support it. An agent with `--disable-feature` looks like one of an
+//! Tests that a feature starts when all members support it. An agent with `--disable-feature` behaves like one of an
 //! earlier release.
 
 use quorate::{Reason, v1};
@@ -62,14 +62,12 @@ async fn g2_g3_a_feature_waits_for_all_members_and_then_keeps_earlier_releases_o
 
 #[tokio::test(flavor = "multi_thread")]
 async fn g2_a_backup_with_a_feature_is_not_restored_into_a_cluster_that_lacks_it() {
-    let source = Plan::new(1).quorate().start();
-    source.quorum_all().await;
+    let source = Plan::new(1).form_quorate().await;
     client(&source).set_access_mode(v1::AccessMode::Guarded, None).await.unwrap();
     let (backup, uid) = (client(&source).backup().await.unwrap(), source.quorum("n1").await.cluster_uid);
-    let mut plan = Plan::new(1).flags(&[WITHOUT]).quorate();
+    let mut plan = Plan::new(1).flags(&[WITHOUT]);
     plan.specs()[0].cluster.clone_from(&source.agent("n1").spec().cluster);
-    let target = plan.start();
-    target.quorum_all().await;
+    let target = plan.form_quorate().await;
     let why = client(&target).restore(&backup, Some(&uid), false).await.unwrap_err();
     assert!(why.to_string().contains("does not support access-rules"), "{why}");
 }

@@ -16,13 +16,12 @@ use crate::{load::Load, support::*};
 
 const NODES: [&str; 5] = ["n1", "n2", "n3", "n4", "n5"];
 
-/// Installs a program on one node, and restarts its agent. The other nodes keep quorum (Q4), and no answers contradict (Q1).
-async fn change(cluster: &mut Cluster, cli: &Cli, probe: &Probe, node: &str, program: &Path) {
+/// Installs a program on one node, restarts its agent, and waits until all have quorum.
+async fn change(cluster: &mut Cluster, cli: &Cli, node: &str, program: &Path) {
     cluster.agent_mut(node).spec_mut().install(program);
     cli.stdout(&[&RUN[..], &["--wait=40s", node]].concat()).await;
     assert_eq!(running_program(cluster, node), program.canonicalize().unwrap());
     cluster.quorum_all().await;
-    probe.without_a_gap(&NODES.into_iter().filter(|other| *other != node).collect::<Vec<_>>());
 }
 
 /// Kills an agent that runs none of these services, and starts it again when the others have gone on without it.
@@ -36,19 +35,15 @@ async fn crash(cluster: &mut Cluster, probe: &Probe) {
     cluster.agent_mut(victim).restart();
     cluster.quorum_all().await;
     wait_until("the cluster is healthy", async || cli(cluster).run(&["status", "--check"]).await.code == 0).await;
-    probe.without_a_gap(&NODES.into_iter().filter(|other| *other != victim).collect::<Vec<_>>());
+    probe.without_a_gap(&cluster.others(victim));
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn g1_five_nodes_go_to_this_release_and_back_while_everything_runs() {
     let previous = Previous::latest();
     let (old, new) = (previous.file("quorated"), agent_program());
-    let mut sites = Sites::form_with_program(
-        &[("berlin", 5), ("paris", 1), ("rome", 1)],
-        &old,
-        &["--disable-feature=value-history"],
-    )
-    .await;
+    let sizes = [("berlin", 5), ("paris", 1), ("rome", 1)];
+    let mut sites = Sites::form_with_program(&sizes, &old, &["--disable-feature=value-history"]).await;
     let (stage, shop, client) = (Stage::default(), Shop::default(), client(sites.site("berlin")));
     shop.open(&sites, &["berlin", "paris"]).await;
     shop.allow(&cli(sites.site("paris")), "sites = [\"berlin\", \"paris\"]\n").await;
@@ -79,7 +74,9 @@ async fn g1_five_nodes_go_to_this_release_and_back_while_everything_runs() {
         let berlin = sites.site_mut("berlin");
         for (program, cli) in [(new, cli(berlin)), (&old, cli(berlin).program(previous.file("quorate")))] {
             for node in NODES {
-                change(berlin, &cli, &probe, node, program).await;
+                change(berlin, &cli, node, program).await;
+                // The other nodes keep quorum (Q4), and no responses contradict each other (Q1).
+                probe.without_a_gap(&berlin.others(node));
                 if node == "n3" {
                     crash(berlin, &probe).await;
                 }
@@ -95,11 +92,8 @@ async fn g1_five_nodes_go_to_this_release_and_back_while_everything_runs() {
     assert_eq!(client.lock("held").await.unwrap().holders[0].token, token, "S1: the lock was held throughout");
     assert_eq!((holder.is_live(), global.is_live()), (true, true), "the sessions in the site and above it");
     shop.runs_in("berlin").await;
-    assert_eq!(
-        (shop.sites(), sites.quorum().await),
-        (vec!["berlin".to_owned()], above),
-        "the site kept its place and its ticket"
-    );
+    assert_eq!(shop.sites(), ["berlin"], "the site kept its ticket");
+    assert_eq!(sites.quorum().await, above, "the site stayed in the view");
     shop.ran_one_at_a_time();
     streams.verify(sites.site("berlin"), &[]).await;
 }
@@ -111,17 +105,13 @@ async fn upgrade_each_release(certificates: Option<&Certificates>) {
         if let Some(certificates) = certificates {
             plan.specs().iter_mut().for_each(|spec| certificates.secure_peers(spec));
         }
-        let mut cluster = plan.start();
-        cluster.quorum_all().await;
+        let mut cluster = plan.form_quorate().await;
         let (cli, client) = (cli(&cluster), client(&cluster));
         let holder = client.open_session(SessionOptions::new().ttl(LIMIT)).await.unwrap();
         let token = holder.acquire(v1::LockClaim { path: "held".into(), ..<_>::default() }).await.unwrap().token;
         let mut load = Load::start(&client).await;
         for node in &NODES[..3] {
-            cluster.agent_mut(node).spec_mut().install(agent_program());
-            cli.stdout(&[&RUN[..], &["--wait=40s", node]].concat()).await;
-            assert_eq!(running_program(&cluster, node), agent_program().canonicalize().unwrap());
-            cluster.quorum_all().await;
+            change(&mut cluster, &cli, node, agent_program()).await;
             load.goes_on().await;
         }
         assert_eq!(client.lock("held").await.unwrap().holders[0].token, token, "S1: the lock was held throughout");
@@ -148,7 +138,7 @@ async fn g1_each_previous_release_upgrades_with_tls_and_keeps_a_lock() {
 #[tokio::test(flavor = "multi_thread")]
 async fn all_agents_stop_and_start_as_this_release_with_their_data() {
     let (previous, stage) = (Previous::latest(), Stage::default());
-    let mut cluster = previous.form(3).await;
+    let mut cluster = previous.plan(3).form_quorate().await;
     let client = client(&cluster);
     client.set_setting("voter_grace", "2m").await.unwrap();
     let services = vec![stage.single("db")];

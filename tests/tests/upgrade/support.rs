@@ -1,6 +1,6 @@
 //! Helpers of the upgrade tests: the programs of two releases, and clusters that run them.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use quorate::{Client, ClientOptions};
 use quorate_tests::{Cli, Cluster, LIMIT, Plan, previous_programs, services::PATIENT};
@@ -25,19 +25,17 @@ impl Previous {
         self.0.join(name)
     }
 
-    /// Plans a cluster of this release in which all nodes vote.
+    /// Plans a cluster of this release.
     pub fn plan(&self, size: usize) -> Plan {
-        let mut plan = Plan::new(size).flags(&PATIENT).quorate();
-        plan.specs().iter_mut().for_each(|spec| spec.install(&self.file("quorated")));
-        plan
+        plan_with(&self.file("quorated"), size)
     }
+}
 
-    /// Starts such a cluster, and waits for quorum.
-    pub async fn form(&self, size: usize) -> Cluster {
-        let cluster = self.plan(size).start();
-        cluster.quorum_all().await;
-        cluster
-    }
+/// Plans a cluster that runs `program`.
+pub fn plan_with(program: &Path, size: usize) -> Plan {
+    let mut plan = Plan::new(size).flags(&PATIENT);
+    plan.specs().iter_mut().for_each(|spec| spec.install(program));
+    plan
 }
 
 fn endpoints(cluster: &Cluster) -> impl Iterator<Item = &str> {

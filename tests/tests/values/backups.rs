@@ -1,7 +1,7 @@
 //! Tests that backups are complete and current, and that numbers never go back (D3, D4).
 
 use quorate::{Client, ClientOptions, Reason, v1};
-use quorate_tests::wait_until;
+use quorate_tests::{Plan, services::PATIENT, wait_until};
 
 use crate::support::*;
 
@@ -50,10 +50,8 @@ async fn d4_revision_from_before_a_restore_matches_no_other_content() {
     client.restore(&backup, Some(&uid), false).await.unwrap();
     let values = client.values("").await.unwrap().values;
     assert!(values.iter().all(|value| value.value == b"precious"));
-    assert_eq!(
-        values.iter().map(|value| value.modified_revision == revision).collect::<Vec<_>>(),
-        [false, false, true]
-    );
+    let has_old_revision: Vec<_> = values.iter().map(|value| value.modified_revision == revision).collect();
+    assert_eq!(has_old_revision, [false, false, true]);
 }
 
 #[tokio::test]
@@ -142,10 +140,8 @@ async fn backup_and_forced_cluster_keep_the_changes_of_every_remaining_voter() {
     }
     for names in [["n4", "n5"], ["n5", "n4"]] {
         let both = Client::new(ClientOptions::new(names.map(|name| cluster.agent(name).api()))).unwrap();
-        assert!(
-            quorate_backup::verify(both.backup().await.unwrap().as_slice()).unwrap().value_count > Some(0),
-            "{names:?}"
-        );
+        let backup = both.backup().await.unwrap();
+        assert!(quorate_backup::verify(backup.as_slice()).unwrap().value_count > Some(0), "{names:?}");
     }
     wait_until("a forced cluster", async || force("n5", false).await.is_ok()).await;
     cluster.quorum_all().await;
@@ -186,8 +182,7 @@ async fn q1_two_forces_at_once_give_one_cluster() {
 
 #[tokio::test]
 async fn backup_passes_over_an_endpoint_that_does_not_vote() {
-    let mut plan =
-        quorate_tests::Plan::new(2).flags(&["--bootstrap-expect=1"]).flags(&quorate_tests::services::PATIENT);
+    let mut plan = Plan::new(2).flags(&["--bootstrap-expect=1"]).flags(&PATIENT);
     plan.specs()[1].flags.push("--vote=never".into());
     let cluster = start(plan).await;
     put_all(&client(&cluster), ["a"], b"1").await;
@@ -260,11 +255,9 @@ async fn status_is_clean_only_when_a_forced_cluster_has_copied_its_data() {
     let survivor = cluster.agent("n3").client().clone();
     wait_until("a forced cluster", async || survivor.force_new_cluster(&uid, false).await.is_ok()).await;
     put_all(&survivor, ["a"], b"1").await;
+    let seed = survivor.agent().await.unwrap().agent.unwrap().peer_advertise_addresses[0].address.clone();
     for name in ["n1", "n2"] {
         std::fs::remove_dir_all(&cluster.agent(name).spec().data).unwrap();
-        let seed = cluster.agent("n3").client().agent().await.unwrap().agent.unwrap().peer_advertise_addresses[0]
-            .address
-            .clone();
         cluster.agent_mut(name).seek(&seed);
         cluster.agent_mut(name).restart();
     }

@@ -11,16 +11,11 @@ use quorate::{
         value_edit::Edit, watch_values_response::Message,
     },
 };
-use quorate_tests::{Cluster, LIMIT, Plan, services::PATIENT, wait_for, wait_until};
+use quorate_tests::{Cluster, LIMIT, wait_for, wait_until};
+
+use crate::support::{MIB, plan, start};
 
 const ALL: [&str; 3] = ["n1", "n2", "n3"];
-const MIB: usize = 1024 * 1024;
-
-async fn cluster() -> Cluster {
-    let cluster = Plan::new(3).quorate().flags(&PATIENT).form().await;
-    cluster.quorum_all().await;
-    cluster
-}
 
 /// Returns a client whose timeout lets busy disks write large values.
 async fn client(cluster: &Cluster, first: &str) -> Client {
@@ -45,7 +40,7 @@ fn reason<T>(result: Result<T, Error>) -> Option<Reason> {
 
 #[tokio::test]
 async fn values_survive_the_death_of_all_agents() {
-    let mut cluster = cluster().await;
+    let mut cluster = start(plan(3)).await;
     let one = client(&cluster, "n1").await;
     let large = vec![7; MIB];
     let set = one.put_value("a/large", large.clone()).await.unwrap().modified_revision;
@@ -68,7 +63,7 @@ async fn values_survive_the_death_of_all_agents() {
 
 #[tokio::test]
 async fn several_values_change_together_or_not_at_all() {
-    let cluster = cluster().await;
+    let cluster = start(plan(3)).await;
     let client = client(&cluster, "n3").await;
     let change = async |conditions, edits| {
         client.change_values(ChangeValuesRequest { conditions, edits, ..<_>::default() }).await
@@ -87,7 +82,7 @@ async fn several_values_change_together_or_not_at_all() {
 
 #[tokio::test]
 async fn s1_a_writer_that_was_paused_and_lost_its_lock_changes_nothing() {
-    let cluster = cluster().await;
+    let cluster = start(plan(3)).await;
     let cli = cluster.cli(&ALL);
     // The writer is a separate process, which is suspended while it holds the lock.
     let mut writer = cli.follow(&["lock", "job", "--ttl", "5s"]);
@@ -106,7 +101,7 @@ async fn s1_a_writer_that_was_paused_and_lost_its_lock_changes_nothing() {
 
 #[tokio::test]
 async fn e1_a_watch_of_values_goes_on_at_another_agent_without_a_gap() {
-    let mut cluster = cluster().await;
+    let mut cluster = start(plan(3)).await;
     let writer = client(&cluster, "n1").await;
     writer.put_value("w/0", "0").await.unwrap();
     writer.put_value("other", "0").await.unwrap();
@@ -136,7 +131,7 @@ async fn e1_a_watch_of_values_goes_on_at_another_agent_without_a_gap() {
 /// The log no longer reaches back far enough, so the node gets a copy of the values themselves.
 #[tokio::test]
 async fn a_node_with_an_empty_disk_gets_all_values() {
-    let mut cluster = cluster().await;
+    let mut cluster = start(plan(3)).await;
     let one = client(&cluster, "n1").await;
     for number in 0..100_u8 {
         one.put_value(&format!("large/{number}"), vec![number; MIB]).await.unwrap();
@@ -166,7 +161,7 @@ async fn a_node_with_an_empty_disk_gets_all_values() {
 
 #[tokio::test]
 async fn a_job_of_three_machines_runs_once_in_a_period() {
-    let cluster = cluster().await;
+    let cluster = start(plan(3)).await;
     let cli = cluster.cli(&ALL);
     let folder = tempfile::tempdir().unwrap();
     let log = folder.path().join("log");
@@ -192,7 +187,7 @@ async fn a_job_of_three_machines_runs_once_in_a_period() {
 
 #[tokio::test]
 async fn a_backup_has_all_values_and_brings_them_back() {
-    let cluster = cluster().await;
+    let cluster = start(plan(3)).await;
     let one = client(&cluster, "n1").await;
     for number in 0..5_u8 {
         one.put_value(&format!("v/{number}"), vec![number; MIB / 2]).await.unwrap();
@@ -226,10 +221,10 @@ async fn a_backup_has_all_values_and_brings_them_back() {
     assert_eq!(one.values("").await.unwrap().values.len(), 5);
 }
 
-/// A value of empty lines looks like very many fields of a protobuf message.
+/// A value of empty lines resembles very many fields of a protobuf message.
 #[tokio::test]
 async fn what_values_look_like_does_not_matter_to_the_links() {
-    let cluster = cluster().await;
+    let cluster = start(plan(3)).await;
     let (lines, two) = (vec![b'\n'; MIB], client(&cluster, "n2").await);
     two.put_value("lines", lines.clone()).await.unwrap();
     let session = two.open_session(SessionOptions::new()).await.unwrap();

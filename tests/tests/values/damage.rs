@@ -4,7 +4,7 @@
 use std::{collections::BTreeMap, fs, os::unix::fs::FileExt, path::Path};
 
 use quorate::v1;
-use quorate_tests::{Cluster, LIMIT, seeded, wait_for};
+use quorate_tests::{Cluster, LIMIT, seeded, wait_for, wait_until};
 
 use crate::support::*;
 
@@ -17,7 +17,7 @@ enum Damage {
     OldCopy,
 }
 
-/// The content of the values of this round. A change of the file hits all places that have it.
+/// Returns the content of the values of this round. A change of the file hits each occurrence of it.
 fn content(round: usize) -> Vec<u8> {
     format!("content of round {round};").into_bytes()
 }
@@ -31,7 +31,7 @@ fn change_bits(file: &Path, needle: &[u8], rng: &mut fastrand::Rng) {
     }
 }
 
-/// Damages the files of a node one after the other, and compares each answer of that node with the state at its revision.
+/// Damages the files of a node one after the other, and compares each of its responses with the state at that revision.
 async fn damage_each(damage: Damage) {
     let (mut cluster, (_, mut rng)) = (start(plan(3)).await, seeded("damage"));
     let (mut state, mut states) = (BTreeMap::new(), BTreeMap::from([(0, BTreeMap::new())]));
@@ -45,8 +45,7 @@ async fn damage_each(damage: Damage) {
         catches_up(&cluster, node, &states).await;
         // An orderly stop moves everything from the journal to the other files.
         if name.ends_with("redb") {
-            cluster.agent(node).sigterm();
-            cluster.agent_mut(node).exit().await;
+            stop(&mut cluster, node).await;
         } else {
             cluster.agent_mut(node).kill_dash_nine();
         }
@@ -70,9 +69,8 @@ async fn damage_each(damage: Damage) {
 async fn catches_up(cluster: &Cluster, node: &str, states: &BTreeMap<u64, BTreeMap<String, Vec<u8>>>) {
     wait_for(format!("{node} to vote and to have all values"), LIMIT, async || {
         let status = cluster.cli(&[node]).run(&["status", "--check"]).await;
-        if let Some(folder) =
-            set_aside(&cluster.agent(node).spec().data).filter(|_| status.stdout.contains("joined again"))
-        {
+        let has_rejoined = status.stdout.contains("joined again");
+        if let Some(folder) = set_aside(&cluster.agent(node).spec().data).filter(|_| has_rejoined) {
             fs::remove_dir_all(folder).unwrap();
         }
         let is_healthy = status.code == 0;
@@ -80,10 +78,8 @@ async fn catches_up(cluster: &Cluster, node: &str, states: &BTreeMap<u64, BTreeM
             v1::ListValuesRequest { page_size: 1000, consistency: v1::Consistency::Local.into(), ..<_>::default() };
         let list = stub(cluster, node).list_values(request).await.map_err(|why| why.to_string())?.into_inner();
         let revision = list.header.unwrap().revision;
-        assert!(
-            list.values.into_iter().map(|value| (value.path, value.value)).eq(states[&revision].clone()),
-            "at {revision}"
-        );
+        let values = list.values.into_iter().map(|value| (value.path, value.value));
+        assert!(values.eq(states[&revision].clone()), "at {revision}");
         let is_done =
             is_healthy && states.keys().next_back() == Some(&revision) && cluster.voters(node).await.len() == 3;
         is_done.then_some(()).ok_or(format!("revision {revision}, healthy: {is_healthy}"))
@@ -110,9 +106,7 @@ async fn d2_old_files_are_named_and_repaired() {
 async fn d2_damage_under_a_running_agent_is_repaired_without_an_operator() {
     let cluster = start(plan(3).flags(&["--cache-mib=1"])).await;
     let (client, value) = (client(&cluster), [content(0), vec![0; MIB / 2]].concat());
-    for number in 0..6 {
-        put_all(&client, [number.to_string()], &value).await;
-    }
+    put_each(&client, 0..6, &value).await;
     let expected = all(&client).await;
     let read = async || {
         for path in expected.keys() {
@@ -137,8 +131,7 @@ async fn d2_only_voter_whose_log_is_behind_its_values_confirms_no_write() {
     let files = FILES[1..4].iter().map(|name| cluster.agent("n1").spec().data.join(name));
     let old: Vec<_> = files.rev().map(|file| (fs::read(&file).unwrap(), file)).collect();
     put_all(&client(&cluster), ["a"], b"2").await;
-    cluster.agent("n1").sigterm();
-    cluster.agent_mut("n1").exit().await;
+    stop(&mut cluster, "n1").await;
     old.into_iter().for_each(|(bytes, file)| fs::write(file, bytes).unwrap());
     cluster.agent_mut("n1").restart();
     cluster.agent("n1").logged(&["database.redb is damaged", "which this node has applied"]).await;
@@ -174,22 +167,15 @@ async fn d2_journal_that_cannot_be_verified_is_named() {
 async fn d2_old_file_under_a_running_agent_is_repaired_without_an_operator() {
     let mut cluster = start(plan(3).flags(&["--cache-mib=1"])).await;
     let (client, file) = (client(&cluster), cluster.agent("n2").spec().data.join(FILES[0]));
-    cluster.agent("n2").sigterm();
-    cluster.agent_mut("n2").exit().await;
+    stop(&mut cluster, "n2").await;
     let old = fs::read(&file).unwrap();
     cluster.agent_mut("n2").restart();
     cluster.quorum_all().await;
     // The log forgets the first of these.
-    for number in 0..20 {
-        put_all(&client, [number.to_string()], &vec![7; MIB]).await;
-    }
-    let has_all = async || {
-        let backup = cluster.agent("n2").client().backup().await;
-        backup.is_ok_and(|backup| quorate_backup::verify(backup.as_slice()).unwrap().value_count == Some(20))
-    };
-    quorate_tests::wait_until("a copy", has_all).await;
+    put_each(&client, 0..20, &vec![7; MIB]).await;
+    wait_for_copy(&cluster, "n2", 20).await;
     fs::write(file, old).unwrap();
-    quorate_tests::wait_until("a repaired copy", has_all).await;
+    wait_for_copy(&cluster, "n2", 20).await;
 }
 
 #[tokio::test]
@@ -201,7 +187,7 @@ async fn d2_only_voter_reports_its_damage_again_after_a_restart() {
     for _ in 0..2 {
         cluster.agent_mut("n1").restart();
         let is_reported = async || cluster.cli(&["n1"]).run(&["status"]).await.stdout.contains("set-aside-");
-        quorate_tests::wait_until("a report", is_reported).await;
+        wait_until("a report", is_reported).await;
         cluster.agent_mut("n1").kill_dash_nine();
     }
 }
@@ -236,16 +222,14 @@ async fn d2_values_without_the_other_files_of_their_cluster_are_kept() {
         let mut cluster = start(plan(1)).await;
         put_all(&client(&cluster), ["a"], b"precious").await;
         let (data, uid) = (cluster.agent("n1").spec().data.clone(), cluster.quorum("n1").await.cluster_uid);
-        cluster.agent("n1").sigterm();
-        cluster.agent_mut("n1").exit().await;
+        stop(&mut cluster, "n1").await;
         let values = fs::read(data.join("values.redb")).unwrap();
         fs::remove_dir_all(&data).unwrap();
         fs::create_dir(&data).unwrap();
         if has_new_cluster {
             cluster.agent_mut("n1").restart();
             cluster.quorum_all().await;
-            cluster.agent("n1").sigterm();
-            cluster.agent_mut("n1").exit().await;
+            stop(&mut cluster, "n1").await;
         }
         fs::write(data.join("values.redb"), values).unwrap();
         cluster.agent_mut("n1").restart();
@@ -265,9 +249,9 @@ async fn d2_repaired_damage_is_reported_until_the_old_files_are_deleted() {
     fs::write(data.join("database.redb"), "damage").unwrap();
     cluster.agent_mut("n3").restart();
     let status = async || cluster.cli(&["n3"]).run(&["status"]).await.stdout;
-    quorate_tests::wait_until("a report", async || status().await.contains("joined again")).await;
+    wait_until("a report", async || status().await.contains("joined again")).await;
     fs::remove_dir_all(set_aside(&data).unwrap()).unwrap();
-    quorate_tests::wait_until("its end", async || !status().await.contains("set-aside")).await;
+    wait_until("its end", async || !status().await.contains("set-aside")).await;
 }
 
 /// Damages n2 while only n1 and n2 have a write. n2 and n3 must not go on without it. `damage` gets the data folder and a copy of it from
@@ -280,8 +264,7 @@ async fn write_of_a_bare_majority_survives(report: &str, damage: impl FnOnce(&Pa
     copy_files(&FILES, &data, old.path());
     cluster.agent_mut("n2").restart();
     cluster.quorum_all().await;
-    cluster.agent("n3").sigterm();
-    cluster.agent_mut("n3").exit().await;
+    stop(&mut cluster, "n3").await;
     cluster.quorum_of(&["n1", "n2"]).await;
     put_all(cluster.agent("n1").client(), ["a"], b"new").await;
     cluster.agent_mut("n1").kill_dash_nine();

@@ -32,10 +32,8 @@ async fn d7_list_and_watch_survive_a_bulk_deletion_at_a_voter_and_at_another_nod
         let deletion = stub.delete_values(delete).await.unwrap().into_inner();
         assert_eq!((deletion.deleted, deletion.revision), (1150, revision + 1));
 
-        assert_eq!(
-            stub.list_values(v1::ListValuesRequest { page_token, ..list }).await.unwrap().get_ref().values.len(),
-            200
-        );
+        let last_page = stub.list_values(v1::ListValuesRequest { page_token, ..list }).await.unwrap().into_inner();
+        assert_eq!(last_page.values.len(), 200);
         assert_eq!(next_batch(&mut stream).await.len(), 1150);
         for (revision, count) in [(revision, 100), (0, 50)] {
             let request = v1::CountValuesRequest { revision, end_path: "a/0100".into(), ..<_>::default() };
@@ -52,10 +50,8 @@ async fn d7_list_does_not_continue_in_a_new_cluster_of_the_same_name() {
     let page_token = stub(&cluster, "n1").list_values(list.clone()).await.unwrap().into_inner().next_page_token;
     restart_all(&mut cluster, false).await;
     put_all(&client(&cluster), ["a", "b"], b"new").await;
-    assert_reason(
-        stub(&cluster, "n1").list_values(v1::ListValuesRequest { page_token, ..list }).await,
-        "BAD_PAGE_TOKEN",
-    );
+    let next_page = v1::ListValuesRequest { page_token, ..list };
+    assert_reason(stub(&cluster, "n1").list_values(next_page).await, "BAD_PAGE_TOKEN");
 }
 
 #[tokio::test]

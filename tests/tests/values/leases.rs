@@ -23,10 +23,8 @@ async fn d6_leases_survive_a_restart_and_a_restore_and_never_end_early() {
     client.restore(&backup, None, false).await.unwrap();
     let renewed = stub.renew_lease(v1::RenewLeaseRequest { lease_id }).await.unwrap().into_inner();
     assert_eq!(renewed.lease.unwrap().remaining, seconds(3660));
-    assert_eq!(
-        stub.revoke_lease(v1::RevokeLeaseRequest { lease_id, ..<_>::default() }).await.unwrap().get_ref().deleted,
-        1
-    );
+    let revoke = v1::RevokeLeaseRequest { lease_id, ..<_>::default() };
+    assert_eq!(stub.revoke_lease(revoke).await.unwrap().get_ref().deleted, 1);
     assert_reason(stub.renew_lease(v1::RenewLeaseRequest { lease_id }).await, "LEASE_NOT_FOUND");
     assert_reason(stub.put_value(v1::PutValueRequest { lease_id, ..put("long", "2") }).await, "LEASE_NOT_FOUND");
 }

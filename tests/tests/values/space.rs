@@ -3,7 +3,7 @@
 use std::{fs, os::unix::fs::MetadataExt};
 
 use quorate::v1;
-use quorate_tests::{Agent, LIMIT, wait_for};
+use quorate_tests::{Agent, LIMIT, wait_for, wait_until};
 
 use crate::support::*;
 
@@ -47,9 +47,7 @@ async fn d5_values_fit_their_bounds_and_their_space_returns() {
 async fn d5_space_of_a_restore_returns_after_its_agent_has_died() {
     use futures_util::{StreamExt, stream};
     let mut cluster = start(plan(1)).await;
-    for number in 0..70 {
-        put_all(&client(&cluster), [number.to_string()], &vec![7; MIB]).await;
-    }
+    put_each(&client(&cluster), 0..70, &vec![7; MIB]).await;
     let (backup, uid) = (client(&cluster).backup().await.unwrap(), cluster.quorum("n1").await.cluster_uid);
     restart_all(&mut cluster, false).await;
     let (client, pieces) = (client(&cluster), backup.chunks(MIB / 16).map(<[u8]>::to_vec).collect::<Vec<_>>());
@@ -59,7 +57,7 @@ async fn d5_space_of_a_restore_returns_after_its_agent_has_died() {
     let mib = || fs::metadata(&file).unwrap().blocks() / 2048;
     tokio::select! {
         ended = &mut restore => panic!("{ended:?}"),
-        () = quorate_tests::wait_until("staged values", async || mib() > 60) => {}
+        () = wait_until("staged values", async || mib() > 60) => {}
     }
     restart_all(&mut cluster, true).await;
     let limit = LIMIT + std::time::Duration::from_secs(90);
@@ -67,24 +65,27 @@ async fn d5_space_of_a_restore_returns_after_its_agent_has_died() {
 }
 
 mod as_root {
-    use quorate_tests::SmallDisk;
+    use quorate_tests::{Cluster, SmallDisk};
 
     use super::*;
 
+    /// Starts `size` voters, the last of them on a small disk. Bound in this order, the disk outlives the cluster.
+    async fn start_with_disk(size: usize, capacity: &str) -> (SmallDisk, Cluster) {
+        let mut plan = plan(size);
+        let disk = SmallDisk::under(&mut plan.specs()[size - 1], capacity);
+        (disk, start(plan).await)
+    }
+
     #[tokio::test]
     async fn d5_full_disk_allows_reads_and_deletions_and_then_writes_again() {
-        let mut plan = plan(1);
-        let disk = SmallDisk::under(&mut plan.specs()[0], "140m");
-        let cluster = start(plan).await;
+        let (disk, cluster) = start_with_disk(1, "140m").await;
         let (client, value) = (client(&cluster), vec![7; MIB]);
         let is_first = async || client.first_in_period("job", std::time::Duration::from_secs(86_400 * 364), "").await;
         assert!(is_first().await.unwrap());
         for number in 0.. {
             if let Err(refusal) = client.put_value(&format!("big/{number}"), value.clone()).await {
-                assert!(
-                    refusal.to_string().contains("free disk space") && number >= 38,
-                    "{refusal} after {number} values"
-                );
+                assert!(refusal.to_string().contains("free disk space"), "{refusal}");
+                assert!(number >= 38, "{refusal} after {number} values");
                 break;
             }
         }
@@ -106,23 +107,16 @@ mod as_root {
 
     #[tokio::test]
     async fn d5_disk_that_fills_while_no_value_changes_is_reported() {
-        let mut plan = plan(1);
-        let disk = SmallDisk::under(&mut plan.specs()[0], "100m");
-        let cluster = start(plan).await;
+        let (disk, cluster) = start_with_disk(1, "100m").await;
         disk.fill();
         cluster.agent("n1").logged(&["nearly full"]).await;
     }
 
     #[tokio::test]
     async fn d2_start_on_a_full_disk_waits_and_sets_nothing_aside() {
-        let mut plan = plan(1);
-        let disk = SmallDisk::under(&mut plan.specs()[0], "100m");
-        let mut cluster = start(plan).await;
-        for path in ["a", "b", "c"] {
-            put_all(&client(&cluster), [path], &vec![7; MIB]).await;
-        }
-        cluster.agent("n1").sigterm();
-        cluster.agent_mut("n1").exit().await;
+        let (disk, mut cluster) = start_with_disk(1, "100m").await;
+        put_each(&client(&cluster), ["a", "b", "c"], &vec![7; MIB]).await;
+        stop(&mut cluster, "n1").await;
         // The log has all values. The disk has room to open the files, but not to apply the log.
         for name in ["values.redb", "reserve"] {
             fs::remove_file(disk.folder().join(name)).unwrap();
@@ -139,51 +133,38 @@ mod as_root {
 
     #[tokio::test]
     async fn d5_restore_stops_before_it_fills_the_disk_of_any_voter() {
-        let mut plan = plan(3);
-        let _disk = SmallDisk::under(&mut plan.specs()[2], "135m");
-        let cluster = start(plan).await;
+        let (_disk, cluster) = start_with_disk(3, "135m").await;
         let client = client(&cluster);
-        for number in 0..100 {
-            put_all(&client, [number.to_string()], &vec![7; 400_000]).await;
-        }
+        put_each(&client, 0..100, &vec![7; 400_000]).await;
         let backup = client.backup().await.unwrap();
         for (client, dry_run) in [(cluster.agent("n3").client(), true), (&client, false)] {
             let refusal = client.restore(&backup, None, dry_run).await.unwrap_err();
             assert!(refusal.to_string().contains("free disk space"), "{refusal}");
         }
         let is_healthy = async || cluster.cli(&["n3"]).run(&["status", "--check"]).await.code == 0;
-        quorate_tests::wait_until("the space to return", is_healthy).await;
+        wait_until("the space to return", is_healthy).await;
     }
 
     #[tokio::test]
     async fn d2_voter_without_room_for_its_copy_is_reported() {
-        let mut plan = plan(3);
-        let _disk = SmallDisk::under(&mut plan.specs()[2], "50m");
-        let mut cluster = start(plan).await;
+        let (_disk, mut cluster) = start_with_disk(3, "50m").await;
         cluster.agent_mut("n3").kill_dash_nine();
         cluster.quorum_all().await;
-        let client = client(&cluster);
-        for number in 0..50 {
-            put_all(&client, [number.to_string()], &vec![7; MIB]).await;
-        }
+        put_each(&client(&cluster), 0..50, &vec![7; MIB]).await;
         cluster.agent_mut("n3").restart();
         for text in ["the copy from the leader failed", "lacks recent changes"] {
             let is_reported = async || cluster.cli(&["n3"]).run(&["status"]).await.stdout.contains(text);
-            quorate_tests::wait_until(text, is_reported).await;
+            wait_until(text, is_reported).await;
         }
     }
 
     #[tokio::test]
     async fn d5_voter_does_not_fill_its_disk_with_the_changes_that_it_missed() {
-        let mut plan = plan(3);
-        let disk = SmallDisk::under(&mut plan.specs()[2], "140m");
-        let mut cluster = start(plan).await;
+        let (disk, mut cluster) = start_with_disk(3, "140m").await;
         cluster.agent_mut("n3").kill_dash_nine();
         cluster.quorum_all().await;
         // The log keeps these, so the voter gets no snapshot.
-        for path in ["a", "b", "c"] {
-            put_all(&client(&cluster), [path], &vec![7; MIB]).await;
-        }
+        put_each(&client(&cluster), ["a", "b", "c"], &vec![7; MIB]).await;
         let room = disk.folder().join("room");
         fs::write(&room, vec![1; 12 * MIB]).unwrap();
         disk.fill();
@@ -192,11 +173,7 @@ mod as_root {
         cluster.agent("n3").logged(&["no room for the missed changes"]).await;
         fs::write(&room, vec![1; 10 * MIB]).unwrap();
         disk.free();
-        let has_all = async || {
-            let backup = cluster.agent("n3").client().backup().await;
-            backup.is_ok_and(|backup| quorate_backup::verify(backup.as_slice()).unwrap().value_count == Some(3))
-        };
-        quorate_tests::wait_until("the missed changes", has_all).await;
+        wait_for_copy(&cluster, "n3", 3).await;
     }
 
     #[tokio::test]
@@ -204,10 +181,7 @@ mod as_root {
         let mut cluster = start(plan(3)).await;
         cluster.agent_mut("n3").kill_dash_nine();
         cluster.quorum_all().await;
-        let client = client(&cluster);
-        for _ in 0..50 {
-            put_all(&client, ["a"], &vec![7; MIB]).await;
-        }
+        put_each(&client(&cluster), ["a"; 50], &vec![7; MIB]).await;
         let file = cluster.agent(&cluster.holder().await).spec().data.join("database.redb");
         let mib = || fs::metadata(&file).unwrap().blocks() / 2048;
         wait_for("a small log", LIMIT, async || if mib() < 45 { Ok(()) } else { Err(mib()) }).await;
@@ -215,9 +189,7 @@ mod as_root {
 
     #[tokio::test]
     async fn d5_values_do_not_overrun_the_smallest_disk() {
-        let mut plan = plan(3);
-        let _disk = SmallDisk::under(&mut plan.specs()[2], "130m");
-        let mut cluster = start(plan).await;
+        let (_disk, mut cluster) = start_with_disk(3, "130m").await;
         // After a restart, this voter does not lead.
         cluster.agent_mut("n3").kill_dash_nine();
         cluster.quorum_all().await;
@@ -234,28 +206,23 @@ mod as_root {
             let has_it = async || {
                 stub(&cluster, "n3").get_value(read.clone()).await.is_ok_and(|it| it.get_ref().value.is_some())
             };
-            quorate_tests::wait_until("the value at the small voter", has_it).await;
+            wait_until("the value at the small voter", has_it).await;
         }
         stub(&cluster, "n1").delete_values(under("big/")).await.unwrap();
         wait_for("a write", LIMIT, async || client.put_value("a", "1").await).await;
         let is_healthy = async || cluster.cli(&["n3"]).run(&["status", "--check"]).await.code == 0;
-        quorate_tests::wait_until("the space to return", is_healthy).await;
+        wait_until("the space to return", is_healthy).await;
     }
 
     #[tokio::test]
     async fn d5_last_voter_on_a_full_disk_forces_no_cluster() {
-        let mut plan = plan(3);
-        let disk = SmallDisk::under(&mut plan.specs()[2], "100m");
-        let mut cluster = start(plan).await;
+        let (disk, mut cluster) = start_with_disk(3, "100m").await;
         ["n1", "n2"].iter().for_each(|name| cluster.agent_mut(name).kill_dash_nine());
         cluster.minority("n3").await;
         let _ = fs::remove_file(disk.folder().join("reserve"));
         let dry_run = async || cluster.agent("n3").client().force_new_cluster("", true).await;
         disk.fill();
-        quorate_tests::wait_until("a refusal", async || {
-            dry_run().await.is_err_and(|why| why.to_string().contains("disk"))
-        })
-        .await;
+        wait_until("a refusal", async || dry_run().await.is_err_and(|error| error.to_string().contains("disk"))).await;
         disk.free();
         wait_for("a dry run", LIMIT, dry_run).await;
     }
@@ -270,7 +237,7 @@ mod as_root {
         disks.iter().filter(|(name, _)| *name != leader).for_each(|(_, disk)| disk.fill());
         let is_refused =
             async || client.put_value("a", "1").await.is_err_and(|why| why.to_string().contains("free disk space"));
-        quorate_tests::wait_until("a refusal", is_refused).await;
+        wait_until("a refusal", is_refused).await;
         disks.iter().filter(|(name, _)| *name != leader).for_each(|(_, disk)| disk.free());
         wait_for("a write", LIMIT, async || client.put_value("a", "2").await).await;
     }

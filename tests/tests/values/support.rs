@@ -6,7 +6,7 @@ use quorate::{
     Client, ClientOptions,
     v1::{self, value_service_client::ValueServiceClient},
 };
-use quorate_tests::{Cluster, LIMIT, Plan, services::PATIENT, wait_for};
+use quorate_tests::{Cluster, LIMIT, Plan, services::PATIENT, wait_for, wait_until};
 use tonic::{Status, Streaming, transport::Channel};
 
 pub const MIB: usize = 1024 * 1024;
@@ -45,6 +45,20 @@ pub async fn put_all(client: &Client, paths: impl IntoIterator<Item = impl Into<
     client.change_values(v1::ChangeValuesRequest { edits, ..<_>::default() }).await.unwrap().revision
 }
 
+/// Sets each path in a transaction of its own.
+pub async fn put_each(client: &Client, paths: impl IntoIterator<Item = impl ToString>, value: &[u8]) {
+    for path in paths {
+        put_all(client, [path.to_string()], value).await;
+    }
+}
+
+/// Waits until a backup from the copy of this node has `count` values.
+pub async fn wait_for_copy(cluster: &Cluster, node: &str, count: u64) {
+    let is_complete = |file: Vec<u8>| quorate_backup::verify(file.as_slice()).unwrap().value_count == Some(count);
+    let has_all = async || cluster.agent(node).client().backup().await.is_ok_and(is_complete);
+    wait_until(format!("{count} values at {node}"), has_all).await;
+}
+
 pub async fn all(client: &Client) -> BTreeMap<String, Vec<u8>> {
     let list = wait_for("the values", LIMIT, async || client.values("").await).await;
     list.values.into_iter().map(|value| (value.path, value.value)).collect()
@@ -54,6 +68,12 @@ pub async fn all(client: &Client) -> BTreeMap<String, Vec<u8>> {
 pub fn assert_reason<T>(result: Result<T, Status>, reason: &str) {
     let status = result.err().expect("an error");
     assert!(String::from_utf8_lossy(status.details()).contains(reason), "{status:?} instead of {reason}");
+}
+
+/// Stops an agent with SIGTERM, and waits until it has exited.
+pub async fn stop(cluster: &mut Cluster, name: &str) {
+    cluster.agent(name).sigterm();
+    cluster.agent_mut(name).exit().await;
 }
 
 /// Kills all agents, and starts them again: with their data, or as a new cluster.
