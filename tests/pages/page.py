@@ -67,13 +67,13 @@ def is_open(step: Step) -> bool:
 
 
 def blocks(page: Path) -> Iterator[Block]:
-    """All blocks of a page, in order."""
+    """All blocks of a page, in order, except pictures."""
     text = page.read_text()
     marks: dict[str, str] = {}
     for found in BLOCK.finditer(text):
         if found["mark"] is not None:
             verb, _, rest = found["mark"].partition(" ")
             marks[verb.rstrip(",")] = rest
-        else:
+        elif found["language"] != "mermaid":
             yield Block(text.count("\n", 0, found.start()) + 1, found["language"], dedent(found["text"]), marks)
             marks = {}
