@@ -191,18 +191,20 @@ fn unsupported(lacking: Features) -> String {
 
 /// Writes the seat's changes in order, until the seat ends or the cluster refuses a write.
 fn keep(mut ledger: Ledger, mut changes: mpsc::UnboundedReceiver<(u64, Change)>, stored: &watch::Sender<u64>) {
-    while let Some((mut last, change)) = changes.blocking_recv() {
-        let mut all = vec![change];
-        while let Some((number, change)) = changes.try_recv().ok().filter(|_| all.len() < CHANGES) {
-            last = number;
-            all.push(change);
-        }
+    while let Some((last, all)) = next_batch(&mut changes) {
         if let Err(why) = ledger.write(all) {
             tracing::debug!(%why, "the seat stores nothing any more");
             return;
         }
         stored.send_replace(last);
     }
+}
+
+/// Waits for changes, and returns a bounded batch of them with the number of the last. Further changes stay in the queue.
+fn next_batch<T>(changes: &mut mpsc::UnboundedReceiver<(u64, T)>) -> Option<(u64, Vec<T>)> {
+    let mut batch = Vec::new();
+    changes.blocking_recv_many(&mut batch, CHANGES);
+    Some((batch.last()?.0, batch.into_iter().map(|(_, change)| change).collect()))
 }
 
 /// Deletes the state that the site stored as a different member.
@@ -253,4 +255,19 @@ async fn listen(config: &Config) -> io::Result<(Vec<(Network, TcpListener)>, BTr
         listeners.push((network.name.clone(), listener));
     }
     Ok((listeners, doors))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{mpsc, next_batch};
+
+    #[test]
+    fn h9_long_queue_of_changes_loses_none() {
+        let (sender, mut changes) = mpsc::unbounded_channel();
+        (1..=1000).for_each(|number| sender.send((number, number)).unwrap());
+        drop(sender);
+        let batches: Vec<_> = std::iter::from_fn(|| next_batch(&mut changes)).collect();
+        assert!(batches.len() > 1 && batches.iter().all(|(last, batch)| batch.last() == Some(last)));
+        assert!(batches.into_iter().flat_map(|(_, batch)| batch).eq(1..=1000));
+    }
 }
