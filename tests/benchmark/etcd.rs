@@ -51,7 +51,9 @@ impl Api {
 
     /// Reads a key linearizably, which is etcd's default. A member cannot do that without a majority.
     pub(crate) async fn read(&mut self, key: &str) -> Result<(), Status> {
-        self.ask::<_, Nothing>("/etcdserverpb.KV/Range", Keys { key: key.into(), range_end: Vec::new() }).await.map(drop)
+        self.ask::<_, Nothing>("/etcdserverpb.KV/Range", Keys { key: key.into(), range_end: Vec::new() })
+            .await
+            .map(drop)
     }
 
     async fn status(&mut self) -> Result<MemberStatus, Status> {

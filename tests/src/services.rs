@@ -3,14 +3,19 @@
 use std::{collections::BTreeMap, fs};
 
 use quorate::v1::{
-    self, ApplyServicesRequest, GetRecoveryRequest, InstanceState, Recovery, check, placement::Count,
-    readiness, recovery_service_client::RecoveryServiceClient, service::Kind,
+    self, ApplyServicesRequest, GetRecoveryRequest, InstanceState, Recovery, check, placement::Count, readiness,
+    recovery_service_client::RecoveryServiceClient, service::Kind,
 };
 use rustix::process::Pid;
 use tempfile::TempDir;
 use tonic::{Status, transport::Channel};
 
-use crate::{agent::Agent, process::{kill_with_variable, with_environment}, wait::LIMIT, wait::wait_for};
+use crate::{
+    agent::Agent,
+    process::{kill_with_variable, with_environment},
+    wait::LIMIT,
+    wait::wait_for,
+};
 
 /// Flags with long timeouts, so that agents keep their view and quorum on a machine so busy that a lease of 0.4 s or a
 /// silence limit of 1 s would expire. After a crash, a session of a few seconds may expire before quorum returns.

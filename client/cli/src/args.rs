@@ -31,8 +31,8 @@ use self::coordination::{
     WATCH_EXAMPLES,
 };
 pub use self::coordination::{
-    BarrierAction, BindArgs, ElectArgs, EnterArgs, FreeArgs, LockArgs, PrefixArgs, SessionArgs,
-    SessionsArgs, SessionsChange,
+    BarrierAction, BindArgs, ElectArgs, EnterArgs, FreeArgs, LockArgs, PrefixArgs, SessionArgs, SessionsArgs,
+    SessionsChange,
 };
 use self::examples::{
     BACKUP_EXAMPLES, EVENTS_EXAMPLES, EVICT_EXAMPLES, EXIT_CODES, FORCE_EXAMPLES, HISTORY_EXAMPLES, LEAVE_EXAMPLES,
@@ -41,9 +41,8 @@ use self::examples::{
 use self::fencing::FENCE_EXAMPLES;
 pub use self::fencing::FenceAction;
 pub use self::services::{
-    ApplyArgs, DisableArgs, DrainArgs, FollowArgs, InstanceName, LogsArgs, MaintenanceAction,
-    MoveArgs, NamedArgs, RecoveryArgs, RecoveryQuestion, RemoveArgs, ScopeArgs, ServiceAction, ShowArgs,
-    UndrainArgs, WhatIfArgs,
+    ApplyArgs, DisableArgs, DrainArgs, FollowArgs, InstanceName, LogsArgs, MaintenanceAction, MoveArgs, NamedArgs,
+    RecoveryArgs, RecoveryQuestion, RemoveArgs, ScopeArgs, ServiceAction, ShowArgs, UndrainArgs, WhatIfArgs,
 };
 use self::services::{DRAIN_EXAMPLES, MAINTENANCE_EXAMPLES, RECOVERY_EXAMPLES, SERVICE_EXAMPLES, SHUTDOWN_EXAMPLES};
 use self::upgrade::UPGRADE_EXAMPLES;

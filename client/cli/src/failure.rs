@@ -204,7 +204,9 @@ impl Failure {
             code: self.code().map(snake_case),
             reason: self.call().and_then(Error::reason).map(|reason| reason.as_str()),
             outcome_unknown: self.outcome_unknown(),
-            tried: tried.map(|Tried { endpoint, cause }| TriedEndpoint { endpoint, cause: cause.to_string() }).collect(),
+            tried: tried
+                .map(|Tried { endpoint, cause }| TriedEndpoint { endpoint, cause: cause.to_string() })
+                .collect(),
         };
         serde_json::to_string(&Report { error }).unwrap_or_default()
     }

@@ -202,7 +202,7 @@ async fn e1_a_stream_goes_on_at_another_agent() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn v4_an_agent_that_comes_back_learns_the_views_it_missed() {
     let dir = tempdir().unwrap();
-    let [a, b, c] = three(dir.path()).await;
+    let [a, _b, c] = three(dir.path()).await;
     c.kill.cancel();
     timeout(LIMIT, c.ended).await.unwrap().unwrap().unwrap();
     closed(&dir.path().join("n3")).await;

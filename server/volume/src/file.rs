@@ -12,8 +12,6 @@ use std::{
 
 use redb::{BackendError, StorageBackend};
 
-use crate::volume::Inner;
-
 /// Size of a page in bytes: the unit in which databases and journals write.
 ///
 /// A page is stored without its trailing zeros, so a journal entry costs little more than its own bytes. With pages of
@@ -23,9 +21,18 @@ pub const PAGE: usize = 4096;
 /// Maximum number of buffered pages. Beyond it, pages are written before the sync.
 const GATHERED: usize = 4 * 1024 * 1024 / PAGE;
 
+/// Access to the stored pages of all files. Each file has a number.
+pub(crate) trait Pages: Send + Sync {
+    /// Reads one page of a file.
+    fn get(&self, number: u64, page: u64) -> io::Result<Option<Arc<[u8]>>>;
+
+    /// Puts pages of a file, the last ones together with its length if that is given.
+    fn put(&self, number: u64, pages: Vec<(u64, Option<Arc<[u8]>>)>, len: Option<u64>) -> io::Result<()>;
+}
+
 /// An open file.
 pub(crate) struct File {
-    volume: Arc<Inner>,
+    volume: Arc<dyn Pages>,
     number: u64,
     state: Mutex<State>,
     /// Held while pages are written to the backend.
@@ -59,7 +66,7 @@ impl State {
 }
 
 impl File {
-    pub fn open(volume: Arc<Inner>, number: u64, len: u64, known: BTreeSet<u64>) -> io::Result<Self> {
+    pub fn open(volume: Arc<dyn Pages>, number: u64, len: u64, known: BTreeSet<u64>) -> io::Result<Self> {
         let state = State { len, known_len: len, known, ..State::default() };
         let (putting, is_locked) = (Mutex::default(), AtomicBool::new(false));
         let file = Self { volume, number, state: Mutex::new(state), putting, is_locked };

@@ -10,7 +10,7 @@ use redb::StorageBackend;
 
 use crate::{
     directory::{Directory, Entry},
-    file::{File, Handle},
+    file::{File, Handle, Pages},
     shelf::{Edit, MAX_BYTES, MAX_EDITS, Shelf},
 };
 
@@ -110,6 +110,43 @@ impl Volume {
     }
 }
 
+impl Pages for Inner {
+    fn get(&self, number: u64, page: u64) -> io::Result<Option<Arc<[u8]>>> {
+        self.shelf.get(&self.path(number, &format!("{page:x}")))
+    }
+
+    fn put(&self, number: u64, pages: Vec<(u64, Option<Arc<[u8]>>)>, len: Option<u64>) -> io::Result<()> {
+        let (mut edits, mut bytes) = (Vec::new(), 0);
+        for (page, value) in pages {
+            let path = self.path(number, &format!("{page:x}"));
+            let size = path.len() + value.as_ref().map_or(0, |value| value.len());
+            // Leave room for the list of files.
+            if edits.len() + 1 == MAX_EDITS || bytes + size > MAX_BYTES {
+                self.shelf.put(std::mem::take(&mut edits))?;
+                bytes = 0;
+            }
+            bytes += size;
+            edits.push((path, value));
+        }
+        // A put that does not change the length waits for no other file.
+        let state = if len.is_some() { Some(self.lock()) } else { self.state.try_lock().ok() };
+        match state {
+            Some(mut state) if len.is_some() || state.removable().is_some() => {
+                self.change(&mut state, edits, |directory| {
+                    let entry = directory.files.values_mut().find(|entry| entry.number == number);
+                    if let (Some(entry), Some(len)) = (entry, len) {
+                        entry.len = len;
+                    }
+                })
+            }
+            state => {
+                drop(state);
+                if edits.is_empty() { Ok(()) } else { self.shelf.put(edits) }
+            }
+        }
+    }
+}
+
 impl Inner {
     fn lock(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
@@ -148,43 +185,6 @@ impl Inner {
         state.open.retain(|_, file| file.strong_count() > 0);
         state.open.insert(number, Arc::downgrade(&file));
         Ok(Arc::new(Handle::new(file)))
-    }
-
-    /// Reads one page of a file.
-    pub fn get(&self, number: u64, page: u64) -> io::Result<Option<Arc<[u8]>>> {
-        self.shelf.get(&self.path(number, &format!("{page:x}")))
-    }
-
-    /// Puts pages of a file, the last ones together with its length if that is given.
-    pub fn put(&self, number: u64, pages: Vec<(u64, Option<Arc<[u8]>>)>, len: Option<u64>) -> io::Result<()> {
-        let (mut edits, mut bytes) = (Vec::new(), 0);
-        for (page, value) in pages {
-            let path = self.path(number, &format!("{page:x}"));
-            let size = path.len() + value.as_ref().map_or(0, |value| value.len());
-            // Leave room for the list of files.
-            if edits.len() + 1 == MAX_EDITS || bytes + size > MAX_BYTES {
-                self.shelf.put(std::mem::take(&mut edits))?;
-                bytes = 0;
-            }
-            bytes += size;
-            edits.push((path, value));
-        }
-        // A put that does not change the length waits for no other file.
-        let state = if len.is_some() { Some(self.lock()) } else { self.state.try_lock().ok() };
-        match state {
-            Some(mut state) if len.is_some() || state.removable().is_some() => {
-                self.change(&mut state, edits, |directory| {
-                    let entry = directory.files.values_mut().find(|entry| entry.number == number);
-                    if let (Some(entry), Some(len)) = (entry, len) {
-                        entry.len = len;
-                    }
-                })
-            }
-            state => {
-                drop(state);
-                if edits.is_empty() { Ok(()) } else { self.shelf.put(edits) }
-            }
-        }
     }
 
     /// Changes the list of files together with some pages. Also deletes the pages of removed files, as far as there is

@@ -74,7 +74,9 @@ pub(crate) async fn measure(plan: &Plan, machine: &Machine) -> anyhow::Result<St
     }
     match (plan.peers, zookeeper::is_there()) {
         (true, true) => run.zookeeper().await,
-        (true, false) => run.progress.fail("ZooKeeper is not installed (libzookeeper-java, python3-kazoo, Java)".into()),
+        (true, false) => {
+            run.progress.fail("ZooKeeper is not installed (libzookeeper-java, python3-kazoo, Java)".into())
+        }
         (false, _) => {}
     }
     if !plan.quick {
@@ -169,7 +171,12 @@ impl Run<'_> {
         self.take_rate(System::Quorate, What::LockAmong(MANY), work).await;
     }
 
-    async fn take_rate(&mut self, system: System, what: What, work: impl Future<Output = Result<(Vec<f64>, f64), String>>) {
+    async fn take_rate(
+        &mut self,
+        system: System,
+        what: What,
+        work: impl Future<Output = Result<(Vec<f64>, f64), String>>,
+    ) {
         if let Some((seconds, rate)) = self.progress.attempt(&format!("{system}, {what}"), bounded(work)).await {
             self.add(Figure::new(system, what, seconds, Some(rate)));
         }

@@ -18,7 +18,8 @@ const HOW: &str = include_str!("how.md");
 
 /// Writes `coordination.md` and `coordination.csv`, and returns the former.
 pub(super) fn write(plan: &Plan, machine: &Machine, found: &Findings, notes: &[String]) -> io::Result<String> {
-    let plots: Vec<String> = found.things().into_iter().map(plots::name).map(|name| format!("[{name}]({name})")).collect();
+    let plots: Vec<String> =
+        found.things().into_iter().map(plots::name).map(|name| format!("[{name}]({name})")).collect();
     let method = format!("{HOW}\nPlots: {}. Every time", plots.join(", "));
     Report::new("Locks, names, barriers and watches, beside etcd and ZooKeeper", machine)
         .aims(found.aims())

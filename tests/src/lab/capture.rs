@@ -26,7 +26,8 @@ impl Lab {
     /// When the kernel refuses a packet socket.
     #[must_use]
     pub fn capture(&self, node: usize) -> Capture {
-        let thread = spawn_in(&self.namespace(node), || socket(AddressFamily::PACKET, SocketType::DGRAM, Some(eth::IP)));
+        let thread =
+            spawn_in(&self.namespace(node), || socket(AddressFamily::PACKET, SocketType::DGRAM, Some(eth::IP)));
         let socket = thread.join().expect("the thread answers").expect("root can capture");
         set_socket_recv_buffer_size_force(&socket, 64 << 20).expect("root can have a large buffer");
         Capture { socket, streams: BTreeMap::new() }

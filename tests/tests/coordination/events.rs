@@ -8,10 +8,10 @@ use std::{
 
 use quorate::{Client, SessionOptions};
 use quorate_proto::v1::{
-    BarrierPlan, EndReason, Event, EventKind, SnapshotReason, WatchEventsRequest, barrier_plan::Parties,
-    event::Kind, event_service_client::EventServiceClient, name_change, session_change, watch_events_response::Message,
+    BarrierPlan, EndReason, Event, EventKind, SnapshotReason, WatchEventsRequest, barrier_plan::Parties, event::Kind,
+    event_service_client::EventServiceClient, name_change, session_change, watch_events_response::Message,
 };
-use quorate_tests::{Cluster, LIMIT, Plan, wait_for, wait_until, lock_claim};
+use quorate_tests::{Cluster, LIMIT, Plan, lock_claim, wait_for, wait_until};
 use tokio::{sync::watch, task::JoinHandle};
 
 /// Events about sessions, names and barriers that a reader has received.

@@ -5,15 +5,15 @@ use std::time::{Duration, Instant};
 
 use quorate_proto::v1::{
     AcquireLockRequest, BarrierPlan, BindNameRequest, CampaignRequest, CloseSessionRequest, Consistency, EndReason,
-    EnterBarrierRequest, GetBarrierRequest, GetLeaderRequest, GetLockRequest, GetLockResponse, GetNameRequest, GetSessionRequest,
-    HoldLockRequest, HoldLockResponse, KeepAliveRequest, LeaveBarrierRequest, ListNamesRequest, LockClaim,
-    ObserveLeaderRequest, OpenSessionRequest, OpenSessionResponse, ReleaseLockRequest, ResignRequest,
+    EnterBarrierRequest, GetBarrierRequest, GetLeaderRequest, GetLockRequest, GetLockResponse, GetNameRequest,
+    GetSessionRequest, HoldLockRequest, HoldLockResponse, KeepAliveRequest, LeaveBarrierRequest, ListNamesRequest,
+    LockClaim, ObserveLeaderRequest, OpenSessionRequest, OpenSessionResponse, ReleaseLockRequest, ResignRequest,
     WatchNamesRequest, barrier_plan::Parties, barrier_service_client::BarrierServiceClient,
     election_service_client::ElectionServiceClient, hold_lock_response, lock_service_client::LockServiceClient,
     name_service_client::NameServiceClient, observe_leader_response, session_service_client::SessionServiceClient,
     watch_names_response::Message,
 };
-use quorate_tests::{Agent, Plan, wait_for, wait_until, LIMIT, lock_claim, next_message};
+use quorate_tests::{Agent, LIMIT, Plan, lock_claim, next_message, wait_for, wait_until};
 use tokio::{sync::mpsc, time::timeout};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Status, Streaming};

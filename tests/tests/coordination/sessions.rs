@@ -11,7 +11,7 @@ use quorate::{
     Client, Code, Error, Loss, NameWatchOptions, Reason, Session, SessionOptions,
     v1::{BarrierPlan, LockClaim, barrier_plan::Parties, watch_names_response::Message},
 };
-use quorate_tests::{Cluster, LIMIT, Plan, wait_until, lock_claim};
+use quorate_tests::{Cluster, LIMIT, Plan, lock_claim, wait_until};
 use tokio::time::timeout;
 
 const TTL: Duration = Duration::from_secs(5);

@@ -3,11 +3,11 @@
 use std::time::{Duration, Instant};
 
 use quorate::v1::{
-    AwaitBarrierRequest, BarrierPlan, EnterBarrierRequest, HoldLockRequest, HoldLockResponse,
-    OpenSessionRequest, await_barrier_response, barrier_plan::Parties, barrier_service_client::BarrierServiceClient,
+    AwaitBarrierRequest, BarrierPlan, EnterBarrierRequest, HoldLockRequest, HoldLockResponse, OpenSessionRequest,
+    await_barrier_response, barrier_plan::Parties, barrier_service_client::BarrierServiceClient,
     hold_lock_response::Message, lock_service_client::LockServiceClient, session_service_client::SessionServiceClient,
 };
-use quorate_tests::{Agent, LIMIT, Plan, services::PATIENT, lock_claim, next_message};
+use quorate_tests::{Agent, LIMIT, Plan, lock_claim, next_message, services::PATIENT};
 use tokio::{
     io::copy_bidirectional,
     net::{TcpListener, TcpStream},

@@ -7,7 +7,7 @@ use quorate_proto::v1::{
     AcquireLockRequest, PutValueRequest, StreamCallsRequest, StreamCallsResponse,
     call_service_client::CallServiceClient, stream_calls_request::Call, stream_calls_response::Call as Answer,
 };
-use quorate_tests::{Agent, LIMIT, Plan, wait_until, lock_claim};
+use quorate_tests::{Agent, LIMIT, Plan, lock_claim, wait_until};
 use tokio::time::timeout;
 use tokio_stream::StreamExt;
 use tonic::{Code, Request, Status, Streaming};

@@ -6,7 +6,7 @@ use quorate::v1::{
     self, SnapshotReason, WatchEventsRequest, WatchEventsResponse, event, event_service_client::EventServiceClient,
     membership_service_client::MembershipServiceClient, watch_events_response::Message,
 };
-use quorate_tests::{Agent, Calm, Id, LIMIT, Plan, id_of, services::PATIENT, wait_for, next_message};
+use quorate_tests::{Agent, Calm, Id, LIMIT, Plan, id_of, next_message, services::PATIENT, wait_for};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},

@@ -15,7 +15,7 @@ use quorate::{
         session_service_client::SessionServiceClient,
     },
 };
-use quorate_tests::{Agent, Calm, Cluster, LIMIT, Plan, services::PATIENT, lock_claim};
+use quorate_tests::{Agent, Calm, Cluster, LIMIT, Plan, lock_claim, services::PATIENT};
 use tonic::{Code, Status};
 use tonic_types::StatusExt;
 

@@ -217,7 +217,9 @@ fn unsound(up: &Up<'_>, defined: &[v1::DefinedService], recovery: &v1::Recovery)
 fn late(limit: Duration, goal: &Goal<'_>, last: Option<&v1::Recovery>) -> String {
     let cause = match last {
         None => format!("{NOBODY}; see `quorate quorum`"),
-        Some(last) if last.stage() == RecoveryStage::Recovered => format!("recovery waits for {}", goal.waits_for(last)),
+        Some(last) if last.stage() == RecoveryStage::Recovered => {
+            format!("recovery waits for {}", goal.waits_for(last))
+        }
         Some(last) => format!("recovery is at {} and waits for {}", clean(&stage(last)), goal.waits_for(last)),
     };
     format!("not recovered within {}: {cause}", short_duration(limit))

@@ -24,7 +24,10 @@ pub(super) fn service(name: &str, mut from: Definition) -> Result<v1::Service, M
         placement: from.placement.take().map(placement).transpose()?,
         readiness: from.readiness.take().map(|TextOr(from)| readiness(from)).transpose()?,
         restart: from.restart.take().map(|from| from.into_message(<_>::default())).transpose()?,
-        log: from.log.take().map(|from| v1::LogLimits { bytes: from.bytes.map_or(0, |bytes| bytes.0), files: from.files }),
+        log: from
+            .log
+            .take()
+            .map(|from| v1::LogLimits { bytes: from.bytes.map_or(0, |bytes| bytes.0), files: from.files }),
         ..<_>::default()
     };
     from.into_message(rest)

@@ -84,7 +84,9 @@ pub fn line(node: &v1::NodeFencing) -> String {
             format!("{name} may still run {}: {reason}", node.instances.join(", "))
         }
         _ if !reason.is_empty() => format!("{name}: {reason}"),
-        FenceStage::Absent if let Some(proof) = &node.last_proof => format!("{name}: absent; last proof: {}", proof.text),
+        FenceStage::Absent if let Some(proof) = &node.last_proof => {
+            format!("{name}: absent; last proof: {}", proof.text)
+        }
         _ if let Some(problem) = node.problems.first() => format!("{name}: {problem}"),
         _ => format!("{name}: {}", word::<FenceStage>(node.stage)),
     })

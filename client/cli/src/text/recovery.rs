@@ -64,7 +64,8 @@ fn tree(recovery: &v1::Recovery, paint: Paint) -> String {
             let ready = instances.iter().filter(|one| one.wanted && one.state() == InstanceState::Ready).count();
             let nowhere = recovery.unplaced.iter().filter(|one| one.service == service).count();
             let all = instances.iter().filter(|one| one.wanted).count() + nowhere;
-            let summary = paint.cell(format!("{ready} of {all}"), if ready == all { Tone::Good } else { Tone::Middling });
+            let summary =
+                paint.cell(format!("{ready} of {all}"), if ready == all { Tone::Good } else { Tone::Middling });
             table.add_row([paint.plain_cell(format!("  {service}")), paint.plain_cell(""), summary]);
             for one in instances {
                 add_instance(&mut table, one, "    ", paint);

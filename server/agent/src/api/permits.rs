@@ -18,7 +18,10 @@ use tower::{Layer, Service};
 use super::{
     at::AT,
     call::STREAM_CALLS,
-    shared::{context::{Caller, Context}, error::ApiError},
+    shared::{
+        context::{Caller, Context},
+        error::ApiError,
+    },
 };
 use crate::{
     access::{AccessError, Method, Permit},

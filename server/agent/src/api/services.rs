@@ -23,7 +23,10 @@ use quorate_proto::v1::{
 };
 use tonic::service::Routes;
 
-use super::{call::CallStreams, shared::context::{Context, Handlers}};
+use super::{
+    call::CallStreams,
+    shared::context::{Context, Handlers},
+};
 
 /// Maximum bytes of a request. This exceeds any cursor, which is the longest thing that a client sends.
 pub const MAX_REQUEST: usize = 1024 * 1024;
@@ -39,9 +42,7 @@ pub fn services(context: &Arc<Context>) -> Routes {
         .add_service(QuorumServiceServer::new(Handlers).max_decoding_message_size(MAX_REQUEST))
         .add_service(SessionServiceServer::new(Handlers).max_decoding_message_size(MAX_REQUEST))
         .add_service(NameServiceServer::new(Handlers).max_decoding_message_size(MAX_REQUEST))
-        .add_service(
-            ValueServiceServer::new(Handlers).max_decoding_message_size(MAX_CHANGE_BYTES + MAX_REQUEST),
-        )
+        .add_service(ValueServiceServer::new(Handlers).max_decoding_message_size(MAX_CHANGE_BYTES + MAX_REQUEST))
         .add_service(LockServiceServer::new(Handlers).max_decoding_message_size(MAX_REQUEST))
         .add_service(ElectionServiceServer::new(Handlers).max_decoding_message_size(MAX_REQUEST))
         .add_service(BarrierServiceServer::new(Handlers).max_decoding_message_size(MAX_REQUEST))

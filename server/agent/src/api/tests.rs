@@ -9,8 +9,8 @@ use quorate_proto::v1::{
     self, EventKind, GetNodeRequest, GetViewRequest, ListEventsRequest, ListNodesRequest, SnapshotReason, ViewState,
     WatchEventsRequest, WatchEventsResponse, WatchMembershipRequest, WatchMembershipResponse,
     admin_service_client::AdminServiceClient, event, event_service_client::EventServiceClient,
-    membership_service_client::MembershipServiceClient, membership_service_server::MembershipService, watch_events_response as events,
-    watch_membership_response as membership,
+    membership_service_client::MembershipServiceClient, membership_service_server::MembershipService,
+    watch_events_response as events, watch_membership_response as membership,
 };
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
@@ -28,7 +28,10 @@ use tonic_reflection::pb::v1::{
 use tonic_types::StatusExt;
 
 use super::{
-    About, AllowedHosts, AtLayer, Context, IntakeLayer, Passage, membership::changes, serve, shared::{context::Handlers, watch::QUIET},
+    About, AllowedHosts, AtLayer, Context, IntakeLayer, Passage,
+    membership::changes,
+    serve,
+    shared::{context::Handlers, watch::QUIET},
 };
 use crate::{
     clock::wall,

@@ -49,7 +49,9 @@ impl Args for SettingsArgs {
             ("Limits", LimitsDraft::flags()),
             ("Sessions, names and barriers", CoordinationDraft::flags()),
         ];
-        let add = |command: Command, (heading, flags): (&'static str, Vec<Arg>)| command.next_help_heading(heading).args(flags);
+        let add = |command: Command, (heading, flags): (&'static str, Vec<Arg>)| {
+            command.next_help_heading(heading).args(flags)
+        };
         groups.into_iter().fold(command.args(general.concat()), add)
     }
 

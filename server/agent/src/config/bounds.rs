@@ -20,7 +20,12 @@ pub(super) fn defaults(level: u32) -> Settings {
     if level == 0 { own } else { slower(own, level) }
 }
 
-pub(super) fn within<T: Value + PartialOrd>(key: &str, value: &T, range: RangeInclusive<T>, origins: &Origins) -> Result<(), ConfigError> {
+pub(super) fn within<T: Value + PartialOrd>(
+    key: &str,
+    value: &T,
+    range: RangeInclusive<T>,
+    origins: &Origins,
+) -> Result<(), ConfigError> {
     if range.contains(value) {
         return Ok(());
     }

@@ -38,7 +38,10 @@ use quorate_core::types::Features;
 pub use self::{
     args::SettingsArgs,
     log_filter::filter,
-    model::{AccessConfig, ApiTlsConfig, Config, DiscoveryConfig, LogConfig, LogFormat, MulticastConfig, NetworkConfig, PeerMode, PeerTlsConfig, TlsConfig},
+    model::{
+        AccessConfig, ApiTlsConfig, Config, DiscoveryConfig, LogConfig, LogFormat, MulticastConfig, NetworkConfig,
+        PeerMode, PeerTlsConfig, TlsConfig,
+    },
     origin::ConfigError,
     sections::{CoordinationConfig, LimitsConfig, QuorumConfig, TimingConfig},
 };

@@ -187,4 +187,3 @@ pub enum LogFormat {
     /// One JSON object per line.
     Json,
 }
-

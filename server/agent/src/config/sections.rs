@@ -143,7 +143,18 @@ impl Config {
             secret: Secret(*uuid::Uuid::new_v4().as_bytes()),
             history: limits.history,
             max_nodes: limits.max_nodes,
-            limits: Limits {sessions: coordination.max_sessions,client_sessions: coordination.max_client_sessions,names: coordination.max_names,session_names: coordination.max_session_names,value_bytes: coordination.max_value_bytes,state_bytes: coordination.max_state_bytes,holders: coordination.max_holders,queue: coordination.max_queue,participants: coordination.max_participants,requests: coordination.max_requests,},
+            limits: Limits {
+                sessions: coordination.max_sessions,
+                client_sessions: coordination.max_client_sessions,
+                names: coordination.max_names,
+                session_names: coordination.max_session_names,
+                value_bytes: coordination.max_value_bytes,
+                state_bytes: coordination.max_state_bytes,
+                holders: coordination.max_holders,
+                queue: coordination.max_queue,
+                participants: coordination.max_participants,
+                requests: coordination.max_requests,
+            },
             ..Settings::new(&self.cluster, identity, endpoints)
         }
     }

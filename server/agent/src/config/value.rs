@@ -8,7 +8,10 @@ use std::{
     time::Duration,
 };
 
-use quorate_core::{access::AccessMode, types::{Candidacy, Network, NodeName}};
+use quorate_core::{
+    access::AccessMode,
+    types::{Candidacy, Network, NodeName},
+};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
 use super::model::{LogFormat, PeerMode};

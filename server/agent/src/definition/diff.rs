@@ -17,7 +17,8 @@ static NAMES: LazyLock<[BTreeMap<u32, String>; 2]> = LazyLock::new(|| {
     let schema = FileDescriptorSet::decode(quorate_proto::FILE_DESCRIPTOR_SET).expect("the schema is generated");
     let files = schema.file.iter().filter(|file| file.package() == "quorate.v1");
     let messages = files.flat_map(|file| &file.message_type);
-    ["Service", "Placement"].map(|name| names(messages.clone().find(|message| message.name() == name).expect("it is public")))
+    ["Service", "Placement"]
+        .map(|name| names(messages.clone().find(|message| message.name() == name).expect("it is public")))
 });
 
 fn names(message: &DescriptorProto) -> BTreeMap<u32, String> {
@@ -49,7 +50,10 @@ pub fn changed_fields(old: &Service, new: &Service) -> Vec<String> {
 }
 
 /// Splits an encoded message into its fields. The encoding is deterministic, and the entries of a list or a map are adjacent.
-fn split<'a>(mut rest: &'a [u8], names: &'static BTreeMap<u32, String>) -> impl Iterator<Item = (&'static str, &'a [u8])> {
+fn split<'a>(
+    mut rest: &'a [u8],
+    names: &'static BTreeMap<u32, String>,
+) -> impl Iterator<Item = (&'static str, &'a [u8])> {
     std::iter::from_fn(move || {
         let start = rest;
         let (number, _) = decode_key(&mut { rest }).ok()?;
@@ -69,9 +73,17 @@ mod tests {
 
     #[test]
     fn changed_fields_are_named_as_in_the_schema() {
-        let program = |command: &str| Some(Kind::Program(v1::Program { command: vec![command.into()], ..<_>::default() }));
-        let old = v1::Service { name: "db".into(), kind: program("/a"), after: vec!["x".into(), "y".into()], ..<_>::default() };
-        let changed = |new: v1::Service| changed_fields(&super::super::service(1, &old).unwrap(), &super::super::service(2, &new).unwrap());
+        let program =
+            |command: &str| Some(Kind::Program(v1::Program { command: vec![command.into()], ..<_>::default() }));
+        let old = v1::Service {
+            name: "db".into(),
+            kind: program("/a"),
+            after: vec!["x".into(), "y".into()],
+            ..<_>::default()
+        };
+        let changed = |new: v1::Service| {
+            changed_fields(&super::super::service(1, &old).unwrap(), &super::super::service(2, &new).unwrap())
+        };
         assert!(changed(v1::Service { placement: Some(<_>::default()), ..old.clone() }).is_empty());
         assert_eq!(changed(v1::Service { after: vec!["y".into(), "x".into()], ..old.clone() }), ["after"]);
         let placement = v1::Placement { count: Some(Count::Instances(2)), spread: "zone".into(), ..<_>::default() };

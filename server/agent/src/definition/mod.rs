@@ -2,6 +2,7 @@
 
 pub(crate) mod circumstances;
 pub(crate) mod device;
+mod diff;
 mod encoding;
 mod fault;
 pub(crate) mod ocf;
@@ -27,6 +28,7 @@ use quorate_proto::{
 
 use self::fault::{Fault, span};
 pub use self::{
+    diff::changed_fields,
     ocf::{UNMOUNT, name as agent_name},
     program::{BUS, UNIT},
     storage::{device_path, resolve_links},

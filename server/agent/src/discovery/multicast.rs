@@ -49,7 +49,9 @@ pub(super) async fn run(
         let result = match open(&config) {
             Ok(socket) => {
                 let (config, me, table, failing) = (&config, &me, &mut table, &mut failing);
-                Session { socket, config, me, sink: &sink, dropped: &dropped, table, failing, sent: Vec::new() }.serve().await
+                Session { socket, config, me, sink: &sink, dropped: &dropped, table, failing, sent: Vec::new() }
+                    .serve()
+                    .await
             }
             Err(why) => Err(why),
         };

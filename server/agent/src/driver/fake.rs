@@ -89,7 +89,8 @@ impl Fake {
         let now = ViewStatus { view: None, state: ViewState::Forming };
         let (ask, requests) = mpsc::channel(16);
         let (view, departure) = (watch::Sender::new(now.clone()), watch::Sender::new(Departure::Staying));
-        let (readiness, committed) = (watch::Sender::new(Readiness::default()), watch::Sender::new(Committed::default()));
+        let (readiness, committed) =
+            (watch::Sender::new(Readiness::default()), watch::Sender::new(Committed::default()));
         let state = Arc::new(Mutex::new(State {
             log: EventLog::new(buffer),
             history: History::new(16),

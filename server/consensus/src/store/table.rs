@@ -42,7 +42,9 @@ pub(super) fn get_meta<T: DeserializeOwned>(
 }
 
 pub(super) fn meta_of<T: DeserializeOwned>(key: &str, bytes: &[u8]) -> Result<T, Fault> {
-    frame::unpack("meta", key.as_bytes(), bytes).and_then(codec::decode).map_err(|why| damaged(format!("`{key}`"), &why))
+    frame::unpack("meta", key.as_bytes(), bytes)
+        .and_then(codec::decode)
+        .map_err(|why| damaged(format!("`{key}`"), &why))
 }
 
 pub(super) fn put_meta<T: Serialize>(table: &mut Table<&str, &[u8]>, key: &str, value: &T) -> Result<(), Fault> {

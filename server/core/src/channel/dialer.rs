@@ -149,7 +149,8 @@ mod tests {
 
     /// Returns the dialer of `me` with one target, and the address of that target.
     fn dialer(me: &str, owner: Option<NodeName>) -> (Dialer, Address) {
-        let mut dialer = Dialer::new(NodeName::new(me).unwrap(), GRACE, Duration::from_secs(5), Pcg32::seed_from_u64(1));
+        let mut dialer =
+            Dialer::new(NodeName::new(me).unwrap(), GRACE, Duration::from_secs(5), Pcg32::seed_from_u64(1));
         dialer.set_targets(Instant::ZERO, &BTreeMap::from([(Address::new("a:1"), owner)]));
         (dialer, Address::new("a:1"))
     }
@@ -169,14 +170,13 @@ mod tests {
     fn pauses_grow_and_are_bounded() {
         let (mut dialer, address) = dialer("me", None);
         let mut now = Instant::ZERO;
-        let mut tries = 0;
-        while now < Instant::ZERO + Duration::from_secs(60) {
-            tries += dialer.due(now, |_, _| false).len();
+        for attempt in 0..12 {
+            assert_eq!(dialer.due(now, |_, _| false).len(), 1);
             dialer.on_failed(now, &address, Duration::ZERO);
-            now = now + Duration::from_millis(100);
+            let backoff = (super::FIRST * 2u32.pow(attempt)).min(dialer.redial_max);
+            assert!(dialer.due(now + backoff / 4 * 3, |_, _| false).is_empty(), "attempt {attempt}");
+            now = now + backoff;
         }
-        // on_failed is called at each step here, so the pause is always the longest.
-        assert!((1..=3).contains(&tries), "{tries}");
     }
 
     #[test]

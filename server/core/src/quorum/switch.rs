@@ -153,7 +153,7 @@ impl Quorum {
             return;
         }
         if self.switch.as_ref().is_none_or(|switch| switch.grant != grant) {
-            let mut views = [&self.view, &self.earlier].into_iter().flatten();
+            let mut views = self.view.iter().chain(&self.earlier);
             let Some(view) = views.find(|view| view.id == grant.view).cloned() else { return };
             if !view.contains(&self.me) {
                 return;

@@ -47,7 +47,7 @@ pub fn over_at<T: Ord + Copy>(configs: &Configs, end: impl Fn(&NodeId) -> Option
 
 #[cfg(test)]
 mod tests {
-    use alloc::{collections::BTreeSet, vec, vec::Vec};
+    use alloc::{collections::BTreeSet, vec};
 
     use super::{Configs, backed_until, is_backed, majority, over_at};
     use crate::types::{Instant, NodeId};

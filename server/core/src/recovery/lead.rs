@@ -302,7 +302,8 @@ impl Lead {
 
     /// Restarts one instance, without waiting for its turn.
     pub fn restart_instance(&mut self, now: Instant, slot: &Slot, node: Option<&NodeName>) -> Result<Say, NotDirected> {
-        let units = self.reported_units().filter(|(unit, at)| unit.slot == *slot && node.is_none_or(|node| node == *at));
+        let units =
+            self.reported_units().filter(|(unit, at)| unit.slot == *slot && node.is_none_or(|node| node == *at));
         let units: Vec<_> = units.map(|(_, at)| (slot.clone(), at.clone())).collect();
         if units.is_empty() {
             return Err(NotDirected::Unknown);
@@ -326,7 +327,8 @@ impl Lead {
     /// Whether a report belongs to the present definition.
     fn is_current(&self, unit: &UnitReport) -> bool {
         let generation = self.generations.get(&unit.slot.service).copied().unwrap_or_default();
-        self.service_of(&unit.slot).is_some_and(|service| service.version == unit.version) && unit.generation == generation
+        self.service_of(&unit.slot).is_some_and(|service| service.version == unit.version)
+            && unit.generation == generation
     }
 
     /// Evaluates everything, and returns the orders for all members.

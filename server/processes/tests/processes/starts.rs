@@ -6,7 +6,7 @@ use quorate_processes::{Event, Exit, Found, Health, Kind, Notice, Orphan, Why, a
 
 use rustix::io::{FdFlags, fcntl_setfd};
 
-use crate::support::{Place, TOOL, sh, state, wait_for};
+use crate::support::{Place, TOOL, sh, state};
 
 #[tokio::test]
 async fn a_daemon_that_says_so_is_ready() {

@@ -8,9 +8,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use quorate_processes::{
-    End, Event, Found, Hook, Instance, Kind, Launch, LaunchError, Program, Right, RunId, adopt,
-};
+use quorate_processes::{End, Event, Found, Hook, Instance, Kind, Launch, LaunchError, Program, Right, RunId, adopt};
 use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
 use tokio::sync::mpsc::Receiver;

@@ -37,7 +37,8 @@ impl Report {
     /// Adds the traffic that `hosts` have sent since `before`, in `span`.
     pub fn traffic(&mut self, world: &World, hosts: &[usize], before: &[Traffic], span: Duration) {
         let mean_and_max = |counter: fn(&Traffic) -> u64| {
-            let sent: Vec<u64> = hosts.iter().map(|&host| counter(&world.traffic[host]) - counter(&before[host])).collect();
+            let sent: Vec<u64> =
+                hosts.iter().map(|&host| counter(&world.traffic[host]) - counter(&before[host])).collect();
             [sent.iter().sum::<u64>() / hosts.len().max(1) as u64, sent.into_iter().max().unwrap_or_default()]
         };
         let [frames, max_frames] = mean_and_max(|traffic| traffic.frames);

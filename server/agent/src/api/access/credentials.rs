@@ -63,10 +63,7 @@ pub(super) async fn store(caller: &Caller, id: &str, key: &AccessKey) -> Result<
     caller.edit_access(false, add).await.map(drop)
 }
 
-pub(super) async fn create_certificate(
-    caller: &Caller,
-    request: CreateCertificateRequest,
-) -> Result<Issued, ApiError> {
+pub(super) async fn create_certificate(caller: &Caller, request: CreateCertificateRequest) -> Result<Issued, ApiError> {
     let (signing_request, hash) = signing_request(&request.signing_request)?;
     let (id, key) = (keys::for_account().0, new_key(caller, request.account, hash, request.ttl)?);
     // The certificate is worth nothing until the rules have its key.
@@ -99,12 +96,7 @@ fn signing_request(text: &str) -> Result<(Vec<u8>, [u8; 32]), ApiError> {
         .ok_or_else(|| faulty("signing_request", "must be PKCS #10 in PEM form, with ECDSA P-256 and SHA-256"))
 }
 
-async fn certify(
-    caller: &Caller,
-    signing_request: Vec<u8>,
-    id: &String,
-    key: &AccessKey,
-) -> Result<Issued, ApiError> {
+async fn certify(caller: &Caller, signing_request: Vec<u8>, id: &String, key: &AccessKey) -> Result<Issued, ApiError> {
     let (name, key_id, expire_unix_millis) = (key.account.to_string(), id.clone(), key.expires.0);
     let request = CertifyRequest { signing_request, name, key_id, expire_unix_millis, hosts: Vec::new() };
     let chain = leader::answer(caller, "", Kind::Certify(request)).await?.chain;

@@ -52,13 +52,8 @@ pub async fn backup(
     // The values are read twice, since the head announces them.
     let first_pass = pieces(view.clone());
     let (size, checksum) = spawn_blocking(|| measure(first_pass)).await.ok().and_then(Result::ok).ok_or(STALE)?;
-    let backup = Backup {
-        cluster: caller.about.cluster.clone(),
-        uid,
-        made,
-        program: caller.about.version.to_owned(),
-        database,
-    };
+    let backup =
+        Backup { cluster: caller.about.cluster.clone(), uid, made, program: caller.about.version.to_owned(), database };
     let head = [backup::write(&backup, BackupValues { revision, checksum }, stale).as_slice(), VALUES_MARKER].concat();
     let total_bytes = (head.len() + size) as u64;
     let blocks = pieces(view).chain([Ok(Vec::new())]).map(|piece| piece.map(|piece| encode_block(&piece)));
@@ -94,8 +89,7 @@ async fn values(caller: &Caller) -> Result<(Option<Arc<View>>, u64, bool), ApiEr
     let latest = caller.read_values(Query { count: 1, paths_only: true, ..Query::default() }, true);
     let is_cut_off = caller.handle.readiness().is_cut_off;
     // Of two machines, the one without a vote may have the last copy.
-    let has_copy =
-        caller.handle.look(move |access| access.keeps_database() || is_cut_off && access.has_copy()).await?;
+    let has_copy = caller.handle.look(move |access| access.keeps_database() || is_cut_off && access.has_copy()).await?;
     let Some(store) = caller.handle.own_values().filter(|_| has_copy).map(|values| values.store().clone()) else {
         let text =
             "this node does not vote, so it has no current copy of the durable values: take the backup from a voter";

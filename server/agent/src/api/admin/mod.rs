@@ -15,7 +15,11 @@ use quorate_proto::v1::{
 use tonic::{Request, Response, Streaming};
 
 use self::restore::Restore;
-use super::shared::{context::{Caller, Handlers, RpcResult, RpcStream}, departure::accepts_end, map, settings};
+use super::shared::{
+    context::{Caller, Handlers, RpcResult, RpcStream},
+    departure::accepts_end,
+    map, settings,
+};
 use crate::problems::Problem;
 
 fn problem(problem: Problem) -> AgentProblem {

@@ -14,7 +14,11 @@ use quorate_proto::{
 use uuid::Uuid;
 
 use crate::{
-    api::shared::{context::{Caller, Context}, error::ApiError, request::node_name},
+    api::shared::{
+        context::{Caller, Context},
+        error::ApiError,
+        request::node_name,
+    },
     members::{ask_member, ask_members},
     upgrade::PATIENCE,
 };
@@ -58,11 +62,7 @@ pub(super) async fn get(caller: &Caller, only: &str) -> Result<GetUpgradeRespons
     Ok(GetUpgradeResponse { header: caller.header(), programs, features: all.each().map(feature).collect() })
 }
 
-pub(super) async fn restart(
-    caller: &Caller,
-    asked: RestartAgentRequest,
-    accepts_end: bool,
-) -> Result<(), ApiError> {
+pub(super) async fn restart(caller: &Caller, asked: RestartAgentRequest, accepts_end: bool) -> Result<(), ApiError> {
     let RestartAgentRequest { node_name, boot_id, .. } = asked;
     let boot = Uuid::parse_str(&boot_id).map_err(|_| ApiError::bad_request("boot_id", "is not a UUID"))?;
     let name = member(caller, &node_name)?;

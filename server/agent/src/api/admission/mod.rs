@@ -18,7 +18,11 @@ use quorate_proto::{
 use tonic::{Request, Response};
 
 use self::leader::NOT_READY;
-use super::shared::{context::{Caller, Handlers, RpcResult}, error::ApiError, map, request};
+use super::shared::{
+    context::{Caller, Handlers, RpcResult},
+    error::ApiError,
+    map, request,
+};
 use crate::admission::{hex, invitation, pem, registry, sha256};
 
 /// Allowed lifetime of an invitation. The maximum is the default.

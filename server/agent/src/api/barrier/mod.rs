@@ -87,7 +87,11 @@ async fn check_latch(caller: &Caller, act: &Act) -> Result<(), ApiError> {
     Ok(())
 }
 
-async fn enter(caller: &Caller, request: EnterBarrierRequest, from: &Extensions) -> Result<EnterBarrierResponse, ApiError> {
+async fn enter(
+    caller: &Caller,
+    request: EnterBarrierRequest,
+    from: &Extensions,
+) -> Result<EnterBarrierResponse, ApiError> {
     let node = caller.about.identity.name.clone();
     let act = Act::Enter {
         path: claimable("path", &request.path)?,

@@ -13,7 +13,12 @@ use tonic::{Request, Response, Status, Streaming, metadata::MetadataMap};
 
 use super::{
     intake::unreadable,
-    shared::{context::{Caller, Context, Handlers, RpcResult, RpcStream}, deadline::within, error::ApiError, request::span},
+    shared::{
+        context::{Caller, Context, Handlers, RpcResult, RpcStream},
+        deadline::within,
+        error::ApiError,
+        request::span,
+    },
 };
 use crate::{
     access::{Method, Permit},

@@ -93,7 +93,8 @@ fn kind(kind: &RecordKind) -> HistoryKind {
 
 fn record(record: &Record, sight: &Sight, sees_rules: bool) -> HistoryRecord {
     let without_credential = |all: v1::Caller| v1::Caller { credential: String::new(), address: String::new(), ..all };
-    let caller = record.author.as_ref().map(records::caller).map(|all| if sees_rules { all } else { without_credential(all) });
+    let caller =
+        record.author.as_ref().map(records::caller).map(|all| if sees_rules { all } else { without_credential(all) });
     let names = |names: &[NodeName]| names.iter().map(NodeName::to_string).collect();
     let eviction = |name: &NodeName, evicted, reason: &str| {
         Kind::Eviction(HistoryEviction { node_name: name.to_string(), evicted, reason: reason.to_owned() })

@@ -50,12 +50,7 @@ impl EventWatch {
     ///
     /// # Errors
     /// Those of [`Feed::open`].
-    pub async fn open(
-        caller: &Caller,
-        cursor: &str,
-        kinds: Vec<EventKind>,
-        prefix: String,
-    ) -> Result<Self, ApiError> {
+    pub async fn open(caller: &Caller, cursor: &str, kinds: Vec<EventKind>, prefix: String) -> Result<Self, ApiError> {
         let (_, point) = caller.cursors.read_both(cursor)?;
         let refusals = kinds.contains(&EventKind::Refusal).then(|| caller.gate.audit.refusals());
         if refusals.is_some() {

@@ -17,7 +17,10 @@ use quorate_proto::v1::{self, ConfigureFencingRequest, ConfigureFencingResponse}
 use tokio::time::{Duration, Instant, timeout_at};
 
 use crate::{
-    api::shared::{context::{Caller, Context}, error::ApiError},
+    api::shared::{
+        context::{Caller, Context},
+        error::ApiError,
+    },
     definition::device,
     services::{fence_agent, metadata},
 };

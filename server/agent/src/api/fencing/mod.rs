@@ -44,7 +44,8 @@ async fn power_off(caller: &Caller, node: NodeName, level: u32) -> Result<(), Ap
             ApiError::NodeNotFound { name: node.to_string() }
         });
     };
-    let verdict = caller.handle
+    let verdict = caller
+        .handle
         .look(move |access| access.judge_departure(&node, DepartureKind::Eviction, &BTreeSet::new()))
         .await?;
     let catalog = &database.rules.catalog;
@@ -56,17 +57,13 @@ async fn power_off(caller: &Caller, node: NodeName, level: u32) -> Result<(), Ap
     let (state, text) = match verdict {
         _ if levels == 0 => ("no_device", "the node has no fence agent"),
         _ if level as usize > levels => {
-            return Err(ApiError::bad_request(
-                "level",
-                format!("{} has only the levels 1 to {levels}", target.name),
-            ));
+            return Err(ApiError::bad_request("level", format!("{} has only the levels 1 to {levels}", target.name)));
         }
         _ if !catalog.maintained.is_empty() => ("maintenance", "end the maintenance first"),
         _ if !catalog.fencing.tests.is_empty() => OTHER_TEST,
-        DepartureVerdict::KeepsQuorum(_) if config.nodes().into_iter().any(is_absent) => (
-            "absent",
-            "all nodes with a fence agent must be members, so that the test notices a wrong one going off",
-        ),
+        DepartureVerdict::KeepsQuorum(_) if config.nodes().into_iter().any(is_absent) => {
+            ("absent", "all nodes with a fence agent must be members, so that the test notices a wrong one going off")
+        }
         DepartureVerdict::KeepsQuorum(_) => {
             caller.change_fencing(database.epoch, vec![FenceChange::BeginTest(target.clone(), level)]).await?;
             if caller.latest_database().await?.rules.catalog.fencing.tests.iter().all(|one| *one == target) {
@@ -74,9 +71,7 @@ async fn power_off(caller: &Caller, node: NodeName, level: u32) -> Result<(), Ap
             }
             OTHER_TEST
         }
-        DepartureVerdict::Undecided | DepartureVerdict::Unknown => {
-            ("transition", "the cluster is changing: try again")
-        }
+        DepartureVerdict::Undecided | DepartureVerdict::Unknown => ("transition", "the cluster is changing: try again"),
         DepartureVerdict::EndsQuorum(_) | DepartureVerdict::Harmless => {
             ("ends_quorum", "the cluster would have no quorum without the node")
         }

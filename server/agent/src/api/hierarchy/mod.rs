@@ -14,7 +14,12 @@ use tonic::{Request, Response};
 use self::watch::SiteWatch;
 use super::{
     at::AT,
-    shared::{context::{Caller, Context, Handlers, RpcResult, RpcStream}, error::ApiError, map, watch::stream},
+    shared::{
+        context::{Caller, Context, Handlers, RpcResult, RpcStream},
+        error::ApiError,
+        map,
+        watch::stream,
+    },
 };
 
 /// Prefix of the names under which sites report in a cluster of clusters.

@@ -62,9 +62,7 @@ async fn list(caller: &Caller, request: ListNamesRequest) -> Result<ListNamesRes
     let page = move |access: Access<'_>| {
         let from = after.as_ref().map_or("", |(path, _)| path.as_str());
         let is_later = |one: &Binding| {
-            after
-                .as_ref()
-                .is_none_or(|(path, session)| (one.path.as_str(), one.session) > (path.as_str(), *session))
+            after.as_ref().is_none_or(|(path, session)| (one.path.as_str(), one.session) > (path.as_str(), *session))
         };
         let state = access.state().into_iter();
         let rest = state.flat_map(|state| bindings(state, &shown, &wanted, from)).filter(is_later);

@@ -13,7 +13,11 @@ use quorate_values::Store;
 use tokio::time::{sleep, timeout};
 
 use crate::{
-    api::shared::{context::{Caller, Context}, error::ApiError, quorum},
+    api::shared::{
+        context::{Caller, Context},
+        error::ApiError,
+        quorum,
+    },
     clock::wall,
     members::member_ahead_of,
     values::read_blocking,

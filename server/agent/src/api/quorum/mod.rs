@@ -112,10 +112,9 @@ async fn pinned(caller: &Caller, request: &SetVotersRequest) -> Result<BTreeSet<
     }
     let nodes = caller.handle.nodes_named(names.iter().cloned().collect()).await?;
     match nodes.iter().find(|node| node.profile.candidacy == Candidacy::Never) {
-        Some(node) => Err(ApiError::bad_request(
-            "pinned_names",
-            format!("{} is configured not to vote (quorum.vote)", node.name),
-        )),
+        Some(node) => {
+            Err(ApiError::bad_request("pinned_names", format!("{} is configured not to vote (quorum.vote)", node.name)))
+        }
         None => Ok(names),
     }
 }

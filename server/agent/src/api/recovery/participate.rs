@@ -20,12 +20,7 @@ use tokio::time::timeout;
 use tonic::{Status, Streaming};
 
 use crate::{
-    api::shared::{
-        context::Caller,
-        error::ApiError,
-        request::span,
-        watch::QUIET,
-    },
+    api::shared::{context::Caller, error::ApiError, request::span, watch::QUIET},
     driver::Participation,
     recovery_status::phase_out,
 };

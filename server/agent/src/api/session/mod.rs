@@ -34,7 +34,11 @@ const TTL: Duration = Duration::from_secs(10);
 /// Default number of sessions in a page.
 const PAGE: usize = 100;
 
-async fn open(caller: &Caller, request: OpenSessionRequest, from: &Extensions) -> Result<OpenSessionResponse, ApiError> {
+async fn open(
+    caller: &Caller,
+    request: OpenSessionRequest,
+    from: &Extensions,
+) -> Result<OpenSessionResponse, ApiError> {
     let ttl = request.ttl.map(|ttl| span("ttl", ttl)).transpose()?.unwrap_or(TTL);
     let (text, group) = (label("label", &request.label)?, label("group", &request.group)?);
     let id = request_id(&request.request_id)?.map(|id| caller.permit.own_request_id(id));

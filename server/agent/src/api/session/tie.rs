@@ -15,7 +15,11 @@ use tokio::{net::unix::pipe::Receiver, time::sleep};
 use tonic::Extensions;
 
 use crate::{
-    api::shared::{context::{Caller, Context}, error::ApiError, request::Proof},
+    api::shared::{
+        context::{Caller, Context},
+        error::ApiError,
+        request::Proof,
+    },
     transport::SocketInfo,
 };
 

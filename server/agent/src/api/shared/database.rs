@@ -7,7 +7,12 @@ use quorate_core::{
 };
 use quorate_proto::{store::v1::ReadPiece, v1::ResponseHeader};
 
-use super::{context::{Caller, Context}, deadline::in_time, error::ApiError, retry::LEADER_TIMEOUT};
+use super::{
+    context::{Caller, Context},
+    deadline::in_time,
+    error::ApiError,
+    retry::LEADER_TIMEOUT,
+};
 use crate::{
     clock::wall,
     consensus::{self, Proposal},

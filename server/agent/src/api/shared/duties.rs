@@ -16,7 +16,10 @@ use quorate_proto::store::v1::{
     ConnectionRequest, recovery_answer::Kind as Response, recovery_request::Kind as Request,
 };
 
-use super::{context::{Caller, Context}, error::ApiError};
+use super::{
+    context::{Caller, Context},
+    error::ApiError,
+};
 use crate::members::ask_members;
 
 /// The error when the grant has changed, so that the node may have returned.

@@ -80,12 +80,7 @@ impl Implicit {
     ///
     /// # Errors
     /// Those of [`Caller::coordinate`].
-    pub async fn open(
-        caller: &Caller,
-        ttl: Duration,
-        label: Arc<str>,
-        from: &Extensions,
-    ) -> Result<Self, ApiError> {
+    pub async fn open(caller: &Caller, ttl: Duration, label: Arc<str>, from: &Extensions) -> Result<Self, ApiError> {
         let clock = Arc::new(Clock::start());
         let begun = clock.now().at;
         let act = Act::Open(opening(caller, ttl, label, "".into(), client_of(from)));

@@ -13,7 +13,13 @@ use quorate_proto::v1::ResponseHeader;
 use tokio::time::{Instant, timeout_at};
 use uuid::Uuid;
 
-use super::{certainty, context::{Caller, Context}, deadline::in_time, error::ApiError, request::Proof};
+use super::{
+    certainty,
+    context::{Caller, Context},
+    deadline::in_time,
+    error::ApiError,
+    request::Proof,
+};
 use crate::{
     access::AccessError,
     driver::{Access, Call, Committed},
@@ -211,8 +217,7 @@ pub async fn answer(call: &mut Call) -> Result<(Result<Done, Denial>, At), ApiEr
 /// Returns the parameters of a session that is opened through this agent.
 #[must_use]
 pub fn opening(caller: &Caller, ttl: Duration, text: Arc<str>, group: Arc<str>, client: Arc<str>) -> Opening {
-    let (secret, node) =
-        (caller.permit.bind(Secret(*Uuid::new_v4().as_bytes())), caller.about.identity.name.clone());
+    let (secret, node) = (caller.permit.bind(Secret(*Uuid::new_v4().as_bytes())), caller.about.identity.name.clone());
     Opening { ttl, secret, label: text, group, client, node, member: None }
 }
 

@@ -5,7 +5,12 @@ use std::sync::Arc;
 
 use quorate_core::coordination::{News, Update};
 
-use super::{context::{Caller, Watcher}, error::ApiError, leader::At, watch::Lull};
+use super::{
+    context::{Caller, Watcher},
+    error::ApiError,
+    leader::At,
+    watch::Lull,
+};
 use crate::{
     audience::{Interest, Missed, Reader},
     driver::Access,

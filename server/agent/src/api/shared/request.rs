@@ -47,8 +47,8 @@ impl Caller {
             let secret = u128::from_str_radix(secret, 16).ok().filter(|_| secret.len() == 32)?;
             Some((session_id_of(id)?, Secret(secret.to_be_bytes())))
         };
-        let proof =
-            read().ok_or_else(|| ApiError::bad_request("session", "is not a session token that OpenSession returned"))?;
+        let proof = read()
+            .ok_or_else(|| ApiError::bad_request("session", "is not a session token that OpenSession returned"))?;
         self.permit.require_session(proof.1)?;
         Ok(proof)
     }

@@ -5,7 +5,10 @@ use std::{sync::Arc, time::Duration};
 use futures_util::FutureExt;
 use quorate_core::values::{Page, Query, RevisionUnavailable, Since};
 
-use super::{context::{Caller, Context}, error::ApiError};
+use super::{
+    context::{Caller, Context},
+    error::ApiError,
+};
 use crate::{
     requests::ChangesAfter,
     values::{changes_after, read_blocking},

@@ -69,7 +69,11 @@ impl Caller {
         Ok(range)
     }
 
-    async fn query_lease(&self, id: u64, renew: bool) -> Result<(Option<ResponseHeader>, Option<v1::ValueLease>), ApiError> {
+    async fn query_lease(
+        &self,
+        id: u64,
+        renew: bool,
+    ) -> Result<(Option<ResponseHeader>, Option<v1::ValueLease>), ApiError> {
         let query = LeaseQuery { id: request::lease_id(id)?, renew };
         self.check_cluster()?;
         self.check_features(Features::VALUE_HISTORY).await?;
@@ -102,7 +106,8 @@ impl ValueService for Handlers {
         let edit =
             Edit { path: claimable("path", &path)?, value: Some(request::content("value", value)?), lease: lease_id };
         let change = ValuesChange { edits: vec![edit], grant: ttl.map(request::grant).transpose()?, ..<_>::default() };
-        let Receipt { revision, lease, .. } = caller.change_values(change, request::Conditions { all: conditions, period }, &request_id, request_age)
+        let Receipt { revision, lease, .. } = caller
+            .change_values(change, request::Conditions { all: conditions, period }, &request_id, request_age)
             .await?;
         let header = caller.confirmed_header(revision);
         Ok(Response::new(v1::PutValueResponse { header, modified_revision: revision, lease_id: lease.max(lease_id) }))
@@ -124,7 +129,8 @@ impl ValueService for Handlers {
         let caller = Caller::of(&request)?;
         let v1::ChangeValuesRequest { conditions, edits, request_id, period, request_age } = request.into_inner();
         let change = ValuesChange { edits: request::edits(edits)?, ..<_>::default() };
-        let Receipt { revision, changed, .. } = caller.change_values(change, request::Conditions { all: conditions, period }, &request_id, request_age)
+        let Receipt { revision, changed, .. } = caller
+            .change_values(change, request::Conditions { all: conditions, period }, &request_id, request_age)
             .await?;
         Ok(Response::new(v1::ChangeValuesResponse { header: caller.confirmed_header(revision), revision, changed }))
     }
@@ -144,14 +150,21 @@ impl ValueService for Handlers {
         let change = ValuesChange { delete_range: Some(range), ..<_>::default() };
         let Receipt { revision, changed, .. } =
             caller.change_values(change, conditions.into(), &request_id, request_age).await?;
-        Ok(Response::new(v1::DeleteValuesResponse { header: caller.confirmed_header(revision), revision, deleted: changed }))
+        Ok(Response::new(v1::DeleteValuesResponse {
+            header: caller.confirmed_header(revision),
+            revision,
+            deleted: changed,
+        }))
     }
 
     async fn count_values(&self, request: Request<v1::CountValuesRequest>) -> RpcResult<v1::CountValuesResponse> {
         let caller = Caller::of(&request)?;
         let v1::CountValuesRequest { prefix, start_path, end_path, consistency, revision, .. } = request.into_inner();
-        let query =
-            Query { range: caller.range_to_read(prefix.clone(), start_path, end_path).await?, revision, ..Query::default() };
+        let query = Query {
+            range: caller.range_to_read(prefix.clone(), start_path, end_path).await?,
+            revision,
+            ..Query::default()
+        };
         let sight = caller.permit.sight();
         let (revision, count) = caller.count_values(query, caller.needs_leader(consistency).await?, &sight).await?;
         caller.read_response(consistency, revision, |header| v1::CountValuesResponse {
@@ -169,7 +182,10 @@ impl ValueService for Handlers {
         let age = request_age.and_then(|age| age.try_into().ok()).unwrap_or_default();
         let lease =
             message::lease(receipt.lease, LeaseTimes { ttl: grant.ttl, remaining: grant.ttl.saturating_sub(age) });
-        Ok(Response::new(v1::GrantLeaseResponse { header: caller.confirmed_header(receipt.revision), lease: Some(lease) }))
+        Ok(Response::new(v1::GrantLeaseResponse {
+            header: caller.confirmed_header(receipt.revision),
+            lease: Some(lease),
+        }))
     }
 
     async fn renew_lease(&self, request: Request<v1::RenewLeaseRequest>) -> RpcResult<v1::RenewLeaseResponse> {
@@ -190,7 +206,11 @@ impl ValueService for Handlers {
         let change = ValuesChange { revoke: Some(request::lease_id(lease_id)?), ..<_>::default() };
         let Receipt { revision, changed, .. } =
             caller.change_values(change, Vec::new().into(), &request_id, request_age).await?;
-        Ok(Response::new(v1::RevokeLeaseResponse { header: caller.confirmed_header(revision), revision, deleted: changed }))
+        Ok(Response::new(v1::RevokeLeaseResponse {
+            header: caller.confirmed_header(revision),
+            revision,
+            deleted: changed,
+        }))
     }
 
     async fn list_values(&self, request: Request<v1::ListValuesRequest>) -> RpcResult<v1::ListValuesResponse> {

@@ -39,7 +39,11 @@ impl From<Vec<v1::ValueCondition>> for Conditions {
 }
 
 /// Adds conditions on values, and the names that must be held.
-pub fn add_conditions(caller: &Caller, write: &mut Change, Conditions { all, period }: Conditions) -> Result<(), ApiError> {
+pub fn add_conditions(
+    caller: &Caller,
+    write: &mut Change,
+    Conditions { all, period }: Conditions,
+) -> Result<(), ApiError> {
     use value_condition::Condition as Kind;
     if all.len() > MAX_EDITS {
         return Err(ApiError::bad_request(

@@ -13,12 +13,12 @@ use tokio::{sync::OwnedSemaphorePermit, time::Instant};
 
 use super::{message::value, request::check_own, visible::at_revision};
 use crate::api::shared::{
-        context::{Caller, Watcher, filtered},
-        cursor::{Point, WHOLE},
-        error::ApiError,
-        relay::Changes,
-        watch::{QUIET, Watch},
-    };
+    context::{Caller, Watcher, filtered},
+    cursor::{Point, WHOLE},
+    error::ApiError,
+    relay::Changes,
+    watch::{QUIET, Watch},
+};
 
 /// One stream of `WatchValues`.
 #[derive(Debug)]

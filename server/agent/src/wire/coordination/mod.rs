@@ -132,7 +132,7 @@ fn batch_out(batch: &Batch) -> pb::Entries {
 fn batch(epoch: Epoch, from: pb::Entries) -> Result<Batch, WireError> {
     let entries: Vec<Arc<Entry>> = list("entries", from.entries, entry)?;
     let first = from.after_revision.checked_add(1).ok_or(WireError::Missing("room after the entries"))?;
-    let in_order = entries.iter().zip(first..).all(|(entry, revision)| entry.revision.0 == revision);
+    let in_order = (0..).zip(&entries).all(|(offset, entry)| first.checked_add(offset) == Some(entry.revision.0));
     if !in_order {
         return Err(WireError::Missing("an entry"));
     }

@@ -38,7 +38,11 @@ impl Step<'_> {
             self.revalue(session, path, value)?;
         } else {
             self.check_room(session, path, value)?;
-            self.acquire_new(path, NameKind::Binding, Waiter { session, mode, value: value.clone(), delay: Duration::ZERO });
+            self.acquire_new(
+                path,
+                NameKind::Binding,
+                Waiter { session, mode, value: value.clone(), delay: Duration::ZERO },
+            );
         }
         let token = self.state.held(session, path).map(|held| held.token).unwrap_or_default();
         Ok(Done::Bound { token, modified: self.revision })

@@ -287,7 +287,8 @@ fn with_manual_failover_only_an_operator_frees_the_name_of_a_lost_instance() {
     let client = trial.open();
     let denied = trial.ask(Some(client), None, Act::Acquire(claim.clone()));
     assert_eq!(denied, Err(Denial::OutOfRange(RangeKind::Delay)), "not for clients");
-    let session = trial.open_with(Opening { client: "agent n3".into(), node: node("n3"), member: Some(lost), ..opening(5) });
+    let session =
+        trial.open_with(Opening { client: "agent n3".into(), node: node("n3"), member: Some(lost), ..opening(5) });
     trial.ask(Some(session), None, Act::Acquire(claim)).unwrap();
     trial.apply(begin(&[member("n1", "a"), member("n2", "b")])).unwrap();
     let mut clocks = Clocks::default();

@@ -146,9 +146,9 @@ impl Lead {
             _ if is_doubtful && state.former_nodes.contains(node) => {
                 blocked("it belongs to the lost cluster, and may run any service")
             }
-            (FenceStage::Absent, _) if is_doubtful => {
-                blocked("a probe has found a resource there, or it has not probed one that is new or was in maintenance")
-            }
+            (FenceStage::Absent, _) if is_doubtful => blocked(
+                "a probe has found a resource there, or it has not probed one that is new or was in maintenance",
+            ),
             _ if slots.iter().any(|slot| self.is_rebuilt(&(slot.clone(), node.clone()))) => {
                 blocked("it has joined as a new member, which does not know what was left running")
             }

@@ -252,7 +252,8 @@ impl Lead {
     /// Returns the instances that would stop if the loss of these nodes ended quorum.
     pub(in crate::recovery) fn without_quorum(&self, gone: &BTreeSet<NodeName>, why: &str) -> Vec<Shift> {
         let stops = |unit @ (slot, node): &&(Slot, NodeName)| {
-            let carries_on = self.service_of(slot).is_some_and(|service| service.without_quorum == WithoutQuorum::CarryOn);
+            let carries_on =
+                self.service_of(slot).is_some_and(|service| service.without_quorum == WithoutQuorum::CarryOn);
             let survives = !gone.contains(node)
                 && (carries_on || self.catalog.kept.contains(*unit) && !self.is_ticket_record(unit));
             !survives && !self.catalog.is_finished(slot, node)

@@ -74,8 +74,11 @@ impl Lead {
     /// Returns all members of the groups that have a resource which could start nowhere, with their nodes.
     pub(super) fn immobile_services(&self) -> BTreeMap<ServiceName, NodeName> {
         let blocked = self.blocked_resources().into_keys();
-        let groups: BTreeMap<_, _> = blocked.filter_map(|name| self.first_in_group(name).zip(self.ready_node(name))).collect();
+        let groups: BTreeMap<_, _> =
+            blocked.filter_map(|name| self.first_in_group(name).zip(self.ready_node(name))).collect();
         let names = self.catalog.services.keys().take_while(|_| !groups.is_empty());
-        names.filter_map(|name| Some((name.clone(), NodeName::clone(groups.get(self.first_in_group(name)?)?)))).collect()
+        names
+            .filter_map(|name| Some((name.clone(), NodeName::clone(groups.get(self.first_in_group(name)?)?))))
+            .collect()
     }
 }

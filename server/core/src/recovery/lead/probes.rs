@@ -109,7 +109,8 @@ impl Lead {
     /// Returns the services that a member probes. A new member also probes the storage that is not to run.
     fn services_to_probe(&self, is_new: bool) -> Vec<&Service> {
         let suspects = self.catalog.fencing.suspects.iter();
-        let suspects = suspects.filter(|(name, node)| self.posts.contains_key(node) && !self.catalog.is_maintained(name, node));
+        let suspects =
+            suspects.filter(|(name, node)| self.posts.contains_key(node) && !self.catalog.is_maintained(name, node));
         let doubts: BTreeSet<_> = suspects.map(|(name, _)| name).chain(&self.rechecks).collect();
         let may_run = |service: &Service| {
             (self.catalog.group_chain(service).all(|one| self.catalog.is_wanted(&one.name))
@@ -177,7 +178,8 @@ impl Lead {
     ) {
         let (node, live) =
             (&post.site.name, post.units.values().filter(|unit| unit.state.is_live() && !unit.safety.is_stray));
-        let owners = live.filter_map(|unit| Some((self.service_of(&unit.slot)?.resource.probe_target?, &unit.slot.service)));
+        let owners =
+            live.filter_map(|unit| Some((self.service_of(&unit.slot)?.resource.probe_target?, &unit.slot.service)));
         let owners: BTreeMap<_, _> = owners.collect();
         let outdated: Vec<_> = post.units.values().filter(|unit| self.has_lost_resource(unit)).collect();
         for service in services.iter().filter(|service| !self.is_exempt(&service.name, node)) {

@@ -43,7 +43,8 @@ impl Lead {
         };
         let may_get_ready = |slot: &Slot, node: &NodeName| {
             let state = self.unit(slot, node).map(|unit| unit.state);
-            self.catalog.is_maintained(&slot.service, node) && matches!(state, Some(UnitState::Starting | UnitState::Frozen))
+            self.catalog.is_maintained(&slot.service, node)
+                && matches!(state, Some(UnitState::Starting | UnitState::Frozen))
         };
         // The operator of a node in maintenance may mount its storage again by hand (F1).
         let is_reserved = |slot: &Slot, node: &NodeName| {

@@ -29,7 +29,8 @@ impl Lead {
         let held = &self.tickets.as_ref().filter(|_| self.stage != Stage::Prepare)?.held;
         let mut survey = Survey { in_use: held.clone(), shuts_down: self.shuts_down, ..Survey::default() };
         self.find_processes(now, has_name, &mut survey);
-        let ready = self.reported_units().filter(|(unit, _)| unit.state == UnitState::Ready).map(|(unit, _)| &unit.slot);
+        let ready =
+            self.reported_units().filter(|(unit, _)| unit.state == UnitState::Ready).map(|(unit, _)| &unit.slot);
         let finished = self.goal.units.iter().filter(|(slot, node)| self.catalog.is_finished(slot, node));
         survey.ready = ready.chain(finished.map(|(slot, _)| slot)).map(|slot| slot.service.clone()).collect();
         let tickets: BTreeSet<_> = self.order.iter().filter_map(|service| service.ticket.clone()).collect();

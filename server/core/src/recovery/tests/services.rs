@@ -246,8 +246,7 @@ fn s1_record_of_maintenance_lasts_until_the_member_has_seen_its_end() {
 fn in_maintenance_a_task_that_has_done_its_work_counts() {
     let task = Service { task: true, ..service("task", &[]) };
     let mut cluster = Cluster::of(&["n1", "n2"], vec![task, service("web", &["task"])]);
-    let Some(ChangeKind::Finished { finished, version }) = cluster.nodes[&cluster.primary()].unrecorded()
-    else {
+    let Some(ChangeKind::Finished { finished, version }) = cluster.nodes[&cluster.primary()].unrecorded() else {
         panic!("it has done its work")
     };
     Arc::make_mut(&mut cluster.catalog).finish(finished, version);
@@ -365,7 +364,11 @@ fn r1_programs_take_part_with_the_same_phases() {
     assert_eq!(cluster.take_log()[..2], ["n1: program 1 isolated in Prepare", "n2: program 2 isolated in Prepare"]);
     assert_eq!(cluster.stage(), Stage::Recovered, "nobody waits for what is late");
     cluster.form();
-    assert_eq!(cluster.take_log(), ["n1: program 1 Prepare", "n2: program 2 Prepare"], "who has not stopped is told again");
+    assert_eq!(
+        cluster.take_log(),
+        ["n1: program 1 Prepare", "n2: program 2 Prepare"],
+        "who has not stopped is told again"
+    );
 }
 
 /// The last participant for which all wait becomes late just when the grant ends.
