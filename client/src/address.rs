@@ -92,8 +92,8 @@ mod tests {
     use super::Address;
 
     #[test]
-    fn reads_what_users_write() {
-        for (text, shown) in [
+    fn valid_addresses_are_parsed() {
+        for (text, expected) in [
             ("127.0.0.1:7401", "127.0.0.1:7401"),
             (" n1.example:80 ", "n1.example:80"),
             ("http://n1:7401/", "n1:7401"),
@@ -101,7 +101,7 @@ mod tests {
             ("unix:///run/a.sock", "unix:/run/a.sock"),
             ("[::1]:7401", "[::1]:7401"),
         ] {
-            assert_eq!(Address::parse(text).unwrap().to_string(), shown);
+            assert_eq!(Address::parse(text).unwrap().to_string(), expected);
         }
         assert_eq!(Address::parse("[::1]:1").unwrap().target(), "http://[::1]:1");
         for (text, otherwise_plain, otherwise_secure) in
@@ -117,8 +117,8 @@ mod tests {
     }
 
     #[test]
-    fn names_what_is_wrong() {
-        for (text, why) in [
+    fn invalid_address_is_rejected_with_reason() {
+        for (text, reason) in [
             ("", "the port is missing"),
             ("n1", "the port is missing"),
             (":7401", "the host is missing"),
@@ -128,7 +128,7 @@ mod tests {
             ("[n1]:7401", "not an IPv6 address in brackets"),
             ("http://n1/path:1", "the host has characters that no host name has"),
         ] {
-            assert_eq!(Address::parse(text).unwrap_err(), why, "{text}");
+            assert_eq!(Address::parse(text).unwrap_err(), reason, "{text}");
         }
     }
 }

@@ -17,7 +17,7 @@ impl Client {
         // A TTL that overflows becomes zero, which the agent also refuses.
         let ttl = Some(ttl.try_into().unwrap_or_default());
         let message = v1::InviteNodeRequest { node_name: name.to_owned(), ttl };
-        self.ask(message, |a, r| async move { a.admission().invite_node(r).await }).await
+        self.unary(message, |a, r| async move { a.admission().invite_node(r).await }).await
     }
 
     /// Cancels the unused invitation of a node, if there is one.
@@ -26,13 +26,13 @@ impl Client {
     /// `QUORUM_LOST`, `OUTCOME_UNKNOWN`.
     pub async fn cancel_invitation(&self, name: &str) -> Result<v1::CancelInvitationResponse, Error> {
         let message = v1::CancelInvitationRequest { node_name: name.to_owned() };
-        self.ask(message, |a, r| async move { a.admission().cancel_invitation(r).await }).await
+        self.unary(message, |a, r| async move { a.admission().cancel_invitation(r).await }).await
     }
 
     /// Returns the cluster's certificate authority, the recorded keys of the nodes, and the open invitations.
     ///
     /// Repeated when needed. Reasons: `CLUSTER_STATE`, `QUORUM_LOST`.
     pub async fn admission(&self) -> Result<v1::GetAdmissionResponse, Error> {
-        self.ask(v1::GetAdmissionRequest {}, |a, r| async move { a.admission().get_admission(r).await }).await
+        self.unary(v1::GetAdmissionRequest {}, |a, r| async move { a.admission().get_admission(r).await }).await
     }
 }

@@ -28,14 +28,14 @@ use tonic::transport::Channel;
 
 /// Extra time in the timeout that is sent to the agent. The client times out first, so it always knows why a call
 /// ended.
-const GRACE: Duration = Duration::from_millis(200);
+const TIMEOUT_MARGIN: Duration = Duration::from_millis(200);
 /// Maximum number of idle streams per connection.
-const IDLE: usize = 64;
+const MAX_IDLE_STREAMS: usize = 64;
 
 /// The metadata that names the level of a call.
-const AT: &str = "quorate-at";
+const LEVEL_HEADER: &str = "quorate-at";
 /// The metadata that makes an agent refuse a call while its data is stale.
-const REQUIRE_QUORUM: &str = "quorate-require-quorum";
+const REQUIRE_QUORUM_HEADER: &str = "quorate-require-quorum";
 
 /// One attempt of a call at one endpoint: the stubs to make it with, and its share of the deadline.
 ///
@@ -43,7 +43,7 @@ const REQUIRE_QUORUM: &str = "quorate-require-quorum";
 #[derive(Debug, Clone)]
 pub struct Attempt {
     pub(crate) channel: Channel,
-    pub(crate) streams: Arc<Streams>,
+    pub(crate) streams: Arc<StreamPool>,
     /// Generation of the connection to the endpoint, so that a failed connection is replaced only once.
     pub(crate) generation: u64,
     /// Timeout of this attempt; none for a watch.
@@ -60,12 +60,12 @@ pub struct Attempt {
 impl Attempt {
     /// Wraps a message in a request with the timeout, the level and the caller's key.
     pub fn request<M>(&self, message: M) -> tonic::Request<M> {
-        let mut request = self.unlimited(message);
+        let mut request = self.request_without_timeout(message);
         if let Some(timeout) = self.timeout() {
             request.set_timeout(timeout);
         }
         if self.require_quorum {
-            request.metadata_mut().insert(REQUIRE_QUORUM, AsciiMetadataValue::from_static("true"));
+            request.metadata_mut().insert(REQUIRE_QUORUM_HEADER, AsciiMetadataValue::from_static("true"));
         }
         request
     }
@@ -77,14 +77,14 @@ impl Attempt {
 
     /// Returns the timeout that is sent to the agent.
     pub(crate) fn timeout(&self) -> Option<Duration> {
-        self.limit.map(|limit| limit + GRACE)
+        self.limit.map(|limit| limit + TIMEOUT_MARGIN)
     }
 
     /// Wraps a message in a request without a deadline.
-    pub(crate) fn unlimited<M>(&self, message: M) -> tonic::Request<M> {
+    pub(crate) fn request_without_timeout<M>(&self, message: M) -> tonic::Request<M> {
         let mut request = tonic::Request::new(message);
         if let Some(at) = &self.at {
-            request.metadata_mut().insert(AT, at.clone());
+            request.metadata_mut().insert(LEVEL_HEADER, at.clone());
         }
         if let Some(key) = &self.key {
             request.metadata_mut().insert("authorization", key.clone());
@@ -146,7 +146,7 @@ stubs! {
 
 /// The streams of one connection that no call uses at the moment.
 #[derive(Debug, Default)]
-pub(crate) struct Streams {
+pub(crate) struct StreamPool {
     idle: Mutex<Vec<CallStream>>,
     /// Whether the agent, or a proxy in front of it, does not know `CallService`.
     pub(crate) are_unknown: AtomicBool,
@@ -158,16 +158,16 @@ pub(crate) struct CallStream {
     pub(crate) responses: Streaming<StreamCallsResponse>,
 }
 
-impl Streams {
+impl StreamPool {
     /// Takes the most recently used stream that is still open.
     pub(crate) fn take(&self) -> Option<CallStream> {
         std::iter::from_fn(|| self.lock().pop())
             .find_map(|mut stream| stream.responses.message().now_or_never().is_none().then_some(stream))
     }
 
-    pub(crate) fn keep(&self, stream: CallStream) {
+    pub(crate) fn put_back(&self, stream: CallStream) {
         let mut idle = self.lock();
-        if idle.len() < IDLE {
+        if idle.len() < MAX_IDLE_STREAMS {
             idle.push(stream);
         }
     }

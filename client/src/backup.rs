@@ -16,11 +16,11 @@ use crate::error::{Cause, Error};
 use crate::pages::MAX_STARTS;
 use crate::pool::Pool;
 use crate::reason::Reason;
-use crate::retry::{Limits, Safety, may_pass};
+use crate::retry::{Limits, Safety, is_retryable};
 use crate::value::ReadOptions;
 
 /// Number of backup bytes in one message.
-const CHUNK: usize = 64 * 1024;
+const CHUNK_BYTES: usize = 64 * 1024;
 /// The path for a read whose only purpose is to get the revision.
 const ANY_PATH: &str = "backup";
 
@@ -33,9 +33,9 @@ impl Client {
     pub async fn backup(&self) -> Result<Vec<u8>, Error> {
         let mut starts = 1;
         loop {
-            match self.read_backup().await?.whole().await {
+            match self.read_backup().await?.read_to_end().await {
                 Err(Error::Unavailable { .. }) if starts < MAX_STARTS => starts += 1,
-                done => return done,
+                result => return result,
             }
         }
     }
@@ -54,8 +54,8 @@ impl Client {
             return Ok(first);
         }
         let revision = |client: Self| async move {
-            let answer = client.value_with(ANY_PATH, ReadOptions::new().local(true)).await.ok()?;
-            Some((answer.header?.revision, client))
+            let response = client.value_with(ANY_PATH, ReadOptions::new().local(true)).await.ok()?;
+            Some((response.header?.revision, client))
         };
         match join_all(self.each().map(revision)).await.into_iter().flatten().max_by_key(|(revision, _)| *revision) {
             Some((_, newest)) if newest.pool.name(0) != first.pool.name(first.index) => {
@@ -89,16 +89,16 @@ impl Client {
             let first = messages.message().await?.ok_or_else(|| Status::unavailable("the backup is empty"))?;
             Ok(Response::from_parts(metadata, (first, messages), extensions))
         };
-        let begun = self.pool.call(Safety::Idempotent, self.patient(true), begin).await;
-        let (first, messages) = begun.result?;
+        let outcome = self.pool.call(Safety::Idempotent, self.transfer_limits(true), begin).await;
+        let (first, messages) = outcome.result?;
         Ok(BackupReader {
             total_bytes: first.total_bytes,
             is_stale: first.header.is_some_and(|header| header.stale),
             received: 0,
-            first: Some(first.chunk),
+            first_chunk: Some(first.chunk),
             messages,
             pool: self.pool.clone(),
-            index: begun.index,
+            index: outcome.index,
         })
     }
 
@@ -114,7 +114,7 @@ impl Client {
         from_cluster: Option<&str>,
         dry_run: bool,
     ) -> Result<v1::RestoreResponse, Error> {
-        let chunks: Arc<[Vec<u8>]> = file.chunks(CHUNK).map(<[u8]>::to_vec).collect();
+        let chunks: Arc<[Vec<u8>]> = file.chunks(CHUNK_BYTES).map(<[u8]>::to_vec).collect();
         let pieces = || {
             let chunks = Arc::clone(&chunks);
             stream::iter(0..chunks.len()).map(move |index| chunks[index].clone())
@@ -145,15 +145,15 @@ impl Client {
             let messages = stream::iter([first.clone()]).chain(rest);
             async move { attempt.admin().restore(attempt.request(messages)).await }
         };
-        self.pool.call(Safety::Idempotent, self.patient(dry_run), restore).await.result
+        self.pool.call(Safety::Idempotent, self.transfer_limits(dry_run), restore).await.result
     }
 
     /// Returns limits without a timeout or probes. The agent may be too busy for other calls, and a repeated restore
     /// would only add load. The connection shows whether the agent is gone.
-    fn patient(&self, is_read_only: bool) -> Limits {
+    fn transfer_limits(&self, is_read_only: bool) -> Limits {
         Limits {
             rounds: self.pool.options().rounds as usize,
-            looks: false,
+            sends_probes: false,
             is_read_only,
             ends_when_uncertain: !is_read_only,
             ..Limits::NONE
@@ -166,7 +166,7 @@ pub struct BackupReader {
     total_bytes: u64,
     is_stale: bool,
     received: u64,
-    first: Option<Vec<u8>>,
+    first_chunk: Option<Vec<u8>>,
     messages: Streaming<v1::BackupResponse>,
     pool: Pool,
     /// Index of the endpoint that sends the backup.
@@ -194,18 +194,20 @@ impl BackupReader {
     /// Fails with [`Error::Unavailable`] when the agent goes away before that. Then begin again with another
     /// [`Client::read_backup`]: no other agent has exactly the same file.
     pub async fn next(&mut self) -> Result<Option<Vec<u8>>, Error> {
-        let chunk = match self.first.take() {
+        let chunk = match self.first_chunk.take() {
             Some(first) => Some(first),
-            None => self.messages.message().await.map_err(|status| self.lost(&status))?.map(|message| message.chunk),
+            None => {
+                self.messages.message().await.map_err(|status| self.stream_error(&status))?.map(|message| message.chunk)
+            }
         };
         self.received += chunk.as_ref().map_or(0, |chunk| chunk.len() as u64);
         if chunk.is_none() && self.received != self.total_bytes {
-            return Err(self.lost(&Status::unavailable("the backup ended early")));
+            return Err(self.stream_error(&Status::unavailable("the backup ended early")));
         }
         Ok(chunk)
     }
 
-    async fn whole(mut self) -> Result<Vec<u8>, Error> {
+    async fn read_to_end(mut self) -> Result<Vec<u8>, Error> {
         let mut file = Vec::new();
         while let Some(chunk) = self.next().await? {
             file.extend(chunk);
@@ -213,9 +215,9 @@ impl BackupReader {
         Ok(file)
     }
 
-    fn lost(&self, status: &Status) -> Error {
+    fn stream_error(&self, status: &Status) -> Error {
         match self.pool.cause(self.index, u64::MAX, status) {
-            Cause::Refused(refusal) if !may_pass(&refusal) => Error::Refused(refusal),
+            Cause::Refused(refusal) if !is_retryable(&refusal) => Error::Refused(refusal),
             cause => {
                 // Switches endpoints, because this endpoint may start every backup and finish none.
                 self.pool.prefer((self.index + 1) % self.pool.len());

@@ -6,7 +6,7 @@ use crate::client::Client;
 use crate::error::Error;
 use crate::request::request_id;
 use crate::session::Session;
-use crate::session::place::{Place, Queue};
+use crate::session::queue_guard::{Queue, QueueGuard};
 use crate::watch::{self, Watch};
 
 impl Session {
@@ -32,14 +32,14 @@ impl Session {
         request: v1::EnterBarrierRequest,
     ) -> Result<v1::EnterBarrierResponse, Error> {
         let path = request.path.clone();
-        let place = Place::new(self, &path, Queue::Barrier, self.turns.take(&path).await);
+        let guard = QueueGuard::new(self, &path, Queue::Barrier, self.path_mutexes.acquire(&path).await);
         let request = v1::EnterBarrierRequest { session: self.token.to_string(), request_id: String::new(), ..request };
         let request_id = self.pending.id(&path, Some(&request));
         let message = v1::EnterBarrierRequest { request_id, ..request };
-        let entered = self.client.wait_by(|a| a.enter_barrier(&message)).await;
-        self.pending.settle(&path, false, &entered);
-        place.settle();
-        entered
+        let result = self.client.wait_unary_with(|a| a.enter_barrier(&message)).await;
+        self.pending.remove_if_certain(&path, false, &result);
+        guard.disarm();
+        result
     }
 
     /// Leaves a double barrier together with all participants inside. A session that still waits for others to arrive leaves at
@@ -50,9 +50,9 @@ impl Session {
     pub async fn leave_barrier(&self, path: &str) -> Result<v1::LeaveBarrierResponse, Error> {
         let (session, path) = (self.token.to_string(), path.to_owned());
         let message = v1::LeaveBarrierRequest { session, path: path.clone(), request_id: self.pending.id(&path, None) };
-        let left = self.client.wait_by(|a| a.leave_barrier(&message)).await;
-        self.pending.settle(&path, true, &left);
-        left
+        let result = self.client.wait_unary_with(|a| a.leave_barrier(&message)).await;
+        self.pending.remove_if_certain(&path, true, &result);
+        result
     }
 
     /// Aborts the current generation of a barrier at which the session waits: no participant passes, and all waiting
@@ -67,7 +67,7 @@ impl Session {
             reason: reason.to_owned(),
             request_id: request_id(),
         };
-        self.client.ask(message, |a, r| async move { a.barriers().abort_barrier(r).await }).await
+        self.client.unary(message, |a, r| async move { a.barriers().abort_barrier(r).await }).await
     }
 }
 
@@ -77,14 +77,14 @@ impl Client {
     /// Does not block. Repeated when needed. Reasons: `BAD_REQUEST`, `BARRIER_NOT_THERE`, `NOT_SERVED`.
     pub async fn barrier(&self, path: &str) -> Result<v1::GetBarrierResponse, Error> {
         let message = v1::GetBarrierRequest { path: path.to_owned(), require_quorum: false };
-        self.ask(message, |a, r| async move { a.barriers().get_barrier(r).await }).await
+        self.unary(message, |a, r| async move { a.barriers().get_barrier(r).await }).await
     }
 
     /// Returns the barriers with a path prefix, sorted by path; all pages as one response.
     ///
     /// Does not block. Repeated when needed. Reasons: `BAD_REQUEST`, `NOT_SERVED`.
     pub async fn barriers(&self, prefix: &str) -> Result<v1::ListBarriersResponse, Error> {
-        self.pages(|a, page_size, page_token| {
+        self.list_all_pages(|a, page_size, page_token| {
             let message =
                 v1::ListBarriersRequest { prefix: prefix.to_owned(), page_size, page_token, require_quorum: false };
             async move { a.barriers().list_barriers(a.request(message)).await }

@@ -45,17 +45,17 @@ impl Client {
 }
 
 impl<T: Clone + Send + Sync + 'static> Cache<T> {
-    async fn open(watch: Watch<impl Update<Entry = T>>, limit: Duration) -> Result<Self, Error> {
+    async fn open(watch: Watch<impl Update<Entry = T>>, timeout: Duration) -> Result<Self, Error> {
         let connection = watch.state.clone();
         let (feed, state) = Feed::start(watch);
         let mut cache = Self { state, feed: Arc::new(feed) };
         let loaded = cache.state.wait_for(|state| state.revision.is_some() || state.has_ended);
-        if tokio::time::timeout(limit, loaded).await.is_err() {
+        if tokio::time::timeout(timeout, loaded).await.is_err() {
             let tried = match &connection.borrow().status {
                 WatchStatus::Connecting { failed, .. } => failed.iter().cloned().collect(),
                 WatchStatus::Connected { .. } => Vec::new(),
             };
-            return Err(Error::Deadline { limit, tried });
+            return Err(Error::Deadline { limit: timeout, tried });
         }
         cache.error().map_or(Ok(cache), Err)
     }

@@ -68,20 +68,20 @@ impl Client {
     /// Returns a client that uses only this endpoint, over the same connection. `None` if this client has no such
     /// endpoint.
     pub fn at(&self, endpoint: &str) -> Option<Self> {
-        let wanted = Address::parse(endpoint).ok()?.to_string();
-        self.each().find(|client| client.endpoints().eq([wanted.as_str()]))
+        let name = Address::parse(endpoint).ok()?.to_string();
+        self.each().find(|client| client.endpoints().eq([name.as_str()]))
     }
 
     /// Returns a single-endpoint client for each endpoint, over the same connections.
     pub fn each(&self) -> impl Iterator<Item = Self> {
-        (0..self.pool.len()).map(|index| Self { pool: self.pool.only(index), ..self.clone() })
+        (0..self.pool.len()).map(|index| Self { pool: self.pool.with_only(index), ..self.clone() })
     }
 
     /// Returns the last installed view and its state. In `VIEW_STATE_TRANSITION` nobody may act on the view.
     ///
     /// Does not block. Repeated when needed. Reasons: `NO_VIEW` when every agent asked is forming its first view.
     pub async fn view(&self) -> Result<v1::GetViewResponse, Error> {
-        self.ask(v1::GetViewRequest {}, |a, r| async move { a.membership().get_view(r).await }).await
+        self.unary(v1::GetViewRequest {}, |a, r| async move { a.membership().get_view(r).await }).await
     }
 
     /// Returns all nodes that the answering node knows, members first, each with its link and channels; all pages as
@@ -89,7 +89,7 @@ impl Client {
     ///
     /// Does not block. Repeated when needed. The header is that of the first page.
     pub async fn nodes(&self) -> Result<v1::ListNodesResponse, Error> {
-        self.pages(|a, page_size, page_token| async move {
+        self.list_all_pages(|a, page_size, page_token| async move {
             let request = a.request(v1::ListNodesRequest { page_size, page_token });
             a.membership().list_nodes(request).await
         })
@@ -101,7 +101,7 @@ impl Client {
     /// Does not block. Repeated when needed. Reasons: `BAD_REQUEST`, `NODE_NOT_FOUND`.
     pub async fn node(&self, name: &str) -> Result<v1::GetNodeResponse, Error> {
         let message = v1::GetNodeRequest { node_name: name.to_owned() };
-        self.ask(message, |a, r| async move { a.membership().get_node(r).await }).await
+        self.unary(message, |a, r| async move { a.membership().get_node(r).await }).await
     }
 
     /// Returns whether the answering node has quorum at this moment, and for how long that is guaranteed.
@@ -109,14 +109,14 @@ impl Client {
     /// Lack of quorum is not an error. Count [`valid_duration`](v1::Quorum::valid_duration) from before the call.
     /// Blocks for less than a second, and only while quorum passes from one epoch to the next. Repeated when needed.
     pub async fn quorum(&self) -> Result<v1::GetQuorumResponse, Error> {
-        self.ask(v1::GetQuorumRequest {}, |a, r| async move { a.quorum().get_quorum(r).await }).await
+        self.unary(v1::GetQuorumRequest {}, |a, r| async move { a.quorum().get_quorum(r).await }).await
     }
 
     /// Returns the voters and the policy for choosing them, as far as the answering node knows.
     ///
     /// Does not block. Repeated when needed.
     pub async fn voters(&self) -> Result<v1::ListVotersResponse, Error> {
-        self.ask(v1::ListVotersRequest {}, |a, r| async move { a.quorum().list_voters(r).await }).await
+        self.unary(v1::ListVotersRequest {}, |a, r| async move { a.quorum().list_voters(r).await }).await
     }
 
     /// Sets the policy for choosing voters: automatically by the cluster, or by name.
@@ -124,29 +124,29 @@ impl Client {
     /// Blocks until the policy is durable; the voters change afterwards. Repeated when needed. Reasons: `BAD_REQUEST`,
     /// `NODE_NOT_FOUND`, `QUORUM_LOST`, `OUTCOME_UNKNOWN`.
     pub async fn set_voters(&self, request: v1::SetVotersRequest) -> Result<v1::SetVotersResponse, Error> {
-        self.ask(request, |a, r| async move { a.quorum().set_voters(r).await }).await
+        self.unary(request, |a, r| async move { a.quorum().set_voters(r).await }).await
     }
 
     /// Predicts the effect on quorum if the given nodes failed or left. Changes nothing.
     ///
     /// Does not block. Repeated when needed. Reasons: `BAD_REQUEST`, `NODE_NOT_FOUND`.
     pub async fn explain_quorum(&self, request: v1::ExplainQuorumRequest) -> Result<v1::ExplainQuorumResponse, Error> {
-        self.ask(request, |a, r| async move { a.quorum().explain_quorum(r).await }).await
+        self.unary(request, |a, r| async move { a.quorum().explain_quorum(r).await }).await
     }
 
     /// Returns the answering agent's version, identity, addresses, uptime and effective configuration.
     ///
     /// Does not block. Repeated when needed.
     pub async fn agent(&self) -> Result<v1::GetAgentResponse, Error> {
-        self.ask(v1::GetAgentRequest {}, |a, r| async move { a.admin().get_agent(r).await }).await
+        self.unary(v1::GetAgentRequest {}, |a, r| async move { a.admin().get_agent(r).await }).await
     }
 
     /// Returns the names of the answering agent's cluster and of the clusters of clusters above it, the nearest first.
     ///
     /// Does not block. Repeated when needed.
     pub async fn levels(&self) -> Result<Vec<String>, Error> {
-        let answer = self.ask(v1::ListLevelsRequest {}, |a, r| async move { a.hierarchy().list_levels(r).await });
-        Ok(answer.await?.levels)
+        let response = self.unary(v1::ListLevelsRequest {}, |a, r| async move { a.hierarchy().list_levels(r).await });
+        Ok(response.await?.levels)
     }
 
     /// Returns all sites of a cluster of clusters, with the report of each. The client needs the option
@@ -154,7 +154,7 @@ impl Client {
     ///
     /// Does not block. Repeated when needed. Reasons: `BAD_REQUEST` when the client is not at a cluster of clusters.
     pub async fn sites(&self) -> Result<v1::ListSitesResponse, Error> {
-        self.ask(v1::ListSitesRequest {}, |a, r| async move { a.hierarchy().list_sites(r).await }).await
+        self.unary(v1::ListSitesRequest {}, |a, r| async move { a.hierarchy().list_sites(r).await }).await
     }
 
     /// Watches the sites of a cluster of clusters: all of them first, and again after every change. See [`Watch`] for
@@ -187,9 +187,9 @@ impl Client {
             return Err(Error::SeveralEndpoints(self.pool.len()));
         }
         let total = self.pool.options().leave_timeout;
-        let limits = Limits { share: Some(total), ..self.pool.limits(total) };
+        let limits = Limits { attempt_timeout: Some(total), ..self.pool.limits(total) };
         let leave = |a: Attempt, r| async move { a.membership().leave(r).await };
-        self.ask_within(limits, request, leave).await.result
+        self.unary_with_limits(limits, request, leave).await.result
     }
 
     /// Removes a node from the cluster. Every member refuses the node until [`readmit`](Self::readmit).
@@ -212,7 +212,7 @@ impl Client {
     /// Like [`evict`](Self::evict), but the request can accept the end of quorum.
     pub async fn evict_with(&self, message: v1::EvictNodeRequest) -> Result<v1::EvictNodeResponse, Error> {
         let evict = |a: Attempt, r| async move { a.membership().evict_node(r).await };
-        settled(self.ask_within(self.limits(false), message, evict).await)
+        resolve_eviction_retry(self.unary_with_limits(self.limits(false), message, evict).await)
     }
 
     /// Lifts an eviction; the node comes back by itself when its agent runs.
@@ -222,7 +222,7 @@ impl Client {
     pub async fn readmit(&self, name: &str) -> Result<v1::ReadmitNodeResponse, Error> {
         let message = v1::ReadmitNodeRequest { node_name: name.to_owned() };
         let readmit = |a: Attempt, r| async move { a.membership().readmit_node(r).await };
-        settled(self.ask_within(self.limits(false), message, readmit).await)
+        resolve_eviction_retry(self.unary_with_limits(self.limits(false), message, readmit).await)
     }
 
     /// Returns the history of views that the answering node stores, oldest first; all pages as one response.
@@ -232,7 +232,7 @@ impl Client {
     /// needed.
     /// Reasons: `BAD_REQUEST`, `BAD_CURSOR`.
     pub async fn list_events(&self, filter: v1::ListEventsRequest) -> Result<v1::ListEventsResponse, Error> {
-        self.pages(|a, page_size, page_token| {
+        self.list_all_pages(|a, page_size, page_token| {
             let request = v1::ListEventsRequest { page_size, page_token, ..filter.clone() };
             async move { a.events().list_events(a.request(request)).await }
         })
@@ -245,7 +245,7 @@ impl Client {
     /// `page_size` and `page_token` of the filter are not used. Does not block. Repeated when needed. Reasons:
     /// `BAD_REQUEST`, `CLUSTER_STATE` when the cluster was never formed, `QUORUM_LOST` at a node that does not vote.
     pub async fn list_history(&self, filter: v1::ListHistoryRequest) -> Result<v1::ListHistoryResponse, Error> {
-        self.pages(|a, page_size, page_token| {
+        self.list_all_pages(|a, page_size, page_token| {
             let request = v1::ListHistoryRequest { page_size, page_token, ..filter.clone() };
             async move { a.events().list_history(a.request(request)).await }
         })
@@ -257,7 +257,7 @@ impl Client {
     /// Does not block. Repeated when needed. Reasons: `CLUSTER_STATE` when the cluster was never formed, `QUORUM_LOST` at a
     /// node that does not vote.
     pub async fn settings(&self) -> Result<v1::ListSettingsResponse, Error> {
-        self.ask(v1::ListSettingsRequest {}, |a, r| async move { a.admin().list_settings(r).await }).await
+        self.unary(v1::ListSettingsRequest {}, |a, r| async move { a.admin().list_settings(r).await }).await
     }
 
     /// Changes a setting of the whole cluster; an empty value removes it.
@@ -266,7 +266,7 @@ impl Client {
     /// `OUTCOME_UNKNOWN`.
     pub async fn set_setting(&self, name: &str, value: &str) -> Result<v1::SetSettingResponse, Error> {
         let message = v1::SetSettingRequest { name: name.to_owned(), value: value.to_owned() };
-        self.ask(message, |a, r| async move { a.admin().set_setting(r).await }).await
+        self.unary(message, |a, r| async move { a.admin().set_setting(r).await }).await
     }
 
     /// Forms a new cluster after a disaster, from the data of the node at this client's single endpoint. With
@@ -334,35 +334,35 @@ impl Client {
     }
 
     /// Makes a call that is safe to repeat, within the client's deadline.
-    pub(crate) async fn ask<M, T, F, Fut>(&self, message: M, call: F) -> Result<T, Error>
+    pub(crate) async fn unary<M, T, F, Fut>(&self, message: M, call: F) -> Result<T, Error>
     where
         M: Clone,
         F: Fn(Attempt, Request<M>) -> Fut,
         Fut: Future<Output = Result<Response<T>, Status>>,
     {
-        self.ask_within(self.limits(false), message, call).await.result
+        self.unary_with_limits(self.limits(false), message, call).await.result
     }
 
     /// Makes a call that is safe to repeat and that waits for other sessions, without a deadline.
-    pub(crate) async fn wait<M, T, F, Fut>(&self, message: M, call: F) -> Result<T, Error>
+    pub(crate) async fn wait_unary<M, T, F, Fut>(&self, message: M, call: F) -> Result<T, Error>
     where
         M: Clone,
         F: Fn(Attempt, Request<M>) -> Fut,
         Fut: Future<Output = Result<Response<T>, Status>>,
     {
-        self.ask_within(Limits::NONE, message, call).await.result
+        self.unary_with_limits(Limits::NONE, message, call).await.result
     }
 
-    /// Like [`Self::ask`], for a call that builds its own request.
-    pub(crate) async fn ask_by<T, Fut>(&self, call: impl FnMut(Attempt) -> Fut) -> Result<T, Error>
+    /// Like [`Self::unary`], for a call that builds its own request.
+    pub(crate) async fn unary_with<T, Fut>(&self, call: impl FnMut(Attempt) -> Fut) -> Result<T, Error>
     where
         Fut: Future<Output = Result<Response<T>, Status>>,
     {
         self.pool.call(Safety::Idempotent, self.limits(false), call).await.result
     }
 
-    /// Like [`Self::wait`], for a call that builds its own request.
-    pub(crate) async fn wait_by<T, Fut>(&self, call: impl FnMut(Attempt) -> Fut) -> Result<T, Error>
+    /// Like [`Self::wait_unary`], for a call that builds its own request.
+    pub(crate) async fn wait_unary_with<T, Fut>(&self, call: impl FnMut(Attempt) -> Fut) -> Result<T, Error>
     where
         Fut: Future<Output = Result<Response<T>, Status>>,
     {
@@ -370,7 +370,7 @@ impl Client {
     }
 
     /// Reads all pages of a listing. `list` asks for the page of the given size and token.
-    pub(crate) async fn pages<P, F, Fut>(&self, list: F) -> Result<P, Error>
+    pub(crate) async fn list_all_pages<P, F, Fut>(&self, list: F) -> Result<P, Error>
     where
         P: Page,
         F: Fn(Attempt, u32, String) -> Fut,
@@ -386,7 +386,7 @@ impl Client {
 
     /// Makes a call that is safe to repeat, within these limits. Also reports whether an earlier attempt may have taken
     /// effect.
-    pub(crate) async fn ask_within<M, T, F, Fut>(&self, limits: Limits, message: M, call: F) -> Outcome<T>
+    pub(crate) async fn unary_with_limits<M, T, F, Fut>(&self, limits: Limits, message: M, call: F) -> Outcome<T>
     where
         M: Clone,
         F: Fn(Attempt, Request<M>) -> Fut,
@@ -401,9 +401,9 @@ impl Client {
 }
 
 /// Treats a retry as successful if it finds the eviction state that an earlier attempt may have brought about.
-fn settled<T: Default>(outcome: Outcome<T>) -> Result<T, Error> {
+fn resolve_eviction_retry<T: Default>(outcome: Outcome<T>) -> Result<T, Error> {
     match outcome.result {
-        Err(_) if outcome.retry_refused == Some(Reason::EvictionState) => Ok(T::default()),
+        Err(_) if outcome.retry_refusal == Some(Reason::EvictionState) => Ok(T::default()),
         result => result,
     }
 }

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 /// A reading of the clock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Moment(Duration);
+pub(crate) struct BootInstant(Duration);
 
-impl Moment {
+impl BootInstant {
     /// Returns the current time.
     pub(crate) fn now() -> Self {
         Self(elapsed())
@@ -18,12 +18,12 @@ impl Moment {
     }
 
     /// Returns this moment plus a duration.
-    pub(crate) fn after(self, time: Duration) -> Self {
-        Self(self.0.saturating_add(time))
+    pub(crate) fn plus(self, duration: Duration) -> Self {
+        Self(self.0.saturating_add(duration))
     }
 
     /// Returns the time until this moment; zero if it has passed.
-    pub(crate) fn left(self) -> Duration {
+    pub(crate) fn remaining(self) -> Duration {
         self.0.saturating_sub(elapsed())
     }
 }
@@ -48,10 +48,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_left_is_never_negative() {
-        let now = Moment::now();
-        assert!(now.left().is_zero());
-        let later = now.after(Duration::from_secs(60));
-        assert!(later > now && later.left() > Duration::from_secs(50));
+    fn remaining_time_is_never_negative() {
+        let now = BootInstant::now();
+        assert!(now.remaining().is_zero());
+        let later = now.plus(Duration::from_secs(60));
+        assert!(later > now && later.remaining() > Duration::from_secs(50));
     }
 }

@@ -7,7 +7,7 @@ use crate::error::Error;
 use crate::held::Held;
 use crate::request::request_id;
 use crate::session::Session;
-use crate::session::place::{Place, Queue};
+use crate::session::queue_guard::{Queue, QueueGuard};
 use crate::watch::{self, Watch};
 
 impl Session {
@@ -18,8 +18,8 @@ impl Session {
     /// being a candidate. Tasks that share a session lead one after the other. Reasons: `BAD_REQUEST`, the `SESSION`
     /// reasons, `NAME_MISMATCH`, `LIMIT_REACHED`.
     pub async fn lead(&self, path: &str, value: impl Into<Vec<u8>>) -> Result<Held, Error> {
-        let (place, answer) = self.stand_for(path, value.into()).await?;
-        Ok(Held::new(place.held(), answer.token))
+        let (guard, response) = self.join_election(path, value.into()).await?;
+        Ok(Held::new(guard.into_granted(), response.token))
     }
 
     /// Joins an election until the session [resigns](Self::resign). The response has the fencing token of the term.
@@ -27,21 +27,21 @@ impl Session {
     /// Like [`lead`](Self::lead), but the leadership belongs to the session. Another task of the session that joins the
     /// same election gets the same token, and one resignation ends both.
     pub async fn campaign(&self, path: &str, value: impl Into<Vec<u8>>) -> Result<v1::CampaignResponse, Error> {
-        let (place, answer) = self.stand_for(path, value.into()).await?;
-        place.settle();
-        Ok(answer)
+        let (guard, response) = self.join_election(path, value.into()).await?;
+        guard.disarm();
+        Ok(response)
     }
 
-    async fn stand_for(&self, path: &str, value: Vec<u8>) -> Result<(Place, v1::CampaignResponse), Error> {
+    async fn join_election(&self, path: &str, value: Vec<u8>) -> Result<(QueueGuard, v1::CampaignResponse), Error> {
         let (session, path) = (self.token.to_string(), path.to_owned());
         let message = v1::CampaignRequest { session, path, value, delay: None, request_id: request_id() };
-        let turn = self.turns.take(&message.path).await;
-        let place = Place::new(self, &message.path, Queue::Election(Some(message.clone())), turn);
-        match self.client.wait(message, |a, r| async move { a.elections().campaign(r).await }).await {
-            Ok(answer) => Ok((place, answer)),
+        let path_guard = self.path_mutexes.acquire(&message.path).await;
+        let guard = QueueGuard::new(self, &message.path, Queue::Election(Some(message.clone())), path_guard);
+        match self.client.wait_unary(message, |a, r| async move { a.elections().campaign(r).await }).await {
+            Ok(response) => Ok((guard, response)),
             Err(error) => {
                 if !error.outcome_unknown() {
-                    place.settle();
+                    guard.disarm();
                 }
                 Err(error)
             }
@@ -55,7 +55,7 @@ impl Session {
     pub async fn proclaim(&self, path: &str, value: impl Into<Vec<u8>>) -> Result<v1::ProclaimResponse, Error> {
         let (session, path, value) = (self.token.to_string(), path.to_owned(), value.into());
         let message = v1::ProclaimRequest { session, path, value, request_id: request_id() };
-        self.client.ask(message, |a, r| async move { a.elections().proclaim(r).await }).await
+        self.client.unary(message, |a, r| async move { a.elections().proclaim(r).await }).await
     }
 
     /// Resigns as the leader, or withdraws as a candidate.
@@ -65,7 +65,7 @@ impl Session {
     pub async fn resign(&self, path: &str) -> Result<v1::ResignResponse, Error> {
         let message =
             v1::ResignRequest { session: self.token.to_string(), path: path.to_owned(), request_id: request_id() };
-        self.client.ask(message, |a, r| async move { a.elections().resign(r).await }).await
+        self.client.unary(message, |a, r| async move { a.elections().resign(r).await }).await
     }
 }
 
@@ -79,7 +79,7 @@ impl Client {
             consistency: v1::Consistency::Latest.into(),
             require_quorum: false,
         };
-        self.ask(message, |a, r| async move { a.elections().get_leader(r).await }).await
+        self.unary(message, |a, r| async move { a.elections().get_leader(r).await }).await
     }
 
     /// Watches the leader: the present one first, then each change. See [`Watch`] for what the stream does on its own;

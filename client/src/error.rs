@@ -11,7 +11,7 @@ use tonic::{Code, ConnectError, Status};
 use crate::reason::Reason;
 
 /// Part of the text of every error with an unknown outcome.
-pub(crate) const MAY_BE_MADE: &str = "the change may have been made";
+pub(crate) const OUTCOME_UNKNOWN_TEXT: &str = "the change may have been made";
 
 /// Error of a call or a watch. [`outcome_unknown`](Self::outcome_unknown) says whether it may have changed something.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
@@ -25,13 +25,13 @@ pub enum Error {
     #[error("the call acts on one agent, but {0} endpoints are given: give exactly one")]
     SeveralEndpoints(usize),
     /// No endpoint answered, or every endpoint that answered cannot serve at present.
-    #[error("no endpoint could serve the call{}", Listed(tried))]
+    #[error("no endpoint could serve the call{}", DisplayTried(tried))]
     Unavailable {
         /// Each endpoint that was tried, with its last failure.
         tried: Vec<Tried>,
     },
     /// The deadline passed.
-    #[error("no answer within {:?}{}", to_millis(*limit), Listed(tried))]
+    #[error("no answer within {:?}{}", to_millis(*limit), DisplayTried(tried))]
     Deadline {
         /// The deadline of the call.
         limit: Duration,
@@ -195,7 +195,7 @@ pub enum Cause {
     #[error("{0}")]
     Refused(Refusal),
     /// An attempt at this endpoint may have made the change. This is an additional entry, the last of its list.
-    #[error("{MAY_BE_MADE}")]
+    #[error("{OUTCOME_UNKNOWN_TEXT}")]
     OutcomeUnknown,
 }
 
@@ -215,12 +215,12 @@ impl Cause {
 
     /// Classifies a failed attempt. A status that the client created has the underlying error as its source; a status
     /// from the wire has no source.
-    pub(crate) fn of(status: &Status, endpoint: &str) -> Self {
+    pub(crate) fn from_status(status: &Status, endpoint: &str) -> Self {
         let Some(source) = status.source() else {
             return Self::Refused(Refusal {
                 endpoint: endpoint.to_owned(),
                 code: status.code(),
-                reason: Reason::of(status),
+                reason: Reason::from_status(status),
                 message: status.message().to_owned(),
             });
         };
@@ -229,7 +229,7 @@ impl Cause {
         if let Some(fault) = chain.iter().find_map(|error| error.downcast_ref::<Fault>()) {
             return Self::Untrusted(fault.clone());
         }
-        let root = chain.last().map(|root| plain_text(*root)).unwrap_or_default();
+        let root = chain.last().map(|root| text_without_errno(*root)).unwrap_or_default();
         if chain.iter().any(|error| error.is::<ConnectError>()) { Self::Connect(root) } else { Self::Lost(root) }
     }
 }
@@ -240,7 +240,7 @@ pub(crate) fn stream_ended() -> Status {
 }
 
 /// Returns the text of an error without the operating system's error number.
-fn plain_text(error: &(dyn StdError + 'static)) -> String {
+fn text_without_errno(error: &(dyn StdError + 'static)) -> String {
     let text = error.to_string();
     match text.split_once(" (os error ") {
         Some((plain, _)) => plain.to_owned(),
@@ -260,7 +260,7 @@ pub(crate) struct TriedList(Vec<Tried>);
 
 impl TriedList {
     /// Returns a refusal if the client cannot safely send its key to any of its `endpoints`.
-    pub(crate) fn exposed_key(&self, endpoints: usize) -> Option<Refusal> {
+    pub(crate) fn exposed_key_refusal(&self, endpoints: usize) -> Option<Refusal> {
         let faults = self.0.iter().filter_map(|Tried { endpoint, cause }| match cause {
             Cause::Untrusted(fault @ Fault::ExposedKey(_)) => Some((endpoint, fault)),
             _ => None,
@@ -270,9 +270,9 @@ impl TriedList {
         Some(Refusal { endpoint: endpoint.clone(), code, reason, message: fault.to_string() })
     }
 
-    pub(crate) fn note(&mut self, tried: Tried) {
-        match self.0.iter_mut().find(|known| known.endpoint == tried.endpoint) {
-            Some(known) => *known = tried,
+    pub(crate) fn record(&mut self, tried: Tried) {
+        match self.0.iter_mut().find(|existing| existing.endpoint == tried.endpoint) {
+            Some(existing) => *existing = tried,
             None => self.0.push(tried),
         }
     }
@@ -283,7 +283,7 @@ impl TriedList {
     }
 
     /// Whether some endpoint accepted a request and did not answer in time.
-    pub(crate) fn any_silent(&self) -> bool {
+    pub(crate) fn has_timeout(&self) -> bool {
         self.0.iter().any(|tried| matches!(tried.cause, Cause::Silent(_)))
     }
 
@@ -297,15 +297,15 @@ impl TriedList {
 }
 
 /// Shows a list of endpoints with their causes on one line.
-struct Listed<'a>(&'a [Tried]);
+struct DisplayTried<'a>(&'a [Tried]);
 
-impl fmt::Display for Listed<'_> {
+impl fmt::Display for DisplayTried<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for (index, tried) in self.0.iter().enumerate() {
-            let before = if index == 0 { ": " } else { "; " };
+            let separator = if index == 0 { ": " } else { "; " };
             match tried.cause {
-                Cause::OutcomeUnknown => write!(f, "{before}{MAY_BE_MADE}")?,
-                _ => write!(f, "{before}{tried}")?,
+                Cause::OutcomeUnknown => write!(f, "{separator}{OUTCOME_UNKNOWN_TEXT}")?,
+                _ => write!(f, "{separator}{tried}")?,
             }
         }
         Ok(())
@@ -321,31 +321,31 @@ mod tests {
     }
 
     #[test]
-    fn a_status_from_the_wire_is_a_refusal_and_one_of_our_own_is_not() {
-        let refused = Cause::of(&Status::unavailable("later"), "n1:1");
+    fn remote_status_is_refusal_and_local_status_is_not() {
+        let refused = Cause::from_status(&Status::unavailable("later"), "n1:1");
         assert!(matches!(refused, Cause::Refused(Refusal { code: Code::Unavailable, .. })));
         let io = || std::io::Error::from(std::io::ErrorKind::ConnectionRefused);
-        let connect = Cause::of(&Status::from_error(Box::new(ConnectError(Box::new(io())))), "n1:1");
+        let connect = Cause::from_status(&Status::from_error(Box::new(ConnectError(Box::new(io())))), "n1:1");
         assert_eq!(connect, Cause::Connect("connection refused".to_owned()));
         let reset = std::io::Error::from_raw_os_error(104);
-        let Cause::Lost(text) = Cause::of(&Status::from_error(Box::new(reset)), "n1:1") else { panic!() };
+        let Cause::Lost(text) = Cause::from_status(&Status::from_error(Box::new(reset)), "n1:1") else { panic!() };
         assert!(!text.contains("os error"), "{text}");
     }
 
     #[test]
     fn the_list_keeps_the_last_cause_of_each_endpoint() {
         let mut list = TriedList::default();
-        list.note(tried("n1:1", Cause::Connect("refused".to_owned())));
-        list.note(tried("n2:1", Cause::Ended));
-        list.note(tried("n1:1", Cause::Silent(Duration::from_nanos(1_666_666_666))));
-        assert!(list.any_silent());
+        list.record(tried("n1:1", Cause::Connect("refused".to_owned())));
+        list.record(tried("n2:1", Cause::Ended));
+        list.record(tried("n1:1", Cause::Silent(Duration::from_nanos(1_666_666_666))));
+        assert!(list.has_timeout());
         let error = Error::Unavailable { tried: list.into_vec() };
-        let shown = "no endpoint could serve the call: n1:1: silent for 1.666s; n2:1: the stream was ended";
-        assert_eq!(error.to_string(), shown);
+        let expected = "no endpoint could serve the call: n1:1: silent for 1.666s; n2:1: the stream was ended";
+        assert_eq!(error.to_string(), expected);
     }
 
     #[test]
-    fn the_reason_is_found_wherever_it_is() {
+    fn reason_is_found_in_refusal_and_in_tried_list() {
         let refusal = Refusal {
             endpoint: "n1:1".to_owned(),
             code: Code::Unavailable,

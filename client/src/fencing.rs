@@ -17,14 +17,14 @@ impl Client {
         request: v1::ConfigureFencingRequest,
     ) -> Result<v1::ConfigureFencingResponse, Error> {
         let configure = |a: Attempt, r| async move { a.fencing().configure_fencing(r).await };
-        self.ask_within(self.limits(request.dry_run), request, configure).await.result
+        self.unary_with_limits(self.limits(request.dry_run), request, configure).await.result
     }
 
     /// Returns all fence devices and levels.
     ///
     /// Does not block. Repeated when needed. Reasons: `QUORUM_LOST`.
     pub async fn fencing_config(&self) -> Result<v1::GetFencingConfigResponse, Error> {
-        self.ask(v1::GetFencingConfigRequest {}, |a, r| async move { a.fencing().get_fencing_config(r).await }).await
+        self.unary(v1::GetFencingConfigRequest {}, |a, r| async move { a.fencing().get_fencing_config(r).await }).await
     }
 
     /// Begins a check of all devices, or switches one member off and on after its services have moved.
@@ -35,7 +35,7 @@ impl Client {
         let test = |a: Attempt, r| async move { a.fencing().test_fencing(r).await };
         match power_off_node {
             Some(node) => self.test_fence_level(node, 0).await,
-            None => self.ask(v1::TestFencingRequest::default(), test).await,
+            None => self.unary(v1::TestFencingRequest::default(), test).await,
         }
     }
 
@@ -55,6 +55,6 @@ impl Client {
     /// Reasons: `BAD_REQUEST`, `CLUSTER_STATE` for a member, `CONFLICT` under another epoch, `QUORUM_LOST`, `OUTCOME_UNKNOWN`.
     pub async fn confirm_fenced(&self, node_name: &str, epoch: u64) -> Result<v1::ConfirmFencedResponse, Error> {
         let request = v1::ConfirmFencedRequest { node_name: node_name.to_owned(), epoch };
-        self.ask(request, |a, r| async move { a.fencing().confirm_fenced(r).await }).await
+        self.unary(request, |a, r| async move { a.fencing().confirm_fenced(r).await }).await
     }
 }

@@ -6,7 +6,7 @@ use quorate_proto::v1;
 
 use crate::error::Error;
 use crate::session::Session;
-use crate::session::place::Place;
+use crate::session::queue_guard::QueueGuard;
 
 /// A lock, or the leadership of an election, that is held until this guard is [released](Self::release) or dropped, also
 /// by a panic or a cancelled task.
@@ -16,18 +16,18 @@ use crate::session::place::Place;
 /// has seen.
 #[must_use = "it is given up at once when it is dropped"]
 pub struct Held {
-    place: Place,
+    guard: QueueGuard,
     token: v1::Token,
 }
 
 impl Held {
-    pub(crate) fn new(place: Place, token: Option<v1::Token>) -> Self {
-        Self { place, token: token.unwrap_or_default() }
+    pub(crate) fn new(guard: QueueGuard, token: Option<v1::Token>) -> Self {
+        Self { guard, token: token.unwrap_or_default() }
     }
 
     /// The path of the lock or election.
     pub fn path(&self) -> &str {
-        self.place.path()
+        self.guard.path()
     }
 
     /// The fencing token of the grant.
@@ -42,7 +42,7 @@ impl Held {
 
     /// The session that holds the lock or leadership.
     pub fn session(&self) -> &Session {
-        self.place.session()
+        self.guard.session()
     }
 
     /// Releases the lock or leadership, and waits until other sessions can get it.
@@ -50,7 +50,7 @@ impl Held {
     /// Repeated when needed. If no agent answers, the attempts continue in the background. Reasons: the `SESSION` reasons,
     /// `NAME_NOT_HELD`, `NOT_SERVED`, `OUTCOME_UNKNOWN`.
     pub async fn release(self) -> Result<(), Error> {
-        self.place.give_up().await
+        self.guard.release().await
     }
 }
 

@@ -12,15 +12,15 @@ use tonic::metadata::AsciiMetadataValue;
 use crate::error::OptionsError;
 
 /// The variable that names a key file. Agents set it for their services.
-const VARIABLE: &str = "QUORATE_KEY_FILE";
+const KEY_FILE_VARIABLE: &str = "QUORATE_KEY_FILE";
 /// The variable that allows a key in plain text to another machine, for a proxy that encrypts the connection.
-const ALLOW_PLAIN_TEXT: &str = "QUORATE_ALLOW_PLAINTEXT_KEY";
+const ALLOW_PLAIN_TEXT_VARIABLE: &str = "QUORATE_ALLOW_PLAINTEXT_KEY";
 /// Time after which a key file is read again.
-pub(crate) const REREAD: Duration = Duration::from_secs(1);
+pub(crate) const RELOAD_INTERVAL: Duration = Duration::from_secs(1);
 /// Maximum size of a key, in bytes.
-const MAX_KEY: usize = 512;
+const MAX_KEY_BYTES: usize = 512;
 /// Maximum number of bytes read from a key file.
-const MAX_FILE: u64 = 4096;
+const MAX_FILE_BYTES: u64 = 4096;
 
 /// The source of the key.
 #[derive(Clone, Default)]
@@ -46,18 +46,18 @@ impl Key {
         Ok(Self { file, last: Mutex::new((key, Instant::now())) })
     }
 
-    /// Returns the value of the metadata `authorization`, as the file had it at most `age` ago.
-    pub(crate) fn get(&self, age: Duration) -> Option<AsciiMetadataValue> {
+    /// Returns the value of the metadata `authorization`, as the file had it at most `max_age` ago.
+    pub(crate) fn get(&self, max_age: Duration) -> Option<AsciiMetadataValue> {
         let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
-        if let (Some(file), (Some(key), time)) = (&self.file, &mut *last)
-            && time.elapsed() >= age
+        if let (Some(file), (Some(key), read_at)) = (&self.file, &mut *last)
+            && read_at.elapsed() >= max_age
         {
             let bytes = read(file).unwrap_or_default();
-            let is_whole = |new: &AsciiMetadataValue| new.len() >= key.len() || bytes.ends_with(b"\n");
-            if let Some(new) = bearer(&bytes).ok().filter(is_whole) {
+            let is_complete = |new: &AsciiMetadataValue| new.len() >= key.len() || bytes.ends_with(b"\n");
+            if let Some(new) = bearer(&bytes).ok().filter(is_complete) {
                 *key = new;
             }
-            *time = Instant::now();
+            *read_at = Instant::now();
         }
         last.0.clone()
     }
@@ -67,13 +67,13 @@ impl Key {
 /// and a token of another form is meant for a proxy.
 pub(crate) fn needs_tls(key: Option<&AsciiMetadataValue>) -> bool {
     key.is_some_and(|key| key.as_encoded_bytes().starts_with(b"Bearer qk."))
-        && std::env::var_os(ALLOW_PLAIN_TEXT).is_none_or(|value| value != "1")
+        && std::env::var_os(ALLOW_PLAIN_TEXT_VARIABLE).is_none_or(|value| value != "1")
 }
 
 impl KeySource {
     fn path(&self) -> Option<PathBuf> {
         match self {
-            Self::Variable => std::env::var_os(VARIABLE).map(PathBuf::from),
+            Self::Variable => std::env::var_os(KEY_FILE_VARIABLE).map(PathBuf::from),
             Self::File(path) => Some(path.clone()),
             Self::Text(_) => None,
         }
@@ -82,38 +82,38 @@ impl KeySource {
     /// Loads the value of the metadata `authorization`; none without a key.
     fn load(&self) -> Result<Option<AsciiMetadataValue>, OptionsError> {
         if let Self::Text(text) = self {
-            return bearer(text.as_bytes()).map(Some).map_err(|why| OptionsError::Key(why.into()));
+            return bearer(text.as_bytes()).map(Some).map_err(|reason| OptionsError::Key(reason.into()));
         }
         let Some(path) = self.path() else { return Ok(None) };
-        let bad = |why: &dyn fmt::Display| OptionsError::Key(format!("{}: {why}", path.display()));
+        let key_error = |reason: &dyn fmt::Display| OptionsError::Key(format!("{}: {reason}", path.display()));
         match (read(&path), self) {
-            (Ok(bytes), _) => bearer(&bytes).map(Some).map_err(|why| bad(&why)),
+            (Ok(bytes), _) => bearer(&bytes).map(Some).map_err(|reason| key_error(&reason)),
             // A service may have changed its user or its root folder.
-            (Err(why), Self::Variable)
-                if matches!(why.kind(), io::ErrorKind::NotFound | io::ErrorKind::PermissionDenied) =>
+            (Err(reason), Self::Variable)
+                if matches!(reason.kind(), io::ErrorKind::NotFound | io::ErrorKind::PermissionDenied) =>
             {
                 Ok(None)
             }
-            (Err(why), _) => Err(bad(&why)),
+            (Err(reason), _) => Err(key_error(&reason)),
         }
     }
 }
 
 fn read(path: &Path) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
-    File::open(path)?.take(MAX_FILE).read_to_end(&mut bytes)?;
+    File::open(path)?.take(MAX_FILE_BYTES).read_to_end(&mut bytes)?;
     Ok(bytes)
 }
 
 fn bearer(bytes: &[u8]) -> Result<AsciiMetadataValue, &'static str> {
-    const FORM: &str = "a key is one line of at most 512 printable ASCII characters without spaces";
+    const FORMAT_ERROR: &str = "a key is one line of at most 512 printable ASCII characters without spaces";
     let key = match bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(bytes).trim_ascii() {
         [] => return Err("it is empty"),
         [0xff, 0xfe, ..] | [0xfe, 0xff, ..] | [_, 0, ..] => return Err("it is UTF-16: save it as UTF-8"),
-        key if key.len() <= MAX_KEY && key.iter().all(u8::is_ascii_graphic) => key,
-        _ => return Err(FORM),
+        key if key.len() <= MAX_KEY_BYTES && key.iter().all(u8::is_ascii_graphic) => key,
+        _ => return Err(FORMAT_ERROR),
     };
-    let mut value = AsciiMetadataValue::try_from([b"Bearer ", key].concat()).map_err(|_| FORM)?;
+    let mut value = AsciiMetadataValue::try_from([b"Bearer ", key].concat()).map_err(|_| FORMAT_ERROR)?;
     value.set_sensitive(true);
     Ok(value)
 }
@@ -121,7 +121,7 @@ fn bearer(bytes: &[u8]) -> Result<AsciiMetadataValue, &'static str> {
 impl fmt::Debug for KeySource {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Variable => f.write_str(VARIABLE),
+            Self::Variable => f.write_str(KEY_FILE_VARIABLE),
             Self::File(path) => path.fmt(f),
             Self::Text(_) => f.write_str("(hidden)"),
         }
@@ -148,10 +148,10 @@ mod tests {
     }
 
     #[test]
-    fn a_key_is_read_as_editors_save_it_and_is_never_shown() {
+    fn key_ignores_bom_and_whitespace_and_is_hidden_in_debug() {
         assert_eq!(bearer(b"\xef\xbb\xbf qk.1\r\n").unwrap(), "Bearer qk.1");
-        for (bytes, why) in [(&b"\n"[..], "empty"), (b"\xff\xfeq\0", "UTF-16"), (b"qk.1\nqk.2", "one line")] {
-            assert!(bearer(bytes).unwrap_err().contains(why));
+        for (bytes, reason) in [(&b"\n"[..], "empty"), (b"\xff\xfeq\0", "UTF-16"), (b"qk.1\nqk.2", "one line")] {
+            assert!(bearer(bytes).unwrap_err().contains(reason));
         }
         let source = KeySource::Text("qk.1".into());
         assert!(!format!("{source:?} {:?}", source.load()).contains("qk.1"));

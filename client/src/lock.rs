@@ -10,7 +10,7 @@ use crate::held::Held;
 use crate::reason::Reason;
 use crate::request::request_id;
 use crate::session::Session;
-use crate::session::place::{Place, Queue};
+use crate::session::queue_guard::{Queue, QueueGuard};
 
 impl Session {
     /// Takes an exclusive, shared or counted lock, as `claim` specifies, and holds it until the returned guard is
@@ -21,8 +21,8 @@ impl Session {
     /// Reasons: `BAD_REQUEST`, the `SESSION` reasons, `NAME_HELD` and `NAME_DELAYED` (with `no_wait`), `NAME_MISMATCH`,
     /// `LIMIT_REACHED`.
     pub async fn lock(&self, claim: v1::LockClaim) -> Result<Held, Error> {
-        let (place, answer) = self.queue_for(claim).await?;
-        Ok(Held::new(place.held(), answer.token))
+        let (guard, response) = self.request_lock(claim).await?;
+        Ok(Held::new(guard.into_granted(), response.token))
     }
 
     /// Takes a lock until it is [released](Self::release); the answer has its fencing token.
@@ -30,27 +30,28 @@ impl Session {
     /// Like [`lock`](Self::lock), but the session is the holder. Another task of the session that takes the same lock
     /// gets the same token, and one release ends both.
     pub async fn acquire(&self, claim: v1::LockClaim) -> Result<v1::AcquireLockResponse, Error> {
-        let (place, answer) = self.queue_for(claim).await?;
-        place.settle();
-        Ok(answer)
+        let (guard, response) = self.request_lock(claim).await?;
+        guard.disarm();
+        Ok(response)
     }
 
-    async fn queue_for(&self, claim: v1::LockClaim) -> Result<(Place, v1::AcquireLockResponse), Error> {
-        let (session, path, patient) = (self.token.to_string(), claim.path.clone(), !claim.no_wait);
-        let turn = match patient {
-            true => self.turns.take(&path).await,
-            false => self.turns.take_free(&path).await?.ok_or_else(held_here)?,
+    async fn request_lock(&self, claim: v1::LockClaim) -> Result<(QueueGuard, v1::AcquireLockResponse), Error> {
+        let (session, path, should_wait) = (self.token.to_string(), claim.path.clone(), !claim.no_wait);
+        let path_guard = match should_wait {
+            true => self.path_mutexes.acquire(&path).await,
+            false => self.path_mutexes.try_acquire(&path).await?.ok_or_else(held_by_this_session)?,
         };
         let message = v1::AcquireLockRequest { session, claim: Some(claim), request_id: request_id() };
-        let place = Place::new(self, &path, Queue::Lock(Some(message.clone())), turn);
+        let guard = QueueGuard::new(self, &path, Queue::Lock(Some(message.clone())), path_guard);
         let call = |attempt: Attempt| attempt.acquire_lock(&message);
-        let answer = if patient { self.client.wait_by(call).await } else { self.client.ask_by(call).await };
-        match answer {
-            Ok(answer) => Ok((place, answer)),
+        let response =
+            if should_wait { self.client.wait_unary_with(call).await } else { self.client.unary_with(call).await };
+        match response {
+            Ok(response) => Ok((guard, response)),
             Err(error) => {
                 // Without a response, the lock may still have been granted.
                 if error.is_certain_refusal() {
-                    place.settle();
+                    guard.disarm();
                 }
                 Err(error)
             }
@@ -64,7 +65,7 @@ impl Session {
     pub async fn release(&self, path: &str) -> Result<v1::ReleaseLockResponse, Error> {
         let (session, path) = (self.token.to_string(), path.to_owned());
         let message = v1::ReleaseLockRequest { session, path, token: None, request_id: request_id() };
-        self.client.ask_by(|a| a.release_lock(&message)).await
+        self.client.unary_with(|a| a.release_lock(&message)).await
     }
 }
 
@@ -79,12 +80,12 @@ impl Client {
             consistency: v1::Consistency::Latest.into(),
             require_quorum: false,
         };
-        self.ask(message, |a, r| async move { a.locks().get_lock(r).await }).await
+        self.unary(message, |a, r| async move { a.locks().get_lock(r).await }).await
     }
 }
 
 /// Returns the refusal that an agent would send if the holder were another session.
-fn held_here() -> Error {
+fn held_by_this_session() -> Error {
     Error::Refused(Refusal {
         endpoint: String::new(),
         code: Code::FailedPrecondition,

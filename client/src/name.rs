@@ -24,7 +24,7 @@ impl Session {
     /// Otherwise like [`bind`](Self::bind), with one more reason: `NAME_CHANGED`.
     pub async fn bind_name(&self, request: v1::BindNameRequest) -> Result<v1::BindNameResponse, Error> {
         let message = v1::BindNameRequest { session: self.token.to_string(), request_id: request_id(), ..request };
-        self.client.ask_by(|a| a.bind_name(&message)).await
+        self.client.unary_with(|a| a.bind_name(&message)).await
     }
 
     /// Removes a binding of the session.
@@ -34,7 +34,7 @@ impl Session {
     pub async fn unbind(&self, path: &str) -> Result<v1::UnbindNameResponse, Error> {
         let (session, path) = (self.token.to_string(), path.to_owned());
         let message = v1::UnbindNameRequest { session, path, expected_revision: None, request_id: request_id() };
-        self.client.ask_by(|a| a.unbind_name(&message)).await
+        self.client.unary_with(|a| a.unbind_name(&message)).await
     }
 }
 
@@ -49,7 +49,7 @@ impl Client {
             consistency: v1::Consistency::Latest.into(),
             require_quorum: false,
         };
-        self.ask(message, |a, r| async move { a.names().get_name(r).await }).await
+        self.unary(message, |a, r| async move { a.names().get_name(r).await }).await
     }
 
     /// Returns the answering agent's bindings with a path prefix, sorted by path; all pages as one response.
@@ -57,7 +57,7 @@ impl Client {
     /// Each page shows the state at the time of its request. For a consistent snapshot and later changes, use
     /// [`watch_names`](Self::watch_names). Repeated when needed. Reasons: `BAD_REQUEST`, `NOT_SERVED`.
     pub async fn names(&self, prefix: &str) -> Result<v1::ListNamesResponse, Error> {
-        self.pages(|a, page_size, page_token| {
+        self.list_all_pages(|a, page_size, page_token| {
             let consistency = v1::Consistency::Local.into();
             let message = v1::ListNamesRequest {
                 prefix: prefix.to_owned(),
@@ -78,7 +78,7 @@ impl Client {
     /// Repeated when needed. Reasons: `BAD_REQUEST`, `NAME_DELAYED` (all names are reserved: give no path), `NOT_SERVED`, `OUTCOME_UNKNOWN`.
     pub async fn end_reservation(&self, path: Option<&str>) -> Result<v1::EndReservationResponse, Error> {
         let message = v1::EndReservationRequest { path: path.unwrap_or_default().to_owned() };
-        self.ask(message, |a, r| async move { a.names().end_reservation(r).await }).await
+        self.unary(message, |a, r| async move { a.names().end_reservation(r).await }).await
     }
 
     /// Watches the bindings with a path prefix, without gaps. See [`Watch`] for what the stream does on its own.

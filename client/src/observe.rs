@@ -41,7 +41,7 @@ impl Observer {
     }
 
     /// Calls the observer. A panic in the observer is logged, and the call continues.
-    fn tell(&self, report: &AttemptReport<'_>) {
+    fn notify(&self, report: &AttemptReport<'_>) {
         if catch_unwind(AssertUnwindSafe(|| (self.0)(report))).is_err() {
             tracing::error!("the observer of the client panicked");
         }
@@ -91,7 +91,7 @@ pub(crate) fn span<T>(endpoint: &str) -> Span {
 }
 
 /// Reports an attempt that has ended.
-pub(crate) fn attempted<T>(
+pub(crate) fn report_attempt<T>(
     observer: Option<&Observer>,
     span: &Span,
     endpoint: &str,
@@ -111,7 +111,7 @@ pub(crate) fn attempted<T>(
         debug!(method = method::<T>(), endpoint, %cause, "an attempt failed");
     }
     if let Some(observer) = observer {
-        observer.tell(&AttemptReport { method: method::<T>(), endpoint, took, failure });
+        observer.notify(&AttemptReport { method: method::<T>(), endpoint, took, failure });
     }
 }
 
@@ -140,7 +140,7 @@ mod tests {
     use quorate_proto::v1;
 
     #[test]
-    fn a_method_is_known_by_its_answer() {
+    fn method_name_comes_from_response_type() {
         assert_eq!(method::<v1::AcquireLockResponse>(), "AcquireLock");
         assert_eq!(method::<Vec<u8>>(), "call");
     }

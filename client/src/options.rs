@@ -194,31 +194,31 @@ impl ClientOptions {
 
     /// Checks every value and parses the endpoints.
     pub(crate) fn check(&self) -> Result<Vec<Address>, OptionsError> {
-        check_duration("connect_timeout", self.connect_timeout, 10 * MILLISECOND..=MINUTE)?;
-        check_duration("call_timeout", self.call_timeout, 10 * MILLISECOND..=HOUR)?;
+        check_range("connect_timeout", self.connect_timeout, 10 * MILLISECOND..=MINUTE)?;
+        check_range("call_timeout", self.call_timeout, 10 * MILLISECOND..=HOUR)?;
         if let Some(timeout) = self.attempt_timeout {
-            check_duration("attempt_timeout", timeout, 10 * MILLISECOND..=HOUR)?;
+            check_range("attempt_timeout", timeout, 10 * MILLISECOND..=HOUR)?;
         }
-        check_duration("leave_timeout", self.leave_timeout, 10 * MILLISECOND..=HOUR)?;
-        check_duration("keep_alive_interval", self.keep_alive_interval, 1000 * MILLISECOND..=HOUR)?;
-        check_duration("keep_alive_timeout", self.keep_alive_timeout, 100 * MILLISECOND..=HOUR)?;
-        check_duration("rounds", self.rounds, 1..=100)?;
-        check_duration("max_message_size", self.max_message_size, 64 << 10..=1 << 30)?;
-        check_duration("number of endpoints", self.endpoints.len(), 1..=MAX_ENDPOINTS)?;
+        check_range("leave_timeout", self.leave_timeout, 10 * MILLISECOND..=HOUR)?;
+        check_range("keep_alive_interval", self.keep_alive_interval, 1000 * MILLISECOND..=HOUR)?;
+        check_range("keep_alive_timeout", self.keep_alive_timeout, 100 * MILLISECOND..=HOUR)?;
+        check_range("rounds", self.rounds, 1..=100)?;
+        check_range("max_message_size", self.max_message_size, 64 << 10..=1 << 30)?;
+        check_range("number of endpoints", self.endpoints.len(), 1..=MAX_ENDPOINTS)?;
         self.endpoints.iter().map(|text| self.endpoint(text)).collect()
     }
 
     /// Returns the level as request metadata.
     pub(crate) fn level(&self) -> Result<Option<AsciiMetadataValue>, OptionsError> {
         let Some(at) = &self.at else { return Ok(None) };
-        let plain = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || matches!(byte, b'-' | b'.');
-        let is_name = |text: &str| (1..=63).contains(&text.len()) && text.bytes().all(plain);
+        let is_allowed = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || matches!(byte, b'-' | b'.');
+        let is_name = |text: &str| (1..=63).contains(&text.len()) && text.bytes().all(is_allowed);
         let value = at.parse().ok().filter(|_| is_name(at));
-        let bad = || {
+        let invalid = || {
             let allowed = "the name of a cluster: 1 to 63 characters of a-z, 0-9, '-' and '.'".to_owned();
             OptionsError::OutOfRange { name: "at", value: format!("{at:?}"), allowed }
         };
-        value.map(Some).ok_or_else(bad)
+        value.map(Some).ok_or_else(invalid)
     }
 
     /// Reads the TLS files, if TLS is configured.
@@ -227,23 +227,23 @@ impl ClientOptions {
     }
 
     fn endpoint(&self, text: &str) -> Result<Address, OptionsError> {
-        let bad = |why| OptionsError::Endpoint { value: text.to_owned(), why };
-        let address = Address::parse(text).map_err(bad)?;
+        let invalid = |why| OptionsError::Endpoint { value: text.to_owned(), why };
+        let address = Address::parse(text).map_err(invalid)?;
         if address.is_secure(false) && self.tls.is_none() {
-            return Err(bad("https needs to know the cluster's CA"));
+            return Err(invalid("https needs to know the cluster's CA"));
         }
         Ok(address)
     }
 
     /// Returns one endpoint's share of the call timeout `limit`, given the number of `endpoints`.
-    pub(crate) fn share(&self, limit: Duration, endpoints: usize) -> Duration {
+    pub(crate) fn timeout_per_endpoint(&self, call_timeout: Duration, endpoints: usize) -> Duration {
         let shares = endpoints.clamp(1, 3) as u32;
-        self.attempt_timeout.unwrap_or(limit / shares).min(limit)
+        self.attempt_timeout.unwrap_or(call_timeout / shares).min(call_timeout)
     }
 }
 
 /// Checks that the value of an option is in its range.
-pub(crate) fn check_duration<T: PartialOrd + Debug>(
+pub(crate) fn check_range<T: PartialOrd + Debug>(
     name: &'static str,
     value: T,
     allowed: RangeInclusive<T>,
@@ -267,7 +267,7 @@ mod tests {
     }
 
     #[test]
-    fn bad_values_are_named_with_what_is_allowed() {
+    fn invalid_option_is_reported_with_allowed_range() {
         let error = ClientOptions::new(["a:1"]).connect_timeout(Duration::ZERO).check().unwrap_err();
         assert_eq!(error.to_string(), "connect_timeout is 0ns, allowed is 10ms to 60s");
         let error = ClientOptions::new(["a:1"]).rounds(0).check().unwrap_err();
@@ -291,11 +291,11 @@ mod tests {
     fn endpoints_share_the_deadline() {
         let options = ClientOptions::new(["a:1"]);
         let limit = Duration::from_secs(6);
-        assert_eq!(options.share(limit, 1), limit);
-        assert_eq!(options.share(limit, 2), limit / 2);
-        assert_eq!(options.share(limit, 9), limit / 3);
+        assert_eq!(options.timeout_per_endpoint(limit, 1), limit);
+        assert_eq!(options.timeout_per_endpoint(limit, 2), limit / 2);
+        assert_eq!(options.timeout_per_endpoint(limit, 9), limit / 3);
         let fixed = options.attempt_timeout(Duration::from_secs(1));
-        assert_eq!(fixed.share(limit, 1), Duration::from_secs(1));
-        assert_eq!(fixed.share(Duration::from_millis(10), 1), Duration::from_millis(10));
+        assert_eq!(fixed.timeout_per_endpoint(limit, 1), Duration::from_secs(1));
+        assert_eq!(fixed.timeout_per_endpoint(Duration::from_millis(10), 1), Duration::from_millis(10));
     }
 }

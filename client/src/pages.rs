@@ -74,37 +74,37 @@ impl Pool {
         let mut starts = 1;
         loop {
             let first = self.call(Safety::Idempotent, limits, |attempt| list(attempt, String::new())).await;
-            let one = self.only(first.index);
-            match rest(&one, limits, first.result?, &list).await {
-                Err(error) if starts < MAX_STARTS && may_start_again(&error) => starts += 1,
-                done => return done,
+            let pinned = self.with_only(first.index);
+            match read_remaining_pages(&pinned, limits, first.result?, &list).await {
+                Err(error) if starts < MAX_STARTS && can_restart(&error) => starts += 1,
+                result => return result,
             }
         }
     }
 }
 
 /// Reads the pages after the first, at one endpoint.
-async fn rest<P, F, Fut>(one: &Pool, limits: Limits, mut whole: P, list: &F) -> Result<P, Error>
+async fn read_remaining_pages<P, F, Fut>(pinned: &Pool, limits: Limits, mut combined: P, list: &F) -> Result<P, Error>
 where
     P: Page,
     F: Fn(Attempt, String) -> Fut,
     Fut: Future<Output = Result<Response<P>, Status>>,
 {
-    while !whole.next_page_token().is_empty() {
-        let token = whole.next_page_token().to_owned();
-        let ask =
-            || async { one.call(Safety::Idempotent, limits, |attempt| list(attempt, token.clone())).await.result };
-        let page = crate::retry_at_limit(crate::limit::PAGE_TIMEOUT, ask).await?;
+    while !combined.next_page_token().is_empty() {
+        let token = combined.next_page_token().to_owned();
+        let fetch_page =
+            || async { pinned.call(Safety::Idempotent, limits, |attempt| list(attempt, token.clone())).await.result };
+        let page = crate::retry_at_limit(crate::rate_limit::PAGE_TIMEOUT, fetch_page).await?;
         if page.next_page_token() == token {
-            let endpoint = one.name(0).to_owned();
+            let endpoint = pinned.name(0).to_owned();
             return Err(Error::Contract { endpoint, what: "a page names itself as the next one" });
         }
-        whole.append(page);
+        combined.append(page);
     }
-    Ok(whole)
+    Ok(combined)
 }
 
-fn may_start_again(error: &Error) -> bool {
+fn can_restart(error: &Error) -> bool {
     matches!(error, Error::Unavailable { .. })
         || matches!(error.reason(), Some(Reason::BadPageToken | Reason::RevisionCompacted))
 }

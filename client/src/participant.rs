@@ -1,19 +1,19 @@
 //! Programs that take part in recovery.
 
-mod link;
+mod connection;
+mod phases;
 mod program;
-mod work;
 
 use futures_util::future::join;
 use tokio::sync::mpsc;
 
-use self::link::Link;
+use self::connection::AgentConnection;
 pub use self::program::{Notice, Participant, ParticipantOptions, PhaseError};
 use crate::client::Client;
 use crate::error::Error;
 
 /// Capacity of the queue of events while the program is busy. A full queue makes the agent wait.
-const QUEUE: usize = 16;
+const EVENT_QUEUE_CAPACITY: usize = 16;
 
 impl Client {
     /// Makes a program a participant of recovery, through any agent that answers, until the future is dropped.
@@ -62,9 +62,9 @@ impl Client {
         if let Err(error) = options.check() {
             return error.into();
         }
-        let (events, queue) = mpsc::channel(QUEUE);
-        let link = Link { pool: self.pool.clone(), options, events };
-        let (error, ()) = join(link.run(), work::run(program, queue)).await;
+        let (events, queue) = mpsc::channel(EVENT_QUEUE_CAPACITY);
+        let connection = AgentConnection { pool: self.pool.clone(), options, events };
+        let (error, ()) = join(connection.run(), phases::run(program, queue)).await;
         error
     }
 }

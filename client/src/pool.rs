@@ -10,9 +10,9 @@ use tonic::metadata::AsciiMetadataValue;
 use tonic::transport::{Channel, Endpoint};
 
 use crate::address::Address;
-use crate::attempt::{Attempt, Streams};
+use crate::attempt::{Attempt, StreamPool};
 use crate::error::{Cause, OptionsError, Tried};
-use crate::key::{Key, REREAD, needs_tls};
+use crate::key::{Key, RELOAD_INTERVAL, needs_tls};
 use crate::options::ClientOptions;
 use crate::reason::Reason;
 use crate::rotation::Rotation;
@@ -47,7 +47,7 @@ struct Slot {
 #[derive(Default)]
 struct Connection {
     generation: u64,
-    open: Option<(Channel, Arc<Streams>)>,
+    open: Option<(Channel, Arc<StreamPool>)>,
     /// The key that the connection's calls use, and the first generation that used this key.
     key: (Option<AsciiMetadataValue>, u64),
 }
@@ -80,7 +80,7 @@ impl Pool {
     }
 
     /// Returns a pool of this endpoint alone, over the same connection.
-    pub(crate) fn only(&self, index: usize) -> Self {
+    pub(crate) fn with_only(&self, index: usize) -> Self {
         let slots = Arc::from([Arc::clone(&self.slots[index])]);
         Self { slots, preferred: Arc::default(), ..self.clone() }
     }
@@ -96,7 +96,7 @@ impl Pool {
 
     /// Prepares an attempt at this endpoint. The connection opens when the first request is sent.
     pub(crate) fn attempt(&self, index: usize, limit: Option<Duration>) -> Attempt {
-        let (generation, (channel, streams), key) = self.slots[index].connect(&self.key, REREAD);
+        let (generation, (channel, streams), key) = self.slots[index].connect(&self.key, RELOAD_INTERVAL);
         Attempt {
             channel,
             streams,
@@ -111,16 +111,16 @@ impl Pool {
     }
 
     /// Records whether this endpoint's data is stale, and reports when it becomes stale.
-    pub(crate) fn note_staleness(&self, index: usize, is_stale: bool) {
-        let Slot { name, is_stale: known, .. } = &*self.slots[index];
-        if known.load(Ordering::Relaxed) != is_stale && !known.swap(is_stale, Ordering::Relaxed) && is_stale {
+    pub(crate) fn record_staleness(&self, index: usize, is_stale: bool) {
+        let Slot { name, is_stale: was_stale, .. } = &*self.slots[index];
+        if was_stale.load(Ordering::Relaxed) != is_stale && !was_stale.swap(is_stale, Ordering::Relaxed) && is_stale {
             tracing::warn!(endpoint = name, "the agent is cut off or has not joined: its data may be out of date");
             self.options.on_stale.iter().for_each(|handler| handler.call(name));
         }
     }
 
     /// Makes the next attempt open a new connection, unless the connection was already replaced since `generation`.
-    pub(crate) fn renew(&self, index: usize, generation: u64) {
+    pub(crate) fn reset_connection(&self, index: usize, generation: u64) {
         let mut connection = self.slots[index].lock();
         if connection.generation == generation {
             connection.open = None;
@@ -130,7 +130,7 @@ impl Pool {
     /// Returns the cause of a failed attempt at this endpoint. Only the connection knows of a TLS fault that appeared
     /// after the handshake. The refusal of a key that was replaced since `generation` is not final.
     pub(crate) fn cause(&self, index: usize, generation: u64, status: &Status) -> Cause {
-        let cause = Cause::of(status, self.name(index));
+        let cause = Cause::from_status(status, self.name(index));
         if cause.reason() == Some(&Reason::BadKey) {
             self.slots[index].connect(&self.key, Duration::ZERO);
             if generation < self.slots[index].lock().key.1 {
@@ -150,13 +150,13 @@ impl Pool {
 
 impl Slot {
     fn new(address: &Address, options: &ClientOptions, tls: Option<&ClientTls>) -> Result<Self, OptionsError> {
-        let bad = || OptionsError::Endpoint { value: address.to_string(), why: "it makes no valid URI" };
+        let invalid = || OptionsError::Endpoint { value: address.to_string(), why: "it makes no valid URI" };
         let tls = tls.filter(|_| address.is_secure(true)).cloned();
-        let origin = address.origin(tls.is_some()).parse().map_err(|_| bad())?;
+        let origin = address.origin(tls.is_some()).parse().map_err(|_| invalid())?;
         // The connector handles TLS, so tonic sees a plain-text connection.
         let endpoint = Endpoint::from_shared(address.target())
             .and_then(|endpoint| endpoint.user_agent(USER_AGENT))
-            .map_err(|_| bad())?
+            .map_err(|_| invalid())?
             .origin(origin)
             .connect_timeout(options.connect_timeout)
             .http2_keep_alive_interval(options.keep_alive_interval)
@@ -170,9 +170,9 @@ impl Slot {
     }
 
     /// Returns the connection with its generation, and a key of at most this age. A changed key gets a new connection.
-    fn connect(&self, key: &Key, age: Duration) -> (u64, (Channel, Arc<Streams>), Option<AsciiMetadataValue>) {
+    fn connect(&self, key: &Key, max_age: Duration) -> (u64, (Channel, Arc<StreamPool>), Option<AsciiMetadataValue>) {
         let mut connection = self.lock();
-        let key = key.get(age);
+        let key = key.get(max_age);
         if key != connection.key.0 {
             (connection.open, connection.key) = (None, (key.clone(), connection.generation + 1));
         }
@@ -202,24 +202,24 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_connection_is_replaced_once_however_many_find_it_stuck() {
+    async fn stuck_connection_is_replaced_once_per_generation() {
         let pool = Pool::new(ClientOptions::new(["127.0.0.1:1"])).unwrap();
         let first = pool.attempt(0, None).generation;
         assert_eq!(pool.attempt(0, None).generation, first);
-        pool.renew(0, first);
+        pool.reset_connection(0, first);
         let second = pool.attempt(0, None).generation;
         assert!(second > first);
-        pool.renew(0, first);
+        pool.reset_connection(0, first);
         assert_eq!(pool.attempt(0, None).generation, second);
     }
 
     #[tokio::test]
-    async fn a_pool_of_one_shares_the_connection() {
+    async fn single_endpoint_pool_shares_the_connection() {
         let pool = Pool::new(ClientOptions::new(["127.0.0.1:1", "127.0.0.1:2"])).unwrap();
-        let one = pool.only(1);
-        assert_eq!(one.names().collect::<Vec<_>>(), ["127.0.0.1:2"]);
-        let generation = one.attempt(0, None).generation;
-        pool.renew(1, generation);
-        assert!(one.attempt(0, None).generation > generation);
+        let single = pool.with_only(1);
+        assert_eq!(single.names().collect::<Vec<_>>(), ["127.0.0.1:2"]);
+        let generation = single.attempt(0, None).generation;
+        pool.reset_connection(1, generation);
+        assert!(single.attempt(0, None).generation > generation);
     }
 }

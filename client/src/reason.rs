@@ -140,7 +140,7 @@ conversions! {
 impl Reason {
     /// Returns the reason in a status. `None` if the status has no `ErrorInfo` of this API, and so came from an
     /// intermediary.
-    pub(crate) fn of(status: &tonic::Status) -> Option<Self> {
+    pub(crate) fn from_status(status: &tonic::Status) -> Option<Self> {
         let info = status.get_details_error_info()?;
         (info.domain == ERROR_DOMAIN).then(|| Self::parse(&info.reason))
     }
@@ -173,13 +173,13 @@ mod tests {
     }
 
     #[test]
-    fn only_our_own_domain_counts() {
+    fn reason_of_other_domain_is_ignored() {
         let status = |domain: &str| {
             let details = ErrorDetails::with_error_info("NO_VIEW", domain, HashMap::new());
             Status::with_error_details(Code::Unavailable, "", details)
         };
-        assert_eq!(Reason::of(&status(ERROR_DOMAIN)), Some(Reason::NoView));
-        assert_eq!(Reason::of(&status("example.com")), None);
-        assert_eq!(Reason::of(&Status::unavailable("")), None);
+        assert_eq!(Reason::from_status(&status(ERROR_DOMAIN)), Some(Reason::NoView));
+        assert_eq!(Reason::from_status(&status("example.com")), None);
+        assert_eq!(Reason::from_status(&Status::unavailable("")), None);
     }
 }

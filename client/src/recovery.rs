@@ -19,12 +19,12 @@ impl Client {
     /// when the definitions are at another revision than expected, `QUORUM_LOST`, `OUTCOME_UNKNOWN`.
     pub async fn apply_services(&self, request: v1::ApplyServicesRequest) -> Result<v1::ApplyServicesResponse, Error> {
         let apply = |a: Attempt, r| async move { a.recovery().apply_services(r).await };
-        let outcome = self.ask_within(self.limits(request.dry_run), request.clone(), apply).await;
+        let outcome = self.unary_with_limits(self.limits(request.dry_run), request.clone(), apply).await;
         match outcome.result {
-            Err(error) if outcome.retry_refused == Some(Reason::Conflict) => {
+            Err(error) if outcome.retry_refusal == Some(Reason::Conflict) => {
                 // After a revision conflict, a dry run shows whether this call's own earlier attempt made the change.
-                let look = v1::ApplyServicesRequest { dry_run: true, expected_revision: 0, ..request };
-                self.ask(look, apply).await.ok().filter(|seen| seen.changes.is_empty()).ok_or(error)
+                let dry_run_request = v1::ApplyServicesRequest { dry_run: true, expected_revision: 0, ..request };
+                self.unary(dry_run_request, apply).await.ok().filter(|plan| plan.changes.is_empty()).ok_or(error)
             }
             result => result,
         }
@@ -34,7 +34,7 @@ impl Client {
     ///
     /// Does not block. Repeated when needed. Reasons: `QUORUM_LOST`.
     pub async fn services(&self) -> Result<v1::ListServicesResponse, Error> {
-        self.pages(|a, page_size, page_token| async move {
+        self.list_all_pages(|a, page_size, page_token| async move {
             let request = a.request(v1::ListServicesRequest { page_size, page_token });
             a.recovery().list_services(request).await
         })
@@ -46,7 +46,7 @@ impl Client {
     /// Blocks until the decision is durable, not until the service runs. Repeated when needed. Reasons: `BAD_REQUEST`,
     /// `SERVICE_NOT_FOUND`, `CLUSTER_STATE` when the service is disabled, `QUORUM_LOST`, `OUTCOME_UNKNOWN`.
     pub async fn start_service(&self, name: &str) -> Result<v1::ControlServiceResponse, Error> {
-        self.decide(Action::Start(name.to_owned())).await
+        self.control_service(Action::Start(name.to_owned())).await
     }
 
     /// Stops a service until it is [started](Self::start_service).
@@ -54,7 +54,7 @@ impl Client {
     /// Blocks until the decision is durable, not until the service has ended. Repeated when needed. Reasons: as
     /// [`start_service`](Self::start_service).
     pub async fn stop_service(&self, name: &str) -> Result<v1::ControlServiceResponse, Error> {
-        self.decide(Action::Stop(name.to_owned())).await
+        self.control_service(Action::Stop(name.to_owned())).await
     }
 
     /// Restarts the instances of a service one after the other, and resets its count of failures.
@@ -63,7 +63,7 @@ impl Client {
     /// after [`Error::Lost`] or [`Error::Deadline`] the restart may have happened. Reasons: `BAD_REQUEST`, `SERVICE_NOT_FOUND`,
     /// `QUORUM_LOST`.
     pub async fn restart_service(&self, name: &str) -> Result<v1::ControlServiceResponse, Error> {
-        self.decide_once(Action::Restart(name.to_owned())).await
+        self.control_service_once(Action::Restart(name.to_owned())).await
     }
 
     /// Restarts one instance (counted from 0) at once. A service on every member needs `node_name`; otherwise it may be empty.
@@ -76,7 +76,7 @@ impl Client {
         node_name: &str,
     ) -> Result<v1::ControlServiceResponse, Error> {
         let (service, node_name) = (name.to_owned(), node_name.to_owned());
-        self.decide_once(Action::RestartInstance(v1::RestartInstance { service, instance, node_name })).await
+        self.control_service_once(Action::RestartInstance(v1::RestartInstance { service, instance, node_name })).await
     }
 
     /// Returns a service to its previous definition. `expected_revision` comes from [`services`](Self::services).
@@ -100,7 +100,8 @@ impl Client {
     ) -> Result<v1::ControlServiceResponse, Error> {
         let mut names = names.iter().map(|name| (*name).to_owned());
         let (service, other_services) = (names.next().unwrap_or_default(), names.collect());
-        self.decide_once(Action::RollBack(v1::RollBackService { service, expected_revision, other_services })).await
+        self.control_service_once(Action::RollBack(v1::RollBackService { service, expected_revision, other_services }))
+            .await
     }
 
     /// Stops all services in order, and then all agents.
@@ -108,10 +109,10 @@ impl Client {
     /// Blocks until the shutdown is decided, not until it is done. Repeated when needed. Reasons: `CLUSTER_STATE`
     /// during maintenance, `QUORUM_LOST`, `OUTCOME_UNKNOWN`.
     pub async fn shut_down_cluster(&self) -> Result<v1::ControlServiceResponse, Error> {
-        self.decide(Action::ShutDown(v1::ShutDownCluster {})).await
+        self.control_service(Action::ShutDown(v1::ShutDownCluster {})).await
     }
 
-    async fn decide_once(&self, action: Action) -> Result<v1::ControlServiceResponse, Error> {
+    async fn control_service_once(&self, action: Action) -> Result<v1::ControlServiceResponse, Error> {
         let message = v1::ControlServiceRequest { action: Some(action) };
         self.call(Safety::AtMostOnce, |a| {
             let request = a.request(message.clone());
@@ -131,7 +132,7 @@ impl Client {
         node_name: &str,
     ) -> Result<v1::ControlServiceResponse, Error> {
         let (service, node_name) = (name.to_owned(), node_name.to_owned());
-        self.decide(Action::Move(v1::MoveService { service, instance, node_name })).await
+        self.control_service(Action::Move(v1::MoveService { service, instance, node_name })).await
     }
 
     /// Keeps a service from running until it is [enabled](Self::enable_service).
@@ -140,14 +141,14 @@ impl Client {
     /// Reasons: as [`start_service`](Self::start_service).
     pub async fn disable_service(&self, name: &str, reason: &str) -> Result<v1::ControlServiceResponse, Error> {
         let (service, reason) = (name.to_owned(), reason.to_owned());
-        self.decide(Action::Disable(v1::DisableService { service, reason })).await
+        self.control_service(Action::Disable(v1::DisableService { service, reason })).await
     }
 
     /// Lets a service run again.
     ///
     /// Blocks until the decision is durable. Repeated when needed. Reasons: as [`start_service`](Self::start_service).
     pub async fn enable_service(&self, name: &str) -> Result<v1::ControlServiceResponse, Error> {
-        self.decide(Action::Enable(name.to_owned())).await
+        self.control_service(Action::Enable(name.to_owned())).await
     }
 
     /// Drains a node: its services move to other nodes, in the order of their dependencies, and none runs there.
@@ -156,14 +157,14 @@ impl Client {
     /// empty. Repeated when needed. Reasons: `BAD_REQUEST`, `NODE_NOT_FOUND`, `QUORUM_LOST`, `OUTCOME_UNKNOWN`.
     pub async fn drain_node(&self, node_name: &str, reason: &str) -> Result<v1::ControlServiceResponse, Error> {
         let (node_name, reason) = (node_name.to_owned(), reason.to_owned());
-        self.decide(Action::Drain(v1::DrainNode { node_name, reason })).await
+        self.control_service(Action::Drain(v1::DrainNode { node_name, reason })).await
     }
 
     /// Lets services run on a node again.
     ///
     /// Blocks until the decision is durable. Repeated when needed. Reasons: as [`drain_node`](Self::drain_node).
     pub async fn undrain_node(&self, node_name: &str) -> Result<v1::ControlServiceResponse, Error> {
-        self.decide(Action::Undrain(node_name.to_owned())).await
+        self.control_service(Action::Undrain(node_name.to_owned())).await
     }
 
     /// Begins maintenance of a node, of a service, or of the whole cluster when neither is named. Services are then not started, stopped
@@ -171,15 +172,15 @@ impl Client {
     ///
     /// Blocks until the decision is durable. Repeated when needed. Reasons: `BAD_REQUEST`, `NODE_NOT_FOUND`,
     /// `SERVICE_NOT_FOUND`, `QUORUM_LOST`, `OUTCOME_UNKNOWN`.
-    pub async fn maintain(&self, what: v1::Maintenance) -> Result<v1::ControlServiceResponse, Error> {
-        self.decide(Action::Maintain(what)).await
+    pub async fn maintain(&self, target: v1::Maintenance) -> Result<v1::ControlServiceResponse, Error> {
+        self.control_service(Action::Maintain(target)).await
     }
 
     /// Ends maintenance. Services that may still run on an absent node start on no other node until that node is back.
     ///
     /// Blocks until the decision is durable. Repeated when needed. Reasons: as [`maintain`](Self::maintain).
-    pub async fn end_maintenance(&self, what: v1::Maintenance) -> Result<v1::ControlServiceResponse, Error> {
-        self.decide(Action::EndMaintenance(what)).await
+    pub async fn end_maintenance(&self, target: v1::Maintenance) -> Result<v1::ControlServiceResponse, Error> {
+        self.control_service(Action::EndMaintenance(target)).await
     }
 
     /// Confirms that the services that ran in maintenance on an absent node have stopped. They then start on other nodes, and run twice
@@ -188,7 +189,7 @@ impl Client {
     /// Blocks until the confirmation is durable. Repeated when needed. Reasons: `BAD_REQUEST`, `CLUSTER_STATE` (the
     /// node is a member), `QUORUM_LOST`, `OUTCOME_UNKNOWN`.
     pub async fn confirm_stopped(&self, node_name: &str) -> Result<v1::ControlServiceResponse, Error> {
-        self.decide(Action::ConfirmStopped(node_name.to_owned())).await
+        self.control_service(Action::ConfirmStopped(node_name.to_owned())).await
     }
 
     /// Returns the status of recovery: its stage, all instances and their nodes, what the stage waits for, and what
@@ -196,7 +197,7 @@ impl Client {
     ///
     /// Blocks for some seconds at most, and only while no node leads recovery. Repeated when needed. Reasons: `QUORUM_LOST`.
     pub async fn recovery(&self) -> Result<v1::GetRecoveryResponse, Error> {
-        self.ask(v1::GetRecoveryRequest {}, |a, r| async move { a.recovery().get_recovery(r).await }).await
+        self.unary(v1::GetRecoveryRequest {}, |a, r| async move { a.recovery().get_recovery(r).await }).await
     }
 
     /// Returns the instances that would move to another node, or could not run, if nodes failed or were drained.
@@ -207,7 +208,7 @@ impl Client {
         &self,
         request: v1::ExplainRecoveryRequest,
     ) -> Result<v1::ExplainRecoveryResponse, Error> {
-        self.ask(request, |a, r| async move { a.recovery().explain_recovery(r).await }).await
+        self.unary(request, |a, r| async move { a.recovery().explain_recovery(r).await }).await
     }
 
     /// Returns the output of a service's instances, from all nodes on which they run or ran.
@@ -219,9 +220,9 @@ impl Client {
         request: v1::ReadServiceOutputRequest,
     ) -> Result<v1::ReadServiceOutputResponse, Error> {
         if request.wait.is_none() {
-            return self.ask(request, |a, r| async move { a.recovery().read_service_output(r).await }).await;
+            return self.unary(request, |a, r| async move { a.recovery().read_service_output(r).await }).await;
         }
-        self.wait(request, |a, r| async move { a.recovery().read_service_output(r).await }).await
+        self.wait_unary(request, |a, r| async move { a.recovery().read_service_output(r).await }).await
     }
 
     /// Returns the resource agents that are installed on the answering node, or the description of the resource agent
@@ -230,7 +231,7 @@ impl Client {
     /// Blocks for 10 s at most. Repeated when needed. Reasons: `BAD_REQUEST`.
     pub async fn service_agents(&self, agent: &str) -> Result<v1::ListServiceAgentsResponse, Error> {
         let request = v1::ListServiceAgentsRequest { agent: agent.to_owned() };
-        self.ask(request, |a, r| async move { a.recovery().list_service_agents(r).await }).await
+        self.unary(request, |a, r| async move { a.recovery().list_service_agents(r).await }).await
     }
 
     /// Watches the state of recovery: the present state first, then each change. See [`Watch`] for what the stream does on
@@ -243,8 +244,8 @@ impl Client {
     }
 
     /// Sends an idempotent decision.
-    async fn decide(&self, action: Action) -> Result<v1::ControlServiceResponse, Error> {
+    async fn control_service(&self, action: Action) -> Result<v1::ControlServiceResponse, Error> {
         let message = v1::ControlServiceRequest { action: Some(action) };
-        self.ask(message, |a, r| async move { a.recovery().control_service(r).await }).await
+        self.unary(message, |a, r| async move { a.recovery().control_service(r).await }).await
     }
 }

@@ -9,15 +9,15 @@ use tonic::{Code, Response, Status};
 use tracing::Instrument;
 
 use crate::attempt::Attempt;
-use crate::clock::Moment;
+use crate::clock::BootInstant;
 use crate::error::{Cause, Error, Refusal, Tried, TriedList};
 use crate::observe;
 use crate::pool::Pool;
 use crate::reason::Reason;
 use crate::rotation::Step;
-use crate::staleness::{Requirement, SEARCH};
+use crate::staleness::{QuorumRequirement, SEARCH_TIMEOUT};
 use crate::uncertainty;
-use crate::watch::GOOD_AFTER;
+use crate::watch::HEALTHY_STREAM_AGE;
 
 /// Whether a call may be carried out more than once.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -35,11 +35,11 @@ pub(crate) struct Limits {
     /// The total timeout, for messages, and the time at which it expires.
     pub(crate) deadline: Option<(Duration, Instant)>,
     /// Timeout at one endpoint.
-    pub(crate) share: Option<Duration>,
+    pub(crate) attempt_timeout: Option<Duration>,
     /// Number of attempts at each endpoint.
     pub(crate) rounds: usize,
     /// Whether to probe the agent while the call waits. The agent must answer probes at once.
-    pub(crate) looks: bool,
+    pub(crate) sends_probes: bool,
     /// Whether the call changes nothing, whatever the name of its method says.
     pub(crate) is_read_only: bool,
     /// Whether an attempt that may have taken effect ends the call. Unlike [`Safety::AtMostOnce`], this repeats refused attempts.
@@ -50,18 +50,18 @@ impl Limits {
     /// No time limits. Probes check that the agent is still alive.
     pub(crate) const NONE: Self = Self {
         deadline: None,
-        share: None,
+        attempt_timeout: None,
         rounds: usize::MAX,
-        looks: true,
+        sends_probes: true,
         is_read_only: false,
         ends_when_uncertain: false,
     };
 
-    fn is_endless(&self) -> bool {
+    fn is_unlimited(&self) -> bool {
         self.deadline.is_none() && self.rounds == Self::NONE.rounds
     }
 
-    fn left(&self) -> Option<Duration> {
+    fn remaining(&self) -> Option<Duration> {
         self.deadline.map(|(_, end)| end.saturating_duration_since(Instant::now()))
     }
 
@@ -77,7 +77,7 @@ pub(crate) struct Outcome<T> {
     /// The endpoint asked last.
     pub(crate) index: usize,
     /// The reason that an agent gave after an attempt that may have taken effect. `result` may have a different reason.
-    pub(crate) retry_refused: Option<Reason>,
+    pub(crate) retry_refusal: Option<Reason>,
 }
 
 /// The state of one call.
@@ -87,31 +87,31 @@ struct Call<'a> {
     limits: Limits,
     tried: TriedList,
     /// The first attempt that may have been carried out, and its start.
-    uncertain: Option<(Tried, Moment)>,
-    requirement: Requirement,
+    first_uncertain: Option<(Tried, BootInstant)>,
+    requirement: QuorumRequirement,
 }
 
 /// The reason why an attempt has no response.
 enum Failure {
     Failed(Cause),
     /// The attempt waited at a stale agent, and this endpoint is current.
-    Found(usize),
+    Redirect(usize),
 }
 
 /// The metadata of a response from stale data.
-const STALE: &str = "quorate-stale";
+const STALE_HEADER: &str = "quorate-stale";
 /// Interval and timeout of the probes that check an agent while a call waits.
-const LOOK: Duration = Duration::from_secs(1);
+const PROBE_INTERVAL: Duration = Duration::from_secs(1);
 /// Minimum remaining time for another attempt at an endpoint that has refused the call.
-const SHORTEST: Duration = Duration::from_millis(300);
+const MIN_RETRY_TIME: Duration = Duration::from_millis(300);
 
 impl Pool {
     /// Returns the limits of a call that starts now.
     pub(crate) fn limits(&self, total: Duration) -> Limits {
         let options = self.options();
-        let share = Some(options.share(total, self.len()));
+        let attempt_timeout = Some(options.timeout_per_endpoint(total, self.len()));
         let deadline = Some((total, Instant::now() + total));
-        Limits { deadline, share, rounds: options.rounds as usize, looks: false, ..Limits::NONE }
+        Limits { deadline, attempt_timeout, rounds: options.rounds as usize, sends_probes: false, ..Limits::NONE }
     }
 
     /// Makes a call, at one endpoint after the other until one answers or the time is up.
@@ -120,50 +120,57 @@ impl Pool {
         F: FnMut(Attempt) -> Fut,
         Fut: Future<Output = Result<Response<T>, Status>>,
     {
-        let requirement = Requirement::new(self);
-        let mut state = Call { pool: self, safety, limits, tried: TriedList::default(), uncertain: None, requirement };
-        let (mut rotation, mut at_once) = (self.rotation(), None);
+        let requirement = QuorumRequirement::new(self);
+        let mut state =
+            Call { pool: self, safety, limits, tried: TriedList::default(), first_uncertain: None, requirement };
+        let (mut rotation, mut redirect) = (self.rotation(), None);
         loop {
-            let step = at_once.take().map_or_else(|| rotation.step(), Step::at_once);
+            let step = redirect.take().map_or_else(|| rotation.step(), Step::redirect);
             let index = step.index;
             if !state.wait_for(&step).await {
                 return state.out_of_attempts(index);
             }
             let require_quorum = state.requirement.is_required();
-            let started = Moment::now();
-            let age = state.uncertain.as_ref().map(|(_, since)| since.elapsed());
+            let started = BootInstant::now();
+            let age = state.first_uncertain.as_ref().map(|(_, since)| since.elapsed());
             let attempt = Attempt { require_quorum, age, ..self.attempt(index, state.attempt_limit()) };
-            let (began, span) = (Instant::now(), observe::span::<T>(self.name(index)));
-            let came = match state.try_once(index, attempt, &mut call).instrument(span.clone()).await {
-                Ok(answer) => Ok(answer),
+            let (attempt_start, span) = (Instant::now(), observe::span::<T>(self.name(index)));
+            let result = match state.try_once(index, attempt, &mut call).instrument(span.clone()).await {
+                Ok(response) => Ok(response),
                 Err(Failure::Failed(cause)) => Err(cause),
-                Err(Failure::Found(current)) => {
-                    state.note_if_uncertain(index, &Cause::Silent(began.elapsed()), started);
-                    (at_once, state.requirement) = (Some(current), requirement);
+                Err(Failure::Redirect(current)) => {
+                    state.record_if_uncertain(index, &Cause::Silent(attempt_start.elapsed()), started);
+                    (redirect, state.requirement) = (Some(current), requirement);
                     continue;
                 }
             };
             let observer = self.options().observer.as_ref();
-            observe::attempted::<T>(observer, &span, self.name(index), began.elapsed(), came.as_ref().err());
-            let cause = match came {
-                Ok(answer) => {
+            observe::report_attempt::<T>(
+                observer,
+                &span,
+                self.name(index),
+                attempt_start.elapsed(),
+                result.as_ref().err(),
+            );
+            let cause = match result {
+                Ok(response) => {
                     self.prefer(index);
-                    return Outcome { result: Ok(answer), index, retry_refused: None };
+                    return Outcome { result: Ok(response), index, retry_refusal: None };
                 }
                 Err(cause) => cause,
             };
-            state.note_if_uncertain(index, &cause, started);
+            state.record_if_uncertain(index, &cause, started);
             // A call without a limit restarts its rounds after each long attempt, such as an attempt that a proxy has
             // cut.
-            if limits.is_endless() && began.elapsed() >= GOOD_AFTER {
+            if limits.is_unlimited() && attempt_start.elapsed() >= HEALTHY_STREAM_AGE {
                 rotation.reset();
                 state.requirement = requirement;
             }
-            at_once = Box::pin(state.search(index, &cause)).await;
-            if at_once.is_some() {
-                state.tried.note(self.tried(index, cause));
-            } else if let Some(error) = state.end(index, cause) {
-                return state.failed(index, error);
+            redirect = Box::pin(state.search_current_agent(index, &cause)).await;
+            if redirect.is_some() {
+                state.tried.record(self.tried(index, cause));
+            } else if let Some(error) = state.record_failure(index, cause) {
+                return state.into_failure(index, error);
             }
         }
     }
@@ -172,12 +179,15 @@ impl Pool {
 impl Call<'_> {
     /// Waits for the pause before a step. Returns false if the rounds are used up or too little time is left.
     async fn wait_for(&self, step: &Step) -> bool {
-        let spent = step.rounds_done >= self.limits.rounds;
+        let is_exhausted = step.rounds_done >= self.limits.rounds;
         // An endpoint that has refused is not asked again if too little time is left: a timeout would hide the reason
         // of the refusal.
-        let needed =
-            if !step.is_move && self.tried.has_refused(self.pool.name(step.index)) { SHORTEST } else { Duration::ZERO };
-        if spent || self.limits.left().is_some_and(|left| left <= step.pause + needed) {
+        let needed = if !step.is_redirect && self.tried.has_refused(self.pool.name(step.index)) {
+            MIN_RETRY_TIME
+        } else {
+            Duration::ZERO
+        };
+        if is_exhausted || self.limits.remaining().is_some_and(|remaining| remaining <= step.pause + needed) {
             return false;
         }
         if !step.pause.is_zero() {
@@ -187,16 +197,16 @@ impl Call<'_> {
     }
 
     /// Searches for a current agent after a refusal by a stale one, for at most half of the time that is left.
-    async fn search(&mut self, index: usize, cause: &Cause) -> Option<usize> {
-        let limit = self.limits.left().map_or(SEARCH, |left| SEARCH.min(left / 2));
-        self.requirement.after(self.pool, index, cause, limit).await
+    async fn search_current_agent(&mut self, index: usize, cause: &Cause) -> Option<usize> {
+        let limit = self.limits.remaining().map_or(SEARCH_TIMEOUT, |remaining| SEARCH_TIMEOUT.min(remaining / 2));
+        self.requirement.on_failure(self.pool, index, cause, limit).await
     }
 
     fn attempt_limit(&self) -> Option<Duration> {
-        let left = self.limits.left();
+        let remaining = self.limits.remaining();
         match self.safety {
-            Safety::Idempotent => left.into_iter().chain(self.limits.share).min(),
-            Safety::AtMostOnce => left,
+            Safety::Idempotent => remaining.into_iter().chain(self.limits.attempt_timeout).min(),
+            Safety::AtMostOnce => remaining,
         }
     }
 
@@ -207,45 +217,46 @@ impl Call<'_> {
     {
         let limit = attempt.limit.unwrap_or(Duration::MAX);
         let generation = attempt.generation;
-        let beside = Attempt { require_quorum: false, ..attempt.clone() };
+        let probe_attempt = Attempt { require_quorum: false, ..attempt.clone() };
         let silence = tokio::select! {
             biased;
-            answer = timeout(limit, call(attempt)) => match answer {
-                Ok(Ok(answer)) => {
+            response = timeout(limit, call(attempt)) => match response {
+                Ok(Ok(response)) => {
                     // These two methods report on the agent itself.
                     if !matches!(observe::method::<T>(), "GetQuorum" | "GetAgent") {
-                        self.pool.note_staleness(index, answer.metadata().contains_key(STALE));
+                        self.pool.record_staleness(index, response.metadata().contains_key(STALE_HEADER));
                     }
-                    return Ok(answer.into_inner());
+                    return Ok(response.into_inner());
                 }
                 Ok(Err(status)) => {
-                    if status.metadata().contains_key(STALE) && status.code() == Code::NotFound {
-                        self.pool.note_staleness(index, true);
+                    if status.metadata().contains_key(STALE_HEADER) && status.code() == Code::NotFound {
+                        self.pool.record_staleness(index, true);
                     }
                     return Err(Failure::Failed(self.pool.cause(index, generation, &status)));
                 }
                 Err(_) => limit,
             },
-            found = self.look(index, &beside), if self.limits.looks => match found {
-                Some(current) => return Err(Failure::Found(current)),
-                None => LOOK + LOOK,
+            redirect = self.probe(index, &probe_attempt), if self.limits.sends_probes => match redirect {
+                Some(current) => return Err(Failure::Redirect(current)),
+                None => PROBE_INTERVAL + PROBE_INTERVAL,
             },
         };
-        self.pool.renew(index, generation);
+        self.pool.reset_connection(index, generation);
         Err(Failure::Failed(Cause::Silent(silence)))
     }
 
     /// Probes an agent periodically with a call that does not block. Returns none if the agent does not answer. Returns
     /// a current endpoint if the call has fallen back to this agent and the agent is still stale.
-    async fn look(&self, index: usize, attempt: &Attempt) -> Option<usize> {
+    async fn probe(&self, index: usize, attempt: &Attempt) -> Option<usize> {
         loop {
-            sleep(LOOK).await;
-            let look = async { attempt.quorum().get_quorum(attempt.request(v1::GetQuorumRequest {})).await };
-            let response = timeout(LOOK, look).await.ok()?;
-            let is_stale = response.is_ok_and(|response| response.into_inner().header.is_some_and(|it| it.stale));
+            sleep(PROBE_INTERVAL).await;
+            let probe = async { attempt.quorum().get_quorum(attempt.request(v1::GetQuorumRequest {})).await };
+            let response = timeout(PROBE_INTERVAL, probe).await.ok()?;
+            let is_stale =
+                response.is_ok_and(|response| response.into_inner().header.is_some_and(|header| header.stale));
             if is_stale
-                && self.requirement == Requirement::Waived
-                && let Some(current) = self.pool.find_current(index, SEARCH).await
+                && self.requirement == QuorumRequirement::Waived
+                && let Some(current) = self.pool.find_current(index, SEARCH_TIMEOUT).await
             {
                 return Some(current);
             }
@@ -253,12 +264,12 @@ impl Call<'_> {
     }
 
     /// Records a failed attempt. Returns the error if it ends the call.
-    fn end(&mut self, index: usize, cause: Cause) -> Option<Error> {
+    fn record_failure(&mut self, index: usize, cause: Cause) -> Option<Error> {
         let tried = self.pool.tried(index, cause);
         let is_last = self.limits.ends_when_uncertain && uncertainty::is_uncertain(&tried.cause);
         match (&tried.cause, if is_last { Safety::AtMostOnce } else { self.safety }) {
             (Cause::Refused(refusal), _) if refusal.reason == Some(Reason::Stale) => {}
-            (Cause::Refused(refusal), Safety::Idempotent) if may_pass(refusal) => {}
+            (Cause::Refused(refusal), Safety::Idempotent) if is_retryable(refusal) => {}
             (Cause::Refused(refusal), _) => return Some(Error::Refused(refusal.clone())),
             (Cause::Silent(_), Safety::AtMostOnce) => {
                 return Some(Error::Deadline { limit: self.limits.total(), tried: vec![tried] });
@@ -266,32 +277,34 @@ impl Call<'_> {
             (cause, Safety::AtMostOnce) if uncertainty::is_uncertain(cause) => return Some(Error::Lost(tried)),
             _ => {}
         }
-        self.tried.note(tried);
-        self.tried.exposed_key(self.pool.len()).map(Error::Refused)
+        self.tried.record(tried);
+        self.tried.exposed_key_refusal(self.pool.len()).map(Error::Refused)
     }
 
     fn out_of_attempts<T>(mut self, index: usize) -> Outcome<T> {
         let tried = std::mem::take(&mut self.tried);
         let error = match self.limits.deadline {
-            Some((limit, _)) if tried.any_silent() => Error::Deadline { limit, tried: tried.into_vec() },
+            Some((limit, _)) if tried.has_timeout() => Error::Deadline { limit, tried: tried.into_vec() },
             _ => Error::Unavailable { tried: tried.into_vec() },
         };
-        self.failed(index, error)
+        self.into_failure(index, error)
     }
 
-    fn note_if_uncertain(&mut self, index: usize, cause: &Cause, started: Moment) {
-        if self.uncertain.is_none() && uncertainty::is_uncertain(cause) {
-            self.uncertain = Some((self.pool.tried(index, cause.clone()), started));
+    fn record_if_uncertain(&mut self, index: usize, cause: &Cause, started: BootInstant) {
+        if self.first_uncertain.is_none() && uncertainty::is_uncertain(cause) {
+            self.first_uncertain = Some((self.pool.tried(index, cause.clone()), started));
         }
     }
 
-    fn failed<T>(self, index: usize, error: Error) -> Outcome<T> {
+    fn into_failure<T>(self, index: usize, error: Error) -> Outcome<T> {
         let is_read_only = self.limits.is_read_only || uncertainty::is_read_only(observe::method::<T>());
-        let (retry_refused, error) = match self.uncertain {
-            Some((first, _)) if !is_read_only => (error.reason().cloned(), uncertainty::mark(error, first)),
+        let (retry_refused, error) = match self.first_uncertain {
+            Some((first, _)) if !is_read_only => {
+                (error.reason().cloned(), uncertainty::mark_outcome_unknown(error, first))
+            }
             _ => (None, error),
         };
-        Outcome { result: Err(error), index, retry_refused }
+        Outcome { result: Err(error), index, retry_refusal: retry_refused }
     }
 }
 
@@ -302,6 +315,6 @@ fn is_from_proxy(refusal: &Refusal) -> bool {
 }
 
 /// Whether another agent, or the same agent a little later, may accept the call.
-pub(crate) fn may_pass(refusal: &Refusal) -> bool {
+pub(crate) fn is_retryable(refusal: &Refusal) -> bool {
     refusal.code == Code::Unavailable || is_from_proxy(refusal)
 }

@@ -16,7 +16,7 @@ pub(crate) struct Rotation {
     next: usize,
     /// Attempts made since the start or the last reset.
     attempts: usize,
-    pauses: ExponentialBackoff,
+    backoff: ExponentialBackoff,
 }
 
 /// The next attempt to make.
@@ -28,20 +28,20 @@ pub(crate) struct Step {
     /// Number of complete rounds over all endpoints.
     pub(crate) rounds_done: usize,
     /// Whether the step follows a refusal by a stale agent, outside the rounds.
-    pub(crate) is_move: bool,
+    pub(crate) is_redirect: bool,
 }
 
 impl Step {
     /// Returns a step outside the rounds, without a pause.
-    pub(crate) fn at_once(index: usize) -> Self {
-        Self { index, pause: Duration::ZERO, rounds_done: 0, is_move: true }
+    pub(crate) fn redirect(index: usize) -> Self {
+        Self { index, pause: Duration::ZERO, rounds_done: 0, is_redirect: true }
     }
 }
 
 impl Rotation {
     /// Returns a rotation over `endpoints` that begins with endpoint `first`.
     pub(crate) fn new(endpoints: usize, first: usize) -> Self {
-        Self { endpoints, next: first % endpoints, attempts: 0, pauses: pauses() }
+        Self { endpoints, next: first % endpoints, attempts: 0, backoff: pauses() }
     }
 
     pub(crate) fn step(&mut self) -> Step {
@@ -50,14 +50,14 @@ impl Rotation {
         let new_round = self.attempts > 0 && self.attempts.is_multiple_of(self.endpoints);
         self.next = (index + 1) % self.endpoints;
         self.attempts += 1;
-        let pause = if new_round { self.pauses.next().unwrap_or(MAX_PAUSE) } else { Duration::ZERO };
-        Step { index, pause, rounds_done, is_move: false }
+        let pause = if new_round { self.backoff.next().unwrap_or(MAX_PAUSE) } else { Duration::ZERO };
+        Step { index, pause, rounds_done, is_redirect: false }
     }
 
     /// Starts over without a pause, with the endpoint after the last one tried.
     pub(crate) fn reset(&mut self) {
         self.attempts = 0;
-        self.pauses = pauses();
+        self.backoff = pauses();
     }
 }
 

@@ -1,10 +1,10 @@
 //! Sessions: the leases that own a program's locks, names and other holdings in the cluster.
 
-mod keep;
+mod keepalive;
 mod options;
+mod path_mutex;
 mod pending;
-pub(crate) mod place;
-mod turns;
+pub(crate) mod queue_guard;
 
 use std::future::ready;
 use std::sync::Arc;
@@ -17,17 +17,17 @@ use tokio::task::AbortHandle;
 use tokio::time::sleep;
 use tonic::Response;
 
-use self::keep::{Keeper, Standing};
+use self::keepalive::{KeepAliveTask, SessionState};
 pub use self::options::SessionOptions;
-use self::pending::Pending;
-use self::turns::Turns;
+use self::path_mutex::PathMutexes;
+use self::pending::PendingRequests;
 use crate::client::Client;
-use crate::clock::Moment;
+use crate::clock::BootInstant;
 use crate::error::{Error, stream_ended};
 use crate::request::request_id;
 
 /// Maximum interval between checks of the clock. Timers fire late by the duration of a suspension of the machine.
-const LOOK: Duration = Duration::from_secs(1);
+const CLOCK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A session that is kept alive at whichever agent answers. Cheap to clone.
 ///
@@ -47,19 +47,19 @@ pub struct Session {
     pub(crate) token: Arc<str>,
     id: Arc<str>,
     ttl: Duration,
-    standing: watch::Receiver<Standing>,
-    pub(crate) pending: Pending,
-    pub(crate) turns: Turns,
+    state: watch::Receiver<SessionState>,
+    pub(crate) pending: PendingRequests,
+    pub(crate) path_mutexes: PathMutexes,
     /// Whether the session stays in queues when a waiting call is cancelled.
     keeps_places: bool,
-    _keeper: Arc<Guard>,
+    _keepalive: Arc<AbortOnDrop>,
 }
 
 /// Ends the keepalive task when the last clone is dropped.
 #[derive(Debug)]
-struct Guard(AbortHandle);
+struct AbortOnDrop(AbortHandle);
 
-impl Drop for Guard {
+impl Drop for AbortOnDrop {
     fn drop(&mut self) {
         self.0.abort();
     }
@@ -93,9 +93,9 @@ impl Client {
             request_id: request_id(),
             process_id: process,
         };
-        let sent = Moment::now();
-        let opened = self.ask(message, |a, r| async move { a.sessions().open_session(r).await }).await?;
-        Ok(self.keep(opened.session, opened.session_id, ttl, sent))
+        let sent_at = BootInstant::now();
+        let response = self.unary(message, |a, r| async move { a.sessions().open_session(r).await }).await?;
+        Ok(self.start_keepalive(response.session, response.session_id, ttl, sent_at))
     }
 
     /// Resumes a session that was opened elsewhere, or by this program before a restart, by its [token](Session::token), and
@@ -104,27 +104,27 @@ impl Client {
     /// Blocks until a keepalive has succeeded. Repeated when needed. Reasons: `BAD_REQUEST`, `SESSION_UNKNOWN`,
     /// `SESSION_ENDED`, `SESSION_LOST`, `SESSION_TOKEN_WRONG`, `NOT_SERVED`.
     pub async fn resume_session(&self, token: &str) -> Result<Session, Error> {
-        let sent = Moment::now();
-        let sign = v1::KeepAliveRequest { session: token.to_owned() };
-        let kept = self
-            .ask(sign, |a, r| async move {
-                let mut answers = a.sessions().keep_alive(r.map(|sign| once(ready(sign)))).await?.into_inner();
-                let answer = answers.message().await?;
-                answer.map(Response::new).ok_or_else(stream_ended)
+        let sent_at = BootInstant::now();
+        let request = v1::KeepAliveRequest { session: token.to_owned() };
+        let renewal = self
+            .unary(request, |a, r| async move {
+                let mut responses = a.sessions().keep_alive(r.map(|request| once(ready(request)))).await?.into_inner();
+                let response = responses.message().await?;
+                response.map(Response::new).ok_or_else(stream_ended)
             })
             .await?;
-        let ttl = kept.ttl.and_then(|ttl| ttl.try_into().ok()).unwrap_or_default();
-        Ok(self.keep(token.to_owned(), kept.session_id, ttl, sent))
+        let ttl = renewal.ttl.and_then(|ttl| ttl.try_into().ok()).unwrap_or_default();
+        Ok(self.start_keepalive(token.to_owned(), renewal.session_id, ttl, sent_at))
     }
 
     /// Keeps a session alive whose last keepalive was sent at this moment.
-    fn keep(&self, token: String, id: String, ttl: Duration, sent: Moment) -> Session {
-        let (extend, standing) = watch::channel(Standing::Until(sent.after(ttl)));
-        let keeper = Keeper { pool: self.pool.clone(), session: token.clone(), ttl, standing: extend };
-        let keeper = Arc::new(Guard(tokio::spawn(keeper.keep()).abort_handle()));
+    fn start_keepalive(&self, token: String, id: String, ttl: Duration, sent_at: BootInstant) -> Session {
+        let (state_sender, state) = watch::channel(SessionState::LiveUntil(sent_at.plus(ttl)));
+        let keepalive = KeepAliveTask { pool: self.pool.clone(), session: token.clone(), ttl, state: state_sender };
+        let keepalive = Arc::new(AbortOnDrop(tokio::spawn(keepalive.run()).abort_handle()));
         let (client, token, id) = (self.clone(), token.into(), id.into());
-        let (pending, turns) = (Pending::default(), Turns::default());
-        Session { client, token, id, ttl, standing, pending, turns, keeps_places: false, _keeper: keeper }
+        let (pending, path_mutexes) = (PendingRequests::default(), PathMutexes::default());
+        Session { client, token, id, ttl, state, pending, path_mutexes, keeps_places: false, _keepalive: keepalive }
     }
 
     /// Returns the sessions that the answering agent knows, in the order in which they were opened; all pages as one
@@ -132,7 +132,7 @@ impl Client {
     ///
     /// Does not block. Repeated when needed. Reasons: `NOT_SERVED`.
     pub async fn sessions(&self) -> Result<v1::ListSessionsResponse, Error> {
-        self.pages(|a, page_size, page_token| async move {
+        self.list_all_pages(|a, page_size, page_token| async move {
             let request = a.request(v1::ListSessionsRequest { page_size, page_token, require_quorum: false });
             a.sessions().list_sessions(request).await
         })
@@ -145,7 +145,7 @@ impl Client {
     /// `NOT_SERVED`.
     pub async fn session(&self, session_id: &str) -> Result<v1::GetSessionResponse, Error> {
         let message = v1::GetSessionRequest { session_id: session_id.to_owned(), require_quorum: false };
-        self.ask(message, |a, r| async move { a.sessions().get_session(r).await }).await
+        self.unary(message, |a, r| async move { a.sessions().get_session(r).await }).await
     }
 
     /// Ends the session of another program, for operators. The program learns so from the answer to its next keepalive, and its locks
@@ -155,7 +155,7 @@ impl Client {
     /// `SESSION_LOST`, `CLUSTER_STATE` (the session belongs to an agent), `NOT_SERVED`, `OUTCOME_UNKNOWN`.
     pub async fn end_session(&self, session_id: &str, release_now: bool) -> Result<v1::EndSessionResponse, Error> {
         let message = v1::EndSessionRequest { session_id: session_id.to_owned(), release_now };
-        self.ask(message, |a, r| async move { a.sessions().end_session(r).await }).await
+        self.unary(message, |a, r| async move { a.sessions().end_session(r).await }).await
     }
 }
 
@@ -192,9 +192,9 @@ impl Session {
     /// Returns the guaranteed remaining time of the session if no further keepalive is answered; zero if that is
     /// unknown.
     pub fn left(&self) -> Duration {
-        match &*self.standing.borrow() {
-            Standing::Until(end) => end.left(),
-            Standing::Ended(_) => Duration::ZERO,
+        match &*self.state.borrow() {
+            SessionState::LiveUntil(end) => end.remaining(),
+            SessionState::Ended(_) => Duration::ZERO,
         }
     }
 
@@ -203,19 +203,19 @@ impl Session {
     ///
     /// After a suspension of the machine this can return up to 1 s late. [`is_live`](Self::is_live) is always correct.
     pub async fn lost(&self, margin: Duration) -> Loss {
-        let mut standing = self.standing.clone();
+        let mut state = self.state.clone();
         loop {
-            let end = match &*standing.borrow_and_update() {
-                Standing::Until(end) => *end,
-                Standing::Ended(error) => return Loss::Ended(error.clone()),
+            let end = match &*state.borrow_and_update() {
+                SessionState::LiveUntil(end) => *end,
+                SessionState::Ended(error) => return Loss::Ended(error.clone()),
             };
-            let left = end.left().saturating_sub(margin);
-            if left.is_zero() {
+            let remaining = end.remaining().saturating_sub(margin);
+            if remaining.is_zero() {
                 return Loss::Silent;
             }
             tokio::select! {
-                Ok(()) = standing.changed() => {}
-                () = sleep(left.min(LOOK)) => {}
+                Ok(()) = state.changed() => {}
+                () = sleep(remaining.min(CLOCK_CHECK_INTERVAL)) => {}
             }
         }
     }
@@ -225,6 +225,6 @@ impl Session {
     /// Blocks until the session has ended. Repeated when needed. Reasons: `SESSION_LOST`, `NOT_SERVED`.
     pub async fn close(self) -> Result<(), Error> {
         let message = v1::CloseSessionRequest { session: self.token.to_string() };
-        self.client.ask(message, |a, r| async move { a.sessions().close_session(r).await }).await.map(drop)
+        self.client.unary(message, |a, r| async move { a.sessions().close_session(r).await }).await.map(drop)
     }
 }

@@ -16,11 +16,11 @@ use crate::pool::Pool;
 use crate::reason::Reason;
 
 /// Maximum duration of a search for a current agent, and minimum time between two searches.
-pub(crate) const SEARCH: Duration = Duration::from_secs(1);
+pub(crate) const SEARCH_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Whether the attempts of one call, or of one outage of a watch, require quorum.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Requirement {
+pub(crate) enum QuorumRequirement {
     /// The client has one endpoint, and takes stale data.
     Never,
     /// The options forbid stale data. Holds the number of searches left.
@@ -31,7 +31,7 @@ pub(crate) enum Requirement {
     Waived,
 }
 
-impl Requirement {
+impl QuorumRequirement {
     pub(crate) fn new(pool: &Pool) -> Self {
         match (pool.options().require_quorum, pool.len()) {
             (true, endpoints) => Self::Always(endpoints),
@@ -46,13 +46,19 @@ impl Requirement {
 
     /// Handles a failure at an endpoint. Returns the endpoint to try at once; none if the failure needs the usual
     /// handling.
-    pub(crate) async fn after(&mut self, pool: &Pool, index: usize, cause: &Cause, limit: Duration) -> Option<usize> {
+    pub(crate) async fn on_failure(
+        &mut self,
+        pool: &Pool,
+        index: usize,
+        cause: &Cause,
+        limit: Duration,
+    ) -> Option<usize> {
         let (Self::Always(searches) | Self::Preferred(searches)) = self else { return None };
         if cause.reason() != Some(&Reason::Stale) {
             return None;
         }
-        if let Some(left) = searches.checked_sub(1) {
-            *searches = left;
+        if let Some(remaining) = searches.checked_sub(1) {
+            *searches = remaining;
             if let Some(current) = pool.find_current(index, limit).await {
                 return Some(current);
             }
@@ -67,16 +73,16 @@ impl Requirement {
 impl Pool {
     /// Asks all endpoints but one at the same time. Returns the first that has quorum and current data, and prefers it from now on.
     pub(crate) async fn find_current(&self, except: usize, limit: Duration) -> Option<usize> {
-        let ask = |index| async move {
+        let probe = |index| async move {
             let attempt = self.attempt(index, Some(limit));
             let response = attempt.quorum().get_quorum(attempt.request(v1::GetQuorumRequest {})).await.ok()?;
             let v1::GetQuorumResponse { header, quorum } = response.into_inner();
             (quorum?.granted && !header?.stale).then_some(index)
         };
-        let mut answers: FuturesUnordered<_> = (0..self.len()).filter(|index| *index != except).map(ask).collect();
+        let mut probes: FuturesUnordered<_> = (0..self.len()).filter(|index| *index != except).map(probe).collect();
         let first = async {
             loop {
-                if let Some(index) = answers.next().await? {
+                if let Some(index) = probes.next().await? {
                     return Some(index);
                 }
             }

@@ -20,11 +20,13 @@ use crate::error::stream_ended;
 
 /// Maximum size of a request on a stream, in bytes. A larger request gains nothing, and both ends would keep a buffer
 /// of its size.
-const LARGEST: usize = 16 * 1024;
+const MAX_REQUEST_BYTES: usize = 16 * 1024;
 
 impl Attempt {
     fn may_stream(&self, message: &impl Message) -> bool {
-        self.at.is_none() && !self.streams.are_unknown.load(Ordering::Relaxed) && message.encoded_len() <= LARGEST
+        self.at.is_none()
+            && !self.streams.are_unknown.load(Ordering::Relaxed)
+            && message.encoded_len() <= MAX_REQUEST_BYTES
     }
 
     async fn exchange(&self, call: Call) -> Result<Option<Answer>, Status> {
@@ -39,17 +41,17 @@ impl Attempt {
             None => Box::pin(self.open(request)).await?,
         };
         let response = stream.responses.message().await?.ok_or_else(stream_ended)?;
-        self.streams.keep(stream);
+        self.streams.put_back(stream);
         Ok(response.call)
     }
 
     async fn open(&self, first: StreamCallsRequest) -> Result<CallStream, Status> {
-        let (requests, mut waiting) = mpsc::unbounded_channel();
+        let (requests, mut receiver) = mpsc::unbounded_channel();
         let _ = requests.send(first);
         // The request of a call that was cancelled meanwhile is not sent.
-        let sent = poll_fn(move |cx| if waiting.is_closed() { Poll::Ready(None) } else { waiting.poll_recv(cx) });
+        let outgoing = poll_fn(move |cx| if receiver.is_closed() { Poll::Ready(None) } else { receiver.poll_recv(cx) });
         let mut stub = CallServiceClient::new(self.channel()).max_decoding_message_size(self.max_message_size);
-        let responses = stub.stream_calls(self.unlimited(sent)).await?.into_inner();
+        let responses = stub.stream_calls(self.request_without_timeout(outgoing)).await?.into_inner();
         Ok(CallStream { requests, responses })
     }
 }

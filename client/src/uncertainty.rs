@@ -1,12 +1,12 @@
 //! Decides whether a failed call may have changed something, and makes its error say so (invariant C1).
 //!
 //! Released programs name all fields of [`Error`] and [`Refusal`], so these cannot get a flag. A list of attempts ends with
-//! [`Cause::OutcomeUnknown`] instead, and the message of a refusal gets [`MAY_BE_MADE`].
+//! [`Cause::OutcomeUnknown`] instead, and the message of a refusal gets [`OUTCOME_UNKNOWN_TEXT`].
 
 use quorate_tls::Fault;
 use tonic::Code;
 
-use crate::error::{Cause, Error, MAY_BE_MADE, Refusal, Tried};
+use crate::error::{Cause, Error, OUTCOME_UNKNOWN_TEXT, Refusal, Tried};
 use crate::reason::Reason;
 
 impl Error {
@@ -18,7 +18,7 @@ impl Error {
             Self::Lost(_) => true,
             Self::Refused(refusal) => {
                 // Other refusals can quote the request, and with it any text.
-                leaves_outcome_open(refusal) && refusal.message.contains(MAY_BE_MADE)
+                leaves_outcome_open(refusal) && refusal.message.contains(OUTCOME_UNKNOWN_TEXT)
             }
             Self::Unavailable { tried } | Self::Deadline { tried, .. } => {
                 tried.last().is_some_and(|last| last.cause == Cause::OutcomeUnknown)
@@ -65,27 +65,27 @@ fn covers_earlier_attempts(refusal: &Refusal) -> bool {
 }
 
 /// Returns the error of a changing call whose attempt `first` may have taken effect.
-pub(crate) fn mark(mut error: Error, first: Tried) -> Error {
+pub(crate) fn mark_outcome_unknown(mut error: Error, first: Tried) -> Error {
     match &mut error {
         Error::Refused(refusal) if !covers_earlier_attempts(refusal) => {
-            remove_promise(refusal);
+            remove_unchanged_claim(refusal);
             if !leaves_outcome_open(refusal) {
                 refusal.message = format!("a retry was refused: {refusal}");
                 (refusal.code, refusal.reason) = (Code::Unavailable, Some(Reason::OutcomeUnknown));
             }
-            if !refusal.message.contains(MAY_BE_MADE) {
+            if !refusal.message.contains(OUTCOME_UNKNOWN_TEXT) {
                 let message = if refusal.message.is_empty() { refusal.code.description() } else { &refusal.message };
-                refusal.message = format!("{message}; {MAY_BE_MADE}");
+                refusal.message = format!("{message}; {OUTCOME_UNKNOWN_TEXT}");
             }
         }
         Error::Unavailable { tried } | Error::Deadline { tried, .. } => {
             let endpoint = first.endpoint.clone();
-            if !tried.iter().any(|one| is_uncertain(&one.cause)) {
+            if !tried.iter().any(|entry| is_uncertain(&entry.cause)) {
                 tried.insert(0, first);
             }
-            for one in tried.iter_mut() {
-                if let Cause::Refused(refusal) = &mut one.cause {
-                    remove_promise(refusal);
+            for entry in tried.iter_mut() {
+                if let Cause::Refused(refusal) = &mut entry.cause {
+                    remove_unchanged_claim(refusal);
                 }
             }
             tried.push(Tried { endpoint, cause: Cause::OutcomeUnknown });
@@ -96,7 +96,7 @@ pub(crate) fn mark(mut error: Error, first: Tried) -> Error {
 }
 
 /// Removes "nothing was changed" from a refusal, because an agent knows only the outcome of one attempt.
-fn remove_promise(refusal: &mut Refusal) {
+fn remove_unchanged_claim(refusal: &mut Refusal) {
     let rest = refusal.message.replace("nothing was changed", "").replace("Nothing was changed", "");
     rest.trim_end_matches([' ', ';', ':', ',', '.']).clone_into(&mut refusal.message);
 }

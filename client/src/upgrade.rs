@@ -11,7 +11,7 @@ impl Client {
     /// Blocks for up to 4 s for a silent member. Repeated when needed. Reasons: `NO_VIEW`, `NODE_NOT_FOUND`.
     pub async fn programs(&self, node: Option<&str>) -> Result<v1::GetUpgradeResponse, Error> {
         let message = v1::GetUpgradeRequest { node_name: node.unwrap_or_default().to_owned() };
-        self.ask(message, |a, r| async move { a.admin().get_upgrade(r).await }).await
+        self.unary(message, |a, r| async move { a.admin().get_upgrade(r).await }).await
     }
 
     /// Makes a member leave the cluster and start again with its installed program, if it still has this boot id.
@@ -28,6 +28,6 @@ impl Client {
         &self,
         message: v1::RestartAgentRequest,
     ) -> Result<v1::RestartAgentResponse, Error> {
-        self.ask(message, |a, r| async move { a.admin().restart_agent(r).await }).await
+        self.unary(message, |a, r| async move { a.admin().restart_agent(r).await }).await
     }
 }

@@ -1,18 +1,18 @@
 //! Watches: one function for each call that an agent answers with an endless stream.
 
 mod backlog;
+mod context;
 mod message;
 mod options;
 mod resume;
-mod session;
 mod stream;
 
 use futures_util::{StreamExt, TryStreamExt};
 use quorate_proto::v1;
 
+pub(crate) use self::context::HEALTHY_STREAM_AGE;
 use self::options::ResumeOptions;
 pub use self::options::{EventWatchOptions, MembershipWatchOptions, NameWatchOptions, ValueWatchOptions};
-pub(crate) use self::session::GOOD_AFTER;
 pub use self::stream::{Watch, WatchStatus};
 use crate::attempt::Attempt;
 use crate::error::OptionsError;

@@ -25,9 +25,9 @@ const MAX_DEPTH: usize = 100;
 pub const MAX_BYTES: usize = 16 * 1024 * 1024;
 
 /// Initial size of a buffer, in bytes. The buffer grows for a larger message.
-const BUFFER: usize = 8 * 1024;
+const BUFFER_BYTES: usize = 8 * 1024;
 /// Messages that are ready together are sent in chunks of about this many bytes. This is the default of tonic.
-const PIECE: usize = 32 * 1024;
+const CHUNK_BYTES: usize = 32 * 1024;
 
 /// Codec of the stubs of `PeerService`: encodes `T`, and decodes `U` with [`decode`].
 #[derive(Debug, Default)]
@@ -40,7 +40,7 @@ impl<T: Message + Send + 'static, U: Name + Default + Send + 'static> Codec for 
     type Decoder = Self;
 
     fn encoder(&mut self) -> Self::Encoder {
-        ProstCodec::<T, U>::raw_encoder(BufferSettings::new(BUFFER, PIECE))
+        ProstCodec::<T, U>::raw_encoder(BufferSettings::new(BUFFER_BYTES, CHUNK_BYTES))
     }
 
     fn decoder(&mut self) -> Self {
@@ -52,8 +52,8 @@ impl<T, U: Name + Default> Decoder for PeerCodec<T, U> {
     type Item = U;
     type Error = Status;
 
-    fn decode(&mut self, from: &mut DecodeBuf<'_>) -> Result<Option<U>, Status> {
-        decode(from.copy_to_bytes(from.remaining())).map(Some).map_err(Status::invalid_argument)
+    fn decode(&mut self, buffer: &mut DecodeBuf<'_>) -> Result<Option<U>, Status> {
+        decode(buffer.copy_to_bytes(buffer.remaining())).map(Some).map_err(Status::invalid_argument)
     }
 }
 
@@ -65,20 +65,20 @@ pub fn decode<M: Name + Default>(message: Bytes) -> Result<M, String> {
     if has_too_many_parts::<M>(&message) {
         return Err(format!("the message has more than {MAX_PARTS} parts"));
     }
-    M::decode(message).map_err(|why| why.to_string())
+    M::decode(message).map_err(|error| error.to_string())
 }
 
 /// For each message of the schema, its message-typed fields: their numbers and their types.
-struct Shapes {
+struct MessageTypes {
     names: HashMap<String, usize>,
     fields: Vec<Vec<(u64, usize)>>,
 }
 
-static SHAPES: LazyLock<Shapes> = LazyLock::new(|| {
+static MESSAGE_TYPES: LazyLock<MessageTypes> = LazyLock::new(|| {
     let schema = FileDescriptorSet::decode(crate::FILE_DESCRIPTOR_SET).unwrap_or_default();
     let mut messages = Vec::new();
     for file in &schema.file {
-        gather(&format!(".{}", file.package()), &file.message_type, &mut messages);
+        collect_messages(&format!(".{}", file.package()), &file.message_type, &mut messages);
     }
     let names: HashMap<String, usize> = messages.iter().map(|(name, _)| name.clone()).zip(0..).collect();
     let fields = messages.iter().map(|(_, message)| {
@@ -89,13 +89,13 @@ static SHAPES: LazyLock<Shapes> = LazyLock::new(|| {
         });
         known.collect()
     });
-    Shapes { fields: fields.collect(), names }
+    MessageTypes { fields: fields.collect(), names }
 });
 
-fn gather<'a>(scope: &str, messages: &'a [DescriptorProto], all: &mut Vec<(String, &'a DescriptorProto)>) {
+fn collect_messages<'a>(scope: &str, messages: &'a [DescriptorProto], all: &mut Vec<(String, &'a DescriptorProto)>) {
     for message in messages {
         let name = format!("{scope}.{}", message.name());
-        gather(&name, &message.nested_type, all);
+        collect_messages(&name, &message.nested_type, all);
         all.push((name, message));
     }
 }
@@ -107,33 +107,33 @@ pub fn has_too_many_parts<M: Name>(message: &[u8]) -> bool {
     if message.len() / 2 < MAX_PARTS {
         return false;
     }
-    let mut left = MAX_PARTS;
-    let shape = SHAPES.names.get(&format!(".{}", M::full_name()));
-    count(message, shape.copied(), MAX_DEPTH, &mut left);
-    left == 0
+    let mut remaining = MAX_PARTS;
+    let type_index = MESSAGE_TYPES.names.get(&format!(".{}", M::full_name()));
+    count_parts(message, type_index.copied(), MAX_DEPTH, &mut remaining);
+    remaining == 0
 }
 
-/// Subtracts the parts of `message` from `left`, as far as the message can be parsed.
-fn count(mut message: &[u8], shape: Option<usize>, depth: usize, left: &mut usize) {
-    let fields = shape.and_then(|shape| SHAPES.fields.get(shape));
-    while let Some(part) = next(&mut message) {
+/// Subtracts the parts of `message` from `remaining`, as far as the message can be parsed.
+fn count_parts(mut message: &[u8], type_index: Option<usize>, depth: usize, remaining: &mut usize) {
+    let fields = type_index.and_then(|type_index| MESSAGE_TYPES.fields.get(type_index));
+    while let Some(part) = next_field(&mut message) {
         let Some((number, part)) = part else { continue };
-        *left = left.saturating_sub(1);
-        if *left == 0 {
+        *remaining = remaining.saturating_sub(1);
+        if *remaining == 0 {
             return;
         }
         let nested = fields.and_then(|fields| fields.iter().find(|(known, _)| *known == number));
-        if let Some((_, shape)) = nested
+        if let Some((_, type_index)) = nested
             && depth > 0
         {
-            count(part, Some(*shape), depth - 1, left);
+            count_parts(part, Some(*type_index), depth - 1, remaining);
         }
     }
 }
 
 /// Parses the next field. Returns its number and bytes if it is length-delimited. None at the end, or if no field can
 /// be parsed.
-fn next<'a>(message: &mut &'a [u8]) -> Option<Option<(u64, &'a [u8])>> {
+fn next_field<'a>(message: &mut &'a [u8]) -> Option<Option<(u64, &'a [u8])>> {
     let tag = varint(message)?;
     let length = match tag & 7 {
         0 => return varint(message).map(|_| None),
@@ -168,7 +168,7 @@ mod tests {
 
     use prost::Message;
 
-    use super::{MAX_PARTS, SHAPES, count, has_too_many_parts};
+    use super::{MAX_PARTS, MESSAGE_TYPES, count_parts, has_too_many_parts};
     use crate::peer::v1 as pb;
 
     fn frame(endpoints: usize) -> Vec<u8> {
@@ -179,17 +179,17 @@ mod tests {
     }
 
     #[test]
-    fn every_text_and_message_is_a_part() {
-        let mut left = MAX_PARTS;
-        let shape = SHAPES.names.get(".quorate.peer.v1.ChannelResponse").copied();
-        assert!(shape.is_some());
-        count(&frame(100), shape, 100, &mut left);
+    fn strings_and_messages_count_as_parts() {
+        let mut remaining = MAX_PARTS;
+        let type_index = MESSAGE_TYPES.names.get(".quorate.peer.v1.ChannelResponse").copied();
+        assert!(type_index.is_some());
+        count_parts(&frame(100), type_index, 100, &mut remaining);
         // The frame, the Hello, its cluster, and 100 times an endpoint with two texts.
-        assert_eq!(MAX_PARTS - left, 3 + 300);
+        assert_eq!(MAX_PARTS - remaining, 3 + 300);
     }
 
     #[test]
-    fn l1_a_list_of_nothing_has_too_many_parts() {
+    fn l1_long_list_of_empty_messages_has_too_many_parts() {
         assert!(!has_too_many_parts::<pb::ChannelResponse>(&frame(80_000)));
         assert!(has_too_many_parts::<pb::ChannelResponse>(&frame(90_000)));
         let empty = vec![pb::Report::default(); MAX_PARTS + 1];
@@ -204,7 +204,7 @@ mod tests {
     }
 
     #[test]
-    fn bytes_of_clients_are_one_part_whatever_they_look_like() {
+    fn bytes_field_counts_as_one_part() {
         // These empty lines would parse as a very large number of fields.
         let request = pb::Request { number: 1, body: vec![b'\n'; 2 * MAX_PARTS + 2] };
         assert!(!has_too_many_parts::<pb::Request>(&request.encode_to_vec()));

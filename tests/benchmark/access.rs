@@ -13,13 +13,13 @@ use crate::{args::Plan, machine::Machine, report::Report, spread::Spread};
 /// Accounts in the rules; each has a space.
 const ACCOUNTS: usize = 1000;
 /// Number of measured locks in a round. As many unmeasured locks precede them.
-const LOCKS: usize = 150;
+const LOCKS_PER_ROUND: usize = 150;
 const PATH: &str = "team0/jobs/lock";
 
 pub(crate) async fn measure(plan: &Plan, machine: &Machine) -> Result<String> {
     let cluster = quorate_tests::Plan::new(3).quorate().start();
     cluster.quorum_all().await;
-    let agent = cluster.agent(&cluster.holder().await);
+    let agent = cluster.agent(&cluster.primary().await);
     let root = Client::connect([agent.socket()]).await?;
     let (mut open, mut enforced) = (Vec::new(), Vec::new());
     for pair in 0..if plan.quick { 10 } else { 100 } {
@@ -64,14 +64,14 @@ fn rules(count: usize) -> v1::AccessRules {
 /// The median time of a lock and its release, in seconds.
 async fn round(options: ClientOptions) -> Result<f64> {
     let (session, mut times) = (Client::new(options)?.open_session(SessionOptions::new()).await?, Vec::new());
-    for _ in 0..2 * LOCKS {
-        let begun = Instant::now();
+    for _ in 0..2 * LOCKS_PER_ROUND {
+        let start = Instant::now();
         session.acquire(v1::LockClaim { path: PATH.into(), ..<_>::default() }).await?;
         session.release(PATH).await?;
-        times.push(begun.elapsed().as_secs_f64());
+        times.push(start.elapsed().as_secs_f64());
     }
     session.close().await?;
-    median(&times[LOCKS..])
+    median(&times[LOCKS_PER_ROUND..])
 }
 
 fn median(values: &[f64]) -> Result<f64> {

@@ -10,9 +10,9 @@ use crate::{
 #[derive(Debug)]
 pub(crate) struct Aim {
     /// A description of the target.
-    pub(crate) what: &'static str,
+    pub(crate) description: &'static str,
     /// The measured result, or `None` if it was not measured.
-    pub(crate) seen: Option<String>,
+    pub(crate) measured: Option<String>,
     /// Whether the result meets the target.
     pub(crate) met: bool,
 }
@@ -20,7 +20,7 @@ pub(crate) struct Aim {
 impl Aim {
     /// Returns the verdict, in one or two words.
     pub(crate) fn verdict(&self) -> &'static str {
-        match (&self.seen, self.met) {
+        match (&self.measured, self.met) {
             (None, _) => "not measured",
             (Some(_), true) => "met",
             (Some(_), false) => "missed",
@@ -29,28 +29,28 @@ impl Aim {
 
     /// Creates a target for one figure, with functions that format it and that decide whether it is met.
     pub(crate) fn new(
-        what: &'static str,
-        seen: Option<f64>,
-        show: impl Fn(f64) -> String,
-        good: impl Fn(f64) -> bool,
+        description: &'static str,
+        measured: Option<f64>,
+        render: impl Fn(f64) -> String,
+        is_met: impl Fn(f64) -> bool,
     ) -> Self {
-        Self { what, seen: seen.map(show), met: seen.is_some_and(good) }
+        Self { description, measured: measured.map(render), met: measured.is_some_and(is_met) }
     }
 }
 
 /// Returns all targets.
-pub(crate) fn all(figures: &Figures) -> Vec<Aim> {
+pub(crate) fn evaluate(figures: &Figures) -> Vec<Aim> {
     let median = |system, time| figures.time(time, system, 3).map(|spread| spread.median);
-    let kill = median(System::Quorate, Time::Notice(Fault::Kill));
-    let theirs = median(System::Corosync, Time::Notice(Fault::Kill));
-    let ratio = theirs.zip(kill).map(|(theirs, ours)| theirs / ours);
+    let kill = median(System::Quorate, Time::Detect(Fault::Kill));
+    let corosync_kill = median(System::Corosync, Time::Detect(Fault::Kill));
+    let ratio = corosync_kill.zip(kill).map(|(corosync_kill, ours)| corosync_kill / ours);
     let sizes = figures.sizes();
     let worst = |value: &dyn Fn(usize) -> Option<f64>| sizes.iter().filter_map(|&size| value(size)).reduce(f64::max);
-    let cut = worst(&|size| Some(figures.time(Time::Notice(Fault::Cut), System::Quorate, size)?.max));
-    let processor = worst(&|size| Some(figures.idle(System::Quorate, size)?.processor.max));
+    let cut = worst(&|size| Some(figures.time(Time::Detect(Fault::Cut), System::Quorate, size)?.max));
+    let cpu = worst(&|size| Some(figures.idle(System::Quorate, size)?.processor.max));
     let memory = worst(&|size| Some(figures.idle(System::Quorate, size)?.memory.max));
     let formed = figures.time(Time::Form, System::Quorate, 64).map(|spread| spread.max);
-    let counts = figures.counts(System::Quorate, 64).map(|counts| counts as f64);
+    let counts = figures.max_distinct_sizes(System::Quorate, 64).map(|counts| counts as f64);
     let seconds = |value| format!("{value:.2} s");
     vec![
         Aim::new("kill -9 to new view with 3 agents: median below 150 ms", kill, milliseconds, |v| v < 0.15),
@@ -58,7 +58,7 @@ pub(crate) fn all(figures: &Figures) -> Vec<Aim> {
         Aim::new("silent death to new view: below 1.3 s at every size, in every run", cut, seconds, |v| v < 1.3),
         Aim::new("64 agents agree within 5 s, in every run", formed, seconds, |v| v <= 5.0),
         Aim::new("they see at most 4 different numbers of members", counts, |v| format!("{v}"), |v| v <= 4.0),
-        Aim::new("any idle agent: below 1 % of a core", processor, |v| format!("{v:.2} %"), |v| v < 1.0),
+        Aim::new("any idle agent: below 1 % of a core", cpu, |v| format!("{v:.2} %"), |v| v < 1.0),
         Aim::new("any idle agent: below 20 MB", memory, |v| format!("{v:.1} MB"), |v| v < 20.0),
     ]
 }

@@ -6,7 +6,7 @@ use anyhow::ensure;
 use clap::Parser;
 
 /// Maximum number of members in one network of a `Lab`.
-const MOST: usize = 200;
+const MAX_MEMBERS: usize = 200;
 
 /// Measures how long members of Quorate, Corosync and Serf take to agree and to notice failures, what they cost while
 /// idle, how long Quorate is without quorum after a fault, how fast its database and etcd take writes, how long nobody
@@ -82,19 +82,19 @@ pub(crate) struct Plan {
     /// Runs of each fault at each size; at least one is done.
     pub(crate) runs: usize,
     /// Time after which no further run of a fault at a size is begun.
-    pub(crate) budget: Duration,
+    pub(crate) fault_budget: Duration,
     /// Time after which no further run of a peer is begun at all.
-    pub(crate) total: Duration,
+    pub(crate) peer_budget: Duration,
     /// Numbers of members at which the cost while idle is measured.
-    pub(crate) idle: Vec<usize>,
+    pub(crate) idle_sizes: Vec<usize>,
     /// The same with quorum, beside members without.
-    pub(crate) quorate: Vec<usize>,
+    pub(crate) quorate_sizes: Vec<usize>,
     /// Duration of an idle measurement.
-    pub(crate) window: Duration,
+    pub(crate) idle_window: Duration,
     /// Duration of a write measurement.
-    pub(crate) writing: Duration,
+    pub(crate) write_duration: Duration,
     /// Numbers of durable values whose cost is measured.
-    pub(crate) values: Vec<usize>,
+    pub(crate) value_counts: Vec<usize>,
     /// The parts that are measured.
     pub(crate) parts: Vec<Part>,
 }
@@ -106,23 +106,23 @@ impl Args {
     /// When a size is out of range.
     pub(crate) fn plan(self) -> anyhow::Result<Plan> {
         for size in &self.sizes {
-            ensure!((3..=MOST).contains(size), "--sizes: {size} is not within 3 to {MOST}");
+            ensure!((3..=MAX_MEMBERS).contains(size), "--sizes: {size} is not within 3 to {MAX_MEMBERS}");
         }
         let (quick, seconds) = (self.quick, Duration::from_secs);
         let sizes_or = |default: Vec<usize>| if self.sizes.is_empty() { default } else { self.sizes.clone() };
         Ok(Plan {
             sizes: sizes_or(if quick { vec![3, 5] } else { vec![3, 5, 16, 32, 64] }),
-            idle: sizes_or(if quick { vec![3] } else { vec![3, 16, 64] }),
+            idle_sizes: sizes_or(if quick { vec![3] } else { vec![3, 16, 64] }),
             quick,
             peers: !self.no_peers,
             out: self.out,
             runs: self.runs.map_or(if quick { 2 } else { 7 }, usize::from),
-            budget: seconds(if quick { 5 } else { 25 }),
-            total: seconds(if quick { 180 } else { 25 * 60 }),
-            quorate: if quick { vec![3] } else { vec![3, 9] },
-            window: seconds(if quick { 3 } else { 15 }),
-            writing: seconds(if quick { 1 } else { 3 }),
-            values: if quick { vec![10_000, 100_000] } else { vec![100_000, 1_000_000] },
+            fault_budget: seconds(if quick { 5 } else { 25 }),
+            peer_budget: seconds(if quick { 180 } else { 25 * 60 }),
+            quorate_sizes: if quick { vec![3] } else { vec![3, 9] },
+            idle_window: seconds(if quick { 3 } else { 15 }),
+            write_duration: seconds(if quick { 1 } else { 3 }),
+            value_counts: if quick { vec![10_000, 100_000] } else { vec![100_000, 1_000_000] },
             parts: self.only.map_or(Part::ALL.to_vec(), |part| vec![part]),
         })
     }

@@ -17,9 +17,9 @@ use tonic_prost::ProstCodec;
 pub(crate) use self::{coordination::Watch, members::Members, reads::Readers};
 
 /// Pause between two requests to one member.
-const PAUSE: Duration = Duration::from_millis(1);
+const REQUEST_PAUSE: Duration = Duration::from_millis(1);
 /// Timeout of each wait for the members.
-const LIMIT: Duration = Duration::from_secs(60);
+const WAIT_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Client for the API of one member.
 #[derive(Clone)]
@@ -43,37 +43,37 @@ impl Api {
     ///
     /// # Errors
     /// When the request is refused or not answered.
-    pub(crate) async fn put_all(&mut self, all: impl Iterator<Item = (String, Vec<u8>)>) -> Result<(), Status> {
-        let put = |(key, value): (String, Vec<u8>)| Put { key: key.into(), value, lease: 0 };
-        let success = all.map(|one| RequestOp { put: Some(put(one)) }).collect();
-        self.ask::<_, Nothing>("/etcdserverpb.KV/Txn", Txn { compare: Vec::new(), success }).await.map(drop)
+    pub(crate) async fn put_all(&mut self, entries: impl Iterator<Item = (String, Vec<u8>)>) -> Result<(), Status> {
+        let put = |(key, value): (String, Vec<u8>)| PutRequest { key: key.into(), value, lease: 0 };
+        let success = entries.map(|entry| RequestOp { put: Some(put(entry)) }).collect();
+        self.call::<_, Empty>("/etcdserverpb.KV/Txn", TxnRequest { compare: Vec::new(), success }).await.map(drop)
     }
 
     /// Reads a key linearizably, which is etcd's default. A member cannot do that without a majority.
     pub(crate) async fn read(&mut self, key: &str) -> Result<(), Status> {
-        self.ask::<_, Nothing>("/etcdserverpb.KV/Range", Keys { key: key.into(), range_end: Vec::new() })
+        self.call::<_, Empty>("/etcdserverpb.KV/Range", KeyRange { key: key.into(), range_end: Vec::new() })
             .await
             .map(drop)
     }
 
-    async fn status(&mut self) -> Result<MemberStatus, Status> {
-        self.ask("/etcdserverpb.Maintenance/Status", Nothing {}).await
+    async fn status(&mut self) -> Result<StatusResponse, Status> {
+        self.call("/etcdserverpb.Maintenance/Status", Empty {}).await
     }
 
-    async fn ask<Q, A>(&mut self, path: &'static str, question: Q) -> Result<A, Status>
+    async fn call<Q, A>(&mut self, path: &'static str, request: Q) -> Result<A, Status>
     where
         Q: prost::Message + 'static,
         A: prost::Message + Default + 'static,
     {
-        self.0.ready().await.map_err(|why| Status::unavailable(why.to_string()))?;
+        self.0.ready().await.map_err(|error| Status::unavailable(error.to_string()))?;
         let path = PathAndQuery::from_static(path);
-        Ok(self.0.unary(Request::new(question), path, ProstCodec::default()).await?.into_inner())
+        Ok(self.0.unary(Request::new(request), path, ProstCodec::default()).await?.into_inner())
     }
 }
 
 /// `etcdserverpb.PutRequest`.
 #[derive(Clone, PartialEq, prost::Message)]
-struct Put {
+struct PutRequest {
     #[prost(bytes = "vec", tag = "1")]
     key: Vec<u8>,
     #[prost(bytes = "vec", tag = "2")]
@@ -85,7 +85,7 @@ struct Put {
 
 /// `etcdserverpb.TxnRequest`.
 #[derive(Clone, PartialEq, prost::Message)]
-struct Txn {
+struct TxnRequest {
     #[prost(message, repeated, tag = "1")]
     compare: Vec<Compare>,
     #[prost(message, repeated, tag = "2")]
@@ -105,12 +105,12 @@ struct Compare {
 #[derive(Clone, PartialEq, prost::Message)]
 struct RequestOp {
     #[prost(message, optional, tag = "2")]
-    put: Option<Put>,
+    put: Option<PutRequest>,
 }
 
 /// Fields that `etcdserverpb.RangeRequest`, `DeleteRangeRequest` and `WatchCreateRequest` have in common.
 #[derive(Clone, PartialEq, prost::Message)]
-struct Keys {
+struct KeyRange {
     #[prost(bytes = "vec", tag = "1")]
     key: Vec<u8>,
     #[prost(bytes = "vec", tag = "2")]
@@ -119,11 +119,11 @@ struct Keys {
 
 /// `etcdserverpb.StatusRequest`; also stands for responses whose content is ignored.
 #[derive(Clone, PartialEq, prost::Message)]
-struct Nothing {}
+struct Empty {}
 
 /// `etcdserverpb.StatusResponse`.
 #[derive(Clone, PartialEq, prost::Message)]
-struct MemberStatus {
+struct StatusResponse {
     #[prost(message, optional, tag = "1")]
     header: Option<Header>,
     /// 0 when there is no leader.

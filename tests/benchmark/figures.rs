@@ -3,8 +3,8 @@
 use std::{collections::BTreeSet, fmt, time::Duration};
 
 use crate::{
-    idle::Idle,
-    run::{Fault, Seen},
+    idle::IdleCost,
+    run::{Fault, RunResult},
     spread::Spread,
     systems::System,
 };
@@ -19,7 +19,7 @@ pub(crate) struct Run {
     /// Injected fault; `None` in runs that measure the idle cost.
     pub(crate) fault: Option<Fault>,
     /// Observations of the run.
-    pub(crate) seen: Seen,
+    pub(crate) result: RunResult,
 }
 
 /// All runs.
@@ -39,7 +39,7 @@ pub(crate) enum Time {
     /// Time to agree on all members after the start.
     Form,
     /// Time to agree on the loss of a member after a fault.
-    Notice(Fault),
+    Detect(Fault),
 }
 
 impl Figures {
@@ -53,10 +53,10 @@ impl Figures {
     /// Returns the seconds of all runs of a system with `size` members.
     pub(crate) fn seconds(&self, time: Time, system: System, size: usize) -> Vec<f64> {
         let seconds = |run: &Run| match time {
-            Time::Form => run.seen.formed,
-            Time::Notice(fault) => run.seen.noticed.filter(|_| run.fault == Some(fault)),
+            Time::Form => run.result.formed,
+            Time::Detect(fault) => run.result.detected.filter(|_| run.fault == Some(fault)),
         };
-        self.of(system, size).filter_map(seconds).map(|time| time.as_secs_f64()).collect()
+        self.runs_of(system, size).filter_map(seconds).map(|time| time.as_secs_f64()).collect()
     }
 
     /// Returns the minimum, median and maximum of `seconds`.
@@ -65,13 +65,13 @@ impl Figures {
     }
 
     /// Returns the idle cost.
-    pub(crate) fn idle(&self, system: System, size: usize) -> Option<Idle> {
-        self.of(system, size).find_map(|run| run.seen.idle)
+    pub(crate) fn idle(&self, system: System, size: usize) -> Option<IdleCost> {
+        self.runs_of(system, size).find_map(|run| run.result.idle)
     }
 
     /// Returns the highest number of distinct member counts that any member saw while the group formed.
-    pub(crate) fn counts(&self, system: System, size: usize) -> Option<usize> {
-        self.of(system, size).filter(|run| run.seen.formed.is_some()).map(|run| run.seen.counts).max()
+    pub(crate) fn max_distinct_sizes(&self, system: System, size: usize) -> Option<usize> {
+        self.runs_of(system, size).filter(|run| run.result.formed.is_some()).map(|run| run.result.distinct_sizes).max()
     }
 
     /// Returns the cluster sizes that were tried, smallest first.
@@ -87,15 +87,15 @@ impl Figures {
 
     /// Returns the problems of all runs, each with its system and size.
     pub(crate) fn problems(&self) -> impl Iterator<Item = (System, usize, &str)> {
-        self.runs.iter().filter_map(|run| Some((run.system, run.size, run.seen.problem.as_deref()?)))
+        self.runs.iter().filter_map(|run| Some((run.system, run.size, run.result.problem.as_deref()?)))
     }
 
     /// Whether a compared system has failed, and is not tried again. Quorate is always tried.
-    pub(crate) fn gave_up(&self, system: System) -> bool {
+    pub(crate) fn has_failed(&self, system: System) -> bool {
         system.is_peer() && self.problems().any(|(failed, ..)| failed == system)
     }
 
-    fn of(&self, system: System, size: usize) -> impl Iterator<Item = &Run> {
+    fn runs_of(&self, system: System, size: usize) -> impl Iterator<Item = &Run> {
         self.runs.iter().filter(move |run| run.system == system && run.size == size)
     }
 }
@@ -104,17 +104,17 @@ impl fmt::Display for Run {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let seconds = |time: Duration| format!("{:.3} s", time.as_secs_f64());
         write!(f, "{}, {} members", self.system, self.size)?;
-        if let Some(formed) = self.seen.formed {
-            write!(f, ": formed in {} with {} different numbers", seconds(formed), self.seen.counts)?;
+        if let Some(formed) = self.result.formed {
+            write!(f, ": formed in {} with {} different numbers", seconds(formed), self.result.distinct_sizes)?;
         }
-        if let (Some(fault), Some(noticed)) = (self.fault, self.seen.noticed) {
-            write!(f, "; {fault} noticed in {}", seconds(noticed))?;
+        if let (Some(fault), Some(detected)) = (self.fault, self.result.detected) {
+            write!(f, "; {fault} noticed in {}", seconds(detected))?;
         }
-        if let Some(idle) = self.seen.idle {
+        if let Some(idle) = self.result.idle {
             let (processor, memory) = (idle.processor.median, idle.memory.median);
             write!(f, "; idle: {processor:.2} % of a core, {memory:.1} MB")?;
         }
-        self.seen.problem.iter().try_for_each(|problem| write!(f, "; FAILED: {problem}"))
+        self.result.problem.iter().try_for_each(|problem| write!(f, "; FAILED: {problem}"))
     }
 }
 

@@ -11,7 +11,7 @@ use crate::{spread::Spread, systems::Group};
 
 /// Idle cost, summarized over all members.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Idle {
+pub(crate) struct IdleCost {
     /// Percent of one core.
     pub(crate) processor: Spread,
     /// Resident memory in MB.
@@ -24,7 +24,7 @@ pub(crate) struct Idle {
 
 /// Current kernel counters of one member.
 #[derive(Debug, Clone, Copy)]
-struct Counted {
+struct Counters {
     /// Processor time in seconds.
     processor: f64,
     /// Bytes in memory.
@@ -37,16 +37,16 @@ struct Counted {
 ///
 /// # Errors
 /// When a member has ended.
-pub(crate) async fn measure(group: &dyn Group, window: Duration) -> Result<Idle, String> {
+pub(crate) async fn measure(group: &dyn Group, window: Duration) -> Result<IdleCost, String> {
     let start = Instant::now();
-    let before = count_all(group)?;
+    let before = read_all_counters(group)?;
     sleep(window).await;
-    let after = count_all(group)?;
+    let after = read_all_counters(group)?;
     let seconds = start.elapsed().as_secs_f64();
-    let spread = |value: &dyn Fn(&Counted, &Counted) -> f64| {
+    let spread = |value: &dyn Fn(&Counters, &Counters) -> f64| {
         Spread::of(before.iter().zip(&after).map(|(before, after)| value(before, after))).ok_or("no members")
     };
-    Ok(Idle {
+    Ok(IdleCost {
         processor: spread(&|before, after| 100.0 * (after.processor - before.processor) / seconds)?,
         memory: spread(&|_, after| after.memory / 1e6)?,
         packets: spread(&|before, after| (after.packets - before.packets) / seconds)?,
@@ -54,39 +54,39 @@ pub(crate) async fn measure(group: &dyn Group, window: Duration) -> Result<Idle,
     })
 }
 
-fn count_all(group: &dyn Group) -> Result<Vec<Counted>, String> {
-    let nodes = 1..=group.sightings().len();
-    nodes.map(|node| count(group.pid(node)).ok_or_else(|| format!("member {node} has ended"))).collect()
+fn read_all_counters(group: &dyn Group) -> Result<Vec<Counters>, String> {
+    let nodes = 1..=group.member_counts().len();
+    nodes.map(|node| read_counters(group.pid(node)).ok_or_else(|| format!("member {node} has ended"))).collect()
 }
 
-fn count(pid: u32) -> Option<Counted> {
+fn read_counters(pid: u32) -> Option<Counters> {
     let stat = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
     let interfaces = fs::read_to_string(format!("/proc/{pid}/net/dev")).ok()?;
-    let (packets, bytes) = sent(&interfaces)?;
-    Some(Counted { processor: processor(&stat)?, memory: resident(pid)?, packets, bytes })
+    let (packets, bytes) = parse_sent(&interfaces)?;
+    Some(Counters { processor: parse_cpu_time(&stat)?, memory: resident_bytes(pid)?, packets, bytes })
 }
 
 /// Parses the user and kernel processor time, in seconds. The name in the second field may contain any character, and
 /// ends at the last `)`.
-fn processor(stat: &str) -> Option<f64> {
+fn parse_cpu_time(stat: &str) -> Option<f64> {
     let fields: Vec<&str> = stat.rsplit_once(')')?.1.split_whitespace().collect();
     let ticks = fields.get(11)?.parse::<f64>().ok()? + fields.get(12)?.parse::<f64>().ok()?;
     Some(ticks / rustix::param::clock_ticks_per_second() as f64)
 }
 
 /// Returns the resident memory of a process in bytes.
-pub(crate) fn resident(pid: u32) -> Option<f64> {
-    memory(&fs::read_to_string(format!("/proc/{pid}/status")).ok()?)
+pub(crate) fn resident_bytes(pid: u32) -> Option<f64> {
+    parse_resident(&fs::read_to_string(format!("/proc/{pid}/status")).ok()?)
 }
 
-fn memory(status: &str) -> Option<f64> {
+fn parse_resident(status: &str) -> Option<f64> {
     let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"))?;
     let kilobytes: f64 = line.split_whitespace().next()?.parse().ok()?;
     Some(kilobytes * 1024.0)
 }
 
 /// Parses the packets and bytes sent over the only network of a `Lab`.
-fn sent(interfaces: &str) -> Option<(f64, f64)> {
+fn parse_sent(interfaces: &str) -> Option<(f64, f64)> {
     let line = interfaces.lines().find_map(|line| line.trim_start().strip_prefix("eth0:"))?;
     let fields: Vec<f64> = line.split_whitespace().filter_map(|field| field.parse().ok()).collect();
     Some((*fields.get(9)?, *fields.get(8)?))
@@ -94,16 +94,16 @@ fn sent(interfaces: &str) -> Option<(f64, f64)> {
 
 #[cfg(test)]
 mod tests {
-    use super::{memory, processor, sent};
+    use super::{parse_cpu_time, parse_resident, parse_sent};
 
     #[test]
-    fn what_the_kernel_counts_is_read() {
+    fn proc_counters_are_parsed() {
         let stat = "77 (a )b) S 1 77 77 0 -1 4194560 100 0 0 0 250 50 0 0 20 0 3 0 100 1000 200";
         let ticks = rustix::param::clock_ticks_per_second() as f64;
-        assert_eq!(processor(stat), Some(300.0 / ticks));
-        assert_eq!(memory("Name:\tx\nVmRSS:\t    1000 kB\n"), Some(1_024_000.0));
+        assert_eq!(parse_cpu_time(stat), Some(300.0 / ticks));
+        assert_eq!(parse_resident("Name:\tx\nVmRSS:\t    1000 kB\n"), Some(1_024_000.0));
         let loopback = "    lo: 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16";
         let network = "  eth0: 1 2 3 4 5 6 7 8 900 10 11 12 13 14 15 16";
-        assert_eq!(sent(&format!("Inter-| Receive\n{loopback}\n{network}\n")), Some((10.0, 900.0)));
+        assert_eq!(parse_sent(&format!("Inter-| Receive\n{loopback}\n{network}\n")), Some((10.0, 900.0)));
     }
 }

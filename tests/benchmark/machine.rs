@@ -11,22 +11,25 @@ pub(crate) struct Machine {
 
 impl Machine {
     /// Inspects the current machine.
-    pub(crate) fn look() -> Self {
+    pub(crate) fn inspect() -> Self {
         let cores = std::thread::available_parallelism().map_or("unknown".to_owned(), |n| n.to_string());
         let facts = vec![
             ("processor", field("/proc/cpuinfo", "model name")),
             ("cores", cores),
             ("memory", field("/proc/meminfo", "MemTotal")),
             ("load at the start", load()),
-            ("kernel", said("uname", &["-sr"])),
-            ("rustc", said("rustc", &["--version"])),
+            ("kernel", first_output_line("uname", &["-sr"])),
+            ("rustc", first_output_line("rustc", &["--version"])),
             ("Quorate", format!("{} ({})", env!("CARGO_PKG_VERSION"), profile())),
-            ("Corosync", said("corosync", &["-v"])),
-            ("Serf", said("serf", &["version"])),
-            ("etcd", said("etcd", &["--version"])),
-            ("keepalived", said("dpkg-query", &["-W", "-f=${Version}", "keepalived"])),
-            ("Pacemaker", said("crm_ticket", &["--version"])),
-            ("data on", said("findmnt", &["-n", "-o", "FSTYPE", "-T", &std::env::temp_dir().to_string_lossy()])),
+            ("Corosync", first_output_line("corosync", &["-v"])),
+            ("Serf", first_output_line("serf", &["version"])),
+            ("etcd", first_output_line("etcd", &["--version"])),
+            ("keepalived", first_output_line("dpkg-query", &["-W", "-f=${Version}", "keepalived"])),
+            ("Pacemaker", first_output_line("crm_ticket", &["--version"])),
+            (
+                "data on",
+                first_output_line("findmnt", &["-n", "-o", "FSTYPE", "-T", &std::env::temp_dir().to_string_lossy()]),
+            ),
         ];
         Self { facts }
     }
@@ -37,8 +40,8 @@ fn profile() -> &'static str {
 }
 
 fn load() -> String {
-    let words = fs::read_to_string("/proc/loadavg").unwrap_or_default();
-    words.split_whitespace().next().unwrap_or("unknown").to_owned()
+    let loadavg = fs::read_to_string("/proc/loadavg").unwrap_or_default();
+    loadavg.split_whitespace().next().unwrap_or("unknown").to_owned()
 }
 
 /// Returns the value of the first line in a file that begins with `label`.
@@ -49,7 +52,7 @@ fn field(path: &str, label: &str) -> String {
 }
 
 /// The first line that a command prints.
-fn said(program: &str, args: &[&str]) -> String {
+fn first_output_line(program: &str, args: &[&str]) -> String {
     let output = Command::new(program).args(args).output();
     let text = output.map(|output| String::from_utf8_lossy(&output.stdout).into_owned()).unwrap_or_default();
     text.lines().next().map_or("not installed".to_owned(), |line| line.trim().to_owned())

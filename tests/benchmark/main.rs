@@ -28,13 +28,13 @@ mod figures;
 mod idle;
 mod machine;
 mod measure;
+mod member_counts;
 mod neighbours;
 mod plots;
 mod quorum;
 mod recovery;
 mod report;
 mod run;
-mod sightings;
 mod sites;
 mod spread;
 mod systems;
@@ -48,18 +48,18 @@ use crate::{
     figures::Figures,
     machine::Machine,
     measure::Measurement,
-    neighbours::Neighbours,
+    neighbours::NeighbourTable,
     systems::System,
 };
 
 fn main() -> anyhow::Result<()> {
     let args = Args::parse();
     if args.serve_floor {
-        return Builder::new_multi_thread().enable_all().build()?.block_on(coordination::serve_floor());
+        return Builder::new_multi_thread().enable_all().build()?.block_on(coordination::serve_baseline());
     }
     let plan = args.plan()?;
     std::fs::create_dir_all(&plan.out)?;
-    let machine = Machine::look();
+    let machine = Machine::inspect();
     // Build first, so that the build counts toward neither the measurements nor the plan's time limit.
     quorate_tests::build_programs();
     for part in &plan.parts {
@@ -90,7 +90,7 @@ async fn membership(plan: &Plan, machine: &Machine) -> anyhow::Result<String> {
     let (systems, missing) = systems.into_iter().partition(|system: &System| system.is_installed());
     let mut figures = Figures { missing, ..Figures::default() };
     figures.warn_of_missing();
-    let table = Neighbours::make_room();
+    let table = NeighbourTable::enlarge();
     Measurement::new(plan, &mut figures).run(&systems).await;
     figures.notes.extend(table.problem.clone());
     plots::draw(&plan.out, &figures)?;

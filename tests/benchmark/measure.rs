@@ -8,7 +8,7 @@ use futures_util::FutureExt;
 use crate::{
     args::Plan,
     figures::{Figures, Run},
-    run::{Fault, Seen, in_peace, with_fault},
+    run::{Fault, RunResult, with_fault, without_fault},
     systems::System,
 };
 
@@ -29,36 +29,36 @@ impl<'a> Measurement<'a> {
     pub(crate) async fn run(mut self, systems: &[System]) {
         for &size in &self.plan.sizes {
             for &system in systems {
-                self.one(system, size).await;
+                self.measure_system(system, size).await;
             }
         }
     }
 
     /// Returns the reason to skip a system, if any. Quorate is never skipped.
-    fn obstacle(&self, system: System, size: usize) -> Option<&'static str> {
+    fn skip_reason(&self, system: System, size: usize) -> Option<&'static str> {
         let reasons = [
-            (self.figures.gave_up(system), "it failed before"),
-            (size > system.most(), "with so many its figures are close to those with the defaults"),
-            (system.is_peer() && self.start.elapsed() > self.plan.total, "there was no time left"),
+            (self.figures.has_failed(system), "it failed before"),
+            (size > system.max_size(), "with so many its figures are close to those with the defaults"),
+            (system.is_peer() && self.start.elapsed() > self.plan.peer_budget, "there was no time left"),
         ];
-        reasons.into_iter().find_map(|(applies, why)| applies.then_some(why))
+        reasons.into_iter().find_map(|(applies, reason)| applies.then_some(reason))
     }
 
     /// Whether a measurement may run. If not, adds the reason to the report.
-    fn may(&mut self, system: System, size: usize, what: &str) -> bool {
-        let obstacle = self.obstacle(system, size);
-        let note = |why| format!("{system} with {size} members, {what}: not measured, because {why}.");
-        self.figures.notes.extend(obstacle.map(note));
-        obstacle.is_none()
+    fn should_run(&mut self, system: System, size: usize, label: &str) -> bool {
+        let skip_reason = self.skip_reason(system, size);
+        let note = |reason| format!("{system} with {size} members, {label}: not measured, because {reason}.");
+        self.figures.notes.extend(skip_reason.map(note));
+        skip_reason.is_none()
     }
 
-    async fn one(&mut self, system: System, size: usize) {
+    async fn measure_system(&mut self, system: System, size: usize) {
         for fault in [Fault::Kill, Fault::Cut] {
-            if self.may(system, size, &format!("{fault}")) {
+            if self.should_run(system, size, &format!("{fault}")) {
                 self.faults(system, size, fault).await;
             }
         }
-        if self.plan.idle.contains(&size) && self.may(system, size, "idle") {
+        if self.plan.idle_sizes.contains(&size) && self.should_run(system, size, "idle") {
             self.observe(system, size, None, 0).await;
         }
     }
@@ -67,7 +67,7 @@ impl<'a> Measurement<'a> {
     async fn faults(&mut self, system: System, size: usize, fault: Fault) {
         let start = Instant::now();
         for number in 0..self.plan.runs {
-            if self.obstacle(system, size).is_some() || number > 0 && start.elapsed() > self.plan.budget {
+            if self.skip_reason(system, size).is_some() || number > 0 && start.elapsed() > self.plan.fault_budget {
                 return;
             }
             self.observe(system, size, Some(fault), number).await;
@@ -76,13 +76,13 @@ impl<'a> Measurement<'a> {
 
     /// Executes and records one run. Without a fault, the run measures the idle cost.
     async fn observe(&mut self, system: System, size: usize, fault: Option<Fault>, number: usize) {
-        let mut seen = Seen::default();
+        let mut observation = RunResult::default();
         let result = match fault {
-            Some(fault) => guarded(with_fault(system, size, fault, number, &mut seen)).await,
-            None => guarded(in_peace(system, size, self.plan.window, &mut seen)).await,
+            Some(fault) => catch_panic(with_fault(system, size, fault, number, &mut observation)).await,
+            None => catch_panic(without_fault(system, size, self.plan.idle_window, &mut observation)).await,
         };
-        seen.problem = result.flatten().err();
-        let run = Run { system, size, fault, seen };
+        observation.problem = result.flatten().err();
+        let run = Run { system, size, fault, result: observation };
         eprintln!("{:4} s: {run}", self.start.elapsed().as_secs());
         self.figures.runs.push(run);
     }
@@ -111,7 +111,7 @@ impl Progress {
 
     /// Awaits a run. Notes its error or panic under `label`.
     pub(crate) async fn attempt<T>(&mut self, label: &str, run: impl Future<Output = Result<T, String>>) -> Option<T> {
-        guarded(run).await.flatten().map_err(|error| self.fail(format!("{label}: {error}"))).ok()
+        catch_panic(run).await.flatten().map_err(|error| self.fail(format!("{label}: {error}"))).ok()
     }
 
     /// Like `attempt`, and logs the result.
@@ -128,13 +128,15 @@ impl Progress {
 ///
 /// # Errors
 /// The panic message, if the run panics. The test harness fails by panicking.
-pub(crate) async fn guarded<T>(run: impl Future<Output = T>) -> Result<T, String> {
-    AssertUnwindSafe(run).catch_unwind().await.map_err(last_cry)
+pub(crate) async fn catch_panic<T>(run: impl Future<Output = T>) -> Result<T, String> {
+    AssertUnwindSafe(run).catch_unwind().await.map_err(panic_message)
 }
 
-fn last_cry(cry: Box<dyn Any + Send>) -> String {
-    match cry.downcast::<String>() {
+fn panic_message(payload: Box<dyn Any + Send>) -> String {
+    match payload.downcast::<String>() {
         Ok(text) => *text,
-        Err(cry) => cry.downcast_ref::<&str>().map_or_else(|| "it panicked".to_owned(), |text| (*text).to_owned()),
+        Err(payload) => {
+            payload.downcast_ref::<&str>().map_or_else(|| "it panicked".to_owned(), |text| (*text).to_owned())
+        }
     }
 }

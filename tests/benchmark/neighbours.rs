@@ -12,34 +12,34 @@ const LIMITS: [(&str, u32); 3] = [("gc_thresh3", 65_536), ("gc_thresh2", 32_768)
 
 /// Guard of the enlarged table; restores the old limits when dropped.
 #[derive(Debug)]
-pub(crate) struct Neighbours {
-    before: Vec<(&'static str, u32)>,
+pub(crate) struct NeighbourTable {
+    previous_limits: Vec<(&'static str, u32)>,
     /// The reason why the table is too small, if it is.
     pub(crate) problem: Option<String>,
 }
 
-impl Neighbours {
+impl NeighbourTable {
     /// Makes the table large enough for all sizes that are measured.
-    pub(crate) fn make_room() -> Self {
-        let mut room = Self { before: Vec::new(), problem: None };
-        for (name, least) in LIMITS {
+    pub(crate) fn enlarge() -> Self {
+        let mut table = Self { previous_limits: Vec::new(), problem: None };
+        for (name, minimum) in LIMITS {
             let path = Path::new(FOLDER).join(name);
-            let now = fs::read_to_string(&path).ok().and_then(|text| text.trim().parse().ok());
-            if now.is_some_and(|now: u32| now >= least) {
+            let current = fs::read_to_string(&path).ok().and_then(|text| text.trim().parse().ok());
+            if current.is_some_and(|current: u32| current >= minimum) {
                 continue;
             }
-            match fs::write(&path, least.to_string()) {
-                Ok(()) => room.before.extend(now.map(|now| (name, now))),
-                Err(why) => room.problem = Some(format!("{} stays as it is: {why}", path.display())),
+            match fs::write(&path, minimum.to_string()) {
+                Ok(()) => table.previous_limits.extend(current.map(|current| (name, current))),
+                Err(error) => table.problem = Some(format!("{} stays as it is: {error}", path.display())),
             }
         }
-        room
+        table
     }
 }
 
-impl Drop for Neighbours {
+impl Drop for NeighbourTable {
     fn drop(&mut self) {
-        for (name, value) in self.before.iter().rev() {
+        for (name, value) in self.previous_limits.iter().rev() {
             // A failure is harmless: the table only stays large.
             let _ = fs::write(Path::new(FOLDER).join(name), value.to_string());
         }

@@ -32,8 +32,8 @@ struct Plot {
 pub(crate) fn draw(folder: &Path, figures: &Figures) -> anyhow::Result<()> {
     let time = |title, time| Plot::new(title, "seconds", figures, |system, size| figures.time(time, system, size));
     let plots = [
-        time("kill -9 to new membership everywhere", Time::Notice(Fault::Kill)),
-        time("Silence to new membership everywhere", Time::Notice(Fault::Cut)),
+        time("kill -9 to new membership everywhere", Time::Detect(Fault::Kill)),
+        time("Silence to new membership everywhere", Time::Detect(Fault::Cut)),
         time("Start to agreement of all", Time::Form),
         Plot::new("Idle: processor", "% of a core", figures, |system, size| {
             Some(figures.idle(system, size)?.processor)
@@ -43,7 +43,7 @@ pub(crate) fn draw(folder: &Path, figures: &Figures) -> anyhow::Result<()> {
     for (name, plot) in PLOTS.iter().zip(plots) {
         let path = folder.join(name);
         // The error borrows the drawing area.
-        plot.draw(&path).map_err(|why| anyhow!("{}: {why}", path.display()))?;
+        plot.draw(&path).map_err(|error| anyhow!("{}: {error}", path.display()))?;
     }
     Ok(())
 }
@@ -67,18 +67,18 @@ impl Plot {
 
     fn draw(&self, path: &Path) -> Result<(), Box<dyn std::error::Error>> {
         let Some(sizes) = Spread::of(self.points().map(|(size, _)| *size)) else { return Ok(()) };
-        let ends = self.points().flat_map(|(_, spread)| [spread.min, spread.max]).filter(|value| *value > 0.0);
-        let Some(values) = Spread::of(ends) else { return Ok(()) };
+        let extremes = self.points().flat_map(|(_, spread)| [spread.min, spread.max]).filter(|value| *value > 0.0);
+        let Some(values) = Spread::of(extremes) else { return Ok(()) };
         let area = SVGBackend::new(path, SIZE).into_drawing_area();
         area.fill(&WHITE)?;
-        let (across, up) =
+        let (x_range, y_range) =
             ((sizes.min * 0.9..sizes.max * 1.1).log_scale(), (values.min / 2.0..values.max * 2.0).log_scale());
         let mut chart = ChartBuilder::on(&area)
             .caption(self.title, ("sans-serif", 22))
             .margin(12)
             .x_label_area_size(40)
             .y_label_area_size(70)
-            .build_cartesian_2d(across, up)?;
+            .build_cartesian_2d(x_range, y_range)?;
         chart.configure_mesh().x_desc("members").y_desc(self.unit).light_line_style(WHITE).draw()?;
         for (index, (system, points)) in self.lines.iter().enumerate() {
             let colour = Palette99::pick(index).to_rgba();

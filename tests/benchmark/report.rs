@@ -8,7 +8,7 @@ use crate::{
     aims,
     args::Plan,
     figures::{Figures, Time},
-    idle::Idle,
+    idle::IdleCost,
     machine::Machine,
     plots::PLOTS,
     run::Fault,
@@ -16,21 +16,21 @@ use crate::{
     systems::System,
 };
 
-const HOW: &str = include_str!("how.md");
+const METHOD: &str = include_str!("how.md");
 
 /// Writes `figures.md` and `runs.csv`, and returns the former.
 pub(crate) fn write(plan: &Plan, machine: &Machine, figures: &Figures) -> io::Result<String> {
-    fs::write(plan.out.join("runs.csv"), raw(figures))?;
-    let [kill, cut] = [Fault::Kill, Fault::Cut].map(Time::Notice);
+    fs::write(plan.out.join("runs.csv"), csv(figures))?;
+    let [kill, cut] = [Fault::Kill, Fault::Cut].map(Time::Detect);
     let plots = PLOTS.map(|plot| format!("[{plot}]({plot})")).join(", ");
     Report::new("Views beside Corosync and Serf", machine)
-        .aims(aims::all(figures))
+        .aims(aims::evaluate(figures))
         .section("kill -9 of a member, until all survivors see the new membership", times(figures, kill))
         .section("A member falls silent, until all survivors see the new membership", times(figures, cut))
         .section("Started together, until all see all", times(figures, Time::Form))
         .section("Idle: the median of all members, and the greatest", idle(figures))
         .problems(&problems(figures))
-        .section("How it was measured", format!("{HOW}\nPlots: {plots}. Every run: [runs.csv](runs.csv)."))
+        .section("How it was measured", format!("{METHOD}\nPlots: {plots}. Every run: [runs.csv](runs.csv)."))
         .save(plan, "figures")
 }
 
@@ -52,7 +52,9 @@ impl Report {
     }
 
     pub(crate) fn aims(self, aims: Vec<aims::Aim>) -> Self {
-        let row = |aim: aims::Aim| vec![aim.what.into(), aim.seen.clone().unwrap_or_default(), aim.verdict().into()];
+        let row = |aim: aims::Aim| {
+            vec![aim.description.into(), aim.measured.clone().unwrap_or_default(), aim.verdict().into()]
+        };
         self.section("Aims", table(&["aim", "seen", "verdict"], aims.into_iter().map(row)))
     }
 
@@ -96,7 +98,7 @@ fn times(figures: &Figures, time: Time) -> String {
         row.extend(seconds(spread));
         row.push(spread.zip(ours).map_or("-".to_owned(), |(all, ours)| ratio(all.median / ours.median)));
         if time == Time::Form {
-            row.push(figures.counts(system, size).map_or("-".to_owned(), |counts| counts.to_string()));
+            row.push(figures.max_distinct_sizes(system, size).map_or("-".to_owned(), |counts| counts.to_string()));
         }
         row
     });
@@ -125,32 +127,32 @@ fn idle(figures: &Figures) -> String {
 }
 
 /// Formats idle costs as a table. Each item has the number of members, the system and the cost.
-pub(crate) fn idle_table(all: impl IntoIterator<Item = (usize, String, Idle)>) -> String {
+pub(crate) fn idle_table(all: impl IntoIterator<Item = (usize, String, IdleCost)>) -> String {
     let head = ["members", "system", "% of a core", "MB", "packets sent a second", "kB sent a second"];
-    let both = |spread: Spread| format!("{:.2} ({:.2})", spread.median, spread.max);
-    let rows = all.into_iter().map(|(size, what, idle)| {
-        let values = [idle.processor, idle.memory, idle.packets, idle.kilobytes].map(both);
-        [size.to_string(), what].into_iter().chain(values).collect()
+    let median_max = |spread: Spread| format!("{:.2} ({:.2})", spread.median, spread.max);
+    let rows = all.into_iter().map(|(size, system, idle)| {
+        let values = [idle.processor, idle.memory, idle.packets, idle.kilobytes].map(median_max);
+        [size.to_string(), system].into_iter().chain(values).collect()
     });
     table(&head, rows)
 }
 
 fn problems(figures: &Figures) -> Vec<String> {
     let missing = figures.missing.iter().map(|system| format!("{system} is not installed and was not measured."));
-    let failed = figures.problems().map(|(system, size, why)| format!("{system} with {size} members {why}"));
+    let failed = figures.problems().map(|(system, size, error)| format!("{system} with {size} members {error}"));
     missing.chain(failed).chain(figures.notes.iter().cloned()).collect()
 }
 
 /// Returns every run as CSV, in order. Missing values are empty.
-fn raw(figures: &Figures) -> String {
+fn csv(figures: &Figures) -> String {
     let mut text = String::from("system,members,fault,formed s,different numbers,noticed s,problem\n");
     for run in &figures.runs {
         let seconds =
             |time: Option<std::time::Duration>| time.map(|t| format!("{:.6}", t.as_secs_f64())).unwrap_or_default();
         let fault = run.fault.map_or("none".to_owned(), |fault| fault.to_string());
-        let problem = run.seen.problem.as_deref().unwrap_or_default().replace('"', "'");
-        let (formed, noticed) = (seconds(run.seen.formed), seconds(run.seen.noticed));
-        let (system, size, counts) = (run.system, run.size, run.seen.counts);
+        let problem = run.result.problem.as_deref().unwrap_or_default().replace('"', "'");
+        let (formed, noticed) = (seconds(run.result.formed), seconds(run.result.detected));
+        let (system, size, counts) = (run.system, run.size, run.result.distinct_sizes);
         let _ = writeln!(text, "\"{system}\",{size},{fault},{formed},{counts},{noticed},\"{problem}\"");
     }
     text

@@ -27,7 +27,7 @@ mod tests {
     use super::Spread;
 
     #[test]
-    fn the_middle_of_an_even_number_is_a_mean() {
+    fn median_of_even_count_is_mean_of_middle_values() {
         assert_eq!(Spread::of([4.0, 1.0, 3.0, 2.0]), Some(Spread { min: 1.0, median: 2.5, max: 4.0 }));
         assert_eq!(Spread::of([5.0]), Some(Spread { min: 5.0, median: 5.0, max: 5.0 }));
         assert_eq!(Spread::of([]), None);

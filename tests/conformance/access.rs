@@ -21,12 +21,12 @@ pub struct Rules {
 }
 
 /// Enforced rules, with one key for each account.
-pub struct Enforced {
+pub struct EnforcedRules {
     service: AccessServiceClient<Channel>,
     keys: BTreeMap<String, v1::CreateAccessKeyResponse>,
 }
 
-impl Enforced {
+impl EnforcedRules {
     /// Applies the rules through an agent, creates the keys, and enforces the rules. The trial outlasts a scenario.
     pub async fn new(endpoint: &str, Rules { mut accounts, spaces }: Rules) -> Result<Self> {
         let channel = Channel::from_shared(format!("http://{endpoint}"))?.connect().await?;

@@ -5,34 +5,37 @@ use std::collections::BTreeMap;
 use serde_json::{Map, Value};
 
 /// Values that earlier steps have saved, by the names used in `$name`.
-pub type Kept = BTreeMap<String, Value>;
+pub type Variables = BTreeMap<String, Value>;
 
 /// Returns `value` with each `$name` replaced by the saved value.
-pub fn filled(value: &Value, kept: &Kept) -> Value {
+pub fn substitute(value: &Value, variables: &Variables) -> Value {
     match value {
-        Value::String(text) => text.strip_prefix('$').and_then(|name| kept.get(name)).unwrap_or(value).clone(),
-        Value::Array(values) => values.iter().map(|value| filled(value, kept)).collect(),
-        Value::Object(fields) => fields.iter().map(|(key, value)| (key.clone(), filled(value, kept))).collect(),
+        Value::String(text) => text.strip_prefix('$').and_then(|name| variables.get(name)).unwrap_or(value).clone(),
+        Value::Array(values) => values.iter().map(|value| substitute(value, variables)).collect(),
+        Value::Object(fields) => {
+            fields.iter().map(|(key, value)| (key.clone(), substitute(value, variables))).collect()
+        }
         _ => value.clone(),
     }
 }
 
-/// Whether `seen` matches `expected`: in all named fields, in all elements of a list, or by a keyword such as `any` or
+/// Whether `actual` matches `expected`: in all named fields, in all elements of a list, or by a keyword such as `any` or
 /// `above`.
-pub fn fits(expected: &Value, seen: &Value) -> bool {
-    match (expected, seen) {
-        (Value::String(word), seen) if word == "any" => !seen.is_null(),
-        (Value::Object(rule), seen) if rule.len() == 1 => match rule.iter().next() {
-            Some((word, bound)) if word == "above" => is_above(seen, bound),
-            Some((word, bound)) if word == "not" => !fits(bound, seen),
-            Some((word, bound)) if word == "least" => is_above(seen, bound) || seen == bound,
-            _ => has(rule, seen),
+pub fn is_match(expected: &Value, actual: &Value) -> bool {
+    match (expected, actual) {
+        (Value::String(keyword), actual) if keyword == "any" => !actual.is_null(),
+        (Value::Object(rule), actual) if rule.len() == 1 => match rule.iter().next() {
+            Some((keyword, bound)) if keyword == "above" => is_above(actual, bound),
+            Some((keyword, bound)) if keyword == "not" => !is_match(bound, actual),
+            Some((keyword, bound)) if keyword == "least" => is_above(actual, bound) || actual == bound,
+            _ => has_fields(rule, actual),
         },
-        (Value::Object(fields), seen) => has(fields, seen),
-        (Value::Array(wanted), Value::Array(seen)) => {
-            wanted.len() == seen.len() && wanted.iter().zip(seen).all(|(wanted, seen)| fits(wanted, seen))
+        (Value::Object(fields), actual) => has_fields(fields, actual),
+        (Value::Array(pattern), Value::Array(actual)) => {
+            pattern.len() == actual.len()
+                && pattern.iter().zip(actual).all(|(pattern, actual)| is_match(pattern, actual))
         }
-        _ => expected == seen,
+        _ => expected == actual,
     }
 }
 
@@ -45,18 +48,18 @@ pub fn is_consistent(error: &Value) -> bool {
             && matches!(error["reason"].as_str(), None | Some("OUTCOME_UNKNOWN" | "REQUEST_FORGOTTEN" | "INTERNAL"))
 }
 
-fn has(fields: &Map<String, Value>, seen: &Value) -> bool {
-    fields.iter().all(|(name, wanted)| seen.get(name).is_some_and(|seen| fits(wanted, seen)))
+fn has_fields(fields: &Map<String, Value>, actual: &Value) -> bool {
+    fields.iter().all(|(name, pattern)| actual.get(name).is_some_and(|actual| is_match(pattern, actual)))
 }
 
-/// Whether `seen` is greater than `bound`. Lists are compared element by element, like tokens.
-fn is_above(seen: &Value, bound: &Value) -> bool {
-    match (seen, bound) {
-        (Value::Array(seen), Value::Array(bound)) => {
+/// Whether `actual` is greater than `bound`. Lists are compared element by element, like tokens.
+fn is_above(actual: &Value, bound: &Value) -> bool {
+    match (actual, bound) {
+        (Value::Array(actual), Value::Array(bound)) => {
             let numbers = |values: &[Value]| values.iter().map(Value::as_u64).collect::<Vec<_>>();
-            numbers(seen) > numbers(bound)
+            numbers(actual) > numbers(bound)
         }
-        _ => seen.as_f64().zip(bound.as_f64()).is_some_and(|(seen, bound)| seen > bound),
+        _ => actual.as_f64().zip(bound.as_f64()).is_some_and(|(actual, bound)| actual > bound),
     }
 }
 
@@ -64,28 +67,31 @@ fn is_above(seen: &Value, bound: &Value) -> bool {
 mod tests {
     use serde_json::json;
 
-    use super::{Kept, filled, fits};
+    use super::{Variables, is_match, substitute};
 
     #[test]
-    fn named_fields_are_compared_and_the_rest_is_not() {
-        assert!(fits(&json!({"a": 1}), &json!({"a": 1, "b": 2})));
-        assert!(!fits(&json!({"a": 1, "c": null}), &json!({"a": 1})));
-        assert!(fits(&json!([{"a": 1}]), &json!([{"a": 1, "b": 2}])));
-        assert!(!fits(&json!([]), &json!([1])));
-        assert!(fits(&json!(null), &json!(null)) && !fits(&json!("any"), &json!(null)));
+    fn only_named_fields_are_compared() {
+        assert!(is_match(&json!({"a": 1}), &json!({"a": 1, "b": 2})));
+        assert!(!is_match(&json!({"a": 1, "c": null}), &json!({"a": 1})));
+        assert!(is_match(&json!([{"a": 1}]), &json!([{"a": 1, "b": 2}])));
+        assert!(!is_match(&json!([]), &json!([1])));
+        assert!(is_match(&json!(null), &json!(null)) && !is_match(&json!("any"), &json!(null)));
     }
 
     #[test]
     fn tokens_are_compared_by_epoch_first() {
-        assert!(fits(&json!({"above": [1, 9]}), &json!([2, 0])));
-        assert!(!fits(&json!({"above": [1, 9]}), &json!([1, 9])));
-        assert!(fits(&json!({"least": 3}), &json!(3)) && !fits(&json!({"above": 3}), &json!(3)));
-        assert!(fits(&json!({"not": "x"}), &json!("y")));
+        assert!(is_match(&json!({"above": [1, 9]}), &json!([2, 0])));
+        assert!(!is_match(&json!({"above": [1, 9]}), &json!([1, 9])));
+        assert!(is_match(&json!({"least": 3}), &json!(3)) && !is_match(&json!({"above": 3}), &json!(3)));
+        assert!(is_match(&json!({"not": "x"}), &json!("y")));
     }
 
     #[test]
-    fn what_was_kept_is_filled_in() {
-        let kept = Kept::from([("token".to_owned(), json!([1, 2]))]);
-        assert_eq!(filled(&json!({"above": "$token", "as": "$none"}), &kept), json!({"above": [1, 2], "as": "$none"}));
+    fn saved_values_are_substituted() {
+        let variables = Variables::from([("token".to_owned(), json!([1, 2]))]);
+        assert_eq!(
+            substitute(&json!({"above": "$token", "as": "$none"}), &variables),
+            json!({"above": [1, 2], "as": "$none"})
+        );
     }
 }

@@ -8,9 +8,9 @@
 
 mod access;
 mod expect;
-mod play;
 mod program;
 mod proxy;
+mod runner;
 mod scenario;
 
 use std::{
@@ -52,7 +52,7 @@ struct Args {
 }
 
 /// Markers before and after the table in the README.
-const TABLE: [&str; 2] = ["<!-- table -->\n", "<!-- end of the table -->"];
+const TABLE_MARKERS: [&str; 2] = ["<!-- table -->\n", "<!-- end of the table -->"];
 
 /// Result of a scenario with a driver: success, or the reason of its failure.
 type Outcome = std::result::Result<(), String>;
@@ -69,19 +69,19 @@ async fn main() -> Result<ExitCode> {
     let drivers: BTreeMap<String, Vec<String>> = serde_saphyr::from_str(&drivers).context("drivers.yaml")?;
     quorate_tests::build_programs();
     let chosen = drivers.iter().filter(|(name, _)| name.contains(&args.only));
-    let plays = chosen.map(|(name, command)| played(name, command, &scenarios));
-    let played: Vec<_> = futures_util::stream::iter(plays).buffered(usize::from(args.jobs)).collect().await;
+    let runs = chosen.map(|(name, command)| run_driver(name, command, &scenarios));
+    let played: Vec<_> = futures_util::stream::iter(runs).buffered(usize::from(args.jobs)).collect().await;
     ensure!(!played.is_empty() && !scenarios.is_empty(), "no driver or no scenario has such a name");
     let table = table(&scenarios, &played).to_string();
     println!("\n{table}");
     if args.write {
-        write(&folder.join("../../sdk-bindings/README.md"), &table)?;
+        replace_table(&folder.join("../../sdk-bindings/README.md"), &table)?;
     }
     let mut failed = false;
     for (name, outcomes) in &played {
         for (scenario, outcome) in scenarios.iter().zip(outcomes) {
-            let Err(why) = outcome else { continue };
-            println!("{name}: {} FAILED: {why}", scenario.name);
+            let Err(error) = outcome else { continue };
+            println!("{name}: {} FAILED: {error}", scenario.name);
             failed = true;
         }
     }
@@ -89,15 +89,15 @@ async fn main() -> Result<ExitCode> {
 }
 
 /// Runs all scenarios with one driver.
-async fn played<'a>(name: &'a str, command: &[String], scenarios: &[Scenario]) -> (&'a str, Vec<Outcome>) {
+async fn run_driver<'a>(name: &'a str, command: &[String], scenarios: &[Scenario]) -> (&'a str, Vec<Outcome>) {
     let mut outcomes = Vec::new();
     for scenario in scenarios {
-        let began = Instant::now();
-        let outcome = play::play(scenario, command).await.map_err(|why| format!("{why:#}"));
-        let took = began.elapsed().as_secs_f64();
+        let start = Instant::now();
+        let outcome = runner::run_scenario(scenario, command).await.map_err(|error| format!("{error:#}"));
+        let elapsed = start.elapsed().as_secs_f64();
         match &outcome {
-            Ok(()) => println!("{name}: {}: passed in {took:.1} s", scenario.name),
-            Err(_) => println!("{name}: {}: failed after {took:.1} s", scenario.name),
+            Ok(()) => println!("{name}: {}: passed in {elapsed:.1} s", scenario.name),
+            Err(_) => println!("{name}: {}: failed after {elapsed:.1} s", scenario.name),
         }
         outcomes.push(outcome);
     }
@@ -105,20 +105,20 @@ async fn played<'a>(name: &'a str, command: &[String], scenarios: &[Scenario]) -
 }
 
 /// Puts the table into a file, in the place of the one that is there.
-fn write(path: &Path, table: &str) -> Result<()> {
+fn replace_table(path: &Path, table: &str) -> Result<()> {
     let text = fs::read_to_string(path)?;
-    let (before, rest) = text.split_once(TABLE[0]).context("the table has a beginning")?;
-    let (_, after) = rest.split_once(TABLE[1]).context("the table has an end")?;
-    fs::write(path, format!("{before}{}{table}\n{}{after}", TABLE[0], TABLE[1]))?;
+    let (before, rest) = text.split_once(TABLE_MARKERS[0]).context("the table has a beginning")?;
+    let (_, after) = rest.split_once(TABLE_MARKERS[1]).context("the table has an end")?;
+    fs::write(path, format!("{before}{}{table}\n{}{after}", TABLE_MARKERS[0], TABLE_MARKERS[1]))?;
     Ok(())
 }
 
-fn table(scenarios: &[Scenario], played: &[(&str, Vec<Outcome>)]) -> Table {
+fn table(scenarios: &[Scenario], results: &[(&str, Vec<Outcome>)]) -> Table {
     let mut table = Table::new();
     table.load_style(ASCII_MARKDOWN);
-    table.set_header(["scenario"].into_iter().chain(played.iter().map(|(name, _)| *name)));
+    table.set_header(["scenario"].into_iter().chain(results.iter().map(|(name, _)| *name)));
     for (index, scenario) in scenarios.iter().enumerate() {
-        let cells = played.iter().map(|(_, outcomes)| if outcomes[index].is_ok() { "pass" } else { "FAIL" });
+        let cells = results.iter().map(|(_, outcomes)| if outcomes[index].is_ok() { "pass" } else { "FAIL" });
         table.add_row(std::iter::once(scenario.about.as_str()).chain(cells));
     }
     table

@@ -21,15 +21,15 @@ use tokio::{
 use crate::proxy::locked;
 
 /// A request to a driver, or its response.
-pub type Answer = Map<String, Value>;
-type Waiting = Arc<Mutex<BTreeMap<u64, oneshot::Sender<Answer>>>>;
+pub type Fields = Map<String, Value>;
+type PendingRequests = Arc<Mutex<BTreeMap<u64, oneshot::Sender<Fields>>>>;
 
 /// A running driver; killed when this value is dropped.
 pub struct Program {
     child: Child,
     input: tokio::sync::Mutex<ChildStdin>,
-    numbers: AtomicU64,
-    waiting: Waiting,
+    next_id: AtomicU64,
+    pending: PendingRequests,
 }
 
 impl Program {
@@ -45,28 +45,28 @@ impl Program {
             .spawn()
             .with_context(|| format!("cannot start {program}"))?;
         let (input, output) = (child.stdin.take().context("an input")?, child.stdout.take().context("an output")?);
-        let waiting = Waiting::default();
-        let (answers, mut lines) = (Arc::clone(&waiting), BufReader::new(output).lines());
+        let pending = PendingRequests::default();
+        let (shared, mut lines) = (Arc::clone(&pending), BufReader::new(output).lines());
         tokio::spawn(async move {
             while let Ok(Some(line)) = lines.next_line().await {
-                let Ok(Value::Object(answer)) = serde_json::from_str(&line) else { continue };
-                let number = answer.get("id").and_then(Value::as_u64).unwrap_or_default();
-                if let Some(asker) = locked(&answers).remove(&number) {
+                let Ok(Value::Object(response)) = serde_json::from_str(&line) else { continue };
+                let id = response.get("id").and_then(Value::as_u64).unwrap_or_default();
+                if let Some(sender) = locked(&shared).remove(&id) {
                     // The caller may have given up.
-                    let _ = asker.send(answer);
+                    let _ = sender.send(response);
                 }
             }
-            locked(&answers).clear();
+            locked(&shared).clear();
         });
-        Ok(Self { child, input: input.into(), numbers: AtomicU64::new(1), waiting })
+        Ok(Self { child, input: input.into(), next_id: AtomicU64::new(1), pending })
     }
 
     /// Sends a step to the driver. Returns a receiver for the response.
-    pub async fn tell(&self, mut step: Answer) -> Result<oneshot::Receiver<Answer>> {
-        let number = self.numbers.fetch_add(1, Ordering::Relaxed);
-        step.insert("id".to_owned(), number.into());
+    pub async fn send(&self, mut step: Fields) -> Result<oneshot::Receiver<Fields>> {
+        let id = self.next_id.fetch_add(1, Ordering::Relaxed);
+        step.insert("id".to_owned(), id.into());
         let (sender, receiver) = oneshot::channel();
-        locked(&self.waiting).insert(number, sender);
+        locked(&self.pending).insert(id, sender);
         let line = format!("{}\n", Value::Object(step));
         let mut input = self.input.lock().await;
         input.write_all(line.as_bytes()).await.context("the driver does not read")?;
@@ -77,6 +77,6 @@ impl Program {
     /// Sends a signal to the driver.
     pub fn signal(&self, signal: Signal) -> Result<()> {
         let id = self.child.id().and_then(|id| i32::try_from(id).ok()).and_then(Pid::from_raw);
-        kill_process(id.context("the driver has ended")?, signal).map_err(|why| anyhow!("{signal:?}: {why}"))
+        kill_process(id.context("the driver has ended")?, signal).map_err(|error| anyhow!("{signal:?}: {error}"))
     }
 }

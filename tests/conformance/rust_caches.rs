@@ -5,9 +5,9 @@ use std::{collections::BTreeMap, sync::Mutex, time::Duration};
 use quorate::{Cache, Client, v1};
 use serde_json::{Value, json};
 
-use crate::{Args, Failure, locked, odd, text};
+use crate::{Args, Failure, invalid, locked, text};
 
-const OPENING: Duration = Duration::from_secs(30);
+const OPEN_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The caches of a scenario, by their names.
 #[derive(Default)]
@@ -22,17 +22,19 @@ impl Caches {
     pub async fn open(&self, client: &Client, args: &Args) -> Result<Value, Failure> {
         let prefix = text(args, "prefix");
         let cache = match text(args, "kind").as_str() {
-            "names" => AnyCache::Names(client.cache_names(&prefix, OPENING).await?),
-            _ => AnyCache::Values(client.cache_values(&prefix, OPENING).await?),
+            "names" => AnyCache::Names(client.cache_names(&prefix, OPEN_TIMEOUT).await?),
+            _ => AnyCache::Values(client.cache_values(&prefix, OPEN_TIMEOUT).await?),
         };
         locked(&self.0).insert(text(args, "cache"), cache);
         Ok(json!({}))
     }
 
     pub fn step(&self, args: &Args) -> Result<Value, Failure> {
-        Ok(match locked(&self.0).get(&text(args, "cache")).ok_or_else(|| odd("no such cache"))? {
+        Ok(match locked(&self.0).get(&text(args, "cache")).ok_or_else(|| invalid("no such cache"))? {
             AnyCache::Values(cache) => step(cache, args, |value| vec![value.value]),
-            AnyCache::Names(cache) => step(cache, args, |holders| holders.into_iter().map(|one| one.value).collect()),
+            AnyCache::Names(cache) => {
+                step(cache, args, |holders| holders.into_iter().map(|binding| binding.value).collect())
+            }
         })
     }
 }

@@ -26,7 +26,7 @@ use tokio::{
 use crate::{rust_caches::Caches, rust_participation::Participations};
 
 type Args = Map<String, Value>;
-type Key = (String, String);
+type LockKey = (String, String);
 /// Messages of a watch in the driver's response format, each with its cursor.
 type Messages = Pin<Box<dyn Stream<Item = Result<Value, Error>> + Send>>;
 
@@ -34,9 +34,9 @@ type Messages = Pin<Box<dyn Stream<Item = Result<Value, Error>> + Send>>;
 enum Failure {
     Sdk(Error),
     /// The step timed out.
-    Late,
+    TimedOut,
     /// An error in the scenario or in this driver.
-    Odd(String),
+    Invalid(String),
 }
 
 impl<E: Into<Error>> From<E> for Failure {
@@ -51,7 +51,7 @@ struct Driver {
     clients: Mutex<BTreeMap<String, Client>>,
     sessions: Mutex<BTreeMap<String, Session>>,
     /// The tokens of the locks that are held.
-    held: Mutex<BTreeMap<Key, v1::Token>>,
+    held: Mutex<BTreeMap<LockKey, v1::Token>>,
     watches: Mutex<BTreeMap<String, Arc<tokio::sync::Mutex<Messages>>>>,
     /// Whether each watch was stale when it was last read.
     stale: Mutex<BTreeMap<String, bool>>,
@@ -70,7 +70,7 @@ async fn main() {
             let id = args.get("id").cloned().unwrap_or_default();
             match driver.step(&args).await {
                 Ok(result) => println!("{}", json!({"id": id, "ok": result})),
-                Err(failure) => println!("{}", json!({"id": id, "error": failure.shown()})),
+                Err(failure) => println!("{}", json!({"id": id, "error": failure.to_json()})),
             }
         });
     }
@@ -85,8 +85,8 @@ impl Driver {
                 Ok(json!({}))
             }
             "caller" => {
-                let answer = self.client(args)?.caller().await?;
-                Ok(json!({"account": answer.caller.unwrap_or_default().account, "may": answer.may}))
+                let response = self.client(args)?.caller().await?;
+                Ok(json!({"account": response.caller.unwrap_or_default().account, "may": response.may}))
             }
             "background" => {
                 // This step is a task itself.
@@ -94,7 +94,7 @@ impl Driver {
                 Ok(json!({"left": vec!["a task"; others]}))
             }
             "agent" | "view" | "nodes" | "sites" | "quorum" | "lock" | "leader" | "name" | "names" | "barrier"
-            | "recovery" | "watch" => self.ask(args).await,
+            | "recovery" | "watch" => self.query(args).await,
             "put" | "delete" | "delete_prefix" | "change" | "first" => {
                 let held = locked(&self.held).get(&(text(args, "session"), text(args, "lock"))).copied();
                 rust_values::change(&self.client(args)?, args, held).await
@@ -105,7 +105,7 @@ impl Driver {
             }
             "open_cache" => self.caches.open(&self.client(args)?, args).await,
             "cached" | "close_cache" => self.caches.step(args),
-            "end_session" | "end_reservation" => self.operate(args).await,
+            "end_session" | "end_reservation" => self.operator_step(args).await,
             "participate" => {
                 self.participations.begin(self.client(args)?, args);
                 Ok(json!({}))
@@ -113,10 +113,10 @@ impl Driver {
             "phase" | "finish" | "notice" | "participation" | "stop_participating" => {
                 self.participations.step(args).await
             }
-            "open_session" | "resume_session" => self.open(args).await,
+            "open_session" | "resume_session" => self.open_session(args).await,
             "detach_session" => {
                 let session =
-                    locked(&self.sessions).remove(&text(args, "session")).ok_or_else(|| odd("no such session"))?;
+                    locked(&self.sessions).remove(&text(args, "session")).ok_or_else(|| invalid("no such session"))?;
                 Ok(json!({"token": session.token()}))
             }
             "next" => self.next(args).await,
@@ -125,7 +125,7 @@ impl Driver {
                 locked(&self.watches).remove(&text(args, "watch"));
                 Ok(json!({}))
             }
-            _ => self.hold(args).await,
+            _ => self.session_step(args).await,
         }
     }
 
@@ -153,20 +153,20 @@ impl Driver {
     }
 
     fn client(&self, args: &Args) -> Result<Client, Failure> {
-        locked(&self.clients).get(&text(args, "client")).cloned().ok_or_else(|| odd("no such client"))
+        locked(&self.clients).get(&text(args, "client")).cloned().ok_or_else(|| invalid("no such client"))
     }
 
     /// Executes a query of a client.
-    async fn ask(&self, args: &Args) -> Result<Value, Failure> {
+    async fn query(&self, args: &Args) -> Result<Value, Failure> {
         let client = self.client(args)?;
         let path = text(args, "path");
         Ok(match text(args, "op").as_str() {
             "agent" => json!({"node": client.agent().await?.header.unwrap_or_default().node_name}),
             "view" => {
-                let answer = client.view().await?;
-                let state = v1::ViewState::try_from(answer.state)
-                    .map_or_else(|_| answer.state.to_string(), |state| state.as_str_name().to_owned());
-                let members = answer.view.unwrap_or_default().members.into_iter().map(|member| member.node_name);
+                let response = client.view().await?;
+                let state = v1::ViewState::try_from(response.state)
+                    .map_or_else(|_| response.state.to_string(), |state| state.as_str_name().to_owned());
+                let members = response.view.unwrap_or_default().members.into_iter().map(|member| member.node_name);
                 json!({"members": members.collect::<Vec<_>>(), "state": state})
             }
             "nodes" => {
@@ -182,9 +182,9 @@ impl Driver {
                 json!({"has": quorum.granted, "epoch": quorum.epoch})
             }
             "lock" => {
-                let answer = client.lock(&path).await?;
-                let holders: Vec<_> = answer.holders.into_iter().map(|holder| holder.session_id).collect();
-                json!({"holders": holders, "waiting": answer.waiting})
+                let response = client.lock(&path).await?;
+                let holders: Vec<_> = response.holders.into_iter().map(|holder| holder.session_id).collect();
+                json!({"holders": holders, "waiting": response.waiting})
             }
             "leader" => {
                 let value = client.leader(&path).await?.leader.map(|leader| leader.value);
@@ -192,7 +192,7 @@ impl Driver {
             }
             "name" => {
                 let bindings = client.name(&path).await?.bindings;
-                json!({"bindings": bindings.iter().map(binding).collect::<Vec<_>>()})
+                json!({"bindings": bindings.iter().map(binding_json).collect::<Vec<_>>()})
             }
             "names" => {
                 let bindings = client.names(&text(args, "prefix")).await?.bindings;
@@ -220,7 +220,7 @@ impl Driver {
     }
 
     /// Carries out a step of an operator.
-    async fn operate(&self, args: &Args) -> Result<Value, Failure> {
+    async fn operator_step(&self, args: &Args) -> Result<Value, Failure> {
         let (client, path) = (self.client(args)?, text(args, "path"));
         match text(args, "op").as_str() {
             "end_session" => _ = client.end_session(&text(args, "session_id"), flag(args, "release_now")).await?,
@@ -229,7 +229,7 @@ impl Driver {
         Ok(json!({}))
     }
 
-    async fn open(&self, args: &Args) -> Result<Value, Failure> {
+    async fn open_session(&self, args: &Args) -> Result<Value, Failure> {
         let client = self.client(args)?;
         let session = if text(args, "op") == "open_session" {
             let options = SessionOptions::new().label(text(args, "label")).group(text(args, "group"));
@@ -238,15 +238,15 @@ impl Driver {
         } else {
             client.resume_session(&text(args, "token")).await?
         };
-        let answer = json!({"id": session.id(), "token": session.token()});
+        let response = json!({"id": session.id(), "token": session.token()});
         locked(&self.sessions).insert(text(args, "session"), session);
-        Ok(answer)
+        Ok(response)
     }
 
     /// Executes a step on a session.
-    async fn hold(&self, args: &Args) -> Result<Value, Failure> {
+    async fn session_step(&self, args: &Args) -> Result<Value, Failure> {
         let name = text(args, "session");
-        let session = locked(&self.sessions).get(&name).cloned().ok_or_else(|| odd("no such session"))?;
+        let session = locked(&self.sessions).get(&name).cloned().ok_or_else(|| invalid("no such session"))?;
         let session = if args.contains_key("keep_place") { session.keeping_places() } else { session };
         let path = text(args, "path");
         let key = (name.clone(), path.clone());
@@ -269,36 +269,36 @@ impl Driver {
                 json!({})
             }
             "held" => json!({"valid": locked(&self.held).contains_key(&key) && session.is_live()}),
-            "campaign" => json!({"token": token(within(args, session.campaign(&path, value)).await?.token)}),
+            "campaign" => json!({"token": token(with_timeout(args, session.campaign(&path, value)).await?.token)}),
             "proclaim" => session.proclaim(&path, value).await.map(|_| json!({}))?,
             "resign" => session.resign(&path).await.map(|_| json!({}))?,
             "bind" => {
                 let (shared, expected_revision) = (flag(args, "shared"), number(args, "expected_revision"));
                 let request = v1::BindNameRequest { path, value, shared, expected_revision, ..<_>::default() };
-                let answer = session.bind_name(request).await?;
-                json!({"token": token(answer.token), "revision": answer.modified_revision})
+                let response = session.bind_name(request).await?;
+                json!({"token": token(response.token), "revision": response.modified_revision})
             }
             "unbind" => session.unbind(&path).await.map(|_| json!({}))?,
             "enter" => {
                 let request = v1::EnterBarrierRequest {
                     path,
-                    plan: Some(plan(args)),
+                    plan: Some(barrier_plan(args)),
                     participant: text(args, "participant"),
                     generation: number(args, "generation").unwrap_or_default(),
                     ..<_>::default()
                 };
-                let entered = within(args, session.enter_barrier_with(request)).await?;
+                let entered = with_timeout(args, session.enter_barrier_with(request)).await?;
                 json!({"generation": entered.generation})
             }
-            "leave" => json!({"generation": within(args, session.leave_barrier(&path)).await?.generation}),
+            "leave" => json!({"generation": with_timeout(args, session.leave_barrier(&path)).await?.generation}),
             "abort" => {
                 json!({"generation": session.abort_barrier(&path, &text(args, "reason")).await?.generation})
             }
-            other => return Err(odd(&format!("no such step: {other}"))),
+            other => return Err(invalid(&format!("no such step: {other}"))),
         })
     }
 
-    async fn acquire(&self, args: &Args, session: &Session, key: Key) -> Result<Value, Failure> {
+    async fn acquire(&self, args: &Args, session: &Session, key: LockKey) -> Result<Value, Failure> {
         let mode = match text(args, "mode").as_str() {
             "shared" => v1::NameMode::Shared,
             "counted" => v1::NameMode::Counted,
@@ -312,26 +312,26 @@ impl Driver {
             no_wait: args.contains_key("try"),
             ..v1::LockClaim::default()
         };
-        let granted = match within(args, session.acquire(claim)).await {
+        let granted = match with_timeout(args, session.acquire(claim)).await {
             Err(Failure::Sdk(error))
                 if args.contains_key("try")
                     && matches!(error.reason(), Some(quorate::Reason::NameHeld | quorate::Reason::NameDelayed)) =>
             {
                 return Ok(json!({"token": null}));
             }
-            answer => answer?.token,
+            response => response?.token,
         };
         locked(&self.held).extend(granted.map(|token| (key, token)));
         Ok(json!({"token": token(granted)}))
     }
 
     async fn next(&self, args: &Args) -> Result<Value, Failure> {
-        let watch = locked(&self.watches).get(&text(args, "watch")).cloned().ok_or_else(|| odd("no such watch"))?;
+        let watch = locked(&self.watches).get(&text(args, "watch")).cloned().ok_or_else(|| invalid("no such watch"))?;
         let mut watch = watch.lock().await;
         let limit = seconds(args, "timeout").unwrap_or(Duration::from_secs(10));
         loop {
-            let message = timeout(limit, watch.next()).await.map_err(|_| Failure::Late)?;
-            let message = message.ok_or_else(|| odd("the watch has ended"))??;
+            let message = timeout(limit, watch.next()).await.map_err(|_| Failure::TimedOut)?;
+            let message = message.ok_or_else(|| invalid("the watch has ended"))??;
             locked(&self.stale).insert(text(args, "watch"), message["stale"] == true);
             if message["kind"] != "bookmark" {
                 return Ok(message);
@@ -341,9 +341,9 @@ impl Driver {
 }
 
 /// Awaits `wait` within the step's timeout.
-async fn within<T>(args: &Args, wait: impl Future<Output = Result<T, Error>>) -> Result<T, Failure> {
+async fn with_timeout<T>(args: &Args, wait: impl Future<Output = Result<T, Error>>) -> Result<T, Failure> {
     match seconds(args, "timeout") {
-        Some(limit) => Ok(timeout(limit, wait).await.map_err(|_| Failure::Late)??),
+        Some(limit) => Ok(timeout(limit, wait).await.map_err(|_| Failure::TimedOut)??),
         None => Ok(wait.await?),
     }
 }
@@ -351,37 +351,41 @@ async fn within<T>(args: &Args, wait: impl Future<Output = Result<T, Error>>) ->
 fn watch(client: &Client, args: &Args) -> Result<Messages, Failure> {
     let (path, cursor) = (text(args, "path"), text(args, "cursor"));
     Ok(match text(args, "kind").as_str() {
-        "names" => shown(client.watch_names(NameWatchOptions::new(path).cursor(cursor))?, |message| {
+        "names" => json_stream(client.watch_names(NameWatchOptions::new(path).cursor(cursor))?, |message| {
             (message.cursor.clone(), name_message(message.message.as_ref()))
         }),
-        "values" => shown(client.watch_values(rust_values::watch_options(args))?, |message| {
+        "values" => json_stream(client.watch_values(rust_values::watch_options(args))?, |message| {
             (message.cursor.clone(), rust_values::message(message))
         }),
-        "events" => shown(client.watch_events(EventWatchOptions::new().path_prefix(path).cursor(cursor))?, |message| {
-            use v1::watch_events_response::Message;
-            let kind = message.message.as_ref().map(|message| match message {
-                Message::Snapshot(_) => "snapshot",
-                Message::Event(_) => "event",
-                Message::Bookmark(_) => "bookmark",
-                Message::Coordination(_) => "coordination",
-                Message::Recovery(_) => "recovery",
-            });
-            (message.cursor.clone(), json!({"kind": kind}))
-        }),
-        "membership" => shown(client.watch_membership(MembershipWatchOptions::new().cursor(cursor))?, |message| {
-            use v1::watch_membership_response::Message;
-            let kind = message.message.as_ref().map(|message| match message {
-                Message::Snapshot(_) => "snapshot",
-                Message::View(_) => "view",
-                Message::TransitionStarted(_) => "transition_started",
-                Message::ViewStable(_) => "view_stable",
-                Message::Node(_) => "node",
-                Message::NodeForgotten(_) => "node_forgotten",
-                Message::Bookmark(_) => "bookmark",
-            });
-            (message.cursor.clone(), json!({"kind": kind}))
-        }),
-        "leader" => shown(client.observe_leader(&path), |message| {
+        "events" => {
+            json_stream(client.watch_events(EventWatchOptions::new().path_prefix(path).cursor(cursor))?, |message| {
+                use v1::watch_events_response::Message;
+                let kind = message.message.as_ref().map(|message| match message {
+                    Message::Snapshot(_) => "snapshot",
+                    Message::Event(_) => "event",
+                    Message::Bookmark(_) => "bookmark",
+                    Message::Coordination(_) => "coordination",
+                    Message::Recovery(_) => "recovery",
+                });
+                (message.cursor.clone(), json!({"kind": kind}))
+            })
+        }
+        "membership" => {
+            json_stream(client.watch_membership(MembershipWatchOptions::new().cursor(cursor))?, |message| {
+                use v1::watch_membership_response::Message;
+                let kind = message.message.as_ref().map(|message| match message {
+                    Message::Snapshot(_) => "snapshot",
+                    Message::View(_) => "view",
+                    Message::TransitionStarted(_) => "transition_started",
+                    Message::ViewStable(_) => "view_stable",
+                    Message::Node(_) => "node",
+                    Message::NodeForgotten(_) => "node_forgotten",
+                    Message::Bookmark(_) => "bookmark",
+                });
+                (message.cursor.clone(), json!({"kind": kind}))
+            })
+        }
+        "leader" => json_stream(client.observe_leader(&path), |message| {
             use v1::observe_leader_response::Message;
             let kind = message.message.as_ref().map(|message| match message {
                 Message::Leader(_) => "leader",
@@ -390,21 +394,21 @@ fn watch(client: &Client, args: &Args) -> Result<Messages, Failure> {
             });
             (String::new(), json!({"kind": kind}))
         }),
-        _ => return Err(odd("no such watch")),
+        _ => return Err(invalid("no such watch")),
     })
 }
 
-fn shown<M: Send + 'static>(watch: quorate::Watch<M>, show: fn(&M) -> (String, Value)) -> Messages {
+fn json_stream<M: Send + 'static>(watch: quorate::Watch<M>, render: fn(&M) -> (String, Value)) -> Messages {
     Box::pin(futures_util::stream::unfold((watch, String::new()), move |(mut watch, mut last)| async move {
-        let shown = watch.next().await?.map(|message| {
-            let (cursor, mut shown) = show(&message);
+        let fields = watch.next().await?.map(|message| {
+            let (cursor, mut fields) = render(&message);
             if !cursor.is_empty() {
                 last = cursor;
             }
-            (shown["cursor"], shown["stale"]) = (last.clone().into(), watch.is_stale().into());
-            shown
+            (fields["cursor"], fields["stale"]) = (last.clone().into(), watch.is_stale().into());
+            fields
         });
-        Some((shown, (watch, last)))
+        Some((fields, (watch, last)))
     }))
 }
 
@@ -421,9 +425,9 @@ fn name_message(message: Option<&v1::watch_names_response::Message>) -> Value {
             "first": snapshot.first,
         }),
         Some(Message::Bound(bound)) => {
-            let mut shown = binding(bound);
-            shown["kind"] = "bound".into();
-            shown
+            let mut fields = binding_json(bound);
+            fields["kind"] = "bound".into();
+            fields
         }
         Some(Message::Unbound(unbound)) => {
             let path = unbound.binding.as_ref().map(|binding| binding.path.clone());
@@ -432,13 +436,13 @@ fn name_message(message: Option<&v1::watch_names_response::Message>) -> Value {
     }
 }
 
-fn binding(binding: &v1::Binding) -> Value {
+fn binding_json(binding: &v1::Binding) -> Value {
     let value = (binding.value.len() <= 256).then(|| String::from_utf8_lossy(&binding.value).into_owned());
     let (path, size, revision) = (&binding.path, binding.value.len(), binding.modified_revision);
     json!({"path": path, "value": value, "size": size, "revision": revision})
 }
 
-fn plan(args: &Args) -> v1::BarrierPlan {
+fn barrier_plan(args: &Args) -> v1::BarrierPlan {
     let count = number(args, "count").and_then(|count| u32::try_from(count).ok());
     let departure = match text(args, "departure").as_str() {
         "wait" => v1::DeparturePolicy::Wait,
@@ -455,10 +459,12 @@ fn plan(args: &Args) -> v1::BarrierPlan {
 }
 
 impl Failure {
-    fn shown(&self) -> Value {
+    fn to_json(&self) -> Value {
         match self {
-            Self::Late => json!({"kind": "deadline", "reason": null, "outcome_unknown": false, "text": "not in time"}),
-            Self::Odd(text) => json!({"kind": "other", "reason": null, "outcome_unknown": false, "text": text}),
+            Self::TimedOut => {
+                json!({"kind": "deadline", "reason": null, "outcome_unknown": false, "text": "not in time"})
+            }
+            Self::Invalid(text) => json!({"kind": "other", "reason": null, "outcome_unknown": false, "text": text}),
             Self::Sdk(error) => {
                 let kind = match error {
                     Error::Options(_) => "options",
@@ -475,8 +481,8 @@ impl Failure {
     }
 }
 
-fn odd(text: &str) -> Failure {
-    Failure::Odd(text.to_owned())
+fn invalid(text: &str) -> Failure {
+    Failure::Invalid(text.to_owned())
 }
 
 fn token(token: Option<v1::Token>) -> Option<[u64; 2]> {

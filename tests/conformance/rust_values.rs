@@ -23,17 +23,17 @@ pub async fn change(client: &Client, args: &Args, held: Option<v1::Token>) -> Re
                 ttl: seconds(args, "ttl").and_then(|ttl| ttl.try_into().ok()),
                 ..<_>::default()
             };
-            let made = client.put_value_with(request).await?;
-            json!({"revision": made.modified_revision, "lease": made.lease_id})
+            let response = client.put_value_with(request).await?;
+            json!({"revision": response.modified_revision, "lease": response.lease_id})
         }
         "delete" => json!({"deleted": client.delete_value(&path).await?.deleted}),
         "delete_prefix" => {
-            let made = client.delete_values(&range(args), Vec::new()).await?;
-            json!({"revision": made.revision, "deleted": made.deleted})
+            let response = client.delete_values(&range(args), Vec::new()).await?;
+            json!({"revision": response.revision, "deleted": response.deleted})
         }
         "change" => {
-            let made = client.change_values(transaction(args)).await?;
-            json!({"revision": made.revision, "changed": made.changed})
+            let response = client.change_values(transaction(args)).await?;
+            json!({"revision": response.revision, "changed": response.changed})
         }
         _ => {
             let period = seconds(args, "period").unwrap_or_default();
@@ -46,7 +46,7 @@ pub async fn read(client: &Client, args: &Args) -> Result<Value, Failure> {
     let options = ReadOptions::new().revision(number(args, "at_revision").unwrap_or_default());
     Ok(match text(args, "op").as_str() {
         "value" => match client.value_with(&text(args, "path"), options).await?.value {
-            Some(found) => shown(&found),
+            Some(stored) => value_json(&stored),
             None => json!({"value": null, "revision": 0, "lease": 0}),
         },
         "values" => {
@@ -66,7 +66,9 @@ pub async fn lease(client: &Client, args: &Args) -> Result<Value, Failure> {
         _ => return Ok(json!({"deleted": client.revoke_lease(lease_id(args)).await?.deleted})),
     };
     let v1::ValueLease { id, ttl, remaining } = lease.unwrap_or_default();
-    Ok(json!({"lease": id, "ttl": ttl.map(|it| it.seconds), "remaining": remaining.map(|it| it.seconds)}))
+    Ok(
+        json!({"lease": id, "ttl": ttl.map(|duration| duration.seconds), "remaining": remaining.map(|duration| duration.seconds)}),
+    )
 }
 
 pub fn watch_options(args: &Args) -> ValueWatchOptions {
@@ -79,7 +81,7 @@ pub fn watch_options(args: &Args) -> ValueWatchOptions {
 
 /// Returns the answer of `next`.
 pub fn message(response: &v1::WatchValuesResponse) -> Value {
-    let (kind, mut answer) = match &response.message {
+    let (kind, mut fields) = match &response.message {
         None => return json!({"kind": null}),
         Some(Message::Bookmark(_)) => ("bookmark", json!({})),
         Some(Message::Snapshot(snapshot)) => {
@@ -87,15 +89,15 @@ pub fn message(response: &v1::WatchValuesResponse) -> Value {
             let reason = snapshot.reason().as_str_name();
             ("snapshot", json!({"reason": reason, "paths": paths, "first": snapshot.first, "more": snapshot.more}))
         }
-        Some(Message::Put(put)) => ("put", shown(put)),
+        Some(Message::Put(put)) => ("put", value_json(put)),
         Some(Message::Deleted(deleted)) => ("deleted", json!({"path": deleted.path, "revision": deleted.revision})),
     };
-    answer["kind"] = kind.into();
-    answer["previous"] = response.previous.as_ref().map(|value| shown(value)["value"].take()).into();
-    answer
+    fields["kind"] = kind.into();
+    fields["previous"] = response.previous.as_ref().map(|value| value_json(value)["value"].take()).into();
+    fields
 }
 
-fn shown(v1::Value { path, value, modified_revision, lease_id, .. }: &v1::Value) -> Value {
+fn value_json(v1::Value { path, value, modified_revision, lease_id, .. }: &v1::Value) -> Value {
     let text = (value.len() <= 256).then(|| String::from_utf8_lossy(value));
     json!({"path": path, "value": text, "size": value.len(), "revision": modified_revision, "lease": lease_id})
 }

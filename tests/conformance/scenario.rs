@@ -41,7 +41,7 @@ impl Step {
     }
 
     /// The step on one line, for people.
-    pub fn shown(&self) -> String {
+    pub fn to_line(&self) -> String {
         Value::Object(self.0.clone()).to_string()
     }
 }

@@ -14,13 +14,13 @@ use tonic::transport::Channel;
 use crate::{
     binaries::binaries,
     process::Process,
-    wait::{LIMIT, wait_for},
+    wait::{MAX_WAIT, wait_for},
 };
 
 /// Time that an agent may take to respond on a busy machine.
-const ANSWER: Duration = Duration::from_secs(30);
+const CLIENT_TIMEOUT: Duration = Duration::from_secs(30);
 /// Number of log lines that are shown when a test fails.
-const TAIL: usize = 120;
+const LOG_TAIL_LINES: usize = 120;
 
 /// Start parameters of an agent.
 #[derive(Debug, Clone, Default)]
@@ -51,12 +51,12 @@ pub struct Spec {
     /// Path of the agent's program, if that is not the program under test. See [`Spec::install`].
     pub program: Option<PathBuf>,
     /// The network namespace to run in, and where tests reach the API and HTTP from outside.
-    pub inside: Option<Inside>,
+    pub inside: Option<NamespaceAccess>,
 }
 
 /// An agent's place in a network namespace.
 #[derive(Debug, Clone)]
-pub struct Inside {
+pub struct NamespaceAccess {
     /// Name of the namespace.
     pub namespace: String,
     /// Address outside that leads to the API.
@@ -108,7 +108,7 @@ impl Spec {
         let program = self.program.as_ref().unwrap_or(&binaries().quorated);
         let mut command = match &self.inside {
             Some(inside) => in_namespace(&inside.namespace, program),
-            None => launched(&self.launcher, program),
+            None => launcher_command(&self.launcher, program),
         };
         command.args(["run", "--die-with-parent", &std::process::id().to_string()]);
         command.args(["--cluster", &self.cluster, "--node-name", &self.name]).arg("--data-dir").arg(&self.data);
@@ -128,16 +128,17 @@ impl Agent {
     /// Starts an agent.
     #[must_use]
     pub fn start(spec: Spec) -> Self {
-        let mut agent = Self::later(spec);
+        let mut agent = Self::not_started(spec);
         agent.restart();
         agent
     }
 
     /// Creates an agent that [`restart`](Self::restart) starts later.
-    pub(crate) fn later(spec: Spec) -> Self {
+    pub(crate) fn not_started(spec: Spec) -> Self {
         let api = spec.inside.as_ref().map_or(&spec.api, |inside| &inside.api);
         let options = spec.client_options([api.clone()]).rounds(1);
-        let client = Client::new(options.connect_timeout(ANSWER).call_timeout(ANSWER)).expect("an endpoint");
+        let client =
+            Client::new(options.connect_timeout(CLIENT_TIMEOUT).call_timeout(CLIENT_TIMEOUT)).expect("an endpoint");
         Self { spec, client, process: None }
     }
 
@@ -155,16 +156,16 @@ impl Agent {
     /// # Panics
     /// When the folder cannot be removed.
     pub async fn restart_alone_with_new_disk(&mut self) {
-        self.kill_dash_nine();
+        self.sigkill();
         fs::remove_dir_all(&self.spec.data).expect("the data folder can be removed");
         self.spec.seeds.clear();
         self.spec.peers.iter_mut().for_each(|(_, address)| *address = crate::free_address("127.0.0.1"));
         self.restart();
-        wait_for(format!("a view at {}", self.name()), LIMIT, async || self.view().await).await;
+        wait_for(format!("a view at {}", self.name()), MAX_WAIT, async || self.view().await).await;
     }
 
     /// Adds a seed, which takes effect at the next start.
-    pub fn seek(&mut self, seed: &str) {
+    pub fn add_seed(&mut self, seed: &str) {
         self.spec.seeds.push(seed.to_owned());
     }
 
@@ -240,7 +241,7 @@ impl Agent {
     }
 
     /// Kills the agent as a crash would, and waits until it is gone.
-    pub fn kill_dash_nine(&mut self) {
+    pub fn sigkill(&mut self) {
         self.running().signal(Signal::KILL);
         // Dropping the process waits for its end.
         self.process = None;
@@ -276,14 +277,14 @@ impl Agent {
     }
 
     /// Waits until a line of its log has all these words, and returns it.
-    pub async fn logged(&self, words: &[&str]) -> String {
-        let what = format!("a line with {words:?} in the log of {}", self.spec.name);
-        let found = async || {
+    pub async fn wait_for_log(&self, fragments: &[&str]) -> String {
+        let description = format!("a line with {fragments:?} in the log of {}", self.spec.name);
+        let find_line = async || {
             let log = self.log();
-            let line = log.lines().find(|line| words.iter().all(|word| line.contains(word)));
+            let line = log.lines().find(|line| fragments.iter().all(|fragment| line.contains(fragment)));
             line.map(str::to_owned).ok_or("no such line")
         };
-        wait_for(what, LIMIT, found).await
+        wait_for(description, MAX_WAIT, find_line).await
     }
 
     fn running(&self) -> &Process {
@@ -297,13 +298,13 @@ impl Drop for Agent {
             let log = self.log();
             let lines: Vec<_> = log.lines().collect();
             println!("---- {}: last lines of its log", self.spec.name);
-            lines[lines.len().saturating_sub(TAIL)..].iter().for_each(|line| println!("{line}"));
+            lines[lines.len().saturating_sub(LOG_TAIL_LINES)..].iter().for_each(|line| println!("{line}"));
         }
     }
 }
 
 /// Returns the command for a program, wrapped in the launcher if there is one.
-fn launched(launcher: &[String], program: &Path) -> Command {
+fn launcher_command(launcher: &[String], program: &Path) -> Command {
     let Some((first, rest)) = launcher.split_first() else { return Command::new(program) };
     let mut command = Command::new(first);
     command.args(rest).arg(program);

@@ -9,9 +9,9 @@ use std::{
 };
 
 /// Environment variable with the folder of prebuilt programs to test.
-const GIVEN: &str = "QUORATE_TEST_PROGRAMS";
+const PROGRAMS_VARIABLE: &str = "QUORATE_TEST_PROGRAMS";
 /// Lists the folders with the programs of previous releases.
-const PREVIOUS: &str = "QUORATE_PREVIOUS_PROGRAMS";
+const PREVIOUS_VARIABLE: &str = "QUORATE_PREVIOUS_PROGRAMS";
 
 /// Paths of the programs.
 pub(crate) struct Binaries {
@@ -46,9 +46,9 @@ pub fn cli_program() -> &'static Path {
 /// When that variable is not set, or a program is missing.
 #[must_use]
 pub fn previous_programs() -> Vec<PathBuf> {
-    let given = env::var_os(PREVIOUS).filter(|given| !given.is_empty());
-    let given = given.unwrap_or_else(|| panic!("{PREVIOUS} is not set: run `make check-upgrade`"));
-    let folders: Vec<PathBuf> = env::split_paths(&given).collect();
+    let list = env::var_os(PREVIOUS_VARIABLE).filter(|list| !list.is_empty());
+    let list = list.unwrap_or_else(|| panic!("{PREVIOUS_VARIABLE} is not set: run `make check-upgrade`"));
+    let folders: Vec<PathBuf> = env::split_paths(&list).collect();
     for program in folders.iter().flat_map(|folder| ["quorated", "quorate"].map(|name| folder.join(name))) {
         assert!(program.is_file(), "{} is missing: run `make check-upgrade`", program.display());
     }
@@ -60,12 +60,12 @@ pub fn previous_programs() -> Vec<PathBuf> {
 /// # Panics
 /// When they cannot be built.
 pub(crate) fn binaries() -> &'static Binaries {
-    static FOUND: OnceLock<Result<Binaries, String>> = OnceLock::new();
-    FOUND.get_or_init(find).as_ref().unwrap_or_else(|why| panic!("{why}"))
+    static BINARIES: OnceLock<Result<Binaries, String>> = OnceLock::new();
+    BINARIES.get_or_init(find).as_ref().unwrap_or_else(|error| panic!("{error}"))
 }
 
 fn find() -> Result<Binaries, String> {
-    let folder = match env::var_os(GIVEN) {
+    let folder = match env::var_os(PROGRAMS_VARIABLE) {
         Some(folder) => PathBuf::from(folder),
         None => build()?,
     };
@@ -93,11 +93,11 @@ fn build() -> Result<PathBuf, String> {
     for (name, _) in env::vars_os().filter(|(name, _)| name.to_str().is_some_and(is_of_test)) {
         command.env_remove(name);
     }
-    let built = command.output().map_err(|why| format!("cargo cannot be run: {why}"))?;
-    if built.status.success() {
+    let output = command.output().map_err(|error| format!("cargo cannot be run: {error}"))?;
+    if output.status.success() {
         return Ok(folder);
     }
-    Err(format!("quorated and quorate cannot be built:\n{}", String::from_utf8_lossy(&built.stderr)))
+    Err(format!("quorated and quorate cannot be built:\n{}", String::from_utf8_lossy(&output.stderr)))
 }
 
 /// The folder of the profile this test was built with: the test itself is in `deps` below it.

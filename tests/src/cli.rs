@@ -11,7 +11,7 @@ use tokio::{
     time::timeout,
 };
 
-use crate::{binaries::binaries, wait::LIMIT};
+use crate::{binaries::binaries, wait::MAX_WAIT};
 
 /// `quorate` with its endpoints.
 #[derive(Debug, Clone)]
@@ -65,13 +65,13 @@ impl Cli {
     /// Runs a command that must succeed with `-o json`, and returns the one document it printed.
     pub async fn json(&self, args: &[&str]) -> Value {
         let text = self.stdout(&[args, &["-o", "json"]].concat()).await;
-        serde_json::from_str(&text).unwrap_or_else(|why| panic!("quorate {args:?}: {why} in:\n{text}"))
+        serde_json::from_str(&text).unwrap_or_else(|error| panic!("quorate {args:?}: {error} in:\n{text}"))
     }
 
     /// Runs a command that must succeed with `-o json`, and returns the documents it printed, one a line.
     pub async fn json_lines(&self, args: &[&str]) -> Vec<Value> {
         let text = self.stdout(&[args, &["-o", "json"]].concat()).await;
-        let read = |line: &str| serde_json::from_str(line).unwrap_or_else(|why| panic!("{why} in {line}"));
+        let read = |line: &str| serde_json::from_str(line).unwrap_or_else(|error| panic!("{error} in {line}"));
         text.lines().map(read).collect()
     }
 
@@ -83,10 +83,10 @@ impl Cli {
 
     /// Starts a command that goes on until it is interrupted, with `-o json`.
     #[must_use]
-    pub fn follow(&self, args: &[&str]) -> Following {
+    pub fn follow(&self, args: &[&str]) -> RunningCommand {
         let mut child = self.start(&[args, &["-o", "json"]].concat());
         let lines = BufReader::new(child.stdout.take().expect("its output")).lines();
-        Following { child, lines }
+        RunningCommand { child, lines }
     }
 }
 
@@ -96,7 +96,7 @@ pub async fn quorated(args: &[&str]) -> Output {
 }
 
 async fn finish(command: &mut Command) -> Output {
-    let output = timeout(LIMIT, command.output()).await;
+    let output = timeout(MAX_WAIT, command.output()).await;
     let command = command.as_std();
     let output = output.unwrap_or_else(|_| panic!("{command:?} does not end")).expect("the program can be run");
     let text = |bytes: Vec<u8>| String::from_utf8(bytes).expect("UTF-8");
@@ -106,17 +106,17 @@ async fn finish(command: &mut Command) -> Output {
 
 /// A long-running command.
 #[derive(Debug)]
-pub struct Following {
+pub struct RunningCommand {
     child: Child,
     lines: Lines<BufReader<ChildStdout>>,
 }
 
-impl Following {
+impl RunningCommand {
     /// The next line, as JSON.
     pub async fn next(&mut self) -> Value {
-        let line = timeout(LIMIT, self.lines.next_line()).await.expect("a line in time");
+        let line = timeout(MAX_WAIT, self.lines.next_line()).await.expect("a line in time");
         let line = line.expect("UTF-8").expect("the command goes on");
-        serde_json::from_str(&line).unwrap_or_else(|why| panic!("{why} in {line}"))
+        serde_json::from_str(&line).unwrap_or_else(|error| panic!("{error} in {line}"))
     }
 
     fn signal(&self, signal: Signal) {
@@ -132,6 +132,6 @@ impl Following {
     /// Interrupts the command as Ctrl-C does, and returns its exit code.
     pub async fn interrupt(mut self) -> Option<i32> {
         self.signal(Signal::INT);
-        timeout(LIMIT, self.child.wait()).await.expect("it ends").expect("it can be waited for").code()
+        timeout(MAX_WAIT, self.child.wait()).await.expect("it ends").expect("it can be waited for").code()
     }
 }

@@ -10,9 +10,9 @@ use crate::{
     cli::Cli,
     lab::Lab,
     ports::free_address,
-    services::{PATIENT, recovery},
-    views::{History, Id, id_of, members_of, names_of},
-    wait::{LIMIT, wait_for},
+    services::{LONG_TIMEOUTS, recovery},
+    views::{History, ViewKey, id_of, members_of, names_of},
+    wait::{MAX_WAIT, wait_for},
 };
 
 /// Start parameters of a cluster.
@@ -50,7 +50,7 @@ impl Plan {
             }
         };
         let specs = (1..=size).map(spec).collect();
-        Self { specs, lab: None, folder }.seeded()
+        Self { specs, lab: None, folder }.with_seeds()
     }
 
     /// Like `new`, with each agent in a network namespace of `lab`, and with an address on each of its networks.
@@ -65,12 +65,12 @@ impl Plan {
     pub fn on_nodes(lab: &Lab, nodes: Range<usize>) -> Self {
         let mut plan = Self::on(nodes.len(), &[]);
         for (node, spec) in nodes.zip(&mut plan.specs) {
-            lab.place(node, spec);
+            lab.configure_agent(node, spec);
         }
-        plan.seeded()
+        plan.with_seeds()
     }
 
-    fn seeded(mut self) -> Self {
+    fn with_seeds(mut self) -> Self {
         let first = |spec: &Spec| spec.peers.first().map(|(_, address)| address.clone());
         let seeds: Vec<_> = self.specs.iter().take(3).filter_map(first).collect();
         for spec in &mut self.specs {
@@ -110,7 +110,7 @@ impl Plan {
     #[must_use]
     pub fn start_without(self, late: &[&str]) -> Cluster {
         let start =
-            |spec: Spec| if late.contains(&spec.name.as_str()) { Agent::later(spec) } else { Agent::start(spec) };
+            |spec: Spec| if late.contains(&spec.name.as_str()) { Agent::not_started(spec) } else { Agent::start(spec) };
         let agents = self.specs.into_iter().map(start).collect();
         Cluster { agents, lab: self.lab, folder: Some(self.folder) }
     }
@@ -149,7 +149,7 @@ pub struct Cluster {
 impl Cluster {
     /// Starts `size` agents that agree on one view, and keep it when the machine is busy.
     pub async fn form(size: usize) -> Self {
-        Plan::new(size).flags(&PATIENT).form().await
+        Plan::new(size).flags(&LONG_TIMEOUTS).form().await
     }
 
     /// All agents, running or not.
@@ -197,8 +197,8 @@ impl Cluster {
     #[must_use]
     pub fn endpoints(&self, first: &str) -> Vec<String> {
         let start = self.agents.iter().position(|agent| agent.name() == first).unwrap_or(0);
-        let turned = self.agents[start..].iter().chain(&self.agents[..start]);
-        turned.map(|agent| agent.api().to_owned()).collect()
+        let rotated = self.agents[start..].iter().chain(&self.agents[..start]);
+        rotated.map(|agent| agent.api().to_owned()).collect()
     }
 
     /// The command line client with these endpoints.
@@ -219,16 +219,16 @@ impl Cluster {
 
     /// Waits until the agents of these names agree on one stable view of exactly themselves, and returns it (V5).
     pub async fn agree(&self, names: &[&str]) -> v1::View {
-        wait_for(format!("one stable view of {names:?}"), LIMIT, async || self.agreed(names).await).await
+        wait_for(format!("one stable view of {names:?}"), MAX_WAIT, async || self.agreed_view(names).await).await
     }
 
     /// Returns the stable view of exactly these agents, if they currently agree on one.
-    pub(crate) async fn agreed(&self, names: &[&str]) -> Result<v1::View, String> {
+    pub(crate) async fn agreed_view(&self, names: &[&str]) -> Result<v1::View, String> {
         let mut sorted = names.to_vec();
         sorted.sort_unstable();
         let mut agreed: Option<v1::View> = None;
         for name in names {
-            let view = self.stable(name, &sorted).await?;
+            let view = self.stable_view(name, &sorted).await?;
             if agreed.as_ref().is_some_and(|agreed| agreed.id != view.id) {
                 return Err(format!("{name} is in another view: {:?}", id_of(&view)));
             }
@@ -237,15 +237,15 @@ impl Cluster {
         agreed.ok_or_else(|| "nobody was asked".to_owned())
     }
 
-    async fn stable(&self, name: &str, members: &[&str]) -> Result<v1::View, String> {
-        let answer = self.agent(name).view().await.map_err(|why| format!("{name}: {why}"))?;
-        let state = answer.state();
-        let view = answer.view.ok_or_else(|| format!("{name} answers without a view"))?;
-        let found = names_of(&view);
-        if state == ViewState::Stable && found == members {
+    async fn stable_view(&self, name: &str, members: &[&str]) -> Result<v1::View, String> {
+        let response = self.agent(name).view().await.map_err(|error| format!("{name}: {error}"))?;
+        let state = response.state();
+        let view = response.view.ok_or_else(|| format!("{name} answers without a view"))?;
+        let names = names_of(&view);
+        if state == ViewState::Stable && names == members {
             return Ok(view);
         }
-        Err(format!("{name} has view {:?} of {found:?} in state {}", id_of(&view), state.as_str_name()))
+        Err(format!("{name} has view {:?} of {names:?} in state {}", id_of(&view), state.as_str_name()))
     }
 
     /// Waits until all running agents have quorum for one stable view of exactly themselves; returns its epoch.
@@ -255,9 +255,9 @@ impl Cluster {
 
     /// Waits until the agents of these names have quorum for one stable view of exactly themselves; returns its epoch.
     pub async fn quorum_of(&self, names: &[&str]) -> u64 {
-        wait_for(format!("quorum of {names:?}"), LIMIT, async || {
+        wait_for(format!("quorum of {names:?}"), MAX_WAIT, async || {
             // Check the view again: an earlier agreement may be stale, because agents may notice a repaired fault late.
-            let view = self.agreed(names).await?;
+            let view = self.agreed_view(names).await?;
             let mut epoch = None;
             for name in names {
                 let quorum = self.quorum(name).await;
@@ -276,21 +276,22 @@ impl Cluster {
     /// Returns an agent's quorum status, as soon as the agent responds.
     pub async fn quorum(&self, name: &str) -> v1::Quorum {
         let client = self.agent(name).client();
-        let answer = wait_for(format!("{name} to say how quorum stands"), LIMIT, async || client.quorum().await).await;
-        answer.quorum.expect("an answer says how quorum stands")
+        let response =
+            wait_for(format!("{name} to say how quorum stands"), MAX_WAIT, async || client.quorum().await).await;
+        response.quorum.expect("an answer says how quorum stands")
     }
 
     /// Returns the primary, according to the first running agent.
-    pub async fn holder(&self) -> String {
-        let asked = self.agents.iter().find(|agent| agent.is_running()).expect("an agent that runs");
-        self.quorum(asked.name()).await.holder
+    pub async fn primary(&self) -> String {
+        let first = self.agents.iter().find(|agent| agent.is_running()).expect("an agent that runs");
+        self.quorum(first.name()).await.holder
     }
 
-    /// Waits until the primary is a node other than `than`, according to the agent `asked`.
-    pub async fn held_by_another(&self, asked: &str, than: &str) {
-        wait_for(format!("another than {than} to hold quorum"), LIMIT, async || {
-            let quorum = self.quorum(asked).await;
-            if quorum.granted && quorum.holder != than { Ok(()) } else { Err(format!("{quorum:?}")) }
+    /// Waits until the primary is a node other than `previous`, according to the agent `asked`.
+    pub async fn wait_for_new_primary(&self, observer: &str, previous: &str) {
+        wait_for(format!("another than {previous} to hold quorum"), MAX_WAIT, async || {
+            let quorum = self.quorum(observer).await;
+            if quorum.granted && quorum.holder != previous { Ok(()) } else { Err(format!("{quorum:?}")) }
         })
         .await;
     }
@@ -302,12 +303,12 @@ impl Cluster {
     }
 
     /// Waits until an agent reports that it is in a minority, and returns the voters that it misses.
-    pub async fn minority(&self, name: &str) -> Vec<String> {
-        wait_for(format!("{name} to say that it is in a minority"), LIMIT, async || {
+    pub async fn wait_for_minority(&self, name: &str) -> Vec<String> {
+        wait_for(format!("{name} to say that it is in a minority"), MAX_WAIT, async || {
             let quorum = self.quorum(name).await;
-            let fits =
+            let is_minority =
                 quorum.reason() == v1::QuorumReason::Minority && !quorum.granted && quorum.valid_duration.is_none();
-            if fits { Ok(quorum.missing_voters) } else { Err(format!("{quorum:?}")) }
+            if is_minority { Ok(quorum.missing_voters) } else { Err(format!("{quorum:?}")) }
         })
         .await
     }
@@ -315,30 +316,35 @@ impl Cluster {
     /// Returns the voters' names according to an agent, as soon as the agent responds.
     pub async fn voters(&self, name: &str) -> Vec<String> {
         let client = self.agent(name).client();
-        let answer = wait_for(format!("{name} to name the voters"), LIMIT, async || client.voters().await).await;
-        answer.voters.into_iter().map(|voter| voter.node_name).collect()
+        let response = wait_for(format!("{name} to name the voters"), MAX_WAIT, async || client.voters().await).await;
+        response.voters.into_iter().map(|voter| voter.node_name).collect()
     }
 
     /// Like `voters`, but waits for `count` voters: an agent with quorum may not know all of them yet.
-    pub async fn so_many_voters(&self, name: &str, count: usize) -> Vec<String> {
-        wait_for(format!("{name} to know {count} voters"), LIMIT, async || {
+    pub async fn wait_for_voters(&self, name: &str, count: usize) -> Vec<String> {
+        wait_for(format!("{name} to know {count} voters"), MAX_WAIT, async || {
             let voters = self.voters(name).await;
             if voters.len() == count { Ok(voters) } else { Err(format!("{voters:?}")) }
         })
         .await
     }
 
-    /// Waits until recovery is complete at these nodes and `also` holds. Queries the first node.
-    pub async fn recovered(&self, names: &[&str], also: impl Fn(&Recovery) -> Result<(), String>) -> Recovery {
+    /// Waits until recovery is complete at these nodes and `condition` holds. Queries the first node.
+    pub async fn recovered(&self, names: &[&str], condition: impl Fn(&Recovery) -> Result<(), String>) -> Recovery {
         let first = self.agent(names[0]);
         // Many services take long on a busy machine.
-        wait_for("recovery to be complete", 2 * LIMIT, async || {
-            let now = recovery(first).await.map_err(|why| why.to_string())?;
-            let nodes: Vec<&str> = now.nodes.iter().map(|node| node.node_name.as_str()).collect();
-            if now.stage() != RecoveryStage::Recovered || nodes != names {
-                return Err(format!("stage {:?} {} at {nodes:?}, waits: {:?}", now.stage(), now.level, now.waits));
+        wait_for("recovery to be complete", 2 * MAX_WAIT, async || {
+            let status = recovery(first).await.map_err(|error| error.to_string())?;
+            let nodes: Vec<&str> = status.nodes.iter().map(|node| node.node_name.as_str()).collect();
+            if status.stage() != RecoveryStage::Recovered || nodes != names {
+                return Err(format!(
+                    "stage {:?} {} at {nodes:?}, waits: {:?}",
+                    status.stage(),
+                    status.level,
+                    status.waits
+                ));
             }
-            also(&now).map(|()| now)
+            condition(&status).map(|()| status)
         })
         .await
     }
@@ -348,7 +354,7 @@ impl Cluster {
         let mut all = BTreeMap::new();
         for agent in self.agents.iter().filter(|agent| agent.is_running()) {
             let listed = agent.client().list_events(v1::ListEventsRequest::default()).await;
-            let listed = listed.unwrap_or_else(|why| panic!("{} does not list its history: {why}", agent.name()));
+            let listed = listed.unwrap_or_else(|error| panic!("{} does not list its history: {error}", agent.name()));
             assert!(!listed.history_dropped, "{} has dropped history", agent.name());
             let views = listed.events.into_iter().filter_map(|event| match event.kind {
                 Some(v1::event::Kind::View(view)) => Some((id_of(&view), view)),
@@ -366,9 +372,9 @@ impl Cluster {
     pub async fn history(&self) -> History {
         loop {
             let view = self.agree_all().await;
-            match whole(&self.histories().await) {
+            match merge_histories(&self.histories().await) {
                 Ok(history) => return history,
-                Err(why) => assert_ne!(self.agree_all().await.id, view.id, "{why}"),
+                Err(error) => assert_ne!(self.agree_all().await.id, view.id, "{error}"),
             }
             // The view changed between the queries, so try again.
         }
@@ -376,20 +382,20 @@ impl Cluster {
 }
 
 /// Merges the histories. Fails unless every agent knows every view.
-fn whole(histories: &BTreeMap<String, History>) -> Result<History, String> {
-    let mut whole = History::new();
+fn merge_histories(histories: &BTreeMap<String, History>) -> Result<History, String> {
+    let mut merged = History::new();
     for (id, view) in histories.values().flatten() {
-        let known = whole.entry(id.clone()).or_insert_with(|| view.clone());
+        let known = merged.entry(id.clone()).or_insert_with(|| view.clone());
         assert_eq!(members_of(known), members_of(view), "V1: {id:?} has different members");
     }
-    let every: Vec<&Id> = whole.keys().collect();
+    let every: Vec<&ViewKey> = merged.keys().collect();
     for (name, history) in histories {
-        let known: Vec<&Id> = history.keys().collect();
+        let known: Vec<&ViewKey> = history.keys().collect();
         if known != every {
             return Err(format!("V4: {name} does not know every view: {known:?} of {every:?}"));
         }
     }
-    Ok(whole)
+    Ok(merged)
 }
 
 impl Drop for Cluster {

@@ -1,6 +1,6 @@
 //! Reads the cluster database from the data folder of an agent that has ended.
 
-use quorate_agent::{consensus::Council, problems::Problems, store::Store};
+use quorate_agent::{consensus::ConsensusHandle, problems::Problems, store::Store};
 use quorate_core::{database::Database, types::NodeName};
 
 use crate::agent::Agent;
@@ -17,12 +17,12 @@ impl Agent {
         let lease = std::time::Duration::from_millis(400);
         let runtime = tokio::runtime::Handle::current();
         let (watermark, problems) = (Some(store.watermark()), Problems::default());
-        let council = Council::open(&spec.data, &identity, watermark, lease, 1 << 24, &runtime, problems);
-        let council = council.await.expect("a good file");
+        let consensus = ConsensusHandle::open(&spec.data, &identity, watermark, lease, 1 << 24, &runtime, problems);
+        let consensus = consensus.await.expect("a good file");
         let (reply, copy) = tokio::sync::oneshot::channel();
-        council.copy(reply);
+        consensus.copy_database(reply);
         let database = copy.await.ok().flatten();
-        council.close().await;
+        consensus.close().await;
         database.expect("a copy")
     }
 }

@@ -27,7 +27,7 @@ impl SmallDisk {
     /// # Panics
     /// When the disk cannot be mounted.
     #[must_use]
-    pub fn under(spec: &mut Spec, size: &str) -> Self {
+    pub fn attach(spec: &mut Spec, size: &str) -> Self {
         fs::create_dir(&spec.data).expect("a new folder");
         // The holder ends when its input is closed, at the latest with this process.
         let script =
@@ -35,9 +35,9 @@ impl SmallDisk {
         let mut command = Command::new("unshare");
         command.args(["--mount", "sh", "-c", &script]).stdin(Stdio::piped()).stdout(Stdio::piped());
         let mut holder = command.spawn().expect("unshare can be run");
-        let mut said = [0; "mounted".len()];
+        let mut line = [0; "mounted".len()];
         let output = holder.stdout.as_mut().expect("its output");
-        std::io::Read::read_exact(output, &mut said).expect("a tmpfs can be mounted");
+        std::io::Read::read_exact(output, &mut line).expect("a tmpfs can be mounted");
         let namespace = format!("--mount=/proc/{}/ns/mnt", holder.id());
         spec.launcher = ["nsenter", &namespace, "--"].map(str::to_owned).to_vec();
         Self { holder, data: spec.data.clone() }
@@ -60,8 +60,8 @@ impl SmallDisk {
     pub fn fill(&self) {
         let mut ballast = OpenOptions::new().create(true).append(true).open(self.ballast()).expect("a file on it");
         let full = loop {
-            if let Err(why) = ballast.write_all(&[0; 512]) {
-                break why;
+            if let Err(error) = ballast.write_all(&[0; 512]) {
+                break error;
             }
         };
         assert_eq!(full.kind(), ErrorKind::StorageFull, "{full}");
@@ -125,35 +125,35 @@ int fdatasync(int file) {
 /// with the C compiler that Rust links with.
 #[derive(Debug)]
 pub struct BrokenDisk {
-    mark: PathBuf,
+    marker: PathBuf,
 }
 
 impl BrokenDisk {
-    /// Installs the disk for the agent that is to be started. The disk works until it is [broken](Self::break_down).
+    /// Installs the disk for the agent that is to be started. The disk works until it is [broken](Self::fail_syncs).
     ///
     /// # Panics
     /// When there is no C compiler.
     #[must_use]
-    pub fn under(spec: &mut Spec) -> Self {
-        let mark = spec.data.with_extension("broken");
-        put_under(spec, &format!("BROKEN_DISK={}", mark.display()));
-        Self { mark }
+    pub fn attach(spec: &mut Spec) -> Self {
+        let marker = spec.data.with_extension("broken");
+        preload_shim(spec, &format!("BROKEN_DISK={}", marker.display()));
+        Self { marker }
     }
 
     /// Makes all further syncs fail.
     ///
     /// # Panics
     /// When the marker file cannot be written.
-    pub fn break_down(&self) {
-        fs::write(&self.mark, "").expect("a file beside the data folder");
+    pub fn fail_syncs(&self) {
+        fs::write(&self.marker, "").expect("a file beside the data folder");
     }
 
     /// Repairs the disk.
     ///
     /// # Panics
     /// When the disk was not broken.
-    pub fn mend(&self) {
-        fs::remove_file(&self.mark).expect("it was broken");
+    pub fn repair(&self) {
+        fs::remove_file(&self.marker).expect("it was broken");
     }
 }
 
@@ -162,7 +162,7 @@ impl BrokenDisk {
 /// # Panics
 /// When there is no C compiler.
 pub fn slow_disk(spec: &mut Spec, sync: Duration) {
-    put_under(spec, &format!("SLOW_DISK={}", sync.as_millis()));
+    preload_shim(spec, &format!("SLOW_DISK={}", sync.as_millis()));
 }
 
 /// Shifts the wall clock of the agent that is to be started by `seconds`, forward or back.
@@ -170,12 +170,12 @@ pub fn slow_disk(spec: &mut Spec, sync: Duration) {
 /// # Panics
 /// When there is no C compiler.
 pub fn wrong_clock(spec: &mut Spec, seconds: i64) {
-    put_under(spec, &format!("WRONG_CLOCK={seconds}"));
+    preload_shim(spec, &format!("WRONG_CLOCK={seconds}"));
 }
 
 /// Builds the shim, and has the agent run with it and this variable.
-fn put_under(spec: &mut Spec, variable: &str) {
-    let [source, library] = ["c", "so"].map(|ending| spec.data.with_extension(ending));
+fn preload_shim(spec: &mut Spec, variable: &str) {
+    let [source, library] = ["c", "so"].map(|extension| spec.data.with_extension(extension));
     fs::write(&source, SHIM).expect("a file beside the data folder");
     build(&source, &library);
     spec.launcher = vec!["env".to_owned(), format!("LD_PRELOAD={}", library.display()), variable.to_owned()];
@@ -184,6 +184,6 @@ fn put_under(spec: &mut Spec, variable: &str) {
 fn build(source: &Path, library: &Path) {
     let mut command = Command::new("cc");
     command.args(["-shared", "-fPIC", "-o"]).args([library, source]).arg("-ldl");
-    let built = command.output().expect("a C compiler, `cc`, as Rust needs it too");
-    assert!(built.status.success(), "{}", String::from_utf8_lossy(&built.stderr));
+    let output = command.output().expect("a C compiler, `cc`, as Rust needs it too");
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
 }

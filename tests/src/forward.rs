@@ -43,14 +43,14 @@ impl Forwarder {
 async fn serve(listener: TcpListener, target: String) {
     let listener = tokio::net::TcpListener::from_std(listener).expect("a listener");
     loop {
-        let Ok((mut here, _)) = listener.accept().await else { continue };
+        let Ok((mut client, _)) = listener.accept().await else { continue };
         let target = target.clone();
         tokio::spawn(async move {
             // If the target does not listen, the client's connection is closed. The client needs no more detail.
-            if let Ok(mut there) = TcpStream::connect(target).await {
+            if let Ok(mut server) = TcpStream::connect(target).await {
                 // Send small writes at once. Otherwise each response would wait 40 ms for an acknowledgement.
-                let _ = (here.set_nodelay(true), there.set_nodelay(true));
-                let _ = copy_bidirectional(&mut here, &mut there).await;
+                let _ = (client.set_nodelay(true), server.set_nodelay(true));
+                let _ = copy_bidirectional(&mut client, &mut server).await;
             }
         });
     }
@@ -66,7 +66,7 @@ pub(crate) struct NamespaceTask {
 impl NamespaceTask {
     pub(crate) fn spawn(namespace: &str, task: impl Future<Output = ()> + Send + 'static) -> Self {
         let path = Path::new("/var/run/netns").join(namespace);
-        let file = File::open(&path).unwrap_or_else(|why| panic!("{}: {why}", path.display()));
+        let file = File::open(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
         let (stop, stopped) = channel::<()>();
         let thread = thread::spawn(move || {
             let network = Some(LinkNameSpaceType::Network);

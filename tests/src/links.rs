@@ -4,30 +4,36 @@ use quorate::v1::{Channel, ChannelState, Link, LinkState};
 
 use crate::{
     cluster::Cluster,
-    wait::{LIMIT, wait_for},
+    wait::{MAX_WAIT, wait_for},
 };
 
-/// Waits until `holds` is true of the link from one agent to another.
-pub async fn link(cluster: &Cluster, what: &str, from: &str, to: &str, holds: impl Fn(&Link) -> bool) {
-    wait_for(format!("the link from {from} to {to}: {what}"), LIMIT, async || {
-        let answer = cluster.agent(from).client().node(to).await.map_err(|why| why.to_string())?;
-        let link = answer.node.and_then(|node| node.link).ok_or("there is none")?;
-        if holds(&link) { Ok(()) } else { Err(format!("{link:?}")) }
+/// Waits until `condition` is true of the link from one agent to another.
+pub async fn wait_for_link(
+    cluster: &Cluster,
+    description: &str,
+    from: &str,
+    to: &str,
+    condition: impl Fn(&Link) -> bool,
+) {
+    wait_for(format!("the link from {from} to {to}: {description}"), MAX_WAIT, async || {
+        let response = cluster.agent(from).client().node(to).await.map_err(|error| error.to_string())?;
+        let link = response.node.and_then(|node| node.link).ok_or("there is none")?;
+        if condition(&link) { Ok(()) } else { Err(format!("{link:?}")) }
     })
     .await;
 }
 
 /// Like `link`, in both directions.
-pub async fn both_ways(cluster: &Cluster, what: &str, pair: [&str; 2], holds: impl Fn(&Link) -> bool) {
-    link(cluster, what, pair[0], pair[1], &holds).await;
-    link(cluster, what, pair[1], pair[0], &holds).await;
+pub async fn both_directions(cluster: &Cluster, description: &str, pair: [&str; 2], condition: impl Fn(&Link) -> bool) {
+    wait_for_link(cluster, description, pair[0], pair[1], &condition).await;
+    wait_for_link(cluster, description, pair[1], pair[0], &condition).await;
 }
 
 /// Like `link`, for every pair of these nodes, in both directions.
-pub async fn every_pair(cluster: &Cluster, what: &str, names: &[&str], holds: impl Fn(&Link) -> bool) {
+pub async fn every_pair(cluster: &Cluster, description: &str, names: &[&str], condition: impl Fn(&Link) -> bool) {
     for from in names {
         for to in names.iter().filter(|to| *to != from) {
-            link(cluster, what, from, to, &holds).await;
+            wait_for_link(cluster, description, from, to, &condition).await;
         }
     }
 }
@@ -40,7 +46,7 @@ pub fn is_up(channel: &Channel) -> bool {
 
 /// Whether messages flow over this network.
 #[must_use]
-pub fn flows_over(link: &Link, network: &str) -> bool {
+pub fn is_active_on(link: &Link, network: &str) -> bool {
     let carries = |channel: &Channel| channel.active && is_up(channel) && channel.network == network;
     link.state() == LinkState::Up && link.channels.iter().any(carries)
 }

@@ -14,7 +14,7 @@ use std::{
 };
 
 /// Number of ports in a block.
-const BLOCK: u16 = 250;
+const BLOCK_SIZE: u16 = 250;
 /// The blocks: ports 10,000 to 31,749.
 const BLOCKS: Range<u16> = 40..127;
 
@@ -22,19 +22,19 @@ const BLOCKS: Range<u16> = 40..127;
 #[derive(Debug)]
 struct Block {
     /// Ports that are not allocated yet.
-    left: Range<u16>,
+    remaining: Range<u16>,
     /// Socket whose name claims the block. A name is unique on a machine, and is released when the process ends.
     _claim: UnixListener,
 }
 
-static TAKEN: Mutex<Vec<Block>> = Mutex::new(Vec::new());
+static CLAIMED_BLOCKS: Mutex<Vec<Block>> = Mutex::new(Vec::new());
 
 impl Block {
-    fn take() -> Self {
+    fn claim() -> Self {
         let claim = |number: u16| {
             let name = SocketAddr::from_abstract_name(format!("quorate-test-ports-{number}")).ok()?;
             let claim = UnixListener::bind_addr(&name).ok()?;
-            Some(Self { left: number * BLOCK..(number + 1) * BLOCK, _claim: claim })
+            Some(Self { remaining: number * BLOCK_SIZE..(number + 1) * BLOCK_SIZE, _claim: claim })
         };
         let mut numbers: Vec<u16> = BLOCKS.collect();
         fastrand::shuffle(&mut numbers);
@@ -47,13 +47,13 @@ impl Block {
 /// # Panics
 /// When there is none.
 pub fn free_port(host: &str) -> u16 {
-    let mut taken = TAKEN.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut blocks = CLAIMED_BLOCKS.lock().unwrap_or_else(PoisonError::into_inner);
     loop {
-        let mut ports = std::iter::from_fn(|| taken.last_mut()?.left.next());
+        let mut ports = std::iter::from_fn(|| blocks.last_mut()?.remaining.next());
         if let Some(port) = ports.find(|port| TcpListener::bind((host, *port)).is_ok()) {
             return port;
         }
-        taken.push(Block::take());
+        blocks.push(Block::claim());
     }
 }
 
@@ -62,13 +62,13 @@ pub fn free_port(host: &str) -> u16 {
 /// # Panics
 /// When there are none.
 pub fn free_block() -> u16 {
-    let mut taken = TAKEN.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut blocks = CLAIMED_BLOCKS.lock().unwrap_or_else(PoisonError::into_inner);
     loop {
-        let mut block = Block::take();
-        let mut ports = std::mem::take(&mut block.left);
+        let mut block = Block::claim();
+        let mut ports = std::mem::take(&mut block.remaining);
         let first = ports.start;
         // Insert at the front, because single ports come from the last block.
-        taken.insert(0, block);
+        blocks.insert(0, block);
         if ports.all(|port| TcpListener::bind(("127.0.0.1", port)).is_ok()) {
             return first;
         }

@@ -22,82 +22,82 @@ use quorate::{
 use tokio::task::JoinSet;
 use tonic::transport::Channel;
 
-use crate::{cluster::Cluster, views::Id};
+use crate::{cluster::Cluster, views::ViewKey};
 
 /// Pause between two requests to one agent.
-const PAUSE: Duration = Duration::from_millis(1);
+const POLL_INTERVAL: Duration = Duration::from_millis(1);
 /// Timeout of a request, after which a stopped agent is asked again.
-const PATIENCE: Duration = Duration::from_secs(30);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A running probe. It ends when this value is dropped.
 #[derive(Debug)]
 pub struct Probe {
-    notes: Arc<Mutex<Notes>>,
+    records: Arc<Mutex<Records>>,
     tasks: JoinSet<()>,
 }
 
 /// Record of all responses.
 #[derive(Debug, Default)]
-struct Notes {
-    epochs: BTreeMap<u64, Epoch>,
-    agents: BTreeMap<String, Told>,
-    answers: u64,
-    yes: u64,
-    wrong: Vec<String>,
+struct Records {
+    epochs: BTreeMap<u64, EpochRecord>,
+    agents: BTreeMap<String, AgentStats>,
+    responses: u64,
+    yes_count: u64,
+    violations: Vec<String>,
 }
 
 /// Record of the yes responses under one epoch.
 #[derive(Debug)]
-struct Epoch {
-    view: Id,
+struct EpochRecord {
+    view: ViewKey,
     /// Earliest arrival of a yes, and latest request for a yes.
-    arrived: Instant,
-    asked: Instant,
+    first_arrival: Instant,
+    last_request: Instant,
 }
 
 /// Responses of one agent since the probe began or was last checked. A response counts from its arrival.
 #[derive(Debug, Clone, Default)]
-pub struct Told {
+pub struct AgentStats {
     /// Number of no responses.
     pub refusals: u64,
     /// The first no.
-    pub refusal: Option<String>,
+    pub first_refusal: Option<String>,
     /// Number of failed requests.
     pub failures: u64,
     /// The first error.
-    pub failure: Option<String>,
+    pub first_failure: Option<String>,
     /// Longest response time, including that of a pending request.
-    pub waited: Duration,
+    pub longest_wait: Duration,
     /// Longest uninterrupted time of no responses.
-    pub no: Duration,
+    pub longest_no: Duration,
     /// Longest time between two yes responses: how long a polling program had no right to act.
-    pub between: Duration,
+    pub longest_gap: Duration,
     /// Highest epoch of any yes, and the time of the first yes under it.
-    pub risen: Option<(u64, Instant)>,
+    pub highest_epoch: Option<(u64, Instant)>,
     /// Time of the last yes, and start of the current series of no responses.
-    yes: Option<Instant>,
-    without: Option<Instant>,
+    last_yes: Option<Instant>,
+    no_since: Option<Instant>,
     /// Start of the pending request.
-    asked: Option<Instant>,
+    pending_since: Option<Instant>,
 }
 
 /// Summary of a probe's observations.
 #[derive(Debug)]
-pub struct Seen {
+pub struct ProbeSummary {
     /// Total number of responses.
-    pub answers: u64,
+    pub responses: u64,
     /// Number of yes responses.
-    pub yes: u64,
+    pub yes_count: u64,
     /// Epochs under which any agent said yes.
     pub epochs: Vec<u64>,
     /// Longest uninterrupted time for which an agent said no, since the probe began or was last checked.
-    pub longest_lack: Duration,
+    pub longest_no: Duration,
 }
 
-impl fmt::Display for Seen {
+impl fmt::Display for ProbeSummary {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { answers, yes, epochs, longest_lack } = self;
-        write!(f, "{answers} answers, {yes} yes, {} epochs, longest no {longest_lack:?}", epochs.len())
+        let Self { responses, yes_count: yes, epochs, longest_no } = self;
+        write!(f, "{responses} answers, {yes} yes, {} epochs, longest no {longest_no:?}", epochs.len())
     }
 }
 
@@ -105,42 +105,43 @@ impl Probe {
     /// Starts polling all agents of a cluster.
     #[must_use]
     pub fn start(cluster: &Cluster) -> Self {
-        Self::every(PAUSE, cluster)
+        Self::with_interval(POLL_INTERVAL, cluster)
     }
 
     /// Polls seldom, and follows each agent's stream, which reports every loss of quorum. In a debug build, a request
     /// costs a millisecond of processor time.
     #[must_use]
-    pub fn with_streams(pause: Duration, cluster: &Cluster) -> Self {
-        let mut probe = Self::every(pause, cluster);
+    pub fn with_streams(interval: Duration, cluster: &Cluster) -> Self {
+        let mut probe = Self::with_interval(interval, cluster);
         for agent in cluster.agents() {
-            probe.tasks.spawn(follow(agent.name().to_owned(), agent.channel(), probe.notes.clone()));
+            probe.tasks.spawn(watch_agent(agent.name().to_owned(), agent.channel(), probe.records.clone()));
         }
         probe
     }
 
-    fn every(pause: Duration, cluster: &Cluster) -> Self {
-        let notes = Arc::new(Mutex::new(Notes::default()));
+    fn with_interval(interval: Duration, cluster: &Cluster) -> Self {
+        let records = Arc::new(Mutex::new(Records::default()));
         let mut tasks = JoinSet::new();
         for agent in cluster.agents() {
             let options = ClientOptions::new([agent.api()]).rounds(1);
-            let client = Client::new(options.connect_timeout(PATIENCE).call_timeout(PATIENCE)).expect("an endpoint");
-            tasks.spawn(ask(agent.name().to_owned(), client, pause, notes.clone()));
+            let client = Client::new(options.connect_timeout(REQUEST_TIMEOUT).call_timeout(REQUEST_TIMEOUT))
+                .expect("an endpoint");
+            tasks.spawn(poll_agent(agent.name().to_owned(), client, interval, records.clone()));
         }
-        Self { notes, tasks }
+        Self { records, tasks }
     }
 
     /// Checks the responses so far, and returns a summary.
     ///
     /// # Panics
     /// When two responses contradict each other.
-    pub fn check(&self) -> Seen {
-        let mut notes = lock(&self.notes);
-        assert!(notes.wrong.is_empty(), "{}", notes.wrong.join("\n"));
-        let longest_lack = notes.agents.values().map(|told| told.no).max().unwrap_or_default();
-        notes.agents.values_mut().for_each(Told::begin_anew);
-        let epochs = notes.epochs.keys().copied().collect();
-        Seen { answers: notes.answers, yes: notes.yes, epochs, longest_lack }
+    pub fn check(&self) -> ProbeSummary {
+        let mut records = lock(&self.records);
+        assert!(records.violations.is_empty(), "{}", records.violations.join("\n"));
+        let longest_no = records.agents.values().map(|stats| stats.longest_no).max().unwrap_or_default();
+        records.agents.values_mut().for_each(AgentStats::reset);
+        let epochs = records.epochs.keys().copied().collect();
+        ProbeSummary { responses: records.responses, yes_count: records.yes_count, epochs, longest_no }
     }
 
     /// Checks that each of `losers` has said no, and not yes since, before any agent said yes under an epoch above
@@ -148,149 +149,159 @@ impl Probe {
     ///
     /// # Panics
     /// When a loser did not say no in time, or no agent has such an epoch.
-    pub fn told_first(&self, losers: &[&str], epoch: u64) -> Duration {
-        let notes = lock(&self.notes);
-        let above = notes.epochs.range(epoch + 1..).map(|(_, epoch)| epoch.arrived).min();
-        let granted = above.unwrap_or_else(|| panic!("nobody has an epoch above {epoch}"));
-        let ahead = losers.iter().map(|loser| {
-            let told = notes.agents.get(*loser).and_then(|told| told.without);
-            let ahead = told.and_then(|told| granted.checked_duration_since(told));
-            ahead.unwrap_or_else(|| panic!("Q3: {loser} says no since {told:?}, others say yes since {granted:?}"))
+    pub fn assert_lost_first(&self, losers: &[&str], epoch: u64) -> Duration {
+        let records = lock(&self.records);
+        let first_yes = records.epochs.range(epoch + 1..).map(|(_, epoch)| epoch.first_arrival).min();
+        let granted = first_yes.unwrap_or_else(|| panic!("nobody has an epoch above {epoch}"));
+        let lead = losers.iter().map(|loser| {
+            let since = records.agents.get(*loser).and_then(|since| since.no_since);
+            let lead = since.and_then(|since| granted.checked_duration_since(since));
+            lead.unwrap_or_else(|| panic!("Q3: {loser} says no since {since:?}, others say yes since {granted:?}"))
         });
-        ahead.min().unwrap_or_default()
+        lead.min().unwrap_or_default()
     }
 
     /// Checks the responses, and that none of these agents ever said no (Q4).
     ///
     /// # Panics
     /// When one of the agents said no.
-    pub fn without_a_gap(&self, names: &[&str]) {
+    pub fn assert_no_gap(&self, names: &[&str]) {
         // Read the records first, because `check` resets them.
-        let told: Vec<_> = names.iter().map(|name| (name, self.told(name))).collect();
+        let stats: Vec<_> = names.iter().map(|name| (name, self.stats(name))).collect();
         println!("{}", self.check());
-        for (name, told) in told {
-            assert_eq!((told.refusals, told.refusal), (0, None), "{name} had quorum all the time");
+        for (name, stats) in stats {
+            assert_eq!((stats.refusals, stats.first_refusal), (0, None), "{name} had quorum all the time");
         }
     }
 
     /// Returns the responses of an agent since the probe began or was last checked.
     #[must_use]
-    pub fn told(&self, name: &str) -> Told {
-        let notes = lock(&self.notes);
-        let mut told = notes.agents.get(name).cloned().unwrap_or_default();
-        told.waited = told.waited.max(told.asked.map_or(Duration::ZERO, |asked| asked.elapsed()));
-        told
+    pub fn stats(&self, name: &str) -> AgentStats {
+        let records = lock(&self.records);
+        let mut stats = records.agents.get(name).cloned().unwrap_or_default();
+        stats.longest_wait = stats.longest_wait.max(stats.pending_since.map_or(Duration::ZERO, |sent| sent.elapsed()));
+        stats
     }
 }
 
-fn lock(notes: &Mutex<Notes>) -> MutexGuard<'_, Notes> {
-    notes.lock().unwrap_or_else(PoisonError::into_inner)
+fn lock(records: &Mutex<Records>) -> MutexGuard<'_, Records> {
+    records.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-async fn ask(name: String, client: Client, pause: Duration, notes: Arc<Mutex<Notes>>) {
+async fn poll_agent(name: String, client: Client, interval: Duration, records: Arc<Mutex<Records>>) {
     loop {
-        let asked = Instant::now();
-        lock(&notes).agents.entry(name.clone()).or_default().asked = Some(asked);
-        let answer = client.quorum().await;
+        let sent = Instant::now();
+        lock(&records).agents.entry(name.clone()).or_default().pending_since = Some(sent);
+        let response = client.quorum().await;
         let arrived = Instant::now();
-        lock(&notes).answer(&name, answer, asked, arrived);
-        tokio::time::sleep(pause).await;
+        lock(&records).record_response(&name, response, sent, arrived);
+        tokio::time::sleep(interval).await;
     }
 }
 
 /// Records each no on an agent's stream, and reopens the stream whenever it ends.
-async fn follow(name: String, channel: Channel, notes: Arc<Mutex<Notes>>) {
+async fn watch_agent(name: String, channel: Channel, records: Arc<Mutex<Records>>) {
     let mut client = QuorumServiceClient::new(channel);
     loop {
         if let Ok(stream) = client.watch_quorum(WatchQuorumRequest {}).await {
             let mut stream = stream.into_inner();
-            while let Ok(Some(told)) = stream.message().await {
-                if let Some(Message::Quorum(quorum)) = told.message
+            while let Ok(Some(response)) = stream.message().await {
+                if let Some(Message::Quorum(quorum)) = response.message
                     && !quorum.granted
                 {
-                    lock(&notes).agents.entry(name.clone()).or_default().refuse(&quorum);
+                    lock(&records).agents.entry(name.clone()).or_default().record_refusal(&quorum);
                 }
             }
         }
-        tokio::time::sleep(PAUSE).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
-impl Told {
-    fn begin_anew(&mut self) {
-        let Self { risen, yes, without, asked, .. } = *self;
-        *self = Self { risen, yes, without, asked, ..Self::default() };
+impl AgentStats {
+    fn reset(&mut self) {
+        let Self { highest_epoch, last_yes: yes, no_since, pending_since: sent, .. } = *self;
+        *self = Self { highest_epoch, last_yes: yes, no_since, pending_since: sent, ..Self::default() };
     }
 
-    fn say_yes(&mut self, epoch: u64, at: Instant) {
-        self.say_no_until(at);
-        self.without = None;
-        self.between = self.between.max(self.yes.map_or(Duration::ZERO, |last| at - last));
-        self.yes = Some(at);
-        if self.risen.is_none_or(|(highest, _)| highest < epoch) {
-            self.risen = Some((epoch, at));
+    fn record_yes(&mut self, epoch: u64, at: Instant) {
+        self.extend_no(at);
+        self.no_since = None;
+        self.longest_gap = self.longest_gap.max(self.last_yes.map_or(Duration::ZERO, |last| at - last));
+        self.last_yes = Some(at);
+        if self.highest_epoch.is_none_or(|(highest, _)| highest < epoch) {
+            self.highest_epoch = Some((epoch, at));
         }
     }
 
-    fn refuse(&mut self, why: &v1::Quorum) {
+    fn record_refusal(&mut self, quorum: &v1::Quorum) {
         self.refusals += 1;
-        self.refusal.get_or_insert_with(|| format!("{} (epoch {})", why.text, why.epoch));
+        self.first_refusal.get_or_insert_with(|| format!("{} (epoch {})", quorum.text, quorum.epoch));
     }
 
-    fn say_no(&mut self, at: Instant, why: &v1::Quorum) {
-        self.refuse(why);
-        self.without.get_or_insert(at);
-        self.say_no_until(at);
+    fn record_no(&mut self, at: Instant, quorum: &v1::Quorum) {
+        self.record_refusal(quorum);
+        self.no_since.get_or_insert(at);
+        self.extend_no(at);
     }
 
-    fn say_no_until(&mut self, at: Instant) {
-        self.no = self.no.max(self.without.map_or(Duration::ZERO, |since| at - since));
+    fn extend_no(&mut self, at: Instant) {
+        self.longest_no = self.longest_no.max(self.no_since.map_or(Duration::ZERO, |since| at - since));
     }
 }
 
-impl Notes {
-    fn answer(&mut self, name: &str, answer: Result<GetQuorumResponse, Error>, asked: Instant, arrived: Instant) {
-        let told = self.agents.entry(name.to_owned()).or_default();
-        told.asked = None;
-        told.waited = told.waited.max(arrived - asked);
-        match answer.map(|answer| answer.quorum.expect("an answer says how quorum stands")) {
-            Err(why) => {
-                told.failures += 1;
-                told.failure.get_or_insert_with(|| why.to_string());
+impl Records {
+    fn record_response(
+        &mut self,
+        name: &str,
+        response: Result<GetQuorumResponse, Error>,
+        sent: Instant,
+        arrived: Instant,
+    ) {
+        let stats = self.agents.entry(name.to_owned()).or_default();
+        stats.pending_since = None;
+        stats.longest_wait = stats.longest_wait.max(arrived - sent);
+        match response.map(|response| response.quorum.expect("an answer says how quorum stands")) {
+            Err(error) => {
+                stats.failures += 1;
+                stats.first_failure.get_or_insert_with(|| error.to_string());
             }
             Ok(quorum) if quorum.granted => {
-                self.answers += 1;
-                told.say_yes(quorum.epoch, arrived);
-                let id = quorum.view_id.as_ref().map(Id::from).expect("a yes is for a view");
-                self.yes(name, quorum.epoch, id, asked, arrived);
+                self.responses += 1;
+                stats.record_yes(quorum.epoch, arrived);
+                let id = quorum.view_id.as_ref().map(ViewKey::from).expect("a yes is for a view");
+                self.yes_count(name, quorum.epoch, id, sent, arrived);
             }
             Ok(quorum) => {
-                self.answers += 1;
-                told.say_no(arrived, &quorum);
+                self.responses += 1;
+                stats.record_no(arrived, &quorum);
             }
         }
     }
 
-    fn yes(&mut self, name: &str, epoch: u64, view: Id, asked: Instant, arrived: Instant) {
-        self.yes += 1;
+    fn yes_count(&mut self, name: &str, epoch: u64, view: ViewKey, sent: Instant, arrived: Instant) {
+        self.yes_count += 1;
         for (higher, other) in self.epochs.range(epoch + 1..) {
-            if other.arrived <= asked {
-                let late = asked - other.arrived;
-                let what = format!(
+            if other.first_arrival <= sent {
+                let late = sent - other.first_arrival;
+                let violation = format!(
                     "{name} says yes under epoch {epoch} for {view:?}, asked {late:?} after a yes under epoch {higher} \
                      for {:?} had arrived",
                     other.view
                 );
-                self.wrong.push(what);
+                self.violations.push(violation);
             }
         }
-        let known = self.epochs.entry(epoch).or_insert_with(|| Epoch { view: view.clone(), arrived, asked });
-        if known.view != view {
-            self.wrong.push(format!("{name} has epoch {epoch} for {view:?}, others for {:?}", known.view));
+        let record = self.epochs.entry(epoch).or_insert_with(|| EpochRecord {
+            view: view.clone(),
+            first_arrival: arrived,
+            last_request: sent,
+        });
+        if record.view != view {
+            self.violations.push(format!("{name} has epoch {epoch} for {view:?}, others for {:?}", record.view));
         }
-        known.arrived = known.arrived.min(arrived);
-        known.asked = known.asked.max(asked);
-        let (last, higher) = (known.asked, self.epochs.range(epoch + 1..).next());
-        debug_assert!(higher.is_none_or(|(_, other)| other.arrived > last) || !self.wrong.is_empty());
+        record.first_arrival = record.first_arrival.min(arrived);
+        record.last_request = record.last_request.max(sent);
+        let (last, higher) = (record.last_request, self.epochs.range(epoch + 1..).next());
+        debug_assert!(higher.is_none_or(|(_, other)| other.first_arrival > last) || !self.violations.is_empty());
     }
 }

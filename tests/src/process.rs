@@ -8,7 +8,7 @@ use std::{
 
 use rustix::process::{Pid, Signal, kill_process};
 
-use crate::wait::{LIMIT, wait_for};
+use crate::wait::{MAX_WAIT, wait_for};
 
 /// A running process; killed when this is dropped. (When the test run itself is killed, `--die-with-parent` does it.)
 #[derive(Debug)]
@@ -24,7 +24,7 @@ impl Process {
         for (name, _) in std::env::vars().filter(|(name, _)| name.starts_with("QUORATE_")) {
             command.env_remove(name);
         }
-        let child = command.spawn().unwrap_or_else(|why| panic!("{command:?} cannot be started: {why}"));
+        let child = command.spawn().unwrap_or_else(|error| panic!("{command:?} cannot be started: {error}"));
         Self { child }
     }
 
@@ -34,17 +34,17 @@ impl Process {
 
     pub(crate) fn signal(&self, signal: Signal) {
         let pid = i32::try_from(self.child.id()).ok().and_then(Pid::from_raw).expect("a process id");
-        kill_process(pid, signal).unwrap_or_else(|why| panic!("{signal:?} to {pid:?}: {why}"));
+        kill_process(pid, signal).unwrap_or_else(|error| panic!("{signal:?} to {pid:?}: {error}"));
     }
 
-    pub(crate) fn ended(&mut self) -> Option<ExitStatus> {
+    pub(crate) fn try_wait(&mut self) -> Option<ExitStatus> {
         self.child.try_wait().expect("the process can be waited for")
     }
 
     /// Waits until the process has ended.
     pub(crate) async fn exit(&mut self, name: &str) -> ExitStatus {
-        let what = format!("the end of {name} (process {})", self.pid());
-        wait_for(what, LIMIT, async || self.ended().ok_or("it still runs")).await
+        let description = format!("the end of {name} (process {})", self.pid());
+        wait_for(description, MAX_WAIT, async || self.try_wait().ok_or("it still runs")).await
     }
 
     /// Kills the process at once.

@@ -13,27 +13,27 @@ use tonic::{Status, transport::Channel};
 use crate::{
     agent::Agent,
     process::{kill_with_variable, with_environment},
-    wait::LIMIT,
+    wait::MAX_WAIT,
     wait::wait_for,
 };
 
 /// Flags with long timeouts, so that agents keep their view and quorum on a machine so busy that a lease of 0.4 s or a
 /// silence limit of 1 s would expire. After a crash, a session of a few seconds may expire before quorum returns.
-pub const PATIENT: [&str; 4] = ["--heartbeat=200ms", "--detect-timeout=3s", "--lease=2s", "--leave-timeout=30s"];
+pub const LONG_TIMEOUTS: [&str; 4] = ["--heartbeat=200ms", "--detect-timeout=3s", "--lease=2s", "--leave-timeout=30s"];
 
 /// A folder in which test services log what they do.
 #[derive(Debug)]
-pub struct Stage {
+pub struct ServiceFixture {
     folder: TempDir,
 }
 
-impl Default for Stage {
+impl Default for ServiceFixture {
     fn default() -> Self {
         Self { folder: tempfile::tempdir().expect("a temporary folder") }
     }
 }
 
-impl Stage {
+impl ServiceFixture {
     /// Returns a service that runs until it is ended, with at most one instance at a time.
     #[must_use]
     pub fn single(&self, name: &str) -> v1::Service {
@@ -60,10 +60,10 @@ impl Stage {
     /// A single instance of this script.
     #[must_use]
     pub fn script(&self, name: &str, script: &str) -> v1::Service {
-        let mark = self.mark();
+        let marker = self.marker();
         let program = v1::Program {
             command: ["/bin/sh", "-c", script].map(str::to_owned).into(),
-            environment: [("QUORATE_TEST".to_owned(), mark)].into(),
+            environment: [("QUORATE_TEST".to_owned(), marker)].into(),
             ..v1::Program::default()
         };
         v1::Service { name: name.to_owned(), kind: Some(Kind::Program(program)), ..v1::Service::default() }
@@ -71,9 +71,9 @@ impl Stage {
 
     /// Makes a service ready only once it has logged its start, which takes a while on a busy machine.
     #[must_use]
-    pub fn ready_when_written(&self, service: v1::Service) -> v1::Service {
-        let look = format!("grep -qE '^start {}( |$)' {}", service.name, self.file("log"));
-        let command = ["/bin/sh", "-c", &look].map(str::to_owned).into();
+    pub fn ready_when_logged(&self, service: v1::Service) -> v1::Service {
+        let grep = format!("grep -qE '^start {}( |$)' {}", service.name, self.file("log"));
+        let command = ["/bin/sh", "-c", &grep].map(str::to_owned).into();
         let check = v1::Check { kind: Some(check::Kind::Command(v1::CommandCheck { command })), ..<_>::default() };
         let readiness = v1::Readiness { kind: Some(readiness::Kind::Check(check)), ..<_>::default() };
         v1::Service { readiness: Some(readiness), ..service }
@@ -87,7 +87,7 @@ impl Stage {
 
     /// How many processes of services run on a node.
     #[must_use]
-    pub fn processes_named(&self, node: &str) -> usize {
+    pub fn processes_on(&self, node: &str) -> usize {
         let name = |pid: &Pid| fs::read_to_string(format!("/proc/{}/comm", pid.as_raw_nonzero())).unwrap_or_default();
         let variables = [self.variable(), format!("QUORATE_NODE={node}")];
         with_environment(&variables).filter(|pid| name(pid).trim() != "sleep").count()
@@ -100,10 +100,10 @@ impl Stage {
 
     /// Returns the environment entry that all processes of these services have.
     fn variable(&self) -> String {
-        format!("QUORATE_TEST={}", self.mark())
+        format!("QUORATE_TEST={}", self.marker())
     }
 
-    fn mark(&self) -> String {
+    fn marker(&self) -> String {
         self.folder.path().display().to_string()
     }
 
@@ -114,8 +114,8 @@ impl Stage {
     }
 
     /// Waits until the services have logged `count` lines. A ready service may not have logged its start yet.
-    pub async fn wrote(&self, count: usize) -> Vec<String> {
-        wait_for("services to write down what they do", LIMIT, async || match self.lines() {
+    pub async fn wait_for_lines(&self, count: usize) -> Vec<String> {
+        wait_for("services to write down what they do", MAX_WAIT, async || match self.lines() {
             lines if lines.len() >= count => Ok(lines),
             lines => Err(format!("{} of {count} lines: {lines:?}", lines.len())),
         })
@@ -123,7 +123,7 @@ impl Stage {
     }
 
     /// Clears the log.
-    pub fn forget(&self) {
+    pub fn clear_log(&self) {
         fs::write(self.file("log"), "").expect("the log can be written");
     }
 
@@ -134,17 +134,17 @@ impl Stage {
     }
 
     /// Waits until no process of these services is left.
-    pub async fn empty(&self) {
-        let left = async || match self.processes() {
+    pub async fn wait_for_exit(&self) {
+        let remaining = async || match self.processes() {
             0 => Ok(()),
-            left => Err(format!("{left} processes are left")),
+            remaining => Err(format!("{remaining} processes are left")),
         };
-        wait_for("no process of a service", LIMIT, left).await;
+        wait_for("no process of a service", MAX_WAIT, remaining).await;
     }
 }
 
 /// Kills leftover processes: services in maintenance outlive their agents.
-impl Drop for Stage {
+impl Drop for ServiceFixture {
     fn drop(&mut self) {
         self.kill();
     }
@@ -163,26 +163,26 @@ pub fn millis(millis: u64) -> Option<prost_types::Duration> {
 }
 
 /// The recovery service of an agent.
-pub async fn recovery_of(agent: &Agent) -> RecoveryServiceClient<Channel> {
+pub async fn recovery_client(agent: &Agent) -> RecoveryServiceClient<Channel> {
     RecoveryServiceClient::new(agent.channel())
 }
 
 /// Applies definitions, and removes all others.
 pub async fn apply(agent: &Agent, services: Vec<v1::Service>) -> Result<v1::ApplyServicesResponse, Status> {
     let request = ApplyServicesRequest { services, prune: true, ..<_>::default() };
-    Ok(recovery_of(agent).await.apply_services(request).await?.into_inner())
+    Ok(recovery_client(agent).await.apply_services(request).await?.into_inner())
 }
 
 /// Sends a control action for a service.
 pub async fn control(agent: &Agent, action: v1::control_service_request::Action) -> Result<(), Status> {
     let request = v1::ControlServiceRequest { action: Some(action) };
-    recovery_of(agent).await.control_service(request).await.map(drop)
+    recovery_client(agent).await.control_service(request).await.map(drop)
 }
 
 /// Returns the recovery status.
 pub async fn recovery(agent: &Agent) -> Result<Recovery, Status> {
-    let answer = recovery_of(agent).await.get_recovery(GetRecoveryRequest {}).await?.into_inner();
-    answer.recovery.ok_or_else(|| Status::internal("no recovery"))
+    let response = recovery_client(agent).await.get_recovery(GetRecoveryRequest {}).await?.into_inner();
+    response.recovery.ok_or_else(|| Status::internal("no recovery"))
 }
 
 /// Returns the nodes with ready instances, by service.
@@ -200,14 +200,15 @@ pub fn ready(recovery: &Recovery) -> BTreeMap<String, Vec<String>> {
 /// # Errors
 /// The pairs of service and node that have not failed yet.
 pub fn failed_everywhere(
-    now: &Recovery,
+    recovery: &Recovery,
     services: &[&str],
     nodes: &[&str],
 ) -> Result<BTreeMap<(String, String), String>, String> {
-    let failed = now.instances.iter().filter(|one| one.tries > 0 && !one.reason.is_empty());
-    let why: BTreeMap<_, _> =
-        failed.map(|one| ((one.service.clone(), one.node_name.clone()), one.reason.clone())).collect();
+    let failed = recovery.instances.iter().filter(|instance| instance.tries > 0 && !instance.reason.is_empty());
+    let reasons: BTreeMap<_, _> = failed
+        .map(|instance| ((instance.service.clone(), instance.node_name.clone()), instance.reason.clone()))
+        .collect();
     let all = services.iter().flat_map(|service| nodes.iter().map(move |node| (*service, *node)));
-    let missing: Vec<_> = all.filter(|(a, b)| !why.contains_key(&((*a).to_owned(), (*b).to_owned()))).collect();
-    if missing.is_empty() { Ok(why) } else { Err(format!("not failed yet: {missing:?}")) }
+    let missing: Vec<_> = all.filter(|(a, b)| !reasons.contains_key(&((*a).to_owned(), (*b).to_owned()))).collect();
+    if missing.is_empty() { Ok(reasons) } else { Err(format!("not failed yet: {missing:?}")) }
 }

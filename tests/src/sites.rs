@@ -9,10 +9,10 @@ use crate::{
     cluster::{Cluster, Plan},
     lab::Lab,
     ports::free_address,
-    services::PATIENT,
+    services::LONG_TIMEOUTS,
     tls::Certificates,
-    views::{Id, id_of, names_of},
-    wait::{LIMIT, wait_for},
+    views::{ViewKey, id_of, names_of},
+    wait::{MAX_WAIT, wait_for},
 };
 
 /// Name of the cluster of clusters.
@@ -21,7 +21,7 @@ pub const LEVEL: &str = "eu";
 /// Name of the site that only votes.
 pub const ARBITRATOR: &str = "arbitrator";
 /// Index of the network between sites. The first network of the `Lab` connects the agents within each site.
-const BETWEEN: usize = 1;
+const INTER_SITE_NETWORK: usize = 1;
 
 /// The sites.
 #[derive(Debug)]
@@ -34,8 +34,8 @@ pub struct Sites {
 
 /// Settings for the membership of clusters in a cluster of clusters.
 #[derive(Debug, Clone, Copy)]
-pub struct Above<'a> {
-    /// The table of the configuration: `above`, or `above.above`.
+pub struct ParentConfig<'a> {
+    /// The table of the configuration: `parent`, or `parent.parent`.
     pub table: &'a str,
     /// Name of the cluster of clusters.
     pub cluster: &'a str,
@@ -43,13 +43,13 @@ pub struct Above<'a> {
     pub expected: usize,
 }
 
-impl Above<'_> {
+impl ParentConfig<'_> {
     /// Returns the configuration of an agent whose site is called `name`. `seeds` are addresses of other members.
     #[must_use]
-    pub fn toml(&self, name: &str, door: &str, seeds: &[String], vote: &str) -> String {
+    pub fn toml(&self, name: &str, listen: &str, seeds: &[String], vote: &str) -> String {
         let Self { table, cluster, expected } = self;
         format!(
-            "[{table}]\ncluster = {cluster:?}\nsite_name = {name:?}\n[[{table}.network]]\nlisten = {door:?}\n\
+            "[{table}]\ncluster = {cluster:?}\nsite_name = {name:?}\n[[{table}.network]]\nlisten = {listen:?}\n\
              [{table}.discovery]\nseeds = {seeds:?}\n[{table}.quorum]\nbootstrap_expect = {expected}\n\
              vote = {vote:?}\n[{table}.timing]\nform_time = \"1s\"\n"
         )
@@ -59,19 +59,19 @@ impl Above<'_> {
 impl Plan {
     /// Makes the cluster a site of the cluster of clusters, which forms with `expected` sites. `seeds` are addresses of
     /// other sites. Returns the addresses of this site.
-    pub fn is_site(&mut self, name: &str, seeds: &[String], expected: usize) -> Vec<String> {
-        let above = Above { table: "above", cluster: LEVEL, expected };
+    pub fn make_site(&mut self, name: &str, seeds: &[String], expected: usize) -> Vec<String> {
+        let parent = ParentConfig { table: "above", cluster: LEVEL, expected };
         let vote = if name == ARBITRATOR { "witness" } else { "auto" };
-        let door = |spec: &Spec| match spec.peers.get(BETWEEN) {
+        let address_of = |spec: &Spec| match spec.peers.get(INTER_SITE_NETWORK) {
             Some((_, address)) => address.clone(),
             None => free_address("127.0.0.1"),
         };
-        let doors: Vec<String> = self.specs().iter().map(door).collect();
-        for (spec, door) in self.specs().iter_mut().zip(&doors) {
-            spec.peers.truncate(BETWEEN);
-            spec.configure(&above.toml(name, door, seeds, vote));
+        let addresses: Vec<String> = self.specs().iter().map(address_of).collect();
+        for (spec, address_of) in self.specs().iter_mut().zip(&addresses) {
+            spec.peers.truncate(INTER_SITE_NETWORK);
+            spec.configure(&parent.toml(name, address_of, seeds, vote));
         }
-        doors
+        addresses
     }
 
     /// Gives all agents of a site its certificate for other sites.
@@ -111,13 +111,13 @@ impl Sites {
     }
 
     /// Like `form`, in network namespaces: each agent is on one network for its own site, and on another between sites.
-    pub async fn form_apart(sites: &[(&str, usize)]) -> Self {
-        Self::form_apart_with_timing(sites, "").await
+    pub async fn form_in_lab(sites: &[(&str, usize)]) -> Self {
+        Self::form_in_lab_with_timing(sites, "").await
     }
 
-    /// Like `form_apart`, with these lines in the table `above.timing`.
-    pub async fn form_apart_with_timing(sites: &[(&str, usize)], timing: &str) -> Self {
-        let lab = Lab::new(sites.iter().map(|(_, size)| size).sum(), BETWEEN + 1);
+    /// Like `form_in_lab`, with these lines in the table `parent.timing`.
+    pub async fn form_in_lab_with_timing(sites: &[(&str, usize)], timing: &str) -> Self {
+        let lab = Lab::new(sites.iter().map(|(_, size)| size).sum(), INTER_SITE_NETWORK + 1);
         let mut first = 1;
         let mut plan = |size: usize| {
             let nodes = first..first + size;
@@ -135,10 +135,10 @@ impl Sites {
         tls: Option<&Certificates>,
         timing: &str,
     ) -> Self {
-        let mut plans: Vec<Plan> = plans.into_iter().map(|plan| plan.flags(&PATIENT).quorate()).collect();
-        let mut doors = Vec::new();
+        let mut plans: Vec<Plan> = plans.into_iter().map(|plan| plan.flags(&LONG_TIMEOUTS).quorate()).collect();
+        let mut addresses = Vec::new();
         for ((name, _), plan) in sites.iter().zip(&mut plans) {
-            doors.extend(plan.is_site(name, &doors, sites.len()));
+            addresses.extend(plan.make_site(name, &addresses, sites.len()));
             plan.append(timing);
             if let Some(authority) = tls {
                 plan.secure_site(name, authority);
@@ -171,14 +171,14 @@ impl Sites {
         }
     }
 
-    /// Calls `act` for each agent of a site, on the network between sites.
+    /// Calls `action` for each agent of a site, on the network between sites.
     ///
     /// # Panics
     /// When the sites have no networks of their own.
-    pub fn between(&self, name: &str, act: impl Fn(&Lab, usize, usize)) {
+    pub fn for_each_uplink(&self, name: &str, action: impl Fn(&Lab, usize, usize)) {
         let lab = self.lab.as_ref().expect("the sites are in a laboratory");
         let before: usize = self.clusters[..self.index(name)].iter().map(|site| site.agents().len()).sum();
-        (1..=self.site(name).agents().len()).for_each(|node| act(lab, BETWEEN, before + node));
+        (1..=self.site(name).agents().len()).for_each(|node| action(lab, INTER_SITE_NETWORK, before + node));
     }
 
     fn index(&self, name: &str) -> usize {
@@ -189,22 +189,22 @@ impl Sites {
     #[must_use]
     pub fn client(&self, site: &str) -> Client {
         let endpoints = self.site(site).agents().iter().map(|agent| agent.api().to_owned());
-        let options = ClientOptions::new(endpoints).at(LEVEL).call_timeout(LIMIT).rounds(100);
+        let options = ClientOptions::new(endpoints).at(LEVEL).call_timeout(MAX_WAIT).rounds(100);
         Client::new(options).expect("there are endpoints")
     }
 
     /// Waits until every site has quorum in the cluster of clusters, for one stable view of exactly the running sites.
     /// Returns the view's id.
-    pub async fn quorum(&self) -> Id {
+    pub async fn quorum(&self) -> ViewKey {
         let is_up = |cluster: &Cluster| cluster.agents().iter().any(|agent| agent.is_running());
         let up: Vec<&str> = self.names.iter().map(String::as_str).filter(|name| is_up(self.site(name))).collect();
         let mut sorted = up.clone();
         sorted.sort_unstable();
-        wait_for(format!("quorum of the sites {up:?}"), LIMIT, async || {
+        wait_for(format!("quorum of the sites {up:?}"), MAX_WAIT, async || {
             let mut agreed = None;
             for site in &up {
                 let view = self.view(site).await?;
-                let quorum = self.client(site).quorum().await.map_err(|why| why.to_string())?.quorum;
+                let quorum = self.client(site).quorum().await.map_err(|error| error.to_string())?.quorum;
                 let has_quorum = quorum.as_ref().is_some_and(|quorum| quorum.granted && quorum.view_id == view.id);
                 if names_of(&view) != sorted || !has_quorum {
                     return Err(format!("{site} has view {view:?} and {quorum:?}"));
@@ -219,8 +219,8 @@ impl Sites {
     }
 
     async fn view(&self, site: &str) -> Result<v1::View, String> {
-        let answer = self.client(site).view().await.map_err(|why| format!("{site}: {why}"))?;
-        let stable = answer.state() == v1::ViewState::Stable;
-        answer.view.filter(|_| stable).ok_or_else(|| format!("{site} has no stable view"))
+        let response = self.client(site).view().await.map_err(|error| format!("{site}: {error}"))?;
+        let stable = response.state() == v1::ViewState::Stable;
+        response.view.filter(|_| stable).ok_or_else(|| format!("{site} has no stable view"))
     }
 }

@@ -6,7 +6,7 @@ use tonic::Streaming;
 
 use crate::{
     cluster::{Cluster, Plan},
-    wait::LIMIT,
+    wait::MAX_WAIT,
 };
 
 impl Plan {
@@ -21,7 +21,7 @@ impl Plan {
 impl Cluster {
     /// Kills an agent, and waits until the remaining agents agree on a view of themselves.
     pub async fn kill_and_agree(&mut self, name: &str) -> v1::View {
-        self.agent_mut(name).kill_dash_nine();
+        self.agent_mut(name).sigkill();
         self.agree_all().await
     }
 
@@ -38,8 +38,8 @@ pub fn lock_claim(path: &str) -> v1::LockClaim {
     v1::LockClaim { path: path.to_owned(), ..<_>::default() }
 }
 
-/// Returns the next message of a stream. Panics when the stream fails, ends, or is silent for [`LIMIT`].
+/// Returns the next message of a stream. Panics when the stream fails, ends, or is silent for [`MAX_WAIT`].
 pub async fn next_message<T>(stream: &mut Streaming<T>) -> T {
-    let message = timeout(LIMIT, stream.message()).await.expect("a message in time");
+    let message = timeout(MAX_WAIT, stream.message()).await.expect("a message in time");
     message.expect("no error").expect("the stream goes on")
 }

@@ -29,7 +29,7 @@ use zbus::{
 use crate::process::kill_with_variable;
 
 const MANAGER: (&str, &str) = ("/org/freedesktop/systemd1", "org.freedesktop.systemd1.Manager");
-const UNITS: &str = "/org/freedesktop/systemd1/unit/";
+const UNIT_PATH_PREFIX: &str = "/org/freedesktop/systemd1/unit/";
 
 /// Mock systemd of one machine.
 #[derive(Debug)]
@@ -43,7 +43,7 @@ struct Inner {
     node: String,
     units: Mutex<BTreeMap<String, Unit>>,
     clients: Mutex<Vec<Connection>>,
-    jobs: AtomicU32,
+    next_job_id: AtomicU32,
 }
 
 /// A unit file: the unit's program and its properties.
@@ -52,9 +52,9 @@ pub struct UnitFile {
     program: v1::Program,
     load: &'static str,
     enabled: bool,
-    ready: Option<PathBuf>,
-    queued: Option<PathBuf>,
-    unmet: Option<&'static str>,
+    ready_file: Option<PathBuf>,
+    queued_until: Option<PathBuf>,
+    unmet_path: Option<&'static str>,
 }
 
 #[derive(Debug)]
@@ -77,7 +77,14 @@ impl UnitFile {
     #[must_use]
     pub fn running(service: &v1::Service) -> Self {
         let Some(Kind::Program(program)) = &service.kind else { panic!("{} is no program", service.name) };
-        Self { program: program.clone(), load: "loaded", enabled: false, ready: None, queued: None, unmet: None }
+        Self {
+            program: program.clone(),
+            load: "loaded",
+            enabled: false,
+            ready_file: None,
+            queued_until: None,
+            unmet_path: None,
+        }
     }
 
     /// Marks the unit as enabled.
@@ -95,19 +102,19 @@ impl UnitFile {
     /// Keeps the unit's start queued, as if behind another unit, until this file exists.
     #[must_use]
     pub fn queued_until(self, file: String) -> Self {
-        Self { queued: Some(file.into()), ..self }
+        Self { queued_until: Some(file.into()), ..self }
     }
 
     /// Gives the unit an unmet condition on this path, so that the unit does not start.
     #[must_use]
     pub fn needing_path(self, path: &'static str) -> Self {
-        Self { unmet: Some(path), ..self }
+        Self { unmet_path: Some(path), ..self }
     }
 
     /// Makes the unit active as soon as this file exists.
     #[must_use]
     pub fn ready_with(self, file: String) -> Self {
-        Self { ready: Some(file.into()), ..self }
+        Self { ready_file: Some(file.into()), ..self }
     }
 }
 
@@ -128,12 +135,12 @@ impl Systemd {
         let folder = tempfile::tempdir().expect("a temporary folder");
         let listener = UnixListener::bind(folder.path().join("bus")).expect("a socket");
         let (units, clients) = (Mutex::default(), Mutex::default());
-        let inner = Arc::new(Inner { node: node.to_owned(), units, clients, jobs: AtomicU32::new(1) });
-        let serve = inner.clone();
+        let inner = Arc::new(Inner { node: node.to_owned(), units, clients, next_job_id: AtomicU32::new(1) });
+        let server = inner.clone();
         tokio::spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
                 let stream = stream.into_std().expect("a socket");
-                tokio::spawn(serve.clone().serve(stream));
+                tokio::spawn(server.clone().serve(stream));
             }
         });
         Self { folder, inner }
@@ -211,13 +218,13 @@ impl Inner {
         let Ok(mut calls) = client else { return };
         let client = Connection::from(&calls);
         while let Some(Ok(call)) = calls.next().await {
-            if call.message_type() == Type::MethodCall && self.answer(&client, &call).await.is_err() {
+            if call.message_type() == Type::MethodCall && self.handle_call(&client, &call).await.is_err() {
                 return;
             }
         }
     }
 
-    async fn answer(self: &Arc<Self>, client: &Connection, call: &Message) -> zbus::Result<()> {
+    async fn handle_call(self: &Arc<Self>, client: &Connection, call: &Message) -> zbus::Result<()> {
         let (header, body) = (call.header(), call.body());
         let path = header.path().map(ToString::to_string).unwrap_or_default();
         let name = || body.deserialize::<&str>().map(str::to_owned);
@@ -236,7 +243,7 @@ impl Inner {
                 client.reply(&header, &()).await
             }
             method @ ("StartUnit" | "StopUnit") => {
-                let (name, id) = (job_of(&body)?, self.jobs.fetch_add(1, Ordering::Relaxed));
+                let (name, id) = (unit_name_of(&body)?, self.next_job_id.fetch_add(1, Ordering::Relaxed));
                 let job = OwnedObjectPath::try_from(format!("/org/freedesktop/systemd1/job/{id}"))?;
                 client.reply(&header, &job).await?;
                 match method {
@@ -268,9 +275,9 @@ impl Inner {
                 ("UnitFileState", text(if unit.file.enabled { "enabled" } else { "disabled" })),
                 ("ActiveState", text(unit.active)),
                 ("SubState", text(unit.sub)),
-                ("Job", job_out(unit.job.as_ref())),
-                ("ConditionResult", OwnedVariant::from(unit.file.unmet.is_none())),
-                ("Conditions", conditions(unit.file.unmet)),
+                ("Job", job_property(unit.job.as_ref())),
+                ("ConditionResult", OwnedVariant::from(unit.file.unmet_path.is_none())),
+                ("Conditions", conditions(unit.file.unmet_path)),
             ]),
             Some(unit) => HashMap::from([
                 ("Result", text(unit.result)),
@@ -287,7 +294,7 @@ impl Inner {
             let mut units = self.units();
             let Some(unit) = units.get_mut(name) else { return };
             unit.job = Some(job.clone());
-            unit.file.queued.clone()
+            unit.file.queued_until.clone()
         };
         wait_for_file(queued).await;
         let child = {
@@ -295,22 +302,22 @@ impl Inner {
             let Some(unit) = units.get_mut(name).filter(|unit| unit.job.as_ref() == Some(&job)) else { return };
             match unit.active {
                 "active" => None,
-                _ if unit.file.unmet.is_some() => None,
-                _ => Some((unit.run(&self.node), unit.file.ready.clone())),
+                _ if unit.file.unmet_path.is_some() => None,
+                _ => Some((unit.run(&self.node), unit.file.ready_file.clone())),
             }
         };
-        self.changed(name).await;
+        self.notify_changed(name).await;
         match child {
-            None => self.finish(name, "done").await,
+            None => self.finish_job(name, "done").await,
             Some((child, ready)) => {
-                tokio::spawn(self.clone().attend(name.to_owned(), child, ready));
+                tokio::spawn(self.clone().supervise(name.to_owned(), child, ready));
             }
         }
     }
 
     async fn stop(self: &Arc<Self>, name: &str, job: (u32, OwnedObjectPath)) {
         // This job cancels a waiting job.
-        self.finish(name, "canceled").await;
+        self.finish_job(name, "canceled").await;
         let group = {
             let mut units = self.units();
             let Some(unit) = units.get_mut(name) else { return };
@@ -323,47 +330,47 @@ impl Inner {
         match group {
             Some(_) => {
                 self.signal(name, Signal::TERM);
-                self.changed(name).await;
+                self.notify_changed(name).await;
             }
-            None => self.finish(name, "done").await,
+            None => self.finish_job(name, "done").await,
         }
     }
 
     /// Updates a unit's state and job until its process has ended.
-    async fn attend(self: Arc<Self>, name: String, mut child: Child, ready: Option<PathBuf>) {
-        let early = tokio::select! {
+    async fn supervise(self: Arc<Self>, name: String, mut child: Child, ready: Option<PathBuf>) {
+        let early_exit = tokio::select! {
             () = wait_for_file(ready) => None,
             end = child.wait() => Some(end),
         };
-        let end = if let Some(end) = early {
+        let end = if let Some(end) = early_exit {
             end
         } else {
             if let Some(unit) = self.units().get_mut(&name).filter(|unit| unit.active == "activating") {
                 (unit.active, unit.sub) = ("active", "running");
             }
-            self.changed(&name).await;
-            self.finish(&name, "done").await;
+            self.notify_changed(&name).await;
+            self.finish_job(&name, "done").await;
             child.wait().await
         };
-        let asked = self.units().get_mut(&name).is_some_and(|unit| unit.ended(end.unwrap_or_default()));
-        self.changed(&name).await;
-        self.finish(&name, if asked { "done" } else { "failed" }).await;
+        let stop_requested = self.units().get_mut(&name).is_some_and(|unit| unit.record_exit(end.unwrap_or_default()));
+        self.notify_changed(&name).await;
+        self.finish_job(&name, if stop_requested { "done" } else { "failed" }).await;
     }
 
-    async fn changed(&self, name: &str) {
+    async fn notify_changed(&self, name: &str) {
         let body = ("org.freedesktop.systemd1.Unit", HashMap::<&str, Variant<'_>>::new(), vec!["ActiveState"]);
-        self.tell(&path_of(name), "org.freedesktop.DBus.Properties", "PropertiesChanged", &body).await;
+        self.broadcast(&path_of(name), "org.freedesktop.DBus.Properties", "PropertiesChanged", &body).await;
     }
 
     /// Completes the job of a unit, if there is one.
-    async fn finish(&self, name: &str, result: &str) {
+    async fn finish_job(&self, name: &str, result: &str) {
         let job = self.units().get_mut(name).and_then(|unit| unit.job.take());
         if let Some((id, job)) = job {
-            self.tell(MANAGER.0, MANAGER.1, "JobRemoved", &(id, job, name, result)).await;
+            self.broadcast(MANAGER.0, MANAGER.1, "JobRemoved", &(id, job, name, result)).await;
         }
     }
 
-    async fn tell<B>(&self, path: &str, interface: &str, member: &str, body: &B)
+    async fn broadcast<B>(&self, path: &str, interface: &str, member: &str, body: &B)
     where
         B: serde::Serialize + zbus::DynamicType,
     {
@@ -390,9 +397,9 @@ impl Unit {
     }
 
     /// Records the end of the unit's process. Returns whether a stop was requested.
-    fn ended(&mut self, end: ExitStatus) -> bool {
+    fn record_exit(&mut self, end: ExitStatus) -> bool {
         self.group = None;
-        let asked = self.active == "deactivating";
+        let stop_requested = self.active == "deactivating";
         (self.code, self.status) = match (end.code(), end.signal()) {
             (Some(code), _) => (1, code),
             (None, signal) => (2, signal.unwrap_or(0)),
@@ -401,11 +408,11 @@ impl Unit {
             (1, 0) => "success",
             (1, _) => "exit-code",
             // SIGTERM.
-            (_, 15) if asked => "success",
+            (_, 15) if stop_requested => "success",
             _ => "signal",
         };
         (self.active, self.sub) = if self.result == "success" { ("inactive", "dead") } else { ("failed", "failed") };
-        asked
+        stop_requested
     }
 }
 
@@ -416,12 +423,12 @@ async fn wait_for_file(file: Option<PathBuf>) {
     }
 }
 
-fn job_of(body: &Body) -> zbus::Result<String> {
+fn unit_name_of(body: &Body) -> zbus::Result<String> {
     let (name, _): (&str, &str) = body.deserialize()?;
     Ok(name.to_owned())
 }
 
-fn job_out(job: Option<&(u32, OwnedObjectPath)>) -> OwnedVariant {
+fn job_property(job: Option<&(u32, OwnedObjectPath)>) -> OwnedVariant {
     let none = || (0, OwnedObjectPath::try_from("/").expect("a path"));
     let (id, path) = job.cloned().unwrap_or_else(none);
     OwnedVariant::try_from(Variant::Structure(Structure::from((id, path)))).expect("no descriptors in it")
@@ -442,5 +449,5 @@ fn path_of(name: &str) -> OwnedObjectPath {
         .bytes()
         .map(|byte| if byte.is_ascii_alphanumeric() { char::from(byte).to_string() } else { format!("_{byte:02x}") })
         .collect();
-    OwnedObjectPath::try_from(format!("{UNITS}{escaped}")).expect("a path")
+    OwnedObjectPath::try_from(format!("{UNIT_PATH_PREFIX}{escaped}")).expect("a path")
 }

@@ -49,8 +49,8 @@ impl Certificates {
     /// # Panics
     /// When the files cannot be written.
     pub fn issue_in(&self, folder: &Path, subject: &Subject) -> Pair {
-        let issued = self.authority.issue(subject).expect("a certificate");
-        issued.write(folder, &subject.name).expect("the folder can be written")
+        let certificate = self.authority.issue(subject).expect("a certificate");
+        certificate.write(folder, &subject.name).expect("the folder can be written")
     }
 
     /// Issues a certificate for a node on this machine.

@@ -10,7 +10,7 @@ use tokio::{
 use crate::{
     agent::Agent,
     cluster::Cluster,
-    wait::{LIMIT, wait_for},
+    wait::{MAX_WAIT, wait_for},
 };
 
 /// Waits until each of these agents has received `frames` more frames for each of the others. In an idle cluster nearly
@@ -19,16 +19,16 @@ use crate::{
 ///
 /// # Panics
 /// When the frames do not arrive within the general timeout: then the agents have lost each other.
-pub async fn exchange(cluster: &Cluster, names: &[&str], frames: u64) {
-    let mut aims = BTreeMap::new();
+pub async fn wait_for_frames(cluster: &Cluster, names: &[&str], frames: u64) {
+    let mut targets = BTreeMap::new();
     for name in names {
         let others = u64::try_from(names.len() - 1).unwrap_or(u64::MAX);
-        aims.insert(*name, received(cluster.agent(name)).await.expect("metrics") + frames * others);
+        targets.insert(*name, frames_received(cluster.agent(name)).await.expect("metrics") + frames * others);
     }
-    for (name, aim) in aims {
-        wait_for(format!("{name} to receive {aim} frames"), LIMIT, async || {
-            match received(cluster.agent(name)).await {
-                Ok(count) if count >= aim => Ok(()),
+    for (name, target) in targets {
+        wait_for(format!("{name} to receive {target} frames"), MAX_WAIT, async || {
+            match frames_received(cluster.agent(name)).await {
+                Ok(count) if count >= target => Ok(()),
                 other => Err(format!("{other:?}")),
             }
         })
@@ -37,8 +37,8 @@ pub async fn exchange(cluster: &Cluster, names: &[&str], frames: u64) {
 }
 
 /// How many frames the agent has received from all peers since its start.
-async fn received(agent: &Agent) -> Result<u64, String> {
-    let text = metrics(agent).await.map_err(|why| why.to_string())?;
+async fn frames_received(agent: &Agent) -> Result<u64, String> {
+    let text = metrics(agent).await.map_err(|error| error.to_string())?;
     let line = text.lines().find_map(|line| line.strip_prefix("quorate_frames_received_total "));
     line.and_then(|count| count.trim().parse().ok()).ok_or(text)
 }

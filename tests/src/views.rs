@@ -6,30 +6,30 @@ use quorate::v1;
 
 /// The identity of a view, ordered as views are.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Id(pub u64, pub String);
+pub struct ViewKey(pub u64, pub String);
 
-impl fmt::Debug for Id {
+impl fmt::Debug for ViewKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}@{}", self.0, self.1)
     }
 }
 
-impl From<&v1::ViewId> for Id {
+impl From<&v1::ViewId> for ViewKey {
     fn from(id: &v1::ViewId) -> Self {
         Self(id.incarnation, id.controller.clone())
     }
 }
 
 /// Views by their identity.
-pub type History = BTreeMap<Id, v1::View>;
+pub type History = BTreeMap<ViewKey, v1::View>;
 
 /// The identity of a view.
 ///
 /// # Panics
 /// When the view has no identity, which breaks the contract of the API.
 #[must_use]
-pub fn id_of(view: &v1::View) -> Id {
-    view.id.as_ref().map(Id::from).expect("every view has an identity")
+pub fn id_of(view: &v1::View) -> ViewKey {
+    view.id.as_ref().map(ViewKey::from).expect("every view has an identity")
 }
 
 /// Returns the names of a view's members, sorted.
@@ -51,6 +51,8 @@ pub fn causes_of<'a>(view: &'a v1::View, node: &str) -> Vec<&'a v1::Cause> {
 pub(crate) fn members_of(view: &v1::View) -> Vec<(&str, &str, &str, u64)> {
     view.members
         .iter()
-        .map(|m| (m.node_name.as_str(), m.node_id.as_str(), m.boot_id.as_str(), m.since_incarnation))
+        .map(|member| {
+            (member.node_name.as_str(), member.node_id.as_str(), member.boot_id.as_str(), member.since_incarnation)
+        })
         .collect()
 }

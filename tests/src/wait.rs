@@ -6,16 +6,16 @@ use std::{
 };
 
 /// Timeout of all waits in tests: far more than a busy machine needs.
-pub const LIMIT: Duration = Duration::from_secs(60);
+pub const MAX_WAIT: Duration = Duration::from_secs(60);
 /// Polling interval.
-const PAUSE: Duration = Duration::from_millis(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Polls until `condition` yields a value, and returns that value.
 ///
 /// # Panics
 /// After `limit`, with the condition's last error.
 pub async fn wait_for<T, E: Display>(
-    what: impl Display,
+    description: impl Display,
     limit: Duration,
     mut condition: impl AsyncFnMut() -> Result<T, E>,
 ) -> T {
@@ -23,8 +23,10 @@ pub async fn wait_for<T, E: Display>(
     loop {
         match condition().await {
             Ok(value) => return value,
-            Err(seen) if started.elapsed() > limit => panic!("waited {limit:?} for {what}; seen instead: {seen}"),
-            Err(_) => tokio::time::sleep(PAUSE).await,
+            Err(last_error) if started.elapsed() > limit => {
+                panic!("waited {limit:?} for {description}; seen instead: {last_error}")
+            }
+            Err(_) => tokio::time::sleep(POLL_INTERVAL).await,
         }
     }
 }
@@ -32,7 +34,7 @@ pub async fn wait_for<T, E: Display>(
 /// Polls until `condition` holds.
 ///
 /// # Panics
-/// After [`LIMIT`].
-pub async fn wait_until(what: impl Display, mut condition: impl AsyncFnMut() -> bool) {
-    wait_for(what, LIMIT, async || if condition().await { Ok(()) } else { Err("it does not hold") }).await;
+/// After [`MAX_WAIT`].
+pub async fn wait_until(description: impl Display, mut condition: impl AsyncFnMut() -> bool) {
+    wait_for(description, MAX_WAIT, async || if condition().await { Ok(()) } else { Err("it does not hold") }).await;
 }

@@ -6,11 +6,11 @@ use tokio::{
     time::timeout,
 };
 
-use crate::wait::LIMIT;
+use crate::wait::MAX_WAIT;
 
 /// The response to a call over gRPC-Web.
 #[derive(Debug)]
-pub struct WebAnswer {
+pub struct WebResponse {
     /// Status line and headers, in lower case.
     pub head: String,
     /// The frames: flag and content.
@@ -24,14 +24,14 @@ pub struct WebAnswer {
 pub async fn exchange_bytes(address: &str, request: &[u8]) -> Vec<u8> {
     let mut stream = TcpStream::connect(address).await.expect("a connection");
     stream.write_all(request).await.expect("the request can be sent");
-    let mut answer = Vec::new();
-    timeout(LIMIT, stream.read_to_end(&mut answer)).await.expect("an answer in time").expect("an answer");
-    answer
+    let mut response = Vec::new();
+    timeout(MAX_WAIT, stream.read_to_end(&mut response)).await.expect("an answer in time").expect("an answer");
+    response
 }
 
 /// Sends a request without a body, such as `GET /livez`, with these headers. Returns the whole response.
 pub async fn http(address: &str, line: &str, headers: &[(&str, &str)]) -> String {
-    let request = format!("{line} HTTP/1.1\r\n{}connection: close\r\n\r\n", lines(headers));
+    let request = format!("{line} HTTP/1.1\r\n{}connection: close\r\n\r\n", header_lines(headers));
     String::from_utf8_lossy(&exchange_bytes(address, request.as_bytes()).await).into_owned()
 }
 
@@ -39,38 +39,38 @@ pub async fn http(address: &str, line: &str, headers: &[(&str, &str)]) -> String
 ///
 /// # Panics
 /// When the response is not HTTP.
-pub async fn grpc_web(address: &str, method: &str, headers: &[(&str, &str)], message: &[u8]) -> WebAnswer {
+pub async fn grpc_web(address: &str, method: &str, headers: &[(&str, &str)], message: &[u8]) -> WebResponse {
     let mut request = format!(
         "POST /{method} HTTP/1.1\r\n{}connection: close\r\nx-grpc-web: 1\r\n\
          content-type: application/grpc-web+proto\r\naccept: application/grpc-web+proto\r\ncontent-length: {}\r\n\r\n",
-        lines(headers),
+        header_lines(headers),
         message.len() + 5
     )
     .into_bytes();
     request.push(0);
     request.extend(u32::try_from(message.len()).expect("a short message").to_be_bytes());
     request.extend(message);
-    let answer = exchange_bytes(address, &request).await;
-    let end = answer.windows(4).position(|four| four == b"\r\n\r\n").expect("an end of the headers");
-    let head = String::from_utf8_lossy(&answer[..end]).to_ascii_lowercase();
-    let body = &answer[end + 4..];
+    let response = exchange_bytes(address, &request).await;
+    let end = response.windows(4).position(|four| four == b"\r\n\r\n").expect("an end of the headers");
+    let head = String::from_utf8_lossy(&response[..end]).to_ascii_lowercase();
+    let body = &response[end + 4..];
     let body = if head.contains("transfer-encoding: chunked") { unchunked(body) } else { body.to_vec() };
-    WebAnswer { head, frames: frames(&body) }
+    WebResponse { head, frames: frames(&body) }
 }
 
-fn lines(headers: &[(&str, &str)]) -> String {
+fn header_lines(headers: &[(&str, &str)]) -> String {
     headers.iter().map(|(name, value)| format!("{name}: {value}\r\n")).collect()
 }
 
 fn unchunked(mut body: &[u8]) -> Vec<u8> {
-    let mut whole = Vec::new();
+    let mut decoded = Vec::new();
     while let Some(end) = body.windows(2).position(|two| two == b"\r\n") {
         let size = std::str::from_utf8(&body[..end]).ok().and_then(|size| usize::from_str_radix(size, 16).ok());
         let size = size.expect("the size of a chunk");
-        whole.extend(&body[end + 2..end + 2 + size]);
+        decoded.extend(&body[end + 2..end + 2 + size]);
         body = &body[end + 2 + size + 2..];
     }
-    whole
+    decoded
 }
 
 fn frames(mut body: &[u8]) -> Vec<(u8, Vec<u8>)> {
@@ -83,7 +83,7 @@ fn frames(mut body: &[u8]) -> Vec<(u8, Vec<u8>)> {
     frames
 }
 
-impl WebAnswer {
+impl WebResponse {
     /// Returns the gRPC status code, from the headers or the trailers.
     #[must_use]
     pub fn status(&self) -> Option<u32> {

@@ -25,7 +25,7 @@ use quorate::{
 };
 use quorate_tests::{
     Cluster, Lab, Plan,
-    history::{Answer, Ask, Meeting, Recorder, judge, linearize},
+    history::{BarrierArrival, Invocation, Recorder, Reply, check_barriers, linearize},
     seeded, wait_until,
 };
 use tokio::{
@@ -45,56 +45,56 @@ const NAMES: u64 = 2;
 /// Time to live of sessions; shorter than some faults.
 const TTL: Duration = Duration::from_secs(2);
 /// Time after which a participant gives up at the barrier.
-const MEETING: Duration = Duration::from_secs(5);
+const BARRIER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// State that all clients share.
 #[derive(Default)]
 struct Shared {
     recorder: Recorder,
-    meetings: Mutex<Vec<Meeting>>,
+    meetings: Mutex<Vec<BarrierArrival>>,
     /// Rises before the state may be lost, because generations restart after a loss.
-    era: AtomicU64,
+    state_losses: AtomicU64,
     /// Number of faults so far; part of every path.
     round: AtomicU64,
     /// For each client of names and locks: the client records no more calls for rounds before this one.
     rounds: Vec<AtomicU64>,
-    over: AtomicBool,
+    stopped: AtomicBool,
     counts: Mutex<BTreeMap<&'static str, usize>>,
 }
 
 impl Shared {
-    fn count(&self, what: &'static str) {
-        *self.counts.lock().unwrap().entry(what).or_default() += 1;
+    fn count(&self, event: &'static str) {
+        *self.counts.lock().unwrap().entry(event).or_default() += 1;
     }
 
-    fn is_over(&self) -> bool {
-        self.over.load(Ordering::Relaxed)
+    fn is_stopped(&self) -> bool {
+        self.stopped.load(Ordering::Relaxed)
     }
 }
 
 /// Outcome of a call, for the history.
-enum Came {
-    Answered(Answer),
+enum Outcome {
+    Response(Reply),
     /// The call may or may not have taken effect.
     Unknown,
     /// The session is over. An attempt before the last one may have been carried out before that.
-    SessionOver,
+    SessionEnded,
     /// Not carried out.
     Refused,
 }
 
-fn failed(error: &Error) -> Came {
+fn outcome_of(error: &Error) -> Outcome {
     match error.reason() {
-        _ if !matches!(error, Error::Refused(_)) => Came::Unknown,
+        _ if !matches!(error, Error::Refused(_)) => Outcome::Unknown,
         // This says nothing about a holder: after a loss of the state, no name is granted for a while.
-        Some(Reason::NameDelayed) => Came::Refused,
-        Some(Reason::NameHeld) => Came::Answered(Answer::Busy),
-        Some(Reason::NameChanged | Reason::ValueChanged) => Came::Answered(Answer::Changed),
-        Some(Reason::NameNotHeld) => Came::Answered(Answer::NotHeld),
-        Some(Reason::SessionEnded | Reason::SessionLost | Reason::SessionUnknown) => Came::SessionOver,
+        Some(Reason::NameDelayed) => Outcome::Refused,
+        Some(Reason::NameHeld) => Outcome::Response(Reply::Busy),
+        Some(Reason::NameChanged | Reason::ValueChanged) => Outcome::Response(Reply::Conflict),
+        Some(Reason::NameNotHeld) => Outcome::Response(Reply::NotHeld),
+        Some(Reason::SessionEnded | Reason::SessionLost | Reason::SessionUnknown) => Outcome::SessionEnded,
         // An attempt before the last one may have changed a value.
-        Some(Reason::OutcomeUnknown | Reason::QuorumLost) => Came::Unknown,
-        _ => Came::Refused,
+        Some(Reason::OutcomeUnknown | Reason::QuorumLost) => Outcome::Unknown,
+        _ => Outcome::Refused,
     }
 }
 
@@ -108,13 +108,13 @@ struct Worker {
     number: usize,
     round: u64,
     /// Time at which the worker entered `round`.
-    since: Duration,
+    round_start: Duration,
     shared: Arc<Shared>,
     client: Client,
     rng: Rng,
     session: Option<Session>,
     /// Last time at which the session certainly existed.
-    seen: Duration,
+    last_alive: Duration,
     /// Paths that the session may have held, with the revisions of its bindings.
     revisions: BTreeMap<String, Option<u64>>,
     /// Last seen revision of each durable value.
@@ -124,29 +124,29 @@ struct Worker {
 
 impl Worker {
     async fn run(mut self) {
-        while !self.shared.is_over() {
+        while !self.shared.is_stopped() {
             // The pause keeps the load within what the checker can handle.
             sleep(Duration::from_millis(self.rng.u64(..8))).await;
-            self.keep_up();
+            self.advance_round();
             if self.rng.u8(..4) == 0 {
-                self.keep().await;
+                self.call_value().await;
                 continue;
             }
             let Some(session) = self.session().await else { continue };
             if self.rng.u8(..16) == 0 {
-                self.end(session).await;
+                self.end_session(session).await;
                 continue;
             }
             let is_lock = self.rng.bool();
             let path = self.path(is_lock);
-            let began = self.shared.recorder.now();
-            let (ask, came) = match self.rng.u8(..5) {
+            let start_time = self.shared.recorder.now();
+            let (request, outcome) = match self.rng.u8(..5) {
                 0 | 1 if is_lock => self.lock(&session, &path).await,
                 0 | 1 => self.bind(&session, &path).await,
-                2 => self.leave(&session, &path, is_lock).await,
-                _ => (Ask::Read, self.read(&path, is_lock).await),
+                2 => self.release(&session, &path, is_lock).await,
+                _ => (Invocation::Read, self.read(&path, is_lock).await),
             };
-            self.note(&path, ask, began, came, &session);
+            self.record(&path, request, start_time, outcome, &session);
         }
     }
 
@@ -157,23 +157,23 @@ impl Worker {
 
     /// Moves on to the names of the current round. The worker is done with earlier names once its session has certainly
     /// existed in this round. From then on, the session may lose them unnoticed.
-    fn keep_up(&mut self) {
+    fn advance_round(&mut self) {
         let round = self.shared.round.load(Ordering::Relaxed);
         if std::mem::replace(&mut self.round, round) != round {
-            self.since = self.shared.recorder.now();
+            self.round_start = self.shared.recorder.now();
         }
         let session = self.session.clone();
-        if session.is_some() && self.seen < self.since {
+        if session.is_some() && self.last_alive < self.round_start {
             return;
         }
-        let own = format!("{round}/");
-        let (kept, past) =
-            std::mem::take(&mut self.revisions).into_iter().partition(|(path, _)| path.starts_with(&own));
+        let prefix = format!("{round}/");
+        let (current, past) =
+            std::mem::take(&mut self.revisions).into_iter().partition(|(path, _)| path.starts_with(&prefix));
         self.revisions = past;
         if let Some(session) = session {
-            self.ends(&session);
+            self.record_session_end(&session);
         }
-        self.revisions = kept;
+        self.revisions = current;
         self.shared.rounds[self.number].store(round, Ordering::Relaxed);
     }
 
@@ -181,167 +181,175 @@ impl Worker {
         if self.session.is_none() {
             let opened = self.client.open_session(SessionOptions::new().ttl(TTL)).await.ok();
             self.shared.count(if opened.is_some() { "session opened" } else { "session not opened" });
-            (self.session, self.seen) = (opened, self.shared.recorder.now());
+            (self.session, self.last_alive) = (opened, self.shared.recorder.now());
             self.revisions.clear();
         }
         self.session.clone()
     }
 
     /// Closes the session, or leaves it to expire.
-    async fn end(&mut self, session: Session) {
+    async fn end_session(&mut self, session: Session) {
         self.session = None;
-        self.ends(&session);
+        self.record_session_end(&session);
         if self.rng.bool() {
             let _ = session.close().await;
         }
         self.shared.count("session ended");
     }
 
-    /// Records that the session may have ended at any time since `seen`. It is lost with the state when all agents are
+    /// Records that the session may have ended at any time since `last_alive`. It is lost with the state when all agents are
     /// killed.
-    fn ends(&self, session: &Session) {
+    fn record_session_end(&self, session: &Session) {
         for path in self.revisions.keys() {
-            self.shared.recorder.note(path, Ask::End { session: session.id().to_owned() }, self.seen, None);
+            self.shared.recorder.record(
+                path,
+                Invocation::EndSession { session: session.id().to_owned() },
+                self.last_alive,
+                None,
+            );
         }
     }
 
-    fn note(&mut self, path: &str, ask: Ask, began: Duration, came: Came, session: &Session) {
+    fn record(&mut self, path: &str, request: Invocation, start_time: Duration, outcome: Outcome, session: &Session) {
         let recorder = &self.shared.recorder;
-        match came {
-            Came::Answered(answer) => {
+        match outcome {
+            Outcome::Response(response) => {
                 self.shared.count("answered");
-                if ask != Ask::Read {
-                    self.seen = began;
+                if request != Invocation::Read {
+                    self.last_alive = start_time;
                 }
-                recorder.note(path, ask, began, Some(answer));
+                recorder.record(path, request, start_time, Some(response));
             }
-            Came::Unknown if ask == Ask::Read => self.shared.count("read failed"),
-            Came::Unknown => {
+            Outcome::Unknown if request == Invocation::Read => self.shared.count("read failed"),
+            Outcome::Unknown => {
                 self.shared.count("unknown");
-                recorder.note(path, ask, began, None);
+                recorder.record(path, request, start_time, None);
             }
-            Came::SessionOver => {
+            Outcome::SessionEnded => {
                 self.shared.count("session was over");
-                if ask != Ask::Read {
-                    recorder.note(path, ask, began, None);
+                if request != Invocation::Read {
+                    recorder.record(path, request, start_time, None);
                 }
-                self.ends(session);
+                self.record_session_end(session);
                 self.session = None;
             }
-            Came::Refused => self.shared.count("refused"),
+            Outcome::Refused => self.shared.count("refused"),
         }
     }
 
     /// Sets, deletes or reads a durable value.
-    async fn keep(&mut self) {
+    async fn call_value(&mut self) {
         let path = format!("{}/values/{}", self.round, self.rng.u64(..NAMES));
-        let began = self.shared.recorder.now();
+        let start_time = self.shared.recorder.now();
         let expected = self.rng.bool().then(|| self.modified.get(&path).copied().unwrap_or(0));
         let conditions = expected.map(|revision| ValueCondition {
             path: path.clone(),
             condition: Some(Condition::ModifiedRevision(revision)),
         });
-        let (ask, came) = match self.rng.u8(..6) {
+        let (request, outcome) = match self.rng.u8(..6) {
             0..3 => {
                 self.value += 1;
                 let value = format!("{}/{}", self.number, self.value).into_bytes();
                 let set = self.client.put_value_if(&path, value.clone(), conditions.into_iter().collect()).await;
-                let set = set.map(|set| Answer::Set(set.modified_revision));
-                (Ask::Set { value: Some(value), expected }, set.map_or_else(|error| failed(&error), Came::Answered))
+                let set = set.map(|set| Reply::Set(set.modified_revision));
+                (
+                    Invocation::Set { value: Some(value), expected },
+                    set.map_or_else(|error| outcome_of(&error), Outcome::Response),
+                )
             }
             3 => {
-                let deleted = self.client.delete_value(&path).await.map(|answer| Answer::Deleted(answer.deleted));
-                let came = deleted.map_or_else(|error| failed(&error), Came::Answered);
-                (Ask::Set { value: None, expected: None }, came)
+                let deleted = self.client.delete_value(&path).await.map(|response| Reply::Deleted(response.deleted));
+                let outcome = deleted.map_or_else(|error| outcome_of(&error), Outcome::Response);
+                (Invocation::Set { value: None, expected: None }, outcome)
             }
-            _ => (Ask::Read, self.look(&path).await),
+            _ => (Invocation::Read, self.read_value(&path).await),
         };
-        match came {
-            Came::Answered(answer) => {
+        match outcome {
+            Outcome::Response(response) => {
                 self.shared.count("value answered");
-                if let Answer::Set(revision) | Answer::Value(Some((_, revision))) = &answer {
+                if let Reply::Set(revision) | Reply::Value(Some((_, revision))) = &response {
                     self.modified.insert(path.clone(), *revision);
                 }
-                self.shared.recorder.note(&path, ask, began, Some(answer));
+                self.shared.recorder.record(&path, request, start_time, Some(response));
             }
-            Came::Unknown if ask != Ask::Read => {
+            Outcome::Unknown if request != Invocation::Read => {
                 self.shared.count("value unknown");
-                self.shared.recorder.note(&path, ask, began, None);
+                self.shared.recorder.record(&path, request, start_time, None);
             }
-            Came::Unknown | Came::Refused | Came::SessionOver => self.shared.count("value refused"),
+            Outcome::Unknown | Outcome::Refused | Outcome::SessionEnded => self.shared.count("value refused"),
         }
     }
 
-    async fn look(&self, path: &str) -> Came {
-        let found = self.client.value(path).await;
-        found.map_or(Came::Unknown, |value| {
-            Came::Answered(Answer::Value(value.map(|value| (value.value, value.modified_revision))))
+    async fn read_value(&self, path: &str) -> Outcome {
+        let result = self.client.value(path).await;
+        result.map_or(Outcome::Unknown, |value| {
+            Outcome::Response(Reply::Value(value.map(|value| (value.value, value.modified_revision))))
         })
     }
 
-    async fn bind(&mut self, session: &Session, path: &str) -> (Ask, Came) {
+    async fn bind(&mut self, session: &Session, path: &str) -> (Invocation, Outcome) {
         self.value += 1;
         let value = format!("{}/{}", session.id(), self.value).into_bytes();
         let known = *self.revisions.entry(path.to_owned()).or_default();
         let expected = self.rng.bool().then_some(known.unwrap_or(0));
         let request =
             BindNameRequest { path: path.into(), value: value.clone(), expected_revision: expected, ..<_>::default() };
-        let came = match session.bind_name(request).await {
+        let outcome = match session.bind_name(request).await {
             Ok(bound) => {
                 self.revisions.insert(path.to_owned(), Some(bound.modified_revision));
-                Came::Answered(Answer::Taken { token: token(bound.token), revision: bound.modified_revision })
+                Outcome::Response(Reply::Acquired { token: token(bound.token), revision: bound.modified_revision })
             }
-            Err(error) => failed(&error),
+            Err(error) => outcome_of(&error),
         };
-        (Ask::Take { session: session.id().to_owned(), value, expected }, came)
+        (Invocation::Acquire { session: session.id().to_owned(), value, expected }, outcome)
     }
 
-    async fn lock(&mut self, session: &Session, path: &str) -> (Ask, Came) {
+    async fn lock(&mut self, session: &Session, path: &str) -> (Invocation, Outcome) {
         self.revisions.entry(path.to_owned()).or_default();
         let claim = LockClaim { path: path.into(), no_wait: true, ..<_>::default() };
-        let came = match session.acquire(claim).await {
-            Ok(granted) => Came::Answered(Answer::Taken { token: token(granted.token), revision: 0 }),
-            Err(error) => failed(&error),
+        let outcome = match session.acquire(claim).await {
+            Ok(granted) => Outcome::Response(Reply::Acquired { token: token(granted.token), revision: 0 }),
+            Err(error) => outcome_of(&error),
         };
-        (Ask::Take { session: session.id().to_owned(), value: Vec::new(), expected: None }, came)
+        (Invocation::Acquire { session: session.id().to_owned(), value: Vec::new(), expected: None }, outcome)
     }
 
-    async fn leave(&mut self, session: &Session, path: &str, is_lock: bool) -> (Ask, Came) {
+    async fn release(&mut self, session: &Session, path: &str, is_lock: bool) -> (Invocation, Outcome) {
         self.revisions.insert(path.to_owned(), None);
-        let left = match is_lock {
+        let result = match is_lock {
             true => session.release(path).await.map(drop),
             false => session.unbind(path).await.map(drop),
         };
-        let came = left.map_or_else(|error| failed(&error), |()| Came::Answered(Answer::Left));
-        (Ask::Leave { session: session.id().to_owned() }, came)
+        let outcome = result.map_or_else(|error| outcome_of(&error), |()| Outcome::Response(Reply::Released));
+        (Invocation::Release { session: session.id().to_owned() }, outcome)
     }
 
     /// Reads a name or a lock linearizably.
-    async fn read(&self, path: &str, is_lock: bool) -> Came {
-        let bindings = match is_lock {
+    async fn read(&self, path: &str, is_lock: bool) -> Outcome {
+        let result = match is_lock {
             true => self.client.lock(path).await.map(|lock| lock.holders),
             false => self.client.name(path).await.map(|name| name.bindings),
         };
-        let Ok(bindings) = bindings else { return Came::Unknown };
-        Came::Answered(Answer::Seen(bindings.into_iter().next().map(|held| (held.session_id, held.value))))
+        let Ok(result) = result else { return Outcome::Unknown };
+        Outcome::Response(Reply::Holder(result.into_iter().next().map(|held| (held.session_id, held.value))))
     }
 }
 
 /// Reads at one agent only, also while that agent fails.
-async fn watch_over(mut worker: Worker) {
-    while !worker.shared.is_over() {
-        worker.keep_up();
+async fn run_reader(mut worker: Worker) {
+    while !worker.shared.is_stopped() {
+        worker.advance_round();
         let is_lock = worker.rng.bool();
         let is_value = worker.rng.u8(..4) == 0;
         let path = match is_value {
             true => format!("{}/values/{}", worker.round, worker.rng.u64(..NAMES)),
             false => worker.path(is_lock),
         };
-        let began = worker.shared.recorder.now();
-        let came = if is_value { worker.look(&path).await } else { worker.read(&path, is_lock).await };
-        if let Came::Answered(answer) = came {
+        let start_time = worker.shared.recorder.now();
+        let outcome = if is_value { worker.read_value(&path).await } else { worker.read(&path, is_lock).await };
+        if let Outcome::Response(response) = outcome {
             worker.shared.count("read at one agent");
-            worker.shared.recorder.note(&path, Ask::Read, began, Some(answer));
+            worker.shared.recorder.record(&path, Invocation::Read, start_time, Some(response));
         }
         // A few reads are enough.
         sleep(Duration::from_millis(worker.rng.u64(1..40))).await;
@@ -349,32 +357,32 @@ async fn watch_over(mut worker: Worker) {
 }
 
 /// Enters the barrier in a loop.
-async fn meet(shared: Arc<Shared>, client: Client) {
-    let mut kept = None;
-    while !shared.is_over() {
-        let Some(session) = kept.take().or(client.open_session(SessionOptions::new().ttl(TTL)).await.ok()) else {
+async fn run_participant(shared: Arc<Shared>, client: Client) {
+    let mut reused = None;
+    while !shared.is_stopped() {
+        let Some(session) = reused.take().or(client.open_session(SessionOptions::new().ttl(TTL)).await.ok()) else {
             continue;
         };
-        let path = format!("gate/{}", shared.era.load(Ordering::Relaxed));
+        let path = format!("gate/{}", shared.state_losses.load(Ordering::Relaxed));
         let plan = BarrierPlan { parties: Some(Parties::Count(PARTIES as u32)), ..<_>::default() };
-        let came = shared.recorder.now();
-        let entered = timeout(MEETING, session.enter_barrier(&path, plan)).await;
+        let arrived = shared.recorder.now();
+        let entered = timeout(BARRIER_TIMEOUT, session.enter_barrier(&path, plan)).await;
         let passed = match &entered {
             Ok(Ok(passed)) => Some((shared.recorder.now(), passed.generation)),
             // Nobody passed.
             Ok(Err(error)) if error.reason() == Some(&Reason::BarrierBroken) => {
                 shared.count("barrier broken");
-                kept = Some(session);
+                reused = Some(session);
                 continue;
             }
             Ok(Err(_)) | Err(_) => None,
         };
         shared.count(if passed.is_some() { "barrier passed" } else { "barrier: not told" });
         let id = session.id().to_owned();
-        shared.meetings.lock().unwrap().push(Meeting { path, session: id, came, passed });
+        shared.meetings.lock().unwrap().push(BarrierArrival { path, session: id, arrived, passed });
         // A participant without a response drops its session, and returns with a new one.
         if passed.is_some() {
-            kept = Some(session);
+            reused = Some(session);
         }
     }
 }
@@ -405,11 +413,12 @@ impl Fault {
     ];
 
     /// Injects the fault for `time`, and then repairs it.
-    async fn befall(self, cluster: &mut Cluster, shared: &Shared, rng: &mut Rng, time: Duration) {
+    async fn inject(self, cluster: &mut Cluster, shared: &Shared, rng: &mut Rng, duration: Duration) {
         let names = ["n1", "n2", "n3"];
-        let leader = cluster.holder().await;
-        let one = (*rng.choice(&names).unwrap()).to_owned();
-        let victim = if matches!(self, Self::KillLeader | Self::FreezeLeader | Self::CutLeader) { leader } else { one };
+        let leader = cluster.primary().await;
+        let random_node = (*rng.choice(&names).unwrap()).to_owned();
+        let victim =
+            if matches!(self, Self::KillLeader | Self::FreezeLeader | Self::CutLeader) { leader } else { random_node };
         let number = names.iter().position(|name| *name == victim).unwrap() + 1;
         match self {
             Self::KillOne | Self::KillLeader | Self::KillTwo | Self::KillAll => {
@@ -422,20 +431,20 @@ impl Fault {
                 killed.rotate_left(number - 1);
                 killed.truncate(3 - spared);
                 if killed.len() > 1 {
-                    shared.era.fetch_add(1, Ordering::Relaxed);
+                    shared.state_losses.fetch_add(1, Ordering::Relaxed);
                 }
-                killed.iter().for_each(|name| cluster.agent_mut(name).kill_dash_nine());
-                sleep(time).await;
+                killed.iter().for_each(|name| cluster.agent_mut(name).sigkill());
+                sleep(duration).await;
                 killed.iter().for_each(|name| cluster.agent_mut(name).restart());
             }
             Self::FreezeLeader | Self::FreezeOne => {
                 cluster.agent(&victim).sigstop();
-                sleep(time).await;
+                sleep(duration).await;
                 cluster.agent(&victim).sigcont();
             }
             Self::CutLeader | Self::CutOne => {
                 cluster.lab().cut_off(number);
-                sleep(time).await;
+                sleep(duration).await;
                 cluster.lab().reconnect(number);
             }
         }
@@ -445,24 +454,24 @@ impl Fault {
 
 /// Statistics of the names whose histories passed the check.
 #[derive(Debug, Default)]
-struct Searched {
+struct CheckStats {
     names: usize,
     /// Highest number of calls on one name.
     longest: usize,
 }
 
-impl Searched {
+impl CheckStats {
     /// Checks all names of the rounds before `round`, while the clients continue.
-    async fn of(&mut self, shared: &Shared, round: u64) {
+    async fn check_before(&mut self, shared: &Shared, round: u64) {
         let calls = shared.recorder.take(|path| {
-            let (of, _) = path.split_once('/').expect("a path begins with its round");
-            of.parse::<u64>().expect("rounds are counted") < round
+            let (path_round, _) = path.split_once('/').expect("a path begins with its round");
+            path_round.parse::<u64>().expect("rounds are counted") < round
         });
         self.names += calls.len();
         self.longest = calls.values().map(Vec::len).fold(self.longest, usize::max);
         let search = move || {
             for (path, calls) in &calls {
-                linearize(calls).unwrap_or_else(|why| panic!("{path}: {why}"));
+                linearize(calls).unwrap_or_else(|error| panic!("{path}: {error}"));
             }
         };
         spawn_blocking(search).await.expect("all that was answered can have come about one after the other");
@@ -470,7 +479,7 @@ impl Searched {
 }
 
 #[tokio::test]
-async fn all_that_was_answered_can_have_come_about_one_after_the_other() {
+async fn history_under_faults_is_linearizable() {
     let (_, mut rng) = seeded("faults");
     let seconds = std::env::var("QUORATE_TEST_SECONDS").map_or(20, |text| text.parse().expect("a number of seconds"));
     let flags = ["--damping-min=1s", "--damping-max=2s", "--redial-max=1s"];
@@ -484,12 +493,12 @@ async fn all_that_was_answered_can_have_come_about_one_after_the_other() {
     let mut worker = |number: usize, endpoints: Vec<String>| Worker {
         number,
         round: 0,
-        since: Duration::ZERO,
+        round_start: Duration::ZERO,
         shared: Arc::clone(&shared),
         client: client(endpoints),
         rng: rng.fork(),
         session: None,
-        seen: Duration::ZERO,
+        last_alive: Duration::ZERO,
         revisions: BTreeMap::new(),
         modified: BTreeMap::new(),
         value: 0,
@@ -498,37 +507,36 @@ async fn all_that_was_answered_can_have_come_about_one_after_the_other() {
         (0..CLIENTS).map(|number| tokio::spawn(worker(number, cluster.endpoints(names[number % 3])).run())).collect();
     clients.extend((0..READERS).map(|number| {
         let agent = cluster.agent(names[number]).api().to_owned();
-        tokio::spawn(watch_over(worker(CLIENTS + number, vec![agent])))
+        tokio::spawn(run_reader(worker(CLIENTS + number, vec![agent])))
     }));
-    clients.extend(
-        (0..PARTIES)
-            .map(|number| tokio::spawn(meet(Arc::clone(&shared), client(cluster.endpoints(names[number % 3]))))),
-    );
+    clients.extend((0..PARTIES).map(|number| {
+        tokio::spawn(run_participant(Arc::clone(&shared), client(cluster.endpoints(names[number % 3]))))
+    }));
 
-    let (start, mut faults, mut searched) = (Instant::now(), BTreeMap::<Fault, usize>::new(), Searched::default());
+    let (start, mut faults, mut stats) = (Instant::now(), BTreeMap::<Fault, usize>::new(), CheckStats::default());
     while start.elapsed() < Duration::from_secs(seconds) {
         let fault = *rng.choice(&Fault::ALL).unwrap();
         shared.round.fetch_add(1, Ordering::Relaxed);
         *faults.entry(fault).or_default() += 1;
         let time = Duration::from_millis(rng.u64(200..2500));
-        fault.befall(&mut cluster, &shared, &mut rng, time).await;
+        fault.inject(&mut cluster, &shared, &mut rng, time).await;
         let passed = shared.counts.lock().unwrap().get("answered").copied().unwrap_or(0);
         wait_until("clients go on", async || {
             shared.counts.lock().unwrap().get("answered").is_some_and(|now| *now > passed + 20)
         })
         .await;
         let past = shared.rounds.iter().map(|round| round.load(Ordering::Relaxed)).min();
-        searched.of(&shared, past.unwrap_or(0)).await;
+        stats.check_before(&shared, past.unwrap_or(0)).await;
     }
-    shared.over.store(true, Ordering::Relaxed);
+    shared.stopped.store(true, Ordering::Relaxed);
     for client in clients {
         client.await.unwrap();
     }
 
-    searched.of(&shared, u64::MAX).await;
+    stats.check_before(&shared, u64::MAX).await;
 
     let meetings = shared.meetings.lock().unwrap();
     println!("{:?}: faults {faults:?}; clients {:?}", start.elapsed(), shared.counts.lock().unwrap());
-    println!("{} names, {} calls of one at most", searched.names, searched.longest);
-    println!("{} generations passed", judge(&meetings, PARTIES).unwrap_or_else(|why| panic!("B1: {why}")));
+    println!("{} names, {} calls of one at most", stats.names, stats.longest);
+    println!("{} generations passed", check_barriers(&meetings, PARTIES).unwrap_or_else(|error| panic!("B1: {error}")));
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use quorate::{Client, ClientOptions, Error, Reason, TlsOptions, v1};
 use serde::Serialize;
 
-use crate::args::{Format, Global};
+use crate::args::{Format, GlobalArgs};
 use crate::failure::Failure;
 use crate::hints;
 use crate::output::{Output, Paint, warn};
@@ -14,12 +14,12 @@ const DEFAULT_TIMEOUT: Duration = Duration::from_secs(5);
 const DEFAULT_LEAVE_TIMEOUT: Duration = Duration::from_secs(60);
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 /// Smallest connect timeout that the client accepts.
-const LEAST_CONNECT_TIMEOUT: Duration = Duration::from_millis(10);
+const MIN_CONNECT_TIMEOUT: Duration = Duration::from_millis(10);
 /// Rounds of attempts over all endpoints. A user is waiting, and a second round is enough to outlast a restart.
-const ROUNDS: u32 = 2;
+const CONNECT_ROUNDS: u32 = 2;
 
 /// [`App::new`] or [`App::without_warnings`].
-type Constructor = fn(&Global) -> Result<App, Failure>;
+type Constructor = fn(&GlobalArgs) -> Result<App, Failure>;
 
 /// The client and the output.
 pub struct App {
@@ -29,30 +29,30 @@ pub struct App {
 
 impl App {
     /// Returns an app that warns on standard error when an agent gives stale data.
-    pub fn new(global: &Global) -> Result<Self, Failure> {
+    pub fn new(global: &GlobalArgs) -> Result<Self, Failure> {
         let format = global.output;
-        Self::with(global, |options| options.on_stale(move |endpoint| warn_of_stale_data(format, endpoint)))
+        Self::with_options(global, |options| options.on_stale(move |endpoint| warn_of_stale_data(format, endpoint)))
     }
 
     /// Returns an app for a command whose own output shows whether each agent has quorum.
-    pub fn without_warnings(global: &Global) -> Result<Self, Failure> {
-        Self::with(global, |options| options)
+    pub fn without_warnings(global: &GlobalArgs) -> Result<Self, Failure> {
+        Self::with_options(global, |options| options)
     }
 
-    fn with(global: &Global, adjust: impl FnOnce(ClientOptions) -> ClientOptions) -> Result<Self, Failure> {
+    fn with_options(global: &GlobalArgs, adjust: impl FnOnce(ClientOptions) -> ClientOptions) -> Result<Self, Failure> {
         let timeout = global.timeout.unwrap_or(DEFAULT_TIMEOUT);
         let mut options = ClientOptions::new(&global.endpoints)
             .call_timeout(timeout)
-            .connect_timeout(timeout.clamp(LEAST_CONNECT_TIMEOUT, CONNECT_TIMEOUT))
+            .connect_timeout(timeout.clamp(MIN_CONNECT_TIMEOUT, CONNECT_TIMEOUT))
             .leave_timeout(global.timeout.unwrap_or(DEFAULT_LEAVE_TIMEOUT))
-            .rounds(ROUNDS);
+            .rounds(CONNECT_ROUNDS);
         if let Some(at) = &global.at {
             options = options.at(at);
         }
         if let Some(file) = &global.key_file {
             options = options.key_file(file);
         }
-        if let Some(tls) = tls(global)? {
+        if let Some(tls) = tls_options(global)? {
             options = options.tls(tls);
         }
         Ok(Self { client: Client::new(adjust(options))?, out: Output::new(global.output, global.color) })
@@ -60,7 +60,7 @@ impl App {
 
     /// Returns the name of the next level above the agents' cluster, and the app that `new` creates for it. Fails with
     /// [`Failure::Usage`] if there is no such level.
-    pub async fn above(&self, global: Global, new: Constructor) -> Result<(String, Self), Failure> {
+    pub async fn connect_above(&self, global: GlobalArgs, new: Constructor) -> Result<(String, Self), Failure> {
         let mut levels = self.client.levels().await?.into_iter();
         let own = levels.next().unwrap_or_default();
         let Some(level) = levels.next() else {
@@ -68,7 +68,7 @@ impl App {
                 "cluster {own} belongs to no cluster of clusters: to join one, add [above] to the agents' configuration"
             )));
         };
-        Ok((level.clone(), new(&Global { at: Some(level), ..global })?))
+        Ok((level.clone(), new(&GlobalArgs { at: Some(level), ..global })?))
     }
 
     /// Returns the current state of recovery.
@@ -83,16 +83,16 @@ impl App {
 
     /// Like [`Self::report`], for a text that has its own line breaks.
     pub fn report_with(&mut self, json: &impl Serialize, text: impl FnOnce(Paint) -> String) -> Result<(), Failure> {
-        self.out.show(json, text).map_err(Failure::Unreported)
+        self.out.show(json, text).map_err(Failure::ResultNotWritten)
     }
 
     /// Prints one of several results of a command as one line of text or JSON.
     pub fn report_line(&mut self, json: &impl Serialize, text: &str) -> Result<(), Failure> {
-        self.out.show_line(json, |_| format!("{text}\n")).map_err(Failure::Unreported)
+        self.out.show_line(json, |_| format!("{text}\n")).map_err(Failure::ResultNotWritten)
     }
 
     /// Returns whether the command is about a cluster of clusters. `--at` may also name the site itself.
-    pub async fn is_above(&self) -> bool {
+    pub async fn is_cluster_of_clusters(&self) -> bool {
         let is_site = |error: Error| error.reason() == Some(&Reason::BadRequest);
         hints::has_level() && !self.client.sites().await.is_err_and(is_site)
     }
@@ -105,12 +105,12 @@ impl App {
     }
 
     /// Fails unless exactly one endpoint is given, as a command for a single agent requires.
-    pub fn one_endpoint(&self, what: &str) -> Result<(), Failure> {
+    pub fn require_one_endpoint(&self, action: &str) -> Result<(), Failure> {
         match self.client.endpoints().count() {
             1 => Ok(()),
-            several => {
+            count => {
                 let text =
-                    format!("{what} acts on one agent, but {several} endpoints are given: give exactly one --endpoint");
+                    format!("{action} acts on one agent, but {count} endpoints are given: give exactly one --endpoint");
                 Err(Failure::Usage(text))
             }
         }
@@ -123,11 +123,11 @@ fn warn_of_stale_data(format: Format, endpoint: &str) {
 }
 
 /// Returns the TLS options from the flags and environment variables.
-fn tls(global: &Global) -> Result<Option<TlsOptions>, Failure> {
-    let Global { tls_ca, tls_certificate, tls_key, tls_server_name, .. } = global;
+fn tls_options(global: &GlobalArgs) -> Result<Option<TlsOptions>, Failure> {
+    let GlobalArgs { tls_ca, tls_certificate, tls_key, tls_server_name, .. } = global;
     let Some(ca) = tls_ca else {
-        let lonely = tls_certificate.is_some() || tls_key.is_some() || tls_server_name.is_some();
-        return if lonely { Err(Failure::Usage("TLS needs --tls-ca (QUORATE_TLS_CA)".to_owned())) } else { Ok(None) };
+        let needs_ca = tls_certificate.is_some() || tls_key.is_some() || tls_server_name.is_some();
+        return if needs_ca { Err(Failure::Usage("TLS needs --tls-ca (QUORATE_TLS_CA)".to_owned())) } else { Ok(None) };
     };
     let mut tls = TlsOptions::new(ca);
     match (tls_certificate, tls_key) {

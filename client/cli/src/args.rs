@@ -41,8 +41,9 @@ use self::examples::{
 use self::fencing::FENCE_EXAMPLES;
 pub use self::fencing::FenceAction;
 pub use self::services::{
-    ApplyArgs, DisableArgs, DrainArgs, FollowArgs, InstanceName, LogsArgs, MaintenanceAction, MoveArgs, NamedArgs,
-    RecoveryArgs, RecoveryQuestion, RemoveArgs, ScopeArgs, ServiceAction, ShowArgs, UndrainArgs, WhatIfArgs,
+    ApplyArgs, DisableArgs, DrainArgs, InstanceName, LogsArgs, MaintenanceAction, MoveArgs, RecoveryAction,
+    RecoveryArgs, RecoveryWaitArgs, RemoveArgs, ScopeArgs, ServiceAction, ServiceNamesArgs, ShowArgs, UndrainArgs,
+    WhatIfArgs,
 };
 use self::services::{DRAIN_EXAMPLES, MAINTENANCE_EXAMPLES, RECOVERY_EXAMPLES, SERVICE_EXAMPLES, SHUTDOWN_EXAMPLES};
 use self::upgrade::UPGRADE_EXAMPLES;
@@ -53,7 +54,7 @@ use crate::since::Since;
 /// The agents of `quorated dev`.
 const DEV_ENDPOINTS: &str = "127.0.0.1:7401,127.0.0.1:7402,127.0.0.1:7403";
 /// The socket of an agent that `quorated init` has configured.
-const SOCKET: &str = "/run/quorate/api.sock";
+const DEFAULT_SOCKET: &str = "/run/quorate/api.sock";
 
 /// Inspect and manage a Quorate cluster: members, quorum, locks, elections, names, barriers, values and services.
 #[derive(Debug, Parser)]
@@ -61,7 +62,7 @@ const SOCKET: &str = "/run/quorate/api.sock";
 pub struct Cli {
     /// Flags of every command.
     #[command(flatten)]
-    pub global: Global,
+    pub global: GlobalArgs,
     /// The subcommand.
     #[command(subcommand)]
     pub command: Command,
@@ -69,21 +70,22 @@ pub struct Cli {
 
 /// Reads the command line; ends the process for `--help`, `--version` and wrong usage.
 pub fn parse() -> Cli {
-    let given =
-        Cli::command().try_get_matches().unwrap_or_else(|error| without_variables(std::env::args_os(), error).exit());
-    let mut cli = Cli::from_arg_matches(&given).unwrap_or_else(|error| error.exit());
-    let is_default = given.value_source("endpoints") == Some(ValueSource::DefaultValue) && cli.global.tls_ca.is_none();
-    if is_default && UnixStream::connect(SOCKET).is_ok() {
-        cli.global.endpoints = vec![format!("unix:{SOCKET}")];
+    let matches =
+        Cli::command().try_get_matches().unwrap_or_else(|error| error_without_env(std::env::args_os(), error).exit());
+    let mut cli = Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
+    let is_default =
+        matches.value_source("endpoints") == Some(ValueSource::DefaultValue) && cli.global.tls_ca.is_none();
+    if is_default && UnixStream::connect(DEFAULT_SOCKET).is_ok() {
+        cli.global.endpoints = vec![format!("unix:{DEFAULT_SOCKET}")];
     }
     cli
 }
 
 /// The same error as if no variables were set. In its usage line clap lists everything that was given, so that flags
 /// whose variables are set look as if they were required.
-fn without_variables(line: impl IntoIterator<Item = OsString>, error: clap::Error) -> clap::Error {
+fn error_without_env(args: impl IntoIterator<Item = OsString>, error: clap::Error) -> clap::Error {
     let command = Cli::command().mut_args(|arg| arg.env(Resettable::Reset));
-    match command.try_get_matches_from(line) {
+    match command.try_get_matches_from(args) {
         Err(plain) if error.use_stderr() && plain.kind() == error.kind() => plain,
         _ => error,
     }
@@ -92,7 +94,7 @@ fn without_variables(line: impl IntoIterator<Item = OsString>, error: clap::Erro
 /// Flags of every command.
 #[derive(Clone, Debug, Args)]
 #[command(next_help_heading = "Global options")]
-pub struct Global {
+pub struct GlobalArgs {
     /// Agents to ask; the first one that answers is used; may be repeated or a comma-separated list; unix:PATH
     /// names a socket, and /run/quorate/api.sock is the default where an agent listens there
     #[arg(
@@ -335,7 +337,7 @@ pub struct EventsArgs {
     pub since: Option<Since>,
     /// Only events of this kind; may be repeated or a comma-separated list
     #[arg(long = "kind", value_enum, value_name = "KIND", value_delimiter = ',')]
-    pub kinds: Vec<Kind>,
+    pub kinds: Vec<EventKindArg>,
     /// Only events of names and barriers whose paths begin with this
     #[arg(long, value_name = "PREFIX", default_value = "")]
     pub path_prefix: String,
@@ -343,7 +345,7 @@ pub struct EventsArgs {
 
 /// A kind of event.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub enum Kind {
+pub enum EventKindArg {
     /// A view was installed
     View,
     /// The answering node left its view
@@ -366,18 +368,18 @@ pub enum Kind {
     Refusal,
 }
 
-impl From<Kind> for EventKind {
-    fn from(kind: Kind) -> Self {
+impl From<EventKindArg> for EventKind {
+    fn from(kind: EventKindArg) -> Self {
         match kind {
-            Kind::View => Self::View,
-            Kind::TransitionStarted => Self::TransitionStarted,
-            Kind::ViewStable => Self::ViewStable,
-            Kind::Quorum => Self::Quorum,
-            Kind::Session => Self::Session,
-            Kind::Name => Self::Name,
-            Kind::Barrier => Self::Barrier,
-            Kind::Recovery => Self::Recovery,
-            Kind::Refusal => Self::Refusal,
+            EventKindArg::View => Self::View,
+            EventKindArg::TransitionStarted => Self::TransitionStarted,
+            EventKindArg::ViewStable => Self::ViewStable,
+            EventKindArg::Quorum => Self::Quorum,
+            EventKindArg::Session => Self::Session,
+            EventKindArg::Name => Self::Name,
+            EventKindArg::Barrier => Self::Barrier,
+            EventKindArg::Recovery => Self::Recovery,
+            EventKindArg::Refusal => Self::Refusal,
         }
     }
 }
@@ -429,7 +431,7 @@ pub struct HistoryArgs {
     pub until: Option<Since>,
     /// Only records of this kind; may be repeated or a comma-separated list
     #[arg(long = "kind", value_enum, value_name = "KIND", value_delimiter = ',')]
-    pub kinds: Vec<RecordKind>,
+    pub kinds: Vec<HistoryKindArg>,
     /// Show only this many of the latest records
     #[arg(long, value_name = "COUNT")]
     pub last: Option<usize>,
@@ -437,7 +439,7 @@ pub struct HistoryArgs {
 
 /// A kind of record in the history.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub enum RecordKind {
+pub enum HistoryKindArg {
     /// A view was formed
     View,
     /// Quorum was granted
@@ -456,17 +458,17 @@ pub enum RecordKind {
     Refusal,
 }
 
-impl From<RecordKind> for HistoryKind {
-    fn from(kind: RecordKind) -> Self {
+impl From<HistoryKindArg> for HistoryKind {
+    fn from(kind: HistoryKindArg) -> Self {
         match kind {
-            RecordKind::View => Self::View,
-            RecordKind::Grant => Self::Grant,
-            RecordKind::Setting => Self::Setting,
-            RecordKind::Eviction => Self::Eviction,
-            RecordKind::Restore => Self::Restore,
-            RecordKind::Action => Self::Action,
-            RecordKind::Refusal => Self::Refusal,
-            RecordKind::Forced => Self::Forced,
+            HistoryKindArg::View => Self::View,
+            HistoryKindArg::Grant => Self::Grant,
+            HistoryKindArg::Setting => Self::Setting,
+            HistoryKindArg::Eviction => Self::Eviction,
+            HistoryKindArg::Restore => Self::Restore,
+            HistoryKindArg::Action => Self::Action,
+            HistoryKindArg::Refusal => Self::Refusal,
+            HistoryKindArg::Forced => Self::Forced,
         }
     }
 }

@@ -6,16 +6,16 @@ mod agent;
 mod backup;
 mod barrier;
 mod certificate;
-mod change;
 mod completions;
 mod elect;
+mod event_filter;
 mod events;
 mod explain;
 mod fence;
-mod follow;
+mod follow_events;
 mod force;
 mod free;
-mod held;
+mod held_session;
 mod history;
 mod links;
 mod lock;
@@ -23,14 +23,14 @@ mod logs;
 mod maintenance;
 mod man;
 mod members;
+mod membership;
 mod names;
 mod nodes;
 mod once;
 mod quorum;
-mod recovered;
 mod recovery;
+mod recovery_wait;
 mod restore;
-mod selection;
 mod services;
 mod sessions;
 mod settings;
@@ -47,8 +47,8 @@ use quorate::WatchStatus;
 use crate::app::App;
 use crate::args::{AgentArgs, Cli, Command};
 use crate::failure::Failure;
+use crate::formatting::{escape, short_duration};
 use crate::output::{Output, Paint, Tone};
-use crate::words::{clean, short_duration};
 
 /// Runs the command that the command line selects.
 pub async fn run(cli: Cli) -> Result<(), Failure> {
@@ -128,9 +128,9 @@ pub async fn run(cli: Cli) -> Result<(), Failure> {
         Command::Fence(action) => fence::run(app, action).await,
         Command::Shutdown { yes } => shutdown::run(app, yes, cli.global).await,
         Command::Agent(args) => agent::run(app, args).await,
-        Command::Leave(args) => change::leave(app, args).await,
-        Command::Evict(args) => change::evict(app, args).await,
-        Command::Readmit(args) => change::readmit(app, args).await,
+        Command::Leave(args) => membership::leave(app, args).await,
+        Command::Evict(args) => membership::evict(app, args).await,
+        Command::Readmit(args) => membership::readmit(app, args).await,
         Command::Completions(_) | Command::Man(_) => Ok(()),
     }
 }
@@ -138,6 +138,6 @@ pub async fn run(cli: Cli) -> Result<(), Failure> {
 /// Returns a line for the screen of a watch that has no connection; empty while it has one.
 fn disconnected_note(status: &WatchStatus, paint: Paint) -> String {
     let WatchStatus::Connecting { since, failed } = status else { return String::new() };
-    let cause = failed.as_ref().map_or_else(String::new, |tried| format!(" ({})", clean(&tried.to_string())));
+    let cause = failed.as_ref().map_or_else(String::new, |tried| format!(" ({})", escape(&tried.to_string())));
     paint.text(format!("not connected for {}{cause}", short_duration(since.elapsed())), Tone::Bad) + "\n"
 }

@@ -29,7 +29,7 @@ mod tests {
     use super::is_yes;
 
     #[test]
-    fn only_a_clear_yes_counts() {
+    fn only_y_and_yes_confirm() {
         assert!(is_yes("y\n") && is_yes(" YES\n"));
         assert!(!is_yes("\n") && !is_yes("n\n") && !is_yes("yep\n"));
     }

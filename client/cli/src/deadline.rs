@@ -54,7 +54,7 @@ impl Sender {
 
     /// Keeps sending the session's deadline. A deadline that has passed is final, because the guard may have acted on
     /// it.
-    pub async fn keep_current(&mut self) -> Infallible {
+    pub async fn keep_sending(&mut self) -> Infallible {
         while !self.has_passed() {
             // If the pipe is full, the guard keeps an earlier deadline.
             let _ = self.send();
@@ -65,9 +65,9 @@ impl Sender {
 
     fn send(&mut self) -> io::Result<()> {
         // In this order, a pause between the two readings makes the deadline earlier.
-        let end = now_millis() + millis(self.session.left());
-        self.writer.write_all(&end.to_ne_bytes())?;
-        self.sent_millis = end;
+        let deadline = now_millis() + millis(self.session.left());
+        self.writer.write_all(&deadline.to_ne_bytes())?;
+        self.sent_millis = deadline;
         Ok(())
     }
 }
@@ -75,27 +75,27 @@ impl Sender {
 /// The end of the pipe in the guard.
 pub struct Receiver {
     pipe: File,
-    end_millis: u64,
+    deadline_millis: u64,
 }
 
 impl Receiver {
     pub fn open(path: &Path) -> io::Result<Self> {
         let pipe = open(path, OFlags::RDONLY | OFlags::NONBLOCK | OFlags::CLOEXEC, Mode::empty())?;
-        Ok(Self { pipe: pipe.into(), end_millis: 0 })
+        Ok(Self { pipe: pipe.into(), deadline_millis: 0 })
     }
 
     /// Returns the time until the deadline; none if it has passed.
-    pub fn left(&mut self) -> Option<Duration> {
+    pub fn remaining(&mut self) -> Option<Duration> {
         let (now, mut message) = (now_millis(), [0; 8]);
         while self.pipe.read_exact(&mut message).is_ok() {
-            self.end_millis = u64::from_ne_bytes(message);
+            self.deadline_millis = u64::from_ne_bytes(message);
         }
-        (now < self.end_millis).then(|| Duration::from_millis(self.end_millis - now))
+        (now < self.deadline_millis).then(|| Duration::from_millis(self.deadline_millis - now))
     }
 
-    pub async fn passed(&mut self) {
-        while let Some(left) = self.left() {
-            sleep(left.min(MAX_SLEEP)).await;
+    pub async fn expired(&mut self) {
+        while let Some(remaining) = self.remaining() {
+            sleep(remaining.min(MAX_SLEEP)).await;
         }
     }
 }

@@ -5,10 +5,10 @@
 //! not repeat the agents' checks, such as ranges and references between services.
 
 pub mod devices;
-mod fault;
 mod form;
 mod group;
 mod message;
+mod parse_error;
 mod source;
 mod table;
 mod value;
@@ -17,26 +17,26 @@ use std::collections::BTreeMap;
 
 use quorate::v1;
 
-pub use self::fault::{line, nearest};
 pub use self::form::Definition;
-pub use self::source::{Definitions, read, text};
+pub use self::parse_error::{line_number, most_similar};
+pub use self::source::{Definitions, read, read_text};
 
 /// Error text for a definition that is invalid, or cannot be written as TOML.
-pub type Fault = String;
+pub type DefinitionError = String;
 
 /// Converts a definition to a `Service` message.
-pub fn to_message(name: &str, definition: Definition) -> Result<v1::Service, Fault> {
-    message::service(name, definition).map_err(|why| format!("service {name:?}: {why}"))
+pub fn to_message(name: &str, definition: Definition) -> Result<v1::Service, DefinitionError> {
+    message::service(name, definition).map_err(|error| format!("service {name:?}: {error}"))
 }
 
 /// Converts a `Service` message to a definition. A message of a later version may have content that this version cannot
 /// write.
-pub fn of_message(service: &v1::Service) -> Result<Definition, Fault> {
-    message::definition(service).map_err(|why| format!("service {:?}: {why}", service.name))
+pub fn from_message(service: &v1::Service) -> Result<Definition, DefinitionError> {
+    message::definition(service).map_err(|error| format!("service {:?}: {error}", service.name))
 }
 
 /// Writes definitions as TOML.
-pub fn to_toml(services: impl IntoIterator<Item = (String, Definition)>) -> Result<String, Fault> {
+pub fn to_toml(services: impl IntoIterator<Item = (String, Definition)>) -> Result<String, DefinitionError> {
     let mut file = form::File::default();
     for (name, definition) in services {
         match definition.to_ticket() {
@@ -44,15 +44,16 @@ pub fn to_toml(services: impl IntoIterator<Item = (String, Definition)>) -> Resu
             None => drop(file.services.insert(name, definition)),
         }
     }
-    toml::to_string(&file).map_err(|why| why.to_string())
+    toml::to_string(&file).map_err(|error| error.to_string())
 }
 
 /// Parses TOML. `source` names the input in errors.
-pub fn of_toml(source: &str, text: &str) -> Result<BTreeMap<String, Definition>, Fault> {
+pub fn from_toml(source: &str, text: &str) -> Result<BTreeMap<String, Definition>, DefinitionError> {
     let file: Result<form::File, _> = toml::from_str(text);
-    let form::File { mut services, tickets, groups, .. } = file.map_err(|why| fault::describe(source, text, &why))?;
+    let form::File { mut services, tickets, groups, .. } =
+        file.map_err(|error| parse_error::describe(source, text, &error))?;
     for (name, members) in groups {
-        group::link(&members, &mut services).map_err(|why| format!("{source}: group {name:?}: {why}"))?;
+        group::link(&members, &mut services).map_err(|error| format!("{source}: group {name:?}: {error}"))?;
     }
     for (name, ticket) in tickets {
         if services.insert(name.clone(), ticket.into()).is_some() {
@@ -77,9 +78,9 @@ pub fn fields(definition: &Definition) -> BTreeMap<String, String> {
     fields
 }
 
-fn flatten(before: &str, table: &toml::Table, fields: &mut BTreeMap<String, String>) {
+fn flatten(prefix: &str, table: &toml::Table, fields: &mut BTreeMap<String, String>) {
     for (key, value) in table {
-        let path = if before.is_empty() { key.clone() } else { format!("{before}.{key}") };
+        let path = if prefix.is_empty() { key.clone() } else { format!("{prefix}.{key}") };
         match value {
             toml::Value::Table(inner) => flatten(&path, inner, fields),
             value => drop(fields.insert(path, value.to_string())),
@@ -99,12 +100,12 @@ mod tests {
     use super::*;
 
     fn read(text: &str) -> v1::Service {
-        let (name, definition) = of_toml("test", text).unwrap().pop_first().unwrap();
+        let (name, definition) = from_toml("test", text).unwrap().pop_first().unwrap();
         to_message(&name, definition).unwrap()
     }
 
-    fn misfit(keys: &str) -> String {
-        let mut definitions = of_toml("test", &format!("[services.web]\n{keys}\n")).unwrap();
+    fn conversion_error(keys: &str) -> String {
+        let mut definitions = from_toml("test", &format!("[services.web]\n{keys}\n")).unwrap();
         to_message("web", definitions.remove("web").unwrap()).unwrap_err()
     }
 
@@ -114,7 +115,7 @@ mod tests {
 
     /// Writes a service as TOML, and reads it back.
     fn round_trip(service: &v1::Service) -> String {
-        let text = to_toml([(service.name.clone(), of_message(service).unwrap())]).unwrap();
+        let text = to_toml([(service.name.clone(), from_message(service).unwrap())]).unwrap();
         assert_eq!(read(&text), *service, "{text}");
         text
     }
@@ -222,15 +223,15 @@ monitor_timeout = "9s"
     }
 
     #[test]
-    fn every_key_is_a_field() {
+    fn every_toml_key_sets_its_field() {
         assert_eq!(read(FULL), full());
     }
 
     #[test]
-    fn what_is_written_reads_as_it_was() {
+    fn service_survives_toml_round_trip() {
         let text = round_trip(&full());
         assert!(text.contains("bytes = \"4MiB\"") && text.contains("loss_timeout = \"1s 500ms\""), "{text}");
-        assert_eq!(to_toml([("web".to_owned(), of_message(&read(&text)).unwrap())]).unwrap(), text);
+        assert_eq!(to_toml([("web".to_owned(), from_message(&read(&text)).unwrap())]).unwrap(), text);
 
         let program = |kind: fn(v1::Program) -> Kind| v1::Service {
             name: "web".to_owned(),
@@ -295,7 +296,7 @@ monitor_timeout = "9s"
     }
 
     #[test]
-    fn short_forms_mean_the_long_ones() {
+    fn short_forms_equal_long_forms() {
         for (short, long) in [
             ("ocf.agent = 'a:b'\nhealth.timeout = '9s'", "ocf.agent = 'a:b'\nhealth = {}\nmonitor_timeout = '9s'"),
             ("command = [\"a\"]\nuser = \"b\"", "program = { command = [\"a\"], user = \"b\" }"),
@@ -315,13 +316,13 @@ monitor_timeout = "9s"
                 "command = [\"a\"]\ntask = false\nlog = { bytes = 1024 }",
             ),
         ] {
-            let of = |keys: &str| read(&format!("[services.web]\n{keys}\n"));
-            assert_eq!(of(short), of(long), "{short}");
+            let parse = |keys: &str| read(&format!("[services.web]\n{keys}\n"));
+            assert_eq!(parse(short), parse(long), "{short}");
         }
     }
 
     #[test]
-    fn what_does_not_fit_together_is_named() {
+    fn conflicting_keys_are_reported() {
         for (keys, part) in [
             ("level = 1", "nothing to run: set command, systemd or ocf"),
             ("command = [\"a\"]\nsystemd = \"a.service\"", "only one of command and systemd may be given"),
@@ -343,25 +344,25 @@ monitor_timeout = "9s"
             ),
             ("command = [\"a\"]\nhealth = { watchdog = true, timeout = \"1s\" }", "health: timeout needs a check"),
         ] {
-            let fault = misfit(keys);
-            assert!(fault.starts_with("service \"web\": ") && fault.contains(part), "{fault}");
+            let error = conversion_error(keys);
+            assert!(error.starts_with("service \"web\": ") && error.contains(part), "{error}");
         }
     }
 
     #[test]
-    fn what_a_later_version_knows_is_not_lost_in_silence() {
+    fn unknown_values_of_later_release_are_errors() {
         let newer = v1::Service { without_quorum: 99, ..full() };
         assert!(
-            of_message(&newer)
+            from_message(&newer)
                 .unwrap_err()
                 .contains("without_quorum has a value that this version of quorate does not know")
         );
-        assert!(of_message(&v1::Service { kind: None, ..full() }).is_err());
+        assert!(from_message(&v1::Service { kind: None, ..full() }).is_err());
     }
 
     #[test]
     fn fields_are_found_by_their_paths() {
-        let fields = fields(&of_message(&full()).unwrap());
+        let fields = fields(&from_message(&full()).unwrap());
         assert_eq!(fields["placement.instances"], "2");
         assert_eq!(fields["requires"], "[\"db\", \"vip\"]");
         assert_eq!(fields["placement.selector.disk"], "\"ssd\"");

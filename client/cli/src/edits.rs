@@ -25,10 +25,10 @@ pub fn changed_at(path: &str, revision: u64) -> v1::ValueCondition {
 
 /// Returns the condition that a name is held under a token, which is written EPOCH.COUNTER.
 pub fn held_under(path: &str, token: &str) -> Result<v1::ValueCondition, String> {
-    let read = || {
+    let parse = || {
         let (epoch, counter) = token.split_once('.')?;
         Some(v1::Token { epoch: epoch.parse().ok()?, counter: counter.parse().ok()? })
     };
-    let token = read().ok_or_else(|| format!("{token:?} is not a token such as 7.42"))?;
+    let token = parse().ok_or_else(|| format!("{token:?} is not a token such as 7.42"))?;
     Ok(v1::ValueCondition { path: path.to_owned(), condition: Some(Condition::HeldUnder(token)) })
 }

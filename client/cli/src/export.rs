@@ -24,7 +24,7 @@ pub use self::read::Reader;
 
 /// Maximum size of a value, in bytes.
 pub const MAX_VALUE_BYTES: usize = 1024 * 1024;
-const VERSION: u32 = 1;
+const FORMAT_VERSION: u32 = 1;
 
 /// The first line, a value, or the last line.
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -49,8 +49,8 @@ pub struct Record {
 }
 
 impl Record {
-    pub fn first(revision: u64) -> Self {
-        Self { quorate_values: Some(VERSION), revision: Some(revision), ..Self::default() }
+    pub fn header(revision: u64) -> Self {
+        Self { quorate_values: Some(FORMAT_VERSION), revision: Some(revision), ..Self::default() }
     }
 
     pub fn value(v1::Value { path, value, lease_id, .. }: v1::Value) -> Self {
@@ -61,7 +61,7 @@ impl Record {
         }
     }
 
-    pub fn last(count: usize) -> Self {
+    pub fn trailer(count: usize) -> Self {
         Self { end: Some(true), count: Some(count), ..Self::default() }
     }
 

@@ -10,7 +10,7 @@ use serde::Serialize;
 use thiserror::Error;
 
 use crate::args::Format;
-use crate::words::clean;
+use crate::formatting::escape;
 
 /// The error of a command.
 #[derive(Debug, Error)]
@@ -49,19 +49,19 @@ pub enum Failure {
     EndsQuorum(String),
     /// An upgrade cannot begin.
     #[error("nothing was restarted: {0}")]
-    Blocked(String),
+    UpgradeBlocked(String),
     /// An upgrade stopped at a node.
     #[error("{0}")]
-    Stopped(String),
+    UpgradeStopped(String),
     /// The other members did not confirm a departure in time.
     #[error("{0} left, but the other members did not confirm it in time")]
-    Unconfirmed(String),
+    LeaveUnconfirmed(String),
     /// The wait for a grant timed out.
     #[error("{0}")]
     NotGranted(String),
     /// Another session holds the name, and the user chose not to wait.
     #[error("{0}")]
-    Taken(Error),
+    NameHeld(Error),
     /// A lock or another grant was lost.
     #[error("{0}")]
     Lost(String),
@@ -70,7 +70,7 @@ pub enum Failure {
     NotFound(String),
     /// The definitions changed since the plan was made.
     #[error("{0}; nothing was changed: run the command again, and check the new plan")]
-    Outdated(Error),
+    PlanOutdated(Error),
     /// Recovery did not complete within `--wait`.
     #[error("{0}")]
     NotRecovered(String),
@@ -79,7 +79,7 @@ pub enum Failure {
     NotRunning,
     /// An applied service does not run.
     #[error("{0}")]
-    Unsound(String),
+    ServiceDown(String),
     /// A signal asked this program to end.
     #[error("interrupted")]
     Interrupted(Signal),
@@ -87,7 +87,7 @@ pub enum Failure {
     #[error(
         "{job} succeeded, but another machine may repeat it: a signal came before the cluster confirmed the record"
     )]
-    Unrecorded { job: String, signal: Signal },
+    JobNotRecorded { job: String, signal: Signal },
     /// The child command failed, and has printed its own error.
     #[error("the command failed with {0}")]
     Command(u8),
@@ -97,11 +97,11 @@ pub enum Failure {
         /// Description of the error.
         what: String,
         /// Whether the command exists.
-        found: bool,
+        exists: bool,
     },
     /// The command has done its work, but could not write its result.
     #[error("any change has been made, but the result cannot be written: {0}")]
-    Unreported(io::Error),
+    ResultNotWritten(io::Error),
     /// The output could not be written, or an answer not read from the terminal.
     #[error("{0}")]
     Io(#[from] io::Error),
@@ -115,12 +115,12 @@ impl From<quorate::OptionsError> for Failure {
 
 /// The failure as JSON.
 #[derive(Serialize)]
-struct Report<'a> {
-    error: Body<'a>,
+struct JsonReport<'a> {
+    error: JsonError<'a>,
 }
 
 #[derive(Serialize)]
-struct Body<'a> {
+struct JsonError<'a> {
     message: String,
     exit_code: u8,
     code: Option<String>,
@@ -139,8 +139,8 @@ impl Failure {
     /// Returns the failure for a command that the system cannot run.
     pub fn cannot_run(command: &[OsString], error: &io::Error) -> Self {
         let program = command.first().map(|program| program.to_string_lossy().into_owned()).unwrap_or_default();
-        let found = error.kind() != io::ErrorKind::NotFound;
-        Self::CannotRun { what: format!("cannot run {program:?}: {error}"), found }
+        let exists = error.kind() != io::ErrorKind::NotFound;
+        Self::CannotRun { what: format!("cannot run {program:?}: {error}"), exists }
     }
 
     /// Writes the failure to standard error and returns the exit code. A reader that has closed the pipe causes no
@@ -157,14 +157,15 @@ impl Failure {
         ) {
             return ExitCode::from(self.exit_code());
         }
-        if matches!(self, Self::Io(error) | Self::Unreported(error) if error.kind() == io::ErrorKind::BrokenPipe) {
+        if matches!(self, Self::Io(error) | Self::ResultNotWritten(error) if error.kind() == io::ErrorKind::BrokenPipe)
+        {
             return ExitCode::SUCCESS;
         }
         let line = match format {
             Format::Table if self.outcome_unknown() => {
-                format!("error: {}; check before you repeat it", clean(&self.to_string()))
+                format!("error: {}; check before you repeat it", escape(&self.to_string()))
             }
-            Format::Table => format!("error: {}", clean(&self.to_string())),
+            Format::Table => format!("error: {}", escape(&self.to_string())),
             Format::Json => self.to_json(),
         };
         // If standard error is closed too, only the exit code reports the failure.
@@ -175,48 +176,50 @@ impl Failure {
     /// Returns the exit code, as `quorate --help` lists it.
     fn exit_code(&self) -> u8 {
         match self {
-            Self::Call(error) | Self::Outdated(error) | Self::Partial { error, .. } => call_exit_code(error),
+            Self::Call(error) | Self::PlanOutdated(error) | Self::Partial { error, .. } => call_exit_code(error),
             Self::Usage(_) => 2,
             Self::NotFound(_) => 4,
-            Self::EndsQuorum(_) | Self::Blocked(_) => 5,
-            Self::Unconfirmed(_) | Self::NotRecovered(_) => 6,
+            Self::EndsQuorum(_) | Self::UpgradeBlocked(_) => 5,
+            Self::LeaveUnconfirmed(_) | Self::NotRecovered(_) => 6,
             Self::NoQuorum => 7,
-            Self::NotGranted(_) | Self::Taken(_) => 8,
+            Self::NotGranted(_) | Self::NameHeld(_) => 8,
             Self::Lost(_) => 9,
-            Self::NotRunning | Self::Unsound(_) => 10,
-            Self::Unhealthy | Self::Stopped(_) => 11,
+            Self::NotRunning | Self::ServiceDown(_) => 10,
+            Self::Unhealthy | Self::UpgradeStopped(_) => 11,
             Self::NotAllowed => 12,
-            Self::CannotRun { found: true, .. } => 126,
-            Self::CannotRun { found: false, .. } => 127,
+            Self::CannotRun { exists: true, .. } => 126,
+            Self::CannotRun { exists: false, .. } => 127,
             Self::Command(code) => *code,
-            Self::Interrupted(signal) | Self::Unrecorded { signal, .. } => {
+            Self::Interrupted(signal) | Self::JobNotRecorded { signal, .. } => {
                 u8::try_from(128 + signal.as_raw()).unwrap_or(u8::MAX)
             }
-            Self::Declined | Self::BadBackup(_) | Self::Io(_) | Self::Unreported(_) => 1,
+            Self::Declined | Self::BadBackup(_) | Self::Io(_) | Self::ResultNotWritten(_) => 1,
         }
     }
 
     fn to_json(&self) -> String {
-        let tried = self.tried().iter().filter(|tried| tried.cause != Cause::OutcomeUnknown);
-        let error = Body {
+        let tried = self.tried_endpoints().iter().filter(|tried| tried.cause != Cause::OutcomeUnknown);
+        let error = JsonError {
             message: self.to_string(),
             exit_code: self.exit_code(),
             code: self.code().map(snake_case),
-            reason: self.call().and_then(Error::reason).map(|reason| reason.as_str()),
+            reason: self.call_error().and_then(Error::reason).map(|reason| reason.as_str()),
             outcome_unknown: self.outcome_unknown(),
             tried: tried
                 .map(|Tried { endpoint, cause }| TriedEndpoint { endpoint, cause: cause.to_string() })
                 .collect(),
         };
-        serde_json::to_string(&Report { error }).unwrap_or_default()
+        serde_json::to_string(&JsonReport { error }).unwrap_or_default()
     }
 
     fn outcome_unknown(&self) -> bool {
-        matches!(self, Self::Unreported(_)) || self.call().is_some_and(Error::outcome_unknown)
+        matches!(self, Self::ResultNotWritten(_)) || self.call_error().is_some_and(Error::outcome_unknown)
     }
 
-    fn call(&self) -> Option<&Error> {
-        if let Self::Call(error) | Self::Outdated(error) | Self::Taken(error) | Self::Partial { error, .. } = self {
+    fn call_error(&self) -> Option<&Error> {
+        if let Self::Call(error) | Self::PlanOutdated(error) | Self::NameHeld(error) | Self::Partial { error, .. } =
+            self
+        {
             Some(error)
         } else {
             None
@@ -227,7 +230,7 @@ impl Failure {
         if matches!(self, Self::NotFound(_)) {
             return Some(Code::NotFound);
         }
-        match self.call()? {
+        match self.call_error()? {
             Error::Refused(refusal) => Some(refusal.code),
             Error::Unavailable { .. } | Error::Lost(_) => Some(Code::Unavailable),
             Error::Deadline { .. } => Some(Code::DeadlineExceeded),
@@ -235,8 +238,8 @@ impl Failure {
         }
     }
 
-    fn tried(&self) -> &[Tried] {
-        match self.call() {
+    fn tried_endpoints(&self) -> &[Tried] {
+        match self.call_error() {
             Some(Error::Unavailable { tried } | Error::Deadline { tried, .. }) => tried,
             _ => &[],
         }
@@ -266,14 +269,14 @@ fn call_exit_code(error: &Error) -> u8 {
 
 /// Converts a code to snake case, such as `FailedPrecondition` to `failed_precondition`.
 fn snake_case(code: Code) -> String {
-    let mut word = String::new();
+    let mut name = String::new();
     for c in format!("{code:?}").chars() {
-        if c.is_ascii_uppercase() && !word.is_empty() {
-            word.push('_');
+        if c.is_ascii_uppercase() && !name.is_empty() {
+            name.push('_');
         }
-        word.push(c.to_ascii_lowercase());
+        name.push(c.to_ascii_lowercase());
     }
-    word
+    name
 }
 
 #[cfg(test)]
@@ -302,7 +305,7 @@ mod tests {
         assert_eq!(Failure::NotRecovered(String::new()).exit_code(), 6);
         assert_eq!(Failure::NotRunning.exit_code(), 10);
         assert_eq!(Failure::Unhealthy.exit_code(), 11);
-        assert_eq!(Failure::Unsound(String::new()).exit_code(), 10);
+        assert_eq!(Failure::ServiceDown(String::new()).exit_code(), 10);
         assert_eq!(Failure::Call(Error::SeveralEndpoints(3)).exit_code(), 2);
         assert_eq!(Failure::Call(Error::Unavailable { tried: tried() }).exit_code(), 3);
         let limit = Duration::from_secs(5);
@@ -320,7 +323,7 @@ mod tests {
     }
 
     #[test]
-    fn json_errors_carry_what_a_program_needs() {
+    fn json_error_has_code_reason_and_tried_endpoints() {
         assert_eq!(
             refused(Code::FailedPrecondition).to_json(),
             concat!(

@@ -11,13 +11,13 @@ use crate::text::coordination::token;
 
 /// Variable with a line `TOKEN CLUSTER PATH` for each grant, the outermost first. Paths have no line breaks.
 /// `CLUSTER` is `NAME/UID`, since two clusters may have one name. The uid is empty if the agent did not report it.
-const HELD: &str = "QUORATE_HELD";
+const HELD_VARIABLE: &str = "QUORATE_HELD";
 /// Offset of the part of a uid that a forced cluster keeps.
-const ORIGIN: usize = 19;
+const UID_ORIGIN_OFFSET: usize = 19;
 /// Time for which the start of a command waits for the uid.
 const UID_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// One line of [`HELD`].
+/// One line of [`HELD_VARIABLE`].
 struct Fence<'a> {
     token: &'a str,
     cluster: &'a str,
@@ -28,46 +28,51 @@ impl<'a> Fence<'a> {
     fn parse(line: &'a str) -> Result<Self, Failure> {
         match line.splitn(3, ' ').collect::<Vec<_>>()[..] {
             [token, cluster, path] => Ok(Self { token, cluster, path }),
-            _ => Err(Failure::Usage(format!("{HELD} has {line:?}, which is not TOKEN CLUSTER PATH"))),
+            _ => Err(Failure::Usage(format!("{HELD_VARIABLE} has {line:?}, which is not TOKEN CLUSTER PATH"))),
         }
     }
 
     fn belongs_to(&self, (name, uid): &(String, String)) -> bool {
         let (own_name, own_uid) = self.cluster.split_once('/').unwrap_or((self.cluster, ""));
         // A forced cluster must refuse the grants of the cluster that it has replaced.
-        own_name == name && own_uid.get(ORIGIN..).zip(uid.get(ORIGIN..)).is_none_or(|(own, other)| own == other)
+        own_name == name
+            && own_uid
+                .get(UID_ORIGIN_OFFSET..)
+                .zip(uid.get(UID_ORIGIN_OFFSET..))
+                .is_none_or(|(own, other)| own == other)
     }
 }
 
 /// Returns the name and the uid of the cluster.
-async fn cluster(client: &Client) -> Result<(String, String), Error> {
-    let answer = client.quorum().await?;
-    Ok((answer.header.unwrap_or_default().cluster_id, answer.quorum.unwrap_or_default().cluster_uid))
+async fn cluster_identity(client: &Client) -> Result<(String, String), Error> {
+    let response = client.quorum().await?;
+    Ok((response.header.unwrap_or_default().cluster_id, response.quorum.unwrap_or_default().cluster_uid))
 }
 
 /// Returns the variable for a command that runs under one more grant than this program.
-pub async fn extended(
+pub async fn held_variable_with(
     client: &Client,
     path: &str,
-    granted: Option<&v1::Token>,
+    grant_token: Option<&v1::Token>,
     header: Option<&v1::ResponseHeader>,
 ) -> (&'static str, String) {
-    let outer = variable(HELD).map(|outer| outer + "\n").unwrap_or_default();
-    let (_, uid) = timeout(UID_TIMEOUT, cluster(client)).await.ok().and_then(Result::ok).unwrap_or_default();
+    let outer = env_variable(HELD_VARIABLE).map(|outer| outer + "\n").unwrap_or_default();
+    let (_, uid) = timeout(UID_TIMEOUT, cluster_identity(client)).await.ok().and_then(Result::ok).unwrap_or_default();
     let name = header.map_or("", |header| &header.cluster_id);
-    (HELD, format!("{outer}{} {name}/{uid} {path}", token(granted)))
+    (HELD_VARIABLE, format!("{outer}{} {name}/{uid} {path}", token(grant_token)))
 }
 
 /// Returns the conditions of `--fenced`.
 pub async fn conditions(client: &Client) -> Result<Vec<v1::ValueCondition>, Failure> {
-    let held = variable(HELD).unwrap_or_default();
+    let held = env_variable(HELD_VARIABLE).unwrap_or_default();
     let mut fences = held.lines().map(Fence::parse).collect::<Result<Vec<_>, _>>()?;
     // Scripts and releases before 0.4.0 set only these variables.
-    let name = ["QUORATE_LOCK", "QUORATE_ELECTION", "QUORATE_NAME"].into_iter().find_map(variable);
-    let unlisted = name.zip(variable("QUORATE_TOKEN").filter(|token| fences.iter().all(|fence| fence.token != token)));
+    let name = ["QUORATE_LOCK", "QUORATE_ELECTION", "QUORATE_NAME"].into_iter().find_map(env_variable);
+    let unlisted =
+        name.zip(env_variable("QUORATE_TOKEN").filter(|token| fences.iter().all(|fence| fence.token != token)));
     // A cluster can check only its own grants, not the grants of a level above it.
     if !fences.is_empty() {
-        let cluster = cluster(client).await?;
+        let cluster = cluster_identity(client).await?;
         fences.retain(|fence| fence.belongs_to(&cluster));
     }
     fences.extend(unlisted.iter().map(|(path, token)| Fence { token, cluster: "", path }));
@@ -78,7 +83,7 @@ pub async fn conditions(client: &Client) -> Result<Vec<v1::ValueCondition>, Fail
     fences.iter().map(|fence| held_under(fence.path, fence.token).map_err(Failure::Usage)).collect()
 }
 
-fn variable(name: &str) -> Option<String> {
+fn env_variable(name: &str) -> Option<String> {
     std::env::var(name).ok().filter(|value| !value.is_empty())
 }
 

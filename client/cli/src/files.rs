@@ -12,30 +12,30 @@ use tempfile::Builder;
 use crate::failure::Failure;
 use crate::signals::Signals;
 
-const OWNER_ONLY: u32 = 0o600;
+const OWNER_ONLY_MODE: u32 = 0o600;
 
 /// Whether a path stands for standard input or output.
-pub fn is_standard(path: &Path) -> bool {
+pub fn is_stdio(path: &Path) -> bool {
     path == Path::new("-")
 }
 
 /// Opens a file, or standard input.
 pub fn open(path: &Path) -> io::Result<File> {
-    if is_standard(path) { Ok(io::stdin().as_fd().try_clone_to_owned()?.into()) } else { File::open(path) }
+    if is_stdio(path) { Ok(io::stdin().as_fd().try_clone_to_owned()?.into()) } else { File::open(path) }
 }
 
 /// Returns the device and inode of an input, which are the same under all its names.
 pub fn identity(path: &Path) -> io::Result<(u64, u64)> {
-    let found = if is_standard(path) { open(path)?.metadata() } else { path.metadata() }?;
-    Ok((found.dev(), found.ino()))
+    let metadata = if is_stdio(path) { open(path)?.metadata() } else { path.metadata() }?;
+    Ok((metadata.dev(), metadata.ino()))
 }
 
 /// Returns standard output. If it is a new file, makes it readable only by its owner.
 pub fn private_stdout() -> io::Result<File> {
     let file = File::from(io::stdout().as_fd().try_clone_to_owned()?);
-    if file.metadata().is_ok_and(|it| it.is_file() && it.len() == 0) {
+    if file.metadata().is_ok_and(|metadata| metadata.is_file() && metadata.len() == 0) {
         // The file may belong to another user, who has then chosen its mode.
-        let _ = file.set_permissions(Permissions::from_mode(OWNER_ONLY));
+        let _ = file.set_permissions(Permissions::from_mode(OWNER_ONLY_MODE));
     }
     Ok(file)
 }
@@ -43,11 +43,12 @@ pub fn private_stdout() -> io::Result<File> {
 /// Creates an unnamed temporary file, which `fill` writes. Errors of that file name its folder.
 pub fn temporary(fill: impl FnOnce(&mut File) -> io::Result<()>) -> io::Result<File> {
     use io::ErrorKind::{FileTooLarge, QuotaExceeded, StorageFull};
-    let named = |why| io::Error::other(format!("cannot copy it to {} (TMPDIR): {why}", std::env::temp_dir().display()));
-    let mut file = tempfile::tempfile().map_err(named)?;
+    let name_folder =
+        |error| io::Error::other(format!("cannot copy it to {} (TMPDIR): {error}", std::env::temp_dir().display()));
+    let mut file = tempfile::tempfile().map_err(name_folder)?;
     match fill(&mut file) {
-        Err(why) if matches!(why.kind(), FileTooLarge | QuotaExceeded | StorageFull) => Err(named(why)),
-        filled => filled.and_then(|()| file.rewind()).map(|()| file),
+        Err(error) if matches!(error.kind(), FileTooLarge | QuotaExceeded | StorageFull) => Err(name_folder(error)),
+        result => result.and_then(|()| file.rewind()).map(|()| file),
     }
 }
 
@@ -59,27 +60,27 @@ pub async fn create<T>(
     fill: impl AsyncFnOnce(&File) -> Result<T, Failure>,
 ) -> Result<T, Failure> {
     check_target(path, overwrite)?;
-    let mut signals = Signals::take()?;
-    let written = tokio::select! {
-        written = write_and_rename(path, overwrite, fill) => written,
+    let mut signals = Signals::install()?;
+    let result = tokio::select! {
+        result = write_and_rename(path, overwrite, fill) => result,
         signal = signals.next() => Err(Failure::Interrupted(signal)),
     };
-    match written {
-        Err(Failure::Io(why)) => Err(unusable(path, why)),
-        written => written,
+    match result {
+        Err(Failure::Io(error)) => Err(unusable(path, error)),
+        result => result,
     }
 }
 
 /// Allows only a regular file to be replaced. A link is not followed: it may point to an older backup, or belong to
 /// another user.
 fn check_target(path: &Path, overwrite: bool) -> Result<(), Failure> {
-    let why = match path.symlink_metadata() {
-        Ok(found) if found.is_symlink() => "is a symbolic link: give its target, or - for standard output",
-        Ok(found) if !found.is_file() => "is not a regular file: give a file, or - for standard output",
+    let problem = match path.symlink_metadata() {
+        Ok(metadata) if metadata.is_symlink() => "is a symbolic link: give its target, or - for standard output",
+        Ok(metadata) if !metadata.is_file() => "is not a regular file: give a file, or - for standard output",
         Ok(_) if !overwrite => "exists: give --force to overwrite it",
         _ => return Ok(()),
     };
-    Err(Failure::Usage(format!("{} {why}", path.display())))
+    Err(Failure::Usage(format!("{} {problem}", path.display())))
 }
 
 /// The unfinished file is removed after a failure, and when the future is dropped.
@@ -91,23 +92,23 @@ async fn write_and_rename<T>(
     let mut prefix = path.file_name().ok_or_else(|| io::Error::other("this is not the name of a file"))?.to_owned();
     prefix.push(".");
     let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
-    let mode = Permissions::from_mode(OWNER_ONLY);
-    let part = Builder::new().prefix(&prefix).suffix(".part").permissions(mode).tempfile_in(folder)?;
-    let result = fill(part.as_file()).await?;
-    part.as_file().sync_all()?;
+    let mode = Permissions::from_mode(OWNER_ONLY_MODE);
+    let temp_file = Builder::new().prefix(&prefix).suffix(".part").permissions(mode).tempfile_in(folder)?;
+    let result = fill(temp_file.as_file()).await?;
+    temp_file.as_file().sync_all()?;
     // Without `overwrite`, a file that was made meanwhile stays.
-    let renamed = if overwrite { part.persist(path) } else { part.persist_noclobber(path) };
+    let renamed = if overwrite { temp_file.persist(path) } else { temp_file.persist_noclobber(path) };
     renamed.map_err(|failed| failed.error)?;
     // Some folders cannot be read, and some file systems cannot sync one.
     match File::open(folder).and_then(|folder| folder.sync_all()) {
-        Err(why) if !matches!(why.kind(), io::ErrorKind::PermissionDenied | io::ErrorKind::InvalidInput) => {
-            Err(why.into())
+        Err(error) if !matches!(error.kind(), io::ErrorKind::PermissionDenied | io::ErrorKind::InvalidInput) => {
+            Err(error.into())
         }
         _ => Ok(result),
     }
 }
 
 /// Returns the failure for a file that cannot be used.
-pub fn unusable(path: &Path, why: impl Display) -> Failure {
-    Failure::Usage(format!("{}: {why}", path.display()))
+pub fn unusable(path: &Path, error: impl Display) -> Failure {
+    Failure::Usage(format!("{}: {error}", path.display()))
 }

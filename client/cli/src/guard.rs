@@ -26,29 +26,29 @@ use crate::failure::Failure;
 use crate::signals::{Signals, exit_code, keep_exit_codes, prevent_stops};
 
 /// The first argument of a guard.
-const WORD: &str = "__guard";
+const GUARD_ARG: &str = "__guard";
 /// The mode in which a process ties itself to its guard, and then executes the command.
-const EXEC: &str = "exec";
+const EXEC_MODE: &str = "exec";
 /// The signal that makes a guard kill all its processes at once.
-pub const KILL: Signal = Signal::USR2;
+pub const KILL_SIGNAL: Signal = Signal::USR2;
 /// The exit code of a guard that has killed its command, as after SIGKILL.
-pub const KILLED: u8 = 137;
+pub const KILLED_EXIT_CODE: u8 = 137;
 
 /// Builds the guard process for a command. With `grouped`, the command gets its own process group.
-pub fn around(command: &[OsString], grouped: bool, deadline: Option<PathBuf>) -> io::Result<Command> {
-    in_mode(if grouped { "group" } else { "terminal" }, command, deadline)
+pub fn guard_command(command: &[OsString], grouped: bool, deadline: Option<PathBuf>) -> io::Result<Command> {
+    command_in_mode(if grouped { "group" } else { "terminal" }, command, deadline)
 }
 
-fn in_mode(mode: &str, command: &[OsString], deadline: Option<PathBuf>) -> io::Result<Command> {
-    let mut guard = Command::new(own_program()?);
+fn command_in_mode(mode: &str, command: &[OsString], deadline: Option<PathBuf>) -> io::Result<Command> {
+    let mut guard = Command::new(own_executable()?);
     guard.arg0(std::env::args_os().next().unwrap_or_default());
-    guard.arg(WORD).arg(getpid().to_string()).arg(mode).arg(deadline.unwrap_or_default()).args(command);
+    guard.arg(GUARD_ARG).arg(getpid().to_string()).arg(mode).arg(deadline.unwrap_or_default()).args(command);
     Ok(guard)
 }
 
 /// Returns the executable of this process. An upgrade may have replaced or removed the file while this process waited
 /// for a lock.
-fn own_program() -> io::Result<PathBuf> {
+fn own_executable() -> io::Result<PathBuf> {
     if cfg!(target_os = "linux") { Ok(PathBuf::from("/proc/self/exe")) } else { std::env::current_exe() }
 }
 
@@ -62,8 +62,8 @@ pub struct Guard {
 
 impl Guard {
     /// Parses the arguments of this process; none if the process is not a guard.
-    pub fn asked_for(mut args: impl Iterator<Item = OsString>) -> Option<Self> {
-        args.next().filter(|word| word == OsStr::new(WORD))?;
+    pub fn from_args(mut args: impl Iterator<Item = OsString>) -> Option<Self> {
+        args.next().filter(|arg| arg == OsStr::new(GUARD_ARG))?;
         let parent = args.next()?.into_string().ok()?;
         let mode = args.next()?;
         let deadline = Some(args.next()?).filter(|path| !path.is_empty()).map(PathBuf::from);
@@ -72,11 +72,11 @@ impl Guard {
 
     /// Runs the command, and returns its exit code.
     pub async fn run(self) -> ExitCode {
-        let ended = if self.mode == EXEC { self.exec() } else { self.watch().await };
-        match ended {
+        let result = if self.mode == EXEC_MODE { self.exec() } else { self.supervise().await };
+        match result {
             Ok(code) => ExitCode::from(code),
-            Err(why) => {
-                let failure = Failure::cannot_run(&self.command, &why);
+            Err(error) => {
+                let failure = Failure::cannot_run(&self.command, &error);
                 failure.report(crate::args::Format::Table)
             }
         }
@@ -88,8 +88,8 @@ impl Guard {
         Err(Command::new(program).args(args).exec())
     }
 
-    async fn watch(&self) -> io::Result<u8> {
-        let (mut signals, mut kill) = (Signals::take()?, signal(SignalKind::user_defined2())?);
+    async fn supervise(&self) -> io::Result<u8> {
+        let (mut signals, mut kill) = (Signals::install()?, signal(SignalKind::user_defined2())?);
         // The terminal sends SIGQUIT to the command, too.
         let _quit = signal(SignalKind::quit())?;
         keep_exit_codes()?;
@@ -98,40 +98,40 @@ impl Guard {
         // Otherwise the process has the name "exe", after the last part of the path that it was started by.
         let _ = std::fs::write("/proc/self/comm", env!("CARGO_BIN_NAME"));
         adopt_orphans()?;
-        self.tie_to_parent(KILL)?;
+        self.tie_to_parent(KILL_SIGNAL)?;
         let mut deadline = self.open_deadline();
-        if deadline.as_mut().is_some_and(|deadline| deadline.left().is_none()) {
-            return Ok(KILLED);
+        if deadline.as_mut().is_some_and(|deadline| deadline.remaining().is_none()) {
+            return Ok(KILLED_EXIT_CODE);
         }
         let grouped = self.mode == "group";
-        let mut command = in_mode(EXEC, &self.command, None)?;
+        let mut command = command_in_mode(EXEC_MODE, &self.command, None)?;
         if grouped {
             command.process_group(0);
         }
         let mut child = tokio::process::Command::from(command).spawn()?;
         let pid = child.id().and_then(|pid| i32::try_from(pid).ok()).and_then(Pid::from_raw);
-        let mut is_over = false;
+        let mut is_terminating = false;
         loop {
             tokio::select! {
                 biased;
-                ended = child.wait() => {
-                    if is_over {
+                status = child.wait() => {
+                    if is_terminating {
                         kill_all();
                     }
-                    return Ok(exit_code(ended?));
+                    return Ok(exit_code(status?));
                 }
                 _ = kill.recv() => {
                     // `kill_all` also reaps the command, so its exit status is lost.
                     kill_all();
-                    return Ok(KILLED);
+                    return Ok(KILLED_EXIT_CODE);
                 }
-                Some(()) = OptionFuture::from(deadline.as_mut().map(Receiver::passed)) => {
+                Some(()) = OptionFuture::from(deadline.as_mut().map(Receiver::expired)) => {
                     kill_all();
-                    return Ok(KILLED);
+                    return Ok(KILLED_EXIT_CODE);
                 }
                 // The terminal has already sent SIGINT to both processes.
                 signal = signals.next() => if let Some(pid) = pid.filter(|_| grouped || signal != Signal::INT) {
-                    is_over = true;
+                    is_terminating = true;
                     let _ = if grouped { kill_process_group(pid, signal) } else { kill_process(pid, signal) };
                 },
             }
@@ -152,11 +152,11 @@ impl Guard {
 
     /// Opens the deadline pipe. The kernel refuses this if the program is setuid or unreadable.
     fn open_deadline(&self) -> Option<Receiver> {
-        let opened = Receiver::open(self.deadline.as_ref()?);
-        if let Err(why) = &opened {
-            let _ = writeln!(io::stderr(), "warning: the command will not be stopped while quorate is paused: {why}");
+        let receiver = Receiver::open(self.deadline.as_ref()?);
+        if let Err(error) = &receiver {
+            let _ = writeln!(io::stderr(), "warning: the command will not be stopped while quorate is paused: {error}");
         }
-        opened.ok()
+        receiver.ok()
     }
 }
 
@@ -201,14 +201,14 @@ pub fn running_children() -> Vec<Pid> {
 }
 
 fn children() -> Vec<Pid> {
-    let own = getpid().to_string();
+    let own_pid = getpid().to_string();
     let entries = std::fs::read_dir("/proc").into_iter().flatten().flatten();
     let child = |entry: std::fs::DirEntry| {
         let pid = entry.file_name().to_str()?.parse().ok().and_then(Pid::from_raw)?;
         let stat = std::fs::read_to_string(entry.path().join("stat")).ok()?;
         // The process name, which precedes the parent's id, may contain any characters.
         let parent = stat.rsplit_once(") ")?.1.split(' ').nth(1)?;
-        (parent == own).then_some(pid)
+        (parent == own_pid).then_some(pid)
     };
     entries.filter_map(child).collect()
 }

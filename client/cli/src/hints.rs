@@ -7,7 +7,7 @@ use clap::CommandFactory;
 
 use crate::args::Cli;
 
-const PROGRAM: &str = "quorate ";
+const COMMAND_PREFIX: &str = "quorate ";
 
 /// The value of `--at`.
 static LEVEL: OnceLock<String> = OnceLock::new();
@@ -36,14 +36,14 @@ pub fn qualify(text: &mut String) {
 pub fn at_level(text: &str, level: &str) -> String {
     static COMMANDS: LazyLock<Vec<String>> =
         LazyLock::new(|| Cli::command().get_subcommands().map(|command| command.get_name().to_owned()).collect());
-    let mut parts = text.split(PROGRAM);
+    let mut parts = text.split(COMMAND_PREFIX);
     let mut result = parts.next().unwrap_or_default().to_owned();
     for part in parts {
         let before = result.trim_end_matches(' ');
-        let word = part.split(|c: char| !c.is_ascii_lowercase() && c != '-').next().unwrap_or_default();
-        let is_command =
-            (before.is_empty() || before.ends_with(['`', ':', '\n', '"'])) && COMMANDS.iter().any(|name| name == word);
-        result += PROGRAM;
+        let subcommand = part.split(|c: char| !c.is_ascii_lowercase() && c != '-').next().unwrap_or_default();
+        let is_command = (before.is_empty() || before.ends_with(['`', ':', '\n', '"']))
+            && COMMANDS.iter().any(|name| name == subcommand);
+        result += COMMAND_PREFIX;
         if is_command {
             result.extend(["--at ", level, " "]);
         }

@@ -29,49 +29,50 @@ pub struct Job {
     grouped: bool,
     deadline: Option<Sender>,
     /// Children that this process had before the job, such as the children of a shell that it has replaced.
-    unrelated: Vec<Pid>,
+    unrelated_children: Vec<Pid>,
 }
 
 impl Job {
     /// Starts a command with these additional environment variables. The command does not outlast the session.
     pub fn start(command: &[OsString], env: &[(&str, String)], session: Option<&Session>) -> Result<Self, Failure> {
-        find(command).map_err(|error| Failure::cannot_run(command, &error))?;
+        check_executable(command).map_err(|error| Failure::cannot_run(command, &error))?;
         keep_exit_codes()?;
         let grouped = !io::stdin().is_terminal();
         guard::adopt_orphans()?;
         let unrelated = guard::running_children();
         let deadline = session.cloned().map(Sender::new).transpose()?;
-        let mut built = guard::around(command, grouped, deadline.as_ref().and_then(Sender::path))?;
-        built.envs(env.iter().map(|(name, value)| (name, value)));
+        let mut process = guard::guard_command(command, grouped, deadline.as_ref().and_then(Sender::path))?;
+        process.envs(env.iter().map(|(name, value)| (name, value)));
         if grouped {
             // SIGKILL to the group of this program, as `timeout` sends it, must not end the guard: the command would go on.
-            built.process_group(0);
+            process.process_group(0);
         }
-        let guard = Command::from(built).spawn()?;
+        let guard = Command::from(process).spawn()?;
         let pid = guard.id().and_then(|pid| i32::try_from(pid).ok()).and_then(Pid::from_raw);
-        Ok(Self { guard, pid, grouped, deadline, unrelated })
+        Ok(Self { guard, pid, grouped, deadline, unrelated_children: unrelated })
     }
 
     /// Sends a signal to the command. SIGKILL goes to all processes that it started. Processes that have exited are
     /// ignored.
     pub fn signal(&self, signal: Signal) {
         if let Some(pid) = self.pid {
-            let _ = kill_process(pid, if signal == Signal::KILL { guard::KILL } else { signal });
+            let _ = kill_process(pid, if signal == Signal::KILL { guard::KILL_SIGNAL } else { signal });
             // A paused guard would not handle the signal.
             let _ = kill_process(pid, Signal::CONT);
         }
     }
 
     /// Forwards a signal that this program received, unless the terminal has also sent it to the command.
-    pub fn pass_on(&self, signal: Signal) {
+    pub fn forward_signal(&self, signal: Signal) {
         if self.grouped || signal != Signal::INT {
             self.signal(signal);
         }
     }
 
     /// Whether this result of [`ended`](Self::ended) means that the guard has killed the command at its deadline.
-    pub fn has_expired(&self, ended: &Result<(), Failure>) -> bool {
-        matches!(ended, Err(Failure::Command(guard::KILLED))) && self.deadline.as_ref().is_some_and(Sender::has_passed)
+    pub fn has_expired(&self, result: &Result<(), Failure>) -> bool {
+        matches!(result, Err(Failure::Command(guard::KILLED_EXIT_CODE)))
+            && self.deadline.as_ref().is_some_and(Sender::has_passed)
     }
 
     /// Whether the command has ended. After a pause of this program, [`ended`](Self::ended) may notice the end late.
@@ -80,15 +81,15 @@ impl Job {
     }
 
     /// Waits until the command ends, and extends its deadline meanwhile.
-    pub async fn ended(&mut self) -> Result<(), Failure> {
+    pub async fn wait(&mut self) -> Result<(), Failure> {
         let status = tokio::select! {
             status = self.guard.wait() => status?,
-            Some(never) = OptionFuture::from(self.deadline.as_mut().map(Sender::keep_current)) => match never {},
+            Some(never) = OptionFuture::from(self.deadline.as_mut().map(Sender::keep_sending)) => match never {},
         };
         self.pid = None;
         if status.code().is_none() {
             // A signal has ended the guard itself.
-            guard::kill_all_except(&self.unrelated);
+            guard::kill_all_except(&self.unrelated_children);
         }
         match exit_code(status) {
             0 => Ok(()),
@@ -98,19 +99,19 @@ impl Job {
 }
 
 /// Checks that a command can be run, before any process is started for it.
-fn find(command: &[OsString]) -> io::Result<()> {
+fn check_executable(command: &[OsString]) -> io::Result<()> {
     let program = command.first().map_or_else(|| OsStr::new(""), OsString::as_os_str);
-    let look = |path: &Path| Ok(access(path, Access::EXEC_OK)?);
+    let check = |path: &Path| Ok(access(path, Access::EXEC_OK)?);
     if program.as_encoded_bytes().contains(&b'/') {
-        return look(Path::new(program));
+        return check(Path::new(program));
     }
     let folders = std::env::var_os("PATH").unwrap_or_default();
-    let mut found = std::env::split_paths(&folders).map(|folder| look(&folder.join(program)));
-    found.find(Result::is_ok).unwrap_or_else(|| Err(Errno::NOENT.into()))
+    let mut results = std::env::split_paths(&folders).map(|folder| check(&folder.join(program)));
+    results.find(Result::is_ok).unwrap_or_else(|| Err(Errno::NOENT.into()))
 }
 
 /// Replaces this process with a command. Returns only if the command cannot be run.
-pub fn become_command(command: &[OsString], env: &[(&str, String)]) -> Failure {
+pub fn exec_command(command: &[OsString], env: &[(&str, String)]) -> Failure {
     let mut process = StdCommand::new(command.first().cloned().unwrap_or_default());
     process.args(command.iter().skip(1)).envs(env.iter().map(|(name, value)| (name, value)));
     Failure::cannot_run(command, &process.exec())

@@ -18,16 +18,18 @@ mod sites;
 mod status;
 mod values;
 
-pub use admission::{Invited, NodeKeys, Uninvited};
+pub use admission::{InviteOutput, NodeKeys, UninviteOutput};
 pub use common::Header;
-pub use coordination::{Barriers, Binding, Closed, Freed, Held, Leader, Lock, NameChange, Names, Sessions};
-pub use database::{BackupFile, Forced, HistoryRecord, Restored, Settings, VerifiedBackup};
+pub use coordination::{
+    Barriers, Binding, ClosedBarrier, FreeOutput, GrantOutput, Leader, Lock, NameChange, Names, Sessions,
+};
+pub use database::{BackupFile, ForceOutput, HistoryRecord, RestoreOutput, Settings, VerifiedBackup};
 pub use event::Event;
 pub use fencing::{Fencing, NodeFencing};
-pub use membership::{Agent, Change, Links, Members, Nodes};
-pub use quorum::{Explanation, QuorumAnswer, Voters};
-pub use recovery::{Decision, Plan, RecoveryAnswer, Shifts};
-pub use services::{OutputLine, ServiceAgents, ServiceShown, Services, WhyAnswer};
+pub use membership::{Agent, Links, Members, MembershipChange, Nodes};
+pub use quorum::{Explanation, QuorumOutput, Voters};
+pub use recovery::{Decision, Plan, RecoveryOutput, Shifts};
+pub use services::{DiagnosisOutput, OutputLine, ServiceAgents, ServiceDetails, Services};
 pub use sites::Sites;
 pub use status::Status;
-pub use values::{ChangedValues, Lease, Transferred, Value, ValueChange, ValueCount, ValuePaths, Values};
+pub use values::{ChangedValues, Lease, TransferSummary, Value, ValueChange, ValueCount, ValuePaths, Values};

@@ -13,23 +13,23 @@ pub struct Keyboard(Option<Termios>);
 impl Keyboard {
     /// Takes control of the terminal, unless there is none or this program runs in the background.
     pub fn open() -> Self {
-        let before = tcgetattr(io::stdin()).ok().filter(|_| tcgetpgrp(io::stdin()) == Ok(getpgrp()));
-        Self(before.filter(|before| {
-            let mut settings = before.clone();
+        let original = tcgetattr(io::stdin()).ok().filter(|_| tcgetpgrp(io::stdin()) == Ok(getpgrp()));
+        Self(original.filter(|original| {
+            let mut settings = original.clone();
             settings.local_modes -= LocalModes::ICANON | LocalModes::ECHO;
             tcsetattr(io::stdin(), OptionalActions::Now, &settings).is_ok()
         }))
     }
 
     /// Waits until the user types `q`.
-    pub async fn quit(&mut self) {
+    pub async fn wait_for_quit(&mut self) {
         if self.0.is_some() {
-            let (sender, typed) = oneshot::channel();
+            let (sender, receiver) = oneshot::channel();
             // A blocking task would keep the program from ending.
             std::thread::spawn(move || {
                 sender.send(io::stdin().lock().bytes().map_while(Result::ok).any(|key| key == b'q'))
             });
-            if typed.await == Ok(true) {
+            if receiver.await == Ok(true) {
                 return;
             }
         }
@@ -39,9 +39,9 @@ impl Keyboard {
 
 impl Drop for Keyboard {
     fn drop(&mut self) {
-        if let Some(before) = &self.0 {
+        if let Some(original) = &self.0 {
             // The terminal may be gone.
-            let _ = tcsetattr(io::stdin(), OptionalActions::Now, before);
+            let _ = tcsetattr(io::stdin(), OptionalActions::Now, original);
         }
     }
 }

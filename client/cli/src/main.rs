@@ -7,8 +7,8 @@
 //! | [`output`], [`text`], [`json`] | standard output; texts and tables; the shapes of JSON |
 //! | [`health`] | the problems of a cluster |
 //! | [`hints`] | the commands that the output suggests |
-//! | [`standing`] | the status of services |
-//! | [`words`] | enums, durations, times and names as text |
+//! | [`service_status`] | the status of services |
+//! | [`formatting`] | enums, durations, times and names as text |
 //! | [`definition`] | services as TOML |
 //! | [`job`], [`guard`], [`deadline`] | runs a command while something is held |
 //! | [`edits`], [`fences`] | edits and conditions of values; the grants that a command runs under |
@@ -26,6 +26,7 @@ mod export;
 mod failure;
 mod fences;
 mod files;
+mod formatting;
 mod guard;
 mod health;
 mod hints;
@@ -34,19 +35,18 @@ mod json;
 mod keyboard;
 mod output;
 mod rules;
+mod service_status;
 mod signals;
 mod since;
-mod standing;
 mod text;
 mod upgrade;
 mod watch;
-mod words;
 
 use std::process::ExitCode;
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> ExitCode {
-    if let Some(guard) = guard::Guard::asked_for(std::env::args_os().skip(1)) {
+    if let Some(guard) = guard::Guard::from_args(std::env::args_os().skip(1)) {
         return guard.run().await;
     }
     let cli = args::parse();

@@ -9,11 +9,11 @@ use rustix::termios::tcgetwinsize;
 use serde::Serialize;
 
 use crate::args::{Color, Format};
+use crate::formatting::escape;
 use crate::hints::qualified;
-use crate::words::clean;
 
 /// Escape sequences: move to the top left corner, clear the rest of a line, clear the rest of the screen.
-const HOME: &str = "\u{1b}[H";
+const CURSOR_HOME: &str = "\u{1b}[H";
 const CLEAR_LINE: &str = "\u{1b}[K\n";
 const CLEAR_REST: &str = "\u{1b}[J";
 
@@ -22,7 +22,7 @@ pub struct Output {
     writer: BufWriter<io::Stdout>,
     format: Format,
     paint: Paint,
-    terminal: bool,
+    is_terminal: bool,
     /// Whether the output may suggest commands.
     has_hints: bool,
 }
@@ -31,7 +31,7 @@ impl Output {
     pub fn new(format: Format, color: Color) -> Self {
         let terminal = io::stdout().is_terminal();
         let paint = Paint::new(color, terminal, std::env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty()));
-        Self { writer: BufWriter::new(io::stdout()), format, paint, terminal, has_hints: false }
+        Self { writer: BufWriter::new(io::stdout()), format, paint, is_terminal: terminal, has_hints: false }
     }
 
     /// Adds `--at` to the commands that the output suggests from now on.
@@ -57,7 +57,7 @@ impl Output {
 
     /// Whether the output goes to a terminal.
     pub fn is_terminal(&self) -> bool {
-        self.terminal
+        self.is_terminal
     }
 
     /// Writes the result of a command: one JSON document over several lines, or a text that ends with a line break.
@@ -103,16 +103,16 @@ impl Output {
 
     /// Redraws the screen with a text, cut to the terminal's height. Without a terminal, writes an empty line and the
     /// whole text.
-    pub fn screen(&mut self, text: &str, first: bool) -> io::Result<()> {
-        if !self.terminal {
-            let gap = if first { "" } else { "\n" };
+    pub fn redraw(&mut self, text: &str, is_first: bool) -> io::Result<()> {
+        if !self.is_terminal {
+            let gap = if is_first { "" } else { "\n" };
             return self.text(&format!("{gap}{text}"));
         }
         let rows = tcgetwinsize(io::stdout()).map_or(0, |size| usize::from(size.ws_row));
-        let room = if rows > 1 { rows - 1 } else { usize::MAX };
+        let max_rows = if rows > 1 { rows - 1 } else { usize::MAX };
         // Lines are replaced one by one: a screen that is cleared first flickers.
-        let lines: String = text.lines().take(room).flat_map(|line| [line, CLEAR_LINE]).collect();
-        self.text(&format!("{HOME}{lines}{CLEAR_REST}"))
+        let lines: String = text.lines().take(max_rows).flat_map(|line| [line, CLEAR_LINE]).collect();
+        self.text(&format!("{CURSOR_HOME}{lines}{CLEAR_REST}"))
     }
 }
 
@@ -161,12 +161,12 @@ impl Paint {
 
     /// A cell of a table. Control characters are escaped.
     pub fn cell(self, text: impl Display, tone: Tone) -> Cell {
-        let cell = Cell::new(clean(&text.to_string()));
+        let cell = Cell::new(escape(&text.to_string()));
         match tone {
             _ if !self.on => cell,
             Tone::Plain => cell,
             Tone::Good => cell.fg(comfy_table::Color::Green),
-            Tone::Middling => cell.fg(comfy_table::Color::Yellow),
+            Tone::Warning => cell.fg(comfy_table::Color::Yellow),
             Tone::Bad => cell.fg(comfy_table::Color::Red),
         }
     }
@@ -178,7 +178,7 @@ impl Paint {
 
     /// Returns a cell with the name of a state, in the colour of that state.
     pub fn state_cell(self, state: &str) -> Cell {
-        self.cell(state, Tone::of(state))
+        self.cell(state, Tone::of_state(state))
     }
 
     /// Renders a table whose cells have no colour.
@@ -187,7 +187,7 @@ impl Paint {
         header: [&str; N],
         rows: impl Iterator<Item = [T; N]>,
     ) -> String {
-        lines(self.table(header).add_rows(rows.map(|row| row.map(|text| self.plain_cell(text)))))
+        render_table(self.table(header).add_rows(rows.map(|row| row.map(|text| self.plain_cell(text)))))
     }
 
     /// Returns a table without borders, so that its output can be cut and searched. Its width is not limited.
@@ -215,7 +215,7 @@ pub enum Tone {
     /// Healthy.
     Good,
     /// In progress.
-    Middling,
+    Warning,
     /// Faulty.
     Bad,
 }
@@ -225,17 +225,17 @@ impl Tone {
         match self {
             Self::Plain => None,
             Self::Good => Some(AnsiColors::Green),
-            Self::Middling => Some(AnsiColors::Yellow),
+            Self::Warning => Some(AnsiColors::Yellow),
             Self::Bad => Some(AnsiColors::Red),
         }
     }
 
     /// Returns the tone for the name of a state.
-    pub fn of(word: &str) -> Self {
-        match word {
+    pub fn of_state(state: &str) -> Self {
+        match state {
             "stable" | "up" | "member" | "yes" | "ready" | "recovered" => Self::Good,
-            "installed" | "transition" | "forming" | "reset" | "greeted" | "leaving" => Self::Middling,
-            "waiting" | "claiming" | "starting" | "stopping" | "backoff" | "frozen" | "degraded" => Self::Middling,
+            "installed" | "transition" | "forming" | "reset" | "greeted" | "leaving" => Self::Warning,
+            "waiting" | "claiming" | "starting" | "stopping" | "backoff" | "frozen" | "degraded" => Self::Warning,
             "down" | "evicted" | "no" | "failed" | "blocked" | "unplaced" => Self::Bad,
             _ => Self::Plain,
         }
@@ -243,7 +243,7 @@ impl Tone {
 }
 
 /// Renders a finished table as text.
-pub fn lines(table: &Table) -> String {
+pub fn render_table(table: &Table) -> String {
     table.trim_fmt() + "\n"
 }
 
@@ -252,7 +252,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn colour_is_used_when_it_is_wanted() {
+    fn colour_follows_flag_terminal_and_no_color() {
         for (color, terminal, no_color, on) in [
             (Color::Auto, true, false, true),
             (Color::Auto, true, true, false),
@@ -270,6 +270,6 @@ mod tests {
     fn tables_are_plain_columns() {
         let mut table = Paint::NONE.table(["NODE", "STATE"]);
         table.add_row([Paint::NONE.cell("n1\u{7}", Tone::Plain), Paint::NONE.cell("up", Tone::Good)]);
-        assert_eq!(lines(&table), "NODE     STATE\nn1\\u{7}  up\n");
+        assert_eq!(render_table(&table), "NODE     STATE\nn1\\u{7}  up\n");
     }
 }

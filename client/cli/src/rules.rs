@@ -45,13 +45,13 @@ struct Space {
     owner: String,
     group: Option<String>,
     #[serde(default)]
-    others: Others,
+    others: OthersAccess,
 }
 
 /// Access of other accounts to a space.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize, ValueEnum)]
 #[serde(rename_all = "lowercase")]
-pub enum Others {
+pub enum OthersAccess {
     /// Neither read nor write
     #[default]
     Nothing,
@@ -62,11 +62,11 @@ pub enum Others {
 }
 
 /// A space as a message.
-pub fn space(path: String, owner: String, group: Option<String>, others: Others) -> v1::Space {
+pub fn space_message(path: String, owner: String, group: Option<String>, others: OthersAccess) -> v1::Space {
     let others = match others {
-        Others::Nothing => v1::SpaceAccess::Nothing,
-        Others::See => v1::SpaceAccess::See,
-        Others::Use => v1::SpaceAccess::Use,
+        OthersAccess::Nothing => v1::SpaceAccess::Nothing,
+        OthersAccess::See => v1::SpaceAccess::See,
+        OthersAccess::Use => v1::SpaceAccess::Use,
     };
     v1::Space { path, owner, group: group.unwrap_or_default(), others: others.into() }
 }
@@ -74,8 +74,12 @@ pub fn space(path: String, owner: String, group: Option<String>, others: Others)
 impl Rules {
     /// Reads a file. The error names the line.
     pub fn parse(text: &str) -> Result<Self, String> {
-        toml::from_str(text).map_err(|why| {
-            format!("line {}: {}", crate::definition::line(text, why.span().unwrap_or_default().start), why.message())
+        toml::from_str(text).map_err(|error| {
+            format!(
+                "line {}: {}",
+                crate::definition::line_number(text, error.span().unwrap_or_default().start),
+                error.message()
+            )
         })
     }
 
@@ -103,7 +107,8 @@ impl From<Rules> for v1::AccessRules {
             });
             v1::Account { name, shows, groups, may, limits }
         });
-        let spaces = spaces.into_iter().map(|(path, Space { owner, group, others })| space(path, owner, group, others));
+        let spaces =
+            spaces.into_iter().map(|(path, Space { owner, group, others })| space_message(path, owner, group, others));
         Self { accounts: accounts.collect(), spaces: spaces.collect() }
     }
 }
@@ -123,9 +128,9 @@ impl From<v1::AccessRules> for Rules {
         });
         let spaces = spaces.into_iter().map(|space| {
             let others = match space.others() {
-                v1::SpaceAccess::Unspecified | v1::SpaceAccess::Nothing => Others::Nothing,
-                v1::SpaceAccess::See => Others::See,
-                v1::SpaceAccess::Use => Others::Use,
+                v1::SpaceAccess::Unspecified | v1::SpaceAccess::Nothing => OthersAccess::Nothing,
+                v1::SpaceAccess::See => OthersAccess::See,
+                v1::SpaceAccess::Use => OthersAccess::Use,
             };
             (
                 space.path,
@@ -143,7 +148,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn printed_rules_are_read_again_and_mistakes_name_their_line() {
+    fn rules_survive_round_trip_and_errors_name_line() {
         let text = "\u{feff}[accounts.'service:a']\r\nmay = ['see']\r\nlimits.names = 3\r\n[spaces.'a/\"b']\r\nowner = 'x'\r\nothers = 'see'";
         let printed = Rules::from(v1::AccessRules::from(Rules::parse(text).unwrap())).to_toml();
         assert_eq!(Rules::parse(&printed), Rules::parse(text));

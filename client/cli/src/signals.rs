@@ -5,7 +5,7 @@ use std::os::unix::process::ExitStatusExt;
 use std::process::ExitStatus;
 
 use rustix::process::Signal;
-use tokio::signal::unix::{Signal as Stream, SignalKind, signal};
+use tokio::signal::unix::{Signal as SignalStream, SignalKind, signal};
 
 use crate::failure::Failure;
 
@@ -36,15 +36,15 @@ fn is_ignored(signal: Signal) -> bool {
 
 /// The signals that ask this program to end.
 pub struct Signals {
-    interrupt: Stream,
-    terminate: Stream,
+    interrupt: SignalStream,
+    terminate: SignalStream,
     /// None under `nohup`.
-    hang_up: Option<Stream>,
+    hang_up: Option<SignalStream>,
 }
 
 impl Signals {
     /// Installs handlers, so that these signals do not end the program at once.
-    pub fn take() -> io::Result<Self> {
+    pub fn install() -> io::Result<Self> {
         Ok(Self {
             interrupt: signal(SignalKind::interrupt())?,
             terminate: signal(SignalKind::terminate())?,
@@ -63,9 +63,9 @@ impl Signals {
 }
 
 /// Runs an endless future until Ctrl-C, which counts as success.
-pub async fn until_interrupted(endless: impl Future<Output = Result<(), Failure>>) -> Result<(), Failure> {
+pub async fn until_interrupted(future: impl Future<Output = Result<(), Failure>>) -> Result<(), Failure> {
     tokio::select! {
-        result = endless => result,
+        result = future => result,
         interrupted = tokio::signal::ctrl_c() => Ok(interrupted?),
     }
 }

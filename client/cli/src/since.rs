@@ -73,7 +73,7 @@ mod tests {
     }
 
     #[test]
-    fn durations_times_and_cursors_are_told_apart() {
+    fn durations_times_and_cursors_are_distinguished() {
         assert_eq!(parse("10m"), Since::Ago(Duration::from_secs(600)));
         assert_eq!(parse("1h 30m"), Since::Ago(Duration::from_secs(5400)));
         let noon = SystemTime::UNIX_EPOCH + Duration::from_secs(1_795_348_800);

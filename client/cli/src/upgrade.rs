@@ -6,13 +6,13 @@ use quorate::v1;
 use serde::Serialize;
 
 use crate::args::UpgradeArgs;
-use crate::standing::first_in_group;
+use crate::service_status::first_in_group;
 
 /// The plan of an upgrade.
 #[derive(Debug, Serialize)]
 pub struct Plan {
     /// All members. The members that restart come first, in restart order.
-    pub nodes: Vec<Step>,
+    pub nodes: Vec<UpgradeStep>,
     pub features: Vec<Feature>,
     /// Reasons why the upgrade cannot run; empty if it can.
     pub obstacles: Vec<String>,
@@ -20,7 +20,7 @@ pub struct Plan {
 
 /// The planned action for one member.
 #[derive(Debug, Serialize)]
-pub struct Step {
+pub struct UpgradeStep {
     pub node_name: String,
     pub role: Role,
     pub version: Option<String>,
@@ -54,7 +54,7 @@ pub struct Feature {
 }
 
 /// The responses from which a plan is made.
-pub struct Facts<'a> {
+pub struct PlanInputs<'a> {
     pub programs: v1::GetUpgradeResponse,
     pub voters: &'a [v1::Voter],
     pub defined: &'a [v1::DefinedService],
@@ -62,33 +62,38 @@ pub struct Facts<'a> {
 }
 
 impl Plan {
-    pub fn new(facts: Facts<'_>, args: &UpgradeArgs) -> Self {
-        let programs = &facts.programs.programs;
-        let is_chosen = |one: &v1::NodeProgram| args.nodes.is_empty() || args.nodes.contains(&one.node_name);
-        let unknown = args.nodes.iter().filter(|name| programs.iter().all(|one| one.node_name != **name));
+    pub fn new(inputs: PlanInputs<'_>, args: &UpgradeArgs) -> Self {
+        let programs = &inputs.programs.programs;
+        let is_chosen = |program: &v1::NodeProgram| args.nodes.is_empty() || args.nodes.contains(&program.node_name);
+        let unknown = args.nodes.iter().filter(|name| programs.iter().all(|program| program.node_name != **name));
         let mut obstacles: Vec<_> = unknown.map(|name| format!("{name} is not a member")).collect();
-        let unfit = programs.iter().filter(|one| is_chosen(one) && !one.problem.is_empty());
-        obstacles.extend(unfit.map(|one| format!("{} cannot restart: {}", one.node_name, one.problem)));
-        let step = |one| facts.step(one, is_chosen(one) && (args.all || one.replaced));
-        let mut nodes: Vec<Step> = programs.iter().map(step).collect();
+        let failing = programs.iter().filter(|program| is_chosen(program) && !program.problem.is_empty());
+        obstacles.extend(failing.map(|program| format!("{} cannot restart: {}", program.node_name, program.problem)));
+        let step = |program| inputs.step(program, is_chosen(program) && (args.all || program.replaced));
+        let mut nodes: Vec<UpgradeStep> = programs.iter().map(step).collect();
         nodes.sort_by_key(|step| (!step.restarts, step.restarts.then_some(step.role)));
         let feature = |v1::ClusterFeature { name, in_use, lacking_nodes }| Feature { name, in_use, lacking_nodes };
-        Self { nodes, features: facts.programs.features.into_iter().map(feature).collect(), obstacles }
+        Self { nodes, features: inputs.programs.features.into_iter().map(feature).collect(), obstacles }
     }
 
     /// The members that restart, in their order.
-    pub fn restarts(&self) -> impl Iterator<Item = &Step> {
+    pub fn restarts(&self) -> impl Iterator<Item = &UpgradeStep> {
         self.nodes.iter().filter(|step| step.restarts)
     }
 }
 
-impl Step {
+impl UpgradeStep {
     /// Records services that stop during this restart, and all their dependents. `running` lists the running services.
     pub fn stop(&mut self, services: &BTreeSet<String>, running: &[v1::Service]) {
-        let mut next = Vec::from_iter(services.iter().cloned());
-        while let Some(name) = next.pop() {
+        let mut pending = Vec::from_iter(services.iter().cloned());
+        while let Some(name) = pending.pop() {
             if self.stopped_services.insert(name.clone()) {
-                next.extend(running.iter().filter(|one| one.requires.contains(&name)).map(|one| one.name.clone()));
+                pending.extend(
+                    running
+                        .iter()
+                        .filter(|service| service.requires.contains(&name))
+                        .map(|service| service.name.clone()),
+                );
             }
         }
         self.moved_services = &self.moved_services - &self.stopped_services;
@@ -98,17 +103,19 @@ impl Step {
     /// Returns the services that cannot move, because `with` ties them to a service that is kept on the node.
     pub fn tied_services(&self, running: &[v1::Service]) -> BTreeSet<String> {
         let first = first_in_group(running);
-        let kept: BTreeSet<_> = self.kept_services.iter().map(|name| first(name)).collect();
-        self.moved_services.iter().filter(|name| kept.contains(&first(name))).cloned().collect()
+        let staying: BTreeSet<_> = self.kept_services.iter().map(|name| first(name)).collect();
+        self.moved_services.iter().filter(|name| staying.contains(&first(name))).cloned().collect()
     }
 }
 
-impl Facts<'_> {
+impl PlanInputs<'_> {
     /// Returns the services that run in the cluster.
     pub fn running(&self) -> Vec<v1::Service> {
         let services = self.defined.iter().filter_map(|defined| defined.service.as_ref());
-        let runs = |service: &&v1::Service| self.instances.iter().any(|one| one.wanted && one.service == service.name);
-        services.filter(runs).cloned().collect()
+        let is_running = |service: &&v1::Service| {
+            self.instances.iter().any(|instance| instance.wanted && instance.service == service.name)
+        };
+        services.filter(is_running).cloned().collect()
     }
 
     /// Returns the running services with a ticket. They stop without quorum, also in maintenance.
@@ -116,20 +123,20 @@ impl Facts<'_> {
         self.running().into_iter().filter(|service| !service.ticket.is_empty()).map(|service| service.name).collect()
     }
 
-    fn step(&self, program: &v1::NodeProgram, restarts: bool) -> Step {
+    fn step(&self, program: &v1::NodeProgram, restarts: bool) -> UpgradeStep {
         let voter = self.voters.iter().find(|voter| voter.node_name == program.node_name);
         let with_ticket = self.running_with_ticket();
-        let runs_here = |one: &&v1::ServiceInstance| {
-            restarts && one.node_name == program.node_name && one.state() == v1::InstanceState::Ready
+        let runs_here = |instance: &&v1::ServiceInstance| {
+            restarts && instance.node_name == program.node_name && instance.state() == v1::InstanceState::Ready
         };
-        let services = self.instances.iter().filter(runs_here).map(|one| one.service.clone());
+        let services = self.instances.iter().filter(runs_here).map(|instance| instance.service.clone());
         let (moved_services, kept_services) = services.partition(|name| with_ticket.contains(name));
-        let known = |text: &String| (!text.is_empty()).then(|| text.clone());
-        Step {
+        let non_empty = |text: &String| (!text.is_empty()).then(|| text.clone());
+        UpgradeStep {
             node_name: program.node_name.clone(),
             role: voter.map_or(Role::NonVoter, |voter| if voter.leader { Role::Leader } else { Role::Voter }),
-            version: known(&program.version),
-            installed_version: known(&program.installed_version),
+            version: non_empty(&program.version),
+            installed_version: non_empty(&program.installed_version),
             restarts,
             kept_services,
             moved_services,
@@ -144,7 +151,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn service_that_is_tied_to_a_kept_one_stops_with_its_dependents() {
+    fn service_tied_to_remaining_service_stops_with_dependents() {
         let service = |name: &str, with: &str, requires: &[&str]| v1::Service {
             name: name.to_owned(),
             placement: Some(v1::Placement { with: with.to_owned(), ..<_>::default() }),
@@ -153,8 +160,8 @@ mod tests {
         };
         let running = [("store", "", &[][..]), ("db", "store", &[]), ("free", "", &[]), ("web", "", &["db"])];
         let running = running.map(|(name, with, requires)| service(name, with, requires));
-        let facts = Facts { programs: <_>::default(), voters: &[], defined: &[], instances: &[] };
-        let mut step = facts.step(&v1::NodeProgram::default(), true);
+        let inputs = PlanInputs { programs: <_>::default(), voters: &[], defined: &[], instances: &[] };
+        let mut step = inputs.step(&v1::NodeProgram::default(), true);
         (step.kept_services, step.moved_services) = (["store".into()].into(), ["db".into(), "free".into()].into());
         step.stop(&step.tied_services(&running), &running);
         assert_eq!(Vec::from_iter(step.stopped_services), ["db", "web"]);

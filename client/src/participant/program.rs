@@ -7,7 +7,7 @@ use std::time::Duration;
 use quorate_proto::v1::{self, LatePolicy, Phase};
 
 use crate::error::{OptionsError, Tried};
-use crate::options::{HOUR, check_duration};
+use crate::options::{HOUR, check_range};
 
 const MIN_DEADLINE: Duration = Duration::from_millis(100);
 
@@ -73,12 +73,12 @@ impl ParticipantOptions {
     }
 
     pub(super) fn check(&self) -> Result<(), OptionsError> {
-        check_duration("idle_timeout", self.idle_timeout, MIN_DEADLINE..=HOUR)?;
-        self.deadline.map_or(Ok(()), |deadline| check_duration("deadline", deadline, MIN_DEADLINE..=HOUR))
+        check_range("idle_timeout", self.idle_timeout, MIN_DEADLINE..=HOUR)?;
+        self.deadline.map_or(Ok(()), |deadline| check_range("deadline", deadline, MIN_DEADLINE..=HOUR))
     }
 
     /// Returns the first message to an agent.
-    pub(super) fn introduction(&self) -> v1::Participant {
+    pub(super) fn registration(&self) -> v1::Participant {
         v1::Participant {
             name: self.name.clone(),
             level: self.level,
@@ -157,13 +157,13 @@ impl fmt::Display for Notice {
         match self {
             Self::Joined { endpoint } => write!(f, "takes part at {endpoint}"),
             Self::Away(tried) => write!(f, "no agent: {tried}"),
-            Self::Isolated(phase) => write!(f, "was late: {}", word(*phase)),
-            Self::Failed { phase, error, .. } => write!(f, "failed to {}: {error}", word(*phase)),
+            Self::Isolated(phase) => write!(f, "was late: {}", phase_name(*phase)),
+            Self::Failed { phase, error, .. } => write!(f, "failed to {}: {error}", phase_name(*phase)),
         }
     }
 }
 
-fn word(phase: Phase) -> &'static str {
+fn phase_name(phase: Phase) -> &'static str {
     match phase {
         Phase::Prepare => "prepare",
         Phase::Recover => "recover",
@@ -179,12 +179,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn options_are_checked_and_become_an_introduction() {
+    fn options_are_checked_and_converted_to_registration() {
         let options = ParticipantOptions::new("store").level(3).requires(["disk"]).deadline(Duration::from_secs(2));
         options.check().unwrap();
-        let told = options.clone().late(LatePolicy::Wait).introduction();
-        assert_eq!((told.name.as_str(), told.level, told.late()), ("store", 3, LatePolicy::Wait));
-        assert_eq!(told.deadline.unwrap().seconds, 2);
+        let registration = options.clone().late(LatePolicy::Wait).registration();
+        assert_eq!(
+            (registration.name.as_str(), registration.level, registration.late()),
+            ("store", 3, LatePolicy::Wait)
+        );
+        assert_eq!(registration.deadline.unwrap().seconds, 2);
         let error = options.deadline(Duration::ZERO).check().unwrap_err();
         assert_eq!(error.to_string(), "deadline is 0ns, allowed is 100ms to 3600s");
     }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::error::OptionsError;
-use crate::options::{HOUR, check_duration};
+use crate::options::{HOUR, check_range};
 
 /// Options of a session.
 #[derive(Debug, Clone)]
@@ -62,6 +62,6 @@ impl SessionOptions {
     }
 
     pub(super) fn check(&self) -> Result<(), OptionsError> {
-        check_duration("ttl", self.ttl, Duration::from_secs(1)..=HOUR)
+        check_range("ttl", self.ttl, Duration::from_secs(1)..=HOUR)
     }
 }

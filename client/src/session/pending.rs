@@ -9,52 +9,52 @@ use crate::error::Error;
 use crate::request::request_id;
 
 /// Each pending request and its id, keyed by the barrier's path and by whether the request leaves the barrier.
-type Known = BTreeMap<(String, bool), (Option<EnterBarrierRequest>, String)>;
+type RequestMap = BTreeMap<(String, bool), (Option<EnterBarrierRequest>, String)>;
 
 /// The requests of a session at barriers.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Pending(Arc<Mutex<Known>>);
+pub(crate) struct PendingRequests(Arc<Mutex<RequestMap>>);
 
-impl Pending {
+impl PendingRequests {
     /// Returns the id for a request to enter a barrier, or to leave it if `request` is none. Reuses the id of an
     /// unanswered request with the same content.
     pub(crate) fn id(&self, path: &str, request: Option<&EnterBarrierRequest>) -> String {
-        let mut known = self.lock();
-        let entry = known.entry((path.to_owned(), request.is_none()));
-        let (before, id) = entry.or_insert_with(|| (request.cloned(), request_id()));
-        if before.as_ref() != request {
-            (*before, *id) = (request.cloned(), request_id());
+        let mut requests = self.lock();
+        let entry = requests.entry((path.to_owned(), request.is_none()));
+        let (previous, id) = entry.or_insert_with(|| (request.cloned(), request_id()));
+        if previous.as_ref() != request {
+            (*previous, *id) = (request.cloned(), request_id());
         }
         id.clone()
     }
 
     /// Forgets a request if its result is certain.
-    pub(crate) fn settle<T>(&self, path: &str, leaves: bool, result: &Result<T, Error>) {
+    pub(crate) fn remove_if_certain<T>(&self, path: &str, is_leave: bool, result: &Result<T, Error>) {
         if result.as_ref().err().is_none_or(Error::is_certain_refusal) {
-            self.lock().remove(&(path.to_owned(), leaves));
+            self.lock().remove(&(path.to_owned(), is_leave));
         }
     }
 
     /// Forgets the requests of a barrier that the session has left, so that the next call makes a new request.
     pub(crate) fn forget(&self, path: &str) {
-        self.lock().retain(|(known, _), _| known != path);
+        self.lock().retain(|(request_path, _), _| request_path != path);
     }
 
-    fn lock(&self) -> MutexGuard<'_, Known> {
+    fn lock(&self) -> MutexGuard<'_, RequestMap> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::Pending;
+    use super::PendingRequests;
     use crate::error::Error;
     use quorate_proto::v1::EnterBarrierRequest;
 
     #[test]
-    fn a_request_without_an_answer_is_taken_up() {
+    fn unanswered_request_keeps_its_id() {
         let (pending, enter, other) = (
-            Pending::default(),
+            PendingRequests::default(),
             EnterBarrierRequest::default(),
             EnterBarrierRequest { generation: 3, ..<_>::default() },
         );
@@ -62,11 +62,11 @@ mod tests {
         assert_eq!(pending.id("a", Some(&enter)), first);
         assert_ne!(pending.id("b", Some(&enter)), first);
         assert_ne!(pending.id("a", None), first);
-        pending.settle("a", false, &Err::<(), _>(Error::Unavailable { tried: vec![] }));
+        pending.remove_if_certain("a", false, &Err::<(), _>(Error::Unavailable { tried: vec![] }));
         assert_eq!(pending.id("a", Some(&enter)), first, "that was no answer");
         assert_ne!(pending.id("a", Some(&other)), first, "other content is another request");
         let second = pending.id("a", Some(&other));
-        pending.settle("a", false, &Ok(()));
+        pending.remove_if_certain("a", false, &Ok(()));
         assert_ne!(pending.id("a", Some(&other)), second);
     }
 }

@@ -40,11 +40,11 @@ impl Client {
     /// without expiry: then the error is [`Error::Unsupported`].
     pub async fn put_value_with(&self, request: v1::PutValueRequest) -> Result<v1::PutValueResponse, Error> {
         let message = v1::PutValueRequest { request_id: request_id(), ..request };
-        let answer = self.ask_by(|a| a.put_value(&message)).await?;
-        if answer.lease_id == 0 && (message.ttl.is_some() || message.lease_id != 0) {
+        let response = self.unary_with(|a| a.put_value(&message)).await?;
+        if response.lease_id == 0 && (message.ttl.is_some() || message.lease_id != 0) {
             return Err(Error::Unsupported("the value was stored without expiry"));
         }
-        Ok(answer)
+        Ok(response)
     }
 
     /// Deletes a durable value; the answer says whether there was one.
@@ -52,7 +52,7 @@ impl Client {
     /// As [`put_value`](Self::put_value).
     pub async fn delete_value(&self, path: &str) -> Result<v1::DeleteValueResponse, Error> {
         let message = v1::DeleteValueRequest { path: path.to_owned(), request_id: request_id(), ..<_>::default() };
-        self.ask_by(|a| a.delete_value(&message)).await
+        self.unary_with(|a| a.delete_value(&message)).await
     }
 
     /// Deletes all values with a prefix, in one revision. An empty prefix is refused.
@@ -77,7 +77,7 @@ impl Client {
         let request_id = request_id();
         let message =
             v1::DeleteValuesRequest { prefix, start_path, end_path, all, conditions, request_id, request_age: None };
-        self.ask(message, |a, mut r| async move {
+        self.unary(message, |a, mut r| async move {
             r.get_mut().request_age = a.request_age();
             a.values().delete_values(r).await
         })
@@ -89,18 +89,18 @@ impl Client {
     /// As [`put_value_if`](Self::put_value_if), and `LEASE_NOT_FOUND` for an edit with a lease.
     pub async fn change_values(&self, request: v1::ChangeValuesRequest) -> Result<v1::ChangeValuesResponse, Error> {
         let message = v1::ChangeValuesRequest { request_id: request_id(), ..request };
-        self.ask_by(|a| a.change_values(&message)).await
+        self.unary_with(|a| a.change_values(&message)).await
     }
 
     /// Returns whether this caller is the first in the current period, among all callers that share the path. Use it
-    /// for a job that several machines start once an hour or once a day. The first caller stores `who` at `path`.
+    /// for a job that several machines start once an hour or once a day. The first caller stores `caller` at `path`.
     ///
     /// Periods go by the clock, as [`new_period`] says, so a late run does not cancel the next one. If the job fails, delete the
     /// value: then the next caller is the first. As [`put_value`](Self::put_value).
-    pub async fn first_in_period(&self, path: &str, period: Duration, who: &str) -> Result<bool, Error> {
+    pub async fn first_in_period(&self, path: &str, period: Duration, caller: &str) -> Result<bool, Error> {
         let v1::ChangeValuesRequest { conditions, period, .. } = new_period(path, period);
         let request =
-            v1::PutValueRequest { path: path.into(), value: who.into(), conditions, period, ..<_>::default() };
+            v1::PutValueRequest { path: path.into(), value: caller.into(), conditions, period, ..<_>::default() };
         match self.put_value_with(request).await {
             Ok(_) => Ok(true),
             Err(error) if error.reason() == Some(&Reason::ValueChanged) => Ok(false),

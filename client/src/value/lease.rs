@@ -16,7 +16,7 @@ impl Client {
     /// As [`put_value`](Self::put_value).
     pub async fn grant_lease(&self, ttl: Duration) -> Result<v1::GrantLeaseResponse, Error> {
         let message = v1::GrantLeaseRequest { ttl: Some(to_wire(ttl)), request_id: request_id(), request_age: None };
-        self.ask(message, |a, mut r| async move {
+        self.unary(message, |a, mut r| async move {
             r.get_mut().request_age = a.request_age();
             a.values().grant_lease(r).await
         })
@@ -27,7 +27,7 @@ impl Client {
     ///
     /// Repeated when needed. Reasons: `BAD_REQUEST`, `LEASE_NOT_FOUND`, `CLUSTER_STATE`, `QUORUM_LOST`.
     pub async fn renew_lease(&self, lease_id: u64) -> Result<v1::RenewLeaseResponse, Error> {
-        self.ask(v1::RenewLeaseRequest { lease_id }, |a, r| async move { a.values().renew_lease(r).await }).await
+        self.unary(v1::RenewLeaseRequest { lease_id }, |a, r| async move { a.values().renew_lease(r).await }).await
     }
 
     /// Returns a lease with its remaining time.
@@ -35,7 +35,7 @@ impl Client {
     /// As [`renew_lease`](Self::renew_lease).
     pub async fn lease(&self, lease_id: u64) -> Result<v1::GetLeaseResponse, Error> {
         let message = v1::GetLeaseRequest { lease_id, require_quorum: false };
-        self.ask(message, |a, r| async move { a.values().get_lease(r).await }).await
+        self.unary(message, |a, r| async move { a.values().get_lease(r).await }).await
     }
 
     /// Ends a lease and deletes its values.
@@ -43,7 +43,7 @@ impl Client {
     /// As [`put_value`](Self::put_value), with one more reason: `LEASE_NOT_FOUND`.
     pub async fn revoke_lease(&self, lease_id: u64) -> Result<v1::RevokeLeaseResponse, Error> {
         let message = v1::RevokeLeaseRequest { lease_id, request_id: request_id(), request_age: None };
-        self.ask(message, |a, mut r| async move {
+        self.unary(message, |a, mut r| async move {
             r.get_mut().request_age = a.request_age();
             a.values().revoke_lease(r).await
         })

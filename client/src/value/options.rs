@@ -79,7 +79,7 @@ impl ReadOptions {
     }
 
     /// Fails unless a response is of the chosen revision.
-    pub(super) fn confirm(self, header: Option<&v1::ResponseHeader>) -> Result<(), Error> {
+    pub(super) fn check_revision(self, header: Option<&v1::ResponseHeader>) -> Result<(), Error> {
         if self.revision == 0 || header.is_some_and(|header| header.revision == self.revision) {
             return Ok(());
         }

@@ -22,8 +22,8 @@ impl Client {
     pub async fn value_with(&self, path: &str, options: ReadOptions) -> Result<v1::GetValueResponse, Error> {
         let (path, consistency, revision) = (path.to_owned(), options.consistency(), options.revision);
         let message = v1::GetValueRequest { path, consistency, revision, require_quorum: false };
-        let answer = self.ask(message, |a, r| async move { a.values().get_value(r).await }).await?;
-        options.confirm(answer.header.as_ref()).map(|()| answer)
+        let response = self.unary(message, |a, r| async move { a.values().get_value(r).await }).await?;
+        options.check_revision(response.header.as_ref()).map(|()| response)
     }
 
     /// Returns the values with a prefix, sorted by path, at one revision; all pages as one response.
@@ -41,8 +41,8 @@ impl Client {
 
     /// Like [`values`](Self::values), for a range and with options.
     pub async fn values_in(&self, range: &ValueRange, options: ReadOptions) -> Result<v1::ListValuesResponse, Error> {
-        let answer = self.pages(|a, _, token| page(a, range, options, token)).await?;
-        options.confirm(answer.header.as_ref()).map(|()| answer)
+        let response = self.list_all_pages(|a, _, token| page(a, range, options, token)).await?;
+        options.check_revision(response.header.as_ref()).map(|()| response)
     }
 
     /// Reads the values of a range page by page, for lists that do not fit into memory. Each page has its own deadline.
@@ -56,13 +56,13 @@ impl Client {
     ) -> impl Stream<Item = Result<v1::ListValuesResponse, Error>> {
         stream::try_unfold(Some((String::new(), options)), move |next| async move {
             let Some((token, expected)) = next else { return Ok(None) };
-            let ask = || self.ask_by(|a| page(a, range, options, token.clone()));
+            let fetch_page = || self.unary_with(|a| page(a, range, options, token.clone()));
             let page = if token.is_empty() {
-                ask().await
+                fetch_page().await
             } else {
-                crate::retry_at_limit(crate::limit::PAGE_TIMEOUT, ask).await
+                crate::retry_at_limit(crate::rate_limit::PAGE_TIMEOUT, fetch_page).await
             }?;
-            expected.confirm(page.header.as_ref())?;
+            expected.check_revision(page.header.as_ref())?;
             let expected = options.revision(page.header.as_ref().map_or(0, |header| header.revision));
             let next = (!page.next_page_token.is_empty()).then(|| (page.next_page_token.clone(), expected));
             Ok(Some((page, next)))
@@ -81,8 +81,8 @@ impl Client {
         let (consistency, revision) = (options.consistency(), options.revision);
         let message =
             v1::CountValuesRequest { prefix, start_path, end_path, consistency, revision, require_quorum: false };
-        let answer = self.ask(message, |a, r| async move { a.values().count_values(r).await }).await?;
-        options.confirm(answer.header.as_ref()).map(|()| answer)
+        let response = self.unary(message, |a, r| async move { a.values().count_values(r).await }).await?;
+        options.check_revision(response.header.as_ref()).map(|()| response)
     }
 
     /// Watches the values with a path prefix, without gaps. See [`Watch`] for what the stream does on its own.

@@ -48,11 +48,11 @@ messages! {
 }
 
 /// Removes the values of all other paths, which agents before 0.4.0 send in spite of `exact`. The cursor stays.
-pub(super) fn only_path(mut response: v1::WatchValuesResponse, wanted: &str) -> v1::WatchValuesResponse {
+pub(super) fn only_path(mut response: v1::WatchValuesResponse, exact_path: &str) -> v1::WatchValuesResponse {
     match &mut response.message {
-        Some(Values::Snapshot(snapshot)) => snapshot.values.retain(|value| value.path == wanted),
+        Some(Values::Snapshot(snapshot)) => snapshot.values.retain(|value| value.path == exact_path),
         Some(Values::Put(v1::Value { path, .. }) | Values::Deleted(v1::ValueDeleted { path, .. }))
-            if path != wanted =>
+            if path != exact_path =>
         {
             response.message = Some(Values::Bookmark(v1::Bookmark {}));
         }

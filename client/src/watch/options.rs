@@ -5,9 +5,9 @@ use std::time::Duration;
 use quorate_proto::v1::EventKind;
 
 use crate::error::OptionsError;
-use crate::options::{HOUR, check_duration};
+use crate::options::{HOUR, check_range};
 
-const MIN_WAIT: Duration = Duration::from_millis(100);
+const MIN_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Timeouts after which a watch reconnects or gives up.
 #[derive(Debug, Clone)]
@@ -24,9 +24,9 @@ impl Default for ResumeOptions {
 
 impl ResumeOptions {
     pub(crate) fn check(&self) -> Result<(), OptionsError> {
-        check_duration("idle_timeout", self.idle_timeout, MIN_WAIT..=HOUR)?;
+        check_range("idle_timeout", self.idle_timeout, MIN_INTERVAL..=HOUR)?;
         match self.give_up_after {
-            Some(limit) => check_duration("give_up_after", limit, Duration::ZERO..=24 * HOUR),
+            Some(limit) => check_range("give_up_after", limit, Duration::ZERO..=24 * HOUR),
             None => Ok(()),
         }
     }
@@ -56,7 +56,7 @@ impl MembershipWatchOptions {
 
     pub(crate) fn check(&self) -> Result<(), OptionsError> {
         if let Some(interval) = self.figures_interval {
-            check_duration("figures_interval", interval, MIN_WAIT..=HOUR)?;
+            check_range("figures_interval", interval, MIN_INTERVAL..=HOUR)?;
         }
         self.resume.check()
     }

@@ -13,9 +13,9 @@ use tokio::time::Instant;
 use tonic::{Response, Status, Streaming};
 
 use super::backlog::Backlog;
+use super::context::{Inbound, StreamEnd, WatchContext};
 use super::message::Message;
 use super::options::ResumeOptions;
-use super::session::{End, Inbound, Session};
 use super::stream::Watch;
 use crate::attempt::Attempt;
 use crate::error::Error;
@@ -24,7 +24,7 @@ use crate::pool::Pool;
 #[expect(clippy::large_enum_variant, reason = "a watch is reading nearly all the time")]
 enum State<M, O> {
     Opening(BoxFuture<'static, Result<Self, Error>>),
-    Reading(Session, Inbound<M>, Backlog<M>, O),
+    Reading(WatchContext, Inbound<M>, Backlog<M>, O),
     Ended,
 }
 
@@ -41,8 +41,8 @@ where
     O: Fn(Attempt, String) -> F + Send + Sync + 'static,
     F: Future<Output = Result<Response<Streaming<M>>, Status>> + Send,
 {
-    let (session, state) = Session::new(pool, options, cursor);
-    let mut stream = State::opening(session, open, None);
+    let (context, state) = WatchContext::new(pool, options, cursor);
+    let mut stream = State::opening(context, open, None);
     Watch { messages: poll_fn(move |cx| stream.poll(cx, cursor_of)).boxed(), state }
 }
 
@@ -52,10 +52,10 @@ where
     O: Fn(Attempt, String) -> F + Send + Sync + 'static,
     F: Future<Output = Result<Response<Streaming<M>>, Status>> + Send,
 {
-    fn opening(mut session: Session, open: O, last: Option<(usize, Instant, End)>) -> Self {
+    fn opening(mut context: WatchContext, open: O, last: Option<(usize, Instant, StreamEnd)>) -> Self {
         Self::Opening(Box::pin(async move {
-            let inbound = session.open(&open, last).await?;
-            Ok(Self::Reading(session, inbound, Backlog::new(), open))
+            let inbound = context.open(&open, last).await?;
+            Ok(Self::Reading(context, inbound, Backlog::new(), open))
         }))
     }
 
@@ -69,8 +69,8 @@ where
                         return Poll::Ready(Some(Err(error)));
                     }
                 },
-                Self::Reading(session, inbound, backlog, _) => {
-                    match ready!(read(session, inbound, backlog, cx, cursor_of)) {
+                Self::Reading(context, inbound, backlog, _) => {
+                    match ready!(read(context, inbound, backlog, cx, cursor_of)) {
                         Ok(message) => return Poll::Ready(Some(Ok(message))),
                         Err(end) => self.reopen(end),
                     }
@@ -80,27 +80,27 @@ where
         }
     }
 
-    fn reopen(&mut self, end: End) {
-        if let Self::Reading(session, inbound, _, open) = std::mem::replace(self, Self::Ended) {
-            *self = Self::opening(session, open, Some((inbound.index, inbound.opened, end)));
+    fn reopen(&mut self, end: StreamEnd) {
+        if let Self::Reading(context, inbound, _, open) = std::mem::replace(self, Self::Ended) {
+            *self = Self::opening(context, open, Some((inbound.index, inbound.opened_at, end)));
         }
     }
 }
 
 /// Returns the next message that the program may get, or why the stream has ended.
 fn read<M: Message>(
-    session: &mut Session,
+    context: &mut WatchContext,
     inbound: &mut Inbound<M>,
     backlog: &mut Backlog<M>,
     cx: &mut Context<'_>,
     cursor_of: fn(&M) -> &str,
-) -> Poll<Result<M, End>> {
+) -> Poll<Result<M, StreamEnd>> {
     loop {
         if let Some(message) = backlog.pop() {
             return Poll::Ready(Ok(message));
         }
-        let message = ready!(session.poll_next(inbound, cx))?;
-        session.received(inbound, cursor_of(&message), message.is_stale());
+        let message = ready!(context.poll_next(inbound, cx))?;
+        context.on_message(inbound, cursor_of(&message), message.is_stale());
         let has_cursor = !cursor_of(&message).is_empty();
         if let Some(message) = backlog.push(message, has_cursor) {
             return Poll::Ready(Ok(message));

@@ -13,13 +13,13 @@ use quorate::{
 };
 use tonic::transport::Channel;
 
-type Done = Result<(), Error>;
+type CallResult = Result<(), Error>;
 
 const SECOND: Duration = Duration::from_secs(1);
 
 fn is_shared<T: Clone + Debug + Send + Sync + 'static>() {}
 fn is_error<T: StdError + Clone + PartialEq + Send + Sync + 'static>() {}
-fn has<T>(_: T) {}
+fn has_type<T>(_: T) {}
 fn is_stream<M: Send + 'static>(_: Watch<M>)
 where
     Watch<M>: Stream<Item = Result<M, Error>> + Debug + Send + Unpin,
@@ -54,7 +54,7 @@ fn options() -> Result<Client, OptionsError> {
     Client::new(options)
 }
 
-async fn client(client: &Client) -> Done {
+async fn client(client: &Client) -> CallResult {
     let _: Client = Client::connect(vec![String::new()]).await?;
     let _: Vec<&str> = client.endpoints().collect();
     let _: Option<Client> = client.at("a");
@@ -80,13 +80,13 @@ async fn client(client: &Client) -> Done {
     Ok(())
 }
 
-async fn calls(client: &Client) -> Done {
-    let ask = async |attempt: Attempt| {
+async fn calls(client: &Client) -> CallResult {
+    let get_view = async |attempt: Attempt| {
         let _: Channel = attempt.channel();
         let request: tonic::Request<v1::GetViewRequest> = attempt.request(v1::GetViewRequest::default());
         attempt.membership().get_view(request).await
     };
-    let _: v1::GetViewResponse = client.call(Safety::Idempotent, ask).await?;
+    let _: v1::GetViewResponse = client.call(Safety::Idempotent, get_view).await?;
     let stubs = async |attempt: Attempt| {
         let _ = attempt.quorum().get_quorum(v1::GetQuorumRequest::default()).await?;
         let _ = attempt.events().list_events(v1::ListEventsRequest::default()).await?;
@@ -102,15 +102,15 @@ async fn calls(client: &Client) -> Done {
     Ok(())
 }
 
-async fn watches(client: &Client) -> Done {
+async fn watches(client: &Client) -> CallResult {
     let membership = MembershipWatchOptions::new().figures_interval(SECOND).cursor("c");
     let membership = client.watch_membership(membership.idle_timeout(SECOND).give_up_after(SECOND))?;
     let events = EventWatchOptions::new().kinds([v1::EventKind::View]).path_prefix("p").cursor("c");
     let events = client.watch_events(events.idle_timeout(SECOND).give_up_after(SECOND))?;
     let names = NameWatchOptions::new("p").cursor("c").idle_timeout(SECOND).give_up_after(SECOND);
     match membership.status() {
-        WatchStatus::Connecting { since, failed } => has::<(tokio::time::Instant, Option<Tried>)>((since, failed)),
-        WatchStatus::Connected { endpoint } => has::<String>(endpoint),
+        WatchStatus::Connecting { since, failed } => has_type::<(tokio::time::Instant, Option<Tried>)>((since, failed)),
+        WatchStatus::Connected { endpoint } => has_type::<String>(endpoint),
         _ => {}
     }
     is_stream::<v1::WatchMembershipResponse>(membership);
@@ -122,7 +122,7 @@ async fn watches(client: &Client) -> Done {
     Ok(())
 }
 
-async fn coordination(client: &Client) -> Done {
+async fn coordination(client: &Client) -> CallResult {
     let options = SessionOptions::new().ttl(SECOND).label("l").group("g").tied_to_process(1_u32);
     let session: Session = client.open_session(options).await?;
     let _: SessionOptions = SessionOptions::default();
@@ -131,7 +131,7 @@ async fn coordination(client: &Client) -> Done {
     let _: v1::ListSessionsResponse = client.sessions().await?;
     let _: (Duration, Duration, bool) = (session.ttl(), session.left(), session.is_live());
     match session.lost(SECOND).await {
-        Loss::Ended(error) => has::<Error>(error),
+        Loss::Ended(error) => has_type::<Error>(error),
         Loss::Silent => {}
         _ => {}
     }
@@ -155,7 +155,7 @@ async fn coordination(client: &Client) -> Done {
     session.close().await
 }
 
-async fn services(client: &Client) -> Done {
+async fn services(client: &Client) -> CallResult {
     let _: v1::ApplyServicesResponse = client.apply_services(v1::ApplyServicesRequest::default()).await?;
     let _: v1::ListServicesResponse = client.services().await?;
     let _: v1::ControlServiceResponse = client.start_service("s").await?;
@@ -189,11 +189,11 @@ impl Participant for Program {
     fn notice(&self, notice: Notice) {
         let _: String = notice.to_string();
         match notice {
-            Notice::Joined { endpoint } => has::<String>(endpoint),
-            Notice::Away(tried) => has::<Tried>(tried),
-            Notice::Isolated(phase) => has::<v1::Phase>(phase),
+            Notice::Joined { endpoint } => has_type::<String>(endpoint),
+            Notice::Away(tried) => has_type::<Tried>(tried),
+            Notice::Isolated(phase) => has_type::<v1::Phase>(phase),
             Notice::Failed { phase, epoch, error } => {
-                has::<(v1::Phase, Option<u64>, PhaseError)>((phase, epoch, error))
+                has_type::<(v1::Phase, Option<u64>, PhaseError)>((phase, epoch, error))
             }
             _ => {}
         }
@@ -208,20 +208,20 @@ async fn participation(client: &Client) -> Error {
 fn errors(error: Error) {
     let _: (Option<&Reason>, &str) = (error.reason(), ERROR_DOMAIN);
     match error {
-        Error::Options(OptionsError::Endpoint { value, why }) => has::<(String, &'static str)>((value, why)),
-        Error::Options(OptionsError::Tls(error)) => has::<FileError>(error),
-        Error::Options(OptionsError::ServerName(name)) => has::<String>(name),
+        Error::Options(OptionsError::Endpoint { value, why }) => has_type::<(String, &'static str)>((value, why)),
+        Error::Options(OptionsError::Tls(error)) => has_type::<FileError>(error),
+        Error::Options(OptionsError::ServerName(name)) => has_type::<String>(name),
         Error::Options(OptionsError::OutOfRange { name, value, allowed }) => {
-            has::<(&'static str, String, String)>((name, value, allowed));
+            has_type::<(&'static str, String, String)>((name, value, allowed));
         }
-        Error::SeveralEndpoints(count) => has::<usize>(count),
-        Error::Unavailable { tried } => has::<Vec<Tried>>(tried),
-        Error::Deadline { limit, tried } => has::<(Duration, Vec<Tried>)>((limit, tried)),
-        Error::Lost(Tried { endpoint, cause }) => has::<(String, Cause)>((endpoint, cause)),
+        Error::SeveralEndpoints(count) => has_type::<usize>(count),
+        Error::Unavailable { tried } => has_type::<Vec<Tried>>(tried),
+        Error::Deadline { limit, tried } => has_type::<(Duration, Vec<Tried>)>((limit, tried)),
+        Error::Lost(Tried { endpoint, cause }) => has_type::<(String, Cause)>((endpoint, cause)),
         Error::Refused(Refusal { endpoint, code, reason, message }) => {
-            has::<(String, Code, Option<Reason>, String)>((endpoint, code, reason, message));
+            has_type::<(String, Code, Option<Reason>, String)>((endpoint, code, reason, message));
         }
-        Error::Contract { endpoint, what } => has::<(String, &'static str)>((endpoint, what)),
+        Error::Contract { endpoint, what } => has_type::<(String, &'static str)>((endpoint, what)),
         _ => {}
     }
 }
@@ -229,10 +229,10 @@ fn errors(error: Error) {
 fn causes(cause: Cause) {
     let _: Option<&Reason> = cause.reason();
     match cause {
-        Cause::Connect(text) | Cause::Lost(text) => has::<String>(text),
-        Cause::Untrusted(fault) => has::<Fault>(fault),
-        Cause::Silent(time) => has::<Duration>(time),
-        Cause::Refused(refusal) => has::<Refusal>(refusal),
+        Cause::Connect(text) | Cause::Lost(text) => has_type::<String>(text),
+        Cause::Untrusted(fault) => has_type::<Fault>(fault),
+        Cause::Silent(time) => has_type::<Duration>(time),
+        Cause::Refused(refusal) => has_type::<Refusal>(refusal),
         Cause::Ended => {}
         _ => {}
     }

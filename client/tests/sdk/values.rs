@@ -8,7 +8,7 @@ use quorate::{Code, Error, ReadOptions, Reason, ValueRange, ValueWatchOptions};
 use tokio::time::timeout;
 
 use crate::calls::client;
-use crate::support::{Answer, MockAgent, PATIENCE, Step, refusal};
+use crate::support::{MockAgent, MockReply, Step, TIMEOUT, refusal};
 
 fn value(path: &str) -> v1::Value {
     v1::Value { path: path.to_owned(), ..<_>::default() }
@@ -31,7 +31,7 @@ fn send(message: Message, cursor: &str) -> Step<v1::WatchValuesResponse> {
 async fn assert_watch(agent: &MockAgent, options: ValueWatchOptions, expected: &[Message]) {
     let watch = client(&[&agent.address]).watch_values(options).unwrap();
     let messages = watch.take(expected.len()).map(|response| response.unwrap().message.unwrap());
-    assert_eq!(timeout(PATIENCE, messages.collect::<Vec<_>>()).await.unwrap(), expected);
+    assert_eq!(timeout(TIMEOUT, messages.collect::<Vec<_>>()).await.unwrap(), expected);
 }
 
 #[tokio::test]
@@ -61,8 +61,8 @@ async fn cache_is_stale_until_new_snapshot_is_whole() {
     let agent = MockAgent::start("n1").await;
     agent.watch_values(vec![send(snapshot("a", true, false), "1"), Step::End]);
     agent.watch_values(vec![send(snapshot("b", true, true), "")]);
-    let cache = client(&[&agent.address]).cache_values("", PATIENCE).await.unwrap();
-    agent.asked(2).await;
+    let cache = client(&[&agent.address]).cache_values("", TIMEOUT).await.unwrap();
+    agent.wait_for_calls(2).await;
     // The partial snapshot must not reach the cache in this time.
     tokio::time::sleep(Duration::from_millis(20)).await;
     assert_eq!((cache.is_stale(), cache.get("a"), cache.get("b")), (true, Some(value("a")), None));
@@ -74,8 +74,8 @@ async fn cache_replaces_entries_by_snapshot_and_exposes_final_error() {
     agent.watch_values(vec![send(snapshot("a", true, false), "1"), Step::End]);
     agent.watch_values(vec![send(snapshot("b", true, false), "2"), Step::End]);
     agent.watch_values(vec![Step::Fail(refusal(Code::PermissionDenied, "ACCESS_DENIED", ""))]);
-    let mut cache = client(&[&agent.address]).cache_values("", PATIENCE).await.unwrap();
-    while timeout(PATIENCE, cache.changed()).await.unwrap() {}
+    let mut cache = client(&[&agent.address]).cache_values("", TIMEOUT).await.unwrap();
+    while timeout(TIMEOUT, cache.changed()).await.unwrap() {}
     assert_eq!(cache.entries().into_keys().collect::<Vec<_>>(), ["b"]);
     assert_eq!((cache.revision(), cache.is_stale()), (2, true));
     assert_eq!(cache.error().unwrap().reason(), Some(&Reason::AccessDenied));
@@ -86,7 +86,7 @@ async fn dropped_cache_ends_its_watch_and_silent_agent_times_out() {
     let agent = MockAgent::start("n1").await;
     let client = client(&[&agent.address]);
     agent.watch_values(vec![send(snapshot("a", true, false), "1")]);
-    assert!(!client.cache_values("", PATIENCE).await.unwrap().is_stale());
+    assert!(!client.cache_values("", TIMEOUT).await.unwrap().is_stale());
     agent.watch_dropped().await;
     assert!(matches!(client.cache_values("", Duration::from_millis(50)).await, Err(Error::Deadline { .. })));
 }
@@ -94,7 +94,7 @@ async fn dropped_cache_ends_its_watch_and_silent_agent_times_out() {
 #[tokio::test]
 async fn compacted_list_starts_again() {
     let agent = MockAgent::start("n1").await;
-    agent.answer([Answer::Usual, Answer::Refuse(refusal(Code::OutOfRange, "REVISION_COMPACTED", ""))]);
+    agent.script_replies([MockReply::Normal, MockReply::Refuse(refusal(Code::OutOfRange, "REVISION_COMPACTED", ""))]);
     assert_eq!(client(&[&agent.address]).values("").await.unwrap().values, [value("a"), value("b")]);
     assert_eq!(agent.calls(), ["ListValues a", "ListValues b"].repeat(2));
 }

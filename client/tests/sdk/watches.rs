@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use crate::calls::client;
-use crate::support::{self, MockAgent, PATIENCE, Step, data, refusal};
+use crate::support::{self, MockAgent, Step, TIMEOUT, data, refusal};
 use futures_util::{Stream, StreamExt};
 use quorate::v1::{self, SnapshotReason, watch_events_response, watch_membership_response};
 use quorate::{Client, ClientOptions, Code, Error, EventWatchOptions, MembershipWatchOptions, Reason, WatchStatus};
 
 async fn next<T>(stream: &mut (impl Stream<Item = T> + Unpin)) -> T {
-    tokio::time::timeout(PATIENCE, stream.next()).await.unwrap().unwrap()
+    tokio::time::timeout(TIMEOUT, stream.next()).await.unwrap().unwrap()
 }
 
 fn reason(message: v1::WatchMembershipResponse) -> SnapshotReason {
@@ -28,7 +28,7 @@ fn stopping() -> tonic::Status {
 }
 
 #[tokio::test]
-async fn a_cut_stream_goes_on_elsewhere_after_the_last_message() {
+async fn broken_stream_resumes_at_next_agent_after_last_message() {
     let (first, second) = (MockAgent::start("n1").await, MockAgent::start("n2").await);
     let start = data::membership_snapshot(1, SnapshotReason::Start);
     first.watch_membership(vec![Step::Send(start), Step::Send(view(2)), Step::Fail(stopping())]);
@@ -84,8 +84,8 @@ async fn silence_is_noticed_and_bookmarks_move_the_cursor() {
 }
 
 #[tokio::test]
-async fn an_endpoint_that_never_answers_is_passed_over() {
-    let ((silent, _listener), dead) = (support::silent().await, support::refusing().await);
+async fn silent_endpoint_is_skipped() {
+    let ((silent, _listener), dead) = (support::silent_address().await, support::refusing_address().await);
     let agent = MockAgent::start("n3").await;
     agent.watch_events(vec![Step::Send(data::event_snapshot(1, SnapshotReason::Start)), Step::Hang]);
     let options = ClientOptions::new([&dead, &silent, &agent.address]).call_timeout(Duration::from_secs(1));
@@ -94,18 +94,18 @@ async fn an_endpoint_that_never_answers_is_passed_over() {
 }
 
 #[tokio::test]
-async fn a_refusal_that_every_agent_would_repeat_ends_the_watch() {
+async fn final_refusal_ends_the_watch() {
     let agent = MockAgent::start("n1").await;
     agent.watch_events(vec![Step::Fail(refusal(Code::InvalidArgument, "BAD_CURSOR", "cannot read the cursor"))]);
     let mut watch = client(&[&agent.address]).watch_events(EventWatchOptions::new().cursor("x")).unwrap();
     let error = next(&mut watch).await.unwrap_err();
     assert_eq!(error.reason(), Some(&Reason::BadCursor));
-    assert!(tokio::time::timeout(PATIENCE, watch.next()).await.unwrap().is_none());
+    assert!(tokio::time::timeout(TIMEOUT, watch.next()).await.unwrap().is_none());
     assert_eq!(agent.calls().len(), 1);
 }
 
 #[tokio::test]
-async fn a_limit_that_was_reached_is_waited_for() {
+async fn watch_retries_after_limit_reached() {
     let agent = MockAgent::start("n1").await;
     agent.watch_events(vec![Step::Fail(refusal(Code::ResourceExhausted, "LIMIT_REACHED", "too many watches"))]);
     agent.watch_events(vec![Step::Send(data::event_snapshot(1, SnapshotReason::Start)), Step::Hang]);
@@ -114,14 +114,14 @@ async fn a_limit_that_was_reached_is_waited_for() {
 }
 
 #[tokio::test]
-async fn giving_up_names_what_was_tried() {
-    let dead = support::refusing().await;
+async fn giving_up_lists_tried_endpoints() {
+    let dead = support::refusing_address().await;
     let options = EventWatchOptions::new().give_up_after(Duration::from_millis(300));
     let mut watch = client(&[&dead]).watch_events(options).unwrap();
     let error = next(&mut watch).await.unwrap_err();
     let Error::Unavailable { tried } = &error else { panic!("{error}") };
     assert_eq!(tried[0].endpoint, dead);
-    assert!(tokio::time::timeout(PATIENCE, watch.next()).await.unwrap().is_none());
+    assert!(tokio::time::timeout(TIMEOUT, watch.next()).await.unwrap().is_none());
 }
 
 #[tokio::test]

@@ -18,7 +18,7 @@ use crate::Pair;
 /// Validity period of certificates, unless the subject sets another.
 const VALIDITY: Duration = Duration::from_secs(30 * 24 * 3600);
 /// Time by which certificates are backdated, because clocks differ.
-const SLACK: Duration = Duration::from_secs(3600);
+const CLOCK_SKEW: Duration = Duration::from_secs(3600);
 
 /// A certificate authority.
 #[derive(Debug)]
@@ -66,7 +66,7 @@ impl Subject {
     pub fn node(name: &str, hosts: &[&str]) -> Self {
         let hosts = hosts.iter().map(|&host| host.to_owned()).collect();
         let now = SystemTime::now();
-        Self { name: name.to_owned(), hosts, usage: Usage::Node, from: now - SLACK, until: now + VALIDITY }
+        Self { name: name.to_owned(), hosts, usage: Usage::Node, from: now - CLOCK_SKEW, until: now + VALIDITY }
     }
 
     /// Returns the subject for a client of this name, valid for thirty days.
@@ -83,10 +83,10 @@ impl Authority {
     /// Fails if the system provides no random numbers.
     pub fn new(name: &str) -> Result<Self, Error> {
         let mut params = CertificateParams::new(Vec::new())?;
-        params.distinguished_name = called(name);
+        params.distinguished_name = distinguished_name(name);
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
-        params.not_before = (SystemTime::now() - SLACK).into();
+        params.not_before = (SystemTime::now() - CLOCK_SKEW).into();
         params.not_after = (SystemTime::now() + VALIDITY).into();
         let key = KeyPair::generate()?;
         let pem = params.self_signed(&key)?.pem();
@@ -106,7 +106,7 @@ impl Authority {
     pub fn issue(&self, subject: &Subject) -> Result<Issued, Error> {
         let names: Vec<_> = std::iter::once(&subject.name).chain(&subject.hosts).cloned().collect();
         let mut params = CertificateParams::new(names)?;
-        params.distinguished_name = called(&subject.name);
+        params.distinguished_name = distinguished_name(&subject.name);
         params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
         params.extended_key_usages = match subject.usage {
             Usage::Node => vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth],
@@ -135,8 +135,8 @@ impl Issued {
     }
 }
 
-fn called(name: &str) -> DistinguishedName {
-    let mut called = DistinguishedName::new();
-    called.push(DnType::CommonName, name);
-    called
+fn distinguished_name(name: &str) -> DistinguishedName {
+    let mut subject = DistinguishedName::new();
+    subject.push(DnType::CommonName, name);
+    subject
 }

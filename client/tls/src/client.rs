@@ -48,10 +48,10 @@ impl ClientTls {
 fn configure(ca: &std::path::Path, pair: Option<&Pair>) -> Result<Arc<ClientConfig>, FileError> {
     let verifier = WebPkiServerVerifier::builder_with_provider(Arc::new(roots(ca)?), provider())
         .build()
-        .map_err(|why| unusable(ca, &why))?;
+        .map_err(|error| unusable(ca, &error))?;
     let builder = ClientConfig::builder_with_provider(provider())
         .with_safe_default_protocol_versions()
-        .map_err(|why| unusable(ca, &why))?
+        .map_err(|error| unusable(ca, &error))?
         .with_webpki_verifier(verifier);
     let mut config = match pair {
         None => builder.with_no_client_auth(),

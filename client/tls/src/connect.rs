@@ -64,7 +64,7 @@ impl Service<Uri> for Connector {
             let stream = match tls {
                 None if has_secret && !is_local(&tcp)? => return Err(Fault::ExposedKey(name).into()),
                 None => Stream::plain(tcp, faults),
-                Some(tls) => secure(&tls, &host, tcp, faults).await?,
+                Some(tls) => handshake(&tls, &host, tcp, faults).await?,
             };
             Ok(TokioIo::new(stream))
         })
@@ -77,15 +77,15 @@ fn is_local(tcp: &TcpStream) -> io::Result<bool> {
     Ok(remote.to_canonical().is_loopback() || remote == tcp.local_addr()?.ip())
 }
 
-async fn secure(tls: &ClientTls, host: &str, tcp: TcpStream, faults: Faults) -> Result<Stream<TcpStream>, BoxError> {
+async fn handshake(tls: &ClientTls, host: &str, tcp: TcpStream, faults: Faults) -> Result<Stream<TcpStream>, BoxError> {
     let name = tls.name(host).ok_or_else(|| format!("{host} is no name that a certificate can have"))?;
     match TlsConnector::from(tls.config()).connect(name, tcp).await {
-        Ok(secured) => Ok(Stream::tls(secured, faults)),
-        Err(error) => Err(failed(error, &faults)),
+        Ok(stream) => Ok(Stream::tls(stream, faults)),
+        Err(error) => Err(record_fault(error, &faults)),
     }
 }
 
-fn failed(error: io::Error, faults: &Faults) -> BoxError {
+fn record_fault(error: io::Error, faults: &Faults) -> BoxError {
     match Fault::of_io(&error) {
         Some(fault) => {
             faults.note(Some(fault.clone()));

@@ -111,7 +111,7 @@ impl Fault {
     #[must_use]
     pub fn of(error: &Error) -> Self {
         match error {
-            Error::InvalidCertificate(why) => Self::of_certificate(why),
+            Error::InvalidCertificate(cause) => Self::of_certificate(cause),
             Error::NoCertificatesPresented => Self::NoCertificate,
             Error::InvalidMessage(InvalidMessage::InvalidContentType) => Self::PlainText,
             Error::AlertReceived(alert) => Self::of_alert(*alert),
@@ -129,7 +129,7 @@ impl Fault {
             CertificateError::InvalidPurpose | CertificateError::InvalidPurposeContext { .. } => Self::WrongUsage,
             CertificateError::NotValidForNameContext { expected, presented } => Self::WrongHost {
                 wanted: expected.to_str().into_owned(),
-                names: presented.iter().map(|name| bare(name)).collect(),
+                names: presented.iter().map(|name| bare_name(name)).collect(),
             },
             CertificateError::UnsupportedSignatureAlgorithmContext { .. }
             | CertificateError::UnsupportedSignatureAlgorithmForPublicKeyContext { .. } => {
@@ -154,7 +154,7 @@ impl Fault {
 }
 
 /// Extracts the name from a text such as `DnsName("n1")` or `IpAddress(127.0.0.1)`.
-fn bare(presented: &str) -> String {
+fn bare_name(presented: &str) -> String {
     let inner = presented.split_once('(').and_then(|(_, rest)| rest.strip_suffix(')')).unwrap_or(presented);
     inner.trim_matches('"').to_owned()
 }

@@ -20,7 +20,7 @@ use thiserror::Error;
 use crate::{fault::ALGORITHMS, provider};
 
 /// Maximum size of a file, in bytes: enough for a bundle of a few hundred certificates.
-const MAX_BYTES: u64 = 1 << 20;
+const MAX_FILE_BYTES: u64 = 1 << 20;
 
 /// The files of a certificate (with any intermediate certificates) and of its private key.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -78,7 +78,7 @@ pub enum FileError {
 pub fn roots(path: &Path) -> Result<RootCertStore, FileError> {
     let mut roots = RootCertStore::empty();
     for certificate in certificates(path)? {
-        roots.add(certificate).map_err(|why| unusable(path, &why))?;
+        roots.add(certificate).map_err(|error| unusable(path, &error))?;
     }
     Ok(roots)
 }
@@ -89,13 +89,13 @@ pub fn roots(path: &Path) -> Result<RootCertStore, FileError> {
 /// [`FileError`] for the first file that cannot be used.
 pub fn certified(pair: &Pair) -> Result<Arc<CertifiedKey>, FileError> {
     let chain = certificates(&pair.certificate)?;
-    let key = key(&pair.key)?;
-    let certified = CertifiedKey::from_der(chain, key, &provider()).map_err(|why| match why {
+    let key = read_key(&pair.key)?;
+    let certified = CertifiedKey::from_der(chain, key, &provider()).map_err(|error| match error {
         rustls::Error::InconsistentKeys(_) => {
             FileError::Mismatch { certificate: pair.certificate.clone(), key: pair.key.clone() }
         }
-        rustls::Error::InvalidCertificate(why) => unusable(&pair.certificate, &why),
-        why => unusable(&pair.key, &format_args!("{why}; {ALGORITHMS}")),
+        rustls::Error::InvalidCertificate(error) => unusable(&pair.certificate, &error),
+        error => unusable(&pair.key, &format_args!("{error}; {ALGORITHMS}")),
     })?;
     warn_when_exposed(&pair.key);
     Ok(Arc::new(certified))
@@ -107,25 +107,25 @@ pub fn certified(pair: &Pair) -> Result<Arc<CertifiedKey>, FileError> {
 /// [`FileError`] if the file cannot be read, or holds no certificate.
 pub fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, FileError> {
     let text = read(path)?;
-    let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&text).collect();
-    match found {
-        Ok(found) if !found.is_empty() => Ok(found),
+    let parsed: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&text).collect();
+    match parsed {
+        Ok(parsed) if !parsed.is_empty() => Ok(parsed),
         Ok(_) => Err(not_pem(path, "certificate", &pem::Error::NoItemsFound)),
-        Err(why) => Err(not_pem(path, "certificate", &why)),
+        Err(error) => Err(not_pem(path, "certificate", &error)),
     }
 }
 
-fn key(path: &Path) -> Result<PrivateKeyDer<'static>, FileError> {
-    PrivateKeyDer::from_pem_slice(&read(path)?).map_err(|why| not_pem(path, "private key without a password", &why))
+fn read_key(path: &Path) -> Result<PrivateKeyDer<'static>, FileError> {
+    PrivateKeyDer::from_pem_slice(&read(path)?).map_err(|error| not_pem(path, "private key without a password", &error))
 }
 
 fn read(path: &Path) -> Result<Vec<u8>, FileError> {
-    let failed = |why: String| FileError::Read { path: path.into(), why };
-    let size = fs::metadata(path).map_err(|why| failed(why.to_string()))?.len();
-    if size > MAX_BYTES {
-        return Err(failed(format!("it has {size} bytes, allowed are {MAX_BYTES}")));
+    let failed = |error: String| FileError::Read { path: path.into(), why: error };
+    let size = fs::metadata(path).map_err(|error| failed(error.to_string()))?.len();
+    if size > MAX_FILE_BYTES {
+        return Err(failed(format!("it has {size} bytes, allowed are {MAX_FILE_BYTES}")));
     }
-    let bytes = fs::read(path).map_err(|why| failed(why.to_string()))?;
+    let bytes = fs::read(path).map_err(|error| failed(error.to_string()))?;
     match bytes.as_slice() {
         [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => Err(unusable(path, &"it is UTF-16: save it as UTF-8")),
         [0x30, 0x77 | 0x81 | 0x82, ..] => Err(unusable(path, &"it is DER or PKCS #12: convert it to PEM")),
@@ -134,22 +134,22 @@ fn read(path: &Path) -> Result<Vec<u8>, FileError> {
     }
 }
 
-fn not_pem(path: &Path, what: &'static str, why: &pem::Error) -> FileError {
+fn not_pem(path: &Path, kind: &'static str, error: &pem::Error) -> FileError {
     // The library's error quotes the faulty line byte by byte, which could reveal a private key.
-    let why = match why {
+    let error = match error {
         pem::Error::NoItemsFound => "none is in it",
         pem::Error::MissingSectionEnd { .. } => "it is cut off",
         _ => "it is damaged",
     };
-    FileError::NotPem { path: path.into(), what, why: why.to_owned() }
+    FileError::NotPem { path: path.into(), what: kind, why: error.to_owned() }
 }
 
-pub(crate) fn unusable(path: &Path, why: &dyn std::fmt::Display) -> FileError {
-    FileError::Unusable { path: path.into(), why: why.to_string() }
+pub(crate) fn unusable(path: &Path, reason: &dyn std::fmt::Display) -> FileError {
+    FileError::Unusable { path: path.into(), why: reason.to_string() }
 }
 
 fn warn_when_exposed(key: &Path) {
-    if let Some(mode) = fs::metadata(key).ok().map(|found| found.permissions().mode() & 0o777)
+    if let Some(mode) = fs::metadata(key).ok().map(|metadata| metadata.permissions().mode() & 0o777)
         && mode & 0o007 != 0
     {
         tracing::warn!(key = %key.display(), mode = %format_args!("{mode:o}"), "everybody on this machine can use this private key: chmod 600");

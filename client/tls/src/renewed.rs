@@ -11,7 +11,7 @@ use std::{
 use crate::FileError;
 
 /// Pause before unusable files are read again. A certificate may become valid meanwhile.
-const RETRY: Duration = Duration::from_secs(1);
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 type Load<T> = dyn Fn() -> Result<T, FileError> + Send + Sync;
 
@@ -25,7 +25,7 @@ pub struct Renewed<T> {
 }
 
 struct State<T> {
-    seen: Vec<Stamp>,
+    stamps: Vec<FileStamp>,
     /// The time of the last read.
     read_at: Instant,
     value: T,
@@ -34,7 +34,7 @@ struct State<T> {
 }
 
 /// Identifies the state of a file: device, inode, size and change time; none if the file is missing.
-type Stamp = Option<(u64, u64, u64, i64, i64)>;
+type FileStamp = Option<(u64, u64, u64, i64, i64)>;
 
 impl<T: Clone> Renewed<T> {
     /// Loads the value for the first time. `load` reads `files`.
@@ -52,7 +52,7 @@ impl<T: Clone> Renewed<T> {
         Ok(Self {
             files,
             load: Arc::new(load),
-            state: Arc::new(Mutex::new(State { seen, read_at: Instant::now(), value, fault: None })),
+            state: Arc::new(Mutex::new(State { stamps: seen, read_at: Instant::now(), value, fault: None })),
         })
     }
 
@@ -66,17 +66,17 @@ impl<T: Clone> Renewed<T> {
     #[must_use]
     pub fn look(&self) -> (T, Option<FileError>) {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
-        let now = stamps(&self.files);
-        let is_new = now != state.seen;
-        if is_new || state.fault.is_some() && state.read_at.elapsed() >= RETRY {
-            (state.seen, state.read_at) = (now, Instant::now());
+        let current_stamps = stamps(&self.files);
+        let has_changed = current_stamps != state.stamps;
+        if has_changed || state.fault.is_some() && state.read_at.elapsed() >= RETRY_INTERVAL {
+            (state.stamps, state.read_at) = (current_stamps, Instant::now());
             match (self.load)() {
                 Ok(value) => {
                     tracing::info!(files = ?self.files, "certificate files have changed: new connections use them");
                     (state.value, state.fault) = (value, None);
                 }
                 Err(why) => {
-                    if is_new {
+                    if has_changed {
                         tracing::warn!(%why, "certificate files have changed and cannot be used: the last good ones stay");
                     }
                     state.fault = Some(why);
@@ -87,10 +87,10 @@ impl<T: Clone> Renewed<T> {
     }
 }
 
-fn stamps(files: &[PathBuf]) -> Vec<Stamp> {
+fn stamps(files: &[PathBuf]) -> Vec<FileStamp> {
     let stamp = |file: &PathBuf| {
-        let found = fs::metadata(file).ok()?;
-        Some((found.dev(), found.ino(), found.size(), found.ctime(), found.ctime_nsec()))
+        let metadata = fs::metadata(file).ok()?;
+        Some((metadata.dev(), metadata.ino(), metadata.size(), metadata.ctime(), metadata.ctime_nsec()))
     };
     files.iter().map(stamp).collect()
 }

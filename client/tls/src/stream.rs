@@ -47,10 +47,10 @@ pub struct Stream<S> {
 
 #[derive(Debug)]
 enum Io<S> {
-    /// Plain text. `heard` counts the received bytes of [`SPEAKS_TLS`], as long as nothing else has arrived.
+    /// Plain text. `matched` counts the received bytes of [`SPEAKS_TLS`], as long as nothing else has arrived.
     Plain {
         io: S,
-        heard: Option<usize>,
+        matched: Option<usize>,
     },
     Tls(Box<TlsStream<S>>),
 }
@@ -58,7 +58,7 @@ enum Io<S> {
 impl<S> Stream<S> {
     /// A connection in plain text.
     pub fn plain(io: S, faults: Faults) -> Self {
-        Self { io: Io::Plain { io, heard: Some(0) }, faults }
+        Self { io: Io::Plain { io, matched: Some(0) }, faults }
     }
 
     /// A connection in TLS, after the handshake.
@@ -94,51 +94,51 @@ impl<S> Stream<S> {
     }
 
     /// Records the fault behind an error, and returns an error with the fault's message.
-    fn noted(&self, error: io::Error) -> io::Error {
+    fn record_error(&self, error: io::Error) -> io::Error {
         match Fault::of_io(&error) {
-            Some(fault) => self.fault(fault),
+            Some(fault) => self.record_fault(fault),
             None => error,
         }
     }
 
-    fn fault(&self, fault: Fault) -> io::Error {
+    fn record_fault(&self, fault: Fault) -> io::Error {
         self.faults.note(Some(fault.clone()));
         io::Error::new(io::ErrorKind::InvalidData, fault)
     }
 }
 
 /// Returns the number of matched bytes of [`SPEAKS_TLS`] after `bytes`; none if they do not match.
-fn listen(heard: usize, bytes: &[u8]) -> Option<usize> {
-    SPEAKS_TLS[heard..].starts_with(bytes).then_some(heard + bytes.len())
+fn match_tls_response(matched: usize, bytes: &[u8]) -> Option<usize> {
+    SPEAKS_TLS[matched..].starts_with(bytes).then_some(matched + bytes.len())
 }
 
 impl<S: AsyncRead + AsyncWrite + Unpin> AsyncRead for Stream<S> {
     fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         let before = buf.filled().len();
-        let polled = match &mut self.io {
+        let result = match &mut self.io {
             Io::Tls(io) => Pin::new(io.as_mut()).poll_read(cx, buf),
-            Io::Plain { io, heard } => {
-                let polled = Pin::new(io).poll_read(cx, buf);
-                *heard = heard.and_then(|heard| listen(heard, &buf.filled()[before..]));
-                if *heard == Some(SPEAKS_TLS.len()) {
-                    *heard = None;
+            Io::Plain { io, matched } => {
+                let result = Pin::new(io).poll_read(cx, buf);
+                *matched = matched.and_then(|matched| match_tls_response(matched, &buf.filled()[before..]));
+                if *matched == Some(SPEAKS_TLS.len()) {
+                    *matched = None;
                     buf.set_filled(before);
-                    return Poll::Ready(Err(self.fault(Fault::SpeaksTls)));
+                    return Poll::Ready(Err(self.record_fault(Fault::SpeaksTls)));
                 }
-                polled
+                result
             }
         };
-        polled.map_err(|error| self.noted(error))
+        result.map_err(|error| self.record_error(error))
     }
 }
 
 impl<S: AsyncRead + AsyncWrite + Unpin> AsyncWrite for Stream<S> {
     fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &[u8]) -> Poll<io::Result<usize>> {
-        let polled = match &mut self.io {
+        let result = match &mut self.io {
             Io::Plain { io, .. } => Pin::new(io).poll_write(cx, buf),
             Io::Tls(io) => Pin::new(io.as_mut()).poll_write(cx, buf),
         };
-        polled.map_err(|error| self.noted(error))
+        result.map_err(|error| self.record_error(error))
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
@@ -160,11 +160,11 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncWrite for Stream<S> {
         cx: &mut Context<'_>,
         bufs: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        let polled = match &mut self.io {
+        let result = match &mut self.io {
             Io::Plain { io, .. } => Pin::new(io).poll_write_vectored(cx, bufs),
             Io::Tls(io) => Pin::new(io.as_mut()).poll_write_vectored(cx, bufs),
         };
-        polled.map_err(|error| self.noted(error))
+        result.map_err(|error| self.record_error(error))
     }
 
     fn is_write_vectored(&self) -> bool {

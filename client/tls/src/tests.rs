@@ -21,7 +21,7 @@ use tokio_rustls::{TlsAcceptor, TlsConnector};
 use crate::{Authority, ClientTls, Fault, Faults, FileError, Pair, Renewed, SPEAKS_TLS, Stream, Subject, certified};
 
 /// Timeout that is long enough for any machine.
-const LIMIT: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A folder with an authority's certificate in it.
 struct Folder {
@@ -31,10 +31,10 @@ struct Folder {
 
 impl Folder {
     fn new() -> Self {
-        Self::of("test CA")
+        Self::with_authority("test CA")
     }
 
-    fn of(authority: &str) -> Self {
+    fn with_authority(authority: &str) -> Self {
         let (dir, authority) = (tempfile::tempdir().unwrap(), Authority::new(authority).unwrap());
         fs::write(dir.path().join("ca.pem"), authority.pem()).unwrap();
         Self { dir, authority }
@@ -49,19 +49,19 @@ impl Folder {
     }
 }
 
-fn refusal(pair: &Pair) -> String {
+fn load_error(pair: &Pair) -> String {
     certified(pair).unwrap_err().to_string()
 }
 
 #[test]
-fn each_file_that_cannot_be_used_is_named_with_what_is_wrong() {
+fn unusable_file_is_reported_with_path_and_reason() {
     let folder = Folder::new();
     let good = folder.issue(&Subject::node("n1", &[]));
     let other = folder.issue(&Subject::node("n2", &[]));
     certified(&good).unwrap();
 
     let missing = Pair { key: folder.path("missing"), ..good.clone() };
-    assert!(refusal(&missing).contains("missing: No such file"), "{}", refusal(&missing));
+    assert!(load_error(&missing).contains("missing: No such file"), "{}", load_error(&missing));
     let swapped = Pair { key: other.key.clone(), ..good.clone() };
     assert_eq!(
         certified(&swapped).unwrap_err(),
@@ -69,23 +69,27 @@ fn each_file_that_cannot_be_used_is_named_with_what_is_wrong() {
     );
     let not_pem = Pair { certificate: folder.path("text"), ..good.clone() };
     fs::write(&not_pem.certificate, "no certificate").unwrap();
-    assert!(refusal(&not_pem).contains("holds no certificate in PEM form: none is in it"), "{}", refusal(&not_pem));
+    assert!(
+        load_error(&not_pem).contains("holds no certificate in PEM form: none is in it"),
+        "{}",
+        load_error(&not_pem)
+    );
     let no_der = Pair { certificate: folder.path("der"), ..good.clone() };
     fs::write(&no_der.certificate, "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n").unwrap();
-    assert!(refusal(&no_der).contains("der cannot be used"), "{}", refusal(&no_der));
-    let torn = Pair { key: folder.path("torn"), ..good.clone() };
+    assert!(load_error(&no_der).contains("der cannot be used"), "{}", load_error(&no_der));
+    let truncated = Pair { key: folder.path("torn"), ..good.clone() };
     let key = fs::read_to_string(&good.key).unwrap();
-    fs::write(&torn.key, &key[..key.len() / 2]).unwrap();
-    let said = refusal(&torn);
-    assert!(said.contains("holds no private key without a password in PEM form: it is cut off"), "{said}");
-    assert!(!said.contains(key.lines().nth(1).unwrap()), "a key is never shown: {said}");
+    fs::write(&truncated.key, &key[..key.len() / 2]).unwrap();
+    let message = load_error(&truncated);
+    assert!(message.contains("holds no private key without a password in PEM form: it is cut off"), "{message}");
+    assert!(!message.contains(key.lines().nth(1).unwrap()), "a key is never shown: {message}");
     let huge = Pair { certificate: folder.path("huge"), ..good };
     fs::write(&huge.certificate, vec![b'x'; 2 << 20]).unwrap();
-    assert!(refusal(&huge).contains("it has 2097152 bytes, allowed are 1048576"), "{}", refusal(&huge));
+    assert!(load_error(&huge).contains("it has 2097152 bytes, allowed are 1048576"), "{}", load_error(&huge));
 }
 
 #[test]
-fn changed_files_are_taken_when_they_are_whole_and_fit() {
+fn changed_files_are_reloaded_when_complete_and_matching() {
     let folder = Folder::new();
     let pair = folder.issue(&Subject::node("n1", &[]));
     let load = pair.clone();
@@ -118,24 +122,24 @@ fn server(folder: &Path, pair: &Pair, want_client: bool) -> Arc<ServerConfig> {
 }
 
 /// Connects a client that expects `host` to a server. Returns the fault that each end sees.
-async fn meet(client: &ClientTls, server: Arc<ServerConfig>, host: &str) -> (Option<Fault>, Option<Fault>) {
-    let (near, far) = duplex(1 << 16);
-    let serving = tokio::spawn(serve(server, far));
+async fn handshake_faults(client: &ClientTls, server: Arc<ServerConfig>, host: &str) -> (Option<Fault>, Option<Fault>) {
+    let (client_io, server_io) = duplex(1 << 16);
+    let server_task = tokio::spawn(serve(server, server_io));
     let faults = Faults::default();
-    let connecting = TlsConnector::from(client.config()).connect(client.name(host).unwrap(), near).await;
-    let fault = match connecting {
+    let connection = TlsConnector::from(client.config()).connect(client.name(host).unwrap(), client_io).await;
+    let fault = match connection {
         Err(error) => Fault::of_io(&error),
         Ok(stream) => {
             let _ = Stream::tls(stream, faults.clone()).read_u8().await;
             faults.last()
         }
     };
-    (fault, timeout(LIMIT, serving).await.unwrap().unwrap())
+    (fault, timeout(TIMEOUT, server_task).await.unwrap().unwrap())
 }
 
 /// Sends one byte to a trusted client.
-async fn serve(config: Arc<ServerConfig>, far: DuplexStream) -> Option<Fault> {
-    match TlsAcceptor::from(config).accept(far).await {
+async fn serve(config: Arc<ServerConfig>, server_io: DuplexStream) -> Option<Fault> {
+    match TlsAcceptor::from(config).accept(server_io).await {
         Err(error) => Fault::of_io(&error),
         Ok(mut stream) => {
             let _ = stream.write_all(b"x").await;
@@ -146,9 +150,9 @@ async fn serve(config: Arc<ServerConfig>, far: DuplexStream) -> Option<Fault> {
 }
 
 #[tokio::test]
-async fn each_end_says_what_does_not_fit() {
+async fn failed_handshake_reports_fault_at_both_ends() {
     let folder = Folder::new();
-    let (stranger, namesake) = (Folder::of("another CA"), Folder::new());
+    let (other_ca, same_name_ca) = (Folder::with_authority("another CA"), Folder::new());
     let node = folder.issue(&Subject::node("n1", &["127.0.0.1"]));
     let mut old = Subject::node("old", &["127.0.0.1"]);
     old.until = old.from + Duration::from_secs(60);
@@ -157,52 +161,57 @@ async fn each_end_says_what_does_not_fit() {
     let plain = server(folder.dir.path(), &node, false);
     let strict = server(folder.dir.path(), &node, true);
 
-    assert_eq!(meet(&client(&folder, None), plain.clone(), "127.0.0.1").await, (None, None));
-    assert_eq!(meet(&client(&folder, Some(&alice)), strict.clone(), "n1").await, (None, None));
-    let (fault, _) = meet(&client(&folder, None), plain.clone(), "n2").await;
+    assert_eq!(handshake_faults(&client(&folder, None), plain.clone(), "127.0.0.1").await, (None, None));
+    assert_eq!(handshake_faults(&client(&folder, Some(&alice)), strict.clone(), "n1").await, (None, None));
+    let (fault, _) = handshake_faults(&client(&folder, None), plain.clone(), "n2").await;
     let names = vec!["n1".to_owned(), "127.0.0.1".to_owned()];
     assert_eq!(fault, Some(Fault::WrongHost { wanted: "n2".to_owned(), names }));
-    let (fault, back) = meet(&client(&stranger, None), plain.clone(), "127.0.0.1").await;
+    let (fault, peer_fault) = handshake_faults(&client(&other_ca, None), plain.clone(), "127.0.0.1").await;
     assert_eq!(fault, Some(Fault::UnknownIssuer));
-    assert_eq!(back, Some(Fault::Refused("it is not signed by the CA trusted there")));
-    let (fault, back) = meet(&client(&namesake, None), plain, "127.0.0.1").await;
+    assert_eq!(peer_fault, Some(Fault::Refused("it is not signed by the CA trusted there")));
+    let (fault, peer_fault) = handshake_faults(&client(&same_name_ca, None), plain, "127.0.0.1").await;
     assert_eq!(fault, Some(Fault::UnknownIssuer), "of the same name");
-    assert_eq!(back, Some(Fault::Refused("its signature is not that of the CA trusted there")));
-    let (fault, _) = meet(&client(&folder, None), server(folder.dir.path(), &old, false), "127.0.0.1").await;
+    assert_eq!(peer_fault, Some(Fault::Refused("its signature is not that of the CA trusted there")));
+    let (fault, _) =
+        handshake_faults(&client(&folder, None), server(folder.dir.path(), &old, false), "127.0.0.1").await;
     assert_eq!(fault, Some(Fault::Expired));
 
-    let (fault, back) = meet(&client(&folder, None), strict.clone(), "n1").await;
-    assert_eq!((fault, back), (Some(Fault::Refused("there is none, and it wants one")), Some(Fault::NoCertificate)));
-    let bob = stranger.issue(&Subject::client("bob"));
-    let (fault, back) = meet(&client(&folder, Some(&bob)), strict.clone(), "n1").await;
+    let (fault, peer_fault) = handshake_faults(&client(&folder, None), strict.clone(), "n1").await;
     assert_eq!(
-        (fault, back),
+        (fault, peer_fault),
+        (Some(Fault::Refused("there is none, and it wants one")), Some(Fault::NoCertificate))
+    );
+    let bob = other_ca.issue(&Subject::client("bob"));
+    let (fault, peer_fault) = handshake_faults(&client(&folder, Some(&bob)), strict.clone(), "n1").await;
+    assert_eq!(
+        (fault, peer_fault),
         (Some(Fault::Refused("it is not signed by the CA trusted there")), Some(Fault::UnknownIssuer))
     );
-    let (fault, back) = meet(&client(&folder, Some(&old)), strict, "n1").await;
-    assert_eq!((fault, back), (Some(Fault::Refused("it is expired, or not valid yet")), Some(Fault::Expired)));
+    let (fault, peer_fault) = handshake_faults(&client(&folder, Some(&old)), strict, "n1").await;
+    assert_eq!((fault, peer_fault), (Some(Fault::Refused("it is expired, or not valid yet")), Some(Fault::Expired)));
 }
 
 #[tokio::test]
 async fn tls_and_plain_text_recognise_each_other() {
     let folder = Folder::new();
-    let (near, mut far) = duplex(1 << 16);
-    far.write_all(SPEAKS_TLS).await.unwrap();
+    let (client_io, mut server_io) = duplex(1 << 16);
+    server_io.write_all(SPEAKS_TLS).await.unwrap();
     let faults = Faults::default();
-    Stream::plain(near, faults.clone()).read_to_end(&mut Vec::new()).await.unwrap_err();
+    Stream::plain(client_io, faults.clone()).read_to_end(&mut Vec::new()).await.unwrap_err();
     assert_eq!(faults.last(), Some(Fault::SpeaksTls));
 
     let client = ClientTls::new(folder.path("ca.pem"), None, None).unwrap();
     for plain in [&b"\0\0\0\x04\0\0\0\0\0"[..], b"HTTP/1.1 400 Bad Request\r\n"] {
-        let (near, mut far) = duplex(1 << 16);
-        far.write_all(plain).await.unwrap();
-        let error = TlsConnector::from(client.config()).connect(client.name("n1").unwrap(), near).await.unwrap_err();
+        let (client_io, mut server_io) = duplex(1 << 16);
+        server_io.write_all(plain).await.unwrap();
+        let error =
+            TlsConnector::from(client.config()).connect(client.name("n1").unwrap(), client_io).await.unwrap_err();
         assert_eq!(Fault::of_io(&error), Some(Fault::PlainText));
     }
 }
 
 #[test]
-fn what_an_end_that_speaks_tls_answers_is_two_whole_frames() {
+fn tls_only_response_is_two_complete_http2_frames() {
     let (settings, goaway) = SPEAKS_TLS.split_at(9);
     assert_eq!(settings, [0, 0, 0, 4, 0, 0, 0, 0, 0]);
     let length = goaway.iter().take(3).fold(0, |length, &byte| length << 8 | usize::from(byte));
@@ -210,7 +219,7 @@ fn what_an_end_that_speaks_tls_answers_is_two_whole_frames() {
 }
 
 #[test]
-fn a_key_is_written_for_its_owner_alone() {
+fn key_file_is_readable_only_by_owner() {
     let folder = Folder::new();
     let pair = folder.issue(&Subject::node("n1", &[]));
     assert_eq!(fs::metadata(pair.key).unwrap().permissions().mode() & 0o777, 0o600);

@@ -48,7 +48,7 @@ const INTERNAL: [&str; 2] = ["quorate.peer.v1", "quorate.store.v1"];
 
 fn main() -> Result<()> {
     let root = root()?;
-    let committed = committed(&root);
+    let committed = output_folder(&root);
     fs::create_dir_all(&committed)?;
     for (name, content) in generate(&root)? {
         fs::write(committed.join(name), content)?;
@@ -58,18 +58,18 @@ fn main() -> Result<()> {
 
 /// Returns the path of `proto/`. It is read at run time, because several copies of the tree may share a target folder.
 fn root() -> Result<PathBuf> {
-    let own = env::var_os("CARGO_MANIFEST_DIR").map(PathBuf::from).context("run it through cargo")?;
-    Ok(own.parent().context("codegen lies in proto/")?.to_owned())
+    let manifest_dir = env::var_os("CARGO_MANIFEST_DIR").map(PathBuf::from).context("run it through cargo")?;
+    Ok(manifest_dir.parent().context("codegen lies in proto/")?.to_owned())
 }
 
-fn committed(root: &Path) -> PathBuf {
+fn output_folder(root: &Path) -> PathBuf {
     root.join("src/gen")
 }
 
 /// Generates the stubs and the descriptor set of the schema under `root`, keyed by file name.
 fn generate(root: &Path) -> Result<BTreeMap<PathBuf, Vec<u8>>> {
-    let fresh = tempfile::tempdir()?;
-    let out = fresh.path();
+    let temp = tempfile::tempdir()?;
+    let out = temp.path();
     let mut compiler = protox::Compiler::new([root])?;
     compiler.include_source_info(true).include_imports(true);
     compiler.open_files(FILES)?;
@@ -85,11 +85,11 @@ fn generate(root: &Path) -> Result<BTreeMap<PathBuf, Vec<u8>>> {
         .compile_fds(public)
         .context("cannot generate the public stubs")?;
     // The codec finds a message in the schema by its name.
-    let mut named = prost_build::Config::new();
-    named.enable_type_names();
+    let mut config = prost_build::Config::new();
+    config.enable_type_names();
     // The transport opens its connections itself.
     let internal = stubs().codec_path("crate::codec::PeerCodec").build_transport(false);
-    internal.compile_fds_with_config(peer, named).context("cannot generate the stubs for peers")?;
+    internal.compile_fds_with_config(peer, config).context("cannot generate the stubs for peers")?;
     read_all(out)
 }
 
@@ -106,12 +106,12 @@ fn read_all(folder: &Path) -> Result<BTreeMap<PathBuf, Vec<u8>>> {
 mod tests {
     #![allow(clippy::unwrap_used)]
 
-    use super::{committed, generate, read_all, root};
+    use super::{generate, output_folder, read_all, root};
 
     #[test]
-    fn the_stubs_are_those_of_the_schema() {
+    fn committed_stubs_match_schema() {
         let root = root().unwrap();
-        let same = generate(&root).unwrap() == read_all(&committed(&root)).unwrap();
+        let same = generate(&root).unwrap() == read_all(&output_folder(&root)).unwrap();
         assert!(same, "proto/src/gen differs from the schema: run `make fix` and commit the result");
     }
 }

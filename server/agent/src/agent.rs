@@ -6,14 +6,14 @@
 
 mod bootstrap;
 mod carrier;
+mod descriptors;
 mod disk;
-mod files;
 mod folder;
 mod free_space;
+mod health;
 mod listeners;
 mod lost_files;
-mod pulse;
-mod remembered;
+mod peer_addresses;
 mod signals;
 mod socket;
 mod starts;
@@ -22,7 +22,7 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use quorate_core::{
     Node,
-    coordination::{Patience, Reply},
+    coordination::{Reply, WaitUntil},
     types::{Identity, NodeId, SeatAbility},
     wire::{Act, Answer},
 };
@@ -36,44 +36,44 @@ use tokio_util::sync::CancellationToken;
 
 pub use self::listeners::Listeners;
 use self::{
-    disk::Disk,
-    files::Room,
-    pulse::{Alive, Pulse},
+    descriptors::ConnectionBudget,
+    disk::DiskMonitor,
+    health::{HealthMonitor, LastResponse},
     signals::Signals,
 };
 use crate::{
-    above::{Above, Below, SeatTls, http_address},
+    above::{ClusterAbove, ClusterBelow, SeatTls, http_address},
     access::keys::ServiceKeys,
     admission,
-    api::{self, AllowedHosts, AtLayer, IntakeLayer, Passage},
-    certificates::Caretaker,
+    api::{self, AllowedHosts, ApiLayers, LevelRouterLayer, RequestLimitLayer},
+    certificates::CertificateMonitor,
     config::{Config, LimitsConfig},
     definition,
     dns::Dns,
-    driver::{Ended, Handle, Keep},
+    driver::{DriverExit, Handle, NodeStorage},
     ended::Reporter,
     error::AgentError,
     http,
-    level::{Beginning, Level, VERSION},
+    level::{Level, LevelInputs, VERSION},
     metrics::Metrics,
     own_program::OWN_PROGRAM,
     problems::Problems,
-    services::{self, Supervisor, Ways},
+    services::{self, Supervisor, SupervisorChannels},
     store,
-    tls::{ApiTls, Known, PeerTls},
-    transport::{Connector, EndedHolder, Entrance, Listening},
+    tls::{ApiTls, KnownCertificates, PeerTls},
+    transport::{ConnectionLimits, Connector, EndedHolder, ListenSockets},
     upgrade,
 };
 
 /// A second signal within this time counts as a duplicate of the first. Some supervisors send a signal twice.
-const SAME_SIGNAL: Duration = Duration::from_secs(1);
+const DUPLICATE_SIGNAL_WINDOW: Duration = Duration::from_secs(1);
 /// Maximum bytes of a peer's connection up to its first frame, which identifies the peer.
-const FIRST_FRAME: usize = 64 * 1024;
+const MAX_FIRST_FRAME_BYTES: usize = 64 * 1024;
 /// Maximum bytes of a client's connection up to the head of its first request. The whole request may arrive with the
 /// head.
-const FIRST_REQUEST: usize = 4 * 1024 * 1024;
+const MAX_FIRST_REQUEST_BYTES: usize = 4 * 1024 * 1024;
 /// Maximum number of clients over the limit that are accepted at once, only to receive the limit error.
-const SPARE: usize = 32;
+const MAX_SPARE_CLIENTS: usize = 32;
 /// Time that a departure may take beyond its own limit. After that, the agent stops without it.
 const LEAVE_SLACK: Duration = Duration::from_secs(5);
 /// Grace period for HTTP requests when the agent stops.
@@ -97,10 +97,10 @@ pub struct Agent {
     cancel: CancellationToken,
     stopping: CancellationToken,
     restart: CancellationToken,
-    driver: JoinHandle<Ended>,
+    driver: JoinHandle<DriverExit>,
     api: JoinHandle<Result<(), String>>,
     http: JoinHandle<()>,
-    leave_limit: Duration,
+    leave_timeout: Duration,
     _socket: Option<socket::SocketFile>,
 }
 
@@ -116,15 +116,15 @@ impl Agent {
         runtimes: Runtimes<'_>,
         problems: Problems,
     ) -> Result<Self, AgentError> {
-        let room = files::make_room(config, &problems);
+        let budget = descriptors::raise_limit(config, &problems);
         let serving = runtimes.serving;
-        let known = Known::load(&config.data_dir);
-        let tls = tls(config, &known)?;
+        let known = KnownCertificates::load(&config.data_dir);
+        let tls = load_tls(config, &known)?;
         let set_aside = folder::set_aside_report(&config.data_dir);
-        let folder::Opened { store, identity, durable, council, damage } =
+        let folder::OpenedFolder { store, identity, durable, consensus: consensus_handle, damage } =
             folder::open(config, runtimes.consensus, &problems).await?;
-        let (starts, store) = (store.starts(), Arc::new(store));
-        let admission = admission::prepare(config, tls.peer.as_ref(), &durable, &council)?;
+        let (starts, store) = (store.start_count(), Arc::new(store));
+        let admission = admission::prepare(config, tls.peer.as_ref(), &durable, &consensus_handle)?;
         let mut settings = config.settings(identity.clone());
         if !bootstrap::may_form(config, tls.peer.as_ref(), &durable, &listeners.peers).await? {
             Arc::make_mut(&mut settings.profile).bootstrap_expect = 0;
@@ -133,53 +133,63 @@ impl Agent {
         Arc::make_mut(&mut settings.profile).seat =
             seat_tls.as_ref().map_or(SeatAbility::Unconfigured, SeatTls::ability);
         let mut node = Node::new(settings, durable, seed(&identity)).map_err(AgentError::runtime)?;
-        node.set_machine(services::machine(), services::former_ids(&config.data_dir, identity.id));
+        node.set_machine(services::machine_id(), services::former_ids(&config.data_dir, identity.id));
         node.set_known_starts(store.known_starts());
         node.set_former_owners(store::peers::load_owners(&config.data_dir));
         tracing::info!(?identity, cluster = config.cluster, api = %config.api_listen, version = VERSION, "agent starts");
 
         let metrics = Metrics::new(VERSION, &config.cluster, config.node_name.as_str());
         let cancel = CancellationToken::new();
-        let caretaker = Caretaker {
+        let certificate_monitor = CertificateMonitor {
             peer: tls.peer.clone(),
             api: tls.api.clone(),
             known: (known, config.data_dir.clone()),
             metrics: metrics.clone(),
             problems: problems.clone(),
         };
-        tokio::spawn(caretaker.run(cancel.clone()));
+        tokio::spawn(certificate_monitor.run(cancel.clone()));
         let service_keys = ServiceKeys::default();
-        let (supervisor, services) = supervisor(config, identity.id, &runtimes, service_keys.clone()).await?;
-        let (dead, carriers) = watch::channel(BTreeSet::new());
-        tokio::spawn(carrier::run(config.networks.clone(), dead));
-        let disk = Disk::new(metrics.clone(), problems.clone());
+        let (supervisor, services) = new_supervisor(config, identity.id, &runtimes, service_keys.clone()).await?;
+        let (carrier_sender, carriers) = watch::channel(BTreeSet::new());
+        tokio::spawn(carrier::run(config.networks.clone(), carrier_sender));
+        let disk = DiskMonitor::new(metrics.clone(), problems.clone());
         let stopping = CancellationToken::new();
         let connector = Connector { tls: tls.peer, dns: Dns::new(&config.discovery.dns_servers) };
-        let beginning = Beginning {
+        let inputs = LevelInputs {
             config,
             node,
             identity,
             starts,
-            keep: Keep::Folder(disk.writer(store.clone())),
-            council,
+            storage: NodeStorage::Folder(disk.writer(store.clone())),
+            consensus: consensus_handle,
             services,
             service_keys,
-            serving,
+            client_runtime: serving,
             carriers,
             listeners: listeners.peers,
-            entrance: peer_entrance(&config.limits, room, &metrics),
+            connection_limits: peer_limits(&config.limits, budget, &metrics),
             connector: connector.clone(),
             metrics: metrics.clone(),
             problems: problems.clone(),
         };
-        let level = Level::start(beginning, &cancel, &stopping);
-        let Level { handle, driver, context, traffic, ended, tunnels, admissions, findings, restart } = level;
+        let level = Level::start(inputs, &cancel, &stopping);
+        let Level {
+            handle,
+            driver,
+            context,
+            traffic,
+            ended_holders: ended,
+            tunnels,
+            admissions,
+            discovery_sink: discovered,
+            restart,
+        } = level;
         if let Some((admission, calls)) = admission.zip(admissions) {
             admission.start(&context, calls, serving, &cancel);
         }
         let above = config.above.as_deref().zip(seat_tls).map(|(above, seat_tls)| {
             let (serving, consensus) = (serving.clone(), runtimes.consensus.clone());
-            let below = Below {
+            let below = ClusterBelow {
                 name: config.node_name.clone(),
                 handle: handle.clone(),
                 connector,
@@ -187,62 +197,67 @@ impl Agent {
                 consensus,
                 problems: problems.clone(),
                 metrics: metrics.clone(),
-                http_address: http_address(config.http_listen, &context.about.api_address),
-                api_address: context.about.api_address.clone(),
+                http_address: http_address(config.http_listen, &context.info.api_address),
+                api_address: context.info.api_address.clone(),
             };
-            Above::start(above.clone(), seat_tls, below, tunnels, &cancel)
+            ClusterAbove::start(above.clone(), seat_tls, below, tunnels, &cancel)
         });
-        let at = AtLayer::new(&config.cluster, above.map(|above| (above.names(), above.calls())));
+        let at_layer = LevelRouterLayer::new(&config.cluster, above.map(|above| (above.names(), above.calls())));
         serving.spawn(end_holders(ended, context.clone()));
         let free_space = free_space::watch(handle.clone(), (&config.data_dir).into(), problems.clone());
         serving.spawn(cancel.clone().run_until_cancelled_owned(free_space));
-        let values = handle.own_values().map(|values| values.store().clone());
+        let values = handle.local_values().map(|values| values.store().clone());
         let lost_files = lost_files::watch(config.data_dir.clone(), values, problems.clone());
         serving.spawn(cancel.clone().run_until_cancelled_owned(lost_files));
         runtimes.services.spawn(supervisor.run());
         let (folder, name) = (config.data_dir.clone(), config.node_name.clone());
         tokio::spawn(starts::record(Arc::downgrade(&store), handle.clone()));
-        tokio::spawn(cancel.clone().run_until_cancelled_owned(remembered::run(folder, name, handle.clone(), findings)));
+        tokio::spawn(cancel.clone().run_until_cancelled_owned(peer_addresses::run(
+            folder,
+            name,
+            handle.clone(),
+            discovered,
+        )));
 
         let limits = &config.limits;
-        let clients = client_entrance(limits, room, &metrics);
-        let intake = IntakeLayer::new(&metrics, clients.patience);
-        let allowed = AllowedHosts::new(config, tls.api.clone(), &metrics);
-        let page = config.http_page.then(|| api::page_calls(&context, intake.clone(), at.clone()));
+        let clients = client_limits(limits, budget, &metrics);
+        let intake = RequestLimitLayer::new(&metrics, clients.probation_timeout);
+        let allowed_hosts = AllowedHosts::new(config, tls.api.clone(), &metrics);
+        let page = config.http_page.then(|| api::page_service(&context, intake.clone(), at_layer.clone()));
         let (unix, socket) = {
-            let _within = serving.enter();
+            let _runtime_guard = serving.enter();
             socket::listen(config, &problems).unzip()
         };
         let api = serving.spawn(api::serve(
-            Listening { tcp: listeners.api, unix },
+            ListenSockets { tcp: listeners.api, unix },
             context,
-            Passage { allowed: allowed.clone(), intake, at },
+            ApiLayers { allowed_hosts: allowed_hosts.clone(), request_limit: intake, level_router: at_layer },
             clients,
             tls.api,
             limits.keepalive,
         ));
-        let alive = Alive::new();
-        let pulse = Pulse {
+        let last_response = LastResponse::new();
+        let health = HealthMonitor {
             set_aside,
             damage,
             handle: handle.clone(),
-            alive: alive.clone(),
+            last_response: last_response.clone(),
             metrics: metrics.clone(),
             traffic,
             disk,
             problems: problems.clone(),
         };
-        tokio::spawn(cancel.clone().run_until_cancelled_owned(pulse.run()));
-        let sources = pulse::sources(handle.clone(), alive, metrics, problems, allowed, page);
+        tokio::spawn(cancel.clone().run_until_cancelled_owned(health.run()));
+        let sources = health::http_sources(handle.clone(), last_response, metrics, problems, allowed_hosts, page);
         let http_cancel = cancel.clone();
         let http = serving.spawn(async move {
-            let Some(door) = listeners.http else { return };
-            if let Some(listener) = http_cancel.run_until_cancelled(door.listener()).await {
-                http::serve(listener, sources, http_cancel, room.http).await;
+            let Some(http_listener) = listeners.http else { return };
+            if let Some(listener) = http_cancel.run_until_cancelled(http_listener.listener()).await {
+                http::serve(listener, sources, http_cancel, budget.http).await;
             }
         });
-        let leave_limit = config.timing.leave_timeout + LEAVE_SLACK;
-        Ok(Self { handle, cancel, stopping, restart, driver, api, http, leave_limit, _socket: socket })
+        let leave_timeout = config.timing.leave_timeout + LEAVE_SLACK;
+        Ok(Self { handle, cancel, stopping, restart, driver, api, http, leave_timeout, _socket: socket })
     }
 
     /// Returns the handle of the agent's driver.
@@ -264,31 +279,31 @@ impl Agent {
     pub async fn run_until(mut self, stop: impl Future<Output = ()>) -> Result<(), AgentError> {
         let ended = tokio::select! {
             ended = &mut self.driver => ended,
-            served = &mut self.api => return self.api_failed(served.map_err(AgentError::runtime)?).await,
+            result = &mut self.api => return self.api_failed(result.map_err(AgentError::runtime)?).await,
             () = stop => self.leave().await,
         };
         let outcome = match ended.map_err(AgentError::runtime)? {
-            Ended::Departed { is_shutdown: true, .. } => Err(AgentError::Shutdown),
-            Ended::Departed { confirmed, .. } => {
+            DriverExit::Departed { is_shutdown: true, .. } => Err(AgentError::Shutdown),
+            DriverExit::Departed { confirmed, .. } => {
                 tracing::info!(confirmed, "the node has left the cluster");
                 Ok(())
             }
-            Ended::Cancelled | Ended::Over => Ok(()),
-            Ended::Outdated { newest } => Err(AgentError::Outdated { newest }),
-            Ended::Unsupported(features) => Err(AgentError::Unsupported(features)),
-            Ended::Superseded => Err(AgentError::Superseded),
-            Ended::Damaged => Err(AgentError::Renewed),
-            Ended::StorageFailed => Err(AgentError::Disk),
+            DriverExit::Cancelled | DriverExit::Over => Ok(()),
+            DriverExit::Outdated { newest } => Err(AgentError::Outdated { newest }),
+            DriverExit::Unsupported(features) => Err(AgentError::Unsupported(features)),
+            DriverExit::Superseded => Err(AgentError::Superseded),
+            DriverExit::Damaged => Err(AgentError::Renewed),
+            DriverExit::StorageFailed => Err(AgentError::Disk),
         };
         self.close().await;
         outcome
     }
 
-    async fn leave(&mut self) -> Result<Ended, tokio::task::JoinError> {
+    async fn leave(&mut self) -> Result<DriverExit, tokio::task::JoinError> {
         let handle = self.handle.clone();
-        let handover = handle.look(|access| access.handover_time()).await.unwrap_or_default();
+        let handover = handle.inspect(|access| access.handover_time()).await.unwrap_or_default();
         tokio::spawn(async move { handle.leave().await });
-        if let Ok(ended) = timeout(self.leave_limit + handover, &mut self.driver).await {
+        if let Ok(ended) = timeout(self.leave_timeout + handover, &mut self.driver).await {
             return ended;
         }
         tracing::warn!(
@@ -308,11 +323,11 @@ impl Agent {
         let _ = timeout(HTTP_GRACE, self.http).await;
     }
 
-    async fn api_failed(self, served: Result<(), String>) -> Result<(), AgentError> {
+    async fn api_failed(self, result: Result<(), String>) -> Result<(), AgentError> {
         self.cancel.cancel();
         let _ = self.driver.await;
-        let why = served.err().unwrap_or_else(|| "the server ended unexpectedly".into());
-        Err(AgentError::Runtime(format!("the API failed: {why}")))
+        let error = result.err().unwrap_or_else(|| "the server ended unexpectedly".into());
+        Err(AgentError::Runtime(format!("the API failed: {error}")))
     }
 }
 
@@ -324,21 +339,21 @@ impl Agent {
 pub async fn run(config: Config, runtimes: Runtimes<'_>) -> Result<(), AgentError> {
     let problems = Problems::default();
     runtimes.services.spawn(upgrade::reap_inherited());
-    folder::until_usable(&config.data_dir).await;
+    folder::wait_until_usable(&config.data_dir).await;
     let listeners = Listeners::bind(&config, runtimes.serving, &problems).await?;
     let mut signals = Signals::new()?;
     let agent = Agent::start(&config, listeners, runtimes, problems).await?;
     let cancel = agent.cancel();
-    let asked = CancellationToken::new();
-    let leave = asked.clone();
+    let stop_requested = CancellationToken::new();
+    let leave = stop_requested.clone();
     tokio::spawn(async move {
         let signal = signals.next().await;
         tracing::info!(signal, "leaving the cluster; a second signal stops the agent at once");
         leave.cancel();
-        let begun = Instant::now();
+        let first_signal_at = Instant::now();
         let signal = loop {
             let signal = signals.next().await;
-            if begun.elapsed() >= SAME_SIGNAL {
+            if first_signal_at.elapsed() >= DUPLICATE_SIGNAL_WINDOW {
                 break signal;
             }
         };
@@ -346,16 +361,16 @@ pub async fn run(config: Config, runtimes: Runtimes<'_>) -> Result<(), AgentErro
         cancel.cancel();
     });
     let restart = agent.restart.clone();
-    let stop = async { asked.run_until_cancelled(restart.cancelled()).await.unwrap_or_default() };
+    let stop = async { stop_requested.run_until_cancelled(restart.cancelled()).await.unwrap_or_default() };
     match agent.run_until(stop).await {
         // A signal during the restart stops the agent for good.
-        Ok(()) if restart.is_cancelled() && !asked.is_cancelled() => Err(AgentError::Restart),
+        Ok(()) if restart.is_cancelled() && !stop_requested.is_cancelled() => Err(AgentError::Restart),
         Err(AgentError::Outdated { newest }) => {
-            let kept = store::renew(&config.data_dir, &config.cluster, &config.node_name, newest)?;
+            let old_data = store::renew_identity(&config.data_dir, &config.cluster, &config.node_name, newest)?;
             tracing::warn!(
                 "the data folder is an old copy, or was made with a clock that was behind: the cluster knows start {newest} of this \
                  node. The node joins as a new one; its old data is in {}",
-                kept.display()
+                old_data.display()
             );
             Err(AgentError::Renewed)
         }
@@ -380,8 +395,8 @@ struct Tls {
 }
 
 /// Reads the files for TLS, before anything is changed.
-fn tls(config: &Config, known: &Known) -> Result<Tls, AgentError> {
-    let peer = PeerTls::configured(&config.tls, &config.node_name, &config.data_dir, known)?;
+fn load_tls(config: &Config, known: &KnownCertificates) -> Result<Tls, AgentError> {
+    let peer = PeerTls::from_config(&config.tls, &config.node_name, &config.data_dir, known)?;
     let files = config.tls.api.as_ref().map(ApiTls::load).transpose();
     let files = files.map_err(|source| AgentError::Tls { key: "tls.api", source })?;
     let issued = peer.as_ref().and_then(PeerTls::credentials).filter(|_| config.tls.api_authority).cloned();
@@ -396,7 +411,7 @@ pub fn check_tls_files(config: &Config) -> Result<(), AgentError> {
     let levels = std::iter::successors(Some(config), |level| level.above.as_deref());
     for (level, files) in levels.filter_map(|level| Some((level, level.tls.peer.as_ref()?))) {
         let key = if level.level == 0 { "tls.peer" } else { "above.tls.peer" };
-        let loaded = PeerTls::load(files, &level.node_name, &Known::load(&level.data_dir));
+        let loaded = PeerTls::load(files, &level.node_name, &KnownCertificates::load(&level.data_dir));
         loaded.map_err(|source| AgentError::Tls { key, source })?;
     }
     let api = config.tls.api.as_ref().map(ApiTls::load).transpose();
@@ -404,68 +419,68 @@ pub fn check_tls_files(config: &Config) -> Result<(), AgentError> {
 }
 
 /// Creates the supervisor of services, with the instances that earlier starts of the agent have left running.
-async fn supervisor(
+async fn new_supervisor(
     config: &Config,
     id: NodeId,
     runtimes: &Runtimes<'_>,
     keys: ServiceKeys,
-) -> Result<(Supervisor, Ways), AgentError> {
+) -> Result<(Supervisor, SupervisorChannels), AgentError> {
     let reporter = Reporter::new(config, id).ok();
-    let place = services::Place {
+    let environment = services::ServiceEnv {
         root: config.data_dir.join("services"),
         runner: vec![OWN_PROGRAM.into(), "runner".into()],
         node: config.node_name.to_string(),
         endpoint: config.api_listen.to_string(),
-        bus: std::env::var(definition::BUS).ok(),
+        bus: std::env::var(definition::BUS_VARIABLE).ok(),
         reporter,
         keys,
         users: config.access.service_users.as_deref().map(Into::into),
     };
-    let looked = place.clone();
-    let found = runtimes.services.spawn(async move { services::look(&looked).await });
-    let found = found.await.map_err(AgentError::runtime)?.map_err(AgentError::runtime)?;
-    let _within = runtimes.services.enter();
-    Ok(Supervisor::new(place, found))
+    let scanned = environment.clone();
+    let instances = runtimes.services.spawn(async move { services::find_inherited(&scanned).await });
+    let instances = instances.await.map_err(AgentError::runtime)?.map_err(AgentError::runtime)?;
+    let _runtime_guard = runtimes.services.enter();
+    Ok(Supervisor::new(environment, instances))
 }
 
 /// Frees the locks and ends the duties of services that ended after their agents were killed.
 async fn end_holders(ended: Option<mpsc::Receiver<EndedHolder>>, context: Arc<api::Context>) {
     let Some(mut ended) = ended else { return };
-    while let Some(EndedHolder { request, node, answer }) = ended.recv().await {
+    while let Some(EndedHolder { request, node, reply }) = ended.recv().await {
         let context = context.clone();
         tokio::spawn(async move {
             let act = request.act.clone();
-            let Ok(mut call) = context.handle.coordinate(request, Patience::Answer).await else { return };
+            let Ok(mut call) = context.handle.coordinate(request, WaitUntil::Answer).await else { return };
             if let Some(Reply::Answer(Answer { outcome, .. })) = call.next().await {
                 // A slow stop outlasts the lock. Tokens of different clusters may be equal, so the node must match then.
                 if let Act::HolderEnded { path, token } = act {
                     context.end_duty(&path, token, |holder| outcome.is_ok() || node == Some(holder.id)).await;
                 }
                 // The sender of the report may have given up.
-                let _ = answer.send(outcome.map(drop));
+                let _ = reply.send(outcome.map(drop));
             }
         });
     }
 }
 
-fn peer_entrance(limits: &LimitsConfig, room: Room, metrics: &Metrics) -> Entrance {
-    Entrance {
-        limit: room.peers,
-        spare: 0,
-        patience: limits.handshake_timeout,
-        first_bytes: FIRST_FRAME,
-        turned_away: metrics.turned_away("peers"),
+fn peer_limits(limits: &LimitsConfig, budget: ConnectionBudget, metrics: &Metrics) -> ConnectionLimits {
+    ConnectionLimits {
+        max_connections: budget.peers,
+        spare_connections: 0,
+        probation_timeout: limits.handshake_timeout,
+        probation_bytes: MAX_FIRST_FRAME_BYTES,
+        refused: metrics.turned_away("peers"),
     }
 }
 
 /// Returns the connection limits of the API. Clients over the limit get an error. The size of a request is checked
 /// where it is read.
-fn client_entrance(limits: &LimitsConfig, room: Room, metrics: &Metrics) -> Entrance {
-    Entrance {
-        limit: room.clients,
-        spare: SPARE.min(room.clients / 4),
-        patience: limits.handshake_timeout,
-        first_bytes: FIRST_REQUEST,
-        turned_away: metrics.turned_away("api"),
+fn client_limits(limits: &LimitsConfig, budget: ConnectionBudget, metrics: &Metrics) -> ConnectionLimits {
+    ConnectionLimits {
+        max_connections: budget.clients,
+        spare_connections: MAX_SPARE_CLIENTS.min(budget.clients / 4),
+        probation_timeout: limits.handshake_timeout,
+        probation_bytes: MAX_FIRST_REQUEST_BYTES,
+        refused: metrics.turned_away("api"),
     }
 }

@@ -158,12 +158,12 @@ pub fn parse() -> (Cli, ArgMatches) {
     let mut matches = Cli::command().get_matches();
     match Cli::from_arg_matches(&matches) {
         Ok(cli) => {
-            while let Some((_, below)) = matches.remove_subcommand() {
-                matches = below;
+            while let Some((_, sub_matches)) = matches.remove_subcommand() {
+                matches = sub_matches;
             }
             (cli, matches)
         }
-        Err(why) => why.format(&mut Cli::command()).exit(),
+        Err(error) => error.format(&mut Cli::command()).exit(),
     }
 }
 
@@ -203,18 +203,18 @@ mod tests {
     }
 
     #[test]
-    fn configurations_can_be_looked_at() {
+    fn config_check_and_show_are_parsed() {
         let parse =
-            |words: &[&str]| Cli::try_parse_from([&["quorated", "config"], words].concat()).map(|cli| cli.command);
-        for words in [&["check", "q.toml"][..], &["check", "--config", "q.toml"]] {
-            let Ok(Some(Command::Config(ConfigCommand::Check { file, config }))) = parse(words) else {
-                panic!("{words:?}")
+            |args: &[&str]| Cli::try_parse_from([&["quorated", "config"], args].concat()).map(|cli| cli.command);
+        for args in [&["check", "q.toml"][..], &["check", "--config", "q.toml"]] {
+            let Ok(Some(Command::Config(ConfigCommand::Check { file, config }))) = parse(args) else {
+                panic!("{args:?}")
             };
             assert_eq!(file.or(config).unwrap().to_str(), Some("q.toml"));
         }
         assert!(parse(&["check"]).is_err() && parse(&["check", "a", "--config", "b"]).is_err());
-        for words in [&["show", "q.toml", "--cluster", "c"][..], &["show", "--cluster", "c"]] {
-            assert!(matches!(parse(words), Ok(Some(Command::Config(ConfigCommand::Show { .. })))), "{words:?}");
+        for args in [&["show", "q.toml", "--cluster", "c"][..], &["show", "--cluster", "c"]] {
+            assert!(matches!(parse(args), Ok(Some(Command::Config(ConfigCommand::Show { .. })))), "{args:?}");
         }
     }
 }

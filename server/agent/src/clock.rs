@@ -45,7 +45,7 @@ impl Clock {
     }
 
     /// Waits until `due`, or for ever. After a suspension it may be late by the time of the suspension, because the runtime's timers stop meanwhile.
-    pub(crate) async fn until(&self, due: Option<Instant>) {
+    pub(crate) async fn sleep_until(&self, due: Option<Instant>) {
         match due {
             Some(due) => tokio::time::sleep(due.since(self.now().at)).await,
             None => std::future::pending().await,

@@ -23,7 +23,7 @@ use tokio::{
 };
 
 /// Time between two attempts to connect while none is answered.
-const CONNECT_AGAIN: Duration = Duration::from_millis(200);
+const CONNECT_RETRY_INTERVAL: Duration = Duration::from_millis(200);
 /// Service names may lead to at most this many hosts.
 const MAX_TARGETS: usize = 64;
 
@@ -45,14 +45,14 @@ impl Dns {
     /// # Errors
     /// The error of the look-up, or that of the last address.
     pub async fn connect(&self, address: &str) -> io::Result<TcpStream> {
-        let addresses = self.addresses(address).await?;
+        let addresses = self.socket_addresses(address).await?;
         let connect = || TcpStream::connect(addresses.as_slice());
         // TCP repeats a lost SYN only after a second. Short attempts in parallel with the first find a repaired network
         // sooner.
         let retries = async {
-            sleep(CONNECT_AGAIN).await;
+            sleep(CONNECT_RETRY_INTERVAL).await;
             loop {
-                if let Ok(result) = timeout(CONNECT_AGAIN, connect()).await {
+                if let Ok(result) = timeout(CONNECT_RETRY_INTERVAL, connect()).await {
                     return result;
                 }
             }
@@ -63,63 +63,63 @@ impl Dns {
         }
     }
 
-    async fn addresses(&self, address: &str) -> io::Result<Vec<SocketAddr>> {
+    async fn socket_addresses(&self, address: &str) -> io::Result<Vec<SocketAddr>> {
         if self.servers.is_empty() || address.parse::<SocketAddr>().is_ok() {
             return Ok(tokio::net::lookup_host(address).await?.collect());
         }
         let parts = address.rsplit_once(':').and_then(|(host, port)| Some((host, port.parse::<u16>().ok()?)));
         let (host, port) =
             parts.ok_or_else(|| io::Error::new(io::ErrorKind::InvalidInput, "the address has no port"))?;
-        let found = self.resolver().map_err(io::Error::other)?.lookup_ip(host).await.map_err(io::Error::other)?;
-        Ok(found.iter().map(|ip| SocketAddr::new(ip, port)).collect())
+        let lookup = self.resolver().map_err(io::Error::other)?.lookup_ip(host).await.map_err(io::Error::other)?;
+        Ok(lookup.iter().map(|ip| SocketAddr::new(ip, port)).collect())
     }
 
     /// Resolves the addresses of a host.
-    pub(crate) async fn host(&self, host: &str, port: u16) -> Result<Vec<Address>, String> {
+    pub(crate) async fn resolve_host(&self, host: &str, port: u16) -> Result<Vec<Address>, String> {
         if self.servers.is_empty() {
-            let found = tokio::net::lookup_host((host, port)).await.map_err(|why| why.to_string())?;
-            return Ok(found.map(|address| written(address.ip(), port)).collect());
+            let lookup = tokio::net::lookup_host((host, port)).await.map_err(|error| error.to_string())?;
+            return Ok(lookup.map(|address| to_address(address.ip(), port)).collect());
         }
-        let found = self.resolver()?.lookup_ip(host).await.map_err(|why| why.to_string())?;
-        Ok(found.iter().map(|ip| written(ip, port)).collect())
+        let lookup = self.resolver()?.lookup_ip(host).await.map_err(|error| error.to_string())?;
+        Ok(lookup.iter().map(|ip| to_address(ip, port)).collect())
     }
 
     /// Resolves the addresses of all hosts that offer a service. Hosts without an address are left out, unless no host
     /// has one.
-    pub(crate) async fn service(&self, name: &str) -> Result<Vec<Address>, String> {
-        let answer = self.resolver()?.srv_lookup(name).await.map_err(|why| why.to_string())?;
-        let targets = answer.answers().iter().filter_map(|record| match &record.data {
+    pub(crate) async fn resolve_service(&self, name: &str) -> Result<Vec<Address>, String> {
+        let response = self.resolver()?.srv_lookup(name).await.map_err(|error| error.to_string())?;
+        let targets = response.answers().iter().filter_map(|record| match &record.data {
             RData::SRV(target) if target.port != 0 && !target.target.is_root() => Some(target),
             _ => None,
         });
-        let mut found = Vec::new();
-        let mut failed = None;
+        let mut all_addresses = Vec::new();
+        let mut last_error = None;
         for SRV { target, port, .. } in targets.take(MAX_TARGETS) {
-            match self.host(&target.to_string(), *port).await {
-                Ok(addresses) => found.extend(addresses),
-                Err(why) => failed = Some(format!("{target}: {why}")),
+            match self.resolve_host(&target.to_string(), *port).await {
+                Ok(addresses) => all_addresses.extend(addresses),
+                Err(error) => last_error = Some(format!("{target}: {error}")),
             }
         }
-        match failed {
-            Some(why) if found.is_empty() => Err(why),
-            _ => Ok(found),
+        match last_error {
+            Some(error) if all_addresses.is_empty() => Err(error),
+            _ => Ok(all_addresses),
         }
     }
 
     fn resolver(&self) -> Result<TokioResolver, String> {
         let mut builder = if self.servers.is_empty() {
-            Resolver::builder_tokio().map_err(|why| format!("no DNS server is known: {why}"))?
+            Resolver::builder_tokio().map_err(|error| format!("no DNS server is known: {error}"))?
         } else {
-            let servers = self.servers.iter().map(server).collect();
+            let servers = self.servers.iter().map(name_server).collect();
             let config = ResolverConfig::from_name_servers(servers);
             Resolver::builder_with_config(config, TokioRuntimeProvider::default())
         };
         builder.options_mut().cache_size = 0;
-        builder.build().map_err(|why| why.to_string())
+        builder.build().map_err(|error| error.to_string())
     }
 }
 
-fn server(address: &SocketAddr) -> NameServerConfig {
+fn name_server(address: &SocketAddr) -> NameServerConfig {
     let mut connections = [ConnectionConfig::udp(), ConnectionConfig::tcp()];
     for connection in &mut connections {
         connection.port = address.port();
@@ -127,6 +127,6 @@ fn server(address: &SocketAddr) -> NameServerConfig {
     NameServerConfig::new(address.ip(), true, connections.into())
 }
 
-fn written(ip: IpAddr, port: u16) -> Address {
+fn to_address(ip: IpAddr, port: u16) -> Address {
     Address::new(&SocketAddr::new(ip, port).to_string())
 }

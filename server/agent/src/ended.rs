@@ -31,19 +31,19 @@ use crate::{
     dns::Dns,
     own_program::OWN_PROGRAM,
     store::peers,
-    tls::{Known, PeerTls},
-    transport::{Connector, tell_ended},
+    tls::{KnownCertificates, PeerTls},
+    transport::{Connector, report_holder_end},
     wire,
 };
 
 /// The subcommand that reports the end of a service.
-pub const ENDED: &str = "ended";
+pub const ENDED_COMMAND: &str = "ended";
 /// Timeout of the report. By then the lock is free in any case.
-const LIMIT: Duration = Duration::from_secs(5);
+const REPORT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Pause between two tries, and between two checks whether the agent has ended.
-const PAUSE: Duration = Duration::from_millis(20);
+const RETRY_INTERVAL: Duration = Duration::from_millis(20);
 /// Number of agents that get the report at once: some may have ended too.
-const AT_ONCE: usize = 3;
+const MAX_CONCURRENT_REPORTS: usize = 3;
 
 /// The facts about the agent that a report needs.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -92,7 +92,7 @@ impl Reporter {
                 ca: absolute(ca)?,
             })
         });
-        let (agent, node) = (ProcessId::own()?, config.node_name.to_string());
+        let (agent, node) = (ProcessId::current()?, config.node_name.to_string());
         let TlsConfig { peer_mode, own_authority, .. } = config.tls;
         let (data_dir, dns_servers) = (absolute(&config.data_dir)?, config.discovery.dns_servers.clone());
         Ok(Self {
@@ -111,45 +111,48 @@ impl Reporter {
     #[must_use]
     pub fn hook(&self, request: &Request) -> Option<Hook> {
         let input = Input { reporter: self.clone(), request: STANDARD.encode(wire::encode_request(request)) };
-        Some(Hook { argv: [OWN_PROGRAM, ENDED].map(str::to_owned).into(), input: serde_json::to_string(&input).ok()? })
+        Some(Hook {
+            argv: [OWN_PROGRAM, ENDED_COMMAND].map(str::to_owned).into(),
+            input: serde_json::to_string(&input).ok()?,
+        })
     }
 
     /// Repeats the report until an agent has responded.
     async fn report(&self, request: &[u8]) -> Result<(), String> {
-        let request = Some(ClientRequest::decode(request).map_err(|why| why.to_string())?);
-        let (request, begun) = (EndHolderRequest { request, node_id: self.node_id.clone() }, Instant::now());
+        let request = Some(ClientRequest::decode(request).map_err(|error| error.to_string())?);
+        let (request, start) = (EndHolderRequest { request, node_id: self.node_id.clone() }, Instant::now());
         // The runner notices that the connection has ended a little before the process has.
         while self.agent.is_alive() {
-            if begun.elapsed() > LIMIT {
+            if start.elapsed() > REPORT_TIMEOUT {
                 return Err("the agent still runs".to_owned());
             }
-            sleep(PAUSE).await;
+            sleep(RETRY_INTERVAL).await;
         }
-        let node = NodeName::new(&self.node).map_err(|why| why.to_string())?;
+        let node = NodeName::new(&self.node).map_err(|error| error.to_string())?;
         let Self { peer_mode, own_authority, .. } = *self;
         let tls = TlsConfig { peer: self.tls.clone(), peer_mode, own_authority, ..TlsConfig::default() };
-        let tls = PeerTls::configured(&tls, &node, &self.data_dir, &Known::load(&self.data_dir));
-        let connector = Connector { tls: tls.map_err(|why| why.to_string())?, dns: Dns::new(&self.dns_servers) };
+        let tls = PeerTls::from_config(&tls, &node, &self.data_dir, &KnownCertificates::load(&self.data_dir));
+        let connector = Connector { tls: tls.map_err(|error| error.to_string())?, dns: Dns::new(&self.dns_servers) };
         let mut peers: Vec<_> = peers::load(&self.data_dir).into_iter().collect();
         fastrand::shuffle(&mut peers);
-        let mut asked = JoinSet::new();
-        let mut last = "no address of another agent is known".to_owned();
-        let mut next = peers.iter().cycle();
-        while let Some(left) = LIMIT.checked_sub(begun.elapsed()) {
-            while asked.len() < AT_ONCE.min(peers.len()) {
-                let Some(peer) = next.next().cloned() else { break };
+        let mut attempts = JoinSet::new();
+        let mut last_error = "no address of another agent is known".to_owned();
+        let mut targets = peers.iter().cycle();
+        while let Some(remaining) = REPORT_TIMEOUT.checked_sub(start.elapsed()) {
+            while attempts.len() < MAX_CONCURRENT_REPORTS.min(peers.len()) {
+                let Some(peer) = targets.next().cloned() else { break };
                 let (connector, request) = (connector.clone(), request.clone());
-                asked.spawn(async move { tell_ended(&peer, &connector, &request, left).await });
+                attempts.spawn(async move { report_holder_end(&peer, &connector, &request, remaining).await });
             }
-            match asked.join_next().await {
+            match attempts.join_next().await {
                 Some(Ok(Ok(()))) => return Ok(()),
-                Some(Ok(Err(why))) => last = why,
-                Some(Err(why)) => last = why.to_string(),
+                Some(Ok(Err(error))) => last_error = error,
+                Some(Err(error)) => last_error = error.to_string(),
                 None => break,
             }
-            sleep(PAUSE).await;
+            sleep(RETRY_INTERVAL).await;
         }
-        Err(last)
+        Err(last_error)
     }
 }
 
@@ -158,16 +161,17 @@ impl Reporter {
 pub fn main() -> ExitCode {
     match run() {
         Ok(()) => ExitCode::SUCCESS,
-        Err(why) => {
-            eprintln!("the end of the service could not be reported: {why}");
+        Err(error) => {
+            eprintln!("the end of the service could not be reported: {error}");
             ExitCode::FAILURE
         }
     }
 }
 
 fn run() -> Result<(), String> {
-    let input: Input = serde_json::from_reader(io::stdin()).map_err(|why| why.to_string())?;
-    let request = STANDARD.decode(&input.request).map_err(|why| why.to_string())?;
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(|why| why.to_string())?;
+    let input: Input = serde_json::from_reader(io::stdin()).map_err(|error| error.to_string())?;
+    let request = STANDARD.decode(&input.request).map_err(|error| error.to_string())?;
+    let runtime =
+        tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(|error| error.to_string())?;
     runtime.block_on(input.reporter.report(&request))
 }

@@ -59,10 +59,10 @@ pub enum AgentError {
         source: FileError,
     },
     /// An address cannot be listened on.
-    #[error("cannot listen on {address} for {what}: {source}")]
+    #[error("cannot listen on {address} for {purpose}: {source}")]
     Listen {
         /// The purpose of the listener: "the API", "peers on network 'default'", "HTTP".
-        what: String,
+        purpose: String,
         /// The address.
         address: SocketAddr,
         /// The cause.
@@ -94,7 +94,7 @@ impl AgentError {
             Self::Store(_) | Self::Database(_) | Self::Disk | Self::Outdated { .. } | Self::Renewed => 3,
             Self::Listen { .. } => 4,
             Self::Shutdown => 6,
-            Self::Join(why) => why.exit_code(),
+            Self::Join(error) => error.exit_code(),
         })
     }
 }

@@ -14,10 +14,10 @@ use crate::{cli::InitArgs, config::Config, error::AgentError};
 pub(crate) const API_PORT: u16 = 7401;
 pub(crate) const PEER_PORT: u16 = 7501;
 /// The end of a configuration with the cluster's own CA.
-pub(crate) const OWN_AUTHORITY: &str = "\n# Nodes speak TLS, with certificates that the cluster issues and renews.\n[tls.peer]\nauthority = \"cluster\"\n\n\
+pub(crate) const OWN_AUTHORITY_SECTIONS: &str = "\n# Nodes speak TLS, with certificates that the cluster issues and renews.\n[tls.peer]\nauthority = \"cluster\"\n\n\
      # So do clients on other machines.\n[tls.api]\nauthority = \"cluster\"\n";
 /// Maximum number of nodes that may vote, so that the highest `bootstrap_expect` is a majority of them.
-const MOST_VOTERS: usize = 2 * MAX_VOTERS - 1;
+const MAX_CANDIDATES: usize = 2 * MAX_VOTERS - 1;
 
 /// Writes the configuration of this machine, and says what to do next.
 ///
@@ -29,8 +29,8 @@ pub fn run(args: &InitArgs) -> Result<(), AgentError> {
         let text = "with --tls, name only this machine: the others join by invitation (quorate node invite NODE)";
         return Err(AgentError::Setup(text.into()));
     }
-    let machines = Machines::look(&args.machines).map_err(AgentError::Setup)?;
-    let text = machines.configuration(args) + if args.tls { OWN_AUTHORITY } else { "" };
+    let machines = Machines::resolve(&args.machines).map_err(AgentError::Setup)?;
+    let text = machines.configuration(args) + if args.tls { OWN_AUTHORITY_SECTIONS } else { "" };
     let config = Config::parse(&text)?;
     if args.print {
         // A reader that closes the pipe early is not an error.
@@ -45,7 +45,7 @@ pub fn run(args: &InitArgs) -> Result<(), AgentError> {
     println!("{}: written", args.file.display());
     println!(
         "This machine is node {} of cluster {}, with the address {}.",
-        config.node_name, config.cluster, machines.own
+        config.node_name, config.cluster, machines.own_address
     );
     if count > 1 {
         let others = if count == 2 { "machine".to_owned() } else { format!("{} machines", count - 1) };
@@ -61,54 +61,54 @@ pub fn run(args: &InitArgs) -> Result<(), AgentError> {
 struct Machines<'a> {
     all: &'a [String],
     /// The address by which the others reach this machine, and its index in the list.
-    own: IpAddr,
-    place: usize,
+    own_address: IpAddr,
+    own_index: usize,
 }
 
 impl<'a> Machines<'a> {
-    fn look(all: &'a [String]) -> Result<Self, String> {
-        let mut found: Vec<(usize, IpAddr)> = Vec::new();
-        let mut unknown = Vec::new();
-        for (place, machine) in all.iter().enumerate() {
-            if all[..place].contains(machine) {
+    fn resolve(all: &'a [String]) -> Result<Self, String> {
+        let mut local: Vec<(usize, IpAddr)> = Vec::new();
+        let mut unresolved = Vec::new();
+        for (index, machine) in all.iter().enumerate() {
+            if all[..index].contains(machine) {
                 return Err(format!("{machine} is named twice"));
             }
             match addresses(machine) {
-                Ok(addresses) => found.extend(addresses.into_iter().filter(is_here).map(|address| (place, address))),
-                Err(why) => unknown.push(format!("{machine} cannot be looked up: {why}")),
+                Ok(addresses) => local.extend(addresses.into_iter().filter(is_local).map(|address| (index, address))),
+                Err(error) => unresolved.push(format!("{machine} cannot be looked up: {error}")),
             }
         }
         // Debian gives the host name an address that only the machine itself can reach.
-        if all.len() > 1 && !found.is_empty() && found.iter().all(|(_, address)| address.is_loopback()) {
-            let (place, address) = found[0];
-            let machine = &all[place];
+        if all.len() > 1 && !local.is_empty() && local.iter().all(|(_, address)| address.is_loopback()) {
+            let (index, address) = local[0];
+            let machine = &all[index];
             return Err(format!(
                 "{machine} is {address} here, which no other machine can reach: use its network address"
             ));
         }
-        found.retain(|(_, address)| all.len() == 1 || !address.is_loopback());
-        let Some(&(place, own)) = found.first() else {
-            let mut why = format!("none of these is an address of this machine: {}", all.join(", "));
-            unknown.iter().for_each(|one| why.extend(["; ", one]));
-            return Err(why);
+        local.retain(|(_, address)| all.len() == 1 || !address.is_loopback());
+        let Some(&(index, own)) = local.first() else {
+            let mut error = format!("none of these is an address of this machine: {}", all.join(", "));
+            unresolved.iter().for_each(|failure| error.extend(["; ", failure]));
+            return Err(error);
         };
-        match found.iter().find(|(other, _)| *other != place) {
+        match local.iter().find(|(other, _)| *other != index) {
             Some((other, _)) => {
-                Err(format!("{} and {} are both this machine: name each machine once", all[place], all[*other]))
+                Err(format!("{} and {} are both this machine: name each machine once", all[index], all[*other]))
             }
-            None => Ok(Self { all, own, place }),
+            None => Ok(Self { all, own_address: own, own_index: index }),
         }
     }
 
     fn configuration(&self, args: &InitArgs) -> String {
-        let Self { all, own, place } = self;
+        let Self { all, own_address: own, own_index: index } = self;
         let api = SocketAddr::new(if args.open_api { *own } else { [127, 0, 0, 1].into() }, API_PORT);
         let clients = client_sections(api);
         let peer = SocketAddr::new(*own, PEER_PORT);
         let seeds: Vec<String> = all.iter().map(|machine| with_port(machine)).collect();
         let name = args.name.as_ref().map_or_else(String::new, |name| format!("node_name = {name:?}\n"));
         let expected = all.len().min(MAX_VOTERS);
-        let vote = if *place < MOST_VOTERS { "" } else { "# Enough other nodes vote.\nvote = \"never\"\n" };
+        let vote = if *index < MAX_CANDIDATES { "" } else { "# Enough other nodes vote.\nvote = \"never\"\n" };
         format!(
             "# Configuration of quorated. All keys: quorated config show {}\n\
              cluster = {:?}\n{name}\n\
@@ -142,7 +142,7 @@ fn addresses(machine: &str) -> io::Result<Vec<IpAddr>> {
 }
 
 /// Whether the address belongs to this machine. Only then can a socket bind to it.
-fn is_here(address: &IpAddr) -> bool {
+fn is_local(address: &IpAddr) -> bool {
     !address.is_unspecified() && UdpSocket::bind((*address, 0)).is_ok()
 }
 
@@ -155,19 +155,19 @@ fn with_port(machine: &str) -> String {
 
 /// Writes a new file. Replaces an existing file only with `force`.
 pub(crate) fn write(file: &Path, force: bool, text: &str) -> Result<(), String> {
-    let named = |why: io::Error| format!("{}: {why}", file.display());
+    let with_path = |error: io::Error| format!("{}: {error}", file.display());
     if let Some(folder) = file.parent().filter(|folder| !folder.as_os_str().is_empty()) {
-        fs::create_dir_all(folder).map_err(|why| format!("{}: {why}", folder.display()))?;
+        fs::create_dir_all(folder).map_err(|error| format!("{}: {error}", folder.display()))?;
     }
     if force {
-        return fs::write(file, text).map_err(named);
+        return fs::write(file, text).map_err(with_path);
     }
     match fs::OpenOptions::new().write(true).create_new(true).open(file) {
-        Ok(mut new) => new.write_all(text.as_bytes()).map_err(named),
-        Err(why) if why.kind() == io::ErrorKind::AlreadyExists => {
+        Ok(mut new) => new.write_all(text.as_bytes()).map_err(with_path),
+        Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
             Err(format!("{} already exists: --force replaces the file, --print only shows the new one", file.display()))
         }
-        Err(why) => Err(named(why)),
+        Err(error) => Err(with_path(error)),
     }
 }
 
@@ -196,7 +196,7 @@ mod tests {
     #[test]
     fn a_single_machine_forms_a_cluster_by_itself() {
         let args = args(&["127.0.0.1"]);
-        let machines = Machines::look(&args.machines).unwrap();
+        let machines = Machines::resolve(&args.machines).unwrap();
         let config = Config::parse(&machines.configuration(&args)).unwrap();
         assert_eq!((config.cluster.as_str(), config.node_name.as_str()), ("prod", "n1"));
         assert_eq!(config.quorum.bootstrap_expect, 1);
@@ -204,21 +204,21 @@ mod tests {
     }
 
     #[test]
-    fn every_machine_of_many_gets_a_configuration_that_is_good() {
+    fn each_of_many_machines_gets_a_valid_configuration() {
         let all: Vec<String> = (1..=20).map(|last| format!("10.0.0.{last}")).collect();
-        for place in [0, 12, 13, 19] {
-            let machines = Machines { all: &all, own: all[place].parse().unwrap(), place };
+        for index in [0, 12, 13, 19] {
+            let machines = Machines { all: &all, own_address: all[index].parse().unwrap(), own_index: index };
             let args = InitArgs { open_api: true, ..args(&[]) };
             let config = Config::parse(&machines.configuration(&args)).unwrap();
-            assert_eq!(config.api_listen, format!("{}:7401", all[place]).parse().unwrap());
+            assert_eq!(config.api_listen, format!("{}:7401", all[index]).parse().unwrap());
             let never = config.to_toml().contains("vote = \"never\"");
-            assert_eq!((config.quorum.bootstrap_expect, never), (7, place >= 13));
+            assert_eq!((config.quorum.bootstrap_expect, never), (7, index >= 13));
         }
     }
 
     #[test]
-    fn what_does_not_say_which_machine_this_is_is_refused() {
-        let refused = |machines: &[&str]| Machines::look(&args(machines).machines).err().unwrap();
+    fn list_that_does_not_identify_this_machine_is_refused() {
+        let refused = |machines: &[&str]| Machines::resolve(&args(machines).machines).err().unwrap();
         // No machine has such an address.
         assert!(refused(&["240.0.0.1", "240.0.0.2"]).contains("none of these"));
         assert!(refused(&["240.0.0.1", "localhost"]).contains("no other machine can reach"));
@@ -226,7 +226,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_that_is_there_is_kept_unless_told_otherwise() {
+    fn existing_file_is_replaced_only_with_force() {
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("new/quorated.toml");
         write(&file, false, "one").unwrap();

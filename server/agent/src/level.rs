@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use quorate_core::{
     Node,
-    status::Standing,
+    status::MembershipState,
     types::{Address, Identity, Network, NodeName},
 };
 use tokio::{
@@ -21,28 +21,28 @@ use tracing::{Instrument, Span};
 
 use crate::{
     access::{ApiTrust, Gate, GateOptions, keys::ServiceKeys},
-    api::{About, Context},
+    api::{AgentInfo, Context},
     clock::{Clock, wall},
     config::{Config, TlsConfig},
-    consensus::Council,
+    consensus::ConsensusHandle,
     discovery::{self, Sink},
-    driver::{Driver, Ended, Handle, Keep, Parts},
+    driver::{Driver, DriverExit, DriverParts, Handle, NodeStorage},
     metrics::Metrics,
     problems::Problems,
     scheduling,
-    services::{Ways, record_failures},
-    transport::{AdmissionCall, Connector, EndedHolder, Entrance, Traffic, Transport, Tunnel, check_trust},
+    services::{SupervisorChannels, record_failures},
+    transport::{AdmissionCall, ConnectionLimits, Connector, EndedHolder, Traffic, Transport, TunnelCall, check_trust},
     upgrade,
 };
 
 /// Version of the program.
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");
 /// Maximum number of discovery results queued for the driver.
-const FINDINGS: usize = 64;
+const MAX_QUEUED_DISCOVERIES: usize = 64;
 
 /// The inputs for the start of a level.
 #[derive(Debug)]
-pub struct Beginning<'a> {
+pub struct LevelInputs<'a> {
     /// The configuration of the level.
     pub config: &'a Config,
     /// The node.
@@ -52,21 +52,21 @@ pub struct Beginning<'a> {
     /// The number of starts of the node.
     pub starts: u64,
     /// Storage for the durable state of the node.
-    pub keep: Keep,
+    pub storage: NodeStorage,
     /// The interface to consensus.
-    pub council: Council,
+    pub consensus: ConsensusHandle,
     /// The channels to the supervisor of services.
-    pub services: Ways,
+    pub services: SupervisorChannels,
     /// The keys of these services.
     pub service_keys: ServiceKeys,
     /// The runtime that serves clients.
-    pub serving: &'a Runtime,
+    pub client_runtime: &'a Runtime,
     /// The networks without a carrier.
     pub carriers: watch::Receiver<std::collections::BTreeSet<Network>>,
     /// The listeners for peers.
     pub listeners: Vec<(Network, TcpListener)>,
     /// The requirements for incoming connections of peers.
-    pub entrance: Entrance,
+    pub connection_limits: ConnectionLimits,
     /// Opens connections to peers.
     pub connector: Connector,
     /// The metrics of the level.
@@ -81,19 +81,19 @@ pub struct Level {
     /// The handle to the driver.
     pub handle: Handle,
     /// The driver.
-    pub driver: JoinHandle<Ended>,
+    pub driver: JoinHandle<DriverExit>,
     /// The state from which the API responds.
     pub context: Arc<Context>,
     /// The counters of frames.
     pub traffic: Arc<Traffic>,
     /// Reports of ended services whose agents were killed.
-    pub ended: Option<mpsc::Receiver<EndedHolder>>,
+    pub ended_holders: Option<mpsc::Receiver<EndedHolder>>,
     /// Requests for a tunnel to the seat of this cluster.
-    pub tunnels: Option<mpsc::Receiver<Tunnel>>,
+    pub tunnels: Option<mpsc::Receiver<TunnelCall>>,
     /// Requests about admission at the peer listeners.
     pub admissions: Option<mpsc::Receiver<AdmissionCall>>,
     /// Accepts more addresses of peers.
-    pub findings: Sink,
+    pub discovery_sink: Sink,
     /// Cancelled when an operator requests a restart of the agent.
     pub restart: CancellationToken,
 }
@@ -102,33 +102,34 @@ impl Level {
     /// Starts the level. Everything except the calls that `context` serves ends with `cancel`. Streams end with
     /// `stopping`.
     #[must_use]
-    pub fn start(from: Beginning<'_>, cancel: &CancellationToken, stopping: &CancellationToken) -> Self {
-        let Beginning { config, node, identity, problems, metrics, .. } = from;
+    pub fn start(inputs: LevelInputs<'_>, cancel: &CancellationToken, stopping: &CancellationToken) -> Self {
+        let LevelInputs { config, node, identity, problems, metrics, .. } = inputs;
         let open_timeout = config.settings(identity.clone()).open_timeout();
-        let mut transport = Transport::start(from.listeners, open_timeout, &from.entrance, from.connector.clone());
-        let (ended, tunnels, traffic) = (transport.ended(), transport.tunnels(), transport.traffic());
+        let mut transport =
+            Transport::start(inputs.listeners, open_timeout, &inputs.connection_limits, inputs.connector.clone());
+        let (ended_holders, tunnels, traffic) = (transport.ended(), transport.tunnels(), transport.traffic());
         let admissions = transport.admissions();
-        let (findings, discovered) = mpsc::channel(FINDINGS);
-        let (mut driver, handle) = Driver::new(Parts {
+        let (discovery_sink, discovered) = mpsc::channel(MAX_QUEUED_DISCOVERIES);
+        let (mut driver, handle) = Driver::new(DriverParts {
             node,
             identity: identity.clone(),
             transport,
-            keep: from.keep,
-            council: from.council,
+            storage: inputs.storage,
+            consensus: inputs.consensus,
             discovered,
-            carriers: from.carriers,
+            carriers: inputs.carriers,
             clock: Clock::start(),
             metrics: metrics.clone(),
             event_buffer: config.limits.event_buffer,
-            services: from.services,
+            services: inputs.services,
             problems: problems.clone(),
             busy_poll: config.timing.busy_poll && scheduling::may_poll(),
         });
         let options = GateOptions {
             node: config.node_name.as_str().into(),
-            least_mode: config.access.mode,
+            min_mode: config.access.mode,
             folder: (config.level == 0).then(|| config.data_dir.as_path().into()),
-            service_keys: from.service_keys,
+            service_keys: inputs.service_keys,
             max_connections: config.limits.max_connections,
             api_tls: match &config.tls {
                 TlsConfig { api: Some(_), .. } => ApiTrust::Files,
@@ -138,11 +139,14 @@ impl Level {
             problems: problems.clone(),
         };
         let gate = Gate::new(handle.clone(), options, metrics.clone());
-        from.serving.spawn(cancel.clone().run_until_cancelled_owned(gate.clone().run(driver.access_questions())));
+        inputs
+            .client_runtime
+            .spawn(cancel.clone().run_until_cancelled_owned(gate.clone().run(driver.access_requests())));
         let (node, failures, recorder) = (config.node_name.clone(), driver.failures(), gate.clone());
-        from.serving
+        inputs
+            .client_runtime
             .spawn(async move { record_failures(node.as_str(), failures, |line| recorder.audit.note(line)).await });
-        let program_questions = driver.program_questions();
+        let program_requests = driver.program_requests();
         let span = match config.level {
             0 => Span::none(),
             _ => tracing::info_span!("above", cluster = config.cluster),
@@ -151,47 +155,65 @@ impl Level {
         let me = discovery::Announcement {
             cluster: config.cluster.clone(),
             name: config.node_name.clone(),
-            endpoints: config.networks.iter().map(|one| (one.name.clone(), one.advertise.clone())).collect(),
+            endpoints: config
+                .networks
+                .iter()
+                .map(|network| (network.name.clone(), network.advertise.clone()))
+                .collect(),
         };
         // The discovery tasks end with `cancel`, or when the driver no longer accepts their results.
-        discovery::spawn(&config.discovery, me, findings.clone(), cancel.clone(), &problems);
-        let (cluster, own) = (handle.clone(), config.node_name.clone());
-        let trust =
-            check_trust(from.connector, move || member_addresses(cluster.clone(), own.clone()), problems.clone());
-        from.serving.spawn(cancel.clone().run_until_cancelled_owned(trust));
-        let about = about(config, identity, from.starts);
+        discovery::spawn(&config.discovery, me, discovery_sink.clone(), cancel.clone(), &problems);
+        let (cluster, own_name) = (handle.clone(), config.node_name.clone());
+        let trust = check_trust(
+            inputs.connector,
+            move || member_addresses(cluster.clone(), own_name.clone()),
+            problems.clone(),
+        );
+        inputs.client_runtime.spawn(cancel.clone().run_until_cancelled_owned(trust));
+        let about = about(config, identity, inputs.starts);
         let context = Context::new(handle.clone(), gate, about, metrics, config.limits.max_watchers, stopping.clone());
-        let context = Arc::new(context.with(problems));
+        let context = Arc::new(context.with_problems(problems));
         let restart = CancellationToken::new();
         let seat = config.above.as_deref().map(Config::seat_prefix);
-        from.serving.spawn(upgrade::serve(context.clone(), config.into(), seat, program_questions, restart.clone()));
-        Self { handle, driver, context, traffic, ended, tunnels, admissions, findings, restart }
+        inputs.client_runtime.spawn(upgrade::serve(
+            context.clone(),
+            config.into(),
+            seat,
+            program_requests,
+            restart.clone(),
+        ));
+        Self { handle, driver, context, traffic, ended_holders, tunnels, admissions, discovery_sink, restart }
     }
 }
 
 /// Returns the first address of each other member.
 async fn member_addresses(handle: Handle, me: NodeName) -> Vec<(NodeName, Address)> {
     let nodes = handle.nodes().await.unwrap_or_default().into_iter();
-    let others = nodes.filter(|node| node.standing == Standing::Member && node.name != me);
+    let others = nodes.filter(|node| node.membership == MembershipState::Member && node.name != me);
     others.filter_map(|node| Some((node.name, node.endpoints.into_iter().next()?.1))).collect()
 }
 
-fn about(config: &Config, identity: Identity, starts: u64) -> About {
-    let listens = config.networks.iter().map(|one| (one.name.clone(), Address::new(&one.listen.to_string())));
-    About {
+fn about(config: &Config, identity: Identity, starts: u64) -> AgentInfo {
+    let listens =
+        config.networks.iter().map(|network| (network.name.clone(), Address::new(&network.listen.to_string())));
+    AgentInfo {
         version: VERSION,
         cluster: config.cluster.clone(),
         levels: config.levels(),
         site: config.above.as_ref().map(|above| above.node_name.to_string()).unwrap_or_default(),
         level: config.level,
         identity,
-        starts,
+        boot_count: starts,
         api_address: config.api_advertise.clone().unwrap_or_else(|| config.api_listen.to_string()),
         http_address: config.http_listen,
-        listens: listens.collect(),
-        advertises: config.networks.iter().map(|one| (one.name.clone(), one.advertise.clone())).collect(),
+        listen_addresses: listens.collect(),
+        advertise_addresses: config
+            .networks
+            .iter()
+            .map(|network| (network.name.clone(), network.advertise.clone()))
+            .collect(),
         config_toml: config.to_toml(),
-        started: wall(),
-        began: Instant::now(),
+        start_time: wall(),
+        start_instant: Instant::now(),
     }
 }

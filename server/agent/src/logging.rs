@@ -23,10 +23,10 @@ pub(crate) use self::throttle::warn_if;
 use crate::config::{LogConfig, LogFormat, filter};
 
 /// Timeout for writing the last lines when the process ends.
-const LAST_LINES: Duration = Duration::from_secs(1);
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The number of lines that were dropped because stderr did not take them.
-pub static DROPPED: LazyLock<Counter> = LazyLock::new(Counter::default);
+pub static DROPPED_LINES: LazyLock<Counter> = LazyLock::new(Counter::default);
 static QUEUE: OnceLock<Queue> = OnceLock::new();
 
 /// Sends the log of this process to stderr; colours only on a terminal, and not with `NO_COLOR`. A second call does
@@ -35,19 +35,20 @@ static QUEUE: OnceLock<Queue> = OnceLock::new();
 /// # Errors
 /// When no thread can be started.
 pub fn init(config: &LogConfig) -> io::Result<()> {
-    let queue = Queue::start(io::stderr(), DROPPED.clone())?;
+    let queue = Queue::start(io::stderr(), DROPPED_LINES.clone())?;
     let queue = QUEUE.get_or_init(|| queue);
     let filter = filter(&config.level).unwrap_or_else(|_| Targets::new().with_default(LevelFilter::INFO));
     let (registry, layer) = (tracing_subscriber::registry().with(filter), fmt::layer().with_writer(move || queue));
-    let ready = match config.format {
+    let result = match config.format {
         LogFormat::Json => registry.with(layer.json().flatten_event(true)).try_init(),
         LogFormat::Text => {
-            let colour = io::stderr().is_terminal() && std::env::var_os("NO_COLOR").is_none_or(|set| set.is_empty());
+            let colour =
+                io::stderr().is_terminal() && std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty());
             registry.with(layer.with_ansi(colour).with_target(false)).try_init()
         }
     };
     // Only a test process that runs several agents comes here twice; the first log serves all of them.
-    drop(ready);
+    drop(result);
     Ok(())
 }
 
@@ -62,6 +63,6 @@ pub fn print(line: &str) {
 /// Waits for a moment until the log is written. Call it before the process ends or replaces its program.
 pub fn flush() {
     if let Some(queue) = QUEUE.get() {
-        queue.wait_until_empty(LAST_LINES);
+        queue.wait_until_empty(FLUSH_TIMEOUT);
     }
 }

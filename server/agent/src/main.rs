@@ -8,14 +8,14 @@ use quorate_agent::{
     agent::{self, Runtimes},
     cli::{self, Command, ConfigCommand, RunArgs},
     config::{Config, memory::memory_limit},
-    definition::{UNIT, UNMOUNT},
+    definition::{UNIT_COMMAND, UNMOUNT},
     dev,
-    ended::{self, ENDED},
+    ended::{self, ENDED_COMMAND},
     error::AgentError,
     init, logging,
     own_program::OWN_PROGRAM,
     parent, scheduling,
-    services::{CALL_GUARD, FEEDER, unmount},
+    services::{CALL_GUARD_COMMAND, FEEDER_COMMAND, unmount},
     upgrade::installed::{self, Description},
 };
 use quorate_processes::UNAVAILABLE;
@@ -27,11 +27,11 @@ use tokio::runtime::Builder;
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// The subcommand that makes this program the parent of a service instead of an agent.
-const RUNNER: &str = "runner";
+const RUNNER_COMMAND: &str = "runner";
 /// Amount by which the nice value of time-critical threads is below the usual one.
-const AHEAD: i32 = 10;
+const NICE_BOOST: i32 = 10;
 /// Up to this memory limit in bytes, the allocator returns freed memory at once.
-const LOW_MEMORY: usize = 256 * 1024 * 1024;
+const LOW_MEMORY_BYTES: usize = 256 * 1024 * 1024;
 const PURGE_DELAY: &str = "MIMALLOC_PURGE_DELAY";
 
 fn main() -> ExitCode {
@@ -40,126 +40,127 @@ fn main() -> ExitCode {
     // A runner gets its instructions over standard input: it needs no command line, and little memory. The helper
     // commands that a runner executes have few arguments.
     match std::env::args_os().nth(1) {
-        Some(word) if word == RUNNER => return quorate_processes::runner::main(),
-        Some(word) if word == UNIT => return unit(),
-        Some(word) if word == UNMOUNT => return unmount::main(),
-        Some(word) if word == FEEDER => return quorate_processes::watchdog::main(),
-        Some(word) if word == CALL_GUARD => return quorate_processes::call_guard::main(),
-        Some(word) if word == ENDED => return ended::main(),
+        Some(subcommand) if subcommand == RUNNER_COMMAND => return quorate_processes::runner::main(),
+        Some(subcommand) if subcommand == UNIT_COMMAND => return run_unit_command(),
+        Some(subcommand) if subcommand == UNMOUNT => return unmount::main(),
+        Some(subcommand) if subcommand == FEEDER_COMMAND => return quorate_processes::watchdog::main(),
+        Some(subcommand) if subcommand == CALL_GUARD_COMMAND => return quorate_processes::call_guard::main(),
+        Some(subcommand) if subcommand == ENDED_COMMAND => return ended::main(),
         _ => {}
     }
-    let (cli, given) = cli::parse();
-    let done = match cli.command {
-        None => run(&cli.run, &given),
-        Some(Command::Run(args)) => run(&args, &given),
+    let (cli, matches) = cli::parse();
+    let result = match cli.command {
+        None => run(&cli.run, &matches),
+        Some(Command::Run(args)) => run(&args, &matches),
         Some(Command::Init(args)) => init::run(&args),
         Some(Command::Join(args)) => join::run(&args),
         Some(Command::Dev(args)) => dev::run(&args),
         Some(Command::Config(ConfigCommand::Check { file, config })) => check(&file.or(config).unwrap_or_default()),
-        Some(Command::Config(ConfigCommand::Show { file, .. })) => show(file.as_deref(), &given),
+        Some(Command::Config(ConfigCommand::Show { file, .. })) => show(file.as_deref(), &matches),
     };
-    if let Err(why) = &done {
-        logging::print(&format!("quorated: {why}"));
+    if let Err(error) = &result {
+        logging::print(&format!("quorated: {error}"));
     }
     logging::flush();
-    done.map_or_else(|why| why.exit_code(), |()| ExitCode::SUCCESS)
+    result.map_or_else(|error| error.exit_code(), |()| ExitCode::SUCCESS)
 }
 
 /// Runs a command on a systemd unit. Reports a failure to stderr and to the runner.
-fn unit() -> ExitCode {
+fn run_unit_command() -> ExitCode {
     // When run by hand, there is no runner to notify.
-    let begun = || match quorate_processes::notify("BEGUN=1") {
-        Err(why) if why.kind() != std::io::ErrorKind::NotFound => Err(why),
+    let notify_begun = || match quorate_processes::notify("BEGUN=1") {
+        Err(error) if error.kind() != std::io::ErrorKind::NotFound => Err(error),
         _ => Ok(()),
     };
     let mounts = unmount::InstanceMounts::of_this_process().inspect(unmount::InstanceMounts::reject_false_confirmation);
-    match quorate_systemd::main(std::env::args().skip(2), begun, mounts) {
+    match quorate_systemd::main(std::env::args().skip(2), notify_begun, mounts) {
         Ok(()) => ExitCode::SUCCESS,
-        Err(why) => {
-            eprintln!("{why}");
-            let _ = quorate_processes::notify(&format!("STATUS={why}"));
-            match why {
-                _ if why.is_unavailable() => UNAVAILABLE.into(),
-                _ if why.is_temporary() => quorate_systemd::TEMPORARY_FAILURE.into(),
+        Err(error) => {
+            eprintln!("{error}");
+            let _ = quorate_processes::notify(&format!("STATUS={error}"));
+            match error {
+                _ if error.is_unavailable() => UNAVAILABLE.into(),
+                _ if error.is_temporary() => quorate_systemd::TEMPORARY_FAILURE.into(),
                 _ => ExitCode::FAILURE,
             }
         }
     }
 }
 
-fn run(args: &RunArgs, given: &ArgMatches) -> Result<(), AgentError> {
+fn run(args: &RunArgs, matches: &ArgMatches) -> Result<(), AgentError> {
     if args.describe {
-        let config = Config::load(given)?;
+        let config = Config::load(matches)?;
         agent::check_tls_files(&config)?;
         let description = Description::of(&config);
         println!("{}", serde_json::to_string(&description).map_err(AgentError::runtime)?);
         return Ok(());
     }
     // mimalloc keeps freed memory for a second, which is tens of megabytes under large writes. It reads its options before `main`.
-    if memory_limit() <= LOW_MEMORY && std::env::var_os(PURGE_DELAY).is_none() {
-        return Err(start_again(Path::new(OWN_PROGRAM), &[(PURGE_DELAY, "0")]));
+    if memory_limit() <= LOW_MEMORY_BYTES && std::env::var_os(PURGE_DELAY).is_none() {
+        return Err(reexec(Path::new(OWN_PROGRAM), &[(PURGE_DELAY, "0")]));
     }
-    quorate_processes::runner::pass_nothing_on();
+    quorate_processes::runner::set_close_on_exec();
     if let Some(pid) = args.die_with_parent {
         parent::die_with(pid)?;
     }
-    let config = Config::load(given)?;
+    let config = Config::load(matches)?;
     logging::init(&config.log).map_err(AgentError::runtime)?;
     for warning in config.warnings() {
         tracing::warn!("{warning}");
     }
     let start = |mut builder: Builder| {
-        builder.enable_all().build().map_err(|why| AgentError::Runtime(format!("cannot start: {why}")))
+        builder.enable_all().build().map_err(|error| AgentError::Runtime(format!("cannot start: {error}")))
     };
     let workers = |count| {
         let mut builder = Builder::new_multi_thread();
         builder.worker_threads(count);
         builder
     };
-    let following = |mut builder: Builder| {
+    let start_adaptive = |mut builder: Builder| {
         scheduling::follow_load(&mut builder);
         start(builder)
     };
     // One thread is the node, one is for consensus. The others serve clients, on all processors but the one that the node
     // needs: a request that moves between more threads than there are processors waits for them to wake up.
-    let spare = std::thread::available_parallelism().map_or(1, |all| all.get().saturating_sub(1).max(1));
-    let (serving, services) = (following(workers(spare))?, start(workers(1))?);
+    let client_threads =
+        std::thread::available_parallelism().map_or(1, |processors| processors.get().saturating_sub(1).max(1));
+    let (serving, services) = (start_adaptive(workers(client_threads))?, start(workers(1))?);
     // Raise the priority of this thread, and of the threads that it starts from here on. Services that start by the
     // hundred, or any other program that takes all processors, must not delay heartbeats. Services are started by
     // threads with the usual priority, and inherit that.
-    let usual = getpriority_process(None).unwrap_or_default();
+    let usual_priority = getpriority_process(None).unwrap_or_default();
     if config.timing.priority {
-        let _ = setpriority_process(None, usual - AHEAD);
+        let _ = setpriority_process(None, usual_priority - NICE_BOOST);
         scheduling::enable();
     }
-    let (node, consensus) = (following(Builder::new_current_thread())?, following(workers(1))?);
+    let (node, consensus) = (start_adaptive(Builder::new_current_thread())?, start_adaptive(workers(1))?);
     let runtimes = Runtimes { serving: serving.handle(), consensus: consensus.handle(), services: services.handle() };
-    let ended = node.block_on(agent::run(config, runtimes));
+    let result = node.block_on(agent::run(config, runtimes));
     // A DNS look-up may still be pending, but its result is no longer needed.
     for runtime in [serving, consensus, services, node] {
         runtime.shutdown_timeout(Duration::from_secs(1));
     }
     // A restarted program begins with the usual priority.
-    let _ = setpriority_process(None, usual);
+    let _ = setpriority_process(None, usual_priority);
     scheduling::reset();
     quorate_processes::file_limit::restore(std::process::id());
-    match ended {
-        Err(AgentError::Renewed) => Err(start_again(Path::new(OWN_PROGRAM), &[])),
+    match result {
+        Err(AgentError::Renewed) => Err(reexec(Path::new(OWN_PROGRAM), &[])),
         Err(AgentError::Restart) => {
-            tracing::error!("{}; the agent goes on with its present program", start_again(installed::path(), &[]));
-            Err(start_again(Path::new(OWN_PROGRAM), &[]))
+            tracing::error!("{}; the agent goes on with its present program", reexec(installed::path(), &[]));
+            Err(reexec(Path::new(OWN_PROGRAM), &[]))
         }
-        ended => ended,
+        result => result,
     }
 }
 
 /// Replaces this process with `program`, with the same arguments and these additional variables. Returns only on failure.
-fn start_again(program: &Path, variables: &[(&str, &str)]) -> AgentError {
+fn reexec(program: &Path, variables: &[(&str, &str)]) -> AgentError {
     let mut args = std::env::args_os();
     let name = args.next().unwrap_or_default();
     logging::flush();
-    let failed = std::process::Command::new(program).arg0(name).args(args).envs(variables.iter().copied()).exec();
-    AgentError::Runtime(format!("cannot start {}: {failed}", program.display()))
+    let error = std::process::Command::new(program).arg0(name).args(args).envs(variables.iter().copied()).exec();
+    AgentError::Runtime(format!("cannot start {}: {error}", program.display()))
 }
 
 fn check(file: &Path) -> Result<(), AgentError> {
@@ -169,22 +170,22 @@ fn check(file: &Path) -> Result<(), AgentError> {
     }
     match agent::check_tls_files(&config) {
         // The check may run on another machine, or as another user.
-        Err(why @ AgentError::Tls { source: FileError::Read { .. }, .. }) => {
-            eprintln!("{}: warning: {why}; the agent needs this file", file.display());
+        Err(error @ AgentError::Tls { source: FileError::Read { .. }, .. }) => {
+            eprintln!("{}: warning: {error}; the agent needs this file", file.display());
             println!("{}: good, but its TLS files were not checked", file.display());
         }
-        checked => checked.map(|()| println!("{}: good", file.display()))?,
+        result => result.map(|()| println!("{}: good", file.display()))?,
     }
     Ok(())
 }
 
-fn show(file: Option<&Path>, given: &ArgMatches) -> Result<(), AgentError> {
+fn show(file: Option<&Path>, matches: &ArgMatches) -> Result<(), AgentError> {
     let config = match file {
-        Some(_) if given.value_source("config") == Some(ValueSource::CommandLine) => {
+        Some(_) if matches.value_source("config") == Some(ValueSource::CommandLine) => {
             cli::conflict("the configuration file was given twice: as FILE and with --config")
         }
-        Some(file) => Config::load_over(Some(file), given)?,
-        None => Config::load(given)?,
+        Some(file) => Config::load_with_file(Some(file), matches)?,
+        None => Config::load(matches)?,
     };
     // A reader that closes the pipe early, such as `head`, is not an error.
     drop(std::io::stdout().write_all(config.to_toml().as_bytes()));

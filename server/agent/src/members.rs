@@ -14,59 +14,59 @@ use crate::{
 };
 
 /// Maximum number of concurrent requests to members.
-const AT_ONCE: usize = 32;
+const MAX_CONCURRENT_REQUESTS: usize = 32;
 /// Timeout for a member to confirm that it can vote. A member that has just joined needs a moment.
-const CONFIRMATION: Duration = Duration::from_secs(5);
+const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(5);
 /// Pause between two requests for that confirmation.
-const RETRY: Duration = Duration::from_millis(50);
+const RETRY_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Sends a request to any member. `request` gets the name of the member to which the receiver must forward it, or an
 /// empty name.
-pub async fn ask_member<R: TypedRequest>(
+pub async fn call_member<R: TypedRequest>(
     handle: &Handle,
     name: &NodeName,
     request: impl Fn(String) -> R + Send,
-    patience: Duration,
+    time_limit: Duration,
 ) -> Option<R::Response> {
-    let (direct, passed) = (request(String::new()), request(name.to_string()));
-    let answer = async {
+    let (direct, forwarded) = (request(String::new()), request(name.to_string()));
+    let response = async {
         match handle.request(Some(name.clone()), direct).await {
-            Err(RequestError::NotDone(Obstacle::NoLink)) => handle.request(None, passed).await,
-            answer => answer,
+            Err(RequestError::NotDone(Obstacle::NoLink)) => handle.request(None, forwarded).await,
+            response => response,
         }
     };
-    timeout(patience, answer).await.ok()?.ok()
+    timeout(time_limit, response).await.ok()?.ok()
 }
 
-/// Asks all members of the view, each as [`ask_member`] does.
-pub async fn ask_members<R: TypedRequest>(
+/// Asks all members of the view, each as [`call_member`] does.
+pub async fn call_members<R: TypedRequest>(
     handle: &Handle,
     request: impl Fn(String) -> R + Send + Sync + Copy,
-    patience: Duration,
+    time_limit: Duration,
 ) -> Vec<(NodeName, Option<R::Response>)> {
-    let one = |name: NodeName| async move {
-        let answer = ask_member(handle, &name, request, patience).await;
-        (name, answer)
+    let call = |name: NodeName| async move {
+        let response = call_member(handle, &name, request, time_limit).await;
+        (name, response)
     };
-    stream::iter(member_names(handle)).map(one).buffered(AT_ONCE).collect().await
+    stream::iter(member_names(handle)).map(call).buffered(MAX_CONCURRENT_REQUESTS).collect().await
 }
 
 /// Returns whether a member answers, has current data, and can write to its disk. Of an agent before 0.4.0 only the first is known.
 pub async fn can_vote(handle: &Handle, name: &NodeName) -> bool {
     let request = |for_node| ProgramRequest { for_node, only_vote: true, ..ProgramRequest::default() };
     let confirmed = async {
-        while ask_member(handle, name, request, CONFIRMATION).await.is_none() {
-            sleep(RETRY).await;
+        while call_member(handle, name, request, CONFIRMATION_TIMEOUT).await.is_none() {
+            sleep(RETRY_INTERVAL).await;
         }
     };
-    timeout(CONFIRMATION, confirmed).await.is_ok()
+    timeout(CONFIRMATION_TIMEOUT, confirmed).await.is_ok()
 }
 
 /// Returns the disk space of each voter. It is unspecified for a voter that does not respond.
 pub async fn voter_disks(handle: &Handle) -> Vec<DiskSpace> {
     let voters = handle.quorum().await.map(|status| status.voters).unwrap_or_default();
-    let answers = join_all(voters.into_iter().map(|voter| handle.request(Some(voter.name), HasSpace))).await;
-    answers.into_iter().map(Result::unwrap_or_default).collect()
+    let responses = join_all(voters.into_iter().map(|voter| handle.request(Some(voter.name), HasSpace))).await;
+    responses.into_iter().map(Result::unwrap_or_default).collect()
 }
 
 /// Returns whether the disk of any voter is nearly full.
@@ -81,13 +81,13 @@ pub async fn is_any_voter_full(handle: &Handle) -> bool {
 /// The name of a member that did not respond.
 pub async fn member_ahead_of(handle: &Handle, own: &NodeName) -> Result<Option<NodeName>, NodeName> {
     let names = member_names(handle);
-    let answers = join_all(names.iter().map(|name| handle.request(Some(name.clone()), LogEnd))).await;
+    let responses = join_all(names.iter().map(|name| handle.request(Some(name.clone()), LogEnd))).await;
     let mut latest = None;
-    for (answer, name) in answers.into_iter().zip(names) {
-        if answer == Err(RequestError::OutcomeUnknown) {
+    for (response, name) in responses.into_iter().zip(names) {
+        if response == Err(RequestError::OutcomeUnknown) {
             return Err(name);
         }
-        latest = latest.max(Some((answer.ok(), name == *own, name)));
+        latest = latest.max(Some((response.ok(), name == *own, name)));
     }
     Ok(latest.and_then(|(_, is_own, name)| (!is_own).then_some(name)))
 }

@@ -23,21 +23,21 @@ use prometheus_client::{
     registry::Registry,
 };
 use quorate_core::{
-    Note, Publication,
+    LogEvent, Publication,
     quorum::QuorumStatus,
-    status::{LinkState, NodeStatus, Standing, ViewState, ViewStatus},
+    status::{LinkState, MembershipState, NodeStatus, ViewState, ViewStatus},
     types::{Duration, NodeName},
 };
 use tokio::time::Instant;
 
 pub use self::{
     access::{AccessMetrics, Decision},
-    sample::{Load, SAMPLE_EVERY},
+    sample::{Load, SAMPLE_INTERVAL},
 };
 use crate::{
     lock,
     problems::{Problem, Subject},
-    transport::{Traffic, TurnedAway},
+    transport::{RefusalCounters, Traffic},
 };
 
 type Ratio = Gauge<f64, AtomicU64>;
@@ -61,7 +61,7 @@ struct Inner {
     view_state: Family<Labels, Gauge>,
     transitions: Counter,
     transition_seconds: Seconds,
-    began: Mutex<Option<Instant>>,
+    transition_start: Mutex<Option<Instant>>,
     links: Family<Labels, Gauge>,
     round_trip: Family<Labels<String, 2>, Ratio>,
     loss: Family<Labels<String, 2>, Ratio>,
@@ -121,7 +121,7 @@ impl Metrics {
     pub fn new(version: &str, cluster: &str, node: &str) -> Self {
         let metrics = Self::with_prefix("quorate".to_owned(), version, cluster, node);
         let help = "Lines of the log that were dropped because its reader did not take them";
-        lock(&metrics.0.registry).register("quorate_log_lines_dropped", help, crate::logging::DROPPED.clone());
+        lock(&metrics.0.registry).register("quorate_log_lines_dropped", help, crate::logging::DROPPED_LINES.clone());
         metrics
     }
 
@@ -138,7 +138,7 @@ impl Metrics {
         let inner = Inner { prefix, ..Inner::default() };
         inner.register(&[("version", version), ("cluster", cluster), ("node", node)]);
         let metrics = Self(Arc::new(inner));
-        metrics.view(&ViewStatus { view: None, state: ViewState::Forming });
+        metrics.record_view(&ViewStatus { view: None, state: ViewState::Forming });
         metrics
     }
 
@@ -156,28 +156,28 @@ impl Metrics {
     }
 
     /// Records a change of the view.
-    pub fn view(&self, now: &ViewStatus) {
+    pub fn record_view(&self, status: &ViewStatus) {
         let Inner { incarnation, members, view_state, .. } = &*self.0;
-        if let Some(view) = &now.view {
+        if let Some(view) = &status.view {
             incarnation.set(i64::try_from(view.id.incarnation.0).unwrap_or(i64::MAX));
-            members.set(count(view.members.len()));
+            members.set(to_gauge(view.members.len()));
         }
-        for (is, state) in VIEW_STATES {
-            view_state.get_or_create(&[("state", state)]).set(i64::from(is == now.state));
+        for (variant, state) in VIEW_STATES {
+            view_state.get_or_create(&[("state", state)]).set(i64::from(variant == status.state));
         }
     }
 
     /// Records a publication of the core.
-    pub fn publication(&self, publication: &Publication) {
-        let mut began = lock(&self.0.began);
+    pub fn record_publication(&self, publication: &Publication) {
+        let mut start = lock(&self.0.transition_start);
         match publication {
             Publication::TransitionStarted { .. } => {
-                began.get_or_insert_with(Instant::now);
+                start.get_or_insert_with(Instant::now);
             }
             Publication::View { installed: true, .. } => {
                 self.0.transitions.inc();
-                if let Some(began) = began.take() {
-                    self.0.transition_seconds.0.observe(began.elapsed().as_secs_f64());
+                if let Some(start) = start.take() {
+                    self.0.transition_seconds.0.observe(start.elapsed().as_secs_f64());
                 }
             }
             Publication::Quorum { granted: Some((epoch, _)), .. } => {
@@ -192,18 +192,18 @@ impl Metrics {
     }
 
     /// Counts the refused handshakes among the core's log events.
-    pub fn note(&self, note: &Note) {
-        let (by, reason) = match note {
-            Note::Refused { reason, .. } => ("self", reason),
-            Note::RefusedBy { reason, .. } => ("peer", reason),
+    pub fn record_log_event(&self, event: &LogEvent) {
+        let (by, reason) = match event {
+            LogEvent::Refused { reason, .. } => ("self", reason),
+            LogEvent::RefusedBy { reason, .. } => ("peer", reason),
             _ => return,
         };
         self.0.refused.get_or_create(&[("by", by.to_owned()), ("reason", format!("{reason:?}"))]).inc();
     }
 
     /// Records the duration of a durable write.
-    pub fn persisted(&self, took: Duration) {
-        self.0.persist_seconds.0.observe(took.as_secs_f64());
+    pub fn record_persist(&self, duration: Duration) {
+        self.0.persist_seconds.0.observe(duration.as_secs_f64());
     }
 
     /// Counts a failed durable write. The write is retried.
@@ -213,12 +213,12 @@ impl Metrics {
 
     /// The counters of the connections that this listener turns away.
     #[must_use]
-    pub fn turned_away(&self, listener: &'static str) -> TurnedAway {
+    pub fn turned_away(&self, listener: &'static str) -> RefusalCounters {
         let counter = |reason| self.0.turned_away.get_or_create_owned(&[("listener", listener), ("reason", reason)]);
-        TurnedAway {
+        RefusalCounters {
             full: counter("full"),
             slow: counter("slow"),
-            wordy: counter("wordy"),
+            oversized: counter("wordy"),
             untrusted: counter("untrusted"),
         }
     }
@@ -235,18 +235,18 @@ impl Metrics {
     }
 
     /// Sets the number of open watch streams.
-    pub fn watchers(&self, now: usize) {
-        self.0.watchers.set(count(now));
+    pub fn set_watchers(&self, open: usize) {
+        self.0.watchers.set(to_gauge(open));
     }
 
     /// Records a sample of the state that has no events of its own.
-    pub fn sample(&self, nodes: &[NodeStatus], quorum: &QuorumStatus, distrust: u32, traffic: &Traffic) {
-        let _whole = lock(&self.0.registry);
+    pub fn record_sample(&self, nodes: &[NodeStatus], quorum: &QuorumStatus, distrust: u32, traffic: &Traffic) {
+        let _guard = lock(&self.0.registry);
         let inner = &*self.0;
-        inner.voters.set(count(quorum.voters.len()));
+        inner.voters.set(to_gauge(quorum.voters.len()));
         let is_member =
-            |name: &NodeName| nodes.iter().any(|node| node.name == *name && node.standing == Standing::Member);
-        inner.missing_voters.set(count(quorum.voters.iter().filter(|voter| !is_member(&voter.name)).count()));
+            |name: &NodeName| nodes.iter().any(|node| node.name == *name && node.membership == MembershipState::Member);
+        inner.missing_voters.set(to_gauge(quorum.voters.iter().filter(|voter| !is_member(&voter.name)).count()));
         let (sent, received) = traffic.counts();
         inner.frames_sent.inner().store(sent, Ordering::Relaxed);
         inner.frames_received.inner().store(received, Ordering::Relaxed);
@@ -269,38 +269,38 @@ impl Metrics {
     }
 
     /// Sets the number of current problems of the agent, by subject.
-    pub fn problems(&self, problems: &[Problem]) {
+    pub fn set_problems(&self, problems: &[Problem]) {
         for subject in Subject::ALL {
-            let now = problems.iter().filter(|problem| problem.subject == subject).count();
-            self.0.problems.get_or_create(&[("subject", subject.name())]).set(count(now));
+            let current = problems.iter().filter(|problem| problem.subject == subject).count();
+            self.0.problems.get_or_create(&[("subject", subject.name())]).set(to_gauge(current));
         }
     }
 
     /// Sets the expiry of a certificate, in seconds of Unix time.
-    pub fn expires(&self, file: &std::path::Path, at: i64) {
+    pub fn set_certificate_expiry(&self, file: &std::path::Path, at: i64) {
         self.0.expiry.get_or_create(&[("file", file.display().to_string())]).set(at);
     }
 
     /// Records the load, and how near it is to the limits.
-    pub fn load(&self, load: &Load) {
-        let _whole = lock(&self.0.registry);
+    pub fn record_load(&self, load: &Load) {
+        let _guard = lock(&self.0.registry);
         let inner = &*self.0;
         for (limit, used) in &load.limits {
             inner.limits.get_or_create(&[("limit", *limit)]).set(*used);
         }
         for (state, instances) in &load.instances {
-            inner.instances.get_or_create(&[("state", *state)]).set(count(*instances));
+            inner.instances.get_or_create(&[("state", *state)]).set(to_gauge(*instances));
         }
-        inner.missing_instances.set(count(load.not_ready.values().sum()));
-        inner.unfenced_nodes.set(count(load.unfenced_nodes));
-        inner.fencing_problems.set(count(load.fencing_problems));
-        inner.failed_stops.set(count(load.failed_stops));
+        inner.missing_instances.set(to_gauge(load.not_ready.values().sum()));
+        inner.unfenced_nodes.set(to_gauge(load.unfenced_nodes));
+        inner.fencing_problems.set(to_gauge(load.fencing_problems));
+        inner.failed_stops.set(to_gauge(load.failed_stops));
         inner.not_ready.clear();
         for (service, instances) in &load.not_ready {
-            inner.not_ready.get_or_create(&[("service", service.clone())]).set(count(*instances));
+            inner.not_ready.get_or_create(&[("service", service.clone())]).set(to_gauge(*instances));
         }
         inner.database_writes.inner().store(load.database.writes, Ordering::Relaxed);
-        inner.database_seconds.inner().store(load.database.took.as_secs_f64().to_bits(), Ordering::Relaxed);
+        inner.database_seconds.inner().store(load.database.total_time.as_secs_f64().to_bits(), Ordering::Relaxed);
     }
 }
 
@@ -324,74 +324,78 @@ impl Inner {
     }
 
     fn register(&self, build: &[(&str, &str)]) {
-        let mut whole = lock(&self.registry);
+        let mut root = lock(&self.registry);
         let build: Vec<_> = build.iter().map(|(k, v)| ((*k).to_owned(), (*v).to_owned())).collect();
-        let all = whole.sub_registry_with_prefix(&self.prefix);
-        all.register("build", "Version of the agent, and its node and cluster", Info::new(build));
-        all.register("view_incarnation", "Incarnation of the latest view", self.incarnation.clone());
-        all.register("view_members", "Members of the latest view", self.members.clone());
-        all.register("view_state", "1 for the current state of the view", self.view_state.clone());
-        all.register("transitions", "Views installed since the start", self.transitions.clone());
-        all.register(
+        let registry = root.sub_registry_with_prefix(&self.prefix);
+        registry.register("build", "Version of the agent, and its node and cluster", Info::new(build));
+        registry.register("view_incarnation", "Incarnation of the latest view", self.incarnation.clone());
+        registry.register("view_members", "Members of the latest view", self.members.clone());
+        registry.register("view_state", "1 for the current state of the view", self.view_state.clone());
+        registry.register("transitions", "Views installed since the start", self.transitions.clone());
+        registry.register(
             "transition_seconds",
             "Time from leaving a view to installing the next one",
             self.transition_seconds.0.clone(),
         );
-        all.register("links", "Links by state", self.links.clone());
-        all.register("round_trip_seconds", "Smoothed round-trip time of a channel", self.round_trip.clone());
-        all.register("channel_loss", "Share of recent heartbeats without an answer, 0 to 1", self.loss.clone());
-        all.register("link_failures", "Failures of the link since the start", self.link_failures.clone());
-        all.register("retransmissions", "Messages sent again over the link", self.retransmissions.clone());
-        all.register("frames_sent", "Frames sent to peers", self.frames_sent.clone());
-        all.register("frames_received", "Frames received from peers", self.frames_received.clone());
-        all.register("quorum", "1 while the node has quorum", self.quorum.clone());
-        all.register("epoch", "Epoch in which the node last had quorum", self.epoch.clone());
-        all.register("quorum_losses", "How often the node lost quorum since the start", self.quorum_losses.clone());
-        all.register("voters", "Voters that the node knows", self.voters.clone());
-        all.register("voters_missing", "Voters that are not in the view", self.missing_voters.clone());
-        all.register("problems", "Current problems of the agent, by subject", self.problems.clone());
-        all.register("limit_used", "Share of a limit that is used, 0 to 1", self.limits.clone());
-        all.register("service_instances", "Instances of services on this node, by state", self.instances.clone());
-        all.register(
+        registry.register("links", "Links by state", self.links.clone());
+        registry.register("round_trip_seconds", "Smoothed round-trip time of a channel", self.round_trip.clone());
+        registry.register("channel_loss", "Share of recent heartbeats without an answer, 0 to 1", self.loss.clone());
+        registry.register("link_failures", "Failures of the link since the start", self.link_failures.clone());
+        registry.register("retransmissions", "Messages sent again over the link", self.retransmissions.clone());
+        registry.register("frames_sent", "Frames sent to peers", self.frames_sent.clone());
+        registry.register("frames_received", "Frames received from peers", self.frames_received.clone());
+        registry.register("quorum", "1 while the node has quorum", self.quorum.clone());
+        registry.register("epoch", "Epoch in which the node last had quorum", self.epoch.clone());
+        registry.register(
+            "quorum_losses",
+            "How often the node lost quorum since the start",
+            self.quorum_losses.clone(),
+        );
+        registry.register("voters", "Voters that the node knows", self.voters.clone());
+        registry.register("voters_missing", "Voters that are not in the view", self.missing_voters.clone());
+        registry.register("problems", "Current problems of the agent, by subject", self.problems.clone());
+        registry.register("limit_used", "Share of a limit that is used, 0 to 1", self.limits.clone());
+        registry.register("service_instances", "Instances of services on this node, by state", self.instances.clone());
+        registry.register(
             "service_instances_missing",
             "Instances in the cluster that should run and are not ready, reported by the recovery leader; 0 on all other nodes",
             self.missing_instances.clone(),
         );
-        all.register(
+        registry.register(
             "service_not_ready",
             "Instances of each service that should run and are not ready, reported by the recovery leader",
             self.not_ready.clone(),
         );
-        all.register(
+        registry.register(
             "unfenced_nodes",
             "Nodes that wait for a proof of fencing, reported by the recovery leader",
             self.unfenced_nodes.clone(),
         );
-        all.register(
+        registry.register(
             "fencing_problems",
             "Problems of fence devices and watchdogs, reported by the recovery leader",
             self.fencing_problems.clone(),
         );
-        all.register("failed_stops", "Instances on this node that fail to stop", self.failed_stops.clone());
-        all.register("database_writes", "Writes to the cluster database", self.database_writes.clone());
-        all.register("database_write_seconds", "Time that these writes took", self.database_seconds.clone());
-        all.register(
+        registry.register("failed_stops", "Instances on this node that fail to stop", self.failed_stops.clone());
+        registry.register("database_writes", "Writes to the cluster database", self.database_writes.clone());
+        registry.register("database_write_seconds", "Time that these writes took", self.database_seconds.clone());
+        registry.register(
             "certificate_expiry_seconds",
             "When a certificate of this agent expires, in seconds of Unix time",
             self.expiry.clone(),
         );
-        self.access.register(all);
-        all.register("watchers", "Open watch streams", self.watchers.clone());
-        all.register("persist_seconds", "Time to make state durable", self.persist_seconds.0.clone());
-        all.register("self_distrust", "How far the node distrusts its own timers, 0 to 8", self.distrust.clone());
-        all.register("persist_failures", "Failed tries to make state durable", self.persist_failures.clone());
-        all.register("refused_handshakes", "Handshakes refused, by whom and why", self.refused.clone());
-        all.register(
+        self.access.register(registry);
+        registry.register("watchers", "Open watch streams", self.watchers.clone());
+        registry.register("persist_seconds", "Time to make state durable", self.persist_seconds.0.clone());
+        registry.register("self_distrust", "How far the node distrusts its own timers, 0 to 8", self.distrust.clone());
+        registry.register("persist_failures", "Failed tries to make state durable", self.persist_failures.clone());
+        registry.register("refused_handshakes", "Handshakes refused, by whom and why", self.refused.clone());
+        registry.register(
             "connections_turned_away",
             "Connections refused because of a limit, a late or too long first request, or missing trust",
             self.turned_away.clone(),
         );
-        all.register(
+        registry.register(
             "requests_refused",
             "Requests refused before they were read: too many connections, too large, too slow, no room, host not allowed",
             self.requests_refused.clone(),
@@ -399,15 +403,15 @@ impl Inner {
     }
 }
 
-fn count(n: usize) -> i64 {
+fn to_gauge(n: usize) -> i64 {
     i64::try_from(n).unwrap_or(i64::MAX)
 }
 
 #[cfg(test)]
 mod tests {
     use quorate_core::{
-        Note, Publication,
-        quorum::Lack,
+        LogEvent, Publication,
+        quorum::NoQuorumReason,
         types::{Epoch, Incarnation, NodeName, ViewId},
         wire::Refusal,
     };
@@ -415,12 +419,12 @@ mod tests {
     use super::Metrics;
 
     #[test]
-    fn quorum_is_told_with_its_epoch_and_its_losses() {
+    fn quorum_metrics_show_epoch_and_losses() {
         let metrics = Metrics::new("1.0", "c", "a");
         let view = ViewId { incarnation: Incarnation(3), controller: NodeName::new("a").expect("a name") };
-        let lost = Publication::Quorum { granted: None, lack: Some(Lack::Pending) };
+        let lost = Publication::Quorum { granted: None, lack: Some(NoQuorumReason::Pending) };
         for publication in [&lost, &Publication::Quorum { granted: Some((Epoch(7), view)), lack: None }, &lost, &lost] {
-            metrics.publication(publication);
+            metrics.record_publication(publication);
         }
         for line in ["quorate_quorum 0", "quorate_epoch 7", "quorate_quorum_losses_total 1"] {
             assert!(metrics.encode().contains(line), "{line} in {}", metrics.encode());
@@ -430,7 +434,12 @@ mod tests {
     #[test]
     fn two_agents_in_one_process_do_not_mix() {
         let (a, b) = (Metrics::new("1.0", "c", "a"), Metrics::new("1.0", "c", "b"));
-        a.note(&Note::Refused { peer: None, remote: None, reason: Refusal::WrongCluster, text: String::new() });
+        a.record_log_event(&LogEvent::Refused {
+            peer: None,
+            remote: None,
+            reason: Refusal::WrongCluster,
+            text: String::new(),
+        });
         let line = "quorate_refused_handshakes_total{by=\"self\",reason=\"WrongCluster\"} 1";
         assert!(a.encode().contains(line), "{}", a.encode());
         assert!(!b.encode().contains("WrongCluster"));

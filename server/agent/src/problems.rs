@@ -10,7 +10,7 @@ use std::{
 use tokio::time::Instant;
 
 /// Maximum number of problems in the list (L1).
-const KEPT: usize = 256;
+const MAX_PROBLEMS: usize = 256;
 
 /// The part of the agent that a problem concerns.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
@@ -80,56 +80,56 @@ pub struct Problem {
 }
 
 #[derive(Debug)]
-struct Known {
+struct ProblemEntry {
     text: String,
     /// Time when the problem expires, unless it is reported again. `None` if it is ended explicitly.
-    until: Option<Instant>,
+    expires_at: Option<Instant>,
 }
 
-type All = BTreeMap<(Subject, String), Known>;
+type ProblemMap = BTreeMap<(Subject, String), ProblemEntry>;
 
 /// The current problems of an agent. Clones share them.
 #[derive(Clone, Debug, Default)]
 pub struct Problems {
-    own: Arc<Mutex<All>>,
+    own: Arc<Mutex<ProblemMap>>,
     /// The problems of the seat in the cluster above, while this agent has the seat.
     seat: Arc<Mutex<Option<Self>>>,
 }
 
 impl Problems {
     /// Reports a new or continuing problem. `id` distinguishes the problems of one subject.
-    pub fn begin(&self, subject: Subject, which: &str, text: String) {
-        self.put(subject, which, text, None);
+    pub fn begin(&self, subject: Subject, id: &str, text: String) {
+        self.insert(subject, id, text, None);
     }
 
     /// Reports a problem whose end cannot be detected. It expires unless it is reported again within `ttl`.
-    pub fn begin_for(&self, time: Duration, subject: Subject, which: &str, text: String) {
-        self.put(subject, which, text, Some(Instant::now() + time));
+    pub fn begin_for(&self, ttl: Duration, subject: Subject, id: &str, text: String) {
+        self.insert(subject, id, text, Some(Instant::now() + ttl));
     }
 
     /// Ends a problem, if it exists.
-    pub fn end(&self, subject: Subject, which: &str) {
-        if let Some(known) = self.lock().remove(&(subject, which.to_owned())) {
-            tracing::info!(subject = subject.name(), "resolved: {}", known.text);
+    pub fn end(&self, subject: Subject, id: &str) {
+        if let Some(entry) = self.lock().remove(&(subject, id.to_owned())) {
+            tracing::info!(subject = subject.name(), "resolved: {}", entry.text);
         }
     }
 
     /// Ends all problems of a subject whose `id` begins with `prefix`.
     pub fn end_all(&self, subject: Subject, prefix: &str) {
-        let all = self.lock();
-        let concerned = all.keys().filter(|(other, which)| *other == subject && which.starts_with(prefix));
-        let concerned: Vec<String> = concerned.map(|(_, which)| which.clone()).collect();
-        drop(all);
-        concerned.iter().for_each(|which| self.end(subject, which));
+        let entries = self.lock();
+        let matching = entries.keys().filter(|(other, id)| *other == subject && id.starts_with(prefix));
+        let matching: Vec<String> = matching.map(|(_, id)| id.clone()).collect();
+        drop(entries);
+        matching.iter().for_each(|id| self.end(subject, id));
     }
 
     /// Returns the current problems.
     #[must_use]
     pub fn list(&self) -> Vec<Problem> {
-        let of_seat = crate::lock(&self.seat).as_ref().map(Self::list);
-        let all = self.lock();
-        let own = all.iter().map(|((subject, _), known)| Problem { subject: *subject, text: known.text.clone() });
-        own.chain(of_seat.unwrap_or_default()).collect()
+        let seat_problems = crate::lock(&self.seat).as_ref().map(Self::list);
+        let entries = self.lock();
+        let own = entries.iter().map(|((subject, _), entry)| Problem { subject: *subject, text: entry.text.clone() });
+        own.chain(seat_problems.unwrap_or_default()).collect()
     }
 
     /// Returns a present problem with this subject.
@@ -143,24 +143,24 @@ impl Problems {
         *crate::lock(&self.seat) = seat;
     }
 
-    fn put(&self, subject: Subject, which: &str, text: String, until: Option<Instant>) {
-        let mut all = self.lock();
-        let key = (subject, which.to_owned());
-        if all.len() >= KEPT && !all.contains_key(&key) {
+    fn insert(&self, subject: Subject, id: &str, text: String, expires_at: Option<Instant>) {
+        let mut entries = self.lock();
+        let key = (subject, id.to_owned());
+        if entries.len() >= MAX_PROBLEMS && !entries.contains_key(&key) {
             return;
         }
-        let before = all.insert(key, Known { text: text.clone(), until });
-        drop(all);
-        if before.is_none_or(|before| before.text != text) {
+        let previous = entries.insert(key, ProblemEntry { text: text.clone(), expires_at });
+        drop(entries);
+        if previous.is_none_or(|previous| previous.text != text) {
             tracing::warn!(subject = subject.name(), "{text}");
         }
     }
 
-    fn lock(&self) -> MutexGuard<'_, All> {
-        let mut all = crate::lock(&self.own);
+    fn lock(&self) -> MutexGuard<'_, ProblemMap> {
+        let mut entries = crate::lock(&self.own);
         let now = Instant::now();
-        all.retain(|_, known| known.until.is_none_or(|until| until > now));
-        all
+        entries.retain(|_, entry| entry.expires_at.is_none_or(|expires_at| expires_at > now));
+        entries
     }
 }
 
@@ -171,17 +171,17 @@ mod tests {
     use super::{Problem, Problems, Subject};
 
     #[tokio::test(start_paused = true)]
-    async fn a_problem_is_there_until_it_is_over_or_not_told_any_more() {
+    async fn problem_is_listed_until_it_ends_or_expires() {
         let problems = Problems::default();
         problems.begin(Subject::Listener, "front", "no address".into());
         problems.begin(Subject::Listener, "back", "no address either".into());
         problems.begin_for(Duration::from_secs(10), Subject::Refused, "10.0.0.1", "refused".into());
         assert_eq!(problems.list().len(), 3);
         problems.end(Subject::Listener, "front");
-        let left = Problem { subject: Subject::Listener, text: "no address either".into() };
-        assert!(problems.list().contains(&left) && problems.list().len() == 2);
+        let remaining = Problem { subject: Subject::Listener, text: "no address either".into() };
+        assert!(problems.list().contains(&remaining) && problems.list().len() == 2);
         tokio::time::advance(Duration::from_secs(11)).await;
-        assert_eq!(problems.list(), [left]);
+        assert_eq!(problems.list(), [remaining]);
         problems.end_all(Subject::Listener, "");
         assert_eq!(problems.list(), []);
     }

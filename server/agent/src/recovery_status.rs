@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use prost::Message;
 use quorate_core::{
     database::catalog::Catalog,
-    recovery::{PostStatus, Question, RecoveryStatus, Shift, UnitStatus, Wait},
+    recovery::{ForecastInput, NodeRecoveryStatus, RecoveryStatus, Shift, UnitStatus, Wait},
     types::{Duration, Epoch, NodeName, Slot, Token},
     wire::{ParticipantReport, Phase, Stage, UnitState},
 };
@@ -23,19 +23,19 @@ pub fn revision(epoch: Epoch, revision: u64) -> u64 {
 
 /// Decodes a what-if request about failed or drained nodes.
 #[must_use]
-pub fn question(bytes: &[u8]) -> Option<Question> {
+pub fn decode_forecast_input(bytes: &[u8]) -> Option<ForecastInput> {
     let request = v1::ExplainRecoveryRequest::decode(bytes).ok()?;
     let names = |names: Vec<String>| names.iter().filter_map(|name| NodeName::new(name).ok()).collect();
-    Some(Question { gone: names(request.failed_nodes), drained: names(request.drained_nodes), catalog: None })
+    Some(ForecastInput { gone: names(request.failed_nodes), drained: names(request.drained_nodes), catalog: None })
 }
 
 /// Returns the forecast input for these changes to the catalog, or `None` if they are invalid.
 #[must_use]
-pub fn plan(catalog: &Catalog, change: pb::CatalogChange) -> Option<Question> {
+pub fn forecast_input_for(catalog: &Catalog, change: pb::CatalogChange) -> Option<ForecastInput> {
     let mut catalog = catalog.clone();
     let edits: Result<Vec<_>, _> = change.edits.into_iter().map(consensus::edit).collect();
     catalog.apply(edits.ok()?);
-    catalog.faults().is_empty().then(|| Question { catalog: Some(catalog), ..Question::default() })
+    catalog.errors().is_empty().then(|| ForecastInput { catalog: Some(catalog), ..ForecastInput::default() })
 }
 
 /// Converts the predicted moves and restarts of instances to a response.
@@ -47,10 +47,10 @@ pub fn shifts_out(shifts: Vec<Shift>) -> v1::ExplainRecoveryResponse {
         instance: shift.slot.index,
         from_node: name(shift.from),
         to_node: name(shift.to),
-        reason: shift.why,
+        reason: shift.reason,
     };
-    let stays = |shift: &v1::Shift| !shift.to_node.is_empty() && shift.to_node == shift.from_node;
-    let (restarts, shifts) = shifts.into_iter().map(shift).partition(stays);
+    let is_restart = |shift: &v1::Shift| !shift.to_node.is_empty() && shift.to_node == shift.from_node;
+    let (restarts, shifts) = shifts.into_iter().map(shift).partition(is_restart);
     v1::ExplainRecoveryResponse { header: None, shifts, restarts }
 }
 
@@ -69,23 +69,23 @@ pub fn recovery_out(status: &RecoveryStatus, leader: String) -> v1::Recovery {
         instance: slot.index,
         obstacles: obstacles
             .iter()
-            .map(|(node, why)| v1::PlacementObstacle { node_name: node.to_string(), reason: why.to_string() })
+            .map(|(node, reason)| v1::PlacementObstacle { node_name: node.to_string(), reason: reason.to_string() })
             .collect(),
     });
     let blocked = status
         .blocked
         .iter()
-        .map(|(service, on)| v1::BlockedService { service: service.to_string(), requires: on.to_string() });
+        .map(|(service, required)| v1::BlockedService { service: service.to_string(), requires: required.to_string() });
     let is_stuck = |unit: &&UnitStatus| unit.report.as_ref().is_some_and(|report| report.safety.is_stuck);
     v1::Recovery {
         epoch: status.epoch.0,
         stage: stage.into(),
         level,
         leader,
-        since: Some(span(status.since)),
-        took: status.took.map(span),
+        since: Some(duration_out(status.age)),
+        took: status.duration.map(duration_out),
         revision: status.catalog,
-        nodes: status.posts.iter().map(post_out).collect(),
+        nodes: status.nodes.iter().map(member_out).collect(),
         instances: status.units.iter().map(|unit| unit_out(unit, status)).collect(),
         unplaced: unplaced.collect(),
         blocked: blocked.collect(),
@@ -114,26 +114,26 @@ fn rollouts_out(status: &RecoveryStatus) -> Vec<v1::Rollout> {
         .collect()
 }
 
-fn span(time: Duration) -> prost_types::Duration {
+fn duration_out(time: Duration) -> prost_types::Duration {
     prost_types::Duration::try_from(time).unwrap_or_default()
 }
 
-fn post_out(post: &PostStatus) -> v1::RecoveryNode {
+fn member_out(member: &NodeRecoveryStatus) -> v1::RecoveryNode {
     v1::RecoveryNode {
-        node_name: post.name.to_string(),
-        drained: post.drained.is_some(),
-        reason: post.drained.clone().unwrap_or_default(),
-        participants: post.participants.iter().map(participant_out).collect(),
+        node_name: member.name.to_string(),
+        drained: member.drained.is_some(),
+        reason: member.drained.clone().unwrap_or_default(),
+        participants: member.participants.iter().map(participant_out).collect(),
     }
 }
 
-fn participant_out(program: &ParticipantReport) -> v1::ParticipantStatus {
+fn participant_out(participant: &ParticipantReport) -> v1::ParticipantStatus {
     v1::ParticipantStatus {
-        name: program.name.to_string(),
-        level: program.level,
-        phase: phase_out(program.phase).into(),
-        done: program.done,
-        isolated: program.isolated,
+        name: participant.name.to_string(),
+        level: participant.level,
+        phase: phase_out(participant.phase).into(),
+        done: participant.done,
+        isolated: participant.isolated,
     }
 }
 
@@ -149,7 +149,7 @@ pub fn phase_out(phase: Phase) -> v1::Phase {
 
 fn unit_out(unit: &UnitStatus, status: &RecoveryStatus) -> v1::ServiceInstance {
     let Slot { service, index } = &unit.slot;
-    let mut told = v1::ServiceInstance {
+    let mut message = v1::ServiceInstance {
         service: service.to_string(),
         instance: *index,
         node_name: unit.node.to_string(),
@@ -159,14 +159,14 @@ fn unit_out(unit: &UnitStatus, status: &RecoveryStatus) -> v1::ServiceInstance {
         ..v1::ServiceInstance::default()
     };
     if let Some(report) = &unit.report {
-        told.state = state_out(report.state).into();
-        told.version = report.version;
-        told.tries = report.tries;
-        told.token = report.token.map(|Token { epoch, counter }| v1::Token { epoch: epoch.0, counter });
-        told.reason.clone_from(&report.why);
-        told.unattended = report.unattended;
+        message.state = state_out(report.state).into();
+        message.version = report.version;
+        message.tries = report.tries;
+        message.token = report.token.map(|Token { epoch, counter }| v1::Token { epoch: epoch.0, counter });
+        message.reason.clone_from(&report.reason);
+        message.unattended = report.unattended;
     }
-    told
+    message
 }
 
 fn state_out(state: UnitState) -> v1::InstanceState {
@@ -183,5 +183,5 @@ fn state_out(state: UnitState) -> v1::InstanceState {
 }
 
 fn wait_out(wait: &Wait) -> v1::RecoveryWait {
-    v1::RecoveryWait { node_name: wait.node.to_string(), what: wait.what.clone(), reason: wait.why.clone() }
+    v1::RecoveryWait { node_name: wait.node.to_string(), what: wait.subject.clone(), reason: wait.reason.clone() }
 }

@@ -22,33 +22,33 @@ use tokio::runtime::Builder;
 /// Interval at which a thread chooses its policy.
 const PERIOD: Duration = Duration::from_millis(50);
 /// Minimum number of concurrent calls that counts as load.
-const MANY: usize = 8;
+const MIN_BUSY_CALLS: usize = 8;
 /// Number of wake-ups under load in a period that switch a thread to batching. Calls that only wait for a lock wake no thread.
-const OFTEN: u32 = 15;
+const MIN_BUSY_WAKEUPS: u32 = 15;
 
 static IS_ENABLED: AtomicBool = AtomicBool::new(false);
-static CALLS: AtomicUsize = AtomicUsize::new(0);
+static ACTIVE_CALLS: AtomicUsize = AtomicUsize::new(0);
 
 thread_local! {
-    static PACE: Cell<Pace> = Cell::new(Pace::new(Instant::now(), false));
+    static PACE: Cell<ThreadLoad> = Cell::new(ThreadLoad::new(Instant::now(), false));
 }
 
 /// A guard that counts a client call as under way, until it is dropped.
 #[derive(Debug)]
-pub struct Call(());
+pub struct ActiveCall(());
 
-impl Call {
+impl ActiveCall {
     /// Counts a call.
     #[must_use]
     pub fn begin() -> Self {
-        CALLS.fetch_add(1, Ordering::Relaxed);
+        ACTIVE_CALLS.fetch_add(1, Ordering::Relaxed);
         Self(())
     }
 }
 
-impl Drop for Call {
+impl Drop for ActiveCall {
     fn drop(&mut self) {
-        CALLS.fetch_sub(1, Ordering::Relaxed);
+        ACTIVE_CALLS.fetch_sub(1, Ordering::Relaxed);
     }
 }
 
@@ -62,16 +62,16 @@ pub fn enable() {
 #[must_use]
 pub fn may_poll() -> bool {
     matches!(thread_schedule_policy(), Ok(Normal(_)))
-        && std::thread::available_parallelism().is_ok_and(|all| all.get() > 1)
+        && std::thread::available_parallelism().is_ok_and(|processors| processors.get() > 1)
 }
 
 /// Makes the threads of a runtime adapt their policy to the load.
 pub fn follow_load(builder: &mut Builder) -> &mut Builder {
     builder.on_thread_start(reset).on_thread_unpark(|| {
-        let before = PACE.get();
-        PACE.set(before.after_waking(Instant::now(), CALLS.load(Ordering::Relaxed)));
-        if PACE.get().is_batch != before.is_batch {
-            set_policy(!before.is_batch);
+        let previous = PACE.get();
+        PACE.set(previous.after_waking(Instant::now(), ACTIVE_CALLS.load(Ordering::Relaxed)));
+        if PACE.get().is_batch != previous.is_batch {
+            set_policy(!previous.is_batch);
         }
     })
 }
@@ -96,24 +96,25 @@ fn set_policy(is_batch: bool) {
 
 /// The load of a thread in the present period.
 #[derive(Clone, Copy, Debug)]
-struct Pace {
-    since: Instant,
+struct ThreadLoad {
+    period_start: Instant,
     /// The number of wake-ups while many calls were under way.
-    crowded: u32,
+    busy_wakeups: u32,
     is_batch: bool,
 }
 
-impl Pace {
-    fn new(since: Instant, is_batch: bool) -> Self {
-        Self { since, crowded: 0, is_batch }
+impl ThreadLoad {
+    fn new(period_start: Instant, is_batch: bool) -> Self {
+        Self { period_start, busy_wakeups: 0, is_batch }
     }
 
     fn after_waking(self, now: Instant, calls: usize) -> Self {
-        let (crowded, passed) = (self.crowded + u32::from(calls >= MANY), now.duration_since(self.since));
-        if passed < PERIOD {
-            return Self { crowded, ..self };
+        let (busy_wakeups, elapsed) =
+            (self.busy_wakeups + u32::from(calls >= MIN_BUSY_CALLS), now.duration_since(self.period_start));
+        if elapsed < PERIOD {
+            return Self { busy_wakeups, ..self };
         }
-        Self::new(now, PERIOD * crowded >= passed * OFTEN)
+        Self::new(now, PERIOD * busy_wakeups >= elapsed * MIN_BUSY_WAKEUPS)
     }
 }
 
@@ -127,16 +128,18 @@ mod tests {
 
     /// The policy after a second in which the thread woke up at this interval.
     fn is_batch_after(was_batch: bool, interval: Duration, calls: usize) -> bool {
-        let begun = Instant::now();
-        let times = (1..).map(|count| interval * count).take_while(|passed| *passed <= Duration::from_secs(1));
-        times.fold(Pace::new(begun, was_batch), |pace, passed| pace.after_waking(begun + passed, calls)).is_batch
+        let start = Instant::now();
+        let times = (1..).map(|count| interval * count).take_while(|elapsed| *elapsed <= Duration::from_secs(1));
+        times
+            .fold(ThreadLoad::new(start, was_batch), |load, elapsed| load.after_waking(start + elapsed, calls))
+            .is_batch
     }
 
     #[test]
-    fn only_many_calls_that_keep_a_thread_busy_change_its_policy() {
+    fn only_many_calls_and_wakeups_turn_batching_on() {
         let (often, seldom) = (Duration::from_millis(1), Duration::from_millis(100));
         for was_batch in [false, true] {
-            assert!(is_batch_after(was_batch, often, MANY));
+            assert!(is_batch_after(was_batch, often, MIN_BUSY_CALLS));
             assert!(!is_batch_after(was_batch, often, 1), "one busy client");
             assert!(!is_batch_after(was_batch, seldom, 1000), "many that wait");
         }

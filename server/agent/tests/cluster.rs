@@ -9,7 +9,7 @@ use futures_util::{StreamExt, TryStreamExt, stream};
 use quorate_agent::{
     agent::{Agent, Listeners, Runtimes},
     config::Config,
-    driver::{Handle, What},
+    driver::{ClusterEventKind, Handle},
     error::AgentError,
     problems::Problems,
 };
@@ -28,7 +28,7 @@ use tokio::{net::TcpListener, task::JoinHandle, time::timeout};
 use tokio_util::sync::CancellationToken;
 use tonic_types::StatusExt;
 
-const LIMIT: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// An agent under test.
 struct Node {
@@ -36,7 +36,7 @@ struct Node {
     api: String,
     kill: CancellationToken,
     stop: CancellationToken,
-    ended: JoinHandle<Result<(), AgentError>>,
+    task: JoinHandle<Result<(), AgentError>>,
 }
 
 /// The ports of a node, bound before any other node learns of them.
@@ -67,25 +67,25 @@ impl Ports {
     async fn start(self, seeds: &[String]) -> Node {
         let text = format!("{}[timing]\nleave_timeout = '1m'\n[discovery]\nseeds = {seeds:?}\n", self.config);
         let config = Config::parse(&text).unwrap();
-        let here = tokio::runtime::Handle::current();
-        let runtimes = Runtimes { serving: &here, consensus: &here, services: &here };
+        let runtime = tokio::runtime::Handle::current();
+        let runtimes = Runtimes { serving: &runtime, consensus: &runtime, services: &runtime };
         let agent = Agent::start(&config, self.listeners, runtimes, Problems::default()).await.unwrap();
         let (handle, kill) = (agent.handle().clone(), agent.cancel());
         let stop = CancellationToken::new();
-        let ended = tokio::spawn(agent.run_until(stop.clone().cancelled_owned()));
-        Node { handle, api: format!("http://{}", config.api_listen), kill, stop, ended }
+        let task = tokio::spawn(agent.run_until(stop.clone().cancelled_owned()));
+        Node { handle, api: format!("http://{}", config.api_listen), kill, stop, task }
     }
 }
 
 impl Node {
     /// Waits for a stable view with this number of members.
     async fn view_of(&self, members: usize) -> ViewId {
-        let wanted = |now: &ViewStatus| {
+        let is_expected = |now: &ViewStatus| {
             now.state == ViewState::Stable && now.view.as_ref().is_some_and(|view| view.members.len() == members)
         };
         let mut view = self.handle.watch_view();
         // The result of `wait_for` locks the view, so it must be dropped before the view is read again.
-        let reached = timeout(LIMIT, view.wait_for(wanted)).await.map(|found| found.unwrap().view.clone());
+        let reached = timeout(TIMEOUT, view.wait_for(is_expected)).await.map(|status| status.unwrap().view.clone());
         match reached {
             Ok(view) => view.unwrap().id.clone(),
             Err(_) => panic!("no stable view of {members}: {:?}", self.handle.view()),
@@ -94,7 +94,7 @@ impl Node {
 }
 
 /// Starts three agents, and waits until each has a stable view of all.
-async fn three(dir: &Path) -> [Node; 3] {
+async fn start_three(dir: &Path) -> [Node; 3] {
     let (a, b, c) = (ports("n1", dir).await, ports("n2", dir).await, ports("n3", dir).await);
     let seeds = [a.peer.clone(), b.peer.clone(), c.peer.clone()];
     let nodes = [a.start(&seeds).await, b.start(&seeds).await, c.start(&seeds).await];
@@ -105,7 +105,7 @@ async fn three(dir: &Path) -> [Node; 3] {
 }
 
 /// Waits until all files of a killed node are closed. The node runs in this process, and its tasks end a little later.
-async fn closed(folder: &Path) {
+async fn wait_for_closed_files(folder: &Path) {
     let is_open = || {
         let files = fs::read_dir("/proc/self/fd").unwrap().filter_map(Result::ok);
         files.filter_map(|file| fs::read_link(file.path()).ok()).any(|file| file.starts_with(folder))
@@ -115,13 +115,13 @@ async fn closed(folder: &Path) {
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
     };
-    timeout(LIMIT, wait).await.expect("the files of the node are closed");
+    timeout(TIMEOUT, wait).await.expect("the files of the node are closed");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn three_agents_agree_on_one_view() {
     let dir = tempdir().unwrap();
-    let [a, b, c] = three(dir.path()).await;
+    let [a, b, c] = start_three(dir.path()).await;
     let view = a.view_of(3).await;
     assert_eq!([b.view_of(3).await, c.view_of(3).await], [view.clone(), view]);
     let nodes = a.handle.nodes().await.unwrap();
@@ -129,28 +129,28 @@ async fn three_agents_agree_on_one_view() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_death_of_an_agent_is_a_new_view_at_once() {
+async fn killed_agent_causes_new_view_at_once() {
     let dir = tempdir().unwrap();
-    let [a, b, c] = three(dir.path()).await;
-    let killed = tokio::time::Instant::now();
+    let [a, b, c] = start_three(dir.path()).await;
+    let kill_time = tokio::time::Instant::now();
     c.kill.cancel();
     let (at_a, at_b) = tokio::join!(a.view_of(2), b.view_of(2));
     assert_eq!(at_a, at_b);
     // The connections are reset; nobody waits for `detect_timeout`.
-    println!("a new view {:?} after the death", killed.elapsed());
-    assert!(timeout(LIMIT, c.ended).await.unwrap().unwrap().is_ok());
+    println!("a new view {:?} after the death", kill_time.elapsed());
+    assert!(timeout(TIMEOUT, c.task).await.unwrap().unwrap().is_ok());
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn leaving_is_confirmed_and_ends_the_agent() {
     let dir = tempdir().unwrap();
-    let [a, b, c] = three(dir.path()).await;
+    let [a, b, c] = start_three(dir.path()).await;
     let mut events = EventServiceClient::connect(c.api.clone()).await.unwrap();
     let mut watch = events.watch_events(WatchEventsRequest::default()).await.unwrap().into_inner();
     let mut client = MembershipServiceClient::connect(c.api.clone()).await.unwrap();
-    let left = timeout(LIMIT, client.leave(LeaveRequest::default())).await.unwrap().unwrap().into_inner();
+    let left = timeout(TIMEOUT, client.leave(LeaveRequest::default())).await.unwrap().unwrap().into_inner();
     assert!(left.confirmed);
-    assert!(timeout(LIMIT, c.ended).await.unwrap().unwrap().is_ok());
+    assert!(timeout(TIMEOUT, c.task).await.unwrap().unwrap().is_ok());
     let last = async {
         loop {
             if let Err(status) = watch.message().await {
@@ -158,24 +158,24 @@ async fn leaving_is_confirmed_and_ends_the_agent() {
             }
         }
     };
-    let status = timeout(LIMIT, last).await.unwrap();
+    let status = timeout(TIMEOUT, last).await.unwrap();
     assert_eq!(status.get_details_error_info().unwrap().reason, "STOPPING");
     assert_eq!(a.view_of(2).await, b.view_of(2).await);
 
     b.stop.cancel();
-    assert!(timeout(LIMIT, b.ended).await.unwrap().unwrap().is_ok());
+    assert!(timeout(TIMEOUT, b.task).await.unwrap().unwrap().is_ok());
     a.view_of(1).await;
 }
 
 /// An interrupted stream of one agent resumes at another agent: each view once, in order.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn e1_a_stream_goes_on_at_another_agent() {
+async fn e1_event_stream_resumes_at_another_agent() {
     let dir = tempdir().unwrap();
-    let [a, b, c] = three(dir.path()).await;
+    let [a, b, c] = start_three(dir.path()).await;
     let view = a.view_of(3).await;
     let mut client = EventServiceClient::connect(a.api.clone()).await.unwrap();
     let mut watch = client.watch_events(WatchEventsRequest::default()).await.unwrap().into_inner();
-    let first = timeout(LIMIT, watch.message()).await.unwrap().unwrap().unwrap();
+    let first = timeout(TIMEOUT, watch.message()).await.unwrap().unwrap().unwrap();
     let Some(Message::Snapshot(snapshot)) = first.message else { panic!("no snapshot") };
     assert_eq!(snapshot.view.unwrap().id.unwrap().incarnation, view.incarnation.0);
     drop(watch);
@@ -185,27 +185,27 @@ async fn e1_a_stream_goes_on_at_another_agent() {
     let mut client = EventServiceClient::connect(b.api.clone()).await.unwrap();
     let request = WatchEventsRequest { cursor: first.cursor, kinds: vec![1], ..<_>::default() };
     let mut watch = client.watch_events(request).await.unwrap().into_inner();
-    let mut told = Vec::new();
-    while told.last() != Some(&without.incarnation.0) {
-        let response = timeout(LIMIT, watch.message()).await.unwrap().unwrap().unwrap();
+    let mut incarnations = Vec::new();
+    while incarnations.last() != Some(&without.incarnation.0) {
+        let response = timeout(TIMEOUT, watch.message()).await.unwrap().unwrap().unwrap();
         if let Some(Message::Event(event)) = response.message
             && let Some(quorate_proto::v1::event::Kind::View(view)) = event.kind
         {
-            told.push(view.id.unwrap().incarnation);
+            incarnations.push(view.id.unwrap().incarnation);
         }
     }
-    assert!(told.is_sorted_by(|a, b| a < b) && told[0] > view.incarnation.0, "{told:?}");
+    assert!(incarnations.is_sorted_by(|a, b| a < b) && incarnations[0] > view.incarnation.0, "{incarnations:?}");
     a.view_of(2).await;
 }
 
 /// An agent that is killed and started again on its data folder is a member again, and learns what it missed.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn v4_an_agent_that_comes_back_learns_the_views_it_missed() {
+async fn v4_restarted_agent_learns_missed_views() {
     let dir = tempdir().unwrap();
-    let [a, _b, c] = three(dir.path()).await;
+    let [a, _b, c] = start_three(dir.path()).await;
     c.kill.cancel();
-    timeout(LIMIT, c.ended).await.unwrap().unwrap().unwrap();
-    closed(&dir.path().join("n3")).await;
+    timeout(TIMEOUT, c.task).await.unwrap().unwrap().unwrap();
+    wait_for_closed_files(&dir.path().join("n3")).await;
     let without = a.view_of(2).await;
     let again = ports("n3", dir.path()).await;
     let nodes = a.handle.nodes().await.unwrap();
@@ -214,19 +214,19 @@ async fn v4_an_agent_that_comes_back_learns_the_views_it_missed() {
     let view = c.view_of(3).await;
     assert_eq!(a.view_of(3).await, view);
     let history = c.handle.history(None).await.unwrap();
-    let seen: Vec<_> = history
+    let views: Vec<_> = history
         .events
         .iter()
-        .filter_map(|one| match &one.what {
-            What::View { view, missed } => Some((view.id.clone(), *missed)),
+        .filter_map(|event| match &event.kind {
+            ClusterEventKind::View { view, missed } => Some((view.id.clone(), *missed)),
             _ => None,
         })
         .collect();
-    assert!(seen.contains(&(without, true)) && seen.contains(&(view, false)), "{seen:?}");
+    assert!(views.contains(&(without, true)) && views.contains(&(view, false)), "{views:?}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_session_with_very_many_names_is_shown_to_clients_with_default_limits() {
+async fn huge_session_fits_default_message_limit() {
     const NAMES: u32 = 4500;
     let dir = tempdir().unwrap();
     let mut alone = ports("n1", dir.path()).await;
@@ -245,10 +245,10 @@ async fn a_session_with_very_many_names_is_shown_to_clients_with_default_limits(
         async move { names.bind_name(request).await }
     };
     stream::iter(0..NAMES).map(bind).buffer_unordered(64).try_for_each(async |_| Ok(())).await.unwrap();
-    let asked = GetSessionRequest { session_id: opened.session_id, require_quorum: false };
-    let found = sessions.get_session(asked).await.unwrap().into_inner().session.unwrap();
-    assert_eq!(found.path_count, NAMES);
-    assert!((1000..4000).contains(&found.paths.len()), "{}", found.paths.len());
+    let get_request = GetSessionRequest { session_id: opened.session_id, require_quorum: false };
+    let session_info = sessions.get_session(get_request).await.unwrap().into_inner().session.unwrap();
+    assert_eq!(session_info.path_count, NAMES);
+    assert!((1000..4000).contains(&session_info.paths.len()), "{}", session_info.paths.len());
     let listed = sessions.list_sessions(ListSessionsRequest::default()).await.unwrap().into_inner();
     assert!(listed.sessions.iter().any(|session| session.path_count == NAMES));
 }

@@ -19,7 +19,7 @@ use std::{
 use ports::free_block;
 use rustix::process::{Pid, Signal, kill_process};
 
-const LIMIT: Duration = Duration::from_secs(90);
+const TIMEOUT: Duration = Duration::from_secs(90);
 
 /// A running `quorated dev` and its output.
 struct Dev {
@@ -43,9 +43,9 @@ impl Dev {
         thread::spawn(move || output.lines().map_while(Result::ok).try_for_each(|text| line.send(text)));
         let mut dev = Self { process, lines, pids: BTreeMap::new(), data: PathBuf::new() };
         while dev.data.as_os_str().is_empty() {
-            let text = dev.line();
-            let words: Vec<_> = text.split_whitespace().collect();
-            match words[..] {
+            let text = dev.next_line();
+            let fields: Vec<_> = text.split_whitespace().collect();
+            match fields[..] {
                 [name, pid, ..] if name.starts_with('n') && pid != "pid" => {
                     dev.pids.insert(name.into(), pid.parse().unwrap());
                 }
@@ -57,17 +57,17 @@ impl Dev {
         dev
     }
 
-    fn line(&self) -> String {
-        let text = self.lines.recv_timeout(LIMIT).expect("a line in time");
+    fn next_line(&self) -> String {
+        let text = self.lines.recv_timeout(TIMEOUT).expect("a line in time");
         println!("{text}");
         text
     }
 
     /// Waits for a line with all these words in it.
-    fn until(&self, words: &[&str]) -> String {
+    fn wait_for_line(&self, patterns: &[&str]) -> String {
         loop {
-            let text = self.line();
-            if words.iter().all(|word| text.contains(word)) {
+            let text = self.next_line();
+            if patterns.iter().all(|pattern| text.contains(pattern)) {
                 return text;
             }
         }
@@ -90,15 +90,15 @@ fn send(pid: u32, signal: Signal) {
 }
 
 /// Whether a process runs. A zombie does not count.
-fn runs(pid: u32) -> bool {
+fn is_running(pid: u32) -> bool {
     let stat = std::fs::read_to_string(Path::new("/proc").join(pid.to_string()).join("stat")).unwrap_or_default();
     stat.rsplit_once(") ").is_some_and(|(_, rest)| !rest.starts_with('Z'))
 }
 
-fn gone(pids: &BTreeMap<String, u32>) {
+fn wait_for_exit(pids: &BTreeMap<String, u32>) {
     let started = Instant::now();
-    while pids.values().any(|&pid| runs(pid)) {
-        assert!(started.elapsed() < LIMIT, "nodes are left: {pids:?}");
+    while pids.values().any(|&pid| is_running(pid)) {
+        assert!(started.elapsed() < TIMEOUT, "nodes are left: {pids:?}");
         thread::sleep(Duration::from_millis(10));
     }
 }
@@ -106,27 +106,27 @@ fn gone(pids: &BTreeMap<String, u32>) {
 #[test]
 fn a_cluster_forms_survives_a_crash_and_stops() {
     let mut dev = Dev::start(&[]);
-    dev.until(&["All 3 nodes agree on view", "n1", "n2", "n3"]);
+    dev.wait_for_line(&["All 3 nodes agree on view", "n1", "n2", "n3"]);
     send(dev.pids["n3"], Signal::KILL);
-    dev.until(&["n3", "died (signal: 9 (SIGKILL))"]);
-    assert!(dev.until(&["--node-name=n3"]).contains("--peer-listen="), "it says how to start the node again");
-    let agreed = dev.until(&["All running nodes agree on view"]);
+    dev.wait_for_line(&["n3", "died (signal: 9 (SIGKILL))"]);
+    assert!(dev.wait_for_line(&["--node-name=n3"]).contains("--peer-listen="), "it says how to start the node again");
+    let agreed = dev.wait_for_line(&["All running nodes agree on view"]);
     assert!(agreed.contains("n1") && agreed.contains("n2") && !agreed.contains("n3"), "{agreed}");
     dev.send(Signal::TERM);
     assert!(dev.process.wait().unwrap().success());
-    gone(&dev.pids);
+    wait_for_exit(&dev.pids);
     assert!(!dev.data.exists(), "the temporary folder is removed");
 }
 
 #[test]
-fn a_cluster_in_tls_forms_and_takes_a_node_back() {
+fn tls_cluster_forms_and_respawned_node_rejoins() {
     let mut dev = Dev::start(&["--tls", "--respawn"]);
-    let commands = dev.until(&["export QUORATE_TLS_CA=", "QUORATE_TLS_KEY="]);
+    let commands = dev.wait_for_line(&["export QUORATE_TLS_CA=", "QUORATE_TLS_KEY="]);
     assert!(commands.contains(dev.data.join("tls/client.pem").to_str().unwrap()), "{commands}");
-    dev.until(&["All 3 nodes agree on view", "n1", "n2", "n3"]);
+    dev.wait_for_line(&["All 3 nodes agree on view", "n1", "n2", "n3"]);
     send(dev.pids["n2"], Signal::KILL);
-    dev.until(&["n2 runs again"]);
-    dev.until(&["All running nodes agree on view", "n1", "n2", "n3"]);
+    dev.wait_for_line(&["n2 runs again"]);
+    dev.wait_for_line(&["All running nodes agree on view", "n1", "n2", "n3"]);
     dev.send(Signal::INT);
     assert!(dev.process.wait().unwrap().success());
 }
@@ -135,10 +135,10 @@ fn a_cluster_in_tls_forms_and_takes_a_node_back() {
 fn a_node_that_died_is_started_again() {
     let folder = tempfile::tempdir().unwrap();
     let mut dev = Dev::start(&["--respawn", "--data-dir", folder.path().to_str().unwrap()]);
-    dev.until(&["All 3 nodes agree on view"]);
+    dev.wait_for_line(&["All 3 nodes agree on view"]);
     send(dev.pids["n2"], Signal::KILL);
-    dev.until(&["n2 runs again"]);
-    dev.until(&["All running nodes agree on view", "n1", "n2", "n3"]);
+    dev.wait_for_line(&["n2 runs again"]);
+    dev.wait_for_line(&["All running nodes agree on view", "n1", "n2", "n3"]);
     dev.send(Signal::INT);
     assert!(dev.process.wait().unwrap().success());
     assert!(folder.path().join("n2/identity.quorate").exists(), "a folder that was named is kept");
@@ -147,8 +147,8 @@ fn a_node_that_died_is_started_again() {
 #[test]
 fn no_node_outlives_its_parent() {
     let dev = Dev::start(&[]);
-    dev.until(&["All 3 nodes agree on view"]);
+    dev.wait_for_line(&["All 3 nodes agree on view"]);
     dev.send(Signal::KILL);
-    gone(&dev.pids);
+    wait_for_exit(&dev.pids);
     drop(std::fs::remove_dir_all(&dev.data));
 }

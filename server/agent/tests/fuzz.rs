@@ -23,38 +23,38 @@ mod entries;
 /// How many mutations of each corpus are tried.
 const MUTATIONS: usize = 10_000;
 /// Maximum number of changes in one mutation.
-const CHANGES: usize = 6;
+const MAX_CHANGES: usize = 6;
 /// A tar file consists of blocks of this many bytes.
-const BLOCK: usize = 512;
+const BLOCK_BYTES: usize = 512;
 
 /// The name and the bytes of an input.
 type Input = (String, Vec<u8>);
 
 #[test]
-fn frames_of_peers() {
+fn wire_corpus_passes() {
     replay("wire", entries::wire);
 }
 
 #[test]
-fn a_peer_that_says_anything() {
+fn handshake_corpus_passes() {
     replay("handshake", entries::handshake);
 }
 
 #[test]
-fn configuration_files() {
+fn config_corpus_passes() {
     replay("config", entries::config);
 }
 
 #[test]
 fn a_damaged_corpus_is_refused() {
     let tar = fs::read(corpus_file("config")).unwrap();
-    let first = BLOCK + unpack(&tar).unwrap()[0].1.len().next_multiple_of(BLOCK);
-    let mut small = [&tar[..first], &[0; BLOCK]].concat();
+    let first = BLOCK_BYTES + unpack(&tar).unwrap()[0].1.len().next_multiple_of(BLOCK_BYTES);
+    let mut small = [&tar[..first], &[0; BLOCK_BYTES]].concat();
     assert_eq!(unpack(&small).unwrap().len(), 1);
-    for place in 0..small.len() {
-        small[place] ^= 1;
-        assert!(unpack(&small).is_err(), "byte {place} has changed");
-        small[place] ^= 1;
+    for offset in 0..small.len() {
+        small[offset] ^= 1;
+        assert!(unpack(&small).is_err(), "byte {offset} has changed");
+        small[offset] ^= 1;
     }
     for end in 0..small.len() {
         assert!(unpack(&small[..end]).is_err(), "only {end} bytes are left");
@@ -76,18 +76,18 @@ fn replay(target: &str, entry: fn(&[u8])) {
 }
 
 /// Tries an input, and says which one it was when a rule is broken.
-fn check(entry: fn(&[u8]), bytes: &[u8], what: impl Fn() -> String) {
-    if let Err(broken) = catch_unwind(AssertUnwindSafe(|| entry(bytes))) {
-        println!("{}", what());
-        resume_unwind(broken);
+fn check(entry: fn(&[u8]), bytes: &[u8], describe: impl Fn() -> String) {
+    if let Err(panic_payload) = catch_unwind(AssertUnwindSafe(|| entry(bytes))) {
+        println!("{}", describe());
+        resume_unwind(panic_payload);
     }
 }
 
 /// The inputs of a target, always in the same order.
 fn corpus(target: &str) -> Vec<Input> {
     let file = corpus_file(target);
-    let tar = fs::read(&file).unwrap_or_else(|why| panic!("{}: {why}", file.display()));
-    let inputs = unpack(&tar).unwrap_or_else(|why| panic!("{}: {why}", file.display()));
+    let tar = fs::read(&file).unwrap_or_else(|error| panic!("{}: {error}", file.display()));
+    let inputs = unpack(&tar).unwrap_or_else(|error| panic!("{}: {error}", file.display()));
     assert!(!inputs.is_empty(), "{} is empty", file.display());
     inputs
 }
@@ -101,7 +101,7 @@ fn unpack(tar: &[u8]) -> Result<Vec<Input>, String> {
     let mut inputs = Vec::new();
     let mut rest = tar;
     loop {
-        let (header, after) = rest.split_at_checked(BLOCK).ok_or("the file ends too early")?;
+        let (header, after) = rest.split_at_checked(BLOCK_BYTES).ok_or("the file ends too early")?;
         if is_zero(header) {
             return if is_zero(after) { Ok(inputs) } else { Err("there is more after the end".to_owned()) };
         }
@@ -112,8 +112,9 @@ fn unpack(tar: &[u8]) -> Result<Vec<Input>, String> {
             return Err(format!("the header of {name} is damaged"));
         }
         let size =
-            usize::from_str_radix(text(&header[124..136])?, 8).map_err(|why| format!("size of {name}: {why}"))?;
-        let (bytes, after) = after.split_at_checked(size.next_multiple_of(BLOCK)).ok_or("the file ends too early")?;
+            usize::from_str_radix(text(&header[124..136])?, 8).map_err(|error| format!("size of {name}: {error}"))?;
+        let (bytes, after) =
+            after.split_at_checked(size.next_multiple_of(BLOCK_BYTES)).ok_or("the file ends too early")?;
         let (bytes, padding) = bytes.split_at(size);
         let sha1: String =
             digest(&SHA1_FOR_LEGACY_USE_ONLY, bytes).as_ref().iter().map(|byte| format!("{byte:02x}")).collect();
@@ -132,12 +133,12 @@ fn is_zero(bytes: &[u8]) -> bool {
 /// Returns the text in a zero-padded field of a tar header.
 fn text(field: &[u8]) -> Result<&str, String> {
     let end = field.iter().position(|byte| *byte == 0).unwrap_or(field.len());
-    str::from_utf8(&field[..end]).map_err(|why| format!("header: {why}"))
+    str::from_utf8(&field[..end]).map_err(|error| format!("header: {error}"))
 }
 
 fn mutation(rng: &mut Rng, corpus: &[Input]) -> Vec<u8> {
     let mut bytes = corpus[rng.usize(..corpus.len())].1.clone();
-    for _ in 0..rng.usize(1..=CHANGES) {
+    for _ in 0..rng.usize(1..=MAX_CHANGES) {
         let other = rng.usize(..corpus.len());
         change(rng, &mut bytes, &corpus[other].1);
     }

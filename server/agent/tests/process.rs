@@ -21,7 +21,7 @@ use quorate_proto::v1::{
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::time::{Instant, timeout};
 
-const LIMIT: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 const PROGRAM: &str = env!("CARGO_BIN_EXE_quorated");
 
 /// A running `quorated`; killed when the test ends.
@@ -63,7 +63,7 @@ fn start(program: &Path, dir: &Path, name: &str, peer: &str, seeds: &[String]) -
     Node { process, api: format!("http://{api}") }
 }
 
-fn three(dir: &Path) -> Vec<Node> {
+fn start_three(dir: &Path) -> Vec<Node> {
     let peers: Vec<_> = (0..3).map(|_| free_address()).collect();
     peers.iter().zip(1..).map(|(peer, n)| start(Path::new(PROGRAM), dir, &format!("n{n}"), peer, &peers)).collect()
 }
@@ -71,19 +71,19 @@ fn three(dir: &Path) -> Vec<Node> {
 impl Node {
     /// Polls until there is a stable view with this number of members.
     async fn view_of(&self, members: usize) -> View {
-        let asked = async {
+        let polling = async {
             loop {
                 if let Ok(mut client) = MembershipServiceClient::connect(self.api.clone()).await
-                    && let Ok(answer) = client.get_view(GetViewRequest {}).await
-                    && answer.get_ref().state() == ViewState::Stable
-                    && let Some(view) = answer.into_inner().view.filter(|view| view.members.len() == members)
+                    && let Ok(response) = client.get_view(GetViewRequest {}).await
+                    && response.get_ref().state() == ViewState::Stable
+                    && let Some(view) = response.into_inner().view.filter(|view| view.members.len() == members)
                 {
                     return view;
                 }
                 tokio::time::sleep(Duration::from_millis(5)).await;
             }
         };
-        timeout(LIMIT, asked).await.unwrap_or_else(|_| panic!("no stable view of {members}"))
+        timeout(TIMEOUT, polling).await.unwrap_or_else(|_| panic!("no stable view of {members}"))
     }
 
     fn signal(&self, signal: Signal) {
@@ -100,21 +100,21 @@ impl Node {
                 tokio::time::sleep(Duration::from_millis(5)).await;
             }
         };
-        timeout(LIMIT, exited).await.expect("the process ends")
+        timeout(TIMEOUT, exited).await.expect("the process ends")
     }
 }
 
 #[tokio::test]
-async fn processes_form_a_view_lose_one_and_let_one_leave() {
+async fn view_changes_after_sigkill_and_sigterm() {
     let dir = tempfile::tempdir().unwrap();
-    let mut nodes = three(dir.path());
+    let mut nodes = start_three(dir.path());
     for node in &nodes {
         node.view_of(3).await;
     }
-    let killed = Instant::now();
+    let kill_time = Instant::now();
     nodes[2].signal(Signal::KILL);
     let view = nodes[0].view_of(2).await;
-    println!("a new stable view {:?} after SIGKILL", killed.elapsed());
+    println!("a new stable view {:?} after SIGKILL", kill_time.elapsed());
     assert_eq!(nodes[1].view_of(2).await.id, view.id);
     let transition = view.transition.unwrap();
     assert!(transition.summary.starts_with("n3 was lost"), "{}", transition.summary);
@@ -131,7 +131,7 @@ async fn processes_form_a_view_lose_one_and_let_one_leave() {
 #[tokio::test]
 async fn services_start_after_the_file_of_the_program_was_replaced() {
     let dir = tempfile::tempdir().unwrap();
-    let (program, ran) = (dir.path().join("quorated"), dir.path().join("ran"));
+    let (program, marker) = (dir.path().join("quorated"), dir.path().join("ran"));
     fs::hard_link(PROGRAM, &program).or_else(|_| fs::copy(PROGRAM, &program).map(drop)).unwrap();
     let node = start(&program, dir.path(), "n1", &free_address(), &[]);
     node.view_of(1).await;
@@ -139,7 +139,7 @@ async fn services_start_after_the_file_of_the_program_was_replaced() {
     fs::write(&newer, "this is no program").unwrap();
     fs::rename(&newer, &program).unwrap();
 
-    let command = vec!["touch".to_owned(), ran.display().to_string()];
+    let command = vec!["touch".to_owned(), marker.display().to_string()];
     let kind = Some(Kind::Task(v1::Program { command, ..<_>::default() }));
     let services = vec![v1::Service { name: "touch".to_owned(), kind, ..<_>::default() }];
     let request = v1::ApplyServicesRequest { services, ..<_>::default() };
@@ -149,20 +149,20 @@ async fn services_start_after_the_file_of_the_program_was_replaced() {
         while client.apply_services(request.clone()).await.is_err() {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
-        while !ran.exists() {
+        while !marker.exists() {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };
-    timeout(LIMIT, started).await.expect("the service is started");
+    timeout(TIMEOUT, started).await.expect("the service is started");
 }
 
 #[tokio::test]
-async fn a_port_in_use_is_named_with_its_key() {
+async fn port_in_use_error_names_config_key() {
     let dir = tempfile::tempdir().unwrap();
     let taken = TcpListener::bind("127.0.0.1:0").unwrap();
     let peer = taken.local_addr().unwrap().to_string();
     let output = agent_command(Path::new(PROGRAM), dir.path(), "n1", &free_address(), &peer, &[]).output().unwrap();
-    let said = String::from_utf8_lossy(&output.stderr);
-    assert_eq!(output.status.code(), Some(4), "{said}");
-    assert!(said.contains("network.listen") && said.contains(&peer), "{said}");
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    assert_eq!(output.status.code(), Some(4), "{stderr}");
+    assert!(stderr.contains("network.listen") && stderr.contains(&peer), "{stderr}");
 }

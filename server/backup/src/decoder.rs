@@ -1,8 +1,8 @@
 //! Incremental decoder of a backup file.
 
-use quorate_files::frame::HEADER;
+use quorate_files::frame::HEADER_BYTES;
 
-use crate::{BLOCK_HEADER, Error, MAX_HEAD_BYTES, SHELL, Summary, VALUES_MARKER, decode_head};
+use crate::{BLOCK_HEADER_BYTES, Error, FORMAT, MAX_HEAD_BYTES, Summary, VALUES_MARKER, decode_head};
 
 /// Maximum size of a piece in bytes: more than any agent writes.
 const MAX_PIECE_BYTES: usize = 2 * 1024 * 1024;
@@ -47,16 +47,16 @@ impl Decoder {
     /// The fault of that part.
     pub fn next_part(&mut self) -> Result<Option<Part>, Error> {
         match self.position {
-            Position::Head => self.head(),
+            Position::Head => self.read_head(),
             Position::Marker => {
                 let Some(marker) = self.take(VALUES_MARKER.len()) else { return Ok(None) };
                 if marker != VALUES_MARKER {
                     return Err(damaged("unexpected data after the database"));
                 }
                 (self.position, self.summary.value_count) = (Position::Blocks, Some(0));
-                self.block()
+                self.read_block()
             }
-            Position::Blocks => self.block(),
+            Position::Blocks => self.read_block(),
             Position::End if self.buffer.is_empty() => Ok(None),
             Position::End => Err(damaged("unexpected data after the end")),
         }
@@ -81,11 +81,11 @@ impl Decoder {
         (self.buffer.len() >= length).then(|| self.buffer.drain(..length).collect())
     }
 
-    fn head(&mut self) -> Result<Option<Part>, Error> {
-        if self.buffer.len() < HEADER {
+    fn read_head(&mut self) -> Result<Option<Part>, Error> {
+        if self.buffer.len() < HEADER_BYTES {
             return Ok(None);
         }
-        let length = SHELL.length(&self.buffer).ok_or(Error::Foreign)?;
+        let length = FORMAT.length(&self.buffer).ok_or(Error::Foreign)?;
         if length > MAX_HEAD_BYTES {
             return Err(Error::Damaged(format!("its database has more than {MAX_HEAD_BYTES} bytes")));
         }
@@ -94,7 +94,7 @@ impl Decoder {
         self.summary = Summary {
             cluster: head.cluster_id,
             cluster_uid: head.cluster_uid.try_into().map_err(|_| damaged("the uid of its cluster is missing"))?,
-            made_unix_millis: head.made_unix_millis,
+            created_unix_millis: head.made_unix_millis,
             program_version: head.program_version,
             epoch: head.database.map_or(0, |database| database.epoch),
             value_count: None,
@@ -105,15 +105,15 @@ impl Decoder {
         Ok(Some(Part::Head(bytes)))
     }
 
-    fn block(&mut self) -> Result<Option<Part>, Error> {
+    fn read_block(&mut self) -> Result<Option<Part>, Error> {
         let Some(length) = self.buffer.first_chunk().map(|bytes| u32::from_le_bytes(*bytes) as usize) else {
             return Ok(None);
         };
         if length > MAX_PIECE_BYTES {
             return Err(damaged("a block is too large"));
         }
-        let Some(mut header) = self.take(BLOCK_HEADER + length) else { return Ok(None) };
-        let piece = header.split_off(BLOCK_HEADER);
+        let Some(mut header) = self.take(BLOCK_HEADER_BYTES + length) else { return Ok(None) };
+        let piece = header.split_off(BLOCK_HEADER_BYTES);
         if crc32fast::hash(&piece).to_le_bytes() != header[4..] {
             return Err(damaged("checksum mismatch in the durable values"));
         }
@@ -122,13 +122,14 @@ impl Decoder {
             return self.next_part();
         }
         self.checksum.update(&piece);
-        *self.summary.value_count.get_or_insert(0) += count(&piece).ok_or_else(|| damaged("a value is cut short"))?;
+        *self.summary.value_count.get_or_insert(0) +=
+            count_values(&piece).ok_or_else(|| damaged("a value is cut short"))?;
         Ok(Some(Part::Piece(piece)))
     }
 }
 
 /// Counts the values of a piece. Each row has a tag, and then a key and a content after their lengths.
-fn count(mut piece: &[u8]) -> Option<u64> {
+fn count_values(mut piece: &[u8]) -> Option<u64> {
     let mut values = 0;
     while let Some(tag) = piece.split_off_first() {
         values += u64::from(*tag == b'v');
@@ -140,6 +141,6 @@ fn count(mut piece: &[u8]) -> Option<u64> {
     Some(values)
 }
 
-fn damaged(what: &str) -> Error {
-    Error::Damaged(what.to_owned())
+fn damaged(reason: &str) -> Error {
+    Error::Damaged(reason.to_owned())
 }

@@ -16,14 +16,14 @@ use std::io::{self, Read};
 
 pub use decoder::{Decoder, Part};
 use prost::Message;
-use quorate_files::frame::{Fault, Shell};
+use quorate_files::frame::{FileFormat, FrameError};
 use quorate_proto::store::v1::Backup;
 
-const SHELL: Shell = Shell { magic: b"QRTBKUP\n", version: 1 };
+const FORMAT: FileFormat = FileFormat { magic: b"QRTBKUP\n", version: 1 };
 /// First bytes of the part with the values.
 pub const VALUES_MARKER: &[u8; 8] = b"QRTVALS\n";
 /// Bytes of a block before its piece.
-pub const BLOCK_HEADER: usize = 8;
+pub const BLOCK_HEADER_BYTES: usize = 8;
 /// Maximum size of the head in bytes.
 pub const MAX_HEAD_BYTES: usize = 16 * 1024 * 1024;
 
@@ -34,12 +34,12 @@ pub enum Error {
     #[error("it is not a backup of a cluster database")]
     Foreign,
     /// A later release wrote the file.
-    #[error("it has format {found}, and this release supports formats up to {known}: upgrade Quorate")]
+    #[error("it has format {found}, and this release supports formats up to {supported}: upgrade Quorate")]
     Newer {
         /// Format of the file.
         found: u32,
         /// Newest known format.
-        known: u32,
+        supported: u32,
     },
     /// The file was changed or cut short.
     #[error("it is damaged: {0}")]
@@ -57,7 +57,7 @@ pub struct Summary {
     /// Unique identity of the cluster.
     pub cluster_uid: [u8; 16],
     /// Time of the backup, in milliseconds since 1970.
-    pub made_unix_millis: u64,
+    pub created_unix_millis: u64,
     /// Version of the agent that made it.
     pub program_version: String,
     /// Highest epoch.
@@ -73,7 +73,7 @@ pub struct Summary {
 /// Encodes the head.
 #[must_use]
 pub fn encode_head(head: &Backup) -> Vec<u8> {
-    SHELL.pack(&head.encode_to_vec())
+    FORMAT.pack(&head.encode_to_vec())
 }
 
 /// Decodes the head.
@@ -81,12 +81,12 @@ pub fn encode_head(head: &Backup) -> Vec<u8> {
 /// # Errors
 /// [`Error`], unless the bytes are exactly one head.
 pub fn decode_head(bytes: &[u8]) -> Result<Backup, Error> {
-    let body = SHELL.unpack(bytes).map_err(|fault| match fault {
-        Fault::Foreign => Error::Foreign,
-        Fault::Newer { found, known } => Error::Newer { found, known },
-        Fault::Damaged(what) => Error::Damaged(what),
+    let body = FORMAT.unpack(bytes).map_err(|fault| match fault {
+        FrameError::Foreign => Error::Foreign,
+        FrameError::Newer { found, supported } => Error::Newer { found, supported },
+        FrameError::Damaged(reason) => Error::Damaged(reason),
     })?;
-    Backup::decode(body).map_err(|why| Error::Damaged(why.to_string()))
+    Backup::decode(body).map_err(|error| Error::Damaged(error.to_string()))
 }
 
 /// Encodes a piece of the values. An empty piece ends the file.
@@ -106,8 +106,8 @@ pub fn verify(mut file: impl Read) -> Result<Summary, Error> {
         match file.read(&mut buffer) {
             Ok(0) => return decoder.finish(),
             Ok(length) => decoder.push(&buffer[..length]),
-            Err(why) if why.kind() == io::ErrorKind::Interrupted => {}
-            Err(why) => return Err(Error::Io(why.to_string())),
+            Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+            Err(error) => return Err(Error::Io(error.to_string())),
         }
         while decoder.next_part()?.is_some() {}
     }

@@ -17,16 +17,16 @@ pub trait Bulk: Send + Sync {
     ///
     /// # Errors
     /// Those of the disk.
-    fn begin(&self, cluster: ClusterUid) -> io::Result<()>;
+    fn assign_cluster(&self, cluster: ClusterUid) -> io::Result<()>;
 
     /// Assigns the bulk also to this cluster, which is formed anew from this node's state.
     ///
     /// # Errors
     /// Those of the disk.
-    fn also_of(&self, cluster: ClusterUid) -> io::Result<()>;
+    fn add_cluster(&self, cluster: ClusterUid) -> io::Result<()>;
 
     /// Returns the index of the last applied entry. Does not wait.
-    fn applied(&self) -> u64;
+    fn applied_index(&self) -> u64;
 
     /// Returns the size in bytes. Does not wait.
     fn bytes(&self) -> u64;
@@ -41,7 +41,7 @@ pub trait Bulk: Send + Sync {
     ///
     /// # Errors
     /// Those of the disk.
-    fn settle(&self) -> io::Result<()>;
+    fn sync(&self) -> io::Result<()>;
 
     /// Closes the bulk for good. On return it can be opened again, even while references to this value remain.
     fn close(&self);
@@ -50,7 +50,7 @@ pub trait Bulk: Send + Sync {
     ///
     /// # Errors
     /// Those of the disk.
-    fn mend(&self) -> io::Result<()>;
+    fn reopen(&self) -> io::Result<()>;
 
     /// Returns the current content, in pieces of at most 1 MiB or one entry.
     ///
@@ -74,7 +74,7 @@ pub trait IncomingBulk: Send {
     ///
     /// # Errors
     /// Those of the disk, and an invalid piece.
-    fn take(&mut self, piece: &[u8]) -> io::Result<()>;
+    fn write_piece(&mut self, piece: &[u8]) -> io::Result<()>;
 
     /// Replaces the local bulk with the received one.
     ///

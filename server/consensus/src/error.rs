@@ -27,12 +27,12 @@ pub enum OpenError {
         path: PathBuf,
     },
     /// The file is damaged.
-    #[error("{} is damaged ({what})", path.display())]
+    #[error("{} is damaged ({reason})", path.display())]
     Damaged {
         /// The file.
         path: PathBuf,
         /// A description of the damage.
-        what: String,
+        reason: String,
     },
     /// A file that existed before is missing or empty.
     #[error("{} is missing or empty, and this node may have voted in its cluster", path.display())]
@@ -72,12 +72,12 @@ pub enum OpenError {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
     /// This node takes part in another cluster; nothing was changed.
-    #[error("this node is already in cluster {found}, not in {wanted}")]
+    #[error("this node is already in cluster {found}, not in {requested}")]
     OtherCluster {
         /// The cluster of this node.
         found: ClusterUid,
         /// The cluster that was asked for.
-        wanted: ClusterUid,
+        requested: ClusterUid,
     },
     /// This node takes part in no cluster; nothing was changed.
     #[error("this node is in no cluster")]

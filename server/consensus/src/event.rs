@@ -19,18 +19,18 @@ pub enum Event {
         /// The bytes to pass to [`deliver`](crate::Consensus::deliver) on that node.
         message: Vec<u8>,
     },
-    /// Consensus cannot continue: the disk failed, or an impossible state was reached. Until [`Event::Mended`], this
+    /// Consensus cannot continue: the disk failed, or an impossible state was reached. Until [`Event::Recovered`], this
     /// node neither leads nor votes, and changes are refused. It keeps trying to recover by itself.
     Failed {
         /// A description of the failure.
-        why: String,
+        reason: String,
     },
     /// Consensus has recovered from a failure, with all acknowledged changes.
-    Mended,
+    Recovered,
     /// After a failure, a file turned out to be damaged. The node must not take part under this identity again.
     Damaged {
         /// The file and its damage.
-        why: String,
+        reason: String,
     },
 }
 

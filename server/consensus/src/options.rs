@@ -81,15 +81,15 @@ impl Options {
     /// The first field that is out of range.
     pub fn validate(&self) -> Result<(), OptionsError> {
         let (ms, s) = (Duration::from_millis, Duration::from_secs);
-        within("heartbeat", self.heartbeat, ms(10)..=s(10))?;
-        within("lease", self.lease, self.heartbeat * 3..=s(60))?;
-        within("snapshot_every", self.snapshot_every, 1..=1_000_000)?;
-        within("keep", self.keep, 0..=1_000_000)?;
-        within("log_bytes", self.log_bytes, 1024..=1024 * 1024 * 1024)?;
-        within("journal_bytes", self.journal_bytes, 64 * 1024..=1024 * 1024 * 1024)?;
-        within("chunk", self.chunk, 1024..=1024 * 1024)?;
-        within("request_timeout", self.request_timeout, ms(10)..=s(60))?;
-        within("snapshot_timeout", self.snapshot_timeout, ms(100)..=s(3600))
+        check_range("heartbeat", self.heartbeat, ms(10)..=s(10))?;
+        check_range("lease", self.lease, self.heartbeat * 3..=s(60))?;
+        check_range("snapshot_every", self.snapshot_every, 1..=1_000_000)?;
+        check_range("keep", self.keep, 0..=1_000_000)?;
+        check_range("log_bytes", self.log_bytes, 1024..=1024 * 1024 * 1024)?;
+        check_range("journal_bytes", self.journal_bytes, 64 * 1024..=1024 * 1024 * 1024)?;
+        check_range("chunk", self.chunk, 1024..=1024 * 1024)?;
+        check_range("request_timeout", self.request_timeout, ms(10)..=s(60))?;
+        check_range("snapshot_timeout", self.snapshot_timeout, ms(100)..=s(3600))
     }
 
     /// Converts the options to the library's configuration.
@@ -119,7 +119,7 @@ impl Options {
     }
 }
 
-fn within<T: PartialOrd + std::fmt::Debug>(
+fn check_range<T: PartialOrd + std::fmt::Debug>(
     name: &'static str,
     value: T,
     allowed: RangeInclusive<T>,
@@ -140,7 +140,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_defaults_are_valid_for_the_library_too() {
+    fn defaults_and_minimums_are_valid_for_openraft() {
         Options::default().validate().unwrap();
         Options::default().config().validate().unwrap();
         let tight =
@@ -150,7 +150,7 @@ mod tests {
     }
 
     #[test]
-    fn a_value_out_of_range_is_named_with_what_is_allowed() {
+    fn out_of_range_error_names_option_and_range() {
         let short = Options { lease: Duration::from_millis(299), ..Options::default() };
         assert_eq!(short.validate().unwrap_err().to_string(), "lease is 299ms, it must be 300ms to 60s");
         let none = Options { snapshot_every: 0, ..Options::default() };

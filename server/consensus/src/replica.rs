@@ -17,26 +17,26 @@ use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder, storage::EntryRe
 use crate::{
     bulk::{self, Bulk, IncomingBulk},
     ids::ClusterUid,
-    limits::MAX_SNAPSHOT,
+    limits::MAX_SNAPSHOT_BYTES,
     lock::lock,
     machine::Machine,
-    raft::{Answer, Entry, LogId, Snapshot, SnapshotMeta, StoredMembership, Types},
-    store::Pass,
+    raft::{ChangeResponse, Entry, LogId, Snapshot, SnapshotMeta, StoredMembership, Types},
+    store::DiskWriter,
 };
 
 /// The error for a task of an earlier era.
-const OVER: &str = "this part in the cluster has ended";
+const STALE_ERA_ERROR: &str = "this part in the cluster has ended";
 
 /// The machine and its position in the log.
 pub(crate) struct Replica<M> {
-    seat: RwLock<Seat<M>>,
+    state: RwLock<ReplicaState<M>>,
     /// Bytes that were applied and are in no snapshot.
-    grown: AtomicU64,
+    bytes_since_snapshot: AtomicU64,
     /// The bulk that came with a snapshot, until that is installed.
-    arrived: Mutex<Option<Box<dyn IncomingBulk>>>,
+    received_bulk: Mutex<Option<Box<dyn IncomingBulk>>>,
 }
 
-struct Seat<M> {
+struct ReplicaState<M> {
     machine: M,
     position: SnapshotMeta,
     /// The era that may apply entries. Tasks of the library may outlive their Raft instance.
@@ -45,7 +45,7 @@ struct Seat<M> {
     replay_end: Option<u64>,
 }
 
-impl<M: Machine> Seat<M> {
+impl<M: Machine> ReplicaState<M> {
     fn index(&self) -> Option<u64> {
         self.position.last_log_id.map(|id| id.index)
     }
@@ -65,105 +65,105 @@ impl<M: Machine> Seat<M> {
 
 impl<M: Machine> Replica<M> {
     pub(crate) fn new(machine: M) -> Self {
-        let seat = Seat { machine, position: SnapshotMeta::default(), era: 0, replay_end: None };
-        Self { seat: RwLock::new(seat), grown: AtomicU64::new(0), arrived: Mutex::new(None) }
+        let state = ReplicaState { machine, position: SnapshotMeta::default(), era: 0, replay_end: None };
+        Self { state: RwLock::new(state), bytes_since_snapshot: AtomicU64::new(0), received_bulk: Mutex::new(None) }
     }
 
     /// Whether more than `bytes` were applied since the last call that returned true.
-    pub(crate) fn grown_by(&self, bytes: u64) -> bool {
-        let is_so = self.grown.load(Ordering::Relaxed) > bytes;
-        if is_so {
-            self.grown.store(0, Ordering::Relaxed);
+    pub(crate) fn take_snapshot_due(&self, bytes: u64) -> bool {
+        let is_due = self.bytes_since_snapshot.load(Ordering::Relaxed) > bytes;
+        if is_due {
+            self.bytes_since_snapshot.store(0, Ordering::Relaxed);
         }
-        is_so
+        is_due
     }
 
     /// Sets the bulk of the snapshot that is installed next.
-    pub(crate) fn bring(&self, bulk: Option<Box<dyn IncomingBulk>>) {
-        *lock(&self.arrived) = bulk;
+    pub(crate) fn set_received_bulk(&self, bulk: Option<Box<dyn IncomingBulk>>) {
+        *lock(&self.received_bulk) = bulk;
     }
 
-    pub(crate) fn read<T>(&self, look: impl FnOnce(&M) -> T) -> T {
-        look(&self.look().machine)
+    pub(crate) fn read<T>(&self, reader: impl FnOnce(&M) -> T) -> T {
+        reader(&self.read_state().machine)
     }
 
     pub(crate) fn write<T>(&self, change: impl FnOnce(&mut M) -> T) -> T {
         self.end_replay();
-        change(&mut self.change().machine)
+        change(&mut self.write_state().machine)
     }
 
     /// Notifies the machine that it will go back to a snapshot, and apply the entries up to its current position again.
     pub(crate) fn begin_replay(&self) {
-        let mut seat = self.change();
-        seat.replay_end = seat.replay_end.max(seat.index());
-        let is_needed = seat.replay_end.is_some();
-        seat.machine.set_replay(is_needed);
+        let mut state = self.write_state();
+        state.replay_end = state.replay_end.max(state.index());
+        let is_needed = state.replay_end.is_some();
+        state.machine.set_replay(is_needed);
     }
 
     /// Ends a replay whose log is given up.
     pub(crate) fn end_replay(&self) {
-        self.change().end_replay();
+        self.write_state().end_replay();
     }
 
     /// Returns the position of the machine in the log.
     pub(crate) fn position(&self) -> SnapshotMeta {
-        self.look().position.clone()
+        self.read_state().position.clone()
     }
 
     /// Starts a new era. From now on, only callers with that era can apply anything.
     pub(crate) fn new_era(&self) -> u64 {
-        let mut seat = self.change();
-        seat.era += 1;
-        seat.era
+        let mut state = self.write_state();
+        state.era += 1;
+        state.era
     }
 
     /// Takes the state of a snapshot.
-    pub(crate) fn restore(&self, era: u64, meta: &SnapshotMeta, state: &[u8]) -> Result<(), String> {
-        let mut seat = self.change();
-        if seat.era != era {
-            return Err(OVER.into());
+    pub(crate) fn restore(&self, era: u64, meta: &SnapshotMeta, snapshot: &[u8]) -> Result<(), String> {
+        let mut guard = self.write_state();
+        if guard.era != era {
+            return Err(STALE_ERA_ERROR.into());
         }
-        seat.machine.restore(state)?;
-        seat.position = meta.clone();
-        seat.end_replay_if_complete();
+        guard.machine.restore(snapshot)?;
+        guard.position = meta.clone();
+        guard.end_replay_if_complete();
         Ok(())
     }
 
     /// Applies one entry, and returns the machine's response.
-    pub(crate) fn apply(&self, era: u64, entry: &Entry) -> io::Result<Answer> {
-        let mut seat = self.change();
-        if seat.era != era {
-            return Err(io::Error::new(io::ErrorKind::NotConnected, OVER));
+    pub(crate) fn apply(&self, era: u64, entry: &Entry) -> io::Result<ChangeResponse> {
+        let mut state = self.write_state();
+        if state.era != era {
+            return Err(io::Error::new(io::ErrorKind::NotConnected, STALE_ERA_ERROR));
         }
         let id = entry.log_id;
-        let answer = match &entry.payload {
+        let response = match &entry.payload {
             EntryPayload::Normal(change) => {
-                self.grown.fetch_add(change.0.len() as u64, Ordering::Relaxed);
-                Answer(seat.machine.apply(id.index, &change.0)?)
+                self.bytes_since_snapshot.fetch_add(change.0.len() as u64, Ordering::Relaxed);
+                ChangeResponse(state.machine.apply(id.index, &change.0)?)
             }
             EntryPayload::Membership(members) => {
-                seat.position.last_membership = StoredMembership::new(Some(id), members.clone());
-                Answer::default()
+                state.position.last_membership = StoredMembership::new(Some(id), members.clone());
+                ChangeResponse::default()
             }
-            EntryPayload::Blank => Answer::default(),
+            EntryPayload::Blank => ChangeResponse::default(),
         };
-        seat.position.last_log_id = Some(id);
-        seat.end_replay_if_complete();
-        Ok(answer)
+        state.position.last_log_id = Some(id);
+        state.end_replay_if_complete();
+        Ok(response)
     }
 
     /// Returns a consistent pair of state and position.
-    fn capture(&self) -> Snapshot {
-        let seat = self.look();
-        Snapshot { meta: seat.position.clone(), snapshot: seat.machine.snapshot() }
+    fn snapshot(&self) -> Snapshot {
+        let state = self.read_state();
+        Snapshot { meta: state.position.clone(), snapshot: state.machine.snapshot() }
     }
 
-    fn look(&self) -> RwLockReadGuard<'_, Seat<M>> {
-        self.seat.read().unwrap_or_else(PoisonError::into_inner)
+    fn read_state(&self) -> RwLockReadGuard<'_, ReplicaState<M>> {
+        self.state.read().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn change(&self) -> RwLockWriteGuard<'_, Seat<M>> {
-        self.seat.write().unwrap_or_else(PoisonError::into_inner)
+    fn write_state(&self) -> RwLockWriteGuard<'_, ReplicaState<M>> {
+        self.state.write().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -171,7 +171,7 @@ impl<M: Machine> Replica<M> {
 pub(crate) struct Applier<M> {
     pub replica: Arc<Replica<M>>,
     pub era: u64,
-    pub pass: Pass,
+    pub writer: DiskWriter,
     pub cluster: ClusterUid,
     pub bulk: Option<Arc<dyn Bulk>>,
 }
@@ -179,7 +179,7 @@ pub(crate) struct Applier<M> {
 /// Writes a snapshot to the disk, while the machine continues.
 pub(crate) struct Builder {
     snapshot: Snapshot,
-    pass: Pass,
+    writer: DiskWriter,
     bulk: Option<Arc<dyn Bulk>>,
 }
 
@@ -188,14 +188,14 @@ impl RaftSnapshotBuilder<Types> for Builder {
 
     async fn build_snapshot(&mut self) -> io::Result<Snapshot> {
         let snapshot = self.snapshot.clone();
-        if snapshot.snapshot.len() > MAX_SNAPSHOT {
+        if snapshot.snapshot.len() > MAX_SNAPSHOT_BYTES {
             let size = snapshot.snapshot.len();
-            tracing::error!(size, limit = MAX_SNAPSHOT, "the snapshot is too large to be sent to other nodes");
+            tracing::error!(size, limit = MAX_SNAPSHOT_BYTES, "the snapshot is too large to be sent to other nodes");
         }
         // After a power cut the log must not end before the snapshot does, nor the bulk before the log begins.
-        self.pass.flushed_through(snapshot.meta.last_log_id.map_or(0, |id| id.index)).await;
-        bulk::with(&self.bulk, self.pass.blocking(), |bulk| bulk.settle()).await?;
-        self.pass
+        self.writer.wait_flushed(snapshot.meta.last_log_id.map_or(0, |id| id.index)).await;
+        bulk::with(&self.bulk, self.writer.blocking(), |bulk| bulk.sync()).await?;
+        self.writer
             .run(move |disk, era| {
                 disk.save_snapshot(era, &snapshot.meta, &snapshot.snapshot)?;
                 Ok(snapshot)
@@ -218,31 +218,32 @@ impl<M: Machine> RaftStateMachine<Types> for Applier<M> {
         S: Stream<Item = io::Result<EntryResponder<Types>>> + Unpin + OptionalSend,
     {
         while let Some((entry, responder)) = entries.try_next().await? {
-            let answer = self.replica.apply(self.era, &entry)?;
+            let response = self.replica.apply(self.era, &entry)?;
             if let Some(responder) = responder {
-                responder.send(answer);
+                responder.send(response);
             }
         }
         Ok(())
     }
 
     async fn get_snapshot_builder(&mut self) -> Builder {
-        Builder { snapshot: self.replica.capture(), pass: self.pass.clone(), bulk: self.bulk.clone() }
+        Builder { snapshot: self.replica.snapshot(), writer: self.writer.clone(), bulk: self.bulk.clone() }
     }
 
     async fn install_snapshot(&mut self, meta: &SnapshotMeta, state: Vec<u8>) -> io::Result<()> {
-        let wrong = |why| io::Error::new(io::ErrorKind::InvalidData, format!("a snapshot cannot be restored: {why}"));
-        let arrived = lock(&self.replica.arrived).take();
-        if let Some(arrived) = arrived {
+        let restore_error =
+            |error| io::Error::new(io::ErrorKind::InvalidData, format!("a snapshot cannot be restored: {error}"));
+        let received_bulk = lock(&self.replica.received_bulk).take();
+        if let Some(received_bulk) = received_bulk {
             let cluster = self.cluster;
-            bulk::run(self.pass.blocking(), move || arrived.finish(cluster)).await?;
+            bulk::run(self.writer.blocking(), move || received_bulk.finish(cluster)).await?;
         }
-        self.replica.restore(self.era, meta, &state).map_err(wrong)?;
+        self.replica.restore(self.era, meta, &state).map_err(restore_error)?;
         let meta = meta.clone();
-        self.pass.run(move |disk, era| disk.save_snapshot(era, &meta, &state)).await
+        self.writer.run(move |disk, era| disk.save_snapshot(era, &meta, &state)).await
     }
 
     async fn get_current_snapshot(&mut self) -> io::Result<Option<Snapshot>> {
-        self.pass.run(|disk, _| disk.snapshot()).await
+        self.writer.run(|disk, _| disk.snapshot()).await
     }
 }

@@ -43,7 +43,7 @@ pub mod wire;
 
 pub use discovery::REMEMBERED;
 pub use node::{
-    Command, DepartureKind, DepartureVerdict, Durable, Effect, Event, Node, NotReady, Note, Outcome, Publication,
-    Readiness, StaleReason, Timer,
+    Command, DepartureKind, DepartureVerdict, DurableState, Effect, Event, LogEvent, Node, NotReady, Outcome,
+    Publication, Readiness, StaleReason, Timer,
 };
 pub use settings::{Settings, SettingsError};

@@ -2,7 +2,7 @@
 //!
 //! A seat is a [`Node`] that the primary of the site runs. When the primary changes, the next primary continues the
 //! same seat, and its peers notice only a new connection. For that, the site stores every commitment that the seat has
-//! made to others ([`Kept`]). All other state is lost with the old node, and comes back from the peers.
+//! made to others ([`SeatState`]). All other state is lost with the old node, and comes back from the peers.
 //!
 //! ```text
 //!   effects of one event --> output gate --> effects to execute at once
@@ -10,7 +10,7 @@
 //!                  state to store    stored: releases the effects that waited for it
 //! ```
 //!
-//! No layer of the node waits for the site. The [`Outlet`] holds back outgoing effects until the site has stored the
+//! No layer of the node waits for the site. The [`OutputGate`] holds back outgoing effects until the site has stored the
 //! state that they depend on.
 
 use alloc::{
@@ -19,7 +19,7 @@ use alloc::{
 };
 
 use crate::{
-    Durable, Effect, Event, Node, Publication,
+    DurableState, Effect, Event, Node, Publication,
     coordination::{LogChange, LogMark, SavedLog},
     integration::{SavedViews, ViewMark},
     types::{Address, Duration, Epoch, NodeName, Now, Revision},
@@ -27,11 +27,11 @@ use crate::{
 
 /// Longest time that a seat waits for its agent to regain the right to lead, as between two grants. The seat does
 /// nothing meanwhile.
-pub const LONGEST_PAUSE: Duration = Duration::from_secs(2);
+pub const MAX_PAUSE: Duration = Duration::from_secs(2);
 
 /// Whether an agent that led under `before` keeps its seat when it leads under `now`: no other agent has led in between.
 #[must_use]
-pub fn continues(before: Epoch, now: Epoch) -> bool {
+pub fn keeps_seat(before: Epoch, now: Epoch) -> bool {
     now == before || now == before.next()
 }
 
@@ -59,9 +59,9 @@ pub fn next_number(last: Epoch, epoch: Epoch) -> Epoch {
 
 /// The state of a seat that its site stores.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct Kept {
+pub struct SeatState {
     /// The durable state that every node stores.
-    pub durable: Durable,
+    pub durable: DurableState,
     /// The seat never acts under this grant or an earlier one again.
     pub halted: Epoch,
     /// The log of sessions, names and barriers, as far as the seat has it.
@@ -74,23 +74,23 @@ pub struct Kept {
 
 /// A change of the stored state. Fields that are none stay as they are.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct Change {
-    /// As in [`Kept`].
-    pub durable: Option<Durable>,
-    /// As in [`Kept`].
+pub struct SeatChange {
+    /// As in [`SeatState`].
+    pub durable: Option<DurableState>,
+    /// As in [`SeatState`].
     pub halted: Option<Epoch>,
-    /// As in [`Kept`].
+    /// As in [`SeatState`].
     pub log: Option<LogChange>,
-    /// As in [`Kept`].
+    /// As in [`SeatState`].
     pub views: Option<SavedViews>,
-    /// As in [`Kept`].
+    /// As in [`SeatState`].
     pub peers: Option<BTreeMap<NodeName, Vec<Address>>>,
 }
 
-impl Kept {
+impl SeatState {
     /// Applies a change.
-    pub fn apply(&mut self, change: Change) {
-        let Change { durable, halted, log, views, peers } = change;
+    pub fn apply(&mut self, change: SeatChange) {
+        let SeatChange { durable, halted, log, views, peers } = change;
         self.durable = durable.unwrap_or_else(|| core::mem::take(&mut self.durable));
         self.halted = halted.unwrap_or(self.halted);
         self.views = views.unwrap_or_else(|| core::mem::take(&mut self.views));
@@ -103,63 +103,63 @@ impl Kept {
 
 /// An action that the output gate asks its caller to take.
 #[derive(Clone, PartialEq, Debug)]
-pub enum Step {
+pub enum GateAction {
     /// Execute this effect; never [`Effect::Persist`].
-    Do(Effect),
-    /// Store this change, in order and only while this seat is the site's seat. Then call [`Outlet::on_stored`].
+    Execute(Effect),
+    /// Store this change, in order and only while this seat is the site's seat. Then call [`OutputGate::on_stored`].
     Store {
         /// Number of the write, rising.
         number: u64,
         /// The change to store.
-        change: Change,
+        change: SeatChange,
     },
 }
 
 /// Holds back a seat's outgoing messages until its site has stored the state that they depend on.
 #[derive(Clone, Debug, Default)]
-pub struct Outlet {
+pub struct OutputGate {
     /// The state that is stored, or about to be.
     halted: Epoch,
     view: ViewMark,
     log: Option<LogMark>,
     /// How far the log is stored, and how far it will be with each write under way.
     stored_log: Option<LogMark>,
-    logs: VecDeque<(u64, Option<LogMark>)>,
+    pending_logs: VecDeque<(u64, Option<LogMark>)>,
     peers: BTreeMap<NodeName, Vec<Address>>,
     /// The last update about other nodes whose addresses were checked.
-    looked: u64,
+    checked_update: u64,
     /// The numbers of the last write, of the last write on which messages depend, and of the last stored write.
-    written: u64,
-    needed: u64,
-    stored: u64,
+    last_write: u64,
+    required_write: u64,
+    stored_write: u64,
     /// Writes that the node itself waits for, each with its number in the gate and in the node.
-    awaited: VecDeque<(u64, u64)>,
+    awaited_writes: VecDeque<(u64, u64)>,
     /// Effects that wait for a write.
-    waiting: VecDeque<(u64, Effect)>,
+    held_effects: VecDeque<(u64, Effect)>,
 }
 
-impl Outlet {
+impl OutputGate {
     /// Returns the output gate of a seat that starts from its site's stored state.
     #[must_use]
-    pub fn new(kept: &Kept) -> Self {
-        let log = kept.log.as_ref().and_then(SavedLog::mark);
-        let (halted, view, peers) = (kept.halted, kept.views.mark.clone(), kept.peers.clone());
+    pub fn new(state: &SeatState) -> Self {
+        let log = state.log.as_ref().and_then(SavedLog::mark);
+        let (halted, view, peers) = (state.halted, state.views.mark.clone(), state.peers.clone());
         Self { halted, view, log, stored_log: log, peers, ..Self::default() }
     }
 
     /// Handles the effects of one event.
-    pub fn pass(&mut self, now: Now, node: &Node, effects: Vec<Effect>, out: &mut Vec<Step>) {
-        let mut change = self.commit(now, node);
-        if change != Change::default() {
-            self.needed = self.written + 1;
+    pub fn on_effects(&mut self, now: Now, node: &Node, effects: Vec<Effect>, out: &mut Vec<GateAction>) {
+        let mut change = self.take_commitments(now, node);
+        if change != SeatChange::default() {
+            self.required_write = self.last_write + 1;
         }
         for effect in &effects {
             if let Effect::Persist { number, durable } = effect {
                 change.durable = Some(durable.clone());
-                self.awaited.push_back((self.written + 1, *number));
+                self.awaited_writes.push_back((self.last_write + 1, *number));
             }
         }
-        if core::mem::replace(&mut self.looked, node.heard()) != node.heard() {
+        if core::mem::replace(&mut self.checked_update, node.reports_version()) != node.reports_version() {
             let mut peers = self.peers.clone();
             peers.extend(node.peers());
             let view = node.view().view;
@@ -169,24 +169,24 @@ impl Outlet {
                 change.peers = Some(peers);
             }
         }
-        if change != Change::default() {
-            self.written += 1;
-            out.push(Step::Store { number: self.written, change });
+        if change != SeatChange::default() {
+            self.last_write += 1;
+            out.push(GateAction::Store { number: self.last_write, change });
         }
         for effect in effects {
             match effect {
                 Effect::Persist { .. } => {}
-                effect if self.stored < self.needed && tells_others(&effect) => {
-                    self.waiting.push_back((self.needed, effect));
+                effect if self.stored_write < self.required_write && is_visible_to_others(&effect) => {
+                    self.held_effects.push_back((self.required_write, effect));
                 }
-                effect => out.push(Step::Do(effect)),
+                effect => out.push(GateAction::Execute(effect)),
             }
         }
     }
 
     /// Returns the commitments that the node has made since the last call.
-    fn commit(&mut self, now: Now, node: &Node) -> Change {
-        let mut change = Change::default();
+    fn take_commitments(&mut self, now: Now, node: &Node) -> SeatChange {
+        let mut change = SeatChange::default();
         let (halted, view) = node.commitment();
         if core::mem::replace(&mut self.halted, halted) != halted {
             change.halted = Some(halted);
@@ -198,7 +198,7 @@ impl Outlet {
         if node.log_differs(self.log.as_ref()) {
             let log = node.log_change(now, self.log);
             self.log = log.mark(self.log);
-            self.logs.push_back((self.written + 1, self.log));
+            self.pending_logs.push_back((self.last_write + 1, self.log));
             change.log = Some(log);
         }
         change
@@ -214,26 +214,26 @@ impl Outlet {
     /// Handles the completion of the write with this number, and of all earlier writes. Adds the effects that may be
     /// executed now, and returns an event to pass to the node afterwards.
     pub fn on_stored(&mut self, number: u64, out: &mut Vec<Effect>) -> Option<Event> {
-        self.stored = self.stored.max(number);
-        let logs = self.logs.partition_point(|(write, _)| *write <= self.stored);
-        if let Some((_, log)) = self.logs.drain(..logs).next_back() {
+        self.stored_write = self.stored_write.max(number);
+        let log_count = self.pending_logs.partition_point(|(write, _)| *write <= self.stored_write);
+        if let Some((_, log)) = self.pending_logs.drain(..log_count).next_back() {
             self.stored_log = log;
         }
-        let free = self.waiting.partition_point(|(needed, _)| *needed <= self.stored);
-        out.extend(self.waiting.drain(..free).map(|(_, effect)| effect));
-        let done = self.awaited.partition_point(|(write, _)| *write <= self.stored);
-        self.awaited.drain(..done).next_back().map(|(_, number)| Event::Persisted { number })
+        let effect_count = self.held_effects.partition_point(|(needed, _)| *needed <= self.stored_write);
+        out.extend(self.held_effects.drain(..effect_count).map(|(_, effect)| effect));
+        let write_count = self.awaited_writes.partition_point(|(write, _)| *write <= self.stored_write);
+        self.awaited_writes.drain(..write_count).next_back().map(|(_, number)| Event::Persisted { number })
     }
 }
 
 /// Whether an effect gives others information that may depend on the site's stored state.
-fn tells_others(effect: &Effect) -> bool {
+fn is_visible_to_others(effect: &Effect) -> bool {
     matches!(
         effect,
         Effect::Send { .. }
             | Effect::Close { .. }
-            | Effect::Coordinated { .. }
-            | Effect::Answered { .. }
+            | Effect::CoordinationReply { .. }
+            | Effect::Response { .. }
             | Effect::Process(_)
             | Effect::Call { .. }
             | Effect::Publish(
@@ -250,19 +250,19 @@ fn tells_others(effect: &Effect) -> bool {
 mod tests {
     use alloc::{vec, vec::Vec};
 
-    use super::{Change, Kept, Outlet, Step};
+    use super::{GateAction, OutputGate, SeatChange, SeatState};
     use crate::{
-        Durable, Effect, Event, Node, Settings,
+        DurableState, Effect, Event, Node, Settings,
         types::{Address, Boot, ConnId, Epoch, Identity, Incarnation, Network, NodeId, NodeName, Now},
         wire::{Frame, Goodbye},
     };
 
-    fn seat(kept: Kept) -> Node {
+    fn seat(state: SeatState) -> Node {
         let (id, boot) = (NodeId([1; 16]), Boot { count: 1, id: [1; 16] });
         let identity = Identity { name: NodeName::new("berlin").unwrap(), id, boot };
         let endpoints = vec![(Network::new("default").unwrap(), Address::new("a"))];
         let settings = Settings { seat: Some(Epoch(7)), ..Settings::new("eu", identity, endpoints) };
-        Node::resume(settings, kept, 1).unwrap()
+        Node::resume(settings, state, 1).unwrap()
     }
 
     fn send() -> Effect {
@@ -270,30 +270,30 @@ mod tests {
     }
 
     #[test]
-    fn h9_nothing_is_sent_before_what_it_depends_on_is_stored() {
-        let kept = Kept { halted: Epoch(3), ..Kept::default() };
-        let (node, mut outlet) = (seat(kept), Outlet::new(&Kept::default()));
-        let change = Change { halted: Some(Epoch(3)), ..Change::default() };
-        let mut steps = Vec::new();
-        outlet.pass(Now::default(), &node, vec![send()], &mut steps);
-        assert_eq!(steps, [Step::Store { number: 1, change }]);
+    fn h9_messages_wait_until_their_state_is_stored() {
+        let state = SeatState { halted: Epoch(3), ..SeatState::default() };
+        let (node, mut gate) = (seat(state), OutputGate::new(&SeatState::default()));
+        let change = SeatChange { halted: Some(Epoch(3)), ..SeatChange::default() };
+        let mut actions = Vec::new();
+        gate.on_effects(Now::default(), &node, vec![send()], &mut actions);
+        assert_eq!(actions, [GateAction::Store { number: 1, change }]);
         // Later effects keep their order.
-        steps.clear();
-        outlet.pass(Now::default(), &node, vec![send()], &mut steps);
-        assert_eq!(steps, []);
-        let mut free = Vec::new();
-        assert_eq!((outlet.on_stored(1, &mut free), free), (None, vec![send(), send()]));
+        actions.clear();
+        gate.on_effects(Now::default(), &node, vec![send()], &mut actions);
+        assert_eq!(actions, []);
+        let mut released = Vec::new();
+        assert_eq!((gate.on_stored(1, &mut released), released), (None, vec![send(), send()]));
     }
 
     #[test]
-    fn what_the_node_itself_waits_for_holds_nothing_back() {
-        let (node, mut outlet) = (seat(Kept::default()), Outlet::new(&Kept::default()));
-        let durable = Durable { promised: Incarnation(5), ..Durable::default() };
+    fn persist_effect_delays_no_message() {
+        let (node, mut gate) = (seat(SeatState::default()), OutputGate::new(&SeatState::default()));
+        let durable = DurableState { promised: Incarnation(5), ..DurableState::default() };
         let persist = |number| Effect::Persist { number, durable: durable.clone() };
-        let mut steps = Vec::new();
-        outlet.pass(Now::default(), &node, vec![persist(4), send(), persist(5)], &mut steps);
-        let change = Change { durable: Some(durable.clone()), ..Change::default() };
-        assert_eq!(steps, [Step::Store { number: 1, change }, Step::Do(send())]);
-        assert_eq!(outlet.on_stored(1, &mut Vec::new()), Some(Event::Persisted { number: 5 }));
+        let mut actions = Vec::new();
+        gate.on_effects(Now::default(), &node, vec![persist(4), send(), persist(5)], &mut actions);
+        let change = SeatChange { durable: Some(durable.clone()), ..SeatChange::default() };
+        assert_eq!(actions, [GateAction::Store { number: 1, change }, GateAction::Execute(send())]);
+        assert_eq!(gate.on_stored(1, &mut Vec::new()), Some(Event::Persisted { number: 5 }));
     }
 }

@@ -5,19 +5,19 @@ mod limits;
 use alloc::{string::String, sync::Arc, vec::Vec};
 use core::{fmt::Debug, ops::RangeInclusive};
 
-pub use limits::{Limits, MAX_VALUE};
+pub use limits::{Limits, MAX_NAME_VALUE_BYTES};
 
 use crate::types::{Address, Duration, Epoch, Identity, Network, Profile, Secret, service::LossTimes};
 
 /// Maximum number of voters of a cluster.
 pub const MAX_VOTERS: usize = 7;
 /// Number of low bits that count up within one seat, in numbers that peers remember.
-const SEAT_NUMBERS: u32 = 24;
+const SEAT_COUNTER_BITS: u32 = 24;
 /// Maximum number of labels of a node.
 pub const MAX_LABELS: usize = 16;
 
 /// Allowed range for the time that a missing voter keeps its place.
-pub const VOTER_GRACE: RangeInclusive<Duration> = Duration::from_secs(1)..=Duration::from_secs(7 * 86_400);
+pub const VOTER_GRACE_RANGE: RangeInclusive<Duration> = Duration::from_secs(1)..=Duration::from_secs(7 * 86_400);
 
 /// Everything a node needs to know at its start. [`Settings::check`] holds the ranges.
 #[derive(Clone, Debug)]
@@ -116,7 +116,7 @@ impl Settings {
     /// site's earlier seats have used.
     #[must_use]
     pub fn first_number(&self) -> u64 {
-        self.seat.map_or(0, |epoch| epoch.0 << SEAT_NUMBERS)
+        self.seat.map_or(0, |epoch| epoch.0 << SEAT_COUNTER_BITS)
     }
 
     /// Returns the timeout for opening a channel, including the handshake. That takes several round trips, each of
@@ -150,7 +150,7 @@ impl Settings {
         check_range("damping_max", self.damping_max, self.damping_min, secs(3600))?;
         check_range("redial_max", self.redial_max, ms(100), secs(300))?;
         check_range("lease", self.lease, self.heartbeat * 3, secs(60))?;
-        check_range("voter_grace", self.voter_grace, *VOTER_GRACE.start(), *VOTER_GRACE.end())?;
+        check_range("voter_grace", self.voter_grace, *VOTER_GRACE_RANGE.start(), *VOTER_GRACE_RANGE.end())?;
         check_range("bootstrap_expect", self.profile.bootstrap_expect as usize, 0, MAX_VOTERS)?;
         check_range("labels", self.profile.labels.len(), 0, MAX_LABELS)?;
         let Limits { sessions, client_sessions, names, session_names, value_bytes, .. } = self.limits;
@@ -158,7 +158,7 @@ impl Settings {
         check_range("client_sessions", client_sessions, 1, sessions)?;
         check_range("names", names, 1, 1_000_000)?;
         check_range("session_names", session_names, 1, 100_000)?;
-        check_range("value_bytes", value_bytes, 0, MAX_VALUE)?;
+        check_range("value_bytes", value_bytes, 0, MAX_NAME_VALUE_BYTES)?;
         let Limits { state_bytes, holders, queue, participants, requests, .. } = self.limits;
         check_range("state_bytes", state_bytes, 1 << 20, 4 << 30)?;
         check_range("holders", holders, 1, 100_000)?;
@@ -196,15 +196,15 @@ mod tests {
     }
 
     #[test]
-    fn what_a_site_runs_may_take_longer_to_stop() {
-        let above = |secs| {
+    fn loss_times_of_a_seat_grow_with_detect_timeout() {
+        let seat_times = |secs| {
             let detect_timeout = Duration::from_secs(secs);
             Settings { seat: Some(Epoch(1)), detect_timeout, ..settings() }.loss_times()
         };
-        assert_eq!(above(1), LossTimes::LOCAL);
-        let LossTimes { most, margin, ttl } = above(5);
+        assert_eq!(seat_times(1), LossTimes::LOCAL);
+        let LossTimes { max: max_loss_time, margin, ttl } = seat_times(5);
         assert_eq!(
-            (most, margin, ttl),
+            (max_loss_time, margin, ttl),
             (Duration::from_secs(20), Duration::from_millis(1250), Duration::from_secs(25))
         );
         let slow = Settings { detect_timeout: Duration::from_secs(5), ..settings() };
@@ -212,9 +212,9 @@ mod tests {
     }
 
     #[test]
-    fn a_bad_value_is_named_with_what_is_allowed() {
+    fn error_names_the_value_and_its_range() {
         let bad = Settings { detect_timeout: Duration::from_millis(150), ..settings() };
-        let said = alloc::format!("{}", bad.check().unwrap_err());
-        assert_eq!(said, "detect_timeout is 150ms; allowed is 300ms to 60s");
+        let message = alloc::format!("{}", bad.check().unwrap_err());
+        assert_eq!(message, "detect_timeout is 150ms; allowed is 300ms to 60s");
     }
 }

@@ -30,7 +30,7 @@ pub struct ViewStatus {
 
 /// Membership status of a node, as another node sees it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub enum Standing {
+pub enum MembershipState {
     /// In the view installed last.
     Member,
     /// Seen, but not in that view.
@@ -49,7 +49,7 @@ pub struct NodeStatus {
     /// Identity of the node, if it was ever seen.
     pub identity: Option<Identity>,
     /// The relation of the node to this cluster.
-    pub standing: Standing,
+    pub membership: MembershipState,
     /// Addresses that the node advertises.
     pub endpoints: Vec<(Network, Address)>,
     /// The link to the node; none for this node itself.
@@ -139,7 +139,7 @@ pub struct ChannelStatus {
     /// Whether the channel counts as working.
     pub trusted: bool,
     /// How long the channel must still stay healthy before it counts.
-    pub hold: Duration,
+    pub remaining_damping: Duration,
     /// Number of recent failures.
     pub failures: u32,
     /// The reason of the last failure, as text.

@@ -13,10 +13,11 @@ pub mod snapshot;
 
 use alloc::{boxed::Box, string::String, sync::Arc, vec::Vec};
 
-pub use coordination::{Batch, Head, Memory, Piece, Talk};
+pub use coordination::{Batch, CoordinationMessage, Head, Memory, Piece};
 pub use entry::{Begin, Entry, EntryKind, Participant};
 pub use recovery::{
-    Orders, ParticipantReport, Phase, RecoveryTalk, Stage, StatusReport, TicketLease, UnitOrder, UnitReport, UnitState,
+    Orders, ParticipantReport, Phase, RecoveryMessage, Stage, StatusReport, TicketLease, UnitOrder, UnitReport,
+    UnitState,
 };
 pub use request::{
     AbortReason, Act, Answer, Claim, Denial, Departure, Done, LimitKind, Mode, NameKind, Opening, Parties, Permission,
@@ -213,7 +214,7 @@ pub enum Payload {
         /// The newest report of each node.
         stamps: Vec<Stamp>,
         /// Whether the receiver must answer with its own summary, as both ends do on a new link.
-        ask: bool,
+        wants_reply: bool,
     },
     /// Updates on which nodes reach which.
     Reports(Vec<Arc<Report>>),
@@ -275,11 +276,11 @@ pub enum Payload {
         id: ViewId,
     },
     /// A message of quorum.
-    Quorum(Word),
+    Quorum(QuorumMessage),
     /// A message of coordination.
-    Coordination(Talk),
+    Coordination(CoordinationMessage),
     /// A message of recovery.
-    Recovery(RecoveryTalk),
+    Recovery(RecoveryMessage),
     /// An opaque message of the consensus library.
     Consensus(Vec<u8>),
     /// A request to the leader, which only the agent decodes.
@@ -300,7 +301,7 @@ pub enum Payload {
 
 /// A message between the quorum layers of two nodes.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
-pub enum Word {
+pub enum QuorumMessage {
     /// The cluster is formed for the first time, with these voters.
     Found {
         /// The uid of the new cluster.
@@ -313,7 +314,7 @@ pub enum Word {
         /// The view.
         view: ViewId,
     },
-    /// The answer to [`Word::Account`].
+    /// The answer to [`QuorumMessage::Account`].
     Accounted {
         /// The view.
         view: ViewId,

@@ -8,11 +8,11 @@
 //! Numbers are little-endian; the checksum covers version, length and body.
 
 /// Bytes before the body.
-pub const HEADER: usize = 20;
+pub const HEADER_BYTES: usize = 20;
 
 /// A kind of file, in the format that this version writes.
 #[derive(Clone, Copy, Debug)]
-pub struct Shell {
+pub struct FileFormat {
     /// Magic bytes at the start of each file.
     pub magic: &'static [u8; 8],
     /// Version of the format, from 1.
@@ -21,24 +21,24 @@ pub struct Shell {
 
 /// Reason why a file cannot be unpacked.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Fault {
+pub enum FrameError {
     /// The file has another magic.
     #[error("it is of another kind")]
     Foreign,
     /// The file has a later version.
-    #[error("it has format {found}, and this version knows formats up to {known}")]
+    #[error("it has format {found}, and this version knows formats up to {supported}")]
     Newer {
         /// The version of the file.
         found: u32,
         /// The latest known version.
-        known: u32,
+        supported: u32,
     },
     /// Any other damage.
     #[error("{0}")]
     Damaged(String),
 }
 
-impl Shell {
+impl FileFormat {
     /// Returns the header followed by the body.
     ///
     /// # Panics
@@ -50,39 +50,41 @@ impl Shell {
         [self.magic.as_slice(), numbers.as_flattened(), body].concat()
     }
 
-    /// Returns the total length, with the header, of a file that starts with `begin`; none if the file is of another
+    /// Returns the total length, with the header, of a file that starts with `prefix`; none if the file is of another
     /// kind.
     #[must_use]
-    pub fn length(self, begin: &[u8]) -> Option<usize> {
-        let length = begin.get(12..16).filter(|_| begin.starts_with(self.magic))?;
-        Some(HEADER + u32::from_le_bytes(length.try_into().ok()?) as usize)
+    pub fn length(self, prefix: &[u8]) -> Option<usize> {
+        let length = prefix.get(12..16).filter(|_| prefix.starts_with(self.magic))?;
+        Some(HEADER_BYTES + u32::from_le_bytes(length.try_into().ok()?) as usize)
     }
 
     /// Checks the header, and returns the body. A newer version is reported only if the checksum matches too, so that a
     /// flipped bit is not mistaken for a newer version.
     ///
     /// # Errors
-    /// The first [`Fault`] of the bytes.
-    pub fn unpack(self, bytes: &[u8]) -> Result<&[u8], Fault> {
-        let shared = bytes.len().min(self.magic.len());
-        if bytes[..shared] != self.magic[..shared] {
-            return Err(Fault::Foreign);
+    /// The first [`FrameError`] of the bytes.
+    pub fn unpack(self, bytes: &[u8]) -> Result<&[u8], FrameError> {
+        let prefix_len = bytes.len().min(self.magic.len());
+        if bytes[..prefix_len] != self.magic[..prefix_len] {
+            return Err(FrameError::Foreign);
         }
-        let Some((header, body)) = bytes.split_at_checked(HEADER) else {
-            return Err(Fault::Damaged(format!("it ends after {} bytes", bytes.len())));
+        let Some((header, body)) = bytes.split_at_checked(HEADER_BYTES) else {
+            return Err(FrameError::Damaged(format!("it ends after {} bytes", bytes.len())));
         };
-        let number = |at: usize| u32::from_le_bytes([header[at], header[at + 1], header[at + 2], header[at + 3]]);
+        let number = |offset: usize| {
+            u32::from_le_bytes([header[offset], header[offset + 1], header[offset + 2], header[offset + 3]])
+        };
         let (version, length, sum) = (number(8), number(12), number(16));
         if body.len() as u64 != u64::from(length) {
-            return Err(Fault::Damaged(format!("it holds {} bytes instead of {length}", body.len())));
+            return Err(FrameError::Damaged(format!("it holds {} bytes instead of {length}", body.len())));
         }
         if checksum(version, length, body) != sum {
-            return Err(Fault::Damaged("its checksum does not fit".into()));
+            return Err(FrameError::Damaged("its checksum does not fit".into()));
         }
         match version {
             found if found == self.version => Ok(body),
-            found if found > self.version => Err(Fault::Newer { found, known: self.version }),
-            other => Err(Fault::Damaged(format!("there is no format {other}"))),
+            found if found > self.version => Err(FrameError::Newer { found, supported: self.version }),
+            other => Err(FrameError::Damaged(format!("there is no format {other}"))),
         }
     }
 }

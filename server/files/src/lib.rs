@@ -16,7 +16,7 @@ pub const MODE: u32 = 0o600;
 ///
 /// # Errors
 /// I/O errors. After an error the file may have its new name already.
-pub fn put_in_place(new: &Path, path: &Path) -> io::Result<()> {
+pub fn rename_durably(new: &Path, path: &Path) -> io::Result<()> {
     fs::rename(new, path)?;
     sync_folder(path.parent().unwrap_or(Path::new("")))
 }
@@ -37,14 +37,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_file_takes_the_place_of_another() {
+    fn rename_replaces_existing_file() {
         let folder = tempfile::tempdir().unwrap();
         let [new, path] = ["new", "old"].map(|name| folder.path().join(name));
         fs::write(&new, "1").unwrap();
         fs::write(&path, "0").unwrap();
-        put_in_place(&new, &path).unwrap();
+        rename_durably(&new, &path).unwrap();
         assert_eq!((fs::read(&path).unwrap().as_slice(), new.exists()), (&b"1"[..], false));
-        assert!(put_in_place(&new, &path).is_err());
+        assert!(rename_durably(&new, &path).is_err());
         sync_folder(Path::new("")).unwrap();
     }
 }

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use prost::Message;
 use quorate_agent::wire::decode;
 use quorate_core::{
-    Durable, Effect, Event, Node, Settings, Timer,
+    DurableState, Effect, Event, Node, Settings, Timer,
     types::{Address, Boot, ConnId, Duration, Identity, Instant, Network, NodeId, NodeName, Now, WallTime},
 };
 use quorate_proto::peer::v1 as pb;
@@ -63,7 +63,7 @@ impl Bench {
             history: 16,
             ..Settings::new("c", identity, vec![(network, Address::new("127.0.0.1:1"))])
         };
-        let node = Node::new(settings, Durable::default(), 1).expect("good settings");
+        let node = Node::new(settings, DurableState::default(), 1).expect("good settings");
         let now = Now { at: Instant::ZERO, wall: WallTime(0) };
         let mut bench = Self { node, now, timers: BTreeMap::new(), dialled: None };
         bench.handle(Event::Start);
@@ -102,7 +102,7 @@ impl Bench {
         let mut effects = Vec::new();
         self.node.handle(self.now, event, &mut effects);
         assert!(effects.len() <= EFFECTS, "{} effects of one event", effects.len());
-        for (what, held) in self.node.load() {
+        for (what, held) in self.node.table_sizes() {
             assert!(held <= HELD, "{held} {what} are held");
         }
         for effect in effects {

@@ -28,15 +28,15 @@ impl Account {
         let read = |path: &str| {
             fs::read(path)
                 .map(|bytes| String::from_utf8_lossy(&bytes).into_owned())
-                .map_err(|why| Refusal::System(format!("{path}: {why}")))
+                .map_err(|error| Refusal::System(format!("{path}: {error}")))
         };
         let mut account = Self::default();
         if let Some(name) = user_name {
-            account = user(&read("/etc/passwd")?, name).ok_or_else(|| Refusal::UnknownUser(name.to_owned()))?;
+            account = find_user(&read("/etc/passwd")?, name).ok_or_else(|| Refusal::UnknownUser(name.to_owned()))?;
             account.groups = groups_of(&read("/etc/group").unwrap_or_default(), name);
         }
         if let Some(name) = group_name {
-            let id = group(&read("/etc/group")?, name).ok_or_else(|| Refusal::UnknownGroup(name.to_owned()))?;
+            let id = find_group(&read("/etc/group")?, name).ok_or_else(|| Refusal::UnknownGroup(name.to_owned()))?;
             account.group = Some(id);
         }
         Ok(account)
@@ -54,15 +54,15 @@ impl Account {
 }
 
 /// `name:password:uid:gid:comment:home:shell`
-fn user(passwd: &str, name: &str) -> Option<Account> {
-    let fields = line(passwd, name)?;
+fn find_user(passwd: &str, name: &str) -> Option<Account> {
+    let fields = find_fields(passwd, name)?;
     let (user, group) = (fields.get(2)?.parse().ok()?, fields.get(3)?.parse().ok()?);
     Some(Account { user: Some(user), group: Some(group), home: fields.get(5).map(PathBuf::from), groups: Vec::new() })
 }
 
 /// `name:password:gid:members`
-fn group(groups: &str, name: &str) -> Option<u32> {
-    line(groups, name)?.get(2)?.parse().ok()
+fn find_group(groups: &str, name: &str) -> Option<u32> {
+    find_fields(groups, name)?.get(2)?.parse().ok()
 }
 
 /// Returns the groups that list a user as a member.
@@ -75,7 +75,7 @@ fn groups_of(groups: &str, user: &str) -> Vec<u32> {
     groups.lines().filter(|line| !line.trim_start().starts_with('#')).filter_map(id).collect()
 }
 
-fn line<'a>(file: &'a str, name: &str) -> Option<Vec<&'a str>> {
+fn find_fields<'a>(file: &'a str, name: &str) -> Option<Vec<&'a str>> {
     file.lines().map(|line| line.split(':').collect::<Vec<_>>()).find(|fields| fields.first() == Some(&name))
 }
 
@@ -88,22 +88,23 @@ pub fn user_id(name: &str) -> Option<u32> {
 /// Returns an explanation if a user cannot reach the contents of a folder because an ancestor denies access. All users
 /// may traverse the folder itself.
 #[must_use]
-pub fn kept_out(folder: &Path, user: &str) -> Option<String> {
+pub fn traversal_error(folder: &Path, user: &str) -> Option<String> {
     let account = Account::of(Some(user), None).ok().filter(|account| account.user != Some(0))?;
-    let closed = |above: &&Path| {
-        fs::metadata(above).is_ok_and(|about| {
-            let mine = if Some(about.uid()) == account.user {
+    let denies_access = |ancestor: &&Path| {
+        fs::metadata(ancestor).is_ok_and(|metadata| {
+            let execute_bit = if Some(metadata.uid()) == account.user {
                 0o100
-            } else if Some(about.gid()) == account.group || account.groups.contains(&about.gid()) {
+            } else if Some(metadata.gid()) == account.group || account.groups.contains(&metadata.gid()) {
                 0o010
             } else {
                 0o001
             };
-            about.mode() & mine == 0
+            metadata.mode() & execute_bit == 0
         })
     };
-    let above = folder.ancestors().skip(1).filter(|above| !above.as_os_str().is_empty()).find(closed)?;
-    Some(format!("user {user} cannot pass through {}, so it cannot reach its NOTIFY_SOCKET", above.display()))
+    let ancestor =
+        folder.ancestors().skip(1).filter(|ancestor| !ancestor.as_os_str().is_empty()).find(denies_access)?;
+    Some(format!("user {user} cannot pass through {}, so it cannot reach its NOTIFY_SOCKET", ancestor.display()))
 }
 
 #[cfg(test)]
@@ -111,13 +112,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_are_found_whole() {
+    fn lookup_matches_whole_names() {
         let passwd = "root:x:0:0:root:/root:/bin/sh\nweb:x:33:34::/srv/web:/sbin/nologin\n";
         let web = Account { user: Some(33), group: Some(34), home: Some("/srv/web".into()), groups: vec![] };
-        assert_eq!(user(passwd, "web"), Some(web));
-        assert_eq!(user(passwd, "we"), None);
-        assert_eq!(group("a:x:1:\nweb:x:34:web,root\n", "web"), Some(34));
+        assert_eq!(find_user(passwd, "web"), Some(web));
+        assert_eq!(find_user(passwd, "we"), None);
+        assert_eq!(find_group("a:x:1:\nweb:x:34:web,root\n", "web"), Some(34));
         assert_eq!(groups_of("a:x:1:webs\nb:x:2:root,web\n#c:x:3:web\nweb:x:4:\n", "web"), [2]);
-        assert_eq!(group("broken\n", "broken"), None);
+        assert_eq!(find_group("broken\n", "broken"), None);
     }
 }

@@ -10,14 +10,14 @@ use tokio::{
 };
 
 use crate::{
-    process::below,
+    process::descendants,
     program::{LANG, PATH},
 };
 
 /// Maximum number of bytes that are kept from the end of each output.
-const MAX_OUTPUT: usize = 256 * 1024;
+const MAX_OUTPUT_BYTES: usize = 256 * 1024;
 /// Time for the rest of the output after the exit. A child of the program may keep the pipes open.
-const DRAIN: Duration = Duration::from_millis(200);
+const DRAIN_TIMEOUT: Duration = Duration::from_millis(200);
 
 /// The result of a call.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -33,19 +33,19 @@ pub struct CallOutput {
 /// A process group that is killed with its descendants when its call is abandoned. Drop it before its child, while the
 /// process id is still in use.
 #[derive(Debug)]
-pub(crate) struct Group(pub Option<Pid>);
+pub(crate) struct GroupGuard(pub Option<Pid>);
 
-impl Group {
+impl GroupGuard {
     pub(crate) fn of(child: &Child) -> Self {
         Self(child.id().and_then(|pid| Pid::from_raw(i32::try_from(pid).ok()?)))
     }
 }
 
-impl Drop for Group {
+impl Drop for GroupGuard {
     fn drop(&mut self) {
         if let Some(group) = self.0 {
             // A program such as `su` starts a session of its own.
-            let descendants = below(group.as_raw_pid()).unwrap_or_default();
+            let descendants = descendants(group.as_raw_pid()).unwrap_or_default();
             let _ = kill_process_group(group, Signal::KILL);
             descendants.iter().for_each(|stat| drop(stat.id().signal(Signal::KILL)));
         }
@@ -74,19 +74,19 @@ pub async fn call(
         .envs(std::env::home_dir().map(|home| ("HOME", home)))
         .envs(variables);
     let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?;
-    let mut group = if group.is_some() { Group(group) } else { Group::of(&child) };
+    let mut group = if group.is_some() { GroupGuard(group) } else { GroupGuard::of(&child) };
     let (stdin, stdout, stderr) = (child.stdin.take(), child.stdout.take(), child.stderr.take());
     let (mut out, mut err) = (Vec::new(), Vec::new());
     let status = {
         // The program need not read its input.
         let write = async move { stdin?.write_all(input.as_bytes()).await.ok() };
         let mut pipes =
-            std::pin::pin!(async { tokio::join!(write, read_end(stdout, &mut out), read_end(stderr, &mut err)) });
+            std::pin::pin!(async { tokio::join!(write, read_tail(stdout, &mut out), read_tail(stderr, &mut err)) });
         let exit = async {
             tokio::select! {
                 _ = &mut pipes => child.wait().await,
                 status = child.wait() => {
-                    let _ = timeout(DRAIN, pipes).await;
+                    let _ = timeout(DRAIN_TIMEOUT, pipes).await;
                     status
                 }
             }
@@ -98,9 +98,9 @@ pub async fn call(
     Ok(CallOutput { code: status.code(), stdout, stderr })
 }
 
-async fn read_end(pipe: Option<impl AsyncRead + Unpin>, kept: &mut Vec<u8>) {
+async fn read_tail(pipe: Option<impl AsyncRead + Unpin>, tail: &mut Vec<u8>) {
     let Some(mut pipe) = pipe else { return };
-    while pipe.read_buf(kept).await.is_ok_and(|count| count > 0) {
-        kept.drain(..kept.len().saturating_sub(MAX_OUTPUT));
+    while pipe.read_buf(tail).await.is_ok_and(|count| count > 0) {
+        tail.drain(..tail.len().saturating_sub(MAX_OUTPUT_BYTES));
     }
 }

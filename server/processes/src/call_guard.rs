@@ -15,17 +15,17 @@ use tokio::{
     time::sleep,
 };
 
-use crate::{call::Group, moment::Moment};
+use crate::{call::GroupGuard, moment::Moment};
 
 /// Interval at which the deadline is sent.
-const PERIOD: Duration = Duration::from_millis(50);
+const SEND_INTERVAL: Duration = Duration::from_millis(50);
 /// Time for the first deadline to arrive.
-const FIRST_DEADLINE: Duration = Duration::from_secs(1);
+const FIRST_DEADLINE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A running guard. Its process group is killed when it is dropped.
 #[derive(Debug)]
 pub struct CallGuard {
-    group: Group,
+    group: GroupGuard,
     child: Child,
 }
 
@@ -34,10 +34,14 @@ impl CallGuard {
     ///
     /// # Errors
     /// The program cannot be started.
-    pub fn start(program: &str, word: &str) -> io::Result<Self> {
-        let child =
-            Command::new(program).arg(word).process_group(0).stdin(Stdio::piped()).stdout(Stdio::null()).spawn()?;
-        Ok(Self { group: Group::of(&child), child })
+    pub fn start(program: &str, subcommand: &str) -> io::Result<Self> {
+        let child = Command::new(program)
+            .arg(subcommand)
+            .process_group(0)
+            .stdin(Stdio::piped())
+            .stdout(Stdio::null())
+            .spawn()?;
+        Ok(Self { group: GroupGuard::of(&child), child })
     }
 
     /// Returns the process group in which the call must run.
@@ -53,7 +57,7 @@ impl CallGuard {
             if stdin.write_all(line.as_bytes()).await.is_err() {
                 return;
             }
-            sleep(PERIOD).await;
+            sleep(SEND_INTERVAL).await;
         }
     }
 }
@@ -64,12 +68,12 @@ pub fn main() -> ExitCode {
     let (sender, deadlines) = mpsc::channel();
     // Without the thread, the channel closes and the call ends.
     let _ = thread::Builder::new().spawn(move || {
-        io::stdin().lines().map_while(|line| line.ok()?.parse().ok()).try_for_each(|at| sender.send(Moment(at)))
+        io::stdin().lines().map_while(|line| line.ok()?.parse().ok()).try_for_each(|nanos| sender.send(Moment(nanos)))
     });
-    let mut wait = FIRST_DEADLINE;
+    let mut wait = FIRST_DEADLINE_TIMEOUT;
     while let Ok(deadline) = deadlines.recv_timeout(wait) {
         // A guard that starts late first reads outdated deadlines.
-        wait = deadline.until(Moment::now()).max(PERIOD / 2);
+        wait = deadline.until(Moment::now()).max(SEND_INTERVAL / 2);
     }
     let _ = kill_process_group(getpid(), Signal::KILL);
     ExitCode::FAILURE

@@ -9,11 +9,11 @@ use crate::{exit::Exit, launch::RunId};
 /// Record of the end of an instance.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct End {
+pub struct EndRecord {
     /// The run that ended.
     pub run: RunId,
     /// The reason for the end.
-    pub why: Why,
+    pub why: StopReason,
     /// Exit status of the process (for commands: of `start`), if known.
     pub exit: Option<Exit>,
     /// Outcome of the stop command, for commands.
@@ -27,7 +27,7 @@ pub struct End {
 /// Reason why an instance ended.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Why {
+pub enum StopReason {
     /// The program exited by itself.
     Exited,
     /// The start command failed or timed out; the reason as text.

@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    end::{End, Why},
+    end::{EndRecord, StopReason},
     exit::Exit,
 };
 
@@ -22,7 +22,7 @@ pub enum Event {
     /// 0.
     Ready,
     /// The program sent a notification.
-    Notify(Notice),
+    Notify(Notification),
     /// The monitor command has checked the instance.
     Monitor(Health),
     /// The process (for commands: the process of `start`) has ended.
@@ -34,7 +34,7 @@ pub enum Event {
     /// The processes were resumed.
     Thawed,
     /// The instance is being stopped.
-    Stopping(Why),
+    Stopping(StopReason),
     /// A process remains although it was killed: it is blocked in the kernel.
     Stuck {
         /// The process id.
@@ -49,7 +49,7 @@ pub enum Event {
         silent: Duration,
     },
     /// Nothing of the instance is left.
-    Gone(End),
+    Gone(EndRecord),
     /// The connection to the runner broke. [`crate::adopt`] finds the current state. A runner never sends this event
     /// itself.
     Lost,
@@ -65,7 +65,7 @@ impl Event {
 /// A notification that a program sends over `NOTIFY_SOCKET`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Notice {
+pub enum Notification {
     /// The program is ready.
     Ready,
     /// Status text of the program (the first KiB).

@@ -1,6 +1,6 @@
 //! The folder of an instance: its files and sockets, and how they are written.
 //!
-//! All users may traverse the folder (a service of another user has to reach `notify.sock`), but only its owner may
+//! All users may traverse the folder (a service of another user has to reach `notify_socket.sock`), but only its owner may
 //! read the contents. The service's user must be able to traverse the parent folders, too.
 //!
 //! Nothing here is synced to disk. The files matter only within one boot of the machine: processes recorded in an
@@ -21,25 +21,25 @@ use rustix::fs::{FlockOperation, flock};
 use serde::{Serialize, de::DeserializeOwned};
 
 use crate::{
-    detached::{file_id, runners_below},
-    end::End,
-    facts::{Facts, boot},
+    atomic_file::{self, write_atomically},
+    end::EndRecord,
     launch::RunId,
     moment::Moment,
     process::ProcessId,
-    whole::{self, write_whole},
-    wire::MAX_LAUNCH,
+    run_record::{RunRecord, boot_id},
+    runner_scan::{file_id, find_runners},
+    wire::MAX_LAUNCH_BYTES,
 };
 
 /// Maximum length of the folder's path. A socket path has 108 bytes including the final zero, and the longest socket
 /// name is `/notify.sock`.
-const MAX_PATH: usize = 95;
+const MAX_PATH_BYTES: usize = 95;
 /// Maximum number of bytes that are read from a file: somewhat more than a launch.
-const MAX_FILE: u64 = MAX_LAUNCH as u64 + 64 * 1024;
+const MAX_FILE_BYTES: u64 = MAX_LAUNCH_BYTES as u64 + 64 * 1024;
 /// A symbolic link to the id of the boot in which the run record was written. A power cut does not tear a link, and it needs no clock.
-const BOOT: &str = "boot";
+const BOOT_LINK: &str = "boot";
 /// File that lists the run, and the children of its runner that have a session of their own.
-const DAEMONS: &str = "daemons.json";
+const DAEMONS_FILE: &str = "daemons.json";
 /// The file that an operator creates after a stop by hand. It ends the attempts of a stop command that keeps failing.
 pub const CONFIRMATION_FILE: &str = "stopped";
 
@@ -53,12 +53,12 @@ impl Folder {
     }
 
     /// Creates the folder, if it does not exist.
-    pub(crate) fn make(path: &Path) -> io::Result<Self> {
+    pub(crate) fn create(path: &Path) -> io::Result<Self> {
         DirBuilder::new().recursive(true).mode(0o711).create(path)?;
         let path = path.canonicalize()?;
-        if path.as_os_str().len() > MAX_PATH {
-            let why = format!("{} has more than {MAX_PATH} bytes, too many for a socket", path.display());
-            return Err(io::Error::new(io::ErrorKind::InvalidInput, why));
+        if path.as_os_str().len() > MAX_PATH_BYTES {
+            let message = format!("{} has more than {MAX_PATH_BYTES} bytes, too many for a socket", path.display());
+            return Err(io::Error::new(io::ErrorKind::InvalidInput, message));
         }
         fs::set_permissions(&path, Permissions::from_mode(0o711))?;
         Ok(Self(path))
@@ -78,7 +78,7 @@ impl Folder {
         self.0.join("runner.sock")
     }
 
-    pub(crate) fn notify(&self) -> PathBuf {
+    pub(crate) fn notify_socket(&self) -> PathBuf {
         self.0.join("notify.sock")
     }
 
@@ -87,7 +87,7 @@ impl Folder {
     }
 
     /// Opens the log file for the runner's own errors.
-    pub(crate) fn complaints(&self) -> io::Result<File> {
+    pub(crate) fn open_error_log(&self) -> io::Result<File> {
         OpenOptions::new().create(true).write(true).truncate(true).mode(0o600).open(self.0.join("runner.log"))
     }
 
@@ -98,30 +98,32 @@ impl Folder {
         match flock(&file, FlockOperation::NonBlockingLockExclusive) {
             Ok(()) => Ok(Some(file)),
             Err(rustix::io::Errno::WOULDBLOCK) => Ok(None),
-            Err(why) => Err(why.into()),
+            Err(error) => Err(error.into()),
         }
     }
 
     /// Reads the run record. An invalid one from an earlier boot counts as none, since its processes no longer exist.
     /// An invalid one from this boot is an error: no runner leaves such a record, and unknown processes may be running.
-    pub(crate) fn facts(&self) -> io::Result<Option<Facts>> {
-        let why = match self.read("facts.json") {
-            Err(why) if why.kind() == io::ErrorKind::InvalidData => why,
+    pub(crate) fn run_record(&self) -> io::Result<Option<RunRecord>> {
+        let error = match self.read("facts.json") {
+            Err(error) if error.kind() == io::ErrorKind::InvalidData => error,
             result => return result,
         };
-        let is_old = match fs::read_link(self.0.join(BOOT)) {
-            Ok(id) => id != Path::new(&boot()?),
+        let is_old = match fs::read_link(self.0.join(BOOT_LINK)) {
+            Ok(id) => id != Path::new(&boot_id()?),
             Err(_) => is_of_earlier_boot(&self.0.join("facts.json"))?,
         };
-        if is_old { Ok(None) } else { Err(why) }
+        if is_old { Ok(None) } else { Err(error) }
     }
 
     /// Returns whether something of the instance may be left. An unreadable folder counts as in use.
     pub(crate) fn is_in_use(&self) -> bool {
-        match self.facts() {
-            Ok(Some(facts)) => facts.are_of_this_boot() && !matches!(self.end(), Ok(Some(end)) if end.run == facts.run),
+        match self.run_record() {
+            Ok(Some(record)) => {
+                record.is_of_this_boot() && !matches!(self.end_record(), Ok(Some(end)) if end.run == record.run)
+            }
             Ok(None) => std::path::absolute(&self.0)
-                .is_ok_and(|own| own.parent().into_iter().flat_map(runners_below).any(|(path, _)| path == own)),
+                .is_ok_and(|own| own.parent().into_iter().flat_map(find_runners).any(|(path, _)| path == own)),
             Err(_) => true,
         }
     }
@@ -136,91 +138,92 @@ impl Folder {
         fs::remove_file(self.0.join(CONFIRMATION_FILE)).is_ok()
     }
 
-    pub(crate) fn write_facts(&self, facts: &Facts) -> io::Result<()> {
-        remove(&self.0.join(BOOT))?;
-        let _ = symlink(&facts.boot, self.0.join(BOOT));
-        self.write("facts.json", facts)
+    pub(crate) fn write_run_record(&self, record: &RunRecord) -> io::Result<()> {
+        remove(&self.0.join(BOOT_LINK))?;
+        let _ = symlink(&record.boot, self.0.join(BOOT_LINK));
+        self.write("facts.json", record)
     }
 
-    pub(crate) fn remove_facts(&self) -> io::Result<()> {
+    pub(crate) fn remove_run_record(&self) -> io::Result<()> {
         remove(&self.0.join("facts.json"))
     }
 
     /// Writes the run record of a runner again, unless the folder has it or that of another live runner.
-    pub(crate) fn repair(&self, facts: &Facts) -> io::Result<()> {
-        if matches!(self.facts(), Ok(Some(known)) if known.run == facts.run || known.has_runner()) {
+    pub(crate) fn repair(&self, record: &RunRecord) -> io::Result<()> {
+        if matches!(self.run_record(), Ok(Some(existing)) if existing.run == record.run || existing.has_runner()) {
             return Ok(());
         }
-        Self::make(&self.0)?.write_facts(facts)
+        Self::create(&self.0)?.write_run_record(record)
     }
 
     pub(crate) fn write_daemons(&self, run: RunId, daemons: &[ProcessId]) -> io::Result<()> {
-        self.write(DAEMONS, &(run, daemons))
+        self.write(DAEMONS_FILE, &(run, daemons))
     }
 
     /// Returns the detached children that the runner of a run has recorded.
     pub(crate) fn daemons(&self, run: RunId) -> Vec<ProcessId> {
-        let record: Option<(RunId, _)> = self.read(DAEMONS).ok().flatten();
-        record.filter(|(of, _)| *of == run).map(|(_, daemons)| daemons).unwrap_or_default()
+        let record: Option<(RunId, _)> = self.read(DAEMONS_FILE).ok().flatten();
+        record.filter(|(owner, _)| *owner == run).map(|(_, daemons)| daemons).unwrap_or_default()
     }
 
     /// Reserves disk space for the next files, in case the disk fills up.
-    pub(crate) fn keep_room(&self) {
-        whole::keep(&self.0);
+    pub(crate) fn reserve_space(&self) {
+        atomic_file::reserve_space(&self.0);
     }
 
     /// Reads the end record. An invalid record counts as none: the caller then searches for remaining processes, and
     /// may find none.
-    pub(crate) fn end(&self) -> io::Result<Option<End>> {
+    pub(crate) fn end_record(&self) -> io::Result<Option<EndRecord>> {
         match self.read("end.json") {
-            Err(why) if why.kind() == io::ErrorKind::InvalidData => Ok(None),
+            Err(error) if error.kind() == io::ErrorKind::InvalidData => Ok(None),
             result => result,
         }
     }
 
     /// Writes the end record. If that fails, removes the run record instead, since nothing is left of the instance.
-    pub(crate) fn write_end(&self, end: &End) -> io::Result<()> {
-        self.write("end.json", end).or_else(|_| self.remove_facts())?;
+    pub(crate) fn write_end_record(&self, end: &EndRecord) -> io::Result<()> {
+        self.write("end.json", end).or_else(|_| self.remove_run_record())?;
         // The launch may have secrets, which only a stop needs.
-        if let Ok(Some(facts)) = self.facts()
-            && facts.run == end.run
-            && facts.launch.is_some()
+        if let Ok(Some(record)) = self.run_record()
+            && record.run == end.run
+            && record.launch.is_some()
         {
-            let _ = self.write("facts.json", &Facts { launch: None, ..facts });
+            let _ = self.write("facts.json", &RunRecord { launch: None, ..record });
         }
         Ok(())
     }
 
     /// Removes the files of an earlier start, except its log.
     pub(crate) fn clear(&self) -> io::Result<()> {
-        ["facts.json", "end.json", "runner.sock", "notify.sock", DAEMONS, CONFIRMATION_FILE]
+        ["facts.json", "end.json", "runner.sock", "notify.sock", DAEMONS_FILE, CONFIRMATION_FILE]
             .iter()
             .try_for_each(|name| remove(&self.0.join(name)))
     }
 
     /// Removes the sockets.
-    pub(crate) fn close(&self) {
+    pub(crate) fn remove_sockets(&self) {
         let _ = remove(&self.socket());
-        let _ = remove(&self.notify());
+        let _ = remove(&self.notify_socket());
     }
 
     /// Reads a JSON file. Invalid content is [`io::ErrorKind::InvalidData`].
     fn read<T: DeserializeOwned>(&self, name: &str) -> io::Result<Option<T>> {
         let path = self.0.join(name);
-        let invalid = |what: &str| io::Error::new(io::ErrorKind::InvalidData, format!("{} {what}", path.display()));
+        let invalid =
+            |problem: &str| io::Error::new(io::ErrorKind::InvalidData, format!("{} {problem}", path.display()));
         match fs::metadata(&path) {
-            Err(why) if why.kind() == io::ErrorKind::NotFound => Ok(None),
-            Err(why) => Err(why),
-            Ok(facts) if facts.len() > MAX_FILE => Err(invalid("is too large")),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+            Err(error) => Err(error),
+            Ok(metadata) if metadata.len() > MAX_FILE_BYTES => Err(invalid("is too large")),
             Ok(_) => {
                 let value = serde_json::from_slice(&fs::read(&path)?);
-                value.map(Some).map_err(|why| invalid(&format!("makes no sense: {why}")))
+                value.map(Some).map_err(|error| invalid(&format!("makes no sense: {error}")))
             }
         }
     }
 
     fn write<T: Serialize>(&self, name: &str, value: &T) -> io::Result<()> {
-        write_whole(&self.0.join(name), &serde_json::to_vec(value)?)
+        write_atomically(&self.0.join(name), &serde_json::to_vec(value)?)
     }
 }
 
@@ -228,8 +231,8 @@ impl Folder {
 /// to be from this boot.
 fn is_of_earlier_boot(path: &Path) -> io::Result<bool> {
     let boot = SystemTime::now().checked_sub(Duration::from_nanos(Moment::now().0));
-    let written = fs::metadata(path)?.modified()?;
-    Ok(boot.is_some_and(|boot| written < boot))
+    let modified = fs::metadata(path)?.modified()?;
+    Ok(boot.is_some_and(|boot| modified < boot))
 }
 
 fn remove(path: &Path) -> io::Result<()> {
@@ -239,13 +242,13 @@ fn remove(path: &Path) -> io::Result<()> {
 /// Treats a file that does not exist as a success.
 pub(crate) fn ignore_missing(result: io::Result<()>) -> io::Result<()> {
     match result {
-        Err(why) if why.kind() != io::ErrorKind::NotFound => Err(why),
+        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
         _ => Ok(()),
     }
 }
 
 /// Returns the path of a rotated log file; 1 is the newest.
-pub(crate) fn numbered(log: &Path, number: u32) -> PathBuf {
+pub(crate) fn rotated_path(log: &Path, number: u32) -> PathBuf {
     let mut name = log.as_os_str().to_owned();
     name.push(format!(".{number}"));
     name.into()
@@ -254,42 +257,48 @@ pub(crate) fn numbered(log: &Path, number: u32) -> PathBuf {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::end::Why;
+    use crate::end::StopReason;
 
     #[test]
-    fn what_is_written_comes_back_and_is_cleared() {
+    fn end_record_round_trips_and_is_cleared() {
         let root = tempfile::tempdir().unwrap();
-        let folder = Folder::make(&root.path().join("a/b")).unwrap();
-        assert_eq!(folder.end().unwrap(), None);
-        let end =
-            End { run: RunId::new(), why: Why::Stopped, exit: None, stop: None, time: String::new(), lines_dropped: 3 };
-        folder.write_end(&end).unwrap();
-        assert_eq!(folder.end().unwrap(), Some(end));
+        let folder = Folder::create(&root.path().join("a/b")).unwrap();
+        assert_eq!(folder.end_record().unwrap(), None);
+        let end = EndRecord {
+            run: RunId::new(),
+            why: StopReason::Stopped,
+            exit: None,
+            stop: None,
+            time: String::new(),
+            lines_dropped: 3,
+        };
+        folder.write_end_record(&end).unwrap();
+        assert_eq!(folder.end_record().unwrap(), Some(end));
         folder.clear().unwrap();
-        assert_eq!(folder.end().unwrap(), None);
+        assert_eq!(folder.end_record().unwrap(), None);
     }
 
     #[test]
-    fn what_a_power_cut_has_torn_is_as_if_it_were_not_there() {
+    fn files_torn_by_power_cut_count_as_absent() {
         let root = tempfile::tempdir().unwrap();
-        let folder = Folder::make(root.path()).unwrap();
+        let folder = Folder::create(root.path()).unwrap();
         for torn in ["", "{\"run\":\"", "\0\0\0\0", "{}"] {
             for name in ["facts.json", "end.json"] {
                 fs::write(root.path().join(name), torn).unwrap();
             }
-            assert_eq!(folder.end().unwrap(), None, "{torn:?}");
-            let why = folder.facts().unwrap_err();
-            assert_eq!(why.kind(), io::ErrorKind::InvalidData, "in this boot there is no power cut: {torn:?}");
+            assert_eq!(folder.end_record().unwrap(), None, "{torn:?}");
+            let error = folder.run_record().unwrap_err();
+            assert_eq!(error.kind(), io::ErrorKind::InvalidData, "in this boot there is no power cut: {torn:?}");
             let file = File::options().write(true).open(root.path().join("facts.json")).unwrap();
             file.set_modified(SystemTime::UNIX_EPOCH + Duration::from_secs(1)).unwrap();
-            assert_eq!(folder.facts().unwrap(), None, "{torn:?}");
+            assert_eq!(folder.run_record().unwrap(), None, "{torn:?}");
         }
     }
 
     #[test]
-    fn there_is_one_runner() {
+    fn lock_is_exclusive() {
         let root = tempfile::tempdir().unwrap();
-        let folder = Folder::make(root.path()).unwrap();
+        let folder = Folder::create(root.path()).unwrap();
         let first = folder.lock().unwrap();
         assert!(first.is_some());
         assert!(folder.lock().unwrap().is_none());
@@ -298,9 +307,9 @@ mod tests {
     }
 
     #[test]
-    fn a_path_too_long_for_a_socket_is_said_so() {
+    fn path_too_long_for_socket_is_refused() {
         let root = tempfile::tempdir().unwrap();
-        let why = Folder::make(&root.path().join("x".repeat(100))).unwrap_err();
-        assert_eq!(why.kind(), io::ErrorKind::InvalidInput);
+        let error = Folder::create(&root.path().join("x".repeat(100))).unwrap_err();
+        assert_eq!(error.kind(), io::ErrorKind::InvalidInput);
     }
 }

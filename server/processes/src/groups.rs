@@ -13,7 +13,7 @@ use rustix::{
 use crate::account::Account;
 
 /// The original credentials of a thread. Dropping this value restores them.
-struct Original {
+struct SavedCredentials {
     capabilities: CapabilitySets,
     group: Gid,
     groups: Vec<Gid>,
@@ -27,7 +27,7 @@ pub(crate) fn with_groups<T>(account: &Account, spawn: impl FnOnce() -> io::Resu
     if !own.effective.contains(CapabilitySet::SETGID) {
         return spawn();
     }
-    let _original = Original { capabilities: own, group: getgid(), groups: getgroups()? };
+    let _original = SavedCredentials { capabilities: own, group: getgid(), groups: getgroups()? };
     set_thread_groups(&account.groups.iter().copied().map(Gid::from_raw).collect::<Vec<_>>())?;
     // The child may then make this its effective group. A change of the effective group here would end core dumps of the process.
     set_thread_res_gid(group, None, None)?;
@@ -35,7 +35,7 @@ pub(crate) fn with_groups<T>(account: &Account, spawn: impl FnOnce() -> io::Resu
     spawn()
 }
 
-impl Drop for Original {
+impl Drop for SavedCredentials {
     fn drop(&mut self) {
         // The capability is still permitted, so these calls are allowed if the earlier ones were.
         let _ = set_capabilities(None, self.capabilities);

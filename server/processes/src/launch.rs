@@ -5,7 +5,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-use crate::{moment::Right, process::ProcessId, program::Program, refusal::Refusal};
+use crate::{moment::RightToRun, process::ProcessId, program::Program, refusal::Refusal};
 
 /// The environment variable that every process of an instance inherits: the [`RunId`] of its run.
 pub const RUN_VARIABLE: &str = "QUORATE_RUN";
@@ -43,7 +43,7 @@ pub struct Launch {
     /// The program to run.
     pub program: Program,
     /// The initial right to run.
-    pub right: Right,
+    pub right: RightToRun,
     /// The command that the runner starts when the instance has ended and no agent is connected.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hook: Option<Hook>,
@@ -62,7 +62,7 @@ pub struct Hook {
 /// The runner's one-line response to the process that launched it.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
-pub(crate) enum Answer {
+pub(crate) enum LaunchResponse {
     /// The runner is up, and has started the program.
     Running { runner: ProcessId },
     /// The runner refused the launch, and has left no process running.

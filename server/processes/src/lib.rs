@@ -9,7 +9,7 @@
 //!
 //! The agent may be killed or frozen at any moment, but its services stay supervised. Each run of a service has a
 //! [`runner`], a small process that is the ancestor of the service and of all its forks, including detached ones. The
-//! runner lets them run only until the moment that the agent allowed ([`Right`]), and acts on its own when that right
+//! runner lets them run only until the moment that the agent allowed ([`RightToRun`]), and acts on its own when that right
 //! expires. It reports [`Event::Gone`] only when the kernel confirms that the runner has no child left.
 //!
 //! This crate only manages processes. It knows nothing of clusters, placement or dependencies.
@@ -20,14 +20,13 @@
 //! limits.
 
 mod account;
+mod atomic_file;
 mod call;
 pub mod call_guard;
 pub mod check;
-mod detached;
 mod end;
 mod event;
 mod exit;
-mod facts;
 pub mod file_limit;
 mod folder;
 mod groups;
@@ -41,33 +40,34 @@ mod process;
 mod program;
 mod refusal;
 mod remains;
+mod run_record;
 pub mod runner;
+mod runner_scan;
 mod signal;
 mod snapshot;
 mod spawn;
 mod sweep;
 pub mod watchdog;
-mod whole;
 mod wire;
 
-pub use account::{kept_out, user_id};
+pub use account::{traversal_error, user_id};
+pub use atomic_file::write_atomically;
 pub use call::{CallOutput, call};
-pub use end::{End, StopOutcome, Why};
-pub use event::{Event, Health, Notice};
+pub use end::{EndRecord, StopOutcome, StopReason};
+pub use event::{Event, Health, Notification};
 pub use exit::Exit;
 pub use folder::CONFIRMATION_FILE;
-pub use instance::{AdoptError, Found, Instance, InstanceError, LaunchError, adopt};
+pub use instance::{AdoptError, AdoptOutcome, Instance, InstanceError, LaunchError, adopt};
 pub use launch::{Hook, Launch, RUN_VARIABLE, RunId};
-pub use moment::{Moment, Right};
+pub use moment::{Moment, RightToRun};
 pub use notify::notify;
 pub use process::{ProcessId, become_subreaper};
-pub use program::{Environment, Kind, Lapse, LogLimits, Orphan, Program};
+pub use program::{Environment, Kind, LapsePolicy, LogLimits, OrphanPolicy, Program};
 pub use refusal::Refusal;
 pub use remains::{Remains, RemainsError};
 pub use signal::{SignalName, UnknownSignal};
 pub use snapshot::Snapshot;
-pub use sweep::{Swept, sweep};
-pub use whole::write_whole;
+pub use sweep::{SweepOutcome, sweep};
 
 /// Exit code of a start command whose service cannot run on this machine, as `EX_UNAVAILABLE` of sysexits(3).
 pub const UNAVAILABLE: u8 = 69;

@@ -20,7 +20,7 @@ pub(crate) fn set(run: RunId) {
 }
 
 /// Returns whether a process has a mark of this run. Only root can read the environment of other users' processes.
-pub(crate) fn has(pid: i32, run: RunId) -> bool {
+pub(crate) fn is_marked(pid: i32, run: RunId) -> bool {
     let (variable, limit) = (format!("{RUN_VARIABLE}={run}"), lock_limit(run).to_string());
     fs::read(format!("/proc/{pid}/environ"))
         .is_ok_and(|environment| environment.split(|byte| *byte == 0).any(|entry| entry == variable.as_bytes()))

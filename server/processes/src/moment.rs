@@ -39,7 +39,7 @@ impl Moment {
 /// The right to run: the time until which a service may run.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Right {
+pub enum RightToRun {
     /// Until this moment, unless it is renewed. The runner begins to act at that moment, so a stop may take up to
     /// `loss_timeout` more.
     Until(Moment),
@@ -47,16 +47,16 @@ pub enum Right {
     Forever,
 }
 
-impl Right {
-    pub(crate) fn end(self) -> Option<Moment> {
+impl RightToRun {
+    pub(crate) fn expiry(self) -> Option<Moment> {
         match self {
             Self::Until(moment) => Some(moment),
             Self::Forever => None,
         }
     }
 
-    pub(crate) fn is_over(self, now: Moment) -> bool {
-        self.end().is_some_and(|end| end <= now)
+    pub(crate) fn is_expired(self, now: Moment) -> bool {
+        self.expiry().is_some_and(|end| end <= now)
     }
 }
 
@@ -65,7 +65,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn it_goes_on_and_does_not_overflow() {
+    fn clock_is_monotonic_and_arithmetic_saturates() {
         let now = Moment::now();
         assert!(Moment::now() >= now && now.0 > 0);
         assert_eq!(Moment(5).after(Duration::MAX), Moment(u64::MAX));

@@ -11,7 +11,7 @@ pub(crate) const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin
 /// The locale of a clean environment.
 pub(crate) const LANG: &str = "C.UTF-8";
 /// Minimum size of a log file, so that it holds a few lines.
-const MIN_LOG: u64 = 64 * 1024;
+const MIN_LOG_BYTES: u64 = 64 * 1024;
 /// Maximum number of older log files.
 const MAX_LOG_FILES: u32 = 100;
 /// Minimum interval of monitors and watchdogs, and minimum timeout of commands.
@@ -53,10 +53,10 @@ pub struct Program {
     pub loss_timeout: Duration,
     /// The action when the right to run expires.
     #[serde(default)]
-    pub lapse: Lapse,
+    pub lapse: LapsePolicy,
     /// The action when the agent is gone.
     #[serde(default)]
-    pub orphan: Orphan,
+    pub orphan: OrphanPolicy,
     /// Time for which it keeps running without an agent, if `orphan` allows that and its right to run is unlimited.
     #[serde(default = "seconds::<300>")]
     pub orphan_timeout: Duration,
@@ -129,7 +129,7 @@ pub struct Environment {
 /// The action when the right to run expires without renewal.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Lapse {
+pub enum LapsePolicy {
     /// The instance is stopped, and killed after `loss_timeout`.
     #[default]
     Stop,
@@ -143,7 +143,7 @@ pub enum Lapse {
 /// The action when the connection to the agent is lost.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Orphan {
+pub enum OrphanPolicy {
     /// The instance is stopped at once, and killed after `loss_timeout`.
     #[default]
     Stop,
@@ -177,8 +177,8 @@ impl Program {
             strict_stop: false,
             stop_timeout: seconds::<30>(),
             loss_timeout: seconds::<5>(),
-            lapse: Lapse::default(),
-            orphan: Orphan::default(),
+            lapse: LapsePolicy::default(),
+            orphan: OrphanPolicy::default(),
             orphan_timeout: seconds::<300>(),
             watchdog: None,
             log: LogLimits::default(),
@@ -189,8 +189,8 @@ impl Program {
     ///
     /// # Errors
     /// [`Refusal::Invalid`] with the reason.
-    pub fn check(&self) -> Result<(), Refusal> {
-        let invalid = |what: &str| Err(Refusal::Invalid(what.to_owned()));
+    pub fn validate(&self) -> Result<(), Refusal> {
+        let invalid = |reason: &str| Err(Refusal::Invalid(reason.to_owned()));
         let lists = match &self.kind {
             Kind::Daemon { argv } | Kind::Task { argv } => vec![argv],
             Kind::Commands { start, monitor, stop, kill, .. } => {
@@ -218,7 +218,7 @@ impl Program {
         if self.watchdog.is_some_and(|interval| interval < MIN_INTERVAL) {
             return invalid("the interval of a watchdog is at least 100 milliseconds");
         }
-        if self.log.bytes < MIN_LOG || self.log.files > MAX_LOG_FILES {
+        if self.log.bytes < MIN_LOG_BYTES || self.log.files > MAX_LOG_FILES {
             return invalid("a log has at least 64 KiB in each file, and at most 100 older files");
         }
         Ok(())
@@ -254,21 +254,21 @@ mod tests {
     }
 
     #[test]
-    fn what_makes_no_sense_is_refused() {
-        assert_eq!(daemon(&["true"]).check(), Ok(()));
+    fn invalid_program_is_refused() {
+        assert_eq!(daemon(&["true"]).validate(), Ok(()));
         for bad in [daemon(&[]), daemon(&[""]), daemon(&["true", "a\0b"])] {
-            assert!(matches!(bad.check(), Err(Refusal::Invalid(_))), "{bad:?}");
+            assert!(matches!(bad.validate(), Err(Refusal::Invalid(_))), "{bad:?}");
         }
         let mut bad = daemon(&["true"]);
         bad.environment.variables.insert("A=B".into(), String::new());
-        assert!(bad.check().is_err());
+        assert!(bad.validate().is_err());
         let mut bad = daemon(&["true"]);
         bad.log.bytes = 1;
-        assert!(bad.check().is_err());
+        assert!(bad.validate().is_err());
     }
 
     #[test]
-    fn it_comes_back_from_json_and_nothing_unknown_does() {
+    fn json_round_trips_and_rejects_unknown_fields() {
         let program = daemon(&["sleep", "1"]);
         let text = serde_json::to_string(&program).unwrap();
         assert_eq!(serde_json::from_str::<Program>(&text).unwrap(), program);

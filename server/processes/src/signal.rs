@@ -49,8 +49,8 @@ impl FromStr for SignalName {
 
     fn from_str(text: &str) -> Result<Self, UnknownSignal> {
         let short = text.strip_prefix("SIG").unwrap_or(text);
-        let known = NAMES.iter().find(|(name, _)| *name == short);
-        known.map(|(_, signal)| Self(*signal)).ok_or_else(|| UnknownSignal(text.to_owned()))
+        let entry = NAMES.iter().find(|(name, _)| *name == short);
+        entry.map(|(_, signal)| Self(*signal)).ok_or_else(|| UnknownSignal(text.to_owned()))
     }
 }
 
@@ -70,8 +70,8 @@ impl From<SignalName> for String {
 
 impl fmt::Display for SignalName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let known = NAMES.iter().find(|(_, signal)| *signal == self.0);
-        f.write_str(known.map_or("?", |(name, _)| name))
+        let entry = NAMES.iter().find(|(_, signal)| *signal == self.0);
+        f.write_str(entry.map_or("?", |(name, _)| name))
     }
 }
 
@@ -80,7 +80,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_come_back() {
+    fn names_round_trip() {
         for (name, _) in NAMES {
             assert_eq!(name.parse::<SignalName>().map(|signal| signal.to_string()).as_deref(), Ok(name));
         }

@@ -3,8 +3,8 @@
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    end::{End, Why},
-    event::{Event, Notice},
+    end::{EndRecord, StopReason},
+    event::{Event, Notification},
     exit::Exit,
     launch::RunId,
     process::ProcessId,
@@ -35,11 +35,11 @@ pub struct Snapshot {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub kept: bool,
     /// The reason of the stop, if one has begun.
-    pub stopping: Option<Why>,
+    pub stopping: Option<StopReason>,
     /// The exit status of its process, if that has exited.
     pub exit: Option<Exit>,
     /// The end of the instance, if no process is left.
-    pub end: Option<End>,
+    pub end: Option<EndRecord>,
 }
 
 impl Snapshot {
@@ -48,7 +48,7 @@ impl Snapshot {
         let started = self.service.map(|service| Event::Started { pid: service.pid });
         let events = [
             started,
-            self.status.clone().map(|status| Event::Notify(Notice::Status(status))),
+            self.status.clone().map(|status| Event::Notify(Notification::Status(status))),
             self.ready.then_some(Event::Ready),
             self.lapsed.then_some(Event::Lapsed),
             self.frozen.then_some(Event::Frozen),

@@ -45,30 +45,30 @@ impl Spawner {
     ) -> Result<i32, Refusal> {
         let mut command = self.command(launch, argv)?;
         let child = with_groups(&self.account, || command.stdout(out).stderr(err).spawn());
-        let child = child.map_err(|why| match why.kind() {
+        let child = child.map_err(|error| match error.kind() {
             io::ErrorKind::NotFound => Refusal::NotFound(argv[0].clone()),
             io::ErrorKind::PermissionDenied => Refusal::NotAllowed(argv[0].clone()),
-            _ => Refusal::System(format!("{}: {why}", argv[0])),
+            _ => Refusal::System(format!("{}: {error}", argv[0])),
         })?;
-        i32::try_from(child.id()).map_err(|why| Refusal::System(why.to_string()))
+        i32::try_from(child.id()).map_err(|error| Refusal::System(error.to_string()))
     }
 
     /// Builds the command for a process, with its own process group. Does not set stdout and stderr.
     pub(crate) fn command(&self, launch: &Launch, argv: &[String]) -> Result<Command, Refusal> {
         let [program, arguments @ ..] = argv else { return Err(Refusal::Invalid("a program has no name".into())) };
-        let working = launch.program.folder.as_deref().unwrap_or(Path::new("/"));
-        if !working.is_dir() {
-            return Err(Refusal::NoFolder(working.to_owned()));
+        let working_dir = launch.program.folder.as_deref().unwrap_or(Path::new("/"));
+        if !working_dir.is_dir() {
+            return Err(Refusal::NoFolder(working_dir.to_owned()));
         }
         let mut command = Command::new(program);
-        command.args(arguments).current_dir(working).process_group(0);
+        command.args(arguments).current_dir(working_dir).process_group(0);
         command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
-        self.environment(&mut command, launch);
+        self.set_environment(&mut command, launch);
         self.account.apply(&mut command);
         Ok(command)
     }
 
-    fn environment(&self, command: &mut Command, launch: &Launch) {
+    fn set_environment(&self, command: &mut Command, launch: &Launch) {
         command.env_clear();
         let environment = &launch.program.environment;
         if environment.base {
@@ -76,7 +76,7 @@ impl Spawner {
             command.env("HOME", self.account.home.as_deref().unwrap_or(Path::new("/")));
         }
         command.envs(&environment.variables);
-        command.env(RUN_VARIABLE, launch.run.to_string()).env("NOTIFY_SOCKET", self.folder.notify());
+        command.env(RUN_VARIABLE, launch.run.to_string()).env("NOTIFY_SOCKET", self.folder.notify_socket());
         if let Some(interval) = launch.program.watchdog {
             command.env("WATCHDOG_USEC", interval.as_micros().to_string());
         }

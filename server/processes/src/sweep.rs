@@ -15,34 +15,34 @@ use tokio::{
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::{
-    detached::runners_below,
-    end::End,
+    end::EndRecord,
     event::Event,
     folder::Folder,
-    instance::{AdoptError, Found, Instance, adopt},
+    instance::{AdoptError, AdoptOutcome, Instance, adopt},
     remains::RemainsError,
+    runner_scan::find_runners,
 };
 
 /// Longest time for the clean-up of one instance. The agent joins only afterwards, so it finishes a slower one as a member.
-const CLEAN: Duration = Duration::from_secs(10);
+const CLEANUP_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Maximum number of folders that are inspected at once. Each inspection mostly waits: for a runner that exits or does
 /// not answer, or for killed processes.
-const AT_ONCE: usize = 32;
+const MAX_CONCURRENT: usize = 32;
 
 /// The result of the sweep for one folder.
 #[derive(Debug)]
-pub enum Swept {
+pub enum SweepOutcome {
     /// The instance runs, and was adopted.
     Running(Box<Instance>, mpsc::Receiver<Event>),
     /// The instance has ended.
-    Gone(End),
+    Gone(EndRecord),
     /// Its runner had died, and the remaining processes were killed.
-    Cleaned(End),
+    Cleaned(EndRecord),
     /// It may still run: its runner does not answer, or its folder cannot be read.
-    Silent(AdoptError),
+    AdoptFailed(AdoptError),
     /// Its runner had died, and it may still run.
-    Left(RemainsError),
+    CleanupFailed(RemainsError),
 }
 
 /// Inspects every folder below `root`, adopts the running instances, and kills the remains of dead runners. Skips
@@ -50,24 +50,24 @@ pub enum Swept {
 ///
 /// # Errors
 /// When `root` cannot be read, or the lost folder of a runner cannot be recreated. No instance was adopted then.
-pub async fn sweep(root: &Path) -> io::Result<Vec<(PathBuf, Swept)>> {
-    for (path, facts) in runners_below(root) {
-        Folder::new(&path).repair(&facts)?;
+pub async fn sweep(root: &Path) -> io::Result<Vec<(PathBuf, SweepOutcome)>> {
+    for (path, record) in find_runners(root) {
+        Folder::new(&path).repair(&record)?;
     }
-    let turns = Arc::new(Semaphore::new(AT_ONCE));
-    let begin = |entry: DirEntry| (entry.path(), AbortOnDropHandle::new(tokio::spawn(look(entry, turns.clone()))));
-    let looks: Vec<_> = entries(root).await?.into_iter().map(begin).collect();
-    let mut swept = Vec::new();
-    for (path, look) in looks {
-        let result = look.await.unwrap_or_else(|why| Some(unreadable(io::Error::other(why))));
-        swept.extend(result.map(|result| (path, result)));
+    let permits = Arc::new(Semaphore::new(MAX_CONCURRENT));
+    let start = |entry: DirEntry| (entry.path(), AbortOnDropHandle::new(tokio::spawn(inspect(entry, permits.clone()))));
+    let tasks: Vec<_> = entries(root).await?.into_iter().map(start).collect();
+    let mut outcomes = Vec::new();
+    for (path, look) in tasks {
+        let result = look.await.unwrap_or_else(|error| Some(unreadable(io::Error::other(error))));
+        outcomes.extend(result.map(|result| (path, result)));
     }
-    Ok(swept)
+    Ok(outcomes)
 }
 
 async fn entries(root: &Path) -> io::Result<Vec<DirEntry>> {
     let mut folder = match tokio::fs::read_dir(root).await {
-        Err(why) if why.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
         other => other?,
     };
     let mut entries = Vec::new();
@@ -77,29 +77,29 @@ async fn entries(root: &Path) -> io::Result<Vec<DirEntry>> {
     Ok(entries)
 }
 
-/// Inspects one folder, after it gets a permit from `turns`.
-async fn look(entry: DirEntry, turns: Arc<Semaphore>) -> Option<Swept> {
-    let _turn = turns.acquire().await;
+/// Inspects one folder, after it gets a permit from `permits`.
+async fn inspect(entry: DirEntry, permits: Arc<Semaphore>) -> Option<SweepOutcome> {
+    let _permit = permits.acquire().await;
     match entry.file_type().await {
         Ok(kind) if kind.is_dir() => {}
         Ok(_) => return None,
-        Err(why) => return Some(unreadable(why)),
+        Err(error) => return Some(unreadable(error)),
     }
     Some(match adopt(&entry.path()).await {
-        Ok(Found::Nothing) => return None,
-        Ok(Found::Running(instance, events)) => Swept::Running(instance, events),
-        Ok(Found::Gone(end)) => Swept::Gone(end),
-        Ok(Found::Remains(remains)) => match timeout(CLEAN, remains.clean(CLEAN)).await {
-            Ok(Ok(end)) => Swept::Cleaned(end),
-            Ok(Err(why)) => Swept::Left(why),
-            Err(_) => Swept::Left(RemainsError::Slow),
+        Ok(AdoptOutcome::Nothing) => return None,
+        Ok(AdoptOutcome::Running(instance, events)) => SweepOutcome::Running(instance, events),
+        Ok(AdoptOutcome::Gone(end)) => SweepOutcome::Gone(end),
+        Ok(AdoptOutcome::Remains(remains)) => match timeout(CLEANUP_TIMEOUT, remains.clean(CLEANUP_TIMEOUT)).await {
+            Ok(Ok(end)) => SweepOutcome::Cleaned(end),
+            Ok(Err(error)) => SweepOutcome::CleanupFailed(error),
+            Err(_) => SweepOutcome::CleanupFailed(RemainsError::Timeout),
         },
-        Err(why) => Swept::Silent(why),
+        Err(error) => SweepOutcome::AdoptFailed(error),
     })
 }
 
-fn unreadable(why: io::Error) -> Swept {
-    Swept::Silent(AdoptError::Folder(why))
+fn unreadable(error: io::Error) -> SweepOutcome {
+    SweepOutcome::AdoptFailed(AdoptError::Folder(error))
 }
 
 #[cfg(test)]
@@ -110,20 +110,20 @@ mod tests {
 
     use super::*;
     use crate::{
-        facts::Facts,
+        run_record::RunRecord,
         snapshot::Snapshot,
         wire::{self, Report, VERSION},
     };
 
     /// Returns the hello message of a runner in this folder, with this process as the runner.
     fn hello(folder: &Path) -> Vec<u8> {
-        let facts = Facts::of_this_process();
-        Folder::make(folder).unwrap().write_facts(&facts).unwrap();
+        let record = RunRecord::of_this_process();
+        Folder::create(folder).unwrap().write_run_record(&record).unwrap();
         let snapshot = Snapshot {
             version: VERSION,
             kept: false,
-            run: facts.run,
-            runner: facts.runner,
+            run: record.run,
+            runner: record.runner,
             service: None,
             ready: true,
             status: None,
@@ -138,7 +138,7 @@ mod tests {
 
     /// Each runner responds only when all of them have a connection.
     #[tokio::test]
-    async fn all_are_looked_at_at_once_and_one_that_cannot_be_read_costs_nobody_else() {
+    async fn sweep_is_concurrent_and_survives_unreadable_folder() {
         const RUNNERS: usize = 3;
         let root = tempfile::tempdir().unwrap();
         let all = Arc::new(Barrier::new(RUNNERS));
@@ -156,10 +156,10 @@ mod tests {
         fs::create_dir(root.path().join("torn")).unwrap();
         fs::write(root.path().join("torn/facts.json"), "{").unwrap();
         fs::write(root.path().join("file"), "").unwrap();
-        let swept = sweep(root.path()).await.unwrap();
-        let running = swept.iter().filter(|(_, swept)| matches!(swept, Swept::Running(..)));
-        assert_eq!((running.count(), swept.len()), (RUNNERS, RUNNERS + 1), "{swept:?}");
-        let torn = swept.iter().find(|(path, _)| path.ends_with("torn")).map(|(_, swept)| swept);
-        assert!(matches!(torn, Some(Swept::Silent(AdoptError::Folder(_)))), "{torn:?}");
+        let outcomes = sweep(root.path()).await.unwrap();
+        let running = outcomes.iter().filter(|(_, outcomes)| matches!(outcomes, SweepOutcome::Running(..)));
+        assert_eq!((running.count(), outcomes.len()), (RUNNERS, RUNNERS + 1), "{outcomes:?}");
+        let torn = outcomes.iter().find(|(path, _)| path.ends_with("torn")).map(|(_, outcomes)| outcomes);
+        assert!(matches!(torn, Some(SweepOutcome::AdoptFailed(AdoptError::Folder(_)))), "{torn:?}");
     }
 }

@@ -7,27 +7,27 @@ use std::{
 
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
-use crate::{event::Event, moment::Right, signal::SignalName, snapshot::Snapshot};
+use crate::{event::Event, moment::RightToRun, signal::SignalName, snapshot::Snapshot};
 
 /// The protocol version.
 pub(crate) const VERSION: u32 = 4;
 /// The first version whose monitor and stop commands can change.
-pub(crate) const CHANGES_COMMANDS: u32 = 4;
+pub(crate) const COMMANDS_VERSION: u32 = 4;
 /// The first version that waits for dependents.
-pub(crate) const AWAITS_DEPENDENTS: u32 = 3;
+pub(crate) const DEPENDENTS_VERSION: u32 = 3;
 /// The first version that supports maintenance.
-pub(crate) const KEEPS: u32 = 2;
+pub(crate) const MAINTENANCE_VERSION: u32 = 2;
 /// Maximum size of a launch request, in bytes.
-pub(crate) const MAX_LAUNCH: usize = 1024 * 1024;
+pub(crate) const MAX_LAUNCH_BYTES: usize = 1024 * 1024;
 /// Maximum size of any other line, in bytes.
-pub(crate) const MAX_LINE: usize = 32 * 1024;
+pub(crate) const MAX_LINE_BYTES: usize = 32 * 1024;
 
 /// A message from the agent to the runner.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub(crate) enum Order {
     /// Replaces the right to run.
-    Renew(Right),
+    Renew(RightToRun),
     /// Stops the instance, within this timeout or that of its program.
     Stop {
         timeout: Option<Duration>,
@@ -76,9 +76,9 @@ pub(crate) fn decode<T: DeserializeOwned>(line: &[u8]) -> io::Result<T> {
 }
 
 /// Reads the next line. Returns `None` at the end of the stream.
-pub(crate) fn read_line(from: &mut impl BufRead, limit: usize) -> io::Result<Option<Vec<u8>>> {
+pub(crate) fn read_line(reader: &mut impl BufRead, limit: usize) -> io::Result<Option<Vec<u8>>> {
     let mut line = Vec::new();
-    from.take(limit as u64).read_until(b'\n', &mut line)?;
+    reader.take(limit as u64).read_until(b'\n', &mut line)?;
     match line.last() {
         None => Ok(None),
         Some(b'\n') => Ok(Some(line)),
@@ -92,17 +92,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn lines_have_an_end_and_a_limit() {
-        let mut from = &b"{}\n12\n3"[..];
-        assert_eq!(read_line(&mut from, 9).unwrap().as_deref(), Some(&b"{}\n"[..]));
-        assert_eq!(read_line(&mut from, 9).unwrap().as_deref(), Some(&b"12\n"[..]));
-        assert_eq!(read_line(&mut from, 9).unwrap_err().kind(), io::ErrorKind::UnexpectedEof);
-        assert!(read_line(&mut from, 9).unwrap().is_none());
+    fn unterminated_or_long_line_is_an_error() {
+        let mut reader = &b"{}\n12\n3"[..];
+        assert_eq!(read_line(&mut reader, 9).unwrap().as_deref(), Some(&b"{}\n"[..]));
+        assert_eq!(read_line(&mut reader, 9).unwrap().as_deref(), Some(&b"12\n"[..]));
+        assert_eq!(read_line(&mut reader, 9).unwrap_err().kind(), io::ErrorKind::UnexpectedEof);
+        assert!(read_line(&mut reader, 9).unwrap().is_none());
         assert_eq!(read_line(&mut &b"123456789\n"[..], 9).unwrap_err().kind(), io::ErrorKind::InvalidData);
     }
 
     #[test]
-    fn messages_come_back() {
+    fn messages_round_trip() {
         let order = Order::Stop { timeout: Some(Duration::from_millis(1500)) };
         assert_eq!(decode::<Order>(&encode(&order).unwrap()).unwrap(), order);
         let report = Report::Event(Event::Stuck { pid: 7 });

@@ -2,21 +2,21 @@
 
 use quorate_core::{Settings, types::Duration};
 
-use crate::site::SEAT_SILENCE;
+use crate::site::SEAT_TIMEOUT;
 
 /// Time limit for the cluster to merge after all faults have ended: the longest hold, the longest pause between two
 /// attempts to connect, the wait for unresponsive members, and a margin.
-pub(crate) const CONVERGENCE: Duration = Duration::from_secs(120);
+pub(crate) const MERGE_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// The size and length of random runs, and the agents' timing and features.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Size {
+pub struct RunConfig {
     /// Minimum number of hosts.
-    pub least: usize,
+    pub min_hosts: usize,
     /// Maximum number of hosts.
-    pub most: usize,
+    pub max_hosts: usize,
     /// Maximum number of faults.
-    pub faults: usize,
+    pub max_faults: usize,
     /// Whether agents act on a map that was steady for only slightly longer than reports take to arrive, instead of the
     /// default `settle_time`.
     pub eager: bool,
@@ -30,12 +30,12 @@ pub struct Size {
     pub nested: bool,
 }
 
-impl Size {
+impl RunConfig {
     /// Clusters in which every node watches all others.
     pub const SMALL: Self = Self {
-        least: 2,
-        most: 9,
-        faults: 40,
+        min_hosts: 2,
+        max_hosts: 9,
+        max_faults: 40,
         eager: false,
         quorum: false,
         services: false,
@@ -43,26 +43,26 @@ impl Size {
         nested: false,
     };
     /// The same, with quorum.
-    pub const QUORATE: Self = Self { quorum: true, ..Self::SMALL };
+    pub const QUORUM: Self = Self { quorum: true, ..Self::SMALL };
     /// The same, with services.
-    pub const SERVING: Self = Self { services: true, ..Self::QUORATE };
+    pub const SERVICES: Self = Self { services: true, ..Self::QUORUM };
     /// Without quorum, with eager agents.
     pub const EAGER: Self = Self { eager: true, ..Self::SMALL };
     /// Clusters in which no node watches all others.
-    pub const LARGE: Self = Self { least: 10, most: 20, ..Self::SMALL };
+    pub const LARGE: Self = Self { min_hosts: 10, max_hosts: 20, ..Self::SMALL };
     /// Clusters in which the best-ranked nodes have more links than there are watchers.
-    pub const WIDE: Self = Self { least: 21, most: 28, faults: 10, ..Self::SMALL };
+    pub const WIDE: Self = Self { min_hosts: 21, max_hosts: 28, max_faults: 10, ..Self::SMALL };
     /// Clusters of clusters.
-    pub const SITES: Self = Self { least: 3, most: 7, faults: 20, sites: true, ..Self::QUORATE };
+    pub const SITES: Self = Self { min_hosts: 3, max_hosts: 7, max_faults: 20, sites: true, ..Self::QUORUM };
     /// The same, with tickets for groups of services.
     pub const TICKETS: Self = Self { services: true, ..Self::SITES };
     /// The same, with faults of the nodes inside the sites.
-    pub const NESTED: Self = Self { most: 5, nested: true, ..Self::TICKETS };
+    pub const NESTED: Self = Self { max_hosts: 5, nested: true, ..Self::TICKETS };
 
     /// Returns the command that replays a run.
     #[must_use]
-    pub fn replay(&self, seed: u64) -> String {
-        let Self { least, most, faults, eager, quorum, services, sites, nested } = self;
+    pub fn replay_command(&self, seed: u64) -> String {
+        let Self { min_hosts, max_hosts, max_faults, eager, quorum, services, sites, nested } = self;
         let flag = |is_set: &bool, flag| if *quorum && *is_set { flag } else { "" };
         let quorum = [
             flag(quorum, " --quorum"),
@@ -72,12 +72,14 @@ impl Size {
         ]
         .concat();
         let eager = if *eager { " --eager" } else { "" };
-        let flags = format!("--seed {seed} --least {least} --most {most} --faults {faults}{eager}{quorum} --trace");
+        let flags = format!(
+            "--seed {seed} --least {min_hosts} --most {max_hosts} --faults {max_faults}{eager}{quorum} --trace"
+        );
         format!("replay: cargo run --profile test -p quorate-sim -- {flags}")
     }
 }
 
-impl Default for Size {
+impl Default for RunConfig {
     fn default() -> Self {
         Self::SMALL
     }
@@ -89,7 +91,7 @@ pub fn tune(settings: &mut Settings) {
 }
 
 /// The same, with the shortest history allowed.
-pub(crate) fn tune_forgetful(settings: &mut Settings) {
+pub(crate) fn tune_short_history(settings: &mut Settings) {
     tune(settings);
     settings.history = 16;
 }
@@ -103,6 +105,6 @@ pub(crate) fn tune_eager(settings: &mut Settings) {
 /// The same, for the seats of sites: slower than the sites themselves.
 pub fn tune_seats(settings: &mut Settings) {
     tune(settings);
-    settings.detect_timeout = SEAT_SILENCE;
-    settings.lease = SEAT_SILENCE;
+    settings.detect_timeout = SEAT_TIMEOUT;
+    settings.lease = SEAT_TIMEOUT;
 }

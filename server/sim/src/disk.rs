@@ -1,20 +1,20 @@
 //! Simulated disk of a host: synced writes survive a crash, and other writes may or may not.
 
 use quorate_core::{
-    Durable,
+    DurableState,
     types::{Duration, Instant as Time},
 };
 
-use crate::dice::Dice;
+use crate::rng::Rng;
 
 /// A simulated disk.
 #[derive(Clone, Debug, Default)]
 pub struct Disk {
-    synced: Durable,
+    synced: DurableState,
     starts: u64,
-    in_flight: Vec<(u64, Durable)>,
+    in_flight: Vec<(u64, DurableState)>,
     /// The time at which all writes so far are synced.
-    busy: Time,
+    busy_until: Time,
 }
 
 impl Disk {
@@ -25,19 +25,19 @@ impl Disk {
     }
 
     /// Begins a write.
-    pub fn write(&mut self, number: u64, durable: Durable) {
+    pub fn write(&mut self, number: u64, durable: DurableState) {
         self.in_flight.push((number, durable));
     }
 
     /// Delays the writes in flight until `time`.
-    pub fn take_until(&mut self, time: Time) {
-        self.busy = self.busy.max(time);
+    pub fn delay_until(&mut self, time: Time) {
+        self.busy_until = self.busy_until.max(time);
     }
 
     /// Whether a write is in flight that takes longer than usual.
     #[must_use]
-    pub fn is_late(&self, now: Time) -> bool {
-        !self.in_flight.is_empty() && self.busy > now + Duration::from_millis(3)
+    pub fn is_slow(&self, now: Time) -> bool {
+        !self.in_flight.is_empty() && self.busy_until > now + Duration::from_millis(3)
     }
 
     /// Completes the write with this number, and all earlier writes. Returns false if it is no longer in flight.
@@ -49,10 +49,10 @@ impl Disk {
     }
 
     /// Simulates a power loss: any number of the writes in flight may have reached the disk.
-    pub fn crash(&mut self, dice: &mut Dice) {
-        let arrived = dice.below(self.in_flight.len() + 1);
+    pub fn crash(&mut self, rng: &mut Rng) {
+        let arrived = rng.below(self.in_flight.len() + 1);
         self.in_flight.truncate(arrived);
-        self.busy = Time::ZERO;
+        self.busy_until = Time::ZERO;
         if let Some((_, durable)) = self.in_flight.drain(..).next_back() {
             self.synced = durable;
         }
@@ -76,12 +76,12 @@ impl Disk {
     }
 
     /// Resets the start count, as for a data folder that was created under a clock that is behind.
-    pub fn forget_starts(&mut self) {
+    pub fn reset_starts(&mut self) {
         self.starts = 0;
     }
 
     /// Counts a start. Returns the stored state, and the number of starts including this one.
-    pub fn start(&mut self) -> (Durable, u64) {
+    pub fn start(&mut self) -> (DurableState, u64) {
         self.starts += 1;
         (self.synced.clone(), self.starts)
     }
@@ -90,17 +90,17 @@ impl Disk {
 #[cfg(test)]
 mod tests {
     use quorate_core::{
-        Durable,
+        DurableState,
         types::{ClusterUid, Incarnation},
     };
 
     use super::Disk;
 
     #[test]
-    fn a_copy_is_as_good_as_the_disk_until_the_next_promise_or_start() {
+    fn backup_is_current_until_next_promise_or_start() {
         let mut disk = Disk::default();
         let mut write = |number, promised, cluster| {
-            disk.write(number, Durable { promised: Incarnation(promised), cluster, ..Durable::default() });
+            disk.write(number, DurableState { promised: Incarnation(promised), cluster, ..DurableState::default() });
             assert!(disk.sync(number));
             disk.clone()
         };

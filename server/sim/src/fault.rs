@@ -2,18 +2,18 @@
 
 use quorate_core::types::Duration;
 
-use crate::dice::Dice;
+use crate::rng::Rng;
 
 /// A fault with a trigger. A trigger on a host's next write strikes in the middle of a transition, while a promise is
 /// being stored. A trigger on the next start of a service there strikes in the middle of recovery.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Trap {
+pub struct TriggeredFault {
     /// The host whose write or start is the trigger.
     pub host: usize,
     /// The extra duration of that write.
-    pub write: Duration,
+    pub write_delay: Duration,
     /// The delay from the trigger to the fault.
-    pub wait: Duration,
+    pub delay: Duration,
     /// The fault.
     pub fault: Box<Fault>,
 }
@@ -31,7 +31,7 @@ pub enum Fault {
     PowerCut,
     /// The seat of a site moves to another machine after this time. The old machine may be frozen for a while, instead of
     /// killed.
-    Move(usize, Duration, Option<Duration>),
+    MoveSeat(usize, Duration, Option<Duration>),
     /// The agent is asked to leave.
     Leave(usize),
     /// The process is stopped for a while.
@@ -54,36 +54,36 @@ pub enum Fault {
     SlowDisk(usize, Duration),
     /// The agent is killed, its host is cut off, and the agent is restarted. Alone, it may repeat actions that it has
     /// forgotten.
-    Alone(usize),
+    RestartIsolated(usize),
     /// A fault that the host's next write triggers.
-    Trap(Trap),
+    OnWrite(TriggeredFault),
     /// A fault that the next start of a service on the host triggers.
-    Ambush(Trap),
+    OnLaunch(TriggeredFault),
     /// All network faults end.
     Heal,
 }
 
-impl Trap {
+impl TriggeredFault {
     /// Draws a trap for one of these hosts.
-    pub fn draw(dice: &mut Dice, hosts: usize) -> Self {
-        let two = dice.some(2, hosts);
-        let (host, other) = (two[0], *two.last().unwrap_or(&two[0]));
+    pub fn draw(rng: &mut Rng, hosts: usize) -> Self {
+        let pair = rng.sample(2, hosts);
+        let (host, other) = (pair[0], *pair.last().unwrap_or(&pair[0]));
         let ms = Duration::from_millis;
-        let fault = match dice.below(10) {
+        let fault = match rng.below(10) {
             0 | 1 => Fault::Crash(host),
             2 => Fault::Crash(other),
             3 => Fault::PowerCut,
-            4 | 5 => Fault::Alone(host),
-            6 => Fault::Pause(*dice.pick(&two), dice.span(ms(50), ms(6000))),
+            4 | 5 => Fault::RestartIsolated(host),
+            6 => Fault::Pause(*rng.pick(&pair), rng.duration(ms(50), ms(6000))),
             7 => Fault::CutOneWay(host, other, None),
             8 => Fault::CutOneWay(other, host, None),
             _ => {
-                let size = dice.between(1, hosts - 1);
-                Fault::Split(dice.some(size, hosts))
+                let size = rng.between(1, hosts - 1);
+                Fault::Split(rng.sample(size, hosts))
             }
         };
-        let write = if dice.chance(0.5) { ms(0) } else { dice.span(ms(0), ms(1500)) };
-        let wait = if dice.chance(0.5) { dice.span(ms(0), ms(20)) } else { dice.span(ms(0), ms(400)) };
-        Self { host, write, wait, fault: Box::new(fault) }
+        let write = if rng.chance(0.5) { ms(0) } else { rng.duration(ms(0), ms(1500)) };
+        let wait = if rng.chance(0.5) { rng.duration(ms(0), ms(20)) } else { rng.duration(ms(0), ms(400)) };
+        Self { host, write_delay: write, delay: wait, fault: Box::new(fault) }
     }
 }

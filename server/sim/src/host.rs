@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use quorate_core::{
     Effect, Event, Node, Settings,
-    status::Standing,
+    status::MembershipState,
     types::{
         Address, Boot, ConnId, Duration, Identity, Instant, Network, NodeId, NodeName, Now, Profile, Secret, WallTime,
     },
@@ -30,20 +30,20 @@ pub struct Host {
     /// How often its agent was started.
     pub starts: u64,
     /// Whether the agent was asked to leave. It may hand over for a while before it does.
-    pub departs: bool,
+    pub is_departing: bool,
     /// Its disk.
     pub disk: Disk,
     /// The site, in a cluster of clusters.
     pub site: Option<Site>,
     /// When the last write of the site ends.
-    pub written: Time,
+    pub writes_end: Time,
     /// The number of its current disk, and how many disks it has had.
-    number_of_disk: u64,
+    disk_id: u64,
     disks: u64,
     /// Its disk was restored from a backup.
     pub is_restored: bool,
     /// How fast its monotonic clock runs.
-    pub rate: f64,
+    pub clock_rate: f64,
     /// The whole machine is suspended.
     pub suspended: bool,
     /// The end of the process's pause, and the events that wait for it.
@@ -51,11 +51,11 @@ pub struct Host {
     /// Maps the agent's connection ids to the connections of the world.
     pub conns: BTreeMap<ConnId, u64>,
     /// Minimum and maximum duration of a sync.
-    pub sync: (Duration, Duration),
+    pub sync_time: (Duration, Duration),
     /// The profile that the agent announces.
     pub profile: Arc<Profile>,
     /// Maximum number of views that the agent may keep.
-    pub history: usize,
+    pub max_history: usize,
     next_accepted: u64,
 }
 
@@ -68,20 +68,20 @@ impl Host {
             node: None,
             identity: identity(number, 0, (0, 0)),
             starts: 0,
-            departs: false,
+            is_departing: false,
             disk: Disk::default(),
             site: None,
-            written: Time::ZERO,
-            number_of_disk: 0,
+            writes_end: Time::ZERO,
+            disk_id: 0,
             disks: 0,
             is_restored: false,
-            rate,
+            clock_rate: rate,
             suspended: false,
             paused: None,
             conns: BTreeMap::new(),
-            sync: (Duration::from_micros(200), Duration::from_millis(3)),
+            sync_time: (Duration::from_micros(200), Duration::from_millis(3)),
             profile: Arc::default(),
-            history: 0,
+            max_history: 0,
             next_accepted: 0,
         }
     }
@@ -93,7 +93,7 @@ impl Host {
     pub fn start(&mut self, networks: usize, tune: Tune, seed: u64) {
         let (durable, count) = self.disk.start();
         self.starts += 1;
-        self.identity = identity(self.number, self.number_of_disk, (count, self.starts));
+        self.identity = identity(self.number, self.disk_id, (count, self.starts));
         if self.site.is_some() {
             // All seats of a site are one start of one node.
             self.identity = identity(self.number, 0, (1, 1));
@@ -105,18 +105,18 @@ impl Host {
         settings.profile = self.profile.clone();
         settings.secret = Secret((u128::from(seed) << 64 | u128::from(count)).to_be_bytes());
         tune(&mut settings);
-        self.history = settings.history;
+        self.max_history = settings.history;
         let node = match &mut self.site {
             Some(site) => {
-                let kept = site.take_seat();
+                let state = site.take_seat();
                 settings.seat = Some(site.number);
                 settings.secret = Secret((self.number as u128).to_be_bytes());
-                Node::resume(settings, kept, seed)
+                Node::resume(settings, state, seed)
             }
             None => Node::new(settings, durable, seed),
         };
         self.node = Some(node.unwrap_or_else(|error| panic!("settings of the run: {error}")));
-        self.departs = false;
+        self.is_departing = false;
         self.conns.clear();
         self.next_accepted = 0;
     }
@@ -125,34 +125,34 @@ impl Host {
     pub fn replace(&mut self) {
         self.disk.replace();
         self.disks += 1;
-        self.number_of_disk = self.disks;
+        self.disk_id = self.disks;
         self.is_restored = false;
     }
 
     /// Returns a backup of the disk.
     #[must_use]
     pub fn back_up(&self) -> (Disk, u64) {
-        (self.disk.clone(), self.number_of_disk)
+        (self.disk.clone(), self.disk_id)
     }
 
     /// Restores the disk from a backup.
     pub fn restore(&mut self, (disk, number): (Disk, u64)) {
         // A backup that lacks no promise or start is as good as the disk itself.
-        self.is_restored = number != self.number_of_disk || !disk.has_all_of(&self.disk);
-        (self.disk, self.number_of_disk) = (disk, number);
+        self.is_restored = number != self.disk_id || !disk.has_all_of(&self.disk);
+        (self.disk, self.disk_id) = (disk, number);
     }
 
     /// The host's clocks at a time of the run.
     #[must_use]
     pub fn now(&self, time: Time) -> Now {
-        let at = (time.as_nanos() as f64 * self.rate) as u64;
+        let at = (time.as_nanos() as f64 * self.clock_rate) as u64;
         Now { at: Instant::from_nanos(at), wall: WallTime(1_700_000_000_000 + time.as_nanos() / 1_000_000) }
     }
 
     /// Returns the time of the run at which the host's monotonic clock shows `at`, or slightly more.
     #[must_use]
-    pub fn when(&self, at: Instant) -> Time {
-        let time = Time::from_nanos((at.as_nanos() as f64 / self.rate) as u64 + 1);
+    pub fn to_sim_time(&self, at: Instant) -> Time {
+        let time = Time::from_nanos((at.as_nanos() as f64 / self.clock_rate) as u64 + 1);
         // Rounding may give one nanosecond too little, and a timer that always fires early would stall the simulation.
         if self.now(time).at < at { time + Duration::from_nanos(1) } else { time }
     }
@@ -177,7 +177,7 @@ impl Host {
     #[must_use]
     pub fn is_leaving(&self, time: Time) -> bool {
         let status = self.node.as_ref().and_then(|node| node.node(self.now(time), &self.identity.name));
-        status.is_some_and(|status| status.standing == Standing::Leaving)
+        status.is_some_and(|status| status.membership == MembershipState::Leaving)
     }
 
     /// Returns the id for a connection that the agent accepts.
@@ -231,7 +231,7 @@ pub fn address_at(host: usize, network: usize, machine: usize) -> Address {
 
 /// The host and network of an address.
 #[must_use]
-pub fn parse(address: &Address) -> Option<(usize, usize)> {
+pub fn parse_address(address: &Address) -> Option<(usize, usize)> {
     let mut parts = address.as_str().split(':');
     Some((parts.next()?.parse().ok()?, parts.next()?.parse().ok()?))
 }

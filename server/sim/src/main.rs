@@ -10,8 +10,8 @@ use std::{
 
 use clap::Parser;
 use quorate_sim::{
-    check::{Recoveries, Seen},
-    run::{Outcome, Size, checked, random},
+    check::{CoordinationCoverage, RecoveryCoverage},
+    run::{Outcome, RunConfig, checked_runs, random},
 };
 
 /// Runs clusters of simulated nodes under faults and checks the invariants of the design.
@@ -34,13 +34,13 @@ struct Args {
     #[arg(long, default_value_t = 1)]
     from: u64,
     /// Least number of nodes.
-    #[arg(long, default_value_t = Size::default().least)]
+    #[arg(long, default_value_t = RunConfig::default().min_hosts)]
     least: usize,
     /// Most nodes.
-    #[arg(long, default_value_t = Size::default().most)]
+    #[arg(long, default_value_t = RunConfig::default().max_hosts)]
     most: usize,
     /// Most faults in a run.
-    #[arg(long, default_value_t = Size::default().faults)]
+    #[arg(long, default_value_t = RunConfig::default().max_faults)]
     faults: usize,
     /// Agents act sooner on what they learn than by default.
     #[arg(long)]
@@ -71,47 +71,47 @@ struct Args {
 fn main() -> ExitCode {
     let args = Args::parse();
     let least = args.least.max(2);
-    let size = Size {
-        least,
-        most: args.most.max(least),
-        faults: args.faults.max(1),
+    let config = RunConfig {
+        min_hosts: least,
+        max_hosts: args.most.max(least),
+        max_faults: args.faults.max(1),
         eager: args.eager,
         quorum: args.quorum,
         services: args.services,
         sites: args.sites,
         nested: args.nested,
     };
-    let clean = match args.seed {
-        _ if args.values => values(&args),
+    let passed = match args.seed {
+        _ if args.values => run_values(&args),
         Some(seed) => {
-            let outcome = random(seed, size, args.trace);
+            let outcome = random(seed, config, args.trace);
             let mut out = stdout().lock();
             match outcome.trace.iter().try_for_each(|line| writeln!(out, "{line}")) {
-                Ok(()) => report(seed, size, &outcome),
+                Ok(()) => report(seed, config, &outcome),
                 // A reader that has seen enough, such as `head`, is no failure.
                 Err(_) => outcome.violation.is_none(),
             }
         }
-        None if args.checked => campaign(&checked(), &args),
+        None if args.checked => campaign(&checked_runs(), &args),
         None => {
             let seeds = args.from..args.from + args.seeds;
-            campaign(&seeds.map(|seed| (seed, size)).collect::<Vec<_>>(), &args)
+            campaign(&seeds.map(|seed| (seed, config)).collect::<Vec<_>>(), &args)
         }
     };
-    if clean { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+    if passed { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-fn values(args: &Args) -> bool {
+fn run_values(args: &Args) -> bool {
     let seeds = args.seed.map_or(args.from..args.from + args.seeds, |seed| seed..seed + 1);
-    let (mut ran, mut changes, mut failed) = (0, 0, 0);
+    let (mut completed, mut changes, mut failed) = (0, 0, 0);
     for seed in seeds {
-        ran += 1;
+        completed += 1;
         match quorate_sim::values::run(seed) {
             Ok(coverage) => changes += coverage.changes,
-            Err(found) => {
+            Err(violation) => {
                 println!(
                     "seed {seed}: {} violated: {}\n  replay: quorate-sim --seed {seed} --values",
-                    found.invariant, found.what
+                    violation.invariant, violation.message
                 );
                 failed += 1;
             }
@@ -120,39 +120,39 @@ fn values(args: &Args) -> bool {
             break;
         }
     }
-    println!("{ran} seeds, {changes} changes confirmed, {failed} failed");
+    println!("{completed} seeds, {changes} changes confirmed, {failed} failed");
     failed == 0
 }
 
 /// Runs many seeds and reports each that fails; a panic of the core counts as a failure of its seed.
-fn campaign(runs: &[(u64, Size)], args: &Args) -> bool {
-    let begun = Instant::now();
+fn campaign(runs: &[(u64, RunConfig)], args: &Args) -> bool {
+    let start = Instant::now();
     let (next, failed, views, resumed) =
         (AtomicUsize::new(0), AtomicUsize::new(0), AtomicUsize::new(0), AtomicU64::new(0));
     let slowest = AtomicU64::new(0);
-    let ran = AtomicUsize::new(0);
+    let completed = AtomicUsize::new(0);
     let work = || {
         while failed.load(Ordering::Relaxed) < args.enough {
             let number = next.fetch_add(1, Ordering::Relaxed);
-            let Some(&(seed, size)) = runs.get(number) else { return };
-            match std::panic::catch_unwind(|| random(seed, size, false)) {
+            let Some(&(seed, config)) = runs.get(number) else { return };
+            match std::panic::catch_unwind(|| random(seed, config, false)) {
                 Ok(outcome) => {
                     views.fetch_add(outcome.views, Ordering::Relaxed);
                     resumed.fetch_add(outcome.resumed, Ordering::Relaxed);
-                    slowest.fetch_max(outcome.slowest.as_millis() as u64, Ordering::Relaxed);
+                    slowest.fetch_max(outcome.longest_outage.as_millis() as u64, Ordering::Relaxed);
                     if outcome.violation.is_some() {
-                        report(seed, size, &outcome);
+                        report(seed, config, &outcome);
                         failed.fetch_add(1, Ordering::Relaxed);
                     }
                 }
                 Err(_) => {
-                    println!("seed {seed}: the core panicked\n  {}", size.replay(seed));
+                    println!("seed {seed}: the core panicked\n  {}", config.replay_command(seed));
                     failed.fetch_add(1, Ordering::Relaxed);
                 }
             }
-            ran.fetch_add(1, Ordering::Relaxed);
+            completed.fetch_add(1, Ordering::Relaxed);
             if (number + 1).is_multiple_of(1000) {
-                eprintln!("{} seeds, {:.0} s", number + 1, begun.elapsed().as_secs_f64());
+                eprintln!("{} seeds, {:.0} s", number + 1, start.elapsed().as_secs_f64());
             }
         }
     };
@@ -160,30 +160,30 @@ fn campaign(runs: &[(u64, Size)], args: &Args) -> bool {
     let failed = failed.into_inner();
     println!(
         "{} seeds, {} views installed, {} resumed reads, quorum back within {} ms, {failed} failed, {:.1} s",
-        ran.into_inner(),
+        completed.into_inner(),
         views.into_inner(),
         resumed.into_inner(),
         slowest.into_inner(),
-        begun.elapsed().as_secs_f64()
+        start.elapsed().as_secs_f64()
     );
     failed == 0
 }
 
-fn report(seed: u64, size: Size, outcome: &Outcome) -> bool {
+fn report(seed: u64, config: RunConfig, outcome: &Outcome) -> bool {
     match &outcome.violation {
         None => {
             println!("seed {seed}: {} nodes, {} views, no violation", outcome.hosts, outcome.views);
-            if outcome.coordinated != Seen::default() {
-                println!("{:?}", outcome.coordinated);
+            if outcome.coordination != CoordinationCoverage::default() {
+                println!("{:?}", outcome.coordination);
             }
-            if outcome.recovered != Recoveries::default() {
-                println!("{:?}", outcome.recovered);
+            if outcome.recovery != RecoveryCoverage::default() {
+                println!("{:?}", outcome.recovery);
             }
             true
         }
         Some(violation) => {
-            let (invariant, time, what) = (violation.invariant, violation.time, &violation.what);
-            println!("seed {seed}: {invariant} violated at {time:?}: {what}\n  {}", size.replay(seed));
+            let (invariant, time, message) = (violation.invariant, violation.time, &violation.message);
+            println!("seed {seed}: {invariant} violated at {time:?}: {message}\n  {}", config.replay_command(seed));
             false
         }
     }

@@ -4,56 +4,56 @@
 use quorate_core::types::Duration;
 
 use crate::{
-    dice::Dice,
-    world::{World, recovered},
+    rng::Rng,
+    world::{World, expect_recovery},
 };
 
 /// Time limit until all running instances are known to be in maintenance, and so independent of their agents.
-const BEGINS: Duration = Duration::from_secs(10);
+const SWITCH_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long agents may be down: longer than a failover of their services would take.
-const AWAY: Duration = Duration::from_secs(8);
+const MAX_DOWNTIME: Duration = Duration::from_secs(8);
 
 /// Runs the scenario, in a quarter of the runs.
-pub fn pass(world: &mut World, dice: &mut Dice) {
-    if !dice.chance(0.25) {
+pub fn run(world: &mut World, rng: &mut Rng) {
+    if !rng.chance(0.25) {
         return;
     }
-    if !world.maintain(true) {
+    if !world.set_maintenance(true) {
         return;
     }
-    if !world.run_while(BEGINS, |world| world.is_kept() || world.is_told_wrongly().is_some()) {
-        return world.fail("maintenance", format!("not all that is ready is kept after {BEGINS:?}"));
+    if !world.wait_for(SWITCH_TIMEOUT, |world| world.all_in_maintenance() || world.misreported_instance().is_some()) {
+        return world.fail("maintenance", format!("not all that is ready is kept after {SWITCH_TIMEOUT:?}"));
     }
-    if let Some((host, slot)) = world.is_told_wrongly() {
+    if let Some((host, slot)) = world.misreported_instance() {
         return world.fail("maintenance", format!("{slot} is said to run on without n{host}"));
     }
     let (before, launched) = (world.instances(), world.runners.launched);
-    for host in dice.some(world.hosts.len(), world.hosts.len()) {
+    for host in rng.sample(world.hosts.len(), world.hosts.len()) {
         world.crash(host);
-        world.run_for(dice.span(Duration::ZERO, AWAY));
+        world.run_for(rng.duration(Duration::ZERO, MAX_DOWNTIME));
         world.start(host);
     }
-    world.run_for(AWAY);
+    world.run_for(MAX_DOWNTIME);
     // Instances that were starting may be ready by now.
     let now = world.instances();
-    if !before.iter().all(|one| now.contains(one)) || world.runners.launched != launched {
+    if !before.iter().all(|instance| now.contains(instance)) || world.runners.launched != launched {
         return world.fail("maintenance", format!("{before:?} ran when maintenance began, now {now:?}"));
     }
     // The instances of a node that is away must not start elsewhere (S1).
-    let host = dice.below(world.hosts.len());
+    let host = rng.below(world.hosts.len());
     world.crash(host);
-    world.run_for(AWAY);
-    let mut is_over = world.maintain(false);
-    world.run_for(AWAY);
+    world.run_for(MAX_DOWNTIME);
+    let mut is_over = world.set_maintenance(false);
+    world.run_for(MAX_DOWNTIME);
     world.start(host);
     // Without that node there may have been no quorum.
-    let end = world.time + BEGINS;
+    let end = world.time + SWITCH_TIMEOUT;
     while !is_over && world.time < end {
         world.run_for(Duration::from_millis(100));
-        is_over = world.maintain(false);
+        is_over = world.set_maintenance(false);
     }
     if !is_over {
-        return world.fail("maintenance", format!("it cannot be ended within {BEGINS:?}"));
+        return world.fail("maintenance", format!("it cannot be ended within {SWITCH_TIMEOUT:?}"));
     }
-    recovered(world);
+    expect_recovery(world);
 }

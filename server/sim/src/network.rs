@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 
 use quorate_core::types::Duration;
 
-use crate::dice::Dice;
+use crate::rng::Rng;
 
 /// The properties of the route from one host to another on one network.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub struct Way {
+pub struct Route {
     /// Minimum delay.
     pub delay: Duration,
     /// Random part of the delay, on top.
@@ -28,18 +28,18 @@ pub struct Network {
     /// each connection is a stream: loss becomes delay, and frames sent into a cut arrive when it heals.
     pub datagrams: bool,
     /// Share of frames that arrive twice (datagrams only).
-    pub doubled: f64,
+    pub duplicate_rate: f64,
     /// Timeout of a connection attempt. It is shorter where the kernel reports that there is no route.
-    pub connect: Duration,
+    pub connect_timeout: Duration,
     /// Number of route changes so far.
     pub changes: u64,
-    usual: Way,
-    ways: BTreeMap<(usize, usize, usize), Way>,
+    default_route: Route,
+    routes: BTreeMap<(usize, usize, usize), Route>,
 }
 
 /// The fate of a frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Fate {
+pub enum Delivery {
     /// It arrives after this time.
     Arrives(Duration),
     /// It never arrives.
@@ -52,36 +52,36 @@ impl Network {
     /// Networks without faults.
     #[must_use]
     pub fn new(networks: usize, delay: Duration, jitter: Duration) -> Self {
-        let usual = Way { delay, jitter, loss: 0.0, cut: false };
+        let default_route = Route { delay, jitter, loss: 0.0, cut: false };
         Self {
             networks,
             datagrams: false,
-            doubled: 0.0,
-            connect: Duration::from_secs(1),
+            duplicate_rate: 0.0,
+            connect_timeout: Duration::from_secs(1),
             changes: 1,
-            usual,
-            ways: BTreeMap::new(),
+            default_route,
+            routes: BTreeMap::new(),
         }
     }
 
     /// Returns the route from one host to another on a network.
     #[must_use]
-    pub fn way(&self, from: usize, to: usize, network: usize) -> Way {
-        self.ways.get(&(from, to, network)).copied().unwrap_or(self.usual)
+    pub fn route(&self, from: usize, to: usize, network: usize) -> Route {
+        self.routes.get(&(from, to, network)).copied().unwrap_or(self.default_route)
     }
 
     /// Changes a route.
-    pub fn change(&mut self, from: usize, to: usize, network: usize, change: impl FnOnce(&mut Way)) {
+    pub fn change(&mut self, from: usize, to: usize, network: usize, change: impl FnOnce(&mut Route)) {
         self.changes += 1;
-        let way = self.ways.entry((from, to, network)).or_insert(self.usual);
-        change(way);
-        if *way == self.usual {
-            self.ways.remove(&(from, to, network));
+        let route = self.routes.entry((from, to, network)).or_insert(self.default_route);
+        change(route);
+        if *route == self.default_route {
+            self.routes.remove(&(from, to, network));
         }
     }
 
     /// Changes a route on every network.
-    pub fn change_all(&mut self, from: usize, to: usize, change: impl Fn(&mut Way)) {
+    pub fn change_all(&mut self, from: usize, to: usize, change: impl Fn(&mut Route)) {
         for network in 0..self.networks {
             self.change(from, to, network, &change);
         }
@@ -90,42 +90,42 @@ impl Network {
     /// Ends all network faults.
     pub fn heal(&mut self) {
         self.changes += 1;
-        self.ways.clear();
+        self.routes.clear();
     }
 
     /// Whether frames get through in both directions.
     #[must_use]
-    pub fn open(&self, a: usize, b: usize, network: usize) -> bool {
-        !self.way(a, b, network).cut && !self.way(b, a, network).cut
+    pub fn is_open(&self, a: usize, b: usize, network: usize) -> bool {
+        !self.route(a, b, network).cut && !self.route(b, a, network).cut
     }
 
     /// Whether the routes between two hosts on a network are unchanged, in both directions.
     #[must_use]
-    pub fn is_usual(&self, a: usize, b: usize, network: usize) -> bool {
-        !self.ways.contains_key(&(a, b, network)) && !self.ways.contains_key(&(b, a, network))
+    pub fn is_unchanged(&self, a: usize, b: usize, network: usize) -> bool {
+        !self.routes.contains_key(&(a, b, network)) && !self.routes.contains_key(&(b, a, network))
     }
 
     /// Whether frames are slow or lost somewhere, without a cut.
     #[must_use]
-    pub fn is_spoiled(&self) -> bool {
-        self.ways.values().any(|way| !way.cut && *way != self.usual)
+    pub fn is_degraded(&self) -> bool {
+        self.routes.values().any(|route| !route.cut && *route != self.default_route)
     }
 
     /// Decides the fate of one frame.
-    pub fn fate(&self, from: usize, to: usize, network: usize, dice: &mut Dice) -> Fate {
-        let way = self.way(from, to, network);
-        if way.cut {
-            return if self.datagrams { Fate::Lost } else { Fate::Stalled };
+    pub fn draw_delivery(&self, from: usize, to: usize, network: usize, rng: &mut Rng) -> Delivery {
+        let route = self.route(from, to, network);
+        if route.cut {
+            return if self.datagrams { Delivery::Lost } else { Delivery::Stalled };
         }
-        let mut delay = way.delay + dice.span(Duration::ZERO, way.jitter);
+        let mut delay = route.delay + rng.duration(Duration::ZERO, route.jitter);
         let mut pause = Duration::from_millis(200);
-        while dice.chance(way.loss) {
+        while rng.chance(route.loss) {
             if self.datagrams {
-                return Fate::Lost;
+                return Delivery::Lost;
             }
             delay += pause;
             pause = (pause * 2).min(Duration::from_secs(10));
         }
-        Fate::Arrives(delay)
+        Delivery::Arrives(delay)
     }
 }

@@ -6,42 +6,44 @@ use std::collections::BTreeSet;
 
 use quorate_core::types::{Duration, NodeId};
 
-use crate::{dice::Dice, world::World};
+use crate::{rng::Rng, world::World};
 
 /// Time limit for a node to leave, including the stop of its services.
-const LEAVING: Duration = Duration::from_secs(60);
+const LEAVE_TIMEOUT: Duration = Duration::from_secs(60);
 /// Time limit for the cluster to be whole again with a new machine.
-const RETURN: Duration = Duration::from_secs(10);
+const REJOIN_TIMEOUT: Duration = Duration::from_secs(10);
 /// Maximum number of machines that are replaced in a run.
-const MOST: usize = 4;
+const MAX_REPLACEMENTS: usize = 4;
 
 /// Replaces some machines of a cluster of all hosts that has quorum.
-pub fn pass(world: &mut World, dice: &mut Dice) {
+pub fn run(world: &mut World, rng: &mut Rng) {
     let hosts = world.hosts.len();
     if hosts < 3 {
         return;
     }
-    let count = dice.between(1, hosts.min(MOST));
-    for host in dice.some(count, hosts) {
-        let leaves = dice.chance(0.5);
-        world.say(|| format!("REPLACED n{host}, leaves first: {leaves}"));
+    let count = rng.between(1, hosts.min(MAX_REPLACEMENTS));
+    for host in rng.sample(count, hosts) {
+        let leaves = rng.chance(0.5);
+        world.log(|| format!("REPLACED n{host}, leaves first: {leaves}"));
         if leaves {
             world.leave(host);
-            world.run_while(LEAVING, |world| world.hosts[host].node.is_none());
+            world.wait_for(LEAVE_TIMEOUT, |world| world.hosts[host].node.is_none());
         }
         world.replace(host);
-        world.run_for(dice.span(Duration::ZERO, Duration::from_secs(2)));
+        world.run_for(rng.duration(Duration::ZERO, Duration::from_secs(2)));
         world.start(host);
-        if !world.run_while(RETURN, is_whole) {
-            let what = format!("n{host} was replaced, and after {RETURN:?} not all have quorum with voters that exist");
-            return world.fail("Q6", what);
+        if !world.wait_for(REJOIN_TIMEOUT, is_healthy) {
+            let message = format!(
+                "n{host} was replaced, and after {REJOIN_TIMEOUT:?} not all have quorum with voters that exist"
+            );
+            return world.fail("Q6", message);
         }
     }
 }
 
 /// Whether all hosts are in one view that has quorum, and all voters in force are current nodes.
-pub(crate) fn is_whole(world: &World) -> bool {
-    let here: BTreeSet<NodeId> = world.hosts.iter().map(|host| host.identity.id).collect();
+pub(crate) fn is_healthy(world: &World) -> bool {
+    let present: BTreeSet<NodeId> = world.hosts.iter().map(|host| host.identity.id).collect();
     let voters = world.voters();
-    world.all_agree() && world.all_have_quorum() && voters.len() == 1 && voters[0].is_subset(&here)
+    world.all_agree() && world.all_have_quorum() && voters.len() == 1 && voters[0].is_subset(&present)
 }

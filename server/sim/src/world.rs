@@ -7,7 +7,7 @@ mod consensus;
 mod features;
 mod fencing;
 mod operators;
-mod prompt;
+mod quorum_return;
 mod recovery;
 mod runner;
 mod sites;
@@ -19,30 +19,30 @@ use std::{
 };
 
 use quorate_core::{
-    Durable, Effect, Event, Note, Publication, Timer,
+    DurableState, Effect, Event, LogEvent, Publication, Timer,
     types::{Address, ConnId, Duration},
     wire::{Frame, Request},
 };
 
 use crate::{
     check::Checkers,
-    dice::Dice,
     disk::Disk,
-    fault::{Fault, Trap},
+    fault::{Fault, TriggeredFault},
     host::{Host, Time, Tune},
     network::Network,
+    rng::Rng,
 };
-pub use access::AccessRun;
+pub use access::AccessModel;
+use clients::ClientEvent;
 pub use clients::Clients;
-use clients::Turn;
 use conn::Conn;
 pub use consensus::Consensus;
-use consensus::{Seat, Step};
-pub use fencing::{DISK, DeviceFault, Fences};
+use consensus::{ConsensusStep, Replica};
+pub use fencing::{DISK, DeviceFault, FencingModel};
 pub use operators::Operators;
-use operators::Part;
-pub use prompt::{PROMPT, Promptness};
-pub use recovery::recovered;
+use operators::ParticipantAction;
+pub use quorum_return::{RETURN_LIMIT, ReturnChecker};
+pub use recovery::expect_recovery;
 pub use runner::{Process, Runners};
 use trace::describe;
 
@@ -64,23 +64,23 @@ enum SimEvent {
     /// A site has stored a write of its seat.
     Stored { host: usize, start: u64, number: u64 },
     /// Another machine of a site takes the seat, unless the seat is taken.
-    Seat { host: usize, start: u64 },
+    TakeSeat { host: usize, start: u64 },
     /// A stopped process runs again.
     Resume { host: usize },
     /// A step of the consensus model.
-    Consensus(Step),
+    Consensus(ConsensusStep),
     /// An event for a client.
-    Client(usize, Turn),
+    Client(usize, ClientEvent),
     /// A step of a service's process, or a check by its runner.
-    Process { host: usize, number: u64, step: runner::Step },
+    Process { host: usize, number: u64, step: runner::ProcessStep },
     /// The runner of a killed agent reports the end of an instance to the agent of any other host.
-    Ended { host: usize, request: Request, tries: u32 },
+    ReportEnd { host: usize, request: Request, tries: u32 },
     /// An operator may change the catalog.
     Operator,
     /// A participant of recovery acts.
-    Program(usize, Part),
+    Participant(usize, ParticipantAction),
     /// The fault of a triggered trap strikes, unless the traps were disarmed.
-    Strike { fault: Fault },
+    Inject { fault: Fault },
 }
 
 /// Traffic counters of a host, for V8.
@@ -90,7 +90,7 @@ pub struct Traffic {
     pub frames: u64,
     /// Frames that are not heartbeats.
     pub messages: u64,
-    /// Bytes, as [`World::weigh`] counts them.
+    /// Bytes, as [`World::frame_size`] counts them.
     pub bytes: u64,
     /// Changes that a seat gave its site to store.
     pub writes: u64,
@@ -100,7 +100,7 @@ pub struct Traffic {
 #[derive(Clone, Debug)]
 pub struct Backup {
     disk: (Disk, u64),
-    seat: Seat,
+    replica: Replica,
 }
 
 /// The state of a simulation.
@@ -113,7 +113,7 @@ pub struct World {
     /// The networks.
     pub network: Network,
     /// The random number generator.
-    pub dice: Dice,
+    pub rng: Rng,
     /// The checkers.
     pub check: Checkers,
     /// Whether Q1, Q4 and Q5 are checked continuously. Each check inspects all hosts, which is too slow for thousands.
@@ -121,7 +121,7 @@ pub struct World {
     /// The traffic that each host has sent.
     pub traffic: Vec<Traffic>,
     /// Returns the size of a frame on the wire. Without this function no bytes are counted.
-    pub weigh: Option<fn(&Frame) -> u64>,
+    pub frame_size: Option<fn(&Frame) -> u64>,
     /// Lines of a readable trace, when one is wanted.
     pub trace: Option<Vec<String>>,
     /// The model of the consensus library.
@@ -129,7 +129,7 @@ pub struct World {
     /// The clients of the agents.
     pub clients: Clients,
     /// The access rules.
-    pub access: AccessRun,
+    pub access: AccessModel,
     /// The operators, who define services.
     pub operators: Operators,
     /// The runners of services.
@@ -137,23 +137,23 @@ pub struct World {
     /// The orders of seats, if the sites run their tickets in place of the runners.
     pub(crate) ticket_orders: Option<Vec<(usize, quorate_core::recovery::ProcessOrder)>>,
     /// Fence devices and watchdogs.
-    pub fences: Fences,
+    pub fencing: FencingModel,
     /// The checker of how promptly quorum returns.
-    pub prompt: Promptness,
+    pub quorum_return: ReturnChecker,
     /// The time of the next tick of the consensus model.
-    ticked: Time,
+    next_tick: Time,
     tune: Tune,
     seeds: Vec<usize>,
-    traps: Vec<Trap>,
+    write_triggers: Vec<TriggeredFault>,
     /// Traps that the next start of a service triggers.
-    ambushes: Vec<Trap>,
+    launch_triggers: Vec<TriggeredFault>,
     /// Whether the faults of triggered traps are skipped.
     disarmed: bool,
     queue: BinaryHeap<Reverse<(Time, u64, usize)>>,
     /// The scheduled events, at the indices that `queue` has. `free` lists the unused indices.
     events: Vec<Option<SimEvent>>,
     free: Vec<usize>,
-    next: u64,
+    next_seq: u64,
     conns: BTreeMap<u64, Conn>,
     next_conn: u64,
 }
@@ -163,73 +163,73 @@ impl World {
     /// `seeds`.
     #[must_use]
     pub fn new(seed: u64, hosts: usize, network: Network, tune: Tune) -> Self {
-        let mut dice = Dice::new(seed);
-        let rate = |dice: &mut Dice| 0.99 + dice.below(2001) as f64 / 100_000.0;
+        let mut rng = Rng::new(seed);
+        let rate = |rng: &mut Rng| 0.99 + rng.below(2001) as f64 / 100_000.0;
         Self {
             time: Time::ZERO,
-            hosts: (0..hosts).map(|number| Host::new(number, rate(&mut dice))).collect(),
+            hosts: (0..hosts).map(|number| Host::new(number, rate(&mut rng))).collect(),
             network,
             check: Checkers::new(hosts),
             traffic: vec![Traffic::default(); hosts],
             checks_all_hosts: true,
-            weigh: None,
+            frame_size: None,
             trace: None,
             consensus: Consensus::new(seed, hosts),
             clients: Clients::new(seed),
-            access: AccessRun::default(),
+            access: AccessModel::default(),
             operators: Operators::new(seed),
             runners: Runners::new(seed, hosts),
             ticket_orders: None,
-            fences: Fences::default(),
-            prompt: Promptness::default(),
-            ticked: Time::ZERO,
+            fencing: FencingModel::default(),
+            quorum_return: ReturnChecker::default(),
+            next_tick: Time::ZERO,
             tune,
             seeds: (0..hosts.min(3)).collect(),
-            traps: Vec::new(),
-            ambushes: Vec::new(),
+            write_triggers: Vec::new(),
+            launch_triggers: Vec::new(),
             disarmed: false,
             queue: BinaryHeap::new(),
             events: Vec::new(),
             free: Vec::new(),
-            next: 0,
+            next_seq: 0,
             conns: BTreeMap::new(),
             next_conn: 0,
-            dice,
+            rng,
         }
     }
 
     /// Writes a line into the trace.
-    pub fn say(&mut self, line: impl FnOnce() -> String) {
+    pub fn log(&mut self, line: impl FnOnce() -> String) {
         if let Some(trace) = &mut self.trace {
             trace.push(format!("{:>14?}  {}", self.time, line()));
         }
     }
 
     /// Records a violation at the current time, unless an earlier one exists.
-    pub fn fail(&mut self, invariant: &'static str, what: String) {
-        self.check.fail(self.time, invariant, what);
+    pub fn fail(&mut self, invariant: &'static str, message: String) {
+        self.check.fail(self.time, invariant, message);
     }
 
     fn schedule(&mut self, at: Time, event: SimEvent) {
-        self.next += 1;
-        let place = self.free.pop().unwrap_or_else(|| {
+        self.next_seq += 1;
+        let index = self.free.pop().unwrap_or_else(|| {
             self.events.push(None);
             self.events.len() - 1
         });
-        self.events[place] = Some(event);
-        self.queue.push(Reverse((at.max(self.time), self.next, place)));
+        self.events[index] = Some(event);
+        self.queue.push(Reverse((at.max(self.time), self.next_seq, index)));
     }
 
     /// Runs all events up to `until`, or until a checker finds a violation.
     pub fn run_until(&mut self, until: Time) {
-        while let Some(Reverse((at, _, place))) = self.queue.peek().copied() {
+        while let Some(Reverse((at, _, index))) = self.queue.peek().copied() {
             if at > until || self.check.violation().is_some() {
                 break;
             }
             self.queue.pop();
             self.time = at;
-            self.free.push(place);
-            if let Some(event) = self.events[place].take() {
+            self.free.push(index);
+            if let Some(event) = self.events[index].take() {
                 self.dispatch(event);
             }
         }
@@ -243,7 +243,7 @@ impl World {
 
     /// Runs the simulation until `done`, which is checked every 50 ms, or for at most `limit`. Returns whether `done`
     /// became true.
-    pub fn run_while(&mut self, limit: Duration, done: impl Fn(&Self) -> bool) -> bool {
+    pub fn wait_for(&mut self, limit: Duration, done: impl Fn(&Self) -> bool) -> bool {
         let end = self.time + limit;
         while !done(self) {
             if self.time >= end || self.check.violation().is_some() {
@@ -268,22 +268,22 @@ impl World {
                     self.dial(host, id, address, until);
                 }
             }
-            SimEvent::Fencing => self.step_fences(),
+            SimEvent::Fencing => self.step_fencing(),
             SimEvent::Synced { host, start, number } => {
                 if self.hosts[host].starts == start && self.hosts[host].disk.sync(number) {
                     self.handle(host, Event::Persisted { number });
                 }
             }
-            SimEvent::Stored { host, start, number } => self.stored(host, start, number),
-            SimEvent::Seat { host, start } => self.take_seat(host, start),
+            SimEvent::Stored { host, start, number } => self.on_stored(host, start, number),
+            SimEvent::TakeSeat { host, start } => self.take_seat(host, start),
             SimEvent::Resume { host } => self.resume(host),
-            SimEvent::Consensus(step) => self.consent(step),
-            SimEvent::Client(client, turn) => self.client(client, turn),
-            SimEvent::Process { host, number, step } => self.process(host, number, step),
-            SimEvent::Ended { host, request, tries } => self.say_ended(host, request, tries),
-            SimEvent::Operator => self.operator(),
-            SimEvent::Program(program, part) => self.take_part(program, part),
-            SimEvent::Strike { fault } => {
+            SimEvent::Consensus(step) => self.on_consensus_step(step),
+            SimEvent::Client(client, input) => self.on_client_event(client, input),
+            SimEvent::Process { host, number, step } => self.on_process_step(host, number, step),
+            SimEvent::ReportEnd { host, request, tries } => self.report_end(host, request, tries),
+            SimEvent::Operator => self.step_operator(),
+            SimEvent::Participant(participant, action) => self.step_participant(participant, action),
+            SimEvent::Inject { fault } => {
                 if !self.disarmed {
                     fault.apply(self);
                 }
@@ -301,100 +301,100 @@ impl World {
             return;
         }
         let effects = self.hosts[host].handle(self.time, event);
-        for effect in self.let_out(host, effects) {
-            self.carry_out(host, effect);
+        for effect in self.gate_effects(host, effects) {
+            self.execute(host, effect);
         }
-        self.check.after(self.time, &self.hosts[host]);
+        self.check.check_limits(self.time, &self.hosts[host]);
         if self.checks_all_hosts {
-            self.check.quorum(self.time, &self.hosts);
+            self.check.check_quorum(self.time, &self.hosts);
             self.check.gaps(self.time, &self.hosts, &self.network);
         }
         if self.operators.active {
             self.renew_rights(host);
-            self.check.recovery(self.time, host, &self.hosts, &self.operators.catalogs);
+            self.check.check_recovery(self.time, host, &self.hosts, &self.operators.catalogs);
         }
     }
 
-    fn carry_out(&mut self, host: usize, effect: Effect) {
+    fn execute(&mut self, host: usize, effect: Effect) {
         match effect {
-            Effect::Dial { conn, address } => self.dial(host, conn, address, self.time + self.network.connect),
+            Effect::Dial { conn, address } => self.dial(host, conn, address, self.time + self.network.connect_timeout),
             Effect::Send { conn, frame } => self.send(host, conn, Some(frame)),
             Effect::Close { conn } => self.close(host, conn),
-            Effect::Arm { timer, at } => self.arm(host, timer, self.hosts[host].when(at)),
+            Effect::Arm { timer, at } => self.arm(host, timer, self.hosts[host].to_sim_time(at)),
             Effect::Persist { number, durable } => self.persist(host, number, durable),
             Effect::Publish(publication) => self.publish(host, publication),
-            Effect::Note(note) => self.note(host, &note),
-            Effect::Consensus(order) => self.order(host, order),
-            Effect::Coordinated { ticket, reply, .. } => self.reply(ticket, reply),
-            Effect::Process(order) => self.run_service(host, order),
-            Effect::Call { id, call } => self.call(host, id, &call),
-            Effect::Directed { outcome, .. } => self.say(|| format!("n{host} follows: {outcome:?}")),
-            Effect::Reply { .. } | Effect::Serve { .. } | Effect::Answered { .. } => {}
+            Effect::Log(note) => self.on_log_event(host, &note),
+            Effect::Consensus(order) => self.on_consensus_order(host, order),
+            Effect::CoordinationReply { ticket, reply, .. } => self.deliver_reply(ticket, reply),
+            Effect::Process(order) => self.on_process_order(host, order),
+            Effect::Call { id, call } => self.call_participant(host, id, &call),
+            Effect::DirectiveResult { outcome, .. } => self.log(|| format!("n{host} follows: {outcome:?}")),
+            Effect::Reply { .. } | Effect::Serve { .. } | Effect::Response { .. } => {}
             // Like the real agent: the node joins with a new identity.
             Effect::Outdated { newest } => {
-                self.say(|| format!("n{host} is OUTDATED: start {newest} is known"));
+                self.log(|| format!("n{host} is OUTDATED: start {newest} is known"));
                 self.replace(host);
                 self.hosts[host].disk.count_from(newest);
                 self.start(host);
             }
             Effect::Superseded => self.crash(host),
             Effect::Unsupported(features) => {
-                self.say(|| format!("n{host} LACKS {features}"));
+                self.log(|| format!("n{host} LACKS {features}"));
                 self.crash(host);
             }
             Effect::Departed { confirmed } => {
-                self.say(|| format!("n{host} departed, confirmed: {confirmed}"));
+                self.log(|| format!("n{host} departed, confirmed: {confirmed}"));
                 self.stop(host);
             }
         }
     }
 
     /// Begins a write, and triggers the traps that wait for it.
-    fn persist(&mut self, host: usize, number: u64, durable: Durable) {
-        let (least, most) = self.hosts[host].sync;
+    fn persist(&mut self, host: usize, number: u64, durable: DurableState) {
+        let (min, max) = self.hosts[host].sync_time;
         self.hosts[host].disk.write(number, durable);
-        let span = self.dice.span(least, most) + self.spring_traps(host);
+        let span = self.rng.duration(min, max) + self.fire_write_triggers(host);
         if span > Duration::from_millis(100) {
             self.check.gaps.on_hang(host, self.time + span);
         }
-        self.hosts[host].disk.take_until(self.time + span);
+        self.hosts[host].disk.delay_until(self.time + span);
         let start = self.hosts[host].starts;
         self.schedule(self.time + span, SimEvent::Synced { host, start, number });
     }
 
     /// Triggers the traps for a host's write. Returns the extra duration of the write.
-    fn spring_traps(&mut self, host: usize) -> Duration {
+    fn fire_write_triggers(&mut self, host: usize) -> Duration {
         let mut span = Duration::ZERO;
-        while let Some(at) = self.traps.iter().position(|trap| trap.host == host) {
-            let trap = self.traps.swap_remove(at);
-            span += trap.write;
-            self.schedule(self.time + trap.wait, SimEvent::Strike { fault: *trap.fault });
+        while let Some(at) = self.write_triggers.iter().position(|trigger| trigger.host == host) {
+            let trigger = self.write_triggers.swap_remove(at);
+            span += trigger.write_delay;
+            self.schedule(self.time + trigger.delay, SimEvent::Inject { fault: *trigger.fault });
         }
         span
     }
 
     /// Sets a trap for the next write of its host.
-    pub fn set_trap(&mut self, trap: Trap) {
-        self.traps.push(trap);
+    pub fn inject_on_write(&mut self, trigger: TriggeredFault) {
+        self.write_triggers.push(trigger);
     }
 
     /// Sets a trap for the next start of a service on its host.
-    pub fn lie_in_wait(&mut self, trap: Trap) {
-        self.ambushes.push(trap);
+    pub fn inject_on_launch(&mut self, trigger: TriggeredFault) {
+        self.launch_triggers.push(trigger);
     }
 
     /// Triggers the traps for the start of a service on a host.
-    fn ambush(&mut self, host: usize) {
-        while let Some(at) = self.ambushes.iter().position(|trap| trap.host == host) {
-            let trap = self.ambushes.swap_remove(at);
-            self.schedule(self.time + trap.wait, SimEvent::Strike { fault: *trap.fault });
+    fn fire_launch_triggers(&mut self, host: usize) {
+        while let Some(at) = self.launch_triggers.iter().position(|trigger| trigger.host == host) {
+            let trigger = self.launch_triggers.swap_remove(at);
+            self.schedule(self.time + trigger.delay, SimEvent::Inject { fault: *trigger.fault });
         }
     }
 
     /// Removes all traps. While `disarmed` is set, the faults of traps that were already triggered are skipped too.
     pub fn disarm(&mut self, disarmed: bool) {
-        self.traps.clear();
-        self.ambushes.clear();
+        self.write_triggers.clear();
+        self.launch_triggers.clear();
         self.disarmed = disarmed;
     }
 
@@ -405,16 +405,16 @@ impl World {
 
     fn publish(&mut self, host: usize, publication: Publication) {
         if !matches!(publication, Publication::NodeChanged { .. }) {
-            self.say(|| format!("n{host} {}", describe(&publication)));
+            self.log(|| format!("n{host} {}", describe(&publication)));
         }
-        self.check.published(self.time, host, &self.hosts, &publication);
+        self.check.on_publication(self.time, host, &self.hosts, &publication);
     }
 
-    fn note(&mut self, host: usize, note: &Note) {
-        if let Note::Delivered { peer, session, seq } = note {
-            return self.check.delivered(self.time, &self.hosts[host].identity, peer, *session, *seq);
+    fn on_log_event(&mut self, host: usize, note: &LogEvent) {
+        if let LogEvent::Delivered { peer, session, seq } = note {
+            return self.check.on_delivery(self.time, &self.hosts[host].identity, peer, *session, *seq);
         }
-        self.say(|| format!("n{host} {note:?}"));
+        self.log(|| format!("n{host} {note:?}"));
     }
 
     /// Starts a host's agent.
@@ -424,16 +424,16 @@ impl World {
         {
             return;
         }
-        self.say(|| format!("n{host} starts"));
-        self.kill_rest(host);
-        let seed = self.dice.number();
+        self.log(|| format!("n{host} starts"));
+        self.kill_leftovers(host);
+        let seed = self.rng.next_u64();
         self.hosts[host].start(self.network.networks, self.tune, seed);
-        self.check.started(self.time, host, &self.hosts[host].identity);
-        self.check.resumed(self.time, &self.hosts[host]);
-        self.programs_join(host);
+        self.check.on_start(self.time, host, &self.hosts[host].identity);
+        self.check.on_seat_start(self.time, &self.hosts[host]);
+        self.join_participants(host);
         self.handle(host, Event::Start);
         self.adopt(host);
-        self.seat(host);
+        self.start_replica(host);
         let seeds = self.seeds.iter().flat_map(|&seed| self.addresses(seed));
         self.discover(host, seeds.collect());
     }
@@ -445,7 +445,7 @@ impl World {
     /// Removes the seeds from all running agents, which can then find only the peers that they remember. Agents that
     /// start later get the seeds as usual.
     pub fn withdraw_seeds(&mut self) {
-        self.say(|| "the seeds are WITHDRAWN".to_owned());
+        self.log(|| "the seeds are WITHDRAWN".to_owned());
         (0..self.hosts.len()).for_each(|host| self.discover(host, Vec::new()));
     }
 
@@ -467,7 +467,7 @@ impl World {
         if std::mem::take(&mut self.hosts[host].suspended) {
             self.wake_runner(host);
         }
-        self.orphan(host);
+        self.stop_orphans(host);
         for id in self.hosts[host].conns.keys().copied().collect::<Vec<_>>() {
             self.close(host, id);
         }
@@ -483,49 +483,49 @@ impl World {
     pub fn replace(&mut self, host: usize) {
         self.power_off(host);
         self.hosts[host].replace();
-        self.vacate(host);
+        self.drop_replica(host);
     }
 
     /// Returns a backup of the machine.
     #[must_use]
     pub fn back_up(&self, host: usize) -> Backup {
-        Backup { disk: self.hosts[host].back_up(), seat: self.consensus.back_up(host) }
+        Backup { disk: self.hosts[host].back_up(), replica: self.consensus.back_up(host) }
     }
 
     /// Restores the machine from a backup, without starting it.
     pub fn restore(&mut self, host: usize, backup: Backup) {
         self.power_off(host);
         self.hosts[host].restore(backup.disk);
-        self.consensus.restore(host, backup.seat);
+        self.consensus.restore(host, backup.replica);
     }
 
     /// Kills the agent, as `kill -9` does. Unsynced writes may be lost, as in a power cut.
     pub fn crash(&mut self, host: usize) {
         if self.hosts[host].node.is_some() {
-            self.say(|| format!("n{host} CRASHES"));
-            self.hosts[host].disk.crash(&mut self.dice);
-            self.unseat(host);
+            self.log(|| format!("n{host} CRASHES"));
+            self.hosts[host].disk.crash(&mut self.rng);
+            self.end_seat(host);
             self.stop(host);
         }
     }
 
     /// Asks the agent to leave.
     pub fn leave(&mut self, host: usize) {
-        self.say(|| format!("n{host} is asked to leave"));
-        self.hosts[host].departs = true;
+        self.log(|| format!("n{host} is asked to leave"));
+        self.hosts[host].is_departing = true;
         self.handle(host, Event::Command(quorate_core::Command::Leave));
     }
 
     /// Forces a new cluster from the data of a host.
-    pub fn force(&mut self, host: usize) {
+    pub fn force_cluster(&mut self, host: usize) {
         self.handle(host, Event::Command(quorate_core::Command::Refound { ticket: u64::MAX }));
     }
 
     /// Stops the process for a while (SIGSTOP), or suspends the machine with all clocks that stop then.
     pub fn pause(&mut self, host: usize, span: Duration, suspended: bool) {
         if self.hosts[host].node.is_some() && self.hosts[host].paused.is_none() {
-            let how = if suspended { "SUSPENDED" } else { "PAUSED" };
-            self.say(|| format!("n{host} is {how} for {span:?}"));
+            let state = if suspended { "SUSPENDED" } else { "PAUSED" };
+            self.log(|| format!("n{host} is {state} for {span:?}"));
             self.hosts[host].suspended = suspended;
             self.hosts[host].paused = Some((self.time + span, Vec::new()));
             self.schedule(self.time + span, SimEvent::Resume { host });
@@ -536,7 +536,7 @@ impl World {
         if self.hosts[host].paused.as_ref().is_none_or(|(until, _)| *until > self.time) {
             return;
         }
-        self.say(|| format!("n{host} runs again"));
+        self.log(|| format!("n{host} runs again"));
         let (_, waiting) = self.hosts[host].paused.take().unwrap_or_default();
         if std::mem::take(&mut self.hosts[host].suspended) {
             self.wake_runner(host);
@@ -548,7 +548,7 @@ impl World {
 
     /// Ends all network faults, and delivers the stalled frames.
     pub fn heal(&mut self) {
-        self.say(|| "the networks HEAL".to_owned());
+        self.log(|| "the networks HEAL".to_owned());
         self.network.heal();
         self.flush();
     }
@@ -582,7 +582,7 @@ impl World {
 
     /// Whether all running agents know each other's newest report.
     #[must_use]
-    pub fn share_news(&self) -> bool {
+    pub fn have_newest_reports(&self) -> bool {
         let nodes = || self.hosts.iter().filter_map(|host| Some((&host.identity.name, host.node.as_ref()?)));
         nodes().all(|(name, node)| {
             let newest = node.newest_report(name);

@@ -8,23 +8,23 @@ use crate::{
     cgroup,
     failure::{Failure, is_booted},
     stop::{check_remains, refuse_lazy_unmount},
-    systemd::{ANSWER, Systemd, Unit},
+    systemd::{RESPONSE_TIMEOUT, Systemd, Unit},
 };
 
 /// Pause between two attempts to reach systemd.
-const AGAIN: Duration = Duration::from_millis(200);
+const RETRY_DELAY: Duration = Duration::from_millis(200);
 
-/// Starts a unit, and waits until it is active. A unit that is already active stays as it is. Calls `begun` before the
+/// Starts a unit, and waits until it is active. A unit that is already active stays as it is. Calls `on_begin` before the
 /// start. With `needs_proof`, refuses a unit that would leave other units behind.
 pub(crate) async fn start(
     name: &str,
     needs_proof: bool,
-    begun: impl FnOnce() -> io::Result<()>,
+    on_begin: impl FnOnce() -> io::Result<()>,
 ) -> Result<(), Failure> {
-    let nowhere = |why| Failure::NoSystemd { why: Box::new(why), booted: is_booted() };
-    let systemd = Systemd::connect().await.map_err(nowhere)?;
-    let unit = systemd.load(name).await.map_err(nowhere)?;
-    check(&unit, name).await?;
+    let no_systemd = |error| Failure::NoSystemd { cause: Box::new(error), booted: is_booted() };
+    let systemd = Systemd::connect().await.map_err(no_systemd)?;
+    let unit = systemd.load(name).await.map_err(no_systemd)?;
+    check_startable(&unit, name).await?;
     let parts = systemd.with_parts(name).await?;
     if needs_proof {
         check_wants(&systemd, &parts).await?;
@@ -33,7 +33,7 @@ pub(crate) async fn start(
         }
         if let Err(failure) = check_remains(&systemd, &parts).await {
             // The stop that follows fails as well, and keeps the instance here.
-            begun().map_err(Failure::Untold)?;
+            on_begin().map_err(Failure::NotifyFailed)?;
             return Err(failure);
         }
     }
@@ -44,9 +44,9 @@ pub(crate) async fn start(
     let _ = unit.order_before_agent().await;
     systemd.subscribe().await?;
     let mut jobs = systemd.jobs().await?;
-    begun().map_err(Failure::Untold)?;
+    on_begin().map_err(Failure::NotifyFailed)?;
     let job = unit.start().await?;
-    let result = jobs.end_of(&systemd, &job).await?;
+    let result = jobs.wait_for(&systemd, &job).await?;
     let state = unit.state().await?;
     let outcome = unit.outcome().await.unwrap_or_default();
     if needs_proof {
@@ -55,16 +55,18 @@ pub(crate) async fn start(
     if state.is_up() {
         return Ok(());
     }
-    if let Some(unmet) = &state.unmet {
-        return Err(Failure::Unmet(format!("{name} was not started: its condition {unmet} is not met on this node")));
+    if let Some(unmet) = &state.unmet_condition {
+        return Err(Failure::UnmetCondition(format!(
+            "{name} was not started: its condition {unmet} is not met on this node"
+        )));
     }
-    Err(Failure::State(match result.as_deref() {
+    Err(Failure::UnexpectedState(match result.as_deref() {
         Some("done") if state.active == "inactive" => {
             format!("{name} ended as soon as it was started: if that is intended, set RemainAfterExit=yes in the unit")
         }
-        Some("done" | "failed") | None => state.in_words(name, &outcome),
+        Some("done" | "failed") | None => state.describe(name, &outcome),
         Some("assert") => {
-            return Err(Failure::Unmet(format!(
+            return Err(Failure::UnmetCondition(format!(
                 "{name} was not started: an assertion in its file is not met on this node"
             )));
         }
@@ -85,14 +87,14 @@ async fn reset_clean_failures(systemd: &Systemd, parts: &[String]) -> Result<(),
 }
 
 /// Checks that the cluster may start the unit.
-async fn check(unit: &Unit<'_>, name: &str) -> Result<(), Failure> {
+async fn check_startable(unit: &Unit<'_>, name: &str) -> Result<(), Failure> {
     let state = unit.state().await?;
     match state.load.as_str() {
         "loaded" if state.is_enabled() => Err(Failure::Enabled(name.to_owned())),
         "loaded" => Ok(()),
         "not-found" => Err(Failure::Missing(name.to_owned())),
         "masked" => Err(Failure::Masked(name.to_owned())),
-        _ => Err(Failure::NotLoaded { unit: name.to_owned(), why: state.load_error }),
+        _ => Err(Failure::NotLoaded { unit: name.to_owned(), reason: state.load_error }),
     }
 }
 
@@ -101,8 +103,8 @@ async fn check_wants(systemd: &Systemd, parts: &[String]) -> Result<(), Failure>
     for part in parts {
         let mut seen = BTreeSet::new();
         // Each unit, and whether only targets lead to it.
-        let mut open = vec![(part.clone(), true)];
-        while let Some((name, is_member)) = open.pop() {
+        let mut pending = vec![(part.clone(), true)];
+        while let Some((name, is_member)) = pending.pop() {
             if !seen.insert((name.clone(), is_member)) {
                 continue;
             }
@@ -113,13 +115,13 @@ async fn check_wants(systemd: &Systemd, parts: &[String]) -> Result<(), Failure>
                 continue;
             }
             if !is_root && !is_up && (name.ends_with(".mount") || is_member && name.ends_with(".service")) {
-                return Err(Failure::Unmet(format!(
+                return Err(Failure::UnmetCondition(format!(
                     "{part} would start {name}, which stays after a move: give that PartOf={part}, or make it an earlier member of the group"
                 )));
             }
             let has_members = is_member && is_target && name != "network-online.target";
-            open.extend(state.wants.into_iter().map(|name| (name, has_members)));
-            open.extend(state.triggers.into_iter().filter(|_| is_root || !is_up).map(|name| (name, false)));
+            pending.extend(state.wants.into_iter().map(|name| (name, has_members)));
+            pending.extend(state.triggers.into_iter().filter(|_| is_root || !is_up).map(|name| (name, false)));
         }
     }
     Ok(())
@@ -137,23 +139,23 @@ pub(crate) async fn probe(name: &str, needs_proof: bool) -> Result<(), Failure> 
             return Ok(());
         }
     }
-    Err(Failure::State(format!("{name} is not active")))
+    Err(Failure::UnexpectedState(format!("{name} is not active")))
 }
 
 /// Succeeds if the unit stays active for `hold`. A short outage of systemd is not a failure of the unit: systemd may
 /// re-execute itself, as it does in an upgrade.
 pub(crate) async fn watch(name: &str, hold: Duration) -> Result<(), Failure> {
-    let end = Instant::now() + hold;
+    let deadline = Instant::now() + hold;
     loop {
-        match timeout_at(end + ANSWER, look(name, end)).await {
-            Ok(Err(trouble)) if trouble.is_trouble() && Instant::now() < end => sleep(AGAIN).await,
-            Ok(done) => return done,
-            Err(_) => return Err(Failure::Lost),
+        match timeout_at(deadline + RESPONSE_TIMEOUT, watch_until(name, deadline)).await {
+            Ok(Err(failure)) if failure.is_bus_error() && Instant::now() < deadline => sleep(RETRY_DELAY).await,
+            Ok(result) => return result,
+            Err(_) => return Err(Failure::Disconnected),
         }
     }
 }
 
-async fn look(name: &str, end: Instant) -> Result<(), Failure> {
+async fn watch_until(name: &str, deadline: Instant) -> Result<(), Failure> {
     let systemd = Systemd::connect().await?;
     systemd.subscribe().await?;
     let unit = systemd.load(name).await?;
@@ -161,15 +163,15 @@ async fn look(name: &str, end: Instant) -> Result<(), Failure> {
     loop {
         let state = unit.state().await?;
         if !state.is_up() {
-            return Err(Failure::State(state.in_words(name, &unit.outcome().await.unwrap_or_default())));
+            return Err(Failure::UnexpectedState(state.describe(name, &unit.outcome().await.unwrap_or_default())));
         }
         // systemd keeps a target active when somebody unmounts its part.
         for mount in state.wants.iter().filter(|unit| unit.ends_with(".mount") && state.parts.contains(unit)) {
             if systemd.load(mount).await?.state().await?.is_down() {
-                return Err(Failure::State(format!("{mount}, a part of {name}, is not mounted")));
+                return Err(Failure::UnexpectedState(format!("{mount}, a part of {name}, is not mounted")));
             }
         }
-        match timeout_at(end, changes.next()).await {
+        match timeout_at(deadline, changes.next()).await {
             Ok(changed) => changed?,
             Err(_) => return Ok(()),
         }

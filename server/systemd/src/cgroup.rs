@@ -9,15 +9,15 @@ use std::{
 const ROOTS: [&str; 2] = ["/sys/fs/cgroup", "/sys/fs/cgroup/unified"];
 
 /// The folders of unit files. A link to another file there is an alias of that unit.
-const FILES: [&str; 4] =
+const UNIT_FOLDERS: [&str; 4] =
     ["/etc/systemd/system", "/run/systemd/system", "/usr/lib/systemd/system", "/lib/systemd/system"];
 
 /// Returns the name under which systemd runs a unit, as far as the unit files show it.
-pub(crate) fn own_name(unit: &str) -> String {
-    linked(&FILES.map(Path::new), unit).unwrap_or_else(|| unit.to_owned())
+pub(crate) fn primary_name(unit: &str) -> String {
+    alias_target(&UNIT_FOLDERS.map(Path::new), unit).unwrap_or_else(|| unit.to_owned())
 }
 
-fn linked(folders: &[&Path], unit: &str) -> Option<String> {
+fn alias_target(folders: &[&Path], unit: &str) -> Option<String> {
     let target = folders.iter().find_map(|folder| fs::read_link(folder.join(unit)).ok())?;
     let name = target.file_name()?.to_str()?.to_owned();
     (name != "null").then_some(name)
@@ -25,7 +25,7 @@ fn linked(folders: &[&Path], unit: &str) -> Option<String> {
 
 /// Kills all processes of a unit. Without cgroup v2, that is left to systemd.
 pub(crate) fn kill(unit: &str) {
-    for folder in all(unit) {
+    for folder in cgroups(unit) {
         // The remaining processes show whether this worked.
         let _ = fs::write(folder.join("cgroup.kill"), "1");
     }
@@ -33,23 +33,23 @@ pub(crate) fn kill(unit: &str) {
 
 /// Whether a process of a unit is left.
 pub(crate) fn is_populated(unit: &str) -> bool {
-    all(unit).iter().any(|folder| has_processes(folder))
+    cgroups(unit).iter().any(|folder| has_processes(folder))
 }
 
-fn all(unit: &str) -> Vec<PathBuf> {
-    ROOTS.iter().flat_map(|root| folders(Path::new(root), unit)).collect()
+fn cgroups(unit: &str) -> Vec<PathBuf> {
+    ROOTS.iter().flat_map(|root| find_cgroups(Path::new(root), unit)).collect()
 }
 
 /// Finds the control groups of a unit. Searches only in slices, which may be nested: groups elsewhere belong to a
 /// user's own systemd or to a container.
-fn folders(root: &Path, unit: &str) -> Vec<PathBuf> {
+fn find_cgroups(root: &Path, unit: &str) -> Vec<PathBuf> {
     let mut found = Vec::new();
     for entry in fs::read_dir(root).into_iter().flatten().flatten() {
         let name = entry.file_name();
         if name == unit {
             found.push(entry.path());
         } else if name.to_string_lossy().ends_with(".slice") {
-            found.extend(folders(&entry.path(), unit));
+            found.extend(find_cgroups(&entry.path(), unit));
         }
     }
     found
@@ -65,17 +65,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_link_is_another_name() {
+    fn symlink_resolves_alias() {
         let root = tempfile::tempdir().unwrap();
         std::os::unix::fs::symlink("/lib/systemd/system/ssh.service", root.path().join("sshd.service")).unwrap();
         std::os::unix::fs::symlink("/dev/null", root.path().join("off.service")).unwrap();
-        let linked = |unit| linked(&[Path::new("/nowhere"), root.path()], unit);
+        let linked = |unit| alias_target(&[Path::new("/nowhere"), root.path()], unit);
         assert_eq!(linked("sshd.service").as_deref(), Some("ssh.service"));
         assert_eq!((linked("ssh.service"), linked("off.service")), (None, None));
     }
 
     #[test]
-    fn a_unit_is_found_in_slices_and_nowhere_else() {
+    fn cgroup_is_found_only_in_slices() {
         let root = tempfile::tempdir().unwrap();
         let make = |path: &str, events: &str| {
             let folder = root.path().join(path);
@@ -86,10 +86,10 @@ mod tests {
         let own = make("system.slice/system-a.slice/a@1.service", "populated 1\nfrozen 0\n");
         make("user.slice/user-1.slice/user@1.service/app.slice/a@1.service", "populated 1\n");
         make("system.slice/a@1.service.d", "populated 1\n");
-        let found = folders(root.path(), "a@1.service");
+        let found = find_cgroups(root.path(), "a@1.service");
         assert_eq!(found, [own]);
         assert!(has_processes(&found[0]));
         assert!(!has_processes(&make("system.slice/b.service", "populated 0\n")));
-        assert!(folders(root.path(), "c.service").is_empty());
+        assert!(find_cgroups(root.path(), "c.service").is_empty());
     }
 }

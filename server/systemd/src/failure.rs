@@ -18,35 +18,35 @@ pub enum Failure {
     #[error("cannot start: {0}")]
     Runtime(io::Error),
     /// The system bus cannot be reached.
-    #[error("the system bus at {address} cannot be reached: {why}")]
+    #[error("the system bus at {address} cannot be reached: {reason}")]
     NoBus {
         /// The address of the bus.
         address: String,
         /// The cause.
-        why: String,
+        reason: String,
     },
     /// There is no systemd to start anything.
-    #[error("{why}{}", if *.booted { "" } else { " (this machine was not booted with systemd)" })]
+    #[error("{cause}{}", if *.booted { "" } else { " (this machine was not booted with systemd)" })]
     NoSystemd {
         /// The cause.
-        why: Box<Failure>,
+        cause: Box<Failure>,
         /// Whether systemd has started this machine.
         booted: bool,
     },
     /// The runner cannot be notified of the start, so the unit is not started.
     #[error("its runner cannot be told that it is started: {0}")]
-    Untold(io::Error),
+    NotifyFailed(io::Error),
     /// systemd refuses a request.
-    #[error("systemd, asked for {what}: {why}")]
+    #[error("systemd, asked for {method}: {error}")]
     Refused {
         /// The request.
-        what: &'static str,
+        method: &'static str,
         /// The error from systemd or the bus.
-        why: zbus::Error,
+        error: zbus::Error,
     },
     /// The connection broke or timed out.
     #[error("the system bus does not answer any more")]
-    Lost,
+    Disconnected,
     /// There is no such unit.
     #[error("there is no unit {0} on this node")]
     Missing(String),
@@ -54,39 +54,42 @@ pub enum Failure {
     #[error("{0} is masked on this node, so it cannot be started: systemctl unmask {0}")]
     Masked(String),
     /// The unit cannot be loaded.
-    #[error("{unit} cannot be loaded: {why}")]
+    #[error("{unit} cannot be loaded: {reason}")]
     NotLoaded {
         /// The unit.
         unit: String,
         /// The error from systemd.
-        why: String,
+        reason: String,
     },
     /// The unit is enabled, so systemd would start it on its own.
     #[error("{0} is enabled on this node, so systemd would start it without asking Quorate: systemctl disable {0}")]
     Enabled(String),
     /// A requirement in the unit's file is not met on this node. The text describes it.
     #[error("{0}")]
-    Unmet(String),
+    UnmetCondition(String),
     /// The unit is not in the expected state. The text describes its state.
     #[error("{0}")]
-    State(String),
+    UnexpectedState(String),
 }
 
 impl Failure {
     /// Whether the unit cannot be started on this node in its present configuration.
     #[must_use]
     pub fn is_unavailable(&self) -> bool {
-        matches!(self, Self::NoSystemd { .. } | Self::Missing(_) | Self::Masked(_) | Self::Enabled(_) | Self::Unmet(_))
+        matches!(
+            self,
+            Self::NoSystemd { .. } | Self::Missing(_) | Self::Masked(_) | Self::Enabled(_) | Self::UnmetCondition(_)
+        )
     }
 
     /// Returns whether systemd runs this machine, but cannot be queried.
     #[must_use]
     pub fn is_temporary(&self) -> bool {
-        self.is_trouble() && is_booted()
+        self.is_bus_error() && is_booted()
     }
 
     /// Whether the communication with systemd failed, so that the state of the unit is unknown.
-    pub(crate) fn is_trouble(&self) -> bool {
-        matches!(self, Self::NoBus { .. } | Self::Refused { .. } | Self::Lost)
+    pub(crate) fn is_bus_error(&self) -> bool {
+        matches!(self, Self::NoBus { .. } | Self::Refused { .. } | Self::Disconnected)
     }
 }

@@ -35,14 +35,14 @@ pub const TEMPORARY_FAILURE: u8 = 75;
 /// The environment variable that names a file. While that exists, a stop is judged as for a service with fencing.
 pub const FENCING_FILE: &str = "QUORATE_FENCING_FILE";
 
-/// Runs the command that the arguments name, as [`Verb::arguments`] builds them. Calls `begun` before a unit is
+/// Runs the command that the arguments name, as [`Verb::arguments`] builds them. Calls `on_begin` before a unit is
 /// started, and starts nothing if that fails. `check` verifies the stops of mounts.
 ///
 /// # Errors
 /// [`Failure`], with a message for users.
 pub fn main(
     arguments: impl Iterator<Item = String>,
-    begun: impl FnOnce() -> io::Result<()>,
+    on_begin: impl FnOnce() -> io::Result<()>,
     check: Option<impl MountCheck>,
 ) -> Result<(), Failure> {
     let (verb, unit) = verb::parse(&arguments.collect::<Vec<_>>()).ok_or(Failure::Usage)?;
@@ -50,7 +50,7 @@ pub fn main(
     let has_fencing = env::var_os(FENCING_FILE).is_some_and(|file| Path::new(&file).exists());
     let action = async {
         match verb {
-            Verb::Start | Verb::Acquire => action::start(&unit, verb == Verb::Acquire, begun).await,
+            Verb::Start | Verb::Acquire => action::start(&unit, verb == Verb::Acquire, on_begin).await,
             Verb::Watch(hold) => action::watch(&unit, hold).await,
             Verb::Probe | Verb::StrictProbe => action::probe(&unit, verb == Verb::StrictProbe).await,
             Verb::Stop if !has_fencing => stop::stop(&systemd::Systemd::connect().await?, &unit).await,

@@ -7,7 +7,7 @@ use tokio::{runtime::Builder, time::timeout};
 use crate::{
     failure::{Failure, is_booted},
     state::Mount,
-    systemd::{ANSWER, Systemd},
+    systemd::{RESPONSE_TIMEOUT, Systemd},
 };
 
 /// Returns the sources of those mount units that systemd describes within 5 s. Blocks.
@@ -25,7 +25,7 @@ pub fn mounts(units: &[String]) -> BTreeMap<String, Mount> {
         }
     };
     let runtime = (!units.is_empty()).then(|| Builder::new_current_thread().enable_all().build().ok()).flatten();
-    runtime.and_then(|runtime| runtime.block_on(async { timeout(ANSWER, read).await.ok() }));
+    runtime.and_then(|runtime| runtime.block_on(async { timeout(RESPONSE_TIMEOUT, read).await.ok() }));
     mounts
 }
 
@@ -36,7 +36,7 @@ pub fn order_mount_before_agent(mount_point: &Path) {
     let order = async { Systemd::connect().await?.load(&name).await?.order_before_agent().await };
     if let Ok(runtime) = Builder::new_current_thread().enable_all().build() {
         // This fails if an earlier start has done it, or if the agent has no unit.
-        let _ = runtime.block_on(async { timeout(ANSWER, order).await });
+        let _ = runtime.block_on(async { timeout(RESPONSE_TIMEOUT, order).await });
     }
 }
 
@@ -83,5 +83,8 @@ pub(crate) async fn record(name: &str, check: &impl MountCheck) {
 /// Fails while this node uses a file system of a unit that has stopped, or of its parts.
 pub(crate) async fn check_unmounted(name: &str, check: &impl MountCheck) -> Result<(), Failure> {
     let mounts = mounts_of(name).await?;
-    mounts.iter().try_for_each(|mount| check.check_unmounted(&mount.device, &mount.folder)).map_err(Failure::State)
+    mounts
+        .iter()
+        .try_for_each(|mount| check.check_unmounted(&mount.device, &mount.folder))
+        .map_err(Failure::UnexpectedState)
 }

@@ -9,8 +9,8 @@ pub(crate) type Properties = HashMap<String, OwnedVariant>;
 
 /// The state of a unit.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
-pub(crate) struct State {
-    /// `loaded`, `not-found`, `masked`, `bad-setting`, `error`, ...
+pub(crate) struct UnitState {
+    /// `loaded`, `negated-result`, `masked`, `bad-setting`, `error`, ...
     pub load: String,
     /// The reason why it cannot be loaded.
     pub load_error: String,
@@ -25,7 +25,7 @@ pub(crate) struct State {
     /// Whether it has a queued job, which may be waiting for another unit.
     pub queued: bool,
     /// The condition in its file that prevented its last start, if any.
-    pub unmet: Option<String>,
+    pub unmet_condition: Option<String>,
     /// The units that start before it.
     pub after: Vec<String>,
     /// The units that must end with it: those with `PartOf=` or `BindsTo=` on it, and those that it triggers.
@@ -70,27 +70,28 @@ pub struct Mount {
     pub folder: PathBuf,
 }
 
-impl State {
+impl UnitState {
     pub(crate) fn of(properties: &Properties) -> Self {
         let load_error = match properties.get("LoadError").map(|value| &**value) {
             // The name of an error, and its message.
             Some(Variant::Structure(error)) => error.fields().get(1).map(string).unwrap_or_default(),
             _ => String::new(),
         };
-        let units = |names: &[&str]| names.iter().flat_map(|name| list(properties, name)).map(string).collect();
+        let units =
+            |names: &[&str]| names.iter().flat_map(|name| list_property(properties, name)).map(string).collect();
         Self {
-            load: text(properties, "LoadState"),
+            load: string_property(properties, "LoadState"),
             load_error,
             after: units(&["After"]),
             parts: units(&["ConsistsOf", "BoundBy", "PropagatesStopTo", "Triggers"]),
             wants: units(&["Wants", "Requires", "BindsTo", "Upholds"]),
             triggers: units(&["Triggers", "OnFailure", "OnSuccess"]),
-            file: text(properties, "UnitFileState"),
-            active: text(properties, "ActiveState"),
-            sub: text(properties, "SubState"),
-            id: text(properties, "Id"),
+            file: string_property(properties, "UnitFileState"),
+            active: string_property(properties, "ActiveState"),
+            sub: string_property(properties, "SubState"),
+            id: string_property(properties, "Id"),
             queued: is_queued(properties),
-            unmet: unmet(properties),
+            unmet_condition: unmet_condition(properties),
         }
     }
 
@@ -115,11 +116,11 @@ impl State {
     }
 
     /// Describes the state of a unit that should be active.
-    pub(crate) fn in_words(&self, unit: &str, outcome: &Outcome) -> String {
+    pub(crate) fn describe(&self, unit: &str, outcome: &Outcome) -> String {
         match self.active.as_str() {
-            "failed" => format!("{unit} failed: {}", outcome.in_words()),
+            "failed" => format!("{unit} failed: {}", outcome.describe()),
             "activating" if self.sub.starts_with("auto-restart") => {
-                format!("{unit} failed, and systemd starts it again by itself: {}", outcome.in_words())
+                format!("{unit} failed, and systemd starts it again by itself: {}", outcome.describe())
             }
             "inactive" if self.queued => format!("{unit} waits for another unit"),
             "inactive" => format!("{unit} is inactive: the unit ended by itself, or was stopped outside Quorate"),
@@ -136,7 +137,7 @@ impl Outcome {
         };
         let value = |name: &str| properties.get(name).map(|value| &**value);
         let remains_active = matches!(value("RemainAfterExit"), Some(Variant::Bool(true)));
-        let is_oneshot = remains_active || text(properties, "Type") == "oneshot";
+        let is_oneshot = remains_active || string_property(properties, "Type") == "oneshot";
         let main_end =
             if let Some(Variant::U64(time @ 1..)) = value("ExecMainExitTimestampMonotonic") { *time } else { u64::MAX };
         // After a crash, `ExecStop=` usually fails because there is nothing left to stop.
@@ -150,7 +151,7 @@ impl Outcome {
             && commands(properties, "ExecStop").next().is_some()
             && commands(properties, "ExecStopPost").next().is_none();
         let (code, status) = (number("ExecMainCode"), number("ExecMainStatus"));
-        let result = text(properties, "Result");
+        let result = string_property(properties, "Result");
         let stop_commands = || commands(properties, "ExecStop").chain(commands(properties, "ExecStopPost"));
         let has_other_cause = result != "exit-code" || matches!((code, status), (1, 1..));
         let may_hide_stop_error = stop_commands().next().is_some()
@@ -179,7 +180,7 @@ impl Outcome {
         self.has_stop_error || self.is_oneshot && (self.needs_stop || (self.code, self.status) == (1, 0))
     }
 
-    fn in_words(&self) -> String {
+    fn describe(&self) -> String {
         let result = if self.result.is_empty() { "no reason is known" } else { &self.result };
         match (self.code, self.status) {
             // CLD_EXITED, CLD_KILLED, CLD_DUMPED.
@@ -200,7 +201,7 @@ fn is_queued(properties: &Properties) -> bool {
 
 /// Returns the condition that was not met. The fields of a condition are its kind, whether one of several is enough,
 /// whether it is negated, its parameter, and its result, which is negative if it was not met.
-fn unmet(properties: &Properties) -> Option<String> {
+fn unmet_condition(properties: &Properties) -> Option<String> {
     if !matches!(properties.get("ConditionResult").map(|value| &**value), Some(Variant::Bool(false))) {
         return None;
     }
@@ -208,8 +209,8 @@ fn unmet(properties: &Properties) -> Option<String> {
     // Before the first attempt to start the unit, the result is also false, but no condition was evaluated.
     conditions.iter().find_map(|condition| {
         let Variant::Structure(condition) = condition else { return None };
-        let [kind, _, Variant::Bool(not), about, Variant::I32(..0)] = condition.fields() else { return None };
-        Some(format!("{}={}{}", string(kind), if *not { "!" } else { "" }, string(about)))
+        let [kind, _, Variant::Bool(negated), parameter, Variant::I32(..0)] = condition.fields() else { return None };
+        Some(format!("{}={}{}", string(kind), if *negated { "!" } else { "" }, string(parameter)))
     })
 }
 
@@ -224,7 +225,7 @@ struct Command {
 }
 
 fn commands(properties: &Properties, name: &str) -> impl Iterator<Item = Command> {
-    list(properties, name).into_iter().filter_map(|command| {
+    list_property(properties, name).into_iter().filter_map(|command| {
         let Variant::Structure(command) = command else { return None };
         // Path, arguments, prefix, two start times, two end times, pid, `si_code` and `si_status`.
         let [_, _, Variant::Bool(may_fail), _, Variant::U64(start), .., Variant::I32(code), Variant::I32(status)] =
@@ -238,19 +239,22 @@ fn commands(properties: &Properties, name: &str) -> impl Iterator<Item = Command
 
 /// Returns the start times of the commands that have exited with an error that counts, or that a signal has ended.
 fn failed_commands(properties: &Properties, name: &str, counts_signal: bool) -> impl Iterator<Item = u64> {
-    let has_failed =
-        move |one: &Command| matches!(one.exit, (1, 1..)) || counts_signal && matches!(one.exit, (2 | 3, _));
-    commands(properties, name).filter(move |one| !one.may_fail && has_failed(one)).map(|one| one.start)
+    let has_failed = move |command: &Command| {
+        matches!(command.exit, (1, 1..)) || counts_signal && matches!(command.exit, (2 | 3, _))
+    };
+    commands(properties, name)
+        .filter(move |command| !command.may_fail && has_failed(command))
+        .map(|command| command.start)
 }
 
-fn list<'a>(properties: &'a Properties, name: &str) -> Vec<&'a Variant<'static>> {
+fn list_property<'a>(properties: &'a Properties, name: &str) -> Vec<&'a Variant<'static>> {
     match properties.get(name).map(|value| &**value) {
         Some(Variant::Array(items)) => items.iter().collect(),
         _ => Vec::new(),
     }
 }
 
-pub(crate) fn text(properties: &Properties, name: &str) -> String {
+pub(crate) fn string_property(properties: &Properties, name: &str) -> String {
     properties.get(name).map(|value| string(value)).unwrap_or_default()
 }
 
@@ -267,53 +271,57 @@ mod tests {
 
     use super::*;
 
-    fn state(active: &str, sub: &str) -> State {
-        State { active: active.to_owned(), sub: sub.to_owned(), ..State::default() }
+    fn state(active: &str, sub: &str) -> UnitState {
+        UnitState { active: active.to_owned(), sub: sub.to_owned(), ..UnitState::default() }
     }
 
     #[test]
-    fn a_unit_that_is_not_up_says_why() {
-        let says = |active: &str, sub: &str, result: &str, code, status| {
+    fn inactive_unit_is_described_with_reason() {
+        let describe = |active: &str, sub: &str, result: &str, code, status| {
             let outcome = Outcome { result: result.to_owned(), code, status, ..Outcome::default() };
-            state(active, sub).in_words("a.service", &outcome)
+            state(active, sub).describe("a.service", &outcome)
         };
         assert_eq!(
-            says("failed", "failed", "exit-code", 1, 3),
+            describe("failed", "failed", "exit-code", 1, 3),
             "a.service failed: exit-code (its main process exited with 3)"
         );
         assert_eq!(
-            says("activating", "auto-restart", "signal", 2, 9),
+            describe("activating", "auto-restart", "signal", 2, 9),
             "a.service failed, and systemd starts it again by itself: signal (its main process ended by signal 9)"
         );
-        assert_eq!(says("failed", "failed", "resources", 0, 0), "a.service failed: resources");
-        assert_eq!(says("deactivating", "stop-sigterm", "success", 0, 0), "a.service is deactivating (stop-sigterm)");
+        assert_eq!(describe("failed", "failed", "resources", 0, 0), "a.service failed: resources");
+        assert_eq!(
+            describe("deactivating", "stop-sigterm", "success", 0, 0),
+            "a.service is deactivating (stop-sigterm)"
+        );
     }
 
     #[test]
-    fn a_unit_that_is_to_be_started_is_not_down() {
-        let of = |number: u32| {
+    fn unit_with_queued_job_is_not_down() {
+        let parse = |number: u32| {
             let job = Variant::Structure(Structure::from((number, ObjectPath::from_static_str("/").unwrap())));
             let active = Variant::from("inactive");
             let properties = [("ActiveState", active), ("Job", job)];
-            State::of(&properties.map(|(name, value)| (name.to_owned(), value.try_into().unwrap())).into())
+            UnitState::of(&properties.map(|(name, value)| (name.to_owned(), value.try_into().unwrap())).into())
         };
-        assert!(of(0).is_down());
-        assert!(!of(7).is_down() && !of(7).is_up());
+        assert!(parse(0).is_down());
+        assert!(!parse(7).is_down() && !parse(7).is_up());
     }
 
     #[test]
-    fn the_condition_that_is_not_met_is_named() {
-        let of = |met: bool, found: i32| {
-            let conditions = vec![("ConditionPathExists", false, true, "/run/a", found)];
+    fn unmet_condition_is_named() {
+        let parse = |met: bool, result: i32| {
+            let conditions = vec![("ConditionPathExists", false, true, "/run/a", result)];
             let properties = [("ConditionResult", Variant::from(met)), ("Conditions", Variant::from(conditions))];
-            State::of(&properties.map(|(name, value)| (name.to_owned(), value.try_into().unwrap())).into()).unmet
+            UnitState::of(&properties.map(|(name, value)| (name.to_owned(), value.try_into().unwrap())).into())
+                .unmet_condition
         };
-        assert_eq!(of(false, -1).as_deref(), Some("ConditionPathExists=!/run/a"));
-        assert_eq!((of(true, 1), of(false, 0)), (None, None));
+        assert_eq!(parse(false, -1).as_deref(), Some("ConditionPathExists=!/run/a"));
+        assert_eq!((parse(true, 1), parse(false, 0)), (None, None));
     }
 
     #[test]
-    fn what_is_under_way_is_neither_up_nor_down() {
+    fn transitional_state_is_neither_up_nor_down() {
         assert!(state("active", "running").is_up() && state("reloading", "reload").is_up());
         assert!(state("inactive", "dead").is_down() && state("failed", "failed").is_down());
         for active in ["activating", "deactivating", "maintenance", ""] {

@@ -11,9 +11,9 @@ use crate::{
 };
 
 /// Interval between two checks whether a unit has ended.
-const ROUND: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// Time in which a kill by systemd must have had its effect.
-const KILL_EFFECT: Duration = Duration::from_secs(1);
+const KILL_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Stops a unit, and waits until nothing of it and its parts is left.
 pub(crate) async fn stop(systemd: &Systemd, name: &str) -> Result<(), Failure> {
@@ -22,10 +22,13 @@ pub(crate) async fn stop(systemd: &Systemd, name: &str) -> Result<(), Failure> {
         systemd.subscribe().await?;
         let mut jobs = systemd.jobs().await?;
         let job = unit.stop().await?;
-        jobs.end_of(systemd, &job).await?;
+        jobs.wait_for(systemd, &job).await?;
         let state = unit.state().await?;
         if !state.is_down() {
-            return Err(Failure::State(format!("{name} was stopped, and is {} ({})", state.active, state.sub)));
+            return Err(Failure::UnexpectedState(format!(
+                "{name} was stopped, and is {} ({})",
+                state.active, state.sub
+            )));
         }
     }
     for name in systemd.with_parts(name).await? {
@@ -36,7 +39,7 @@ pub(crate) async fn stop(systemd: &Systemd, name: &str) -> Result<(), Failure> {
 
 /// Waits for the end of a unit. Stops it only if systemd is not doing so, since systemd knows the order.
 async fn await_end(systemd: &Systemd, name: &str) -> Result<(), Failure> {
-    let (unit, mut was_asked) = (systemd.load(name).await?, false);
+    let (unit, mut stop_requested) = (systemd.load(name).await?, false);
     loop {
         let state = unit.state().await?;
         if state.is_down() {
@@ -46,12 +49,15 @@ async fn await_end(systemd: &Systemd, name: &str) -> Result<(), Failure> {
             }
             cgroup::kill(&state.id);
         } else if state.active == "activating" || state.is_up() && !state.queued {
-            if std::mem::replace(&mut was_asked, true) && !state.queued {
-                return Err(Failure::State(format!("{name} was stopped, and is {} ({})", state.active, state.sub)));
+            if std::mem::replace(&mut stop_requested, true) && !state.queued {
+                return Err(Failure::UnexpectedState(format!(
+                    "{name} was stopped, and is {} ({})",
+                    state.active, state.sub
+                )));
             }
             unit.stop().await?;
         }
-        sleep(ROUND).await;
+        sleep(POLL_INTERVAL).await;
     }
 }
 
@@ -62,7 +68,7 @@ pub(crate) async fn release(name: &str) -> Result<(), Failure> {
     for name in systemd.with_parts(name).await? {
         let unit = systemd.load(&name).await?;
         if unit.state().await?.has_lost_its_file() {
-            return Err(Failure::State(format!(
+            return Err(Failure::UnexpectedState(format!(
                 "the file of {name} is gone, and with it the stop command: restore it"
             )));
         }
@@ -71,7 +77,7 @@ pub(crate) async fn release(name: &str) -> Result<(), Failure> {
         }
         let is_starting = async || Ok::<_, Failure>(unit.state().await?.active == "activating");
         while is_starting().await? && unit.outcome().await?.remains_active {
-            sleep(ROUND).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
     stop(&systemd, name).await?;
@@ -81,7 +87,9 @@ pub(crate) async fn release(name: &str) -> Result<(), Failure> {
 /// Fails for a mount whose stop succeeds while the file system is in use.
 pub(crate) async fn refuse_lazy_unmount(unit: &Unit<'_>, name: &str) -> Result<(), Failure> {
     if name.ends_with(".mount") && unit.outcome().await?.unmounts_lazily {
-        return Err(Failure::Unmet(format!("{name} has LazyUnmount=yes, so its stop proves nothing: remove that")));
+        return Err(Failure::UnmetCondition(format!(
+            "{name} has LazyUnmount=yes, so its stop proves nothing: remove that"
+        )));
     }
     Ok(())
 }
@@ -90,7 +98,7 @@ pub(crate) async fn refuse_lazy_unmount(unit: &Unit<'_>, name: &str) -> Result<(
 pub(crate) async fn check_remains(systemd: &Systemd, names: &[String]) -> Result<(), Failure> {
     for name in names {
         if systemd.load(name).await?.is_suspect().await? {
-            return Err(Failure::State(format!(
+            return Err(Failure::UnexpectedState(format!(
                 "the stop command of {name} has failed or has not run; release it by hand, then `systemctl reset-failed`"
             )));
         }
@@ -115,22 +123,22 @@ pub(crate) async fn release_or_kill(name: &str) -> Result<(), Failure> {
         }
         Ok::<_, Failure>(())
     };
-    kill_daemons.await.inspect_err(|_| cgroup::kill(&cgroup::own_name(name)))?;
+    kill_daemons.await.inspect_err(|_| cgroup::kill(&cgroup::primary_name(name)))?;
     release(name).await
 }
 
 /// Kills all processes of a unit and its parts, first without the bus.
 pub(crate) async fn kill(name: &str) -> Result<(), Failure> {
-    cgroup::kill(&cgroup::own_name(name));
+    cgroup::kill(&cgroup::primary_name(name));
     let systemd = Systemd::connect().await?;
     for name in systemd.with_parts(name).await? {
-        kill_one(&systemd, &name).await?;
+        kill_unit(&systemd, &name).await?;
     }
     Ok(())
 }
 
 /// Kills the processes of a unit until none is left. A job that stops it keeps systemd from starting it again.
-async fn kill_one(systemd: &Systemd, name: &str) -> Result<(), Failure> {
+async fn kill_unit(systemd: &Systemd, name: &str) -> Result<(), Failure> {
     let unit = systemd.load(name).await?;
     loop {
         let state = unit.state().await?;
@@ -140,7 +148,7 @@ async fn kill_one(systemd: &Systemd, name: &str) -> Result<(), Failure> {
         unit.stop().await?;
         unit.kill().await;
         cgroup::kill(&state.id);
-        sleep(ROUND).await;
+        sleep(POLL_INTERVAL).await;
     }
 }
 
@@ -154,7 +162,7 @@ async fn kill_before_cleanup(systemd: &Systemd, name: &str) -> Result<(), Failur
         } else if state.sub == "stop-post" {
             killed_at = Some(Instant::now());
         } else if let Some(time) = killed_at {
-            if time.elapsed() > KILL_EFFECT {
+            if time.elapsed() > KILL_TIMEOUT {
                 break;
             }
         } else {
@@ -162,7 +170,7 @@ async fn kill_before_cleanup(systemd: &Systemd, name: &str) -> Result<(), Failur
             unit.kill().await;
             killed_at = Some(Instant::now());
         }
-        sleep(ROUND).await;
+        sleep(POLL_INTERVAL).await;
     }
-    kill_one(systemd, name).await
+    kill_unit(systemd, name).await
 }

@@ -13,7 +13,7 @@ use zbus::{
 
 use crate::{
     failure::Failure,
-    state::{Mount, Outcome, Properties, State, text},
+    state::{Mount, Outcome, Properties, UnitState, string_property},
 };
 
 const NAME: &str = "org.freedesktop.systemd1";
@@ -23,9 +23,9 @@ const PROPERTIES: &str = "org.freedesktop.DBus.Properties";
 /// The address of the system bus, unless `DBUS_SYSTEM_BUS_ADDRESS` overrides it.
 const ADDRESS: &str = "unix:path=/var/run/dbus/system_bus_socket";
 /// Timeout for the responses of the bus and of systemd.
-pub(crate) const ANSWER: Duration = Duration::from_secs(5);
+pub(crate) const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Interval of checks whether a job still exists. The signal of its end may be lost if systemd re-executes itself.
-const LOOK: Duration = Duration::from_secs(1);
+const JOB_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A connection to systemd.
 pub(crate) struct Systemd {
@@ -47,15 +47,15 @@ pub(crate) struct Changes(MessageStream);
 
 impl Systemd {
     pub(crate) async fn connect() -> Result<Self, Failure> {
-        let no_bus = |why: String| {
+        let no_bus = |reason: String| {
             let address = std::env::var("DBUS_SYSTEM_BUS_ADDRESS").unwrap_or_else(|_| ADDRESS.to_owned());
-            Failure::NoBus { address, why }
+            Failure::NoBus { address, reason }
         };
-        match timeout(ANSWER, Builder::system().method_timeout(ANSWER).build()).await {
+        match timeout(RESPONSE_TIMEOUT, Builder::system().method_timeout(RESPONSE_TIMEOUT).build()).await {
             Ok(Ok(bus)) => Ok(Self { bus }),
             // The message of `NoBus` already contains the address.
-            Ok(Err(Error::Connection(why, _))) => Err(no_bus(why.to_string())),
-            Ok(Err(why)) => Err(no_bus(why.to_string())),
+            Ok(Err(Error::Connection(reason, _))) => Err(no_bus(reason.to_string())),
+            Ok(Err(reason)) => Err(no_bus(reason.to_string())),
             Err(_) => Err(no_bus("it does not answer".to_owned())),
         }
     }
@@ -120,9 +120,9 @@ impl Systemd {
 }
 
 impl Unit<'_> {
-    pub(crate) async fn state(&self) -> Result<State, Failure> {
+    pub(crate) async fn state(&self) -> Result<UnitState, Failure> {
         let properties = self.systemd.properties(&self.path, "org.freedesktop.systemd1.Unit").await?;
-        Ok(State::of(&properties))
+        Ok(UnitState::of(&properties))
     }
 
     /// Returns the outcome of the unit's last run, as far as its type records that.
@@ -136,9 +136,9 @@ impl Unit<'_> {
     pub(crate) async fn mount(&self) -> Result<Mount, Failure> {
         let properties = self.systemd.properties(&self.path, "org.freedesktop.systemd1.Mount").await?;
         Ok(Mount {
-            device: text(&properties, "What"),
-            kind: text(&properties, "Type"),
-            folder: text(&properties, "Where").into(),
+            device: string_property(&properties, "What"),
+            kind: string_property(&properties, "Type"),
+            folder: string_property(&properties, "Where").into(),
         })
     }
 
@@ -175,14 +175,14 @@ impl Unit<'_> {
 
     /// Queues a start job, and returns its path.
     pub(crate) async fn start(&self) -> Result<OwnedObjectPath, Failure> {
-        self.job("StartUnit", "replace").await
+        self.queue_job("StartUnit", "replace").await
     }
 
     /// Queues a stop job, and returns its path.
     pub(crate) async fn stop(&self) -> Result<OwnedObjectPath, Failure> {
         // A shutdown has queued this stop behind that of the agent, which waits for it.
         let mode = if self.state().await?.queued { "ignore-dependencies" } else { "replace" };
-        self.job("StopUnit", mode).await
+        self.queue_job("StopUnit", mode).await
     }
 
     /// Makes a shutdown stop the agent before this unit and the bus (U7). A transient unit between them needs no reload, and has
@@ -207,7 +207,7 @@ impl Unit<'_> {
         systemd.call(PATH, MANAGER, "StartTransientUnit", &body).await.map(drop).map_err(refused("StartTransientUnit"))
     }
 
-    async fn job(&self, method: &'static str, mode: &str) -> Result<OwnedObjectPath, Failure> {
+    async fn queue_job(&self, method: &'static str, mode: &str) -> Result<OwnedObjectPath, Failure> {
         self.systemd.query(PATH, MANAGER, method, &(self.name, mode)).await
     }
 
@@ -221,23 +221,27 @@ impl Unit<'_> {
 
 impl Jobs {
     /// Waits until a job has finished, and returns its result, or `None` if no signal reported it.
-    pub(crate) async fn end_of(&mut self, systemd: &Systemd, job: &OwnedObjectPath) -> Result<Option<String>, Failure> {
+    pub(crate) async fn wait_for(
+        &mut self,
+        systemd: &Systemd,
+        job: &OwnedObjectPath,
+    ) -> Result<Option<String>, Failure> {
         loop {
-            match timeout(LOOK, self.0.next()).await {
+            match timeout(JOB_POLL_INTERVAL, self.0.next()).await {
                 Ok(Some(Ok(message))) => {
                     let body = message.body();
-                    let read: Result<(u32, OwnedObjectPath, String, String), _> = body.deserialize();
-                    if let Ok((_, over, _, result)) = read
-                        && over == *job
+                    let signal: Result<(u32, OwnedObjectPath, String, String), _> = body.deserialize();
+                    if let Ok((_, finished_job, _, result)) = signal
+                        && finished_job == *job
                     {
                         return Ok(Some(result));
                     }
                 }
-                Ok(Some(Err(_)) | None) => return Err(Failure::Lost),
+                Ok(Some(Err(_)) | None) => return Err(Failure::Disconnected),
                 Err(_) => {
                     let body = &("org.freedesktop.systemd1.Job", "State");
-                    if let Err(Error::FDO(why)) = systemd.call(job, PROPERTIES, "Get", body).await
-                        && matches!(*why, fdo::Error::UnknownObject(_))
+                    if let Err(Error::FDO(error)) = systemd.call(job, PROPERTIES, "Get", body).await
+                        && matches!(*error, fdo::Error::UnknownObject(_))
                     {
                         return Ok(None);
                     }
@@ -252,11 +256,11 @@ impl Changes {
     pub(crate) async fn next(&mut self) -> Result<(), Failure> {
         match self.0.next().await {
             Some(Ok(_)) => Ok(()),
-            Some(Err(_)) | None => Err(Failure::Lost),
+            Some(Err(_)) | None => Err(Failure::Disconnected),
         }
     }
 }
 
-fn refused(what: &'static str) -> impl Fn(Error) -> Failure {
-    move |why| Failure::Refused { what, why }
+fn refused(method: &'static str) -> impl Fn(Error) -> Failure {
+    move |error| Failure::Refused { method, error }
 }

@@ -29,7 +29,7 @@ impl Verb {
     /// Returns the command-line arguments for this operation.
     #[must_use]
     pub fn arguments(self, unit: &str) -> Vec<String> {
-        let (word, more) = match self {
+        let (name, extra) = match self {
             Self::Start => ("start", None),
             Self::Watch(hold) => ("watch", Some(humantime::format_duration(hold).to_string())),
             Self::Probe => ("probe", None),
@@ -40,7 +40,7 @@ impl Verb {
             Self::Release => ("release", None),
             Self::ReleaseOrKill => ("release-or-kill", None),
         };
-        [word.to_owned(), unit.to_owned()].into_iter().chain(more).collect()
+        [name.to_owned(), unit.to_owned()].into_iter().chain(extra).collect()
     }
 }
 
@@ -48,7 +48,7 @@ pub(crate) fn parse(arguments: &[String]) -> Option<(Verb, String)> {
     use Verb::{Acquire, Kill, Probe, Release, ReleaseOrKill, Start, Stop, StrictProbe};
     let plain = [Start, Probe, StrictProbe, Stop, Kill, Acquire, Release, ReleaseOrKill];
     let (verb, unit) = match arguments {
-        [word, unit, hold] if word == "watch" => (Verb::Watch(humantime::parse_duration(hold).ok()?), unit),
+        [name, unit, hold] if name == "watch" => (Verb::Watch(humantime::parse_duration(hold).ok()?), unit),
         [_, unit] => (plain.into_iter().find(|verb| verb.arguments(unit) == arguments)?, unit),
         _ => return None,
     };
@@ -60,7 +60,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn they_come_back_from_their_arguments() {
+    fn verbs_round_trip_through_arguments() {
         for verb in [Verb::Start, Verb::Watch(Duration::from_millis(2500)), Verb::Stop, Verb::Kill] {
             assert_eq!(parse(&verb.arguments("a.service")), Some((verb, "a.service".to_owned())));
         }

@@ -10,11 +10,11 @@
 //! here.
 
 mod incoming;
-mod place;
+mod location;
 mod store;
 mod tables;
 mod view;
 
-pub use incoming::Incoming;
+pub use incoming::IncomingCopy;
 pub use store::{FILE, Store};
 pub use view::{Pieces, View};

@@ -8,11 +8,11 @@ use redb::{Key, ReadTransaction, ReadableTable, TableDefinition, TableError, Wri
 pub type Result<T> = std::result::Result<T, StorageError>;
 
 /// Bytes after which no further row is read ahead.
-const READ_AHEAD: usize = 256 * 1024;
+const READ_AHEAD_BYTES: usize = 256 * 1024;
 
 /// Bytes of memory that a recorded key takes beside its content.
-const KEY_OVERHEAD: usize = 80;
-pub const ALL: [Table; 10] = [
+const KEY_OVERHEAD_BYTES: usize = 80;
+pub const ALL_TABLES: [Table; 10] = [
     Table::Meta,
     Table::Values,
     Table::Chunks,
@@ -26,46 +26,48 @@ pub const ALL: [Table; 10] = [
 ];
 
 /// The keys of all rows that were changed; none if they are not recorded, or are too many.
-pub type ChangedRows = Option<Keys>;
+pub type ChangedRows = Option<BoundedKeySet>;
 
 /// A set of keys with a limit for its memory (D5).
-pub struct Keys {
+pub struct BoundedKeySet {
     pub set: BTreeSet<(Table, Vec<u8>)>,
-    spare_bytes: usize,
+    remaining_bytes: usize,
 }
 
-impl Keys {
-    pub fn new(spare_bytes: usize) -> Self {
-        Self { set: BTreeSet::new(), spare_bytes }
+impl BoundedKeySet {
+    pub fn new(remaining_bytes: usize) -> Self {
+        Self { set: BTreeSet::new(), remaining_bytes }
     }
 
     /// Adds a key, and returns whether the set is within its limit.
     fn add(&mut self, table: Table, key: &[u8]) -> bool {
         if self.set.insert((table, key.to_vec())) {
-            self.spare_bytes = self.spare_bytes.saturating_sub(KEY_OVERHEAD + key.len());
+            self.remaining_bytes = self.remaining_bytes.saturating_sub(KEY_OVERHEAD_BYTES + key.len());
         }
-        self.spare_bytes > 0
+        self.remaining_bytes > 0
     }
 }
 
 /// A transaction that reads.
-pub struct Reading(pub ReadTransaction);
+pub struct ReadTables(pub ReadTransaction);
 /// A transaction that writes.
-pub struct Writing(pub WriteTransaction, pub ChangedRows);
+pub struct WriteTables(pub WriteTransaction, pub ChangedRows);
 
 /// Converts an error of redb or of the disk.
-pub fn error(why: impl Into<redb::Error>) -> StorageError {
+pub fn storage_error(error: impl Into<redb::Error>) -> StorageError {
     use io::ErrorKind::{InvalidData, QuotaExceeded, StorageFull, UnexpectedEof};
-    match why.into() {
-        redb::Error::Io(why) if matches!(why.kind(), StorageFull | QuotaExceeded) => {
-            StorageError::Full(why.to_string())
+    match error.into() {
+        redb::Error::Io(error) if matches!(error.kind(), StorageFull | QuotaExceeded) => {
+            StorageError::Full(error.to_string())
         }
-        redb::Error::Io(why) if matches!(why.kind(), InvalidData | UnexpectedEof) => {
-            StorageError::Damaged(why.to_string())
+        redb::Error::Io(error) if matches!(error.kind(), InvalidData | UnexpectedEof) => {
+            StorageError::Damaged(error.to_string())
         }
-        redb::Error::Io(why) => StorageError::Io(why.to_string()),
-        why @ (redb::Error::Corrupted(_) | redb::Error::UpgradeRequired(_)) => StorageError::Damaged(why.to_string()),
-        why => StorageError::Io(why.to_string()),
+        redb::Error::Io(error) => StorageError::Io(error.to_string()),
+        error @ (redb::Error::Corrupted(_) | redb::Error::UpgradeRequired(_)) => {
+            StorageError::Damaged(error.to_string())
+        }
+        error => StorageError::Io(error.to_string()),
     }
 }
 
@@ -147,32 +149,32 @@ macro_rules! typed {
     };
 }
 
-type Opened<T> = std::result::Result<T, TableError>;
+type TableResult<T> = std::result::Result<T, TableError>;
 
-fn existing<T>(table: Opened<T>) -> Result<Option<T>> {
+fn existing<T>(table: TableResult<T>) -> Result<Option<T>> {
     match table {
         Err(TableError::TableDoesNotExist(_)) => Ok(None),
-        table => table.map(Some).map_err(error),
+        table => table.map(Some).map_err(storage_error),
     }
 }
 
-fn get<K: KeyType>(table: Opened<impl ReadableTable<K, &'static [u8]>>, key: &[u8]) -> Result<Option<Vec<u8>>> {
+fn get<K: KeyType>(table: TableResult<impl ReadableTable<K, &'static [u8]>>, key: &[u8]) -> Result<Option<Vec<u8>>> {
     let Some(table) = existing(table)? else { return Ok(None) };
-    Ok(table.get(K::key(key)?).map_err(error)?.map(|row| row.value().to_vec()))
+    Ok(table.get(K::key(key)?).map_err(storage_error)?.map(|row| row.value().to_vec()))
 }
 
 fn rows<K: KeyType>(
-    table: Opened<impl ReadableTable<K, &'static [u8]>>,
+    table: TableResult<impl ReadableTable<K, &'static [u8]>>,
     from: &[u8],
     limit: usize,
 ) -> Result<Vec<Row>> {
     let Some(table) = existing(table)? else { return Ok(Vec::new()) };
     let (mut rows, mut bytes) = (Vec::new(), 0);
-    for row in table.range(K::key(from)?..).map_err(error)?.take(limit) {
-        let (key, content) = row.map_err(error)?;
+    for row in table.range(K::key(from)?..).map_err(storage_error)?.take(limit) {
+        let (key, content) = row.map_err(storage_error)?;
         bytes += content.value().len();
         rows.push((K::encode(key.value()), content.value().to_vec()));
-        if bytes > READ_AHEAD {
+        if bytes > READ_AHEAD_BYTES {
             break;
         }
     }
@@ -193,22 +195,22 @@ macro_rules! readable {
     )* };
 }
 
-readable!(Reading, Writing);
+readable!(ReadTables, WriteTables);
 
-impl Writing {
+impl WriteTables {
     /// Begins a transaction that does not wait for the disk.
     pub fn begin(database: &redb::Database) -> Result<Self> {
-        let mut write = database.begin_write().map_err(error)?;
-        write.set_durability(redb::Durability::None).map_err(error)?;
+        let mut write = database.begin_write().map_err(storage_error)?;
+        write.set_durability(redb::Durability::None).map_err(storage_error)?;
         Ok(Self(write, None))
     }
 
     /// Commits, and waits until this transaction and all before it are on the disk.
     pub fn sync(mut self) -> Result<()> {
-        self.0.set_durability(redb::Durability::Immediate).map_err(error)?;
+        self.0.set_durability(redb::Durability::Immediate).map_err(storage_error)?;
         // This commits in two phases, so a damaged page cannot pass for a torn write.
         self.0.set_quick_repair(true);
-        self.0.commit().map_err(error)
+        self.0.commit().map_err(storage_error)
     }
 
     /// Makes a table, unless it exists.
@@ -221,29 +223,29 @@ impl Writing {
     }
 
     fn open<K: KeyType>(&self, table: Table) -> Result<redb::Table<'_, K, &'static [u8]>> {
-        self.0.open_table(K::definition(table)).map_err(error)
+        self.0.open_table(K::definition(table)).map_err(storage_error)
     }
 }
 
-impl TablesMut for Writing {
+impl TablesMut for WriteTables {
     fn insert(&mut self, table: Table, key: &[u8], content: &[u8]) -> Result<()> {
         self.record(table, key);
-        typed!(table, self.open::<K>(table)?.insert(K::key(key)?, content).map(drop).map_err(error))
+        typed!(table, self.open::<K>(table)?.insert(K::key(key)?, content).map(drop).map_err(storage_error))
     }
 
     fn remove(&mut self, table: Table, key: &[u8]) -> Result<()> {
         self.record(table, key);
-        typed!(table, self.open::<K>(table)?.remove(K::key(key)?).map(drop).map_err(error))
+        typed!(table, self.open::<K>(table)?.remove(K::key(key)?).map(drop).map_err(storage_error))
     }
 
     fn clear(&mut self, table: Table) -> Result<()> {
         self.1 = None;
-        typed!(table, self.0.delete_table(K::definition(table)).map(drop).map_err(error))
+        typed!(table, self.0.delete_table(K::definition(table)).map(drop).map_err(storage_error))
     }
 
     fn rename(&mut self, from: Table, to: Table) -> Result<()> {
         self.create(from)?;
         self.clear(to)?;
-        typed!(from, self.0.rename_table(K::definition(from), K::definition(to)).map_err(error))
+        typed!(from, self.0.rename_table(K::definition(from), K::definition(to)).map_err(storage_error))
     }
 }

@@ -4,15 +4,15 @@ use std::{fmt, io, sync::Arc};
 
 use quorate_core::{
     types::Path,
-    values::{Export, Page, Query, Reader, RevisionUnavailable, Since, Value},
+    values::{ChangesSince, Export, Page, Query, Reader, RevisionUnavailable, Value},
 };
 use redb::Database;
 
-use crate::{Store, tables::Reading};
+use crate::{Store, tables::ReadTables};
 
 /// A snapshot of the values. All calls block, and fail if the disk fails or the file is damaged.
 pub struct View {
-    pub(crate) tables: Reading,
+    pub(crate) tables: ReadTables,
     pub(crate) revision: u64,
     pub(crate) store: Store,
     /// Keeps the file open, and keeps it from being compacted.
@@ -38,17 +38,17 @@ impl View {
 
     /// Reads a page.
     pub fn page(&self, query: &Query) -> io::Result<Result<Page, RevisionUnavailable>> {
-        self.store.checked(Reader::new(&self.tables).and_then(|reader| reader.page(query)))
+        self.store.record_failure(Reader::new(&self.tables).and_then(|reader| reader.page(query)))
     }
 
-    pub(crate) fn since(&self, revision: u64, bytes: usize) -> io::Result<Since> {
-        self.store.checked(Reader::new(&self.tables).and_then(|reader| reader.since(revision, bytes)))
+    pub(crate) fn since(&self, revision: u64, bytes: usize) -> io::Result<ChangesSince> {
+        self.store.record_failure(Reader::new(&self.tables).and_then(|reader| reader.changes_since(revision, bytes)))
     }
 
     /// Returns the pieces of an export.
     #[must_use]
     pub fn pieces(self: Arc<Self>, mut export: Export) -> Pieces {
-        Box::new(std::iter::from_fn(move || self.store.checked(export.next_piece(&self.tables)).transpose()))
+        Box::new(std::iter::from_fn(move || self.store.record_failure(export.next_piece(&self.tables)).transpose()))
     }
 }
 

@@ -10,25 +10,25 @@ use std::{
 
 use redb::{BackendError, StorageBackend};
 
-use crate::PAGE;
+use crate::PAGE_BYTES;
 
 /// The checksum of a page that has not been seen.
-const UNKNOWN: u32 = 0;
+const UNKNOWN_CHECKSUM: u32 = 0;
 
 /// Storage with a checksum of each page in memory.
 #[derive(Debug, Clone)]
-pub struct Checked {
+pub struct ChecksummedStorage {
     storage: Arc<dyn StorageBackend>,
     checksums: Arc<Mutex<Vec<u32>>>,
     /// The length that the file must have at least; 0 while it is unknown.
-    length: Arc<Mutex<u64>>,
+    min_length: Arc<Mutex<u64>>,
 }
 
-impl Checked {
+impl ChecksummedStorage {
     /// Wraps storage. The first read of each page is trusted, so the database must verify it.
     #[must_use]
     pub fn new(storage: Arc<dyn StorageBackend>) -> Self {
-        Self { storage, checksums: Arc::default(), length: Arc::default() }
+        Self { storage, checksums: Arc::default(), min_length: Arc::default() }
     }
 
     /// Wraps another handle of the same file.
@@ -39,56 +39,56 @@ impl Checked {
 
     /// Locks the length of the file, and fails if another program has cut the file short.
     fn verified_length(&self) -> io::Result<MutexGuard<'_, u64>> {
-        let mut known = self.length.lock().unwrap_or_else(PoisonError::into_inner);
-        let found = self.storage.len()?;
-        if found < *known {
+        let mut expected = self.min_length.lock().unwrap_or_else(PoisonError::into_inner);
+        let actual = self.storage.len()?;
+        if actual < *expected {
             return Err(io::Error::new(
                 io::ErrorKind::InvalidData,
-                format!("it was cut from {known} to {found} bytes"),
+                format!("it was cut from {expected} to {actual} bytes"),
             ));
         }
-        *known = found;
-        Ok(known)
+        *expected = actual;
+        Ok(expected)
     }
 
     /// Locks the checksums, and extends them to at least `pages` entries.
     fn checksums(&self, pages: usize) -> MutexGuard<'_, Vec<u32>> {
         let mut checksums = self.checksums.lock().unwrap_or_else(PoisonError::into_inner);
         let pages = pages.max(checksums.len());
-        checksums.resize(pages, UNKNOWN);
+        checksums.resize(pages, UNKNOWN_CHECKSUM);
         checksums
     }
 }
 
 /// Returns the number and the checksum of each whole page among these bytes.
-fn pages(offset: u64, bytes: &[u8]) -> impl Iterator<Item = (usize, u32)> {
-    let first = offset.div_ceil(PAGE as u64);
-    let whole = bytes.get((first * PAGE as u64 - offset) as usize..).unwrap_or_default();
-    (first as usize..).zip(whole.chunks_exact(PAGE).map(|page| crc32fast::hash(page).max(1)))
+fn page_checksums(offset: u64, bytes: &[u8]) -> impl Iterator<Item = (usize, u32)> {
+    let first = offset.div_ceil(PAGE_BYTES as u64);
+    let whole = bytes.get((first * PAGE_BYTES as u64 - offset) as usize..).unwrap_or_default();
+    (first as usize..).zip(whole.chunks_exact(PAGE_BYTES).map(|page| crc32fast::hash(page).max(1)))
 }
 
-impl StorageBackend for Checked {
+impl StorageBackend for ChecksummedStorage {
     fn len(&self) -> io::Result<u64> {
         self.storage.len()
     }
 
     fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
         self.storage.read(offset, out)?;
-        for (page, checksum) in pages(offset, out) {
-            let known = &mut self.checksums(page + 1)[page];
-            if ![UNKNOWN, checksum].contains(known) {
+        for (page, checksum) in page_checksums(offset, out) {
+            let expected = &mut self.checksums(page + 1)[page];
+            if ![UNKNOWN_CHECKSUM, checksum].contains(expected) {
                 return Err(io::Error::new(io::ErrorKind::InvalidData, format!("checksum mismatch in page {page}")));
             }
-            *known = checksum;
+            *expected = checksum;
         }
         Ok(())
     }
 
     fn set_len(&self, len: u64) -> io::Result<()> {
-        self.checksums(0).truncate((len / PAGE as u64) as usize);
-        let mut known = self.verified_length()?;
-        *known = 0;
-        self.storage.set_len(len).map(|()| *known = len)
+        self.checksums(0).truncate((len / PAGE_BYTES as u64) as usize);
+        let mut expected = self.verified_length()?;
+        *expected = 0;
+        self.storage.set_len(len).map(|()| *expected = len)
     }
 
     fn sync_data(&self) -> io::Result<()> {
@@ -97,10 +97,10 @@ impl StorageBackend for Checked {
     }
 
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
-        let end = (offset + data.len() as u64).div_ceil(PAGE as u64) as usize;
-        self.checksums(end)[(offset / PAGE as u64) as usize..end].fill(UNKNOWN);
+        let end = (offset + data.len() as u64).div_ceil(PAGE_BYTES as u64) as usize;
+        self.checksums(end)[(offset / PAGE_BYTES as u64) as usize..end].fill(UNKNOWN_CHECKSUM);
         self.storage.write(offset, data)?;
-        pages(offset, data).for_each(|(page, checksum)| self.checksums(end)[page] = checksum);
+        page_checksums(offset, data).for_each(|(page, checksum)| self.checksums(end)[page] = checksum);
         Ok(())
     }
 

@@ -31,15 +31,15 @@ pub struct Entry {
 
 impl Directory {
     /// Returns an unused file number.
-    pub fn next(&self) -> u64 {
+    pub fn next_number(&self) -> u64 {
         let named = self.files.values().map(|entry| entry.number);
         named.chain(self.removed.iter().copied()).max().map_or(1, |last| last + 1)
     }
 
     /// Gives a file a name. The file that had this name becomes a removed file.
-    pub fn name(&mut self, name: &str, entry: Entry) {
-        let before = self.files.insert(name.to_owned(), entry);
-        self.removed.extend(before.map(|before| before.number));
+    pub fn insert(&mut self, name: &str, entry: Entry) {
+        let previous = self.files.insert(name.to_owned(), entry);
+        self.removed.extend(previous.map(|previous| previous.number));
     }
 
     pub fn encode(&self) -> String {
@@ -54,24 +54,25 @@ impl Directory {
     }
 
     pub fn decode(bytes: &[u8]) -> io::Result<Self> {
-        let odd =
-            |what: &str| io::Error::new(io::ErrorKind::InvalidData, format!("the list of files is damaged: {what}"));
-        let text = str::from_utf8(bytes).map_err(|_| odd("it is no text"))?;
+        let damaged = |reason: &str| {
+            io::Error::new(io::ErrorKind::InvalidData, format!("the list of files is damaged: {reason}"))
+        };
+        let text = str::from_utf8(bytes).map_err(|_| damaged("it is no text"))?;
         let mut lines = text.lines();
         match lines.next() {
             Some(FORMAT) => {}
-            Some(other) => return Err(odd(&format!("it has format {other:?}, and this version knows {FORMAT}"))),
-            None => return Err(odd("it is empty")),
+            Some(other) => return Err(damaged(&format!("it has format {other:?}, and this version knows {FORMAT}"))),
+            None => return Err(damaged("it is empty")),
         }
         let mut directory = Self::default();
         for line in lines {
             let mut fields = line.splitn(3, ' ');
-            let mut number = || fields.next().map(str::parse::<u64>).transpose().map_err(|_| odd(line));
-            let (number, len) = (number()?.ok_or_else(|| odd(line))?, number()?);
+            let mut number = || fields.next().map(str::parse::<u64>).transpose().map_err(|_| damaged(line));
+            let (number, len) = (number()?.ok_or_else(|| damaged(line))?, number()?);
             match (len, fields.next()) {
                 (Some(len), Some(name)) => drop(directory.files.insert(name.to_owned(), Entry { number, len })),
                 (None, None) => drop(directory.removed.insert(number)),
-                _ => return Err(odd(line)),
+                _ => return Err(damaged(line)),
             }
         }
         Ok(directory)
@@ -83,16 +84,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn it_comes_back_and_what_is_damaged_is_noticed() {
+    fn directory_round_trips_and_damage_is_detected() {
         let mut directory = Directory::default();
         assert_eq!(
-            (directory.next(), Directory::decode(directory.encode().as_bytes()).unwrap()),
+            (directory.next_number(), Directory::decode(directory.encode().as_bytes()).unwrap()),
             (1, directory.clone())
         );
-        directory.name("a name", Entry { number: 1, len: 4096 });
-        directory.name("b", Entry { number: directory.next(), len: 0 });
-        directory.name("b", Entry { number: directory.next(), len: 5 });
-        assert_eq!((directory.next(), directory.removed.contains(&2)), (4, true));
+        directory.insert("a name", Entry { number: 1, len: 4096 });
+        directory.insert("b", Entry { number: directory.next_number(), len: 0 });
+        directory.insert("b", Entry { number: directory.next_number(), len: 5 });
+        assert_eq!((directory.next_number(), directory.removed.contains(&2)), (4, true));
         assert_eq!(Directory::decode(directory.encode().as_bytes()).unwrap(), directory);
         for bad in ["", "2\n", "1\nx", "1\n1 2", "1\n\n", "1\n1 x b"] {
             assert!(Directory::decode(bad.as_bytes()).is_err(), "{bad:?}");

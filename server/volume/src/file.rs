@@ -17,9 +17,9 @@ use redb::{BackendError, StorageBackend};
 /// A page is stored without its trailing zeros, so a journal entry costs little more than its own bytes. With pages of
 /// 16 KiB it would also rewrite the blocks before it, 6 KiB on average. Larger pages only save edits for large writes:
 /// 1 MiB takes three changes of the backend, and would take one.
-pub const PAGE: usize = 4096;
+pub const PAGE_BYTES: usize = 4096;
 /// Maximum number of buffered pages. Beyond it, pages are written before the sync.
-const GATHERED: usize = 4 * 1024 * 1024 / PAGE;
+const MAX_BUFFERED_PAGES: usize = 4 * 1024 * 1024 / PAGE_BYTES;
 
 /// Access to the stored pages of all files. Each file has a number.
 pub(crate) trait Pages: Send + Sync {
@@ -32,11 +32,11 @@ pub(crate) trait Pages: Send + Sync {
 
 /// An open file.
 pub(crate) struct File {
-    volume: Arc<dyn Pages>,
+    store: Arc<dyn Pages>,
     number: u64,
     state: Mutex<State>,
     /// Held while pages are written to the backend.
-    putting: Mutex<()>,
+    flush_lock: Mutex<()>,
     /// Whether a database holds the exclusive lock.
     is_locked: AtomicBool,
 }
@@ -46,32 +46,32 @@ pub(crate) struct File {
 struct State {
     len: u64,
     /// The length in the backend.
-    known_len: u64,
+    stored_len: u64,
     /// The pages in the backend.
-    known: BTreeSet<u64>,
+    stored: BTreeSet<u64>,
     /// Changed pages that are buffered.
-    gathered: BTreeMap<u64, Vec<u8>>,
+    buffered: BTreeMap<u64, Vec<u8>>,
     /// Pages that are being written to the backend.
-    leaving: BTreeMap<u64, Arc<[u8]>>,
+    in_flight: BTreeMap<u64, Arc<[u8]>>,
     has_failed: bool,
 }
 
 impl State {
     /// Returns a page, unless only the backend has it.
     fn page(&self, page: u64) -> Option<&[u8]> {
-        let here =
-            self.gathered.get(&page).map(Vec::as_slice).or_else(|| self.leaving.get(&page).map(|bytes| &**bytes));
-        here.or_else(|| (!self.known.contains(&page)).then_some(&[]))
+        let in_memory =
+            self.buffered.get(&page).map(Vec::as_slice).or_else(|| self.in_flight.get(&page).map(|bytes| &**bytes));
+        in_memory.or_else(|| (!self.stored.contains(&page)).then_some(&[]))
     }
 }
 
 impl File {
-    pub fn open(volume: Arc<dyn Pages>, number: u64, len: u64, known: BTreeSet<u64>) -> io::Result<Self> {
-        let state = State { len, known_len: len, known, ..State::default() };
-        let (putting, is_locked) = (Mutex::default(), AtomicBool::new(false));
-        let file = Self { volume, number, state: Mutex::new(state), putting, is_locked };
+    pub fn open(store: Arc<dyn Pages>, number: u64, len: u64, stored: BTreeSet<u64>) -> io::Result<Self> {
+        let state = State { len, stored_len: len, stored, ..State::default() };
+        let (flush_lock, is_locked) = (Mutex::default(), AtomicBool::new(false));
+        let file = Self { store, number, state: Mutex::new(state), flush_lock, is_locked };
         // Pages may have been written without the new length that should have followed.
-        file.cut(&mut *file.state()?, len)?;
+        file.zero_from(&mut *file.state()?, len)?;
         Ok(file)
     }
 
@@ -90,7 +90,7 @@ impl File {
 
     /// Reads a page from the backend.
     fn fetch(&self, page: u64) -> io::Result<Option<Arc<[u8]>>> {
-        self.volume.get(self.number, page)
+        self.store.get(self.number, page)
     }
 
     fn page(&self, state: &State, page: u64) -> io::Result<Vec<u8>> {
@@ -102,17 +102,17 @@ impl File {
     }
 
     /// Zeroes everything from `len` on.
-    fn cut(&self, state: &mut State, len: u64) -> io::Result<()> {
-        let from = len / PAGE as u64..;
-        let mut pages: BTreeSet<u64> = state.known.range(from.clone()).copied().collect();
-        pages.extend(state.gathered.range(from.clone()).map(|(page, _)| page));
-        pages.extend(state.leaving.range(from).map(|(page, _)| page));
+    fn zero_from(&self, state: &mut State, len: u64) -> io::Result<()> {
+        let from = len / PAGE_BYTES as u64..;
+        let mut pages: BTreeSet<u64> = state.stored.range(from.clone()).copied().collect();
+        pages.extend(state.buffered.range(from.clone()).map(|(page, _)| page));
+        pages.extend(state.in_flight.range(from).map(|(page, _)| page));
         for page in pages {
-            let kept = len.saturating_sub(page * PAGE as u64) as usize;
-            let mut bytes = if kept > 0 { self.page(state, page)? } else { Vec::new() };
-            if kept == 0 || bytes.len() > kept {
-                bytes.truncate(kept);
-                state.gathered.insert(page, bytes);
+            let retained = len.saturating_sub(page * PAGE_BYTES as u64) as usize;
+            let mut bytes = if retained > 0 { self.page(state, page)? } else { Vec::new() };
+            if retained == 0 || bytes.len() > retained {
+                bytes.truncate(retained);
+                state.buffered.insert(page, bytes);
             }
         }
         Ok(())
@@ -120,55 +120,55 @@ impl File {
 
     /// Writes the buffered pages to the backend; the length and the first page only at a sync. The first page goes last:
     /// a database records there which other pages are valid, so those must be stored before.
-    fn put(&self, is_sync: bool) -> io::Result<()> {
-        let _putting = self.putting.lock().unwrap_or_else(PoisonError::into_inner);
+    fn flush(&self, is_sync: bool) -> io::Result<()> {
+        let _guard = self.flush_lock.lock().unwrap_or_else(PoisonError::into_inner);
         let mut state = self.state()?;
-        let mut leaving = std::mem::take(&mut state.gathered);
-        if !is_sync && let Some(first) = leaving.remove(&0) {
-            state.gathered.insert(0, first);
+        let mut in_flight = std::mem::take(&mut state.buffered);
+        if !is_sync && let Some(first) = in_flight.remove(&0) {
+            state.buffered.insert(0, first);
         }
-        state.leaving = leaving.into_iter().map(|(page, bytes)| (page, trimmed(&bytes).into())).collect();
-        let is_changed = |(page, bytes): &(&u64, &Arc<[u8]>)| !bytes.is_empty() || state.known.contains(page);
+        state.in_flight = in_flight.into_iter().map(|(page, bytes)| (page, trimmed(&bytes).into())).collect();
+        let is_changed = |(page, bytes): &(&u64, &Arc<[u8]>)| !bytes.is_empty() || state.stored.contains(page);
         let edit = |(page, bytes): (&u64, &Arc<[u8]>)| (*page, (!bytes.is_empty()).then(|| bytes.clone()));
-        let edits = state.leaving.iter().rev().filter(is_changed).map(edit).collect();
+        let edits = state.in_flight.iter().rev().filter(is_changed).map(edit).collect();
         let len = state.len;
-        let changed_len = (is_sync && len != state.known_len).then_some(len);
+        let changed_len = (is_sync && len != state.stored_len).then_some(len);
         drop(state);
-        let put = self.volume.put(self.number, edits, changed_len);
+        let result = self.store.put(self.number, edits, changed_len);
         let mut state = self.lock();
-        if put.is_err() {
+        if result.is_err() {
             state.has_failed = true;
-            return put;
+            return result;
         }
-        for (page, bytes) in std::mem::take(&mut state.leaving) {
+        for (page, bytes) in std::mem::take(&mut state.in_flight) {
             if bytes.is_empty() {
-                state.known.remove(&page);
+                state.stored.remove(&page);
             } else {
-                state.known.insert(page);
+                state.stored.insert(page);
             }
         }
-        state.known_len = changed_len.unwrap_or(state.known_len);
+        state.stored_len = changed_len.unwrap_or(state.stored_len);
         Ok(())
     }
 
     fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
         let end = offset.checked_add(out.len() as u64);
-        for (page, within, range) in parts(offset, out.len()) {
+        for (page, page_offset, range) in split_by_page(offset, out.len()) {
             let state = self.state()?;
             if end.is_none_or(|end| end > state.len) {
                 return Err(io::ErrorKind::UnexpectedEof.into());
             }
             let out = &mut out[range];
             if let Some(bytes) = state.page(page) {
-                copy(bytes, within, out);
+                copy_padded(bytes, page_offset, out);
                 continue;
             }
             // Release the lock, so that other threads can continue during the read.
             drop(state);
             match self.fetch(page)? {
-                Some(bytes) => copy(&bytes, within, out),
+                Some(bytes) => copy_padded(&bytes, page_offset, out),
                 // The page has just become zero, or it is missing.
-                None => copy(&self.page(&*self.state()?, page)?, within, out),
+                None => copy_padded(&self.page(&*self.state()?, page)?, page_offset, out),
             }
         }
         Ok(())
@@ -176,20 +176,20 @@ impl File {
 
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
         let mut state = self.state()?;
-        for (page, within, range) in parts(offset, data.len()) {
-            let (end, data) = (within + range.len(), &data[range]);
+        for (page, page_offset, range) in split_by_page(offset, data.len()) {
+            let (end, data) = (page_offset + range.len(), &data[range]);
             let before = self.page(&state, page)?;
             let mut bytes = before.clone();
             bytes.resize(bytes.len().max(end), 0);
-            bytes[within..end].copy_from_slice(data);
+            bytes[page_offset..end].copy_from_slice(data);
             if trimmed(&bytes) != trimmed(&before) {
-                state.gathered.insert(page, bytes);
+                state.buffered.insert(page, bytes);
             }
         }
         state.len = state.len.max(offset + data.len() as u64);
-        let is_much = state.gathered.len() > GATHERED;
+        let is_buffer_full = state.buffered.len() > MAX_BUFFERED_PAGES;
         drop(state);
-        if is_much { self.put(false) } else { Ok(()) }
+        if is_buffer_full { self.flush(false) } else { Ok(()) }
     }
 }
 
@@ -200,22 +200,22 @@ fn trimmed(page: &[u8]) -> &[u8] {
 }
 
 /// Copies a part of a page whose trailing zeros may be trimmed.
-fn copy(page: &[u8], within: usize, out: &mut [u8]) {
-    let there = page.get(within..).unwrap_or_default();
-    let size = there.len().min(out.len());
-    out[..size].copy_from_slice(&there[..size]);
+fn copy_padded(page: &[u8], page_offset: usize, out: &mut [u8]) {
+    let available = page.get(page_offset..).unwrap_or_default();
+    let size = available.len().min(out.len());
+    out[..size].copy_from_slice(&available[..size]);
     out[size..].fill(0);
 }
 
 /// Splits `len` bytes at `offset` at page boundaries. Each part is the page, the offset in it, and the range in the
 /// bytes.
-pub fn parts(offset: u64, len: usize) -> impl Iterator<Item = (u64, usize, Range<usize>)> {
+pub fn split_by_page(offset: u64, len: usize) -> impl Iterator<Item = (u64, usize, Range<usize>)> {
     let mut at = 0;
     std::iter::from_fn(move || {
-        let place = offset + at as u64;
-        let within = (place % PAGE as u64) as usize;
-        let size = (PAGE - within).min(len - at);
-        let part = (place / PAGE as u64, within, at..at + size);
+        let position = offset + at as u64;
+        let page_offset = (position % PAGE_BYTES as u64) as usize;
+        let size = (PAGE_BYTES - page_offset).min(len - at);
+        let part = (position / PAGE_BYTES as u64, page_offset, at..at + size);
         at += size;
         (size > 0).then_some(part)
     })
@@ -258,14 +258,14 @@ impl StorageBackend for Handle {
     fn set_len(&self, len: u64) -> io::Result<()> {
         let mut state = self.file.state()?;
         if len < state.len {
-            self.file.cut(&mut state, len)?;
+            self.file.zero_from(&mut state, len)?;
         }
         state.len = len;
         Ok(())
     }
 
     fn sync_data(&self) -> io::Result<()> {
-        self.file.put(true)
+        self.file.flush(true)
     }
 
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
@@ -282,9 +282,9 @@ impl StorageBackend for Handle {
         if (start, end) != (Bound::Unbounded, Bound::Unbounded) {
             return Err(BackendError::Unsupported);
         }
-        let got = !self.file.is_locked.swap(true, Ordering::SeqCst);
-        self.has_lock.fetch_or(got, Ordering::SeqCst);
-        Ok(got)
+        let is_acquired = !self.file.is_locked.swap(true, Ordering::SeqCst);
+        self.has_lock.fetch_or(is_acquired, Ordering::SeqCst);
+        Ok(is_acquired)
     }
 
     fn unlock_range(&self, _: Bound<u64>, _: Bound<u64>) -> Result<(), BackendError> {

@@ -8,14 +8,14 @@ use std::{
     sync::Arc,
 };
 
-use quorate_files::{MODE, put_in_place};
+use quorate_files::{MODE, rename_durably};
 use redb::{StorageBackend, backends::FileBackend};
 use rustix::fs::{SeekFrom, seek};
 
-use crate::volume::Volume;
+use crate::paged_store::PagedStore;
 
 /// Bytes that are copied at once.
-const PIECE: usize = 1024 * 1024;
+const COPY_BUFFER_BYTES: usize = 1024 * 1024;
 
 /// The location of a node's databases. All calls may block.
 #[derive(Clone, Debug)]
@@ -23,7 +23,7 @@ pub enum Files {
     /// In a folder.
     Folder(PathBuf),
     /// In a paged store.
-    Volume(Volume),
+    Paged(PagedStore),
 }
 
 impl<P: AsRef<Path> + ?Sized> From<&P> for Files {
@@ -32,15 +32,15 @@ impl<P: AsRef<Path> + ?Sized> From<&P> for Files {
     }
 }
 
-impl From<Volume> for Files {
-    fn from(volume: Volume) -> Self {
-        Self::Volume(volume)
+impl From<PagedStore> for Files {
+    fn from(store: PagedStore) -> Self {
+        Self::Paged(store)
     }
 }
 
 /// Returns the temporary name under which the next version of a file is written.
 #[must_use]
-pub fn spare(name: &str) -> String {
+pub fn temporary_name(name: &str) -> String {
     format!("{name}.new")
 }
 
@@ -50,7 +50,7 @@ impl Files {
     pub fn path(&self, name: &str) -> PathBuf {
         match self {
             Self::Folder(folder) => folder.join(name),
-            Self::Volume(volume) => Path::new(volume.prefix()).join(name),
+            Self::Paged(store) => Path::new(store.prefix()).join(name),
         }
     }
 
@@ -62,10 +62,10 @@ impl Files {
         match self {
             Self::Folder(folder) => match OpenOptions::new().read(true).write(true).open(folder.join(name)) {
                 Ok(file) => storage(file).map(Some),
-                Err(why) if why.kind() == io::ErrorKind::NotFound => Ok(None),
-                Err(why) => Err(why),
+                Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+                Err(error) => Err(error),
             },
-            Self::Volume(volume) => volume.open(name),
+            Self::Paged(store) => store.open(name),
         }
     }
 
@@ -73,10 +73,10 @@ impl Files {
     ///
     /// # Errors
     /// When it cannot be made.
-    pub fn make(&self, name: &str) -> io::Result<Arc<dyn StorageBackend>> {
+    pub fn create(&self, name: &str) -> io::Result<Arc<dyn StorageBackend>> {
         match self {
             Self::Folder(folder) => storage(create(&folder.join(name))?),
-            Self::Volume(volume) => volume.make(name),
+            Self::Paged(store) => store.create(name),
         }
     }
 
@@ -86,8 +86,8 @@ impl Files {
     /// When that fails: the file may have the new name already.
     pub fn rename(&self, from: &str, to: &str) -> io::Result<()> {
         match self {
-            Self::Folder(folder) => put_in_place(&folder.join(from), &folder.join(to)),
-            Self::Volume(volume) => volume.rename(from, to),
+            Self::Folder(folder) => rename_durably(&folder.join(from), &folder.join(to)),
+            Self::Paged(store) => store.rename(from, to),
         }
     }
 
@@ -98,10 +98,10 @@ impl Files {
     pub fn remove(&self, name: &str) -> io::Result<()> {
         match self {
             Self::Folder(folder) => match fs::remove_file(folder.join(name)) {
-                Err(why) if why.kind() != io::ErrorKind::NotFound => Err(why),
+                Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
                 _ => Ok(()),
             },
-            Self::Volume(volume) => volume.remove(name),
+            Self::Paged(store) => store.remove(name),
         }
     }
 
@@ -114,17 +114,17 @@ impl Files {
     pub fn rewrite(&self, name: &str) -> io::Result<()> {
         let Self::Folder(folder) = self else { return Ok(()) };
         let file = OpenOptions::new().read(true).write(true).open(folder.join(name))?;
-        let (mut buffer, mut end) = (vec![0; PIECE], 0);
+        let (mut buffer, mut end) = (vec![0; COPY_BUFFER_BYTES], 0);
         loop {
             let start = match seek(&file, SeekFrom::Data(end)) {
                 Err(rustix::io::Errno::NXIO) => return file.sync_all(),
                 start => start?,
             };
             end = seek(&file, SeekFrom::Hole(start))?;
-            for at in (start..end).step_by(PIECE) {
-                let piece = &mut buffer[..(end - at).min(PIECE as u64) as usize];
-                file.read_exact_at(piece, at)?;
-                file.write_all_at(piece, at)?;
+            for offset in (start..end).step_by(COPY_BUFFER_BYTES) {
+                let piece = &mut buffer[..(end - offset).min(COPY_BUFFER_BYTES as u64) as usize];
+                file.read_exact_at(piece, offset)?;
+                file.write_all_at(piece, offset)?;
             }
         }
     }

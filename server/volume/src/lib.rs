@@ -6,25 +6,25 @@
 //!      +----------------------- read ------------------------+ <prefix>/<number>/<page>    one page of a file
 //! ```
 //!
-//! A [`Volume`] has named files, each the storage of one database. A [`Shelf`] stores its pages as small values, for
+//! A [`PagedStore`] has named files, each the storage of one database. A [`PageBackend`] stores its pages as small values, for
 //! example among the durable values of another cluster. So any machine that reaches these values can continue with the
 //! same files. [`Files`] are the files of a node, in a paged store or in a folder.
 
+mod backend;
 mod checked;
 mod directory;
 mod file;
 mod files;
 mod memory;
-mod shelf;
+mod paged_store;
 mod space;
 #[cfg(test)]
 mod tests;
-mod volume;
 
-pub use checked::Checked;
-pub use file::{PAGE, parts};
-pub use files::{Files, spare};
-pub use memory::{Memory, Used};
-pub use shelf::{Edit, MAX_BYTES, MAX_EDITS, Shelf};
-pub use space::Compaction;
-pub use volume::Volume;
+pub use backend::{Edit, MAX_BYTES, MAX_EDITS, PageBackend};
+pub use checked::ChecksummedStorage;
+pub use file::{PAGE_BYTES, split_by_page};
+pub use files::{Files, temporary_name};
+pub use memory::{BackendStats, MemoryBackend};
+pub use paged_store::PagedStore;
+pub use space::CompactionPolicy;

@@ -6,28 +6,28 @@ use std::{
     sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
-use crate::shelf::{Edit, Shelf};
+use crate::backend::{Edit, PageBackend};
 
 /// A backend in memory, for tests and simulations. Clones have the same values.
 #[derive(Clone, Debug, Default)]
-pub struct Memory {
+pub struct MemoryBackend {
     inner: Arc<Mutex<Inner>>,
     /// The generation of this handle. Only the newest may write: see [`take_over`](Self::take_over).
-    turn: u64,
+    generation: u64,
 }
 
 #[derive(Debug, Default)]
 struct Inner {
     values: BTreeMap<String, Arc<[u8]>>,
-    turn: u64,
-    used: Used,
+    generation: u64,
+    stats: BackendStats,
     /// The number of puts that succeed before all fail, and whether the first failing put is applied nevertheless.
-    fuse: Option<(u64, bool)>,
+    fault: Option<(u64, bool)>,
 }
 
 /// Counters of the requests to a backend.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub struct Used {
+pub struct BackendStats {
     /// Values that were read.
     pub gets: u64,
     /// Calls of `put`.
@@ -38,7 +38,7 @@ pub struct Used {
     pub bytes: u64,
 }
 
-impl Memory {
+impl MemoryBackend {
     fn lock(&self) -> MutexGuard<'_, Inner> {
         self.inner.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -47,24 +47,24 @@ impl Memory {
     #[must_use]
     pub fn take_over(&self) -> Self {
         let mut inner = self.lock();
-        inner.turn += 1;
-        Self { inner: self.inner.clone(), turn: inner.turn }
+        inner.generation += 1;
+        Self { inner: self.inner.clone(), generation: inner.generation }
     }
 
-    /// Makes all puts fail after `puts` more. With `is_next_made`, the first failing put is applied nevertheless.
-    pub fn break_after(&self, puts: u64, is_next_made: bool) {
-        self.lock().fuse = Some((puts, is_next_made));
+    /// Makes all puts fail after `puts` more. With `is_next_applied`, the first failing put is applied nevertheless.
+    pub fn fail_after(&self, puts: u64, is_next_applied: bool) {
+        self.lock().fault = Some((puts, is_next_applied));
     }
 
     /// Ends the injected failures.
     pub fn repair(&self) {
-        self.lock().fuse = None;
+        self.lock().fault = None;
     }
 
     /// The number of requests since the last call of this function.
     #[must_use]
-    pub fn used(&self) -> Used {
-        std::mem::take(&mut self.lock().used)
+    pub fn take_stats(&self) -> BackendStats {
+        std::mem::take(&mut self.lock().stats)
     }
 
     /// All values.
@@ -74,10 +74,10 @@ impl Memory {
     }
 }
 
-impl Shelf for Memory {
+impl PageBackend for MemoryBackend {
     fn get(&self, path: &str) -> io::Result<Option<Arc<[u8]>>> {
         let mut inner = self.lock();
-        inner.used.gets += 1;
+        inner.stats.gets += 1;
         Ok(inner.values.get(path).cloned())
     }
 
@@ -89,26 +89,26 @@ impl Shelf for Memory {
 
     fn put(&self, edits: Vec<Edit>) -> io::Result<()> {
         let mut inner = self.lock();
-        if self.turn != inner.turn {
+        if self.generation != inner.generation {
             return Err(io::Error::other("somebody else has taken over"));
         }
-        let is_broken = match &mut inner.fuse {
-            Some((0, is_made)) => {
-                if !std::mem::take(is_made) {
+        let is_broken = match &mut inner.fault {
+            Some((0, is_applied)) => {
+                if !std::mem::take(is_applied) {
                     return Err(io::Error::other("the shelf does not answer"));
                 }
                 true
             }
-            Some((left, _)) => {
-                *left -= 1;
+            Some((remaining, _)) => {
+                *remaining -= 1;
                 false
             }
             None => false,
         };
-        inner.used.puts += 1;
+        inner.stats.puts += 1;
         for (path, value) in edits {
-            inner.used.edits += 1;
-            inner.used.bytes += (path.len() + value.as_ref().map_or(0, |value| value.len())) as u64;
+            inner.stats.edits += 1;
+            inner.stats.bytes += (path.len() + value.as_ref().map_or(0, |value| value.len())) as u64;
             match value {
                 Some(value) => drop(inner.values.insert(path, value)),
                 None => drop(inner.values.remove(&path)),

@@ -7,18 +7,18 @@ use quorate_core::{types::Path, values};
 use redb::{Database, Durability, ReadableDatabase, ReadableTable, StorageBackend, TableDefinition};
 
 use crate::{
-    PAGE, Volume,
-    checked::Checked,
-    memory::Memory,
-    shelf::{Edit, Shelf},
+    PAGE_BYTES, PagedStore,
+    backend::{Edit, PageBackend},
+    checked::ChecksummedStorage,
+    memory::MemoryBackend,
 };
 
 const TABLE: TableDefinition<'static, u64, &[u8]> = TableDefinition::new("table");
 
 /// A backend that accepts only changes that durable values accept.
-struct Strict(Memory);
+struct StrictBackend(MemoryBackend);
 
-impl Shelf for Strict {
+impl PageBackend for StrictBackend {
     fn get(&self, path: &str) -> io::Result<Option<Arc<[u8]>>> {
         self.0.get(path)
     }
@@ -41,8 +41,8 @@ impl Shelf for Strict {
     }
 }
 
-fn volume(shelf: &Memory) -> Volume {
-    Volume::new(Arc::new(Strict(shelf.clone())), "a/seat")
+fn paged_store(backend: &MemoryBackend) -> PagedStore {
+    PagedStore::new(Arc::new(StrictBackend(backend.clone())), "a/seat")
 }
 
 fn bytes_of(storage: &dyn StorageBackend) -> Vec<u8> {
@@ -74,9 +74,9 @@ fn step() -> impl Strategy<Value = Step> {
 proptest! {
     #[test]
     fn a_file_reads_like_plain_bytes(steps in prop::collection::vec(step(), 0..20)) {
-        let shelf = Memory::default();
+        let shelf = MemoryBackend::default();
         let (mut plain, mut synced) = (Vec::new(), Vec::new());
-        let mut file = volume(&shelf).make("file").unwrap();
+        let mut file = paged_store(&shelf).create("file").unwrap();
         for step in steps {
             match step {
                 Step::Write(at, bytes) => {
@@ -91,15 +91,15 @@ proptest! {
                 Step::Sync => {
                     file.sync_data().unwrap();
                     synced.clone_from(&plain);
-                    let _ = shelf.used();
+                    let _ = shelf.take_stats();
                     file.write(0, &plain).unwrap();
                     file.sync_data().unwrap();
-                    prop_assert_eq!(shelf.used().puts, 0, "nothing has changed");
-                    prop_assert_eq!(bytes_of(&*volume(&shelf).open("file").unwrap().unwrap()), plain.clone());
+                    prop_assert_eq!(shelf.take_stats().puts, 0, "nothing has changed");
+                    prop_assert_eq!(bytes_of(&*paged_store(&shelf).open("file").unwrap().unwrap()), plain.clone());
                 }
                 Step::Reopen => {
                     plain.clone_from(&synced);
-                    file = volume(&shelf).open("file").unwrap().unwrap();
+                    file = paged_store(&shelf).open("file").unwrap().unwrap();
                 }
             }
             prop_assert_eq!(bytes_of(&*file), plain.clone());
@@ -108,15 +108,15 @@ proptest! {
 }
 
 #[test]
-fn names_lead_to_files_and_pages_of_others_are_removed() {
-    let shelf = Memory::default();
-    let volume = volume(&shelf);
+fn rename_and_remove_free_pages_of_closed_files() {
+    let backend = MemoryBackend::default();
+    let volume = paged_store(&backend);
     assert!(volume.open("a").unwrap().is_none());
     volume.remove("a").unwrap();
     assert_eq!(volume.rename("a", "b").unwrap_err().kind(), io::ErrorKind::NotFound);
     let write = |name: &str, byte: u8| {
-        let file = volume.make(name).unwrap();
-        file.write(0, &vec![byte; 300 * PAGE]).unwrap();
+        let file = volume.create(name).unwrap();
+        file.write(0, &vec![byte; 300 * PAGE_BYTES]).unwrap();
         file.sync_data().unwrap();
         file
     };
@@ -124,36 +124,39 @@ fn names_lead_to_files_and_pages_of_others_are_removed() {
     let old = write("b", 2);
     volume.rename("a", "b").unwrap();
     assert!(volume.open("a").unwrap().is_none());
-    assert_eq!(bytes_of(&*old)[300 * PAGE - 1], 2, "somebody still reads it");
+    assert_eq!(bytes_of(&*old)[300 * PAGE_BYTES - 1], 2, "somebody still reads it");
     let new = volume.open("b").unwrap().unwrap();
-    assert_eq!(bytes_of(&*new)[300 * PAGE - 1], 1);
-    assert_eq!(shelf.values().len(), 601);
+    assert_eq!(bytes_of(&*new)[300 * PAGE_BYTES - 1], 1);
+    assert_eq!(backend.values().len(), 601);
     drop(old);
     // The pages of the old file are removed along with other changes.
     for byte in 3..6 {
         new.write(0, &[byte]).unwrap();
         new.sync_data().unwrap();
     }
-    assert_eq!(shelf.values().len(), 301);
+    assert_eq!(backend.values().len(), 301);
     drop(new);
     volume.remove("b").unwrap();
-    assert_eq!(shelf.values().len(), 1);
+    assert_eq!(backend.values().len(), 1);
 }
 
 #[test]
-fn pages_of_a_removed_file_go_also_after_a_crash() {
-    let shelf = Memory::default();
+fn pages_of_removed_file_are_freed_after_crash() {
+    let backend = MemoryBackend::default();
     for puts in 0.. {
-        let file = volume(&shelf).make("a").unwrap();
-        file.write(0, &vec![1; 300 * PAGE]).unwrap();
+        let file = paged_store(&backend).create("a").unwrap();
+        file.write(0, &vec![1; 300 * PAGE_BYTES]).unwrap();
         file.sync_data().unwrap();
         drop(file);
-        shelf.break_after(puts, puts % 2 == 0);
-        let is_done = volume(&shelf).remove("a").is_ok();
-        shelf.repair();
-        volume(&shelf).make("b").unwrap();
-        let left = shelf.values().keys().filter(|path| !path.ends_with("/files")).count();
-        assert!(left == 0 || (left == 300 && volume(&shelf).open("a").unwrap().is_some()), "{left} pages after {puts}");
+        backend.fail_after(puts, puts % 2 == 0);
+        let is_done = paged_store(&backend).remove("a").is_ok();
+        backend.repair();
+        paged_store(&backend).create("b").unwrap();
+        let remaining = backend.values().keys().filter(|path| !path.ends_with("/files")).count();
+        assert!(
+            remaining == 0 || (remaining == 300 && paged_store(&backend).open("a").unwrap().is_some()),
+            "{remaining} pages after {puts}"
+        );
         if is_done {
             return assert!(puts > 2);
         }
@@ -161,26 +164,26 @@ fn pages_of_a_removed_file_go_also_after_a_crash() {
 }
 
 #[test]
-fn after_a_failure_nothing_goes_on_until_the_file_is_opened_anew() {
-    let shelf = Memory::default();
-    let volume = volume(&shelf);
-    let file = volume.make("a").unwrap();
+fn failed_file_refuses_all_calls_until_reopened() {
+    let backend = MemoryBackend::default();
+    let volume = paged_store(&backend);
+    let file = volume.create("a").unwrap();
     file.write(0, b"one").unwrap();
     file.sync_data().unwrap();
-    shelf.break_after(0, false);
+    backend.fail_after(0, false);
     file.write(0, b"two").unwrap();
     file.sync_data().unwrap_err();
-    shelf.repair();
+    backend.repair();
     assert!(file.sync_data().is_err() && file.write(0, b"x").is_err() && file.len().is_err());
     assert!(file.read(0, &mut [0]).is_err() && file.set_len(0).is_err());
     assert_eq!(bytes_of(&*volume.open("a").unwrap().unwrap()), b"one");
 }
 
 #[test]
-fn only_one_database_at_a_time_has_a_file() {
-    let volume = volume(&Memory::default());
-    volume.make("a").unwrap();
-    let open = || Database::builder().create_with_backend(Checked::new(volume.open("a").unwrap().unwrap()));
+fn second_database_cannot_open_locked_file() {
+    let volume = paged_store(&MemoryBackend::default());
+    volume.create("a").unwrap();
+    let open = || Database::builder().create_with_backend(ChecksummedStorage::new(volume.open("a").unwrap().unwrap()));
     let first = open().unwrap();
     assert!(matches!(open().unwrap_err(), redb::DatabaseError::DatabaseAlreadyOpen));
     drop(first);
@@ -188,14 +191,15 @@ fn only_one_database_at_a_time_has_a_file() {
 }
 
 /// Writes until the backend fails, then opens the file again. Returns how many transactions it has, and how many were acknowledged.
-fn life(shelf: &Memory, in_two_phases: bool, seed: u64) -> (u64, u64) {
-    let open = |volume: Volume| {
-        let open = |file| Database::builder().set_cache_size(1 << 20).create_with_backend(Checked::new(file));
+fn write_until_failure(backend: &MemoryBackend, two_phase_commit: bool, seed: u64) -> (u64, u64) {
+    let open = |volume: PagedStore| {
+        let open =
+            |file| Database::builder().set_cache_size(1 << 20).create_with_backend(ChecksummedStorage::new(file));
         if let Some(file) = volume.open("db")? {
             return open(file).map_err(io::Error::other);
         }
         // Create the database under another name, so that a partial one never counts.
-        let database = open(volume.make("new")?).map_err(io::Error::other)?;
+        let database = open(volume.create("new")?).map_err(io::Error::other)?;
         volume.rename("new", "db")?;
         Ok(database)
     };
@@ -208,14 +212,14 @@ fn life(shelf: &Memory, in_two_phases: bool, seed: u64) -> (u64, u64) {
         }
         table.last().unwrap().map_or(0, |(key, _)| key.value())
     };
-    shelf.break_after(seed % 60, seed.is_multiple_of(3));
+    backend.fail_after(seed % 60, seed.is_multiple_of(3));
     let mut acknowledged = 0;
-    if let Ok(database) = open(volume(shelf)) {
+    if let Ok(database) = open(paged_store(backend)) {
         acknowledged = count(&database);
         let next = acknowledged + 1;
         let mut put = |key: u64| -> Result<(), redb::Error> {
             let mut write = database.begin_write()?;
-            write.set_two_phase_commit(in_two_phases);
+            write.set_two_phase_commit(two_phase_commit);
             write.set_durability(if key % 4 == 3 { Durability::None } else { Durability::Immediate })?;
             // Some values exceed one `put`, and also the write buffer.
             let size = if key.is_multiple_of(9) { 6_000_000 } else { (key * seed % 30_000) as usize };
@@ -229,44 +233,44 @@ fn life(shelf: &Memory, in_two_phases: bool, seed: u64) -> (u64, u64) {
         };
         let _ = (next..).try_for_each(&mut put);
     }
-    shelf.repair();
-    (count(&open(volume(shelf)).unwrap()), acknowledged)
+    backend.repair();
+    (count(&open(paged_store(backend)).unwrap()), acknowledged)
 }
 
 #[test]
-fn a_database_keeps_what_it_acknowledged_when_the_shelf_fails() {
+fn backend_failure_loses_no_acknowledged_commit() {
     check_failures(0..6);
 }
 
 #[test]
 #[ignore = "slow"]
-fn a_database_keeps_what_it_acknowledged_with_more_seeds() {
+fn backend_failure_loses_no_acknowledged_commit_with_more_seeds() {
     check_failures(6..40);
 }
 
 fn check_failures(seeds: std::ops::Range<u64>) {
-    for in_two_phases in [true, false] {
+    for two_phase_commit in [true, false] {
         for seed in seeds.clone() {
-            let shelf = Memory::default();
+            let backend = MemoryBackend::default();
             for part in 0..3 {
-                let (found, acknowledged) = life(&shelf, in_two_phases, seed * 7 + part * 13);
-                assert!(found >= acknowledged, "seed {seed}, {part}: {found} of {acknowledged}");
+                let (stored, acknowledged) = write_until_failure(&backend, two_phase_commit, seed * 7 + part * 13);
+                assert!(stored >= acknowledged, "seed {seed}, {part}: {stored} of {acknowledged}");
             }
         }
     }
 }
 
 #[test]
-fn whoever_was_fenced_off_changes_nothing() {
-    let shelf = Memory::default();
-    let old = volume(&shelf);
-    let file = old.make("a").unwrap();
+fn fenced_writer_changes_nothing() {
+    let backend = MemoryBackend::default();
+    let old = paged_store(&backend);
+    let file = old.create("a").unwrap();
     file.write(0, b"old").unwrap();
     file.sync_data().unwrap();
-    let new = volume(&shelf.take_over());
-    let known = shelf.values();
+    let new = paged_store(&backend.take_over());
+    let before = backend.values();
     file.write(0, b"late").unwrap();
-    assert!(file.sync_data().is_err() && old.make("b").is_err() && old.remove("a").is_err());
-    assert_eq!(shelf.values(), known);
+    assert!(file.sync_data().is_err() && old.create("b").is_err() && old.remove("a").is_err());
+    assert_eq!(backend.values(), before);
     assert_eq!(bytes_of(&*new.open("a").unwrap().unwrap()), b"old");
 }

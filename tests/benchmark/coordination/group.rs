@@ -13,7 +13,7 @@ use super::measure::System;
 use crate::etcd::{Api, Members, Watch as EtcdWatch};
 
 /// Maximum number of connections that the clients share.
-const CONNECTIONS: usize = 64;
+const MAX_CONNECTIONS: usize = 64;
 /// Session lifetime, long enough not to matter. Quorate's clients send keep-alives; etcd's need none within a run.
 const TTL: Duration = Duration::from_secs(600);
 
@@ -29,7 +29,7 @@ impl Group {
             System::Quorate => {
                 let cluster = Plan::new(size).quorate().start();
                 cluster.quorum_all().await;
-                let holder = cluster.holder().await;
+                let holder = cluster.primary().await;
                 Ok(Self::Quorate(cluster, holder))
             }
             System::Etcd => {
@@ -56,7 +56,7 @@ impl Group {
         let endpoint = self.endpoints().into_iter().cycle().nth(member).unwrap_or_default();
         match self {
             Self::Quorate(..) => {
-                let client = Sdk::new(ClientOptions::new([endpoint])).map_err(|why| why.to_string())?;
+                let client = Sdk::new(ClientOptions::new([endpoint])).map_err(|error| error.to_string())?;
                 Ok(Connection::Quorate(client))
             }
             Self::Etcd(..) => Ok(Connection::Etcd(Api::new(&endpoint))),
@@ -68,9 +68,9 @@ impl Group {
         self.connect(member)?.session(TTL).await
     }
 
-    /// Creates `count` clients, spread over all members and at most `CONNECTIONS` connections.
+    /// Creates `count` clients, spread over all members and at most `MAX_CONNECTIONS` connections.
     pub(super) async fn clients(&self, count: usize) -> Result<Vec<Client>, String> {
-        let connections: Vec<_> = (0..count.min(CONNECTIONS)).map(|n| self.connect(n)).collect::<Result<_, _>>()?;
+        let connections: Vec<_> = (0..count.min(MAX_CONNECTIONS)).map(|n| self.connect(n)).collect::<Result<_, _>>()?;
         let mut clients = Vec::new();
         for connection in connections.iter().cycle().take(count) {
             clients.push(connection.session(TTL).await?);
@@ -91,12 +91,12 @@ impl Connection {
         match self {
             Self::Quorate(sdk) => {
                 let session = sdk.open_session(SessionOptions::new().ttl(ttl)).await;
-                Ok(Client::Quorate(session.map_err(|why| why.to_string())?))
+                Ok(Client::Quorate(session.map_err(|error| error.to_string())?))
             }
             Self::Etcd(api) => {
                 let mut api = api.clone();
                 let seconds = i64::try_from(ttl.as_secs()).unwrap_or(i64::MAX);
-                let lease = api.grant(seconds).await.map_err(|why| why.to_string())?;
+                let lease = api.grant(seconds).await.map_err(|error| error.to_string())?;
                 Ok(Client::Etcd(api, lease))
             }
         }
@@ -106,14 +106,14 @@ impl Connection {
     pub(super) async fn watch(&self, prefix: &str) -> Result<Watch, String> {
         match self {
             Self::Quorate(sdk) => {
-                let watch = sdk.watch_names(NameWatchOptions::new(prefix)).map_err(|why| why.to_string())?;
+                let watch = sdk.watch_names(NameWatchOptions::new(prefix)).map_err(|error| error.to_string())?;
                 let mut watch = Watch::Quorate(watch);
                 // Skip the snapshot.
                 watch.next().await?;
                 Ok(watch)
             }
             Self::Etcd(api) => {
-                let watch = api.clone().watch(prefix).await.map_err(|why| why.to_string())?;
+                let watch = api.clone().watch(prefix).await.map_err(|error| error.to_string())?;
                 Ok(Watch::Etcd(Box::new(watch)))
             }
         }
@@ -130,13 +130,13 @@ impl Watch {
     /// Returns the next changes: names or keys, and whether each was removed. Empty for a message without changes.
     pub(super) async fn next(&mut self) -> Result<Vec<(String, bool)>, String> {
         match self {
-            Self::Etcd(watch) => watch.next().await.map_err(|why| why.to_string()),
+            Self::Etcd(watch) => watch.next().await.map_err(|error| error.to_string()),
             Self::Quorate(watch) => {
-                let answer = watch.next().await.ok_or("the watch ended")?.map_err(|why| why.to_string())?;
-                Ok(match answer.message {
+                let response = watch.next().await.ok_or("the watch ended")?.map_err(|error| error.to_string())?;
+                Ok(match response.message {
                     Some(Message::Bound(bound)) => vec![(bound.path, false)],
                     Some(Message::Unbound(unbound)) => {
-                        vec![(unbound.binding.map(|was| was.path).unwrap_or_default(), true)]
+                        vec![(unbound.binding.map(|binding| binding.path).unwrap_or_default(), true)]
                     }
                     _ => Vec::new(),
                 })
@@ -153,34 +153,34 @@ pub(super) enum Client {
 }
 
 /// Key that releases a lock.
-pub(super) struct Held(Vec<u8>);
+pub(super) struct LockKey(Vec<u8>);
 
 impl Client {
-    pub(super) async fn lock(&mut self, path: &str) -> Result<Held, String> {
+    pub(super) async fn lock(&mut self, path: &str) -> Result<LockKey, String> {
         match self {
             Self::Quorate(session) => {
                 let claim = LockClaim { path: path.to_owned(), ..LockClaim::default() };
-                session.acquire(claim).await.map(|_| Held(Vec::new())).map_err(|why| why.to_string())
+                session.acquire(claim).await.map(|_| LockKey(Vec::new())).map_err(|error| error.to_string())
             }
-            Self::Etcd(api, lease) => api.lock(path, *lease).await.map(Held).map_err(|why| why.to_string()),
+            Self::Etcd(api, lease) => api.lock(path, *lease).await.map(LockKey).map_err(|error| error.to_string()),
         }
     }
 
-    pub(super) async fn unlock(&mut self, path: &str, held: Held) -> Result<(), String> {
+    pub(super) async fn unlock(&mut self, path: &str, held: LockKey) -> Result<(), String> {
         match self {
-            Self::Quorate(session) => session.release(path).await.map(drop).map_err(|why| why.to_string()),
-            Self::Etcd(api, _) => api.unlock(held.0).await.map_err(|why| why.to_string()),
+            Self::Quorate(session) => session.release(path).await.map(drop).map_err(|error| error.to_string()),
+            Self::Etcd(api, _) => api.unlock(held.0).await.map_err(|error| error.to_string()),
         }
     }
 
     /// Binds a name exclusively.
     pub(super) async fn bind(&mut self, path: &str, value: &str) -> Result<(), String> {
         match self {
-            Self::Quorate(session) => session.bind(path, value).await.map(drop).map_err(|why| why.to_string()),
+            Self::Quorate(session) => session.bind(path, value).await.map(drop).map_err(|error| error.to_string()),
             Self::Etcd(api, lease) => match api.put_if_absent(path, value, *lease).await {
                 Ok(true) => Ok(()),
                 Ok(false) => Err(format!("{path} is there already")),
-                Err(why) => Err(why.to_string()),
+                Err(error) => Err(error.to_string()),
             },
         }
     }
@@ -189,14 +189,14 @@ impl Client {
     pub(super) async fn change(&mut self, path: &str, value: &str) -> Result<(), String> {
         match self {
             Self::Quorate(_) => self.bind(path, value).await,
-            Self::Etcd(api, lease) => api.put_leased(path, value, *lease).await.map_err(|why| why.to_string()),
+            Self::Etcd(api, lease) => api.put_leased(path, value, *lease).await.map_err(|error| error.to_string()),
         }
     }
 
     pub(super) async fn unbind(&mut self, path: &str) -> Result<(), String> {
         match self {
-            Self::Quorate(session) => session.unbind(path).await.map(drop).map_err(|why| why.to_string()),
-            Self::Etcd(api, _) => api.delete(path).await.map_err(|why| why.to_string()),
+            Self::Quorate(session) => session.unbind(path).await.map(drop).map_err(|error| error.to_string()),
+            Self::Etcd(api, _) => api.delete(path).await.map_err(|error| error.to_string()),
         }
     }
 }
@@ -209,17 +209,17 @@ pub(super) enum Party {
         api: Api,
         lease: i64,
         number: usize,
-        seen: Box<Seen>,
+        counts: Box<BarrierCounts>,
     },
 }
 
 /// Counts of the arrivals and departures that a participant has seen.
-pub(super) struct Seen {
+pub(super) struct BarrierCounts {
     watch: EtcdWatch,
     /// Number of participants; both counts rise by this much in each round.
     size: usize,
-    came: usize,
-    gone: usize,
+    arrived: usize,
+    departed: usize,
 }
 
 impl Party {
@@ -236,8 +236,13 @@ impl Party {
                 Ok(Self::Quorate(session, BarrierPlan { parties, is_double: double, ..BarrierPlan::default() }))
             }
             Client::Etcd(mut api, lease) => {
-                let watch = api.watch(path).await.map_err(|why| why.to_string())?;
-                Ok(Self::Etcd { api, lease, number, seen: Box::new(Seen { watch, size, came: 0, gone: 0 }) })
+                let watch = api.watch(path).await.map_err(|error| error.to_string())?;
+                Ok(Self::Etcd {
+                    api,
+                    lease,
+                    number,
+                    counts: Box::new(BarrierCounts { watch, size, arrived: 0, departed: 0 }),
+                })
             }
         }
     }
@@ -246,13 +251,13 @@ impl Party {
     pub(super) async fn enter(&mut self, path: &str) -> Result<(), String> {
         match self {
             Self::Quorate(session, plan) => {
-                session.enter_barrier(path, plan.clone()).await.map(drop).map_err(|why| why.to_string())
+                session.enter_barrier(path, plan.clone()).await.map(drop).map_err(|error| error.to_string())
             }
-            Self::Etcd { api, lease, number, seen } => {
-                let all = (seen.came / seen.size + 1) * seen.size;
+            Self::Etcd { api, lease, number, counts } => {
+                let target = (counts.arrived / counts.size + 1) * counts.size;
                 let key = format!("{path}/{number}");
-                api.put_leased(&key, "", *lease).await.map_err(|why| why.to_string())?;
-                seen.until(|seen| seen.came >= all).await
+                api.put_leased(&key, "", *lease).await.map_err(|error| error.to_string())?;
+                counts.wait_until(|counts| counts.arrived >= target).await
             }
         }
     }
@@ -260,11 +265,11 @@ impl Party {
     /// Leaves the barrier, and waits until all participants have left.
     pub(super) async fn leave(&mut self, path: &str) -> Result<(), String> {
         match self {
-            Self::Quorate(session, _) => session.leave_barrier(path).await.map(drop).map_err(|why| why.to_string()),
-            Self::Etcd { api, number, seen, .. } => {
-                let all = (seen.gone / seen.size + 1) * seen.size;
-                api.delete(&format!("{path}/{number}")).await.map_err(|why| why.to_string())?;
-                seen.until(|seen| seen.gone >= all).await
+            Self::Quorate(session, _) => session.leave_barrier(path).await.map(drop).map_err(|error| error.to_string()),
+            Self::Etcd { api, number, counts, .. } => {
+                let target = (counts.departed / counts.size + 1) * counts.size;
+                api.delete(&format!("{path}/{number}")).await.map_err(|error| error.to_string())?;
+                counts.wait_until(|counts| counts.departed >= target).await
             }
         }
     }
@@ -278,13 +283,13 @@ impl Party {
     }
 }
 
-impl Seen {
-    async fn until(&mut self, enough: impl Fn(&Self) -> bool) -> Result<(), String> {
-        while !enough(self) {
-            let changes = self.watch.next().await.map_err(|why| why.to_string())?;
-            let gone = changes.iter().filter(|(_, gone)| *gone).count();
-            self.gone += gone;
-            self.came += changes.len() - gone;
+impl BarrierCounts {
+    async fn wait_until(&mut self, is_done: impl Fn(&Self) -> bool) -> Result<(), String> {
+        while !is_done(self) {
+            let changes = self.watch.next().await.map_err(|error| error.to_string())?;
+            let removed = changes.iter().filter(|(_, removed)| *removed).count();
+            self.departed += removed;
+            self.arrived += changes.len() - removed;
         }
         Ok(())
     }

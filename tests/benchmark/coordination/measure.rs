@@ -12,7 +12,7 @@ pub(super) enum System {
 
 /// Measured operation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum What {
+pub(super) enum Operation {
     /// A round trip on an open stream to a bare server.
     Stream,
     /// A call to a bare server.
@@ -51,7 +51,7 @@ impl System {
 #[derive(Debug, Clone)]
 pub(super) struct Figure {
     pub(super) system: System,
-    pub(super) what: What,
+    pub(super) operation: Operation,
     /// Duration of each operation in seconds, sorted.
     pub(super) seconds: Vec<f64>,
     /// Operations per second, over all clients.
@@ -60,9 +60,9 @@ pub(super) struct Figure {
 }
 
 impl Figure {
-    pub(super) fn new(system: System, what: What, mut seconds: Vec<f64>, per_second: Option<f64>) -> Self {
+    pub(super) fn new(system: System, operation: Operation, mut seconds: Vec<f64>, per_second: Option<f64>) -> Self {
         seconds.sort_by(f64::total_cmp);
-        Self { system, what, seconds, per_second, turns: 1 }
+        Self { system, operation, seconds, per_second, turns: 1 }
     }
 
     /// Adds another turn of the same length.
@@ -75,7 +75,7 @@ impl Figure {
     }
 
     /// Returns the quantile at `share`; 0.5 is the median.
-    pub(super) fn at(&self, share: f64) -> Option<f64> {
+    pub(super) fn quantile(&self, share: f64) -> Option<f64> {
         let last = self.seconds.len().checked_sub(1)?;
         self.seconds.get((share * last as f64).round() as usize).copied()
     }
@@ -91,7 +91,7 @@ impl fmt::Display for System {
     }
 }
 
-impl fmt::Display for What {
+impl fmt::Display for Operation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Stream => write!(f, "bare gRPC: a message on a stream and its answer"),
@@ -113,8 +113,8 @@ impl fmt::Display for What {
 
 impl fmt::Display for Figure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let millis = |share| self.at(share).map_or(f64::NAN, |seconds| 1e3 * seconds);
-        write!(f, "{}, {}: median {:.3} ms, p99 {:.3} ms", self.system, self.what, millis(0.5), millis(0.99))?;
+        let millis = |share| self.quantile(share).map_or(f64::NAN, |seconds| 1e3 * seconds);
+        write!(f, "{}, {}: median {:.3} ms, p99 {:.3} ms", self.system, self.operation, millis(0.5), millis(0.99))?;
         self.per_second.map_or(Ok(()), |rate| write!(f, ", {rate:.0} a second"))
     }
 }

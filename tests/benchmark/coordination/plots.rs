@@ -8,7 +8,7 @@ use plotters::prelude::*;
 
 use super::{
     Findings,
-    measure::{System, What},
+    measure::{Operation, System},
 };
 use crate::spread::Spread;
 
@@ -17,9 +17,9 @@ const SIZE: (u32, u32) = (640, 400);
 const POINTS: u32 = 100;
 
 /// Returns the file name of an operation's plot.
-pub(super) fn name(what: What) -> String {
-    let words = what.to_string().to_lowercase();
-    let name: String = words.chars().map(|c| if c.is_ascii_alphanumeric() { c } else { '-' }).collect();
+pub(super) fn file_name(operation: Operation) -> String {
+    let title = operation.to_string().to_lowercase();
+    let name: String = title.chars().map(|c| if c.is_ascii_alphanumeric() { c } else { '-' }).collect();
     let parts: Vec<&str> = name.split('-').filter(|part| !part.is_empty()).collect();
     format!("coordination-{}.svg", parts.join("-"))
 }
@@ -28,18 +28,18 @@ pub(super) fn name(what: What) -> String {
 ///
 /// # Errors
 /// When a plot cannot be written.
-pub(super) fn draw(folder: &Path, found: &Findings) -> anyhow::Result<()> {
-    for what in found.things() {
-        let path = folder.join(name(what));
-        let systems = System::ALL.into_iter().filter_map(|system| Some((system, found.figure(system, what)?)));
+pub(super) fn draw(folder: &Path, findings: &Findings) -> anyhow::Result<()> {
+    for operation in findings.operations() {
+        let path = folder.join(file_name(operation));
+        let systems = System::ALL.into_iter().filter_map(|system| Some((system, findings.figure(system, operation)?)));
         let line = |share: u32, figure: &super::Figure| {
             let share = f64::from(share) / f64::from(POINTS);
-            figure.at(share).map(|seconds| (share * 100.0, 1e3 * seconds))
+            figure.quantile(share).map(|seconds| (share * 100.0, 1e3 * seconds))
         };
         let lines: Vec<(System, Vec<(f64, f64)>)> = systems
             .map(|(system, figure)| (system, (0..=POINTS).filter_map(|share| line(share, figure)).collect()))
             .collect();
-        plot(&path, &what.to_string(), &lines).map_err(|why| anyhow!("{}: {why}", path.display()))?;
+        plot(&path, &operation.to_string(), &lines).map_err(|error| anyhow!("{}: {error}", path.display()))?;
     }
     Ok(())
 }

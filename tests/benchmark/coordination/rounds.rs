@@ -19,17 +19,17 @@ use super::group::{Client, Group, Party, Watch};
 use crate::systems::Process;
 
 /// Minimum time that a program holds the lock before it is killed. The maximum is twice as long.
-const QUEUED: Duration = Duration::from_millis(700);
+const MIN_HOLD_TIME: Duration = Duration::from_millis(700);
 
 /// Lets each client acquire and release its own lock in a loop. Returns the time of each cycle, and the cycles per
 /// second.
 pub(super) async fn lock(group: &Group, clients: usize, time: Duration) -> Result<(Vec<f64>, f64), String> {
     let all = if clients == 1 { vec![group.client(0).await?] } else { group.clients(clients).await? };
-    press(all.clone(), time / 4).await?;
+    run_lock_load(all.clone(), time / 4).await?;
     let start = Instant::now();
-    let taken = press(all, time).await?;
-    let rate = taken.len() as f64 / start.elapsed().as_secs_f64();
-    Ok((taken, rate))
+    let samples = run_lock_load(all, time).await?;
+    let rate = samples.len() as f64 / start.elapsed().as_secs_f64();
+    Ok((samples, rate))
 }
 
 /// Like `lock` with 64 clients, while `watchers` watchers wait for changes of other paths.
@@ -38,10 +38,10 @@ pub(super) async fn lock_watched(group: &Group, watchers: usize, time: Duration)
     for mut watch in watch_all(group, (0..watchers).map(|n| format!("quiet/{n}/"))).await? {
         tasks.spawn(async move { next_change(&mut watch).await });
     }
-    let found = lock(group, 64, time).await?;
+    let result = lock(group, 64, time).await?;
     match tasks.try_join_next() {
         Some(ended) => Err(format!("a watcher of another path has ended: {ended:?}")),
-        None => Ok(found),
+        None => Ok(result),
     }
 }
 
@@ -52,19 +52,19 @@ async fn watch_all(group: &Group, prefixes: impl Iterator<Item = String>) -> Res
     try_join_all(opened.map(|(prefix, connection)| async move { connection.watch(&prefix).await })).await
 }
 
-async fn press(clients: Vec<Client>, time: Duration) -> Result<Vec<f64>, String> {
+async fn run_lock_load(clients: Vec<Client>, time: Duration) -> Result<Vec<f64>, String> {
     let end = Instant::now() + time;
     let mut tasks: JoinSet<Result<Vec<f64>, String>> = JoinSet::new();
     for (number, mut client) in clients.into_iter().enumerate() {
         tasks.spawn(async move {
-            let (path, mut taken) = (format!("locks/{number}"), Vec::new());
+            let (path, mut samples) = (format!("locks/{number}"), Vec::new());
             while Instant::now() < end {
                 let start = Instant::now();
                 let held = client.lock(&path).await?;
                 client.unlock(&path, held).await?;
-                taken.push(start.elapsed().as_secs_f64());
+                samples.push(start.elapsed().as_secs_f64());
             }
-            Ok(taken)
+            Ok(samples)
         });
     }
     let all: Result<Vec<Vec<f64>>, String> = tasks.join_all().await.into_iter().collect();
@@ -73,44 +73,44 @@ async fn press(clients: Vec<Client>, time: Duration) -> Result<Vec<f64>, String>
 
 /// Measures the hand-off of a lock between clients of two members. Each client holds the lock for `held`.
 pub(super) async fn hand_off(group: &Group, held: Duration, rounds: usize) -> Result<Vec<f64>, String> {
-    let (mut one, mut two) = (group.client(0).await?, group.client(1).await?);
+    let (mut holder, mut waiter) = (group.client(0).await?, group.client(1).await?);
     let path = "handed";
-    let mut taken = Vec::new();
-    let mut holding = one.lock(path).await?;
+    let mut samples = Vec::new();
+    let mut holding = holder.lock(path).await?;
     for _ in 0..rounds {
-        let (waits, gives) = tokio::join!(
+        let (acquired, released) = tokio::join!(
             async {
-                let held = two.lock(path).await?;
+                let held = waiter.lock(path).await?;
                 Ok::<_, String>((held, Instant::now()))
             },
             async {
                 sleep(held).await;
                 let start = Instant::now();
-                one.unlock(path, holding).await?;
+                holder.unlock(path, holding).await?;
                 Ok::<_, String>(start)
             }
         );
-        let ((next, got), given) = (waits?, gives?);
-        taken.push(got.saturating_duration_since(given).as_secs_f64());
+        let ((next, acquired_at), released_at) = (acquired?, released?);
+        samples.push(acquired_at.saturating_duration_since(released_at).as_secs_f64());
         holding = next;
-        std::mem::swap(&mut one, &mut two);
+        std::mem::swap(&mut holder, &mut waiter);
     }
-    one.unlock(path, holding).await?;
-    Ok(taken)
+    holder.unlock(path, holding).await?;
+    Ok(samples)
 }
 
 /// Measures the binding of an exclusive name. The release of the name is not timed.
 pub(super) async fn bind(group: &Group, rounds: usize) -> Result<Vec<f64>, String> {
     let mut client = group.client(0).await?;
-    let mut taken = Vec::new();
+    let mut samples = Vec::new();
     for round in 0..rounds {
         let path = format!("bound/{round}");
         let start = Instant::now();
         client.bind(&path, "value").await?;
-        taken.push(start.elapsed().as_secs_f64());
+        samples.push(start.elapsed().as_secs_f64());
         client.unbind(&path).await?;
     }
-    Ok(taken)
+    Ok(samples)
 }
 
 /// Measures a barrier whose participants are spread over the members. Each participant's time starts when all are
@@ -123,20 +123,20 @@ pub(super) async fn barrier(group: &Group, size: usize, double: bool, rounds: us
         let (path, ready) = (path.clone(), Arc::clone(&ready));
         let mut party = Party::new(&group.connect(number)?, &path, size, number, double).await?;
         tasks.spawn(async move {
-            let mut taken = Vec::new();
+            let mut samples = Vec::new();
             for _ in 0..rounds {
                 ready.wait().await;
                 let start = Instant::now();
                 party.enter(&path).await?;
                 if double {
                     party.leave(&path).await?;
-                    taken.push(start.elapsed().as_secs_f64());
+                    samples.push(start.elapsed().as_secs_f64());
                 } else {
-                    taken.push(start.elapsed().as_secs_f64());
+                    samples.push(start.elapsed().as_secs_f64());
                     party.clear(&path).await?;
                 }
             }
-            Ok(taken)
+            Ok(samples)
         });
     }
     let all: Result<Vec<Vec<f64>>, String> = tasks.join_all().await.into_iter().collect();
@@ -148,28 +148,28 @@ pub(super) async fn fan_out(group: &Group, watchers: usize, rounds: usize) -> Re
     let mut writer = group.client(0).await?;
     let path = "watched";
     writer.bind(path, "0").await?;
-    let (tell, mut told) = mpsc::unbounded_channel();
+    let (sender, mut receiver) = mpsc::unbounded_channel();
     // One task per watcher, as if they were separate programs. The tasks outlive the rounds, so their start is not
     // timed.
     let mut tasks = JoinSet::new();
     for mut watch in watch_all(group, std::iter::repeat_n(path.to_owned(), watchers)).await? {
-        let tell = tell.clone();
-        tasks.spawn(async move { while tell.send(next_change(&mut watch).await.map(|_| Instant::now())).is_ok() {} });
+        let sender = sender.clone();
+        tasks.spawn(async move { while sender.send(next_change(&mut watch).await.map(|_| Instant::now())).is_ok() {} });
     }
-    let mut taken = Vec::new();
+    let mut samples = Vec::new();
     // The first round only confirms that all tasks are waiting.
     for round in 0..=rounds {
         let start = Instant::now();
         writer.change(path, &round.to_string()).await?;
         let mut last = start;
         for _ in 0..watchers {
-            last = last.max(told.recv().await.ok_or("the watchers have ended")??);
+            last = last.max(receiver.recv().await.ok_or("the watchers have ended")??);
         }
-        taken.extend((round > 0).then(|| (last - start).as_secs_f64()));
+        samples.extend((round > 0).then(|| (last - start).as_secs_f64()));
     }
     tasks.shutdown().await;
     writer.unbind(path).await?;
-    Ok(taken)
+    Ok(samples)
 }
 
 async fn next_change(watch: &mut Watch) -> Result<Vec<(String, bool)>, String> {
@@ -185,23 +185,23 @@ async fn next_change(watch: &mut Watch) -> Result<Vec<(String, bool)>, String> {
 pub(super) async fn expiry(group: &Group, ttl: Duration, rounds: usize) -> Result<Vec<f64>, String> {
     let connection = group.connect(0)?;
     let watcher = group.connect(1)?;
-    let one = async |number: usize| {
+    let measure_one = async |number: usize| {
         let path = format!("expiry/{}/{number}", ttl.as_secs());
         let mut watch = watcher.watch(&path).await?;
         let start = Instant::now();
         let mut client = connection.session(ttl).await?;
         client.bind(&path, "value").await?;
         drop(client);
-        while !next_change(&mut watch).await?.iter().any(|(_, gone)| *gone) {}
+        while !next_change(&mut watch).await?.iter().any(|(_, removed)| *removed) {}
         Ok::<_, String>(start.elapsed().as_secs_f64())
     };
-    try_join_all((0..rounds).map(one)).await
+    try_join_all((0..rounds).map(measure_one)).await
 }
 
 /// Kills a program that holds a lock with a one-second session, and measures the time until the next waiter has the
 /// lock.
 pub(super) async fn succession(group: &Group, tied: bool, rounds: usize) -> Result<Vec<f64>, String> {
-    let mut taken = Vec::new();
+    let mut samples = Vec::new();
     for round in 0..rounds {
         let path = format!("office/{tied}/{round}");
         let mut watch = group.connect(1)?.watch(&path).await?;
@@ -210,13 +210,13 @@ pub(super) async fn succession(group: &Group, tied: bool, rounds: usize) -> Resu
         let mut next = group.client(1).await?;
         let waiting = tokio::spawn(async move { next.lock(&path).await.map(|_| Instant::now()) });
         // After this pause the waiter is queued, and the program's last keep-alive lies a random time back.
-        sleep(QUEUED + QUEUED.mul_f64(fastrand::f64())).await;
+        sleep(MIN_HOLD_TIME + MIN_HOLD_TIME.mul_f64(fastrand::f64())).await;
         let start = Instant::now();
         drop(program);
-        let got = waiting.await.map_err(|why| why.to_string())??;
-        taken.push(got.saturating_duration_since(start).as_secs_f64());
+        let acquired_at = waiting.await.map_err(|error| error.to_string())??;
+        samples.push(acquired_at.saturating_duration_since(start).as_secs_f64());
     }
-    Ok(taken)
+    Ok(samples)
 }
 
 /// Starts a command-line program that holds a lock, as in a script. Dropping the result kills it with signal 9.
@@ -228,5 +228,5 @@ fn start_lock_holder(group: &Group, tied: bool, path: &str) -> Result<Box<dyn An
     }
     let mut command = Command::new("etcdctl");
     command.env("ETCDCTL_API", "3").args(["--endpoints", &endpoints.join(","), "lock", "--ttl", "1", path]);
-    Ok(Box::new(Process::start_silent(&mut command).map_err(|why| format!("etcdctl cannot be started: {why}"))?))
+    Ok(Box::new(Process::start_silent(&mut command).map_err(|error| format!("etcdctl cannot be started: {error}"))?))
 }

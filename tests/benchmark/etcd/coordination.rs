@@ -4,7 +4,7 @@ use futures_util::{StreamExt, stream};
 use tonic::{Request, Status, Streaming, codegen::http::uri::PathAndQuery};
 use tonic_prost::ProstCodec;
 
-use super::{Api, Compare, Keys, Nothing, Put, RequestOp, Txn};
+use super::{Api, Compare, Empty, KeyRange, PutRequest, RequestOp, TxnRequest};
 
 impl Api {
     /// Takes a lease for `seconds`.
@@ -12,50 +12,51 @@ impl Api {
     /// # Errors
     /// When the request is refused or not answered. The same holds for the methods below.
     pub(crate) async fn grant(&mut self, seconds: i64) -> Result<i64, Status> {
-        let granted: LeaseGranted = self.ask("/etcdserverpb.Lease/LeaseGrant", LeaseGrant { ttl: seconds }).await?;
-        Ok(granted.id)
+        let response: LeaseGrantResponse =
+            self.call("/etcdserverpb.Lease/LeaseGrant", LeaseGrantRequest { ttl: seconds }).await?;
+        Ok(response.id)
     }
 
     /// Acquires a lock, and returns the key that releases it.
     pub(crate) async fn lock(&mut self, name: &str, lease: i64) -> Result<Vec<u8>, Status> {
-        let locked: Locked = self.ask("/v3lockpb.Lock/Lock", Lock { name: name.into(), lease }).await?;
-        Ok(locked.key)
+        let response: LockResponse = self.call("/v3lockpb.Lock/Lock", LockRequest { name: name.into(), lease }).await?;
+        Ok(response.key)
     }
 
     /// Releases a lock.
     pub(crate) async fn unlock(&mut self, key: Vec<u8>) -> Result<(), Status> {
-        self.ask::<_, Nothing>("/v3lockpb.Lock/Unlock", Unlock { key }).await.map(drop)
+        self.call::<_, Empty>("/v3lockpb.Lock/Unlock", UnlockRequest { key }).await.map(drop)
     }
 
     /// Writes a key that lasts as long as a lease; 0 is no lease.
     pub(crate) async fn put_leased(&mut self, key: &str, value: &str, lease: i64) -> Result<(), Status> {
-        let put = Put { key: key.into(), value: value.into(), lease };
-        self.ask::<_, Nothing>("/etcdserverpb.KV/Put", put).await.map(drop)
+        let put = PutRequest { key: key.into(), value: value.into(), lease };
+        self.call::<_, Empty>("/etcdserverpb.KV/Put", put).await.map(drop)
     }
 
     /// Like `put_leased`, but only if the key does not exist. Returns whether the key was written.
     pub(crate) async fn put_if_absent(&mut self, key: &str, value: &str, lease: i64) -> Result<bool, Status> {
-        let put = Put { key: key.into(), value: value.into(), lease };
+        let put = PutRequest { key: key.into(), value: value.into(), lease };
         let absent = Compare { key: key.into(), version: Some(0) };
-        let txn = Txn { compare: vec![absent], success: vec![RequestOp { put: Some(put) }] };
-        let done: TxnDone = self.ask("/etcdserverpb.KV/Txn", txn).await?;
-        Ok(done.succeeded)
+        let txn = TxnRequest { compare: vec![absent], success: vec![RequestOp { put: Some(put) }] };
+        let response: TxnResponse = self.call("/etcdserverpb.KV/Txn", txn).await?;
+        Ok(response.succeeded)
     }
 
     /// Removes a key.
     pub(crate) async fn delete(&mut self, key: &str) -> Result<(), Status> {
-        let delete = Keys { key: key.into(), range_end: Vec::new() };
-        self.ask::<_, Nothing>("/etcdserverpb.KV/DeleteRange", delete).await.map(drop)
+        let delete = KeyRange { key: key.into(), range_end: Vec::new() };
+        self.call::<_, Empty>("/etcdserverpb.KV/DeleteRange", delete).await.map(drop)
     }
 
     /// Watches all keys that begin with `prefix`, from now on.
     pub(crate) async fn watch(&mut self, prefix: &str) -> Result<Watch, Status> {
-        self.0.ready().await.map_err(|why| Status::unavailable(why.to_string()))?;
+        self.0.ready().await.map_err(|error| Status::unavailable(error.to_string()))?;
         let mut range_end = prefix.as_bytes().to_vec();
         if let Some(last) = range_end.last_mut() {
             *last += 1;
         }
-        let create = WatchRequest { create: Some(Keys { key: prefix.into(), range_end }) };
+        let create = WatchRequest { create: Some(KeyRange { key: prefix.into(), range_end }) };
         // The stream of requests must stay open.
         let requests = stream::iter([create]).chain(stream::pending());
         let path = PathAndQuery::from_static("/etcdserverpb.Watch/Watch");
@@ -73,29 +74,30 @@ pub(crate) struct Watch(Streaming<WatchResponse>);
 impl Watch {
     /// Returns the next changes: keys, and whether each was deleted.
     pub(crate) async fn next(&mut self) -> Result<Vec<(String, bool)>, Status> {
-        let changed = self.0.message().await?.ok_or_else(|| Status::unavailable("the watch ended"))?;
-        let one = |event: Event| (event.kv.map(|kv| String::from_utf8_lossy(&kv.key).into_owned()), event.kind == 1);
-        Ok(changed.events.into_iter().map(one).filter_map(|(key, gone)| Some((key?, gone))).collect())
+        let response = self.0.message().await?.ok_or_else(|| Status::unavailable("the watch ended"))?;
+        let to_change =
+            |event: Event| (event.kv.map(|kv| String::from_utf8_lossy(&kv.key).into_owned()), event.kind == 1);
+        Ok(response.events.into_iter().map(to_change).filter_map(|(key, deleted)| Some((key?, deleted))).collect())
     }
 }
 
 /// `etcdserverpb.LeaseGrantRequest`.
 #[derive(Clone, PartialEq, prost::Message)]
-struct LeaseGrant {
+struct LeaseGrantRequest {
     #[prost(int64, tag = "1")]
     ttl: i64,
 }
 
 /// `etcdserverpb.LeaseGrantResponse`.
 #[derive(Clone, PartialEq, prost::Message)]
-struct LeaseGranted {
+struct LeaseGrantResponse {
     #[prost(int64, tag = "2")]
     id: i64,
 }
 
 /// `v3lockpb.LockRequest`.
 #[derive(Clone, PartialEq, prost::Message)]
-struct Lock {
+struct LockRequest {
     #[prost(bytes = "vec", tag = "1")]
     name: Vec<u8>,
     #[prost(int64, tag = "2")]
@@ -104,21 +106,21 @@ struct Lock {
 
 /// `v3lockpb.LockResponse`.
 #[derive(Clone, PartialEq, prost::Message)]
-struct Locked {
+struct LockResponse {
     #[prost(bytes = "vec", tag = "2")]
     key: Vec<u8>,
 }
 
 /// `v3lockpb.UnlockRequest`.
 #[derive(Clone, PartialEq, prost::Message)]
-struct Unlock {
+struct UnlockRequest {
     #[prost(bytes = "vec", tag = "1")]
     key: Vec<u8>,
 }
 
 /// `etcdserverpb.TxnResponse`.
 #[derive(Clone, PartialEq, prost::Message)]
-struct TxnDone {
+struct TxnResponse {
     #[prost(bool, tag = "2")]
     succeeded: bool,
 }
@@ -127,7 +129,7 @@ struct TxnDone {
 #[derive(Clone, PartialEq, prost::Message)]
 struct WatchRequest {
     #[prost(message, optional, tag = "1")]
-    create: Option<Keys>,
+    create: Option<KeyRange>,
 }
 
 /// `etcdserverpb.WatchResponse`.

@@ -11,7 +11,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
 use tokio::time::{sleep, timeout};
 
-use super::{Api, LIMIT, MemberStatus, PAUSE};
+use super::{Api, REQUEST_PAUSE, StatusResponse, WAIT_TIMEOUT};
 use crate::systems::{Process, tail};
 
 const HOST: &str = "127.0.0.1";
@@ -20,7 +20,7 @@ const PEER_PORT: u16 = 2380;
 
 /// Running members; all end when this value is dropped.
 pub(crate) struct Members {
-    places: Vec<Place>,
+    urls: Vec<MemberUrls>,
     // Field order: the processes end before their namespaces and folders are removed.
     children: Vec<Process>,
     lab: Option<Lab>,
@@ -28,7 +28,7 @@ pub(crate) struct Members {
 }
 
 /// The addresses of a member.
-struct Place {
+struct MemberUrls {
     /// Listen addresses for peers and for clients.
     peer: String,
     listen: String,
@@ -43,11 +43,11 @@ impl Members {
     /// When they cannot be started.
     pub(crate) fn start(size: usize) -> Result<Self, String> {
         let url = || format!("http://{HOST}:{}", free_port(HOST));
-        let place = |_| {
+        let member_urls = |_| {
             let api = url();
-            Place { peer: url(), listen: api.clone(), api }
+            MemberUrls { peer: url(), listen: api.clone(), api }
         };
-        Self::at((0..size).map(place).collect(), None)
+        Self::launch((0..size).map(member_urls).collect(), None)
     }
 
     /// Starts a member on each node of a `Lab`.
@@ -55,17 +55,17 @@ impl Members {
     /// # Errors
     /// When they cannot be started.
     pub(crate) fn inside(lab: Lab) -> Result<Self, String> {
-        let place = |node| {
+        let member_urls = |node| {
             let (listen, api) = lab.api(node);
             let peer = format!("http://{}:{PEER_PORT}", lab.address(0, node));
-            Place { peer, listen: format!("http://{listen}"), api: format!("http://{api}") }
+            MemberUrls { peer, listen: format!("http://{listen}"), api: format!("http://{api}") }
         };
-        Self::at((1..=lab.size()).map(place).collect(), Some(lab))
+        Self::launch((1..=lab.size()).map(member_urls).collect(), Some(lab))
     }
 
-    fn at(places: Vec<Place>, lab: Option<Lab>) -> Result<Self, String> {
-        let folder = tempfile::tempdir().map_err(|why| why.to_string())?;
-        let mut members = Self { places, children: Vec::new(), lab, folder };
+    fn launch(urls: Vec<MemberUrls>, lab: Option<Lab>) -> Result<Self, String> {
+        let folder = tempfile::tempdir().map_err(|error| error.to_string())?;
+        let mut members = Self { urls, children: Vec::new(), lab, folder };
         for member in 0..members.len() {
             members.children.push(members.spawn(member)?);
         }
@@ -73,11 +73,11 @@ impl Members {
     }
 
     fn spawn(&self, member: usize) -> Result<Process, String> {
-        let Place { peer, listen, .. } = &self.places[member];
+        let MemberUrls { peer, listen, .. } = &self.urls[member];
         let name = format!("n{member}");
         let log = self.folder.path().join(format!("{name}.log"));
-        let log = OpenOptions::new().create(true).append(true).open(log).map_err(|why| why.to_string())?;
-        let all = self.places.iter().enumerate().map(|(index, place)| format!("n{index}={}", place.peer));
+        let log = OpenOptions::new().create(true).append(true).open(log).map_err(|error| error.to_string())?;
+        let all = self.urls.iter().enumerate().map(|(index, member_urls)| format!("n{index}={}", member_urls.peer));
         let mut command = match &self.lab {
             Some(lab) => lab.command(member + 1, "setpriv"),
             None => Command::new("setpriv"),
@@ -90,17 +90,17 @@ impl Members {
         // A million values of 2 kB exceed etcd's default quota of 2 GB.
         command.env("ETCD_QUOTA_BACKEND_BYTES", "8589934592");
         command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(log);
-        command.spawn().map(Process).map_err(|why| format!("etcd cannot be started: {why}"))
+        command.spawn().map(Process).map_err(|error| format!("etcd cannot be started: {error}"))
     }
 
     /// Returns the number of members.
     pub(crate) fn len(&self) -> usize {
-        self.places.len()
+        self.urls.len()
     }
 
     /// Returns the client address of a member.
     pub(crate) fn api(&self, member: usize) -> &str {
-        &self.places[member].api
+        &self.urls[member].api
     }
 
     /// Returns the process id of a member.
@@ -124,35 +124,39 @@ impl Members {
     /// When no leader is agreed on within the timeout.
     pub(crate) async fn leader(&self) -> Result<usize, String> {
         let all: Vec<usize> = (0..self.len()).collect();
-        let told = self.agreed(&all, 0).await?;
-        let is_leader = |one: &MemberStatus| one.header.as_ref().is_some_and(|header| header.member_id == one.leader);
-        told.iter().position(is_leader).ok_or_else(|| "a stranger leads".to_owned())
+        let statuses = self.wait_for_leader(&all, 0).await?;
+        let is_leader =
+            |status: &StatusResponse| status.header.as_ref().is_some_and(|header| header.member_id == status.leader);
+        statuses.iter().position(is_leader).ok_or_else(|| "a stranger leads".to_owned())
     }
 
-    /// Waits until the `asked` members agree on a leader in a term later than `after`, and returns that term.
+    /// Waits until the `members` members agree on a leader in a term later than `after`, and returns that term.
     ///
     /// # Errors
     /// When no such leader is agreed on within the timeout.
-    pub(crate) async fn election(&self, asked: &[usize], after: u64) -> Result<u64, String> {
-        Ok(self.agreed(asked, after).await?[0].term)
+    pub(crate) async fn wait_for_term(&self, members: &[usize], after: u64) -> Result<u64, String> {
+        Ok(self.wait_for_leader(members, after).await?[0].term)
     }
 
-    async fn agreed(&self, asked: &[usize], after: u64) -> Result<Vec<MemberStatus>, String> {
+    async fn wait_for_leader(&self, members: &[usize], after: u64) -> Result<Vec<StatusResponse>, String> {
         let agreed = async {
             loop {
-                let mut told = Vec::new();
-                for &member in asked {
-                    told.push(Api::new(self.api(member)).status().await.unwrap_or_default());
+                let mut statuses = Vec::new();
+                for &member in members {
+                    statuses.push(Api::new(self.api(member)).status().await.unwrap_or_default());
                 }
-                let (leader, term) = (told[0].leader, told[0].term);
-                if leader != 0 && term > after && told.iter().all(|one| (one.leader, one.term) == (leader, term)) {
-                    return told;
+                let (leader, term) = (statuses[0].leader, statuses[0].term);
+                if leader != 0
+                    && term > after
+                    && statuses.iter().all(|status| (status.leader, status.term) == (leader, term))
+                {
+                    return statuses;
                 }
-                sleep(10 * PAUSE).await;
+                sleep(10 * REQUEST_PAUSE).await;
             }
         };
-        let found = timeout(LIMIT, agreed).await;
-        found.map_err(|_| format!("no leader; the first member said: {}", tail(&self.folder.path().join("n0.log"))))
+        let result = timeout(WAIT_TIMEOUT, agreed).await;
+        result.map_err(|_| format!("no leader; the first member said: {}", tail(&self.folder.path().join("n0.log"))))
     }
 
     /// Sends a signal to a member.

@@ -11,10 +11,10 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-use super::{Api, Members, PAUSE};
+use super::{Api, Members, REQUEST_PAUSE};
 
 /// Timeout of a read, after which the next read starts.
-const PATIENCE: Duration = Duration::from_millis(100);
+const READ_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// One reader for each selected member. The readers end when this value is dropped.
 pub(crate) struct Readers {
@@ -29,15 +29,15 @@ struct Gap {
 }
 
 impl Readers {
-    /// Starts a reader for each of the `asked` members.
-    pub(crate) fn start(members: &Members, asked: &[usize]) -> Self {
+    /// Starts a reader for each of the `indices` members.
+    pub(crate) fn start(members: &Members, indices: &[usize]) -> Self {
         let mut tasks = JoinSet::new();
         let reader = |&member: &usize| {
             let gap = Arc::new(Mutex::new(Gap { last: Instant::now(), longest: Duration::ZERO }));
             tasks.spawn(read(Api::new(members.api(member)), gap.clone()));
             gap
         };
-        Self { gaps: asked.iter().map(reader).collect(), _tasks: tasks }
+        Self { gaps: indices.iter().map(reader).collect(), _tasks: tasks }
     }
 
     /// Returns the longest time for which any member answered no read, since the previous call. Includes gaps that are
@@ -53,11 +53,11 @@ impl Readers {
 
 async fn read(mut api: Api, gap: Arc<Mutex<Gap>>) {
     loop {
-        if let Ok(Ok(())) = timeout(PATIENCE, api.read("quorum")).await {
+        if let Ok(Ok(())) = timeout(READ_TIMEOUT, api.read("quorum")).await {
             let mut gap = gap.lock().unwrap_or_else(PoisonError::into_inner);
             gap.longest = gap.longest.max(gap.last.elapsed());
             gap.last = Instant::now();
         }
-        sleep(PAUSE).await;
+        sleep(REQUEST_PAUSE).await;
     }
 }

@@ -5,10 +5,10 @@ use std::{fs, path::Path, process::Command};
 
 use quorate_tests::{
     Lab,
-    failover::{ADDRESS, Fault, PORT, number, program},
+    failover::{ADDRESS, Fault, PORT, node_number, program},
 };
 
-use super::{Holder, NODES, Round, Watch};
+use super::{NODES, Observers, Round, System};
 use crate::systems::Process;
 
 /// Returns a minimal configuration, which changes no other default.
@@ -33,30 +33,30 @@ struct Daemons {
 /// # Errors
 /// When the daemons cannot be started.
 pub(super) async fn round(fault: Fault, quick: bool) -> Result<Round, String> {
-    let folder = tempfile::tempdir().map_err(|why| why.to_string())?;
+    let folder = tempfile::tempdir().map_err(|error| error.to_string())?;
     let daemons = Daemons::start(folder.path(), quick)?;
     let lab = &daemons.lab;
-    let watch = Watch::start(lab).await;
-    let node = number(&watch.old);
+    let watch = Observers::start(lab).await;
+    let node = node_number(&watch.old_owner);
     match fault {
         Fault::AgentKilled => lab.kill_program(node, "keepalived"),
         Fault::Cut => lab.cut_off(node),
         _ => lab.kill_all(node),
     }
-    Ok(watch.end(if quick { Holder::KeepalivedQuick } else { Holder::Keepalived }, fault).await)
+    Ok(watch.finish(if quick { System::KeepalivedQuick } else { System::Keepalived }, fault).await)
 }
 
 impl Daemons {
     fn start(folder: &Path, quick: bool) -> Result<Self, String> {
         let config = folder.join("keepalived.conf");
-        fs::write(&config, configuration(quick)).map_err(|why| why.to_string())?;
+        fs::write(&config, configuration(quick)).map_err(|error| error.to_string())?;
         let mut daemons = Self { lab: Lab::new(NODES + 1, 1), children: Vec::new() };
         for node in 1..=NODES {
             let mut web = daemons.command(node);
             web.args(program(&["web.py", "0.0.0.0", &PORT.to_string()])).env("QUORATE_NODE", format!("n{node}"));
             daemons.spawn(web)?;
             let mut daemon = daemons.command(node);
-            let file = |what: &str| folder.join(format!("{what}.{node}"));
+            let file = |kind: &str| folder.join(format!("{kind}.{node}"));
             daemon.args(["keepalived", "--vrrp", "--dont-fork", "--log-console", "--use-file"]).arg(&config);
             daemon.arg("--pid").arg(file("pid")).arg("--vrrp_pid").arg(file("vrrp"));
             daemons.spawn(daemon)?;
@@ -73,7 +73,7 @@ impl Daemons {
 
     fn spawn(&mut self, mut command: Command) -> Result<(), String> {
         let process = Process::start_silent(&mut command);
-        self.children.push(process.map_err(|why| format!("{command:?} cannot be started: {why}"))?);
+        self.children.push(process.map_err(|error| format!("{command:?} cannot be started: {error}"))?);
         Ok(())
     }
 }

@@ -15,23 +15,23 @@ use std::{fmt, time::Duration};
 
 use quorate_tests::{
     Lab,
-    failover::{ADDRESS, Fault, PORT, Residence, Visitor},
+    failover::{ADDRESS, AddressProbe, Fault, PORT, WebClient},
     wait_for,
 };
 use tokio::time::sleep;
 
-use crate::{args::Plan, machine::Machine, measure::Progress, run::CALM, systems::is_there};
+use crate::{args::Plan, machine::Machine, measure::Progress, run::SETTLE_TIME, systems::is_in_path};
 
 /// Number of nodes that can own the address. The client runs on an extra node.
 const NODES: usize = 3;
 /// Timeout of each wait, after which the round fails.
-const LIMIT: Duration = Duration::from_secs(60);
+const WAIT_TIMEOUT: Duration = Duration::from_secs(60);
 /// Faults of the owner: two of the machine, and one of a process.
 const FAULTS: [Fault; 3] = [Fault::AllKilled, Fault::Cut, Fault::AgentKilled];
 
 /// System that manages the address.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Holder {
+enum System {
     Quorate,
     /// Quorate with services that end as soon as their node has lost quorum.
     QuorateQuick,
@@ -43,12 +43,12 @@ enum Holder {
 /// Results of one round.
 #[derive(Debug)]
 struct Round {
-    holder: Holder,
+    system: System,
     fault: Fault,
     /// Seconds between the old owner's last response and the new owner's first.
     gap: f64,
     /// Seconds for which two kernels were observed to have the address at once; `None` when that never happened.
-    twice: Option<f64>,
+    overlap: Option<f64>,
 }
 
 /// All results of the benchmark.
@@ -62,10 +62,10 @@ struct Findings {
 /// # Errors
 /// When the report cannot be written.
 pub(crate) async fn measure(plan: &Plan, machine: &Machine) -> anyhow::Result<String> {
-    let (mut progress, mut found) = (Progress::start(), Findings::default());
-    let mut holders = vec![Holder::Quorate, Holder::QuorateQuick];
-    match (plan.peers, is_there("keepalived")) {
-        (true, true) => holders.extend([Holder::Keepalived, Holder::KeepalivedQuick]),
+    let (mut progress, mut findings) = (Progress::start(), Findings::default());
+    let mut systems = vec![System::Quorate, System::QuorateQuick];
+    match (plan.peers, is_in_path("keepalived")) {
+        (true, true) => systems.extend([System::Keepalived, System::KeepalivedQuick]),
         (true, false) => {
             progress.notes.push("keepalived is not installed and was not measured (Debian package keepalived)".into());
         }
@@ -74,15 +74,15 @@ pub(crate) async fn measure(plan: &Plan, machine: &Machine) -> anyhow::Result<St
     // The systems take turns, so that other load on the machine affects all alike.
     for _ in 0..plan.runs {
         for fault in FAULTS {
-            for &holder in &holders {
-                found.rounds.extend(progress.record(&format!("{holder}, {fault}"), holder.round(fault)).await);
+            for &system in &systems {
+                findings.rounds.extend(progress.record(&format!("{system}, {fault}"), system.round(fault)).await);
             }
         }
     }
-    Ok(report::write(plan, machine, &found, &progress.notes)?)
+    Ok(report::write(plan, machine, &findings, &progress.notes)?)
 }
 
-impl Holder {
+impl System {
     const ALL: [Self; 4] = [Self::Quorate, Self::QuorateQuick, Self::Keepalived, Self::KeepalivedQuick];
 
     async fn round(self, fault: Fault) -> Result<Round, String> {
@@ -94,48 +94,48 @@ impl Holder {
 }
 
 /// Observers of a round.
-struct Watch {
-    visitor: Visitor,
-    residence: Residence,
-    old: String,
+struct Observers {
+    client: WebClient,
+    probe: AddressProbe,
+    old_owner: String,
 }
 
-impl Watch {
+impl Observers {
     /// Starts the observers once the group has been stable for a while.
     async fn start(lab: &Lab) -> Self {
-        owner(&Visitor::start(lab, NODES + 1, ADDRESS, PORT), None).await;
-        sleep(CALM).await;
-        let visitor = Visitor::start(lab, NODES + 1, ADDRESS, PORT);
-        let residence = Residence::start(lab, NODES, ADDRESS);
-        let old = owner(&visitor, None).await;
-        sleep(CALM).await;
-        Self { visitor, residence, old }
+        wait_for_owner(&WebClient::start(lab, NODES + 1, ADDRESS, PORT), None).await;
+        sleep(SETTLE_TIME).await;
+        let client = WebClient::start(lab, NODES + 1, ADDRESS, PORT);
+        let probe = AddressProbe::start(lab, NODES, ADDRESS);
+        let old = wait_for_owner(&client, None).await;
+        sleep(SETTLE_TIME).await;
+        Self { client, probe, old_owner: old }
     }
 
     /// Waits, after a fault of the owner, until another node responds. Returns the results of the round.
-    async fn end(self, holder: Holder, fault: Fault) -> Round {
-        let Self { visitor, residence, old } = self;
-        let new = owner(&visitor, Some(&old)).await;
+    async fn finish(self, system: System, fault: Fault) -> Round {
+        let Self { client, probe, old_owner: old } = self;
+        let new = wait_for_owner(&client, Some(&old)).await;
         // The round includes the time for which the old owner still responds or still has the address.
-        sleep(CALM).await;
-        let [before, after] = [&old, &new].map(|node| visitor.seen().of(node).expect("it has answered"));
+        sleep(SETTLE_TIME).await;
+        let [before, after] = [&old, &new].map(|node| client.seen().span_of(node).expect("it has answered"));
         let gap = after.first.saturating_duration_since(before.last).as_secs_f64();
-        let twice = residence.seen().overlap().map(|overlap| overlap.time.as_secs_f64());
-        Round { holder, fault, gap, twice }
+        let twice = probe.owners().overlap().map(|overlap| overlap.time.as_secs_f64());
+        Round { system, fault, gap, overlap: twice }
     }
 }
 
-/// Waits until a node other than `but` responds, and returns its name.
-async fn owner(visitor: &Visitor, but: Option<&str>) -> String {
-    wait_for(format!("an answer of another node than {but:?}"), LIMIT, async || {
-        let spans = visitor.seen().spans();
-        let found = spans.into_iter().map(|(node, _)| node).find(|node| Some(node.as_str()) != but);
-        found.ok_or("there is none")
+/// Waits until a node other than `except` responds, and returns its name.
+async fn wait_for_owner(client: &WebClient, except: Option<&str>) -> String {
+    wait_for(format!("an answer of another node than {except:?}"), WAIT_TIMEOUT, async || {
+        let spans = client.seen().spans();
+        let other = spans.into_iter().map(|(node, _)| node).find(|node| Some(node.as_str()) != except);
+        other.ok_or("there is none")
     })
     .await
 }
 
-impl fmt::Display for Holder {
+impl fmt::Display for System {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.pad(match self {
             Self::Quorate => "Quorate",
@@ -148,8 +148,8 @@ impl fmt::Display for Holder {
 
 impl fmt::Display for Round {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { holder, fault, gap, twice } = self;
-        write!(f, "{holder}, {fault}: no answer for {gap:.3} s")?;
-        twice.iter().try_for_each(|twice| write!(f, "; two nodes had the address for {twice:.3} s at least"))
+        let Self { system, fault, gap, overlap } = self;
+        write!(f, "{system}, {fault}: no answer for {gap:.3} s")?;
+        overlap.iter().try_for_each(|overlap| write!(f, "; two nodes had the address for {overlap:.3} s at least"))
     }
 }

@@ -3,11 +3,11 @@
 
 use quorate::v1;
 use quorate_tests::{
-    failover::{Fault, Site, definitions},
+    failover::{FailoverSetup, Fault, definitions},
     services::millis,
 };
 
-use super::{Holder, Round, Watch};
+use super::{Observers, Round, System};
 
 /// Number of restarts of a failed program on its node; the default.
 const TRIES: u32 = 3;
@@ -22,8 +22,8 @@ pub(super) async fn round(fault: Fault, quick: bool) -> Round {
             *service = v1::Service { grace: millis(0), loss_timeout: millis(LOSS_TIMEOUT), ..service.clone() };
         }
     }
-    let mut site = Site::with(services).await;
-    let watch = Watch::start(site.cluster().lab()).await;
-    site.strike(fault, &watch.old);
-    watch.end(if quick { Holder::QuorateQuick } else { Holder::Quorate }, fault).await
+    let mut setup = FailoverSetup::with_services(services).await;
+    let observers = Observers::start(setup.cluster().lab()).await;
+    setup.inject(fault, &observers.old_owner);
+    observers.finish(if quick { System::QuorateQuick } else { System::Quorate }, fault).await
 }

@@ -5,17 +5,17 @@ use std::{
     time::{Duration, Instant},
 };
 
-use quorate_tests::{Cluster, LIMIT, Lab, Plan, Probe, wait_for};
+use quorate_tests::{Cluster, Lab, MAX_WAIT, Plan, Probe, wait_for};
 use rustix::process::Signal;
 use tokio::time::sleep;
 
 use crate::etcd::{Members, Readers};
-use crate::run::CALM;
+use crate::run::SETTLE_TIME;
 
 /// Members of a cluster, all of which vote.
 const SIZE: usize = 5;
 /// How long a member is frozen, or cut off.
-const SPAN: Duration = Duration::from_secs(3);
+const FAULT_DURATION: Duration = Duration::from_secs(3);
 
 /// A fault and its target.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -45,19 +45,19 @@ pub(super) enum Fault {
 pub(super) struct Loss {
     pub(super) case: Case,
     /// Longest time for which a survivor reported no quorum.
-    pub(super) no: f64,
+    pub(super) outage: f64,
     /// Longest time between two responses of a survivor that reported quorum.
-    pub(super) between: f64,
+    pub(super) gap: f64,
     /// Time from the fault until the last survivor reported quorum under a higher epoch.
     pub(super) renewed: f64,
 }
 
 /// Results of one round with etcd.
 #[derive(Debug)]
-pub(super) struct Gap {
+pub(super) struct EtcdGap {
     pub(super) case: Case,
     /// The longest time, in seconds, between two linearizable reads that a survivor answered.
-    pub(super) between: f64,
+    pub(super) seconds: f64,
 }
 
 impl Case {
@@ -76,7 +76,7 @@ impl Fault {
     const ALL: [Self; 5] = [Self::Kill, Self::Restart, Self::Stop, Self::Freeze, Self::Cut];
 
     /// Whether the member comes back.
-    fn passes(self) -> bool {
+    fn is_temporary(self) -> bool {
         matches!(self, Self::Restart | Self::Freeze | Self::Cut)
     }
 }
@@ -84,49 +84,50 @@ impl Fault {
 /// Runs one round with Quorate.
 pub(super) async fn quorate(case: Case) -> Loss {
     let mut cluster = Plan::inside(Lab::new(SIZE, 1)).quorate().start();
-    let victim = victim(&cluster, case.leader).await;
-    sleep(CALM).await;
+    let victim = pick_victim(&cluster, case.leader).await;
+    sleep(SETTLE_TIME).await;
     let before = cluster.quorum_all().await;
     let probe = Probe::start(&cluster);
     let names: Vec<String> = cluster.agents().iter().map(|agent| agent.name().to_owned()).collect();
-    all_above(&probe, &names, before - 1).await;
+    wait_for_epoch_above(&probe, &names, before - 1).await;
     let survivors: Vec<String> = names.into_iter().filter(|name| *name != victim).collect();
     let number = cluster.agents().iter().position(|agent| agent.name() == victim).expect("an agent") + 1;
     probe.check();
     let start = Instant::now();
     match case.fault {
-        Fault::Kill => cluster.agent_mut(&victim).kill_dash_nine(),
+        Fault::Kill => cluster.agent_mut(&victim).sigkill(),
         Fault::Restart => {
-            cluster.agent_mut(&victim).kill_dash_nine();
+            cluster.agent_mut(&victim).sigkill();
             cluster.agent_mut(&victim).restart();
         }
         Fault::Stop => cluster.agent(&victim).sigterm(),
         Fault::Freeze => cluster.agent(&victim).sigstop(),
         Fault::Cut => cluster.lab().cut_off(number),
     }
-    let renewed = all_above(&probe, &survivors, before).await.saturating_duration_since(start);
+    let renewed = wait_for_epoch_above(&probe, &survivors, before).await.saturating_duration_since(start);
     if matches!(case.fault, Fault::Freeze | Fault::Cut) {
-        sleep(SPAN.saturating_sub(start.elapsed())).await;
+        sleep(FAULT_DURATION.saturating_sub(start.elapsed())).await;
         cluster.agent(&victim).sigcont();
         cluster.lab().reconnect(number);
     }
-    if case.fault.passes() {
+    if case.fault.is_temporary() {
         cluster.quorum_all().await;
     }
     // The round includes the effects that follow the last change.
-    sleep(CALM).await;
-    let told = || survivors.iter().map(|name| probe.told(name));
+    sleep(SETTLE_TIME).await;
+    let stats = || survivors.iter().map(|name| probe.stats(name));
     let longest = |times: &mut dyn Iterator<Item = Duration>| times.max().unwrap_or_default().as_secs_f64();
-    let (no, between) = (longest(&mut told().map(|told| told.no)), longest(&mut told().map(|told| told.between)));
+    let (outage, between) =
+        (longest(&mut stats().map(|stats| stats.longest_no)), longest(&mut stats().map(|stats| stats.longest_gap)));
     probe.check();
-    Loss { case, no, between, renewed: renewed.as_secs_f64() }
+    Loss { case, outage, gap: between, renewed: renewed.as_secs_f64() }
 }
 
 /// Waits until all members vote, and picks the victim: the leader, or the last follower.
-async fn victim(cluster: &Cluster, leader: bool) -> String {
+async fn pick_victim(cluster: &Cluster, leader: bool) -> String {
     cluster.quorum_all().await;
-    wait_for("all to vote, and one to lead", LIMIT, async || {
-        let voters = cluster.agents()[0].client().voters().await.map_err(|why| why.to_string())?.voters;
+    wait_for("all to vote, and one to lead", MAX_WAIT, async || {
+        let voters = cluster.agents()[0].client().voters().await.map_err(|error| error.to_string())?.voters;
         if voters.len() != SIZE || !voters.iter().any(|voter| voter.leader) {
             return Err(format!("{voters:?}"));
         }
@@ -138,9 +139,10 @@ async fn victim(cluster: &Cluster, leader: bool) -> String {
 
 /// Waits until all `names` have reported quorum under an epoch above `epoch`. Returns when the last of them first did
 /// so.
-async fn all_above(probe: &Probe, names: &[String], epoch: u64) -> Instant {
-    wait_for(format!("a yes of {names:?} above epoch {epoch}"), LIMIT, async || {
-        let risen = |name: &String| probe.told(name).risen.filter(|(highest, _)| *highest > epoch).ok_or(name.clone());
+async fn wait_for_epoch_above(probe: &Probe, names: &[String], epoch: u64) -> Instant {
+    wait_for(format!("a yes of {names:?} above epoch {epoch}"), MAX_WAIT, async || {
+        let risen =
+            |name: &String| probe.stats(name).highest_epoch.filter(|(highest, _)| *highest > epoch).ok_or(name.clone());
         let all: Vec<(u64, Instant)> = names.iter().map(risen).collect::<Result<_, _>>()?;
         all.into_iter().map(|(_, at)| at).max().ok_or("nobody".to_owned())
     })
@@ -151,16 +153,16 @@ async fn all_above(probe: &Probe, names: &[String], epoch: u64) -> Instant {
 ///
 /// # Errors
 /// When etcd does not behave as expected.
-pub(super) async fn etcd(case: Case) -> Result<Gap, String> {
+pub(super) async fn etcd(case: Case) -> Result<EtcdGap, String> {
     let mut members = Members::inside(Lab::new(SIZE, 1))?;
     let all: Vec<usize> = (0..SIZE).collect();
     let leader = members.leader().await?;
     let victim = if case.leader { leader } else { (leader + 1) % SIZE };
     let survivors: Vec<usize> = all.iter().copied().filter(|member| *member != victim).collect();
-    sleep(CALM).await;
-    let term = members.election(&all, 0).await?;
+    sleep(SETTLE_TIME).await;
+    let term = members.wait_for_term(&all, 0).await?;
     let readers = Readers::start(&members, &survivors);
-    sleep(CALM / 4).await;
+    sleep(SETTLE_TIME / 4).await;
     readers.longest_gap();
     let start = Instant::now();
     match case.fault {
@@ -170,43 +172,43 @@ pub(super) async fn etcd(case: Case) -> Result<Gap, String> {
         Fault::Freeze => members.signal(victim, Signal::STOP),
         Fault::Cut => members.lab().cut_off(victim + 1),
     }
-    members.election(&survivors, if case.leader { term } else { 0 }).await?;
+    members.wait_for_term(&survivors, if case.leader { term } else { 0 }).await?;
     if matches!(case.fault, Fault::Freeze | Fault::Cut) {
-        sleep(SPAN.saturating_sub(start.elapsed())).await;
+        sleep(FAULT_DURATION.saturating_sub(start.elapsed())).await;
         members.signal(victim, Signal::CONT);
         members.lab().reconnect(victim + 1);
     }
-    if case.fault.passes() {
-        members.election(&all, 0).await?;
+    if case.fault.is_temporary() {
+        members.wait_for_term(&all, 0).await?;
     }
-    sleep(CALM).await;
+    sleep(SETTLE_TIME).await;
     // The survivors may still have to agree on a leader again.
-    members.election(&survivors, 0).await?;
-    Ok(Gap { case, between: readers.longest_gap().as_secs_f64() })
+    members.wait_for_term(&survivors, 0).await?;
+    Ok(EtcdGap { case, seconds: readers.longest_gap().as_secs_f64() })
 }
 
 impl fmt::Display for Case {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let whom = if self.leader { "the leader" } else { "another member" };
+        let target = if self.leader { "the leader" } else { "another member" };
         f.pad(&match self.fault {
-            Fault::Kill => format!("kill -9 of {whom}"),
-            Fault::Restart => format!("kill -9 and restart of {whom}"),
-            Fault::Stop => format!("SIGTERM of {whom}"),
-            Fault::Freeze => format!("{whom} is frozen for 3 s"),
-            Fault::Cut => format!("{whom} is cut off for 3 s"),
+            Fault::Kill => format!("kill -9 of {target}"),
+            Fault::Restart => format!("kill -9 and restart of {target}"),
+            Fault::Stop => format!("SIGTERM of {target}"),
+            Fault::Freeze => format!("{target} is frozen for 3 s"),
+            Fault::Cut => format!("{target} is cut off for 3 s"),
         })
     }
 }
 
 impl fmt::Display for Loss {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { case, no, between, renewed } = self;
-        write!(f, "{case}: said no for {no:.3} s, {between:.3} s between two yeses, new epoch after {renewed:.3} s")
+        let Self { case, outage, gap: between, renewed } = self;
+        write!(f, "{case}: said no for {outage:.3} s, {between:.3} s between two yeses, new epoch after {renewed:.3} s")
     }
 }
 
-impl fmt::Display for Gap {
+impl fmt::Display for EtcdGap {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "etcd, {}: {:.3} s between two answered reads", self.case, self.between)
+        write!(f, "etcd, {}: {:.3} s between two answered reads", self.case, self.seconds)
     }
 }

@@ -4,7 +4,7 @@ use std::{fmt::Write, io};
 
 use super::{
     Findings,
-    loss::{Case, Gap, Loss},
+    loss::{Case, EtcdGap, Loss},
     writes::{Load, Rate, Store},
 };
 use crate::{
@@ -15,17 +15,17 @@ use crate::{
     spread::Spread,
 };
 
-const HOW: &str = include_str!("how.md");
+const METHOD: &str = include_str!("how.md");
 
 /// Writes `quorum.md` and `quorum.csv`, and returns the former.
-pub(super) fn write(plan: &Plan, machine: &Machine, found: &Findings, notes: &[String]) -> io::Result<String> {
+pub(super) fn write(plan: &Plan, machine: &Machine, findings: &Findings, notes: &[String]) -> io::Result<String> {
     Report::new("Quorum and the cluster database, beside etcd", machine)
-        .aims(found.aims())
-        .section("Without quorum, in seconds: the median of all rounds, and the worst", found.losses_table())
-        .section("Durable writes of three members, medians of all rounds", found.rates_table())
-        .section("Idle: the median of all members, and the greatest", found.idle_table())
+        .aims(findings.aims())
+        .section("Without quorum, in seconds: the median of all rounds, and the worst", findings.losses_table())
+        .section("Durable writes of three members, medians of all rounds", findings.rates_table())
+        .section("Idle: the median of all members, and the greatest", findings.idle_table())
         .problems(notes)
-        .save_with_csv(plan, "quorum", &format!("{HOW}\nEvery round"), found.raw())
+        .save_with_csv(plan, "quorum", &format!("{METHOD}\nEvery round"), findings.csv())
 }
 
 impl Findings {
@@ -35,26 +35,26 @@ impl Findings {
 
     /// etcd's longest time between two answered reads.
     fn gap(&self, case: Case) -> Option<Spread> {
-        Spread::of(self.gaps.iter().filter(|gap| gap.case == case).map(|gap| gap.between))
+        Spread::of(self.gaps.iter().filter(|gap| gap.case == case).map(|gap| gap.seconds))
     }
 
     fn rate(&self, store: Store, load: Load, value: impl Fn(&Rate) -> f64) -> Option<f64> {
-        let these = self.rates.iter().filter(|rate| rate.store == store && rate.load == load);
-        Spread::of(these.map(value)).map(|spread| spread.median)
+        let matching = self.rates.iter().filter(|rate| rate.store == store && rate.load == load);
+        Spread::of(matching.map(value)).map(|spread| spread.median)
     }
 
     /// Returns the ratio of a store's write rate to etcd's.
-    fn times_etcd(&self, store: Store, load: Load) -> Option<f64> {
-        let of = |store| self.rate(store, load, |rate| rate.per_second);
-        of(store).zip(of(Store::Etcd)).map(|(ours, theirs)| ours / theirs)
+    fn ratio_to_etcd(&self, store: Store, load: Load) -> Option<f64> {
+        let rate_of = |store| self.rate(store, load, |rate| rate.per_second);
+        rate_of(store).zip(rate_of(Store::Etcd)).map(|(ours, theirs)| ours / theirs)
     }
 
     fn aims(&self) -> Vec<Aim> {
         let worst = |value: fn(&Loss) -> f64| self.losses.iter().map(value).reduce(f64::max);
         let [at_leader, at_other] =
-            [true, false].map(|leader| self.times_etcd(Store::Quorate, Load { clients: 64, leader }));
+            [true, false].map(|leader| self.ratio_to_etcd(Store::Quorate, Load { clients: 64, leader }));
         let times = |value: f64| format!("{value:.1} times");
-        let (outage, gap) = (worst(|loss| loss.no), worst(|loss| loss.between));
+        let (outage, gap) = (worst(|loss| loss.outage), worst(|loss| loss.gap));
         vec![
             Aim::new("no survivor says no, whatever the fault, in every round", outage, milliseconds, |v| v == 0.0),
             Aim::new("below 500 ms between two yeses of a survivor, in every round", gap, milliseconds, |v| v < 0.5),
@@ -73,17 +73,25 @@ impl Findings {
             "etcd: between two reads",
             "of Quorate's",
         ];
-        let both =
+        let median_max =
             |spread: Option<Spread>| spread.map_or("-".to_owned(), |s| format!("{:.3} ({:.3})", s.median, s.max));
         let measured = |case: &Case| self.losses.iter().any(|loss| loss.case == *case);
         let rows = Case::all().filter(measured).map(|case| {
-            let no = self.spread(case, |loss| loss.no);
-            let between = self.spread(case, |loss| loss.between);
+            let outage = self.spread(case, |loss| loss.outage);
+            let between = self.spread(case, |loss| loss.gap);
             let renewed = self.spread(case, |loss| loss.renewed);
             let theirs = self.gap(case);
             let times = theirs.zip(between).map_or("-".to_owned(), |(theirs, ours)| ratio(theirs.median / ours.median));
             let rounds = self.losses.iter().filter(|loss| loss.case == case).count().to_string();
-            vec![case.to_string(), rounds, both(no), both(between), both(renewed), both(theirs), times]
+            vec![
+                case.to_string(),
+                rounds,
+                median_max(outage),
+                median_max(between),
+                median_max(renewed),
+                median_max(theirs),
+                times,
+            ]
         });
         table(&head, rows)
     }
@@ -93,13 +101,13 @@ impl Findings {
         let rows = Load::ALL.into_iter().flat_map(|load| Store::ALL.map(|store| (load, store))).map(|(load, store)| {
             let milliseconds = |seconds: f64| format!("{:.2}", 1e3 * seconds);
             let cell = |value: Option<f64>, show: &dyn Fn(f64) -> String| value.map_or("-".to_owned(), show);
-            let times = self.times_etcd(store, load).filter(|_| store != Store::Etcd);
+            let times = self.ratio_to_etcd(store, load).filter(|_| store != Store::Etcd);
             vec![
                 load.to_string(),
                 store.to_string(),
                 cell(self.rate(store, load, |rate| rate.per_second), &|value| format!("{value:.0}")),
                 cell(self.rate(store, load, |rate| rate.median), &milliseconds),
-                cell(self.rate(store, load, |rate| rate.slow), &milliseconds),
+                cell(self.rate(store, load, |rate| rate.p99), &milliseconds),
                 cell(times, &ratio),
             ]
         });
@@ -107,23 +115,23 @@ impl Findings {
     }
 
     fn idle_table(&self) -> String {
-        let what = |quorum| if quorum { "with quorum" } else { "membership only" };
-        idle_table(self.idle.iter().map(|&(size, quorum, idle)| (size, what(quorum).to_owned(), idle)))
+        let label = |quorum| if quorum { "with quorum" } else { "membership only" };
+        idle_table(self.idle.iter().map(|&(size, quorum, idle)| (size, label(quorum).to_owned(), idle)))
     }
 
     /// Returns every round as CSV, in order and in seconds. Missing values are empty.
-    fn raw(&self) -> String {
+    fn csv(&self) -> String {
         let mut text =
             String::from("what,said no,between two yeses or reads,until the new epoch,writes a second,median,p99\n");
         // Writing to a String cannot fail.
-        for Loss { case, no, between, renewed } in &self.losses {
-            let _ = writeln!(text, "{case},{no:.6},{between:.6},{renewed:.6},,,");
+        for Loss { case, outage, gap: between, renewed } in &self.losses {
+            let _ = writeln!(text, "{case},{outage:.6},{between:.6},{renewed:.6},,,");
         }
-        for Gap { case, between } in &self.gaps {
+        for EtcdGap { case, seconds: between } in &self.gaps {
             let _ = writeln!(text, "etcd: {case},,{between:.6},,,,");
         }
-        for Rate { store, load, per_second, median, slow } in &self.rates {
-            let _ = writeln!(text, "{store}: {load},,,,{per_second:.1},{median:.6},{slow:.6}");
+        for Rate { store, load, per_second, median, p99 } in &self.rates {
+            let _ = writeln!(text, "{store}: {load},,,,{per_second:.1},{median:.6},{p99:.6}");
         }
         text
     }

@@ -23,7 +23,7 @@ use crate::{
 /// Number of Quorate voters, and of etcd members.
 const SIZE: usize = 3;
 /// The warm-up lasts the measured time divided by this number.
-const WARM: u32 = 4;
+const WARM_UP_DIVISOR: u32 = 4;
 /// Key and value of every write.
 const KEY: &str = "config/mode";
 const VALUE: &str = "slow";
@@ -57,7 +57,7 @@ pub(super) struct Rate {
     pub(super) per_second: f64,
     /// Latency of a write in seconds.
     pub(super) median: f64,
-    pub(super) slow: f64,
+    pub(super) p99: f64,
 }
 
 impl Store {
@@ -87,7 +87,7 @@ impl Group {
             Store::Quorate | Store::Unary => {
                 let cluster = Plan::new(SIZE).quorate().start();
                 cluster.quorum_all().await;
-                let holder = cluster.holder().await;
+                let holder = cluster.primary().await;
                 let other = cluster.agents().iter().find(|agent| agent.name() != holder).expect("there are three");
                 let addresses = [cluster.agent(&holder), other].map(|agent| format!("http://{}", agent.api()));
                 Ok(Self { store, addresses, _members: Box::new(cluster) })
@@ -111,13 +111,14 @@ impl Group {
     /// # Errors
     /// When a write fails.
     pub(super) async fn measure(&self, load: Load, time: Duration) -> Result<Rate, String> {
-        press(self, load, time / WARM).await?;
+        run_write_load(self, load, time / WARM_UP_DIVISOR).await?;
         let start = Instant::now();
-        let mut taken = press(self, load, time).await?;
-        let per_second = taken.len() as f64 / start.elapsed().as_secs_f64();
-        taken.sort_unstable();
-        let at = |share: f64| taken.get((share * taken.len() as f64) as usize).map_or(0.0, Duration::as_secs_f64);
-        Ok(Rate { store: self.store, load, per_second, median: at(0.5), slow: at(0.99) })
+        let mut latencies = run_write_load(self, load, time).await?;
+        let per_second = latencies.len() as f64 / start.elapsed().as_secs_f64();
+        latencies.sort_unstable();
+        let quantile =
+            |share: f64| latencies.get((share * latencies.len() as f64) as usize).map_or(0.0, Duration::as_secs_f64);
+        Ok(Rate { store: self.store, load, per_second, median: quantile(0.5), p99: quantile(0.99) })
     }
 
     /// Creates a client of the leader or of a follower, with its own connection.
@@ -125,14 +126,16 @@ impl Group {
         let address = self.addresses[usize::from(!leader)].clone();
         Ok(match self.store {
             Store::Quorate => {
-                Writer::Quorate(Client::new(ClientOptions::new([address])).map_err(|why| why.to_string())?)
+                Writer::Quorate(Client::new(ClientOptions::new([address])).map_err(|error| error.to_string())?)
             }
             Store::Unary => {
                 let client = ValueServiceClient::connect(address).await;
-                Writer::Unary(client.map_err(|why| why.to_string())?)
+                Writer::Unary(client.map_err(|error| error.to_string())?)
             }
             Store::Etcd => Writer::Etcd(Api::new(&address)),
-            Store::Bare => Writer::Bare(SessionServiceClient::connect(address).await.map_err(|why| why.to_string())?),
+            Store::Bare => {
+                Writer::Bare(SessionServiceClient::connect(address).await.map_err(|error| error.to_string())?)
+            }
         })
     }
 }
@@ -150,7 +153,7 @@ impl Writer {
     async fn write(&mut self) -> Result<(), Status> {
         match self {
             Self::Quorate(client) => {
-                client.put_value(KEY, VALUE).await.map(drop).map_err(|why| Status::unknown(why.to_string()))
+                client.put_value(KEY, VALUE).await.map(drop).map_err(|error| Status::unknown(error.to_string()))
             }
             Self::Unary(client) => {
                 let request = PutValueRequest { path: KEY.into(), value: VALUE.into(), ..<_>::default() };
@@ -163,7 +166,7 @@ impl Writer {
 }
 
 /// Lets the clients of `load` write for `time`. Returns the duration of each write.
-async fn press(group: &Group, load: Load, time: Duration) -> Result<Vec<Duration>, String> {
+async fn run_write_load(group: &Group, load: Load, time: Duration) -> Result<Vec<Duration>, String> {
     let mut writers = Vec::new();
     for _ in 0..load.clients {
         writers.push(group.client(load.leader).await?);
@@ -172,17 +175,17 @@ async fn press(group: &Group, load: Load, time: Duration) -> Result<Vec<Duration
     let mut tasks: JoinSet<Result<Vec<Duration>, Status>> = JoinSet::new();
     for mut writer in writers {
         tasks.spawn(async move {
-            let mut taken = Vec::new();
+            let mut latencies = Vec::new();
             while Instant::now() < end {
                 let start = Instant::now();
                 writer.write().await?;
-                taken.push(start.elapsed());
+                latencies.push(start.elapsed());
             }
-            Ok(taken)
+            Ok(latencies)
         });
     }
     let all: Result<Vec<Vec<Duration>>, Status> = tasks.join_all().await.into_iter().collect();
-    all.map(|all| all.concat()).map_err(|why| format!("a write failed: {why}"))
+    all.map(|all| all.concat()).map_err(|error| format!("a write failed: {error}"))
 }
 
 impl fmt::Display for Store {
@@ -199,15 +202,15 @@ impl fmt::Display for Store {
 impl fmt::Display for Load {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { clients, leader } = self;
-        let who = if *leader { "the leader" } else { "another member" };
-        write!(f, "{clients} at {who}")
+        let target = if *leader { "the leader" } else { "another member" };
+        write!(f, "{clients} at {target}")
     }
 }
 
 impl fmt::Display for Rate {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { store, load, per_second, median, slow } = self;
-        let (median, slow) = (1e3 * median, 1e3 * slow);
-        write!(f, "{store}, {load}: {per_second:.0} writes a second, median {median:.2} ms, p99 {slow:.2} ms")
+        let Self { store, load, per_second, median, p99 } = self;
+        let (median, p99) = (1e3 * median, 1e3 * p99);
+        write!(f, "{store}, {load}: {per_second:.0} writes a second, median {median:.2} ms, p99 {p99:.2} ms")
     }
 }

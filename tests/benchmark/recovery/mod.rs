@@ -8,14 +8,14 @@
 //!       --> report (Markdown, every round)
 //! ```
 
+mod observers;
 mod report;
 mod round;
-mod story;
-mod witness;
+mod timeline;
 
 use std::fmt;
 
-use self::story::Times;
+use self::timeline::PhaseEnds;
 use crate::{args::Plan, machine::Machine, measure::Progress};
 
 /// Number of services on the node, and their dependencies.
@@ -31,8 +31,8 @@ struct Case {
 struct Round {
     case: Case,
     /// Whether the node that was killed led the cluster.
-    led: bool,
-    times: Times,
+    was_leader: bool,
+    times: PhaseEnds,
 }
 
 /// All results of the benchmark.
@@ -46,23 +46,23 @@ struct Findings {
 /// # Errors
 /// When the report cannot be written.
 pub(crate) async fn measure(plan: &Plan, machine: &Machine) -> anyhow::Result<String> {
-    let (mut progress, mut found) = (Progress::start(), Findings::default());
-    let cases: &[Case] = if plan.quick { &Case::FEW } else { &Case::ALL };
+    let (mut progress, mut findings) = (Progress::start(), Findings::default());
+    let cases: &[Case] = if plan.quick { &Case::QUICK } else { &Case::ALL };
     // The cases take turns, so that other load on the machine affects all alike.
     for number in 0..plan.runs {
         for &case in cases {
-            let led = !number.is_multiple_of(2);
-            found.rounds.extend(progress.record(&case.to_string(), round::run(case, led)).await);
+            let was_leader = !number.is_multiple_of(2);
+            findings.rounds.extend(progress.record(&case.to_string(), round::run(case, was_leader)).await);
         }
     }
-    Ok(report::write(plan, machine, &found, &progress.notes)?)
+    Ok(report::write(plan, machine, &findings, &progress.notes)?)
 }
 
 impl Case {
     const ALL: [Self; 5] =
         [Self::new(1, 1), Self::new(10, 1), Self::new(10, 10), Self::new(100, 1), Self::new(100, 10)];
     /// The case of a quick run.
-    const FEW: [Self; 1] = [Self::new(10, 10)];
+    const QUICK: [Self; 1] = [Self::new(10, 10)];
 
     const fn new(services: usize, levels: usize) -> Self {
         Self { services, levels }
@@ -83,15 +83,15 @@ impl fmt::Display for Case {
 
 impl fmt::Display for Round {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { case, led, times } = self;
+        let Self { case, was_leader, times } = self;
         let [detection, view, quorum, recovery, start] = times.phases();
         write!(
             f,
             "{case}{}: {:.3} s = detection {detection:.3} + view {view:.3} + quorum {quorum:.3} + recovery \
              {recovery:.3} + start {start:.3}; the programs say {:.3} s",
-            if *led { ", of the leader" } else { "" },
+            if *was_leader { ", of the leader" } else { "" },
             times.ready,
-            times.ran
+            times.running
         )
     }
 }

@@ -12,17 +12,17 @@ use crate::{
     spread::Spread,
 };
 
-const HOW: &str = include_str!("how.md");
+const METHOD: &str = include_str!("how.md");
 /// Seconds for which the name of a lost instance is kept: the default `grace` and `loss_timeout`, plus the margin.
-const KEPT: f64 = 0.5 + 0.5 + LossTimes::LOCAL.margin.as_millis() as f64 / 1e3;
+const NAME_RETENTION: f64 = 0.5 + 0.5 + LossTimes::LOCAL.margin.as_millis() as f64 / 1e3;
 
 /// Writes `recovery.md` and `recovery.csv`, and returns the former.
-pub(super) fn write(plan: &Plan, machine: &Machine, found: &Findings, notes: &[String]) -> io::Result<String> {
+pub(super) fn write(plan: &Plan, machine: &Machine, findings: &Findings, notes: &[String]) -> io::Result<String> {
     Report::new("Services whose node is killed", machine)
-        .section("From kill -9 until all is ready elsewhere, in seconds: medians of all rounds", found.phases())
-        .section("The same in all, in seconds", found.totals())
+        .section("From kill -9 until all is ready elsewhere, in seconds: medians of all rounds", findings.phases())
+        .section("The same in all, in seconds", findings.totals())
         .problems(notes)
-        .save_with_csv(plan, "recovery", &format!("{HOW}\nEvery round"), found.raw())
+        .save_with_csv(plan, "recovery", &format!("{METHOD}\nEvery round"), findings.csv())
 }
 
 impl Findings {
@@ -31,13 +31,20 @@ impl Findings {
     }
 
     fn phases(&self) -> String {
-        let kept = format!("of it names are kept for {KEPT:.2}");
-        let head = ["services", "rounds", "detection", "view", "quorum", "recovery", &kept, "start", "total"];
+        let retention = format!("of it names are kept for {NAME_RETENTION:.2}");
+        let head = ["services", "rounds", "detection", "view", "quorum", "recovery", &retention, "start", "total"];
         let rows = Case::ALL.into_iter().filter_map(|case| {
             let median = |value: fn(&Round) -> f64| Some(self.spread(case, value)?.median);
             let phase = |number: usize| Some(self.spread(case, |round| round.times.phases()[number])?.median);
-            let values =
-                [phase(0)?, phase(1)?, phase(2)?, phase(3)?, phase(3)? - KEPT, phase(4)?, median(|r| r.times.ready)?];
+            let values = [
+                phase(0)?,
+                phase(1)?,
+                phase(2)?,
+                phase(3)?,
+                phase(3)? - NAME_RETENTION,
+                phase(4)?,
+                median(|r| r.times.ready)?,
+            ];
             let [before @ .., rest, start, total] = values.map(|value| format!("{value:.3}"));
             let rest = format!("and then {rest}");
             Some([self.heading(case).into(), before.into(), vec![rest, start, total]].concat())
@@ -49,14 +56,21 @@ impl Findings {
         let head = ["services", "rounds", "min", "median", "max", "the leader killed", "another", "the programs say"];
         let rows = Case::ALL.into_iter().filter_map(|case| {
             let ready = self.spread(case, |round| round.times.ready)?;
-            let ran = self.spread(case, |round| round.times.ran)?;
-            let of = |led: bool| {
-                let these = self.rounds.iter().filter(|round| round.case == case && round.led == led);
-                Spread::of(these.map(|round| round.times.ready)).map(|spread| spread.median)
+            let ran = self.spread(case, |round| round.times.running)?;
+            let median_of = |was_leader: bool| {
+                let matching = self.rounds.iter().filter(|round| round.case == case && round.was_leader == was_leader);
+                Spread::of(matching.map(|round| round.times.ready)).map(|spread| spread.median)
             };
-            let values = [Some(ready.min), Some(ready.median), Some(ready.max), of(true), of(false), Some(ran.median)];
-            let shown = values.map(|value| value.map_or("-".to_owned(), |value| format!("{value:.3}")));
-            Some([self.heading(case).to_vec(), shown.to_vec()].concat())
+            let values = [
+                Some(ready.min),
+                Some(ready.median),
+                Some(ready.max),
+                median_of(true),
+                median_of(false),
+                Some(ran.median),
+            ];
+            let cells = values.map(|value| value.map_or("-".to_owned(), |value| format!("{value:.3}")));
+            Some([self.heading(case).to_vec(), cells.to_vec()].concat())
         });
         table(&head, rows)
     }
@@ -67,16 +81,17 @@ impl Findings {
     }
 
     /// Returns every round as CSV, in order, with seconds since the kill.
-    fn raw(&self) -> String {
+    fn csv(&self) -> String {
         let mut text = String::from(
             "services,levels,leader killed,first left s,last view s,last quorum s,reported s,first started s,all ready s,\
              last program s\n",
         );
-        for Round { case, led, times } in &self.rounds {
-            let times = [times.left, times.view, times.quorum, times.reported, times.started, times.ready, times.ran];
+        for Round { case, was_leader, times } in &self.rounds {
+            let times =
+                [times.left_view, times.view, times.quorum, times.reported, times.started, times.ready, times.running];
             let times = times.map(|time| format!("{time:.6}")).join(",");
             // Writing to a String cannot fail.
-            let _ = writeln!(text, "{},{},{led},{times}", case.services, case.levels);
+            let _ = writeln!(text, "{},{},{was_leader},{times}", case.services, case.levels);
         }
         text
     }
@@ -84,26 +99,30 @@ impl Findings {
 
 #[cfg(test)]
 mod tests {
-    use super::{super::story::Times, *};
+    use super::{super::timeline::PhaseEnds, *};
 
     #[test]
-    fn the_report_has_the_median_of_each_phase() {
-        let round = |led, more| {
+    fn report_shows_median_of_each_phase() {
+        let round = |was_leader, more| {
             let (left, view, quorum, reported) = (0.05, 0.1, 0.4, 0.41);
             let (started, ready, ran) = (1.75, 2.0 + more, 1.9);
-            Round { case: Case::ALL[1], led, times: Times { left, view, quorum, reported, started, ready, ran } }
+            Round {
+                case: Case::ALL[1],
+                was_leader,
+                times: PhaseEnds { left_view: left, view, quorum, reported, started, ready, running: ran },
+            }
         };
-        let found = Findings { rounds: vec![round(false, 0.0), round(true, 0.5)] };
+        let findings = Findings { rounds: vec![round(false, 0.0), round(true, 0.5)] };
         let line = |table: &str| -> Vec<String> {
             let lines: Vec<&str> = table.lines().collect();
             assert_eq!(lines.len(), 3, "what was not measured is left out:\n{table}");
             lines[2].split('|').map(|cell| cell.trim().to_owned()).collect()
         };
-        let phases = line(&found.phases());
-        let seen = ["10, independent", "2", "0.050", "0.050", "0.300", "1.350", "and then 0.100", "0.500", "2.250"];
-        assert_eq!(phases[1..10], seen);
-        let totals = line(&found.totals());
+        let phases = line(&findings.phases());
+        let expected = ["10, independent", "2", "0.050", "0.050", "0.300", "1.350", "and then 0.100", "0.500", "2.250"];
+        assert_eq!(phases[1..10], expected);
+        let totals = line(&findings.totals());
         assert_eq!(totals[1..9], ["10, independent", "2", "2.000", "2.250", "2.500", "2.500", "2.000", "1.900"]);
-        assert!(found.raw().ends_with("10,1,true,0.050000,0.100000,0.400000,0.410000,1.750000,2.500000,1.900000\n"));
+        assert!(findings.csv().ends_with("10,1,true,0.050000,0.100000,0.400000,0.410000,1.750000,2.500000,1.900000\n"));
     }
 }

@@ -5,68 +5,71 @@ use std::time::{Duration, Instant};
 use quorate::v1::{self, placement::Count};
 use quorate_tests::{
     Cluster, Lab, Plan,
-    services::{Stage, apply, ready},
+    services::{ServiceFixture, apply, ready},
 };
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::time::{sleep, timeout};
 
 use super::{
     Case, Round,
-    story::Story,
-    witness::{Witnesses, pipe, script},
+    observers::{Observers, pipe, script},
+    timeline::Timeline,
 };
-use crate::run::CALM;
+use crate::run::SETTLE_TIME;
 
 /// Number of agents in the cluster.
 const NODES: usize = 3;
 /// Timeout of the recovery, after which the round fails.
-const LIMIT: Duration = Duration::from_secs(60);
+const RECOVERY_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Runs one round. With `led`, the killed node is the leader of the cluster.
+/// Runs one round. With `was_leader`, the killed node is the leader of the cluster.
 ///
 /// # Errors
 /// When the cluster does not behave as expected.
-pub(super) async fn run(case: Case, led: bool) -> Result<Round, String> {
+pub(super) async fn run(case: Case, was_leader: bool) -> Result<Round, String> {
     let mut cluster = Plan::inside(Lab::new(NODES, 1)).quorate().form().await;
     cluster.quorum_all().await;
-    let leader = cluster.holder().await;
+    let leader = cluster.primary().await;
     let others = cluster.others(&leader);
-    let victim = if led { leader } else { others[NODES - 2].to_owned() };
-    let stage = Stage::default();
+    let victim = if was_leader { leader } else { others[NODES - 2].to_owned() };
+    let stage = ServiceFixture::default();
     let programs = pipe(stage.file("running"))?;
-    settle(&cluster, case, &stage, &victim).await?;
+    start_services(&cluster, case, &stage, &victim).await?;
     let survivors: Vec<_> = cluster.agents().iter().filter(|agent| agent.name() != victim).collect();
-    let mut witnesses = Witnesses::call(&survivors, programs, &victim).await?;
-    sleep(CALM).await;
+    let mut observers = Observers::start(&survivors, programs, &victim).await?;
+    sleep(SETTLE_TIME).await;
     let epoch = cluster.quorum(survivors[0].name()).await.epoch;
 
     let kill = kill_node(&mut cluster, &victim);
-    let mut story = Story::new(kill, NODES - 1, case.services, epoch);
-    let told = async {
+    let mut timeline = Timeline::new(kill, NODES - 1, case.services, epoch);
+    let finished = async {
         loop {
-            let (at, sight) = witnesses.next().await?;
-            story.see(at, sight);
-            if let Some(times) = story.times() {
-                return Ok(Round { case, led, times });
+            let (at, observation) = observers.next().await?;
+            timeline.record(at, observation);
+            if let Some(times) = timeline.times() {
+                return Ok(Round { case, was_leader, times });
             }
         }
     };
-    timeout(LIMIT, told).await.unwrap_or_else(|_| Err(format!("it is not over after {LIMIT:?}: {story:?}")))
+    timeout(RECOVERY_TIMEOUT, finished)
+        .await
+        .unwrap_or_else(|_| Err(format!("it is not over after {RECOVERY_TIMEOUT:?}: {timeline:?}")))
 }
 
 /// Starts all services on `node`.
-async fn settle(cluster: &Cluster, case: Case, stage: &Stage, node: &str) -> Result<(), String> {
+async fn start_services(cluster: &Cluster, case: Case, stage: &ServiceFixture, node: &str) -> Result<(), String> {
     let services = (0..case.services).map(|number| service(case, number, stage, node)).collect();
-    apply(cluster.agent(node), services).await.map_err(|why| why.to_string())?;
-    let there = |now: &v1::Recovery| match ready(now).values().flatten().filter(|at| *at == node).count() {
+    apply(cluster.agent(node), services).await.map_err(|error| error.to_string())?;
+    let all_ready = |recovery: &v1::Recovery| match ready(recovery).values().flatten().filter(|at| *at == node).count()
+    {
         all if all == case.services => Ok(()),
-        some => Err(format!("{some} are ready on {node}")),
+        count => Err(format!("{count} are ready on {node}")),
     };
-    cluster.recovered(&["n1", "n2", "n3"], there).await;
+    cluster.recovered(&["n1", "n2", "n3"], all_ready).await;
     Ok(())
 }
 
-fn service(case: Case, number: usize, stage: &Stage, node: &str) -> v1::Service {
+fn service(case: Case, number: usize, stage: &ServiceFixture, node: &str) -> v1::Service {
     let name = |number: usize| format!("s{number:03}");
     let below = number.checked_sub(case.services / case.levels);
     let placement = v1::Placement {
@@ -89,6 +92,6 @@ fn kill_node(cluster: &mut Cluster, node: &str) -> Instant {
     let kill = Instant::now();
     // A process that has ended meanwhile needs no signal.
     all.into_iter().for_each(|pid| _ = kill_process(pid, Signal::KILL));
-    cluster.agent_mut(node).kill_dash_nine();
+    cluster.agent_mut(node).sigkill();
     kill
 }

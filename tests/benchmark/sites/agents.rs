@@ -9,7 +9,7 @@ use std::fs;
 use quorate::{Client, ClientOptions};
 use quorate_tests::{Cli, Cluster, Lab, Plan, Spec, wait_for};
 
-use super::{LIMIT, ROUND_TRIP, SITES, Times, delay, journal::Journal, node};
+use super::{ROUND_TRIP, SITES, Timing, WAIT_TIMEOUT, journal::Journal, node, set_round_trip};
 
 /// Name of the cluster of clusters.
 pub(super) const LEVEL: &str = "sites";
@@ -31,34 +31,34 @@ impl Sites {
     ///
     /// # Errors
     /// When files cannot be written.
-    pub(super) async fn start(times: Times) -> Result<Self, String> {
-        let journal = Journal::new().map_err(|why| why.to_string())?;
+    pub(super) async fn start(timing: Timing) -> Result<Self, String> {
+        let journal = Journal::new().map_err(|error| error.to_string())?;
         let lab = Lab::new(SITES.len() + 1, 1);
-        delay(&lab, ROUND_TRIP);
+        set_round_trip(&lab, ROUND_TRIP);
         let mut plan = Plan::inside(lab);
-        let places = std::mem::take(plan.specs());
-        for (place, site) in places.iter().zip([SITES[0], SITES[1], ARBITRATOR]) {
+        let templates = std::mem::take(plan.specs());
+        for (template, site) in templates.iter().zip([SITES[0], SITES[1], ARBITRATOR]) {
             let count = if site == ARBITRATOR { 1 } else { AGENTS };
             for number in 1..=count {
-                plan.specs().push(agent(place, site, number, count, times));
+                plan.specs().push(agent_spec(template, site, number, count, timing));
             }
         }
         let sites = Self { cluster: plan.start(), journal };
-        sites.have_quorum().await;
+        sites.wait_for_quorum().await;
         sites.define().await?;
-        sites.journal.runs_in(SITES[0], 0.0).await;
+        sites.journal.wait_for_run(SITES[0], 0.0).await;
         Ok(sites)
     }
 
     /// Returns a client of the cluster of clusters, through the first agent of a site.
-    pub(super) fn above(&self, site: &str) -> Result<Client, String> {
-        let options = ClientOptions::new([self.first(site)]).at(LEVEL).call_timeout(LIMIT).rounds(100);
-        Client::new(options).map_err(|why| why.to_string())
+    pub(super) fn parent_client(&self, site: &str) -> Result<Client, String> {
+        let options = ClientOptions::new([self.first_endpoint(site)]).at(LEVEL).call_timeout(WAIT_TIMEOUT).rounds(100);
+        Client::new(options).map_err(|error| error.to_string())
     }
 
     /// Returns the command line client, through the first agent of a site.
     pub(super) fn cli(&self, site: &str) -> Cli {
-        Cli::new([self.first(site)])
+        Cli::new([self.first_endpoint(site)])
     }
 
     /// The agent that represents a site.
@@ -67,28 +67,28 @@ impl Sites {
     /// When the site does not respond.
     pub(super) async fn representative(&self, site: &str) -> Result<String, String> {
         let client = self.cluster.agent(&format!("{site}-1")).client();
-        let answer = client.quorum().await.map_err(|why| why.to_string())?;
-        Ok(answer.quorum.unwrap_or_default().holder)
+        let response = client.quorum().await.map_err(|error| error.to_string())?;
+        Ok(response.quorum.unwrap_or_default().holder)
     }
 
     /// Kills all processes of a site at one moment.
     pub(super) fn kill(&mut self, site: &str) {
         self.cluster.lab().kill_all(node(site));
         for number in 1..=AGENTS {
-            self.cluster.agent_mut(&format!("{site}-{number}")).kill_dash_nine();
+            self.cluster.agent_mut(&format!("{site}-{number}")).sigkill();
         }
     }
 
-    fn first(&self, site: &str) -> String {
+    fn first_endpoint(&self, site: &str) -> String {
         self.cluster.agent(&format!("{site}-1")).api().to_owned()
     }
 
-    async fn have_quorum(&self) {
+    async fn wait_for_quorum(&self) {
         for site in [SITES[0], SITES[1], ARBITRATOR] {
-            wait_for(format!("quorum of the sites at {site}"), LIMIT, async || {
-                let client = self.above(site)?;
-                let view = client.view().await.map_err(|why| why.to_string())?.view.unwrap_or_default();
-                let quorum = client.quorum().await.map_err(|why| why.to_string())?.quorum.unwrap_or_default();
+            wait_for(format!("quorum of the sites at {site}"), WAIT_TIMEOUT, async || {
+                let client = self.parent_client(site)?;
+                let view = client.view().await.map_err(|error| error.to_string())?.view.unwrap_or_default();
+                let quorum = client.quorum().await.map_err(|error| error.to_string())?.quorum.unwrap_or_default();
                 let all = quorum.granted && view.members.len() == SITES.len() + 1;
                 if all { Ok(()) } else { Err(format!("{quorum:?}, {view:?}")) }
             })
@@ -108,7 +108,7 @@ impl Sites {
 
     async fn apply(&self, site: &str, level: &[&str], text: &str) -> Result<(), String> {
         let file = self.journal.folder().join("definitions.toml");
-        fs::write(&file, text).map_err(|why| why.to_string())?;
+        fs::write(&file, text).map_err(|error| error.to_string())?;
         let name = file.display().to_string();
         self.cli(site).stdout(&[level, &["service", "apply", "--yes", &name]].concat()).await;
         Ok(())
@@ -122,11 +122,11 @@ impl Drop for Sites {
     }
 }
 
-/// Returns the spec of an agent in a site with `count` agents. `place` is the spec of an agent in the site's namespace.
-fn agent(place: &Spec, site: &str, number: usize, count: usize, times: Times) -> Spec {
+/// Returns the spec of an agent in a site with `count` agents. `template` is the spec of an agent in the site's namespace.
+fn agent_spec(template: &Spec, site: &str, number: usize, count: usize, timing: Timing) -> Spec {
     let host = |node: usize| format!("10.90.0.{node}");
     let name = format!("{site}-{number}");
-    let folder = place.data.parent().unwrap_or(&place.data);
+    let folder = template.data.parent().unwrap_or(&template.data);
     let (data, log) = (folder.join(&name), folder.join(format!("{name}.log")));
     let own = node(site);
     let others = (1..=SITES.len() + 1).filter(|&other| other != own);
@@ -137,7 +137,7 @@ fn agent(place: &Spec, site: &str, number: usize, count: usize, times: Times) ->
          {seeds:?}\n[above.quorum]\nbootstrap_expect = {}\n{vote}{}",
         host(own),
         SITES.len() + 1,
-        times.keys(),
+        timing.config_keys(),
     );
     let mut spec = Spec {
         name,
@@ -149,7 +149,7 @@ fn agent(place: &Spec, site: &str, number: usize, count: usize, times: Times) ->
         peers: vec![("default".to_owned(), format!("127.0.0.1:750{number}"))],
         seeds: vec!["127.0.0.1:7501".to_owned()],
         flags: vec![format!("--bootstrap-expect={count}")],
-        ..place.clone()
+        ..template.clone()
     };
     spec.configure(&text);
     spec

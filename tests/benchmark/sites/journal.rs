@@ -9,8 +9,8 @@ use std::{
 use quorate_tests::wait_for;
 use tempfile::TempDir;
 
-use super::{Fault, LIMIT, What};
-use crate::run::CALM;
+use super::{Fault, Metric, WAIT_TIMEOUT};
+use crate::run::SETTLE_TIME;
 
 const SERVICE: &str = include_str!("service.sh");
 
@@ -24,7 +24,7 @@ pub(super) struct Journal {
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct Line {
     pub(super) site: String,
-    pub(super) process: u32,
+    pub(super) pid: u32,
     /// Seconds of the wall clock, which all sites share here.
     pub(super) time: f64,
 }
@@ -62,8 +62,8 @@ impl Journal {
     }
 
     /// Waits until the service runs in a site after that time, and returns its first line there.
-    pub(super) async fn runs_in(&self, site: &str, since: f64) -> Line {
-        wait_for(format!("the service to run in {site}"), LIMIT, async || {
+    pub(super) async fn wait_for_run(&self, site: &str, since: f64) -> Line {
+        wait_for(format!("the service to run in {site}"), WAIT_TIMEOUT, async || {
             let lines = self.since(since);
             let first = lines.iter().find(|line| line.site == site).cloned();
             first.ok_or_else(|| format!("{:?}", lines.last()))
@@ -72,23 +72,23 @@ impl Journal {
     }
 
     /// Waits until the service runs in the `new` site after a fault at `moment`, and returns the times.
-    pub(super) async fn failover(
+    pub(super) async fn failover_times(
         &self,
         fault: Fault,
         old: &str,
         new: &str,
         moment: f64,
-    ) -> Result<Vec<(What, f64)>, String> {
-        let first = self.runs_in(new, moment).await;
+    ) -> Result<Vec<(Metric, f64)>, String> {
+        let first = self.wait_for_run(new, moment).await;
         // By then, the journal shows whether the service still runs in the old site.
-        tokio::time::sleep(CALM).await;
+        tokio::time::sleep(SETTLE_TIME).await;
         let gap = self.gap(old, &first)?;
-        Ok(vec![(What::Lost(fault), first.time - moment), (What::Twice(fault), (-gap).max(0.0))])
+        Ok(vec![(Metric::Failover(fault), first.time - moment), (Metric::Overlap(fault), (-gap).max(0.0))])
     }
 
     /// Returns the times of a planned move from the site `old` at `moment`. `first` is the first line of the new site.
-    pub(super) fn move_times(&self, old: &str, first: &Line, moment: f64) -> Result<Vec<(What, f64)>, String> {
-        Ok(vec![(What::Moved, first.time - moment), (What::MoveGap, self.gap(old, first)?)])
+    pub(super) fn move_times(&self, old: &str, first: &Line, moment: f64) -> Result<Vec<(Metric, f64)>, String> {
+        Ok(vec![(Metric::Moved, first.time - moment), (Metric::MoveGap, self.gap(old, first)?)])
     }
 
     /// The longest time without a line since that time.
@@ -112,11 +112,11 @@ pub(super) fn now() -> f64 {
 
 /// Parses a line; `None` if the line is incomplete.
 fn parse(line: &str) -> Option<Line> {
-    let mut words = line.split(' ');
-    let (site, process, time) = (words.next()?, words.next()?, words.next()?);
+    let mut fields = line.split(' ');
+    let (site, pid, time) = (fields.next()?, fields.next()?, fields.next()?);
     // The time always has six decimals. Fewer mean that the line is still being written.
-    let whole = time.split_once('.').is_some_and(|(_, fraction)| fraction.len() == 6);
-    whole.then_some(Line { site: site.to_owned(), process: process.parse().ok()?, time: time.parse().ok()? })
+    let is_complete = time.split_once('.').is_some_and(|(_, fraction)| fraction.len() == 6);
+    is_complete.then_some(Line { site: site.to_owned(), pid: pid.parse().ok()?, time: time.parse().ok()? })
 }
 
 #[cfg(test)]
@@ -129,7 +129,7 @@ mod tests {
         let text = "berlin 7 10.000000\nberlin 7 10.500000\nparis 9 12.000000\nparis 9 12.020000\nparis 9 12.0";
         fs::write(journal.file(), text).expect("a file");
         let first = journal.since(11.0)[0].clone();
-        assert_eq!(first, Line { site: "paris".into(), process: 9, time: 12.0 });
+        assert_eq!(first, Line { site: "paris".into(), pid: 9, time: 12.0 });
         assert_eq!(journal.gap("berlin", &first), Ok(1.5));
         assert!((journal.longest_pause(11.0) - 0.02).abs() < 1e-6);
         assert_eq!(journal.since(0.0).len(), 4, "half a line is none");

@@ -7,17 +7,17 @@ use quorate_tests::Lab;
 use super::daemons::Daemons;
 
 /// A token time-out in milliseconds, instead of the default of 3,000. Corosync adds 650 for each member over two.
-pub(super) const TOKEN: u32 = 1000;
+pub(super) const TOKEN_TIMEOUT_MS: u32 = 1000;
 
 /// Starts `size` daemons together, with the defaults or another token time-out.
 ///
 /// # Errors
 /// When a daemon cannot be started.
 pub(super) fn start(size: usize, token: Option<u32>) -> Result<Daemons, String> {
-    let folder = tempfile::tempdir().map_err(|why| why.to_string())?;
+    let folder = tempfile::tempdir().map_err(|error| error.to_string())?;
     let lab = Lab::new(size, 1);
     let config = folder.path().join("corosync.conf");
-    fs::write(&config, configuration(&lab, token)).map_err(|why| why.to_string())?;
+    fs::write(&config, configuration(&lab, token)).map_err(|error| error.to_string())?;
     let home = folder.path().to_owned();
     Daemons::start(lab, folder, |lab, node| command(lab, node, &home, &config), member_count)
 }
@@ -65,7 +65,7 @@ mod tests {
     use super::member_count;
 
     #[test]
-    fn a_line_tells_the_number_of_members() {
+    fn member_count_is_parsed_from_log() {
         let line = "Nov 22 15:29:43.671 notice  [QUORUM] Members[3]: 1 2 3";
         assert_eq!(member_count(line), Some(3));
         assert_eq!(member_count("Nov 22 15:29:43.667 notice  [QUORUM] Sync members[3]: 1 2 3"), None);

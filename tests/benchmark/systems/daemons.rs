@@ -19,15 +19,15 @@ use tokio::{
 };
 
 use super::{Group, tail};
-use crate::sightings::Sightings;
+use crate::member_counts::MemberCounts;
 
 /// Interval of the checks whether a killed daemon is gone.
-const PAUSE: Duration = Duration::from_millis(1);
+const POLL_INTERVAL: Duration = Duration::from_millis(1);
 
 /// Running daemons.
 pub(super) struct Daemons {
     started: Instant,
-    sightings: Vec<Sightings>,
+    counts: Vec<MemberCounts>,
     children: Vec<Child>,
     lab: Lab,
     folder: TempDir,
@@ -46,18 +46,18 @@ impl Daemons {
         command: impl Fn(&Lab, usize) -> std::process::Command,
         parse: impl FnMut(&str) -> Option<usize> + Clone + Send + 'static,
     ) -> Result<Self, String> {
-        let (sightings, children) = (Vec::new(), Vec::new());
-        let mut daemons = Self { started: Instant::now(), sightings, children, lab, folder };
+        let (counts, children) = (Vec::new(), Vec::new());
+        let mut daemons = Self { started: Instant::now(), counts, children, lab, folder };
         for node in 1..=daemons.lab.size() {
             let mut command = Command::from(command(&daemons.lab, node));
             command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).kill_on_drop(true);
-            let mut child = command.spawn().map_err(|why| format!("{command:?} cannot be started: {why}"))?;
-            let sightings = Sightings::default();
+            let mut child = command.spawn().map_err(|error| format!("{command:?} cannot be started: {error}"))?;
+            let counts = MemberCounts::default();
             let log = daemons.log(node);
-            follow(child.stdout.take(), &log, parse.clone(), &sightings)?;
-            follow(child.stderr.take(), &log, parse.clone(), &sightings)?;
+            follow(child.stdout.take(), &log, parse.clone(), &counts)?;
+            follow(child.stderr.take(), &log, parse.clone(), &counts)?;
             daemons.children.push(child);
-            daemons.sightings.push(sightings);
+            daemons.counts.push(counts);
         }
         Ok(daemons)
     }
@@ -72,8 +72,8 @@ impl Group for Daemons {
         self.started
     }
 
-    fn sightings(&self) -> &[Sightings] {
-        &self.sightings
+    fn member_counts(&self) -> &[MemberCounts] {
+        &self.counts
     }
 
     fn pid(&self, node: usize) -> u32 {
@@ -89,7 +89,7 @@ impl Group for Daemons {
         self.lab.unplug(0, node);
     }
 
-    fn last_words(&self, node: usize) -> String {
+    fn log_tail(&self, node: usize) -> String {
         tail(&self.log(node))
     }
 }
@@ -102,7 +102,7 @@ impl Drop for Daemons {
         }
         for child in &mut self.children {
             while matches!(child.try_wait(), Ok(None)) {
-                std::thread::sleep(PAUSE);
+                std::thread::sleep(POLL_INTERVAL);
             }
         }
     }
@@ -113,16 +113,16 @@ fn follow(
     output: Option<impl AsyncRead + Send + Unpin + 'static>,
     log: &PathBuf,
     mut parse: impl FnMut(&str) -> Option<usize> + Send + 'static,
-    sightings: &Sightings,
+    counts: &MemberCounts,
 ) -> Result<(), String> {
     let opened = OpenOptions::new().create(true).append(true).open(log);
-    let mut log: File = opened.map_err(|why| format!("{}: {why}", log.display()))?;
-    let sightings = sightings.clone();
+    let mut log: File = opened.map_err(|error| format!("{}: {error}", log.display()))?;
+    let counts = counts.clone();
     let mut lines = BufReader::new(output.ok_or("a daemon without output")?).lines();
     tokio::spawn(async move {
         while let Ok(Some(line)) = lines.next_line().await {
             if let Some(count) = parse(&line) {
-                sightings.see(count);
+                counts.record(count);
             }
             // The log serves only for diagnosis, so write errors are ignored.
             let _ = writeln!(log, "{line}");

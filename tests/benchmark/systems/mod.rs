@@ -13,7 +13,7 @@ use std::{
 };
 
 pub(crate) use self::quorate::Agents;
-use crate::sightings::Sightings;
+use crate::member_counts::MemberCounts;
 
 /// A membership system under test.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -33,7 +33,7 @@ pub(crate) trait Group: Send + Sync {
     /// Returns the start time of the first member.
     fn started(&self) -> Instant;
     /// Returns the observations of each member, in the order of the nodes.
-    fn sightings(&self) -> &[Sightings];
+    fn member_counts(&self) -> &[MemberCounts];
     /// Returns the process id of a member.
     fn pid(&self, node: usize) -> u32;
     /// Kills a member as a crash would.
@@ -41,7 +41,7 @@ pub(crate) trait Group: Send + Sync {
     /// Silently disconnects a member from the network.
     fn cut(&mut self, node: usize);
     /// Returns the end of a member's log, for failure messages.
-    fn last_words(&self, node: usize) -> String;
+    fn log_tail(&self, node: usize) -> String;
 }
 
 impl System {
@@ -60,17 +60,17 @@ impl System {
             Self::Corosync | Self::CorosyncToken => "corosync",
             Self::Serf => "serf",
         };
-        is_there(program)
+        is_in_path(program)
     }
 
     /// Returns the largest size at which the system is measured.
-    pub(crate) fn most(self) -> usize {
+    pub(crate) fn max_size(self) -> usize {
         // Corosync's extra time-out per member soon outweighs the shorter token time-out.
         if self == Self::CorosyncToken { 16 } else { usize::MAX }
     }
 
     /// Returns the timeout of each wait for a group of this size.
-    pub(crate) fn limit(self, size: usize) -> Duration {
+    pub(crate) fn timeout(self, size: usize) -> Duration {
         let per_member = if matches!(self, Self::Corosync | Self::CorosyncToken) { 2 } else { 0 };
         Duration::from_secs(60 + per_member * size as u64)
     }
@@ -83,7 +83,7 @@ impl System {
         Ok(match self {
             Self::Quorate => Box::new(Agents::start(size, false)),
             Self::Corosync => Box::new(corosync::start(size, None)?),
-            Self::CorosyncToken => Box::new(corosync::start(size, Some(corosync::TOKEN))?),
+            Self::CorosyncToken => Box::new(corosync::start(size, Some(corosync::TOKEN_TIMEOUT_MS))?),
             Self::Serf => Box::new(serf::start(size)?),
         })
     }
@@ -123,7 +123,7 @@ impl Drop for Process {
 }
 
 /// Whether a program is in `PATH`.
-pub(crate) fn is_there(program: &str) -> bool {
+pub(crate) fn is_in_path(program: &str) -> bool {
     env::var_os("PATH").is_some_and(|path| env::split_paths(&path).any(|folder| folder.join(program).is_file()))
 }
 

@@ -11,15 +11,15 @@ use tokio::{task::JoinSet, time::sleep};
 use tonic::transport::Channel;
 
 use super::{Group, tail};
-use crate::sightings::Sightings;
+use crate::member_counts::MemberCounts;
 
 /// Pause before a stream that could not be opened is tried again.
-const AGAIN: Duration = Duration::from_millis(50);
+const RETRY_DELAY: Duration = Duration::from_millis(50);
 
 /// Agents and their clients.
 pub(crate) struct Agents {
     started: Instant,
-    sightings: Vec<Sightings>,
+    counts: Vec<MemberCounts>,
     cluster: Cluster,
     _clients: JoinSet<()>,
 }
@@ -31,16 +31,16 @@ impl Agents {
         let plan = if quorum { plan.quorate() } else { plan };
         let started = Instant::now();
         let cluster = plan.start();
-        let sightings: Vec<_> = (0..size).map(|_| Sightings::default()).collect();
+        let counts: Vec<_> = (0..size).map(|_| MemberCounts::default()).collect();
         let mut clients = JoinSet::new();
-        for (agent, seen) in cluster.agents().iter().zip(&sightings) {
-            clients.spawn(follow(format!("http://{}", agent.api()), seen.clone()));
+        for (agent, agent_counts) in cluster.agents().iter().zip(&counts) {
+            clients.spawn(follow(format!("http://{}", agent.api()), agent_counts.clone()));
         }
-        Self { started, sightings, cluster, _clients: clients }
+        Self { started, counts, cluster, _clients: clients }
     }
 
     /// Waits until all agents agree on a view and, if `quorum` is set, have quorum.
-    pub(crate) async fn have(&self, quorum: bool) {
+    pub(crate) async fn wait_until_ready(&self, quorum: bool) {
         self.cluster.agree_all().await;
         if quorum {
             self.cluster.quorum_all().await;
@@ -57,8 +57,8 @@ impl Group for Agents {
         self.started
     }
 
-    fn sightings(&self) -> &[Sightings] {
-        &self.sightings
+    fn member_counts(&self) -> &[MemberCounts] {
+        &self.counts
     }
 
     fn pid(&self, node: usize) -> u32 {
@@ -67,39 +67,39 @@ impl Group for Agents {
 
     fn kill(&mut self, node: usize) {
         let name = self.agent(node).name().to_owned();
-        self.cluster.agent_mut(&name).kill_dash_nine();
+        self.cluster.agent_mut(&name).sigkill();
     }
 
     fn cut(&mut self, node: usize) {
         self.cluster.lab().unplug(0, node);
     }
 
-    fn last_words(&self, node: usize) -> String {
+    fn log_tail(&self, node: usize) -> String {
         tail(&self.agent(node).spec().log)
     }
 }
 
 /// Reads the views of one agent forever.
-async fn follow(api: String, sightings: Sightings) {
+async fn follow(api: String, counts: MemberCounts) {
     loop {
         // The read ends when the agent is not listening yet, or no longer.
-        let _ = read(&api, &sightings).await;
-        sleep(AGAIN).await;
+        let _ = read(&api, &counts).await;
+        sleep(RETRY_DELAY).await;
     }
 }
 
-async fn read(api: &str, sightings: &Sightings) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
+async fn read(api: &str, counts: &MemberCounts) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
     let mut client = EventServiceClient::connect(api.to_owned()).await?;
     let request = v1::WatchEventsRequest { kinds: vec![EventKind::View.into()], ..<_>::default() };
     let mut stream = client.watch_events(request).await?.into_inner();
     while let Some(response) = stream.message().await? {
         match response.message {
             Some(Message::Snapshot(v1::EventSnapshot { view: Some(view), .. })) => {
-                sightings.see(view.members.len());
-                earlier(&mut client, sightings).await?;
+                counts.record(view.members.len());
+                record_past_views(&mut client, counts).await?;
             }
             Some(Message::Event(v1::Event { kind: Some(Kind::View(view)), .. })) if !view.missed => {
-                sightings.see(view.members.len());
+                counts.record(view.members.len());
             }
             _ => {}
         }
@@ -108,11 +108,14 @@ async fn read(api: &str, sightings: &Sightings) -> Result<(), Box<dyn std::error
 }
 
 /// Records the views that the agent had before the stream began.
-async fn earlier(client: &mut EventServiceClient<Channel>, sightings: &Sightings) -> Result<(), tonic::Status> {
+async fn record_past_views(
+    client: &mut EventServiceClient<Channel>,
+    counts: &MemberCounts,
+) -> Result<(), tonic::Status> {
     let listed = client.list_events(v1::ListEventsRequest::default()).await?.into_inner();
     for event in listed.events {
         match event.kind {
-            Some(Kind::View(view)) if !view.missed => sightings.saw(view.members.len()),
+            Some(Kind::View(view)) if !view.missed => counts.record_past(view.members.len()),
             _ => {}
         }
     }

@@ -14,7 +14,7 @@ const SEEDS: usize = 3;
 /// # Errors
 /// When an agent cannot be started.
 pub(super) fn start(size: usize) -> Result<Daemons, String> {
-    let folder = tempfile::tempdir().map_err(|why| why.to_string())?;
+    let folder = tempfile::tempdir().map_err(|error| error.to_string())?;
     let mut alive = BTreeSet::new();
     Daemons::start(Lab::new(size, 1), folder, command, move |line: &str| member_count(&mut alive, line))
 }
@@ -50,7 +50,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn lines_tell_who_comes_and_goes() {
+    fn join_and_failure_lines_change_member_count() {
         let mut alive = BTreeSet::new();
         let mut count = |line: &str| member_count(&mut alive, line);
         assert_eq!(count("2026/11/22 15:00:00 [INFO] serf: EventMemberJoin: n1 10.90.0.1"), Some(1));

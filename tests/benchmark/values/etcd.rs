@@ -28,11 +28,11 @@ impl Cluster {
 impl Store for Cluster {
     async fn write(&mut self, numbers: Range<usize>) -> Result<(), String> {
         let puts = numbers.map(|number| (path(number), value(number)));
-        self.api.put_all(puts).await.map_err(|why| why.to_string())
+        self.api.put_all(puts).await.map_err(|error| error.to_string())
     }
 
     async fn read(&mut self, number: usize) -> Result<(), String> {
-        self.api.read(&path(number)).await.map_err(|why| why.to_string())
+        self.api.read(&path(number)).await.map_err(|error| error.to_string())
     }
 
     async fn restart(&mut self) -> Result<(), String> {

@@ -9,12 +9,12 @@ use tokio::time::sleep;
 
 use crate::{
     args::Plan,
-    idle::resident,
+    idle::resident_bytes,
     machine::Machine,
-    measure::guarded,
+    measure::catch_panic,
     report::{Report, table},
-    run::CALM,
-    systems::is_there,
+    run::SETTLE_TIME,
+    systems::is_in_path,
 };
 
 /// Members of each cluster.
@@ -22,7 +22,7 @@ const MEMBERS: usize = 3;
 /// Size of a value in bytes. A million values take 2 GB, which is nearly the limit of Quorate.
 const VALUE_BYTES: usize = 2000;
 /// Number of values per transaction: the limit of both systems.
-const BATCH: usize = 128;
+const BATCH_SIZE: usize = 128;
 
 /// A cluster that stores values.
 trait Store {
@@ -58,13 +58,13 @@ struct Cost {
 pub(crate) async fn measure(plan: &Plan, machine: &Machine) -> anyhow::Result<String> {
     let (mut costs, mut notes) = (Vec::new(), Vec::new());
     let quorate = async { fill("Quorate", quorate::Cluster::start().await, plan, &mut costs).await };
-    if let Err(why) = guarded(quorate).await.flatten() {
-        notes.push(format!("Quorate: {why}"));
+    if let Err(error) = catch_panic(quorate).await.flatten() {
+        notes.push(format!("Quorate: {error}"));
     }
-    if plan.peers && is_there("etcd") {
+    if plan.peers && is_in_path("etcd") {
         let etcd = async { fill("etcd", etcd::Cluster::start().await?, plan, &mut costs).await };
-        if let Err(why) = guarded(etcd).await.flatten() {
-            notes.push(format!("etcd: {why}"));
+        if let Err(error) = catch_panic(etcd).await.flatten() {
+            notes.push(format!("etcd: {error}"));
         }
     }
     let title = format!("Values of {VALUE_BYTES} bytes, {MEMBERS} members");
@@ -74,27 +74,27 @@ pub(crate) async fn measure(plan: &Plan, machine: &Machine) -> anyhow::Result<St
 
 async fn fill(name: &'static str, mut store: impl Store, plan: &Plan, costs: &mut Vec<Cost>) -> Result<(), String> {
     let mut written = 0;
-    for &values in &plan.values {
-        let (begun, before) = (Instant::now(), written);
+    for &values in &plan.value_counts {
+        let (start, before) = (Instant::now(), written);
         while written < values {
-            let next = (written + BATCH).min(values);
+            let next = (written + BATCH_SIZE).min(values);
             store.write(written..next).await?;
             written = next;
         }
-        let per_second = (values - before) as f64 / begun.elapsed().as_secs_f64();
-        sleep(CALM).await;
+        let per_second = (values - before) as f64 / start.elapsed().as_secs_f64();
+        sleep(SETTLE_TIME).await;
         let full = memory(&store);
-        let disk = store.members().iter().map(|(_, folder)| size(folder)).fold(0.0, f64::max);
+        let disk = store.members().iter().map(|(_, folder)| disk_usage(folder)).fold(0.0, f64::max);
         store.restart().await?;
-        let begun = Instant::now();
+        let start = Instant::now();
         while store.read(written - 1).await.is_err() {
-            if begun.elapsed().as_secs() > 300 {
+            if start.elapsed().as_secs() > 300 {
                 return Err("no answer five minutes after a restart".into());
             }
             sleep(std::time::Duration::from_millis(10)).await;
         }
-        let restart = begun.elapsed().as_secs_f64();
-        sleep(CALM).await;
+        let restart = start.elapsed().as_secs_f64();
+        sleep(SETTLE_TIME).await;
         let cost = Cost { store: name, values, per_second, memory: [full, memory(&store)], disk, restart };
         eprintln!("{cost:?}");
         costs.push(cost);
@@ -104,17 +104,17 @@ async fn fill(name: &'static str, mut store: impl Store, plan: &Plan, costs: &mu
 
 /// Returns the highest resident memory of any member, in MB.
 fn memory(store: &impl Store) -> f64 {
-    store.members().into_iter().filter_map(|(pid, _)| resident(pid)).fold(0.0, f64::max) / 1e6
+    store.members().into_iter().filter_map(|(pid, _)| resident_bytes(pid)).fold(0.0, f64::max) / 1e6
 }
 
 /// MB that the files of a folder take on the disk.
-fn size(folder: &Path) -> f64 {
+fn disk_usage(folder: &Path) -> f64 {
     use std::os::unix::fs::MetadataExt;
     let entries = fs::read_dir(folder).into_iter().flatten().flatten();
     entries
         .map(|entry| match entry.metadata() {
-            Ok(found) if found.is_dir() => size(&entry.path()),
-            Ok(found) => found.blocks() as f64 * 512.0 / 1e6,
+            Ok(metadata) if metadata.is_dir() => disk_usage(&entry.path()),
+            Ok(metadata) => metadata.blocks() as f64 * 512.0 / 1e6,
             Err(_) => 0.0,
         })
         .sum()

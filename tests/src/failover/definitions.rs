@@ -20,11 +20,11 @@ pub fn definitions(interface: &str, tries: u32) -> Vec<v1::Service> {
         ..service("vip", &["vip.py", &address, interface])
     };
     let url = format!("http://{address}:{port}/");
-    let answers = v1::Check { kind: Some(check::Kind::Http(url)), timeout: None };
+    let http_check = v1::Check { kind: Some(check::Kind::Http(url)), timeout: None };
     let web = v1::Service {
         requires: vec!["vip".to_owned()],
         placement: Some(v1::Placement { with: "vip".to_owned(), ..single() }),
-        readiness: Some(v1::Readiness { kind: Some(readiness::Kind::Check(answers)), interval: millis(20) }),
+        readiness: Some(v1::Readiness { kind: Some(readiness::Kind::Check(http_check)), interval: millis(20) }),
         ..service("web", &["web.py", &address, &port])
     };
     let everywhere = v1::Placement { count: Some(Count::EveryMember(v1::EveryMember {})), ..<_>::default() };
@@ -40,8 +40,8 @@ fn single() -> v1::Placement {
     v1::Placement { count: Some(Count::Instances(1)), ..<_>::default() }
 }
 
-fn service(name: &str, words: &[&str]) -> v1::Service {
-    let program = v1::Program { command: program(words), ..<_>::default() };
+fn service(name: &str, args: &[&str]) -> v1::Service {
+    let program = v1::Program { command: program(args), ..<_>::default() };
     v1::Service {
         name: name.to_owned(),
         kind: Some(Kind::Program(program)),
@@ -52,9 +52,9 @@ fn service(name: &str, words: &[&str]) -> v1::Service {
 
 /// The command of a program of the example with these arguments.
 #[must_use]
-pub fn program(words: &[&str]) -> Vec<String> {
+pub fn program(args: &[&str]) -> Vec<String> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("examples/ip-failover");
-    let path = folder.join(words[0]).display().to_string();
+    let path = folder.join(args[0]).display().to_string();
     let python = ["/usr/bin/python3", "-S", &path].map(str::to_owned);
-    python.into_iter().chain(words[1..].iter().map(|&word| word.to_owned())).collect()
+    python.into_iter().chain(args[1..].iter().map(|&arg| arg.to_owned())).collect()
 }

@@ -6,17 +6,17 @@
 //!   last node: no agent                                                           WebClient: node that responds there
 //! ```
 
+mod address_probe;
 mod definitions;
-mod residence;
-mod sightings;
-mod site;
-mod visitor;
+mod owner_log;
+mod setup;
+mod web_client;
 
+pub use address_probe::AddressProbe;
 pub use definitions::{definitions, program};
-pub use residence::Residence;
-pub use sightings::{Overlap, Sightings, Span};
-pub use site::{Fault, Site, number};
-pub use visitor::Visitor;
+pub use owner_log::{Overlap, OwnerLog, Span};
+pub use setup::{FailoverSetup, Fault, node_number};
+pub use web_client::WebClient;
 
 /// The virtual address: an unused address on the first network of every `Lab`.
 pub const ADDRESS: std::net::Ipv4Addr = std::net::Ipv4Addr::new(10, 90, 0, 100);

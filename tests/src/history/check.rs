@@ -11,7 +11,7 @@ use std::collections::HashSet;
 use super::{model::Register, record::Call};
 
 /// The calls that were carried out so far, as bits.
-type Done = Vec<u64>;
+type DoneSet = Vec<u64>;
 
 /// Searches for a valid order of the calls.
 ///
@@ -19,60 +19,60 @@ type Done = Vec<u64>;
 /// When there is none. The message describes the longest valid order, and the calls that could have been next.
 pub fn linearize(calls: &[Call]) -> Result<(), String> {
     let mut calls: Vec<&Call> = calls.iter().collect();
-    calls.sort_by_key(|call| call.began);
-    let answered = calls.iter().filter(|call| call.ended.is_some()).count();
-    let mut tried: HashSet<(Done, Register)> = HashSet::new();
-    let start = State { done: vec![0; calls.len().div_ceil(64)], answered: 0, register: Register::default() };
+    calls.sort_by_key(|call| call.start_time);
+    let responses = calls.iter().filter(|call| call.response.is_some()).count();
+    let mut visited: HashSet<(DoneSet, Register)> = HashSet::new();
+    let start = State { done: vec![0; calls.len().div_ceil(64)], responses: 0, register: Register::default() };
     let (mut open, mut best) = (vec![start.clone()], start);
     while let Some(state) = open.pop() {
-        if state.answered == answered {
+        if state.responses == responses {
             return Ok(());
         }
-        if !tried.insert((state.done.clone(), state.register.clone())) {
+        if !visited.insert((state.done.clone(), state.register.clone())) {
             continue;
         }
-        if state.answered > best.answered {
+        if state.responses > best.responses {
             best = state.clone();
         }
         // Push in reverse, so that the call that began first is tried first.
-        for (number, call) in state.next(&calls).into_iter().rev() {
-            let answer = call.ended.as_ref().map(|(_, answer)| answer);
-            if let Some(register) = state.register.after(&call.ask, answer) {
-                open.push(state.with(number, call.ended.is_some(), register));
+        for (number, call) in state.candidates(&calls).into_iter().rev() {
+            let reply = call.response.as_ref().map(|(_, reply)| reply);
+            if let Some(register) = state.register.after(&call.request, reply) {
+                open.push(state.with(number, call.response.is_some(), register));
             }
         }
     }
-    let next: Vec<_> = best.next(&calls).into_iter().map(|(_, call)| call).collect();
+    let next: Vec<_> = best.candidates(&calls).into_iter().map(|(_, call)| call).collect();
     Err(format!(
-        "{} of {answered} answers fit; then it is {:?}, and none of these fits: {next:#?}",
-        best.answered, best.register
+        "{} of {responses} answers fit; then it is {:?}, and none of these fits: {next:#?}",
+        best.responses, best.register
     ))
 }
 
 #[derive(Clone)]
 struct State {
-    done: Done,
+    done: DoneSet,
     /// Number of the done calls that had a response.
-    answered: usize,
+    responses: usize,
     register: Register,
 }
 
 impl State {
     /// Returns the calls that may come next. A call may not precede another call that ended before it began.
-    fn next<'a>(&self, calls: &[&'a Call]) -> Vec<(usize, &'a Call)> {
+    fn candidates<'a>(&self, calls: &[&'a Call]) -> Vec<(usize, &'a Call)> {
         let rest = || calls.iter().copied().enumerate().filter(|(number, _)| !self.has(*number));
-        let limit = rest().filter_map(|(_, call)| call.ended.as_ref().map(|(end, _)| *end)).min();
-        rest().filter(|(_, call)| limit.is_none_or(|limit| call.began <= limit)).collect()
+        let limit = rest().filter_map(|(_, call)| call.response.as_ref().map(|(end, _)| *end)).min();
+        rest().filter(|(_, call)| limit.is_none_or(|limit| call.start_time <= limit)).collect()
     }
 
     fn has(&self, number: usize) -> bool {
         self.done[number / 64] >> (number % 64) & 1 == 1
     }
 
-    fn with(&self, number: usize, answered: bool, register: Register) -> Self {
+    fn with(&self, number: usize, has_response: bool, register: Register) -> Self {
         let mut done = self.done.clone();
         done[number / 64] |= 1 << (number % 64);
-        Self { done, answered: self.answered + usize::from(answered), register }
+        Self { done, responses: self.responses + usize::from(has_response), register }
     }
 }
 
@@ -83,64 +83,68 @@ mod tests {
     use std::time::Duration;
 
     use super::{
-        super::model::{Answer, Ask},
+        super::model::{Invocation, Reply},
         *,
     };
 
-    fn call(ask: Ask, began: u64, ended: Option<(u64, Answer)>) -> Call {
+    fn call(invocation: Invocation, began: u64, ended: Option<(u64, Reply)>) -> Call {
         let at = Duration::from_millis;
-        Call { ask, began: at(began), ended: ended.map(|(end, answer)| (at(end), answer)) }
+        Call { request: invocation, start_time: at(began), response: ended.map(|(end, reply)| (at(end), reply)) }
     }
 
-    fn take(session: &str, value: &str) -> Ask {
-        Ask::Take { session: session.into(), value: value.into(), expected: None }
+    fn acquire(session: &str, value: &str) -> Invocation {
+        Invocation::Acquire { session: session.into(), value: value.into(), expected: None }
     }
 
-    fn taken(counter: u64) -> Answer {
-        Answer::Taken { token: (1, counter), revision: counter }
+    fn acquired(counter: u64) -> Reply {
+        Reply::Acquired { token: (1, counter), revision: counter }
     }
 
-    fn seen(session: &str, value: &str) -> Answer {
-        Answer::Seen(Some((session.into(), value.into())))
+    fn holder(session: &str, value: &str) -> Reply {
+        Reply::Holder(Some((session.into(), value.into())))
     }
 
-    fn leave(session: &str) -> Ask {
-        Ask::Leave { session: session.into() }
+    fn release(session: &str) -> Invocation {
+        Invocation::Release { session: session.into() }
     }
 
     #[test]
-    fn what_overlaps_may_come_in_any_order() {
+    fn overlapping_calls_may_come_in_any_order() {
         linearize(&[
-            call(take("a", "1"), 0, Some((10, taken(1)))),
-            call(Ask::Read, 1, Some((9, Answer::Seen(None)))),
-            call(Ask::Read, 2, Some((8, seen("a", "1")))),
-            call(take("b", "2"), 3, Some((20, taken(2)))),
-            call(leave("a"), 11, Some((12, Answer::Left))),
+            call(acquire("a", "1"), 0, Some((10, acquired(1)))),
+            call(Invocation::Read, 1, Some((9, Reply::Holder(None)))),
+            call(Invocation::Read, 2, Some((8, holder("a", "1")))),
+            call(acquire("b", "2"), 3, Some((20, acquired(2)))),
+            call(release("a"), 11, Some((12, Reply::Released))),
         ])
         .unwrap();
     }
 
     #[test]
-    fn a_stale_read_is_noticed() {
-        let calls = [call(take("a", "1"), 0, Some((1, taken(1)))), call(Ask::Read, 2, Some((3, Answer::Seen(None))))];
+    fn stale_read_is_rejected() {
+        let calls = [
+            call(acquire("a", "1"), 0, Some((1, acquired(1)))),
+            call(Invocation::Read, 2, Some((3, Reply::Holder(None)))),
+        ];
         assert!(linearize(&calls).unwrap_err().contains("1 of 2 answers fit"));
     }
 
     #[test]
-    fn two_holders_are_noticed() {
-        let calls = [call(take("a", ""), 0, Some((1, taken(1)))), call(take("b", ""), 2, Some((3, taken(2))))];
+    fn two_holders_are_rejected() {
+        let calls =
+            [call(acquire("a", ""), 0, Some((1, acquired(1)))), call(acquire("b", ""), 2, Some((3, acquired(2))))];
         linearize(&calls).unwrap_err();
-        let released = [&calls[..], &[call(leave("a"), 1, None)]].concat();
+        let released = [&calls[..], &[call(release("a"), 1, None)]].concat();
         linearize(&released).unwrap();
     }
 
     #[test]
-    fn a_token_that_does_not_rise_is_noticed() {
+    fn token_that_does_not_rise_is_rejected() {
         let calls = |second| {
             [
-                call(take("a", ""), 0, Some((1, taken(5)))),
-                call(leave("a"), 2, Some((3, Answer::Left))),
-                call(take("b", ""), 4, Some((5, taken(second)))),
+                call(acquire("a", ""), 0, Some((1, acquired(5)))),
+                call(release("a"), 2, Some((3, Reply::Released))),
+                call(acquire("b", ""), 4, Some((5, acquired(second)))),
             ]
         };
         linearize(&calls(6)).unwrap();
@@ -148,45 +152,48 @@ mod tests {
     }
 
     #[test]
-    fn a_lost_update_is_noticed() {
-        let change =
-            |value: &str, expected| Ask::Take { session: "a".into(), value: value.into(), expected: Some(expected) };
-        let again = |revision| Answer::Taken { token: (1, 1), revision };
-        let first = call(take("a", "0"), 0, Some((1, taken(1))));
-        let one = call(change("1", 1), 2, Some((5, again(2))));
-        let two = |answer| call(change("2", 1), 3, Some((6, answer)));
-        linearize(&[first.clone(), one.clone(), two(Answer::Changed)]).unwrap();
-        linearize(&[first, one, two(again(3))]).unwrap_err();
+    fn lost_update_is_rejected() {
+        let change = |value: &str, expected| Invocation::Acquire {
+            session: "a".into(),
+            value: value.into(),
+            expected: Some(expected),
+        };
+        let again = |revision| Reply::Acquired { token: (1, 1), revision };
+        let first = call(acquire("a", "0"), 0, Some((1, acquired(1))));
+        let update = call(change("1", 1), 2, Some((5, again(2))));
+        let two = |reply| call(change("2", 1), 3, Some((6, reply)));
+        linearize(&[first.clone(), update.clone(), two(Reply::Conflict)]).unwrap();
+        linearize(&[first, update, two(again(3))]).unwrap_err();
     }
 
     #[test]
-    fn a_durable_value_that_goes_back_or_is_overwritten_unseen_is_noticed() {
-        let set = |value: &str, expected| Ask::Set { value: Some(value.into()), expected };
-        let shown = |value: &str, revision| Answer::Value(Some((value.into(), revision)));
+    fn stale_or_overwritten_durable_value_is_rejected() {
+        let set = |value: &str, expected| Invocation::Set { value: Some(value.into()), expected };
+        let value_reply = |value: &str, revision| Reply::Value(Some((value.into(), revision)));
         let calls = [
-            call(set("1", Some(0)), 0, Some((1, Answer::Set(3)))),
-            call(set("2", Some(3)), 2, Some((3, Answer::Set(5)))),
-            call(Ask::Read, 4, Some((5, shown("2", 5)))),
+            call(set("1", Some(0)), 0, Some((1, Reply::Set(3)))),
+            call(set("2", Some(3)), 2, Some((3, Reply::Set(5)))),
+            call(Invocation::Read, 4, Some((5, value_reply("2", 5)))),
         ];
         linearize(&calls).unwrap();
         let with = |more| linearize(&[&calls[..], &[more]].concat());
-        with(call(Ask::Read, 6, Some((7, shown("1", 3))))).unwrap_err();
-        with(call(Ask::Read, 6, Some((7, Answer::Value(None))))).unwrap_err();
-        with(call(set("3", Some(3)), 6, Some((7, Answer::Set(7))))).unwrap_err();
-        with(call(set("3", Some(3)), 6, Some((7, Answer::Changed)))).unwrap();
-        with(call(Ask::Set { value: None, expected: None }, 6, Some((7, Answer::Deleted(false))))).unwrap_err();
+        with(call(Invocation::Read, 6, Some((7, value_reply("1", 3))))).unwrap_err();
+        with(call(Invocation::Read, 6, Some((7, Reply::Value(None))))).unwrap_err();
+        with(call(set("3", Some(3)), 6, Some((7, Reply::Set(7))))).unwrap_err();
+        with(call(set("3", Some(3)), 6, Some((7, Reply::Conflict)))).unwrap();
+        with(call(Invocation::Set { value: None, expected: None }, 6, Some((7, Reply::Deleted(false))))).unwrap_err();
     }
 
     #[test]
-    fn what_was_not_answered_may_come_late_or_never() {
-        let lost = call(take("a", "1"), 0, None);
-        let none = call(Ask::Read, 5, Some((6, Answer::Seen(None))));
-        let late = call(Ask::Read, 7, Some((8, seen("a", "1"))));
+    fn call_without_response_takes_effect_late_or_never() {
+        let lost = call(acquire("a", "1"), 0, None);
+        let none = call(Invocation::Read, 5, Some((6, Reply::Holder(None))));
+        let late = call(Invocation::Read, 7, Some((8, holder("a", "1"))));
         linearize(&[lost.clone(), none.clone(), late.clone()]).unwrap();
         linearize(&[lost.clone(), none.clone()]).unwrap();
-        let gone = call(Ask::Read, 9, Some((10, Answer::Seen(None))));
+        let gone = call(Invocation::Read, 9, Some((10, Reply::Holder(None))));
         linearize(&[lost.clone(), none.clone(), late.clone(), gone.clone()]).unwrap_err();
-        let ended = call(Ask::End { session: "a".into() }, 3, None);
+        let ended = call(Invocation::EndSession { session: "a".into() }, 3, None);
         linearize(&[lost, none, late, gone, ended]).unwrap();
     }
 }

@@ -7,12 +7,12 @@
 //!                                  barriers: generations of barriers, which need no search
 //! ```
 
+mod barriers;
 mod check;
-mod meetings;
 mod model;
 mod record;
 
+pub use barriers::{BarrierArrival, check_barriers};
 pub use check::linearize;
-pub use meetings::{Meeting, judge};
-pub use model::{Answer, Ask, Held, Register};
+pub use model::{Holder, Invocation, Register, Reply};
 pub use record::{Call, Recorder};

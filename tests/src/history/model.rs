@@ -3,9 +3,9 @@
 
 /// A request.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub enum Ask {
+pub enum Invocation {
     /// Acquires the name with this value, optionally only if the session's own binding has the expected revision.
-    Take {
+    Acquire {
         /// The requesting session.
         session: String,
         /// The value that other clients see.
@@ -14,7 +14,7 @@ pub enum Ask {
         expected: Option<u64>,
     },
     /// Releases the name.
-    Leave {
+    Release {
         /// The requesting session.
         session: String,
     },
@@ -28,7 +28,7 @@ pub enum Ask {
     /// Reads the current holder or value.
     Read,
     /// The session may end at any time after the start of this call. The exact time is never reported.
-    End {
+    EndSession {
         /// The session that ends.
         session: String,
     },
@@ -36,9 +36,9 @@ pub enum Ask {
 
 /// A response.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub enum Answer {
+pub enum Reply {
     /// The session holds the name, with this token. For names, the response has the revision of the change.
-    Taken {
+    Acquired {
         /// The fencing token: epoch, then counter.
         token: (u64, u64),
         /// 0 when the response has no revision.
@@ -47,13 +47,13 @@ pub enum Answer {
     /// Another session holds the name.
     Busy,
     /// The session's binding was last changed at another revision, or there is none.
-    Changed,
+    Conflict,
     /// The name was released.
-    Left,
+    Released,
     /// The session did not hold the name.
     NotHeld,
     /// Result of a read: the holder and its value, if any.
-    Seen(Option<(String, Vec<u8>)>),
+    Holder(Option<(String, Vec<u8>)>),
     /// The durable value was set, at this revision.
     Set(u64),
     /// The durable value is deleted; whether there was one.
@@ -64,7 +64,7 @@ pub enum Answer {
 
 /// The holder of a name.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub struct Held {
+pub struct Holder {
     session: String,
     value: Vec<u8>,
     /// Unknown when the response with the token was lost.
@@ -76,7 +76,7 @@ pub struct Held {
 /// State of a name or of a durable value.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Default)]
 pub struct Register {
-    held: Option<Held>,
+    holder: Option<Holder>,
     /// The greatest token in any response.
     token: (u64, u64),
     /// The durable value, and the revision of its last change if a response reported it.
@@ -88,48 +88,51 @@ pub struct Register {
 impl Register {
     /// Returns the state after this request and response; `None` when the response is impossible.
     #[must_use]
-    pub fn after(&self, ask: &Ask, answer: Option<&Answer>) -> Option<Self> {
-        match (ask, answer) {
-            (Ask::Take { session, value, expected }, answer) => self.take(session, value, *expected, answer),
-            (Ask::Leave { session }, None | Some(Answer::Left)) | (Ask::End { session }, _) => {
-                self.is_of(session).then(|| Self { held: None, ..self.clone() })
+    pub fn after(&self, invocation: &Invocation, reply: Option<&Reply>) -> Option<Self> {
+        match (invocation, reply) {
+            (Invocation::Acquire { session, value, expected }, reply) => self.acquire(session, value, *expected, reply),
+            (Invocation::Release { session }, None | Some(Reply::Released))
+            | (Invocation::EndSession { session }, _) => {
+                self.is_held_by(session).then(|| Self { holder: None, ..self.clone() })
             }
-            (Ask::Leave { session }, Some(Answer::NotHeld)) => (!self.is_of(session)).then(|| self.clone()),
-            (Ask::Read, Some(Answer::Seen(seen))) => {
-                let here = self.held.as_ref().map(|held| (held.session.clone(), held.value.clone()));
-                (here == *seen).then(|| self.clone())
+            (Invocation::Release { session }, Some(Reply::NotHeld)) => {
+                (!self.is_held_by(session)).then(|| self.clone())
             }
-            (Ask::Set { value, expected }, answer) => self.set(value.as_deref(), *expected, answer),
-            (Ask::Read, Some(Answer::Value(seen))) => self.shows(seen.as_ref()),
+            (Invocation::Read, Some(Reply::Holder(observed))) => {
+                let current = self.holder.as_ref().map(|held| (held.session.clone(), held.value.clone()));
+                (current == *observed).then(|| self.clone())
+            }
+            (Invocation::Set { value, expected }, reply) => self.set(value.as_deref(), *expected, reply),
+            (Invocation::Read, Some(Reply::Value(observed))) => self.read_value(observed.as_ref()),
             _ => None,
         }
     }
 
-    fn set(&self, value: Option<&[u8]>, expected: Option<u64>, answer: Option<&Answer>) -> Option<Self> {
+    fn set(&self, value: Option<&[u8]>, expected: Option<u64>, reply: Option<&Reply>) -> Option<Self> {
         let modified = self.value.as_ref().map(|(_, revision)| *revision);
-        let (may_fit, may_differ) = compare_revision(expected, modified);
-        let changed = |told: Option<u64>| Self {
-            value: value.map(|value| (value.to_vec(), told)),
-            revision: told.unwrap_or(self.revision),
+        let (may_match, may_differ) = compare_revision(expected, modified);
+        let changed = |reported: Option<u64>| Self {
+            value: value.map(|value| (value.to_vec(), reported)),
+            revision: reported.unwrap_or(self.revision),
             ..self.clone()
         };
-        match answer {
-            None => may_fit.then(|| changed(None)),
-            Some(Answer::Set(revision)) => (may_fit && *revision > self.revision).then(|| changed(Some(*revision))),
-            Some(Answer::Deleted(was)) => (may_fit && *was == self.value.is_some()).then(|| changed(None)),
-            Some(Answer::Changed) => may_differ.then(|| self.clone()),
+        match reply {
+            None => may_match.then(|| changed(None)),
+            Some(Reply::Set(revision)) => (may_match && *revision > self.revision).then(|| changed(Some(*revision))),
+            Some(Reply::Deleted(existed)) => (may_match && *existed == self.value.is_some()).then(|| changed(None)),
+            Some(Reply::Conflict) => may_differ.then(|| self.clone()),
             _ => None,
         }
     }
 
-    /// Returns the state after a read that saw `seen`. The revision is known from then on.
-    fn shows(&self, seen: Option<&(Vec<u8>, u64)>) -> Option<Self> {
-        match (&self.value, seen) {
+    /// Returns the state after a read that saw `observed`. The revision is known from then on.
+    fn read_value(&self, observed: Option<&(Vec<u8>, u64)>) -> Option<Self> {
+        match (&self.value, observed) {
             (None, None) => Some(self.clone()),
-            (Some((value, known)), Some((shown, revision))) => {
-                let fits = value == shown && known.map_or(*revision > self.revision, |known| known == *revision);
-                fits.then(|| Self {
-                    value: Some((shown.clone(), Some(*revision))),
+            (Some((value, known)), Some((read, revision))) => {
+                let may_match = value == read && known.map_or(*revision > self.revision, |known| known == *revision);
+                may_match.then(|| Self {
+                    value: Some((read.clone(), Some(*revision))),
                     revision: *revision,
                     ..self.clone()
                 })
@@ -138,33 +141,34 @@ impl Register {
         }
     }
 
-    fn is_of(&self, session: &str) -> bool {
-        self.held.as_ref().is_some_and(|held| held.session == session)
+    fn is_held_by(&self, session: &str) -> bool {
+        self.holder.as_ref().is_some_and(|held| held.session == session)
     }
 
-    fn take(&self, session: &str, value: &[u8], expected: Option<u64>, answer: Option<&Answer>) -> Option<Self> {
-        let own = self.held.as_ref().filter(|held| held.session == session);
-        let (fits, differs) = compare_revision(expected, own.map(|held| held.revision));
-        match answer {
-            Some(Answer::Taken { token, revision }) => {
-                let free = self.held.is_none() && *token > self.token;
+    fn acquire(&self, session: &str, value: &[u8], expected: Option<u64>, reply: Option<&Reply>) -> Option<Self> {
+        let own = self.holder.as_ref().filter(|held| held.session == session);
+        let (may_match, may_differ) = compare_revision(expected, own.map(|held| held.revision));
+        match reply {
+            Some(Reply::Acquired { token, revision }) => {
+                let free = self.holder.is_none() && *token > self.token;
                 let again = own.is_some_and(|held| held.token.map_or(*token > self.token, |held| held == *token));
-                let held = Held {
+                let held = Holder {
                     session: session.to_owned(),
                     value: value.to_vec(),
                     token: Some(*token),
                     revision: (*revision > 0).then_some(*revision),
                 };
-                (fits && (free || again)).then_some(Self { held: Some(held), token: *token, ..self.clone() })
+                (may_match && (free || again)).then_some(Self { holder: Some(held), token: *token, ..self.clone() })
             }
             // The request took effect, but the response was lost.
             None => {
                 let token = own.and_then(|held| held.token);
-                let held = Held { session: session.to_owned(), value: value.to_vec(), token, revision: None };
-                (fits && (self.held.is_none() || own.is_some())).then(|| Self { held: Some(held), ..self.clone() })
+                let held = Holder { session: session.to_owned(), value: value.to_vec(), token, revision: None };
+                (may_match && (self.holder.is_none() || own.is_some()))
+                    .then(|| Self { holder: Some(held), ..self.clone() })
             }
-            Some(Answer::Busy) => (self.held.is_some() && own.is_none()).then(|| self.clone()),
-            Some(Answer::Changed) => differs.then(|| self.clone()),
+            Some(Reply::Busy) => (self.holder.is_some() && own.is_none()).then(|| self.clone()),
+            Some(Reply::Conflict) => may_differ.then(|| self.clone()),
             _ => None,
         }
     }

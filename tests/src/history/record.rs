@@ -7,18 +7,18 @@ use std::{
     time::{Duration, Instant},
 };
 
-use super::model::{Answer, Ask};
+use super::model::{Invocation, Reply};
 
 /// A call, from its start to its response.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Call {
     /// The request.
-    pub ask: Ask,
+    pub request: Invocation,
     /// Start time, since the creation of the recorder.
-    pub began: Duration,
+    pub start_time: Duration,
     /// Time and content of the response. `None` without a response: the call may have taken effect at any time after
     /// its start, or never.
-    pub ended: Option<(Duration, Answer)>,
+    pub response: Option<(Duration, Reply)>,
 }
 
 /// The calls of all clients, by path.
@@ -42,9 +42,9 @@ impl Recorder {
     }
 
     /// Records a call that has just ended.
-    pub fn note(&self, path: &str, ask: Ask, began: Duration, answer: Option<Answer>) {
-        let ended = answer.map(|answer| (self.now(), answer));
-        self.lock().entry(path.to_owned()).or_default().push(Call { ask, began, ended });
+    pub fn record(&self, path: &str, request: Invocation, start_time: Duration, response: Option<Reply>) {
+        let timed_response = response.map(|response| (self.now(), response));
+        self.lock().entry(path.to_owned()).or_default().push(Call { request, start_time, response: timed_response });
     }
 
     /// Removes and returns the calls of all paths for which `is_past` holds.

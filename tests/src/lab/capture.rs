@@ -39,12 +39,12 @@ impl Capture {
     pub fn streams(&mut self) -> BTreeMap<(u16, u16), Vec<u8>> {
         let mut packet = vec![0; 1 << 17];
         while let Ok((length, _)) = recv(&self.socket, &mut packet[..], RecvFlags::DONTWAIT) {
-            self.take(&packet[..length]);
+            self.add_packet(&packet[..length]);
         }
         self.streams.iter().map(|(ports, (_, bytes))| (*ports, bytes.clone())).collect()
     }
 
-    fn take(&mut self, ip: &[u8]) {
+    fn add_packet(&mut self, ip: &[u8]) {
         if ip[9] != TCP {
             return;
         }

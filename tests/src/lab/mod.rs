@@ -13,9 +13,9 @@
 
 mod capture;
 mod faults;
-mod guests;
+mod impairment;
 mod namespaces;
-mod weather;
+mod processes;
 mod wire;
 
 use std::{
@@ -26,18 +26,18 @@ use std::{
     },
 };
 
-pub use self::{capture::Capture, weather::Weather};
+pub use self::{capture::Capture, impairment::Impairment};
 use self::{
-    namespaces::{PREFIX, check_rights, ip, remove, remove_stale},
+    namespaces::{PREFIX, check_privileges, ip, remove, remove_stale},
     wire::Wire,
 };
 use crate::{
-    agent::{Inside, Spec},
+    agent::{NamespaceAccess, Spec},
     forward::Forwarder,
 };
 
-const API: &str = "127.0.0.1:7401";
-const HTTP: &str = "127.0.0.1:7601";
+const API_ADDRESS: &str = "127.0.0.1:7401";
+const HTTP_ADDRESS: &str = "127.0.0.1:7601";
 const PEER_PORT: u16 = 7501;
 
 /// Nodes on networks that can be cut. Everything is removed when this value is dropped.
@@ -60,7 +60,7 @@ impl Lab {
     #[must_use]
     pub fn new(size: usize, networks: usize) -> Self {
         static COUNT: AtomicU32 = AtomicU32::new(0);
-        check_rights();
+        check_privileges();
         remove_stale();
         let name = format!("{PREFIX}-{}-{}", std::process::id(), COUNT.fetch_add(1, Ordering::Relaxed));
         let mut lab = Self { name, size, networks, forwarders: Vec::new(), wires: Mutex::default() };
@@ -69,7 +69,7 @@ impl Lab {
     }
 
     fn build(&mut self) {
-        let bridges = self.bridges();
+        let bridges = self.bridge_namespace();
         ip(&["netns", "add", &bridges]);
         ip(&["-n", &bridges, "link", "set", "lo", "up"]);
         for network in 0..self.networks {
@@ -80,19 +80,19 @@ impl Lab {
             ip(&["netns", "add", &namespace]);
             ip(&["-n", &namespace, "link", "set", "lo", "up"]);
             for network in 0..self.networks {
-                self.plug(network, node);
+                self.add_interface(network, node);
             }
-            self.forwarders.push([API, HTTP].map(|target| Forwarder::start(&namespace, target)));
+            self.forwarders.push([API_ADDRESS, HTTP_ADDRESS].map(|target| Forwarder::start(&namespace, target)));
         }
     }
 
     fn add_bridge(&self, name: &str) {
-        ip(&["-n", &self.bridges(), "link", "add", name, "type", "bridge"]);
-        ip(&["-n", &self.bridges(), "link", "set", name, "up"]);
+        ip(&["-n", &self.bridge_namespace(), "link", "add", name, "type", "bridge"]);
+        ip(&["-n", &self.bridge_namespace(), "link", "set", name, "up"]);
     }
 
-    fn plug(&self, network: usize, node: usize) {
-        let (bridges, namespace) = (self.bridges(), self.namespace(node));
+    fn add_interface(&self, network: usize, node: usize) {
+        let (bridges, namespace) = (self.bridge_namespace(), self.namespace(node));
         let (eth, port) = (format!("eth{network}"), port(network, node));
         let address = format!("{}/24", host(network, node));
         ip(&["-n", &namespace, "link", "add", &eth, "type", "veth", "peer", "name", &port, "netns", &bridges]);
@@ -108,16 +108,16 @@ impl Lab {
     }
 
     /// Configures an agent to run in the namespace of this node, counted from 1.
-    pub(crate) fn place(&self, node: usize, spec: &mut Spec) {
+    pub(crate) fn configure_agent(&self, node: usize, spec: &mut Spec) {
         let peer = |network| (format!("net{network}"), format!("{}:{PEER_PORT}", host(network, node)));
         spec.peers = (0..self.networks).map(peer).collect();
-        spec.api = API.to_owned();
-        spec.http = HTTP.to_owned();
-        let [api, http] = self.forwarders[node - 1].each_ref().map(|way| way.address().to_owned());
-        spec.inside = Some(Inside { namespace: self.namespace(node), api, http });
+        spec.api = API_ADDRESS.to_owned();
+        spec.http = HTTP_ADDRESS.to_owned();
+        let [api, http] = self.forwarders[node - 1].each_ref().map(|forwarder| forwarder.address().to_owned());
+        spec.inside = Some(NamespaceAccess { namespace: self.namespace(node), api, http });
     }
 
-    fn bridges(&self) -> String {
+    fn bridge_namespace(&self) -> String {
         format!("{}-b", self.name)
     }
 
@@ -131,7 +131,7 @@ impl Drop for Lab {
     fn drop(&mut self) {
         self.forwarders.clear();
         self.wires.get_mut().unwrap_or_else(PoisonError::into_inner).clear();
-        for namespace in (1..=self.size).map(|node| self.namespace(node)).chain([self.bridges()]) {
+        for namespace in (1..=self.size).map(|node| self.namespace(node)).chain([self.bridge_namespace()]) {
             remove(&namespace);
         }
     }

@@ -21,43 +21,43 @@ use fastrand::Rng;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use tappers::{Interface, Tap};
 
-use super::{namespaces::spawn_in, weather::Weather};
+use super::{impairment::Impairment, namespaces::spawn_in};
 
 /// Maximum length of a frame.
-const FRAME: usize = 1600;
+const MAX_FRAME_BYTES: usize = 1600;
 /// Maximum number of frames in flight in one direction; further frames are lost.
-const UNDER_WAY: usize = 10_000;
+const MAX_IN_FLIGHT: usize = 10_000;
 
 /// A running wire. Its devices are removed when it is dropped.
 #[derive(Debug)]
 pub(super) struct Wire {
     names: [String; 2],
     stop: Option<PipeWriter>,
-    thread: Option<JoinHandle<[Tally; 2]>>,
+    thread: Option<JoinHandle<[Counters; 2]>>,
 }
 
 /// Frame counters of one direction.
 #[derive(Debug, Default)]
-struct Tally {
-    came: u64,
+struct Counters {
+    received: u64,
     lost: u64,
-    doubled: u64,
-    overtook: u64,
+    duplicated: u64,
+    reordered: u64,
 }
 
 impl Wire {
     /// Creates tap devices with these names in the namespace. Carries frames from the first to the second under the
-    /// first `Weather`, and back under the second.
-    pub(super) fn start(namespace: &str, names: [String; 2], weather: [Weather; 2]) -> Self {
+    /// first `Impairment`, and back under the second.
+    pub(super) fn start(namespace: &str, names: [String; 2], impairments: [Impairment; 2]) -> Self {
         let (stopped, stop) = io::pipe().expect("a pipe");
-        let (made, is_made) = mpsc::channel();
+        let (ready_sender, ready) = mpsc::channel();
         let devices = names.clone();
         let thread = spawn_in(namespace, move || {
-            let taps = devices.map(|name| tap(&name).unwrap_or_else(|why| panic!("tap device {name}: {why}")));
-            let _ = made.send(());
-            carry(&taps, weather, &stopped)
+            let taps = devices.map(|name| tap(&name).unwrap_or_else(|error| panic!("tap device {name}: {error}")));
+            let _ = ready_sender.send(());
+            forward_frames(&taps, impairments, &stopped)
         });
-        is_made.recv().expect("tap devices can be made (they need /dev/net/tun)");
+        ready.recv().expect("tap devices can be made (they need /dev/net/tun)");
         Self { names, stop: Some(stop), thread: Some(thread) }
     }
 }
@@ -78,10 +78,10 @@ fn tap(name: &str) -> io::Result<Tap> {
 }
 
 /// Carries frames both ways until the other end of the pipe is closed.
-fn carry([near, far]: &[Tap; 2], [out, back]: [Weather; 2], stopped: &PipeReader) -> [Tally; 2] {
-    let mut ways = [Way::new(near, far, out), Way::new(far, near, back)];
+fn forward_frames([near, far]: &[Tap; 2], [out, back]: [Impairment; 2], stopped: &PipeReader) -> [Counters; 2] {
+    let mut directions = [Direction::new(near, far, out), Direction::new(far, near, back)];
     loop {
-        let next = ways.iter().filter_map(Way::next).min();
+        let next = directions.iter().filter_map(Direction::next_due).min();
         let pause = next.map(|due| due.saturating_duration_since(Instant::now()));
         let pause = pause.and_then(|pause| Timespec::try_from(pause).ok());
         let mut ready = [
@@ -92,39 +92,47 @@ fn carry([near, far]: &[Tap; 2], [out, back]: [Weather; 2], stopped: &PipeReader
         // A signal may end the poll early; the loop then polls again.
         let _ = poll(&mut ready, pause.as_ref());
         if !ready[0].revents().is_empty() {
-            return ways.map(|way| way.tally);
+            return directions.map(|direction| direction.counters);
         }
-        ways.iter_mut().for_each(Way::go_on);
+        directions.iter_mut().for_each(Direction::pump);
     }
 }
 
 /// One direction of a wire. Frames in flight are keyed by arrival time, order of receipt and copy number.
-struct Way<'a> {
+struct Direction<'a> {
     from: &'a Tap,
     to: &'a Tap,
-    weather: Weather,
-    random: Rng,
+    impairment: Impairment,
+    rng: Rng,
     frames: BTreeMap<(Instant, u64, usize), Vec<u8>>,
-    tally: Tally,
+    counters: Counters,
     /// Arrival time of the last frame that does not overtake.
-    last: Option<Instant>,
+    last_due: Option<Instant>,
 }
 
-impl<'a> Way<'a> {
-    fn new(from: &'a Tap, to: &'a Tap, weather: Weather) -> Self {
-        Self { from, to, weather, random: Rng::new(), frames: BTreeMap::new(), tally: Tally::default(), last: None }
+impl<'a> Direction<'a> {
+    fn new(from: &'a Tap, to: &'a Tap, impairment: Impairment) -> Self {
+        Self {
+            from,
+            to,
+            impairment,
+            rng: Rng::new(),
+            frames: BTreeMap::new(),
+            counters: Counters::default(),
+            last_due: None,
+        }
     }
 
     /// When the next frame arrives.
-    fn next(&self) -> Option<Instant> {
+    fn next_due(&self) -> Option<Instant> {
         self.frames.first_key_value().map(|((due, ..), _)| *due)
     }
 
     /// Receives new frames, and delivers the frames that are due.
-    fn go_on(&mut self) {
-        let mut frame = [0; FRAME];
+    fn pump(&mut self) {
+        let mut frame = [0; MAX_FRAME_BYTES];
         while let Ok(length) = self.from.recv(&mut frame) {
-            self.enter(&frame[..length]);
+            self.enqueue(&frame[..length]);
         }
         while let Some(first) = self.frames.first_entry().filter(|first| first.key().0 <= Instant::now()) {
             // If the device is down, the frame is lost.
@@ -132,20 +140,20 @@ impl<'a> Way<'a> {
         }
     }
 
-    fn enter(&mut self, frame: &[u8]) {
-        let fate = self.weather.fate(frame, &mut self.random);
-        let mut due = Instant::now() + fate.delay;
-        if !fate.overtakes {
-            due = self.last.map_or(due, |last| last.max(due));
-            self.last = Some(due);
+    fn enqueue(&mut self, frame: &[u8]) {
+        let delivery = self.impairment.delivery(frame, &mut self.rng);
+        let mut due = Instant::now() + delivery.delay;
+        if !delivery.overtakes {
+            due = self.last_due.map_or(due, |last| last.max(due));
+            self.last_due = Some(due);
         }
-        let copies = fate.copies.min(UNDER_WAY.saturating_sub(self.frames.len()));
+        let copies = delivery.copies.min(MAX_IN_FLIGHT.saturating_sub(self.frames.len()));
         for copy in 0..copies {
-            self.frames.insert((due, self.tally.came, copy), frame.to_vec());
+            self.frames.insert((due, self.counters.received, copy), frame.to_vec());
         }
-        self.tally.came += 1;
-        self.tally.lost += u64::from(copies == 0);
-        self.tally.doubled += u64::from(copies > 1);
-        self.tally.overtook += u64::from(fate.overtakes);
+        self.counters.received += 1;
+        self.counters.lost += u64::from(copies == 0);
+        self.counters.duplicated += u64::from(copies > 1);
+        self.counters.reordered += u64::from(delivery.overtakes);
     }
 }

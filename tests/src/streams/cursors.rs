@@ -6,24 +6,24 @@ use std::collections::BTreeSet;
 use quorate::v1::{ListEventsRequest, SnapshotReason, event::Kind};
 
 use super::{
-    check::closure,
-    tape::{Said, Tape},
+    check::with_ancestors,
+    recording::{Content, Recording},
 };
 use crate::{
     agent::Agent,
     cluster::Cluster,
-    views::{History, Id, id_of},
+    views::{History, ViewKey, id_of},
 };
 
 /// Returns the problems with the cursors of a recording. Skips the cursors from before history was dropped, which may not
 /// resume.
-pub(super) async fn check(name: &str, tape: &Tape, history: &History, cluster: &Cluster) -> Vec<String> {
+pub(super) async fn check(name: &str, recording: &Recording, history: &History, cluster: &Cluster) -> Vec<String> {
     let mut problems = Vec::new();
-    for (cursor, seen) in points(tape, history) {
-        let missing: BTreeSet<Id> = history.keys().filter(|id| !seen.contains(id)).cloned().collect();
+    for (cursor, seen) in resume_points(recording, history) {
+        let missing: BTreeSet<ViewKey> = history.keys().filter(|id| !seen.contains(id)).cloned().collect();
         for agent in cluster.agents().iter().filter(|agent| agent.is_running()) {
-            if let Err(why) = leads_to(agent, &cursor, &missing).await {
-                problems.push(format!("E1: a cursor of stream {name} after {seen:?}: on {}: {why}", agent.name()));
+            if let Err(error) = check_resume(agent, &cursor, &missing).await {
+                problems.push(format!("E1: a cursor of stream {name} after {seen:?}: on {}: {error}", agent.name()));
             }
         }
     }
@@ -31,20 +31,20 @@ pub(super) async fn check(name: &str, tape: &Tape, history: &History, cluster: &
 }
 
 /// Returns each distinct cursor of the recording, with the views seen up to it.
-fn points(tape: &Tape, history: &History) -> Vec<(String, BTreeSet<Id>)> {
-    let mut points: Vec<(String, BTreeSet<Id>)> = Vec::new();
+fn resume_points(recording: &Recording, history: &History) -> Vec<(String, BTreeSet<ViewKey>)> {
+    let mut points: Vec<(String, BTreeSet<ViewKey>)> = Vec::new();
     let mut seen = BTreeSet::new();
-    for entry in &tape.entries {
-        match &entry.said {
-            Said::Snapshot { reason: SnapshotReason::Resumed, .. } | Said::Ended(_) => {}
-            Said::Snapshot { view, .. } => {
+    for entry in &recording.entries {
+        match &entry.content {
+            Content::Snapshot { reason: SnapshotReason::Resumed, .. } | Content::Ended(_) => {}
+            Content::Snapshot { view, .. } => {
                 points.clear();
-                seen = closure(history, &view.as_ref().map(id_of));
+                seen = with_ancestors(history, &view.as_ref().map(id_of));
             }
-            Said::View(view) => {
+            Content::View(view) => {
                 seen.insert(id_of(view));
             }
-            Said::Started { .. } | Said::Stable(_) | Said::Bookmark => {}
+            Content::Started { .. } | Content::Stable(_) | Content::Bookmark => {}
         }
         if !entry.cursor.is_empty() && points.last().is_none_or(|(last, _)| *last != entry.cursor) {
             points.push((entry.cursor.clone(), seen.clone()));
@@ -53,21 +53,21 @@ fn points(tape: &Tape, history: &History) -> Vec<(String, BTreeSet<Id>)> {
     points
 }
 
-async fn leads_to(agent: &Agent, cursor: &str, missing: &BTreeSet<Id>) -> Result<(), String> {
+async fn check_resume(agent: &Agent, cursor: &str, missing: &BTreeSet<ViewKey>) -> Result<(), String> {
     let request = ListEventsRequest { cursor: cursor.to_owned(), ..ListEventsRequest::default() };
-    let listed = agent.client().list_events(request).await.map_err(|why| why.to_string())?;
-    let mut told = BTreeSet::new();
-    for event in listed.events {
+    let response = agent.client().list_events(request).await.map_err(|error| error.to_string())?;
+    let mut reported = BTreeSet::new();
+    for event in response.events {
         if let Some(Kind::View(view)) = event.kind {
             let id = id_of(&view);
-            if !told.insert(id.clone()) {
+            if !reported.insert(id.clone()) {
                 return Err(format!("{id:?} is listed twice"));
             }
         }
     }
-    match (listed.history_dropped, told == *missing) {
+    match (response.history_dropped, reported == *missing) {
         (true, _) => Err("history was dropped".to_owned()),
-        (false, false) => Err(format!("it leads to {told:?}, missing are {missing:?}")),
+        (false, false) => Err(format!("it leads to {reported:?}, missing are {missing:?}")),
         (false, true) => Ok(()),
     }
 }

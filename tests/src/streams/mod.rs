@@ -6,8 +6,8 @@
 
 mod check;
 mod cursors;
+mod recording;
 mod roaming;
-mod tape;
 #[cfg(test)]
 mod tests;
 
@@ -22,18 +22,18 @@ use quorate::{Client, EventWatchOptions, v1};
 use quorate_proto::v1::event_service_client::EventServiceClient;
 use tokio::{task::JoinHandle, time::sleep};
 
-use self::tape::Tape;
+use self::recording::Recording;
 use crate::{
     agent::Agent,
     cluster::Cluster,
     views::{History, id_of},
-    wait::{LIMIT, wait_for},
+    wait::{MAX_WAIT, wait_for},
 };
 
 /// Pause before a pinned stream is opened again.
-const AGAIN: Duration = Duration::from_millis(20);
+const RETRY_DELAY: Duration = Duration::from_millis(20);
 
-type Shared = Arc<Mutex<Tape>>;
+type SharedRecording = Arc<Mutex<Recording>>;
 
 /// Readers of event streams.
 #[derive(Debug, Default)]
@@ -44,7 +44,7 @@ pub struct StreamChecker {
 
 #[derive(Debug)]
 struct Reader {
-    tape: Shared,
+    recording: SharedRecording,
     task: JoinHandle<()>,
 }
 
@@ -61,9 +61,9 @@ impl StreamChecker {
         let mut checker = Self::default();
         for agent in cluster.agents().iter().filter(|agent| names.contains(&agent.name())) {
             let client = Client::new(agent.spec().client_options(cluster.endpoints(agent.name()))).expect("endpoints");
-            checker.read(agent.name().to_owned(), |tape| watch(client, tape));
+            checker.add_reader(agent.name().to_owned(), |recording| read_sdk_watch(client, recording));
         }
-        checker.begun().await;
+        checker.wait_for_start().await;
         checker
     }
 
@@ -78,67 +78,71 @@ impl StreamChecker {
     /// plus the agent's name.
     pub async fn pin(&mut self, agent: &Agent) {
         let api = format!("http://{}", agent.api());
-        self.read(format!("pinned {}", agent.name()), |tape| pinned(api, tape));
-        self.begun().await;
+        self.add_reader(format!("pinned {}", agent.name()), |recording| read_pinned(api, recording));
+        self.wait_for_start().await;
     }
 
     /// Adds the stream "roaming", and waits until it has begun. After every event, it resumes with its cursor at the
     /// next of these agents.
     pub async fn roam(&mut self, agents: impl IntoIterator<Item = &Agent>) {
         let apis = agents.into_iter().map(|agent| format!("http://{}", agent.api())).collect();
-        self.read("roaming".to_owned(), |tape| roaming::read(apis, tape));
-        self.begun().await;
+        self.add_reader("roaming".to_owned(), |recording| roaming::read(apis, recording));
+        self.wait_for_start().await;
     }
 
-    fn read<F: Future<Output = ()> + Send + 'static>(&mut self, name: String, reader: impl FnOnce(Shared) -> F) {
-        let tape = Shared::default();
-        let task = tokio::spawn(reader(Arc::clone(&tape)));
-        self.readers.insert(name, Reader { tape, task });
+    fn add_reader<F: Future<Output = ()> + Send + 'static>(
+        &mut self,
+        name: String,
+        reader: impl FnOnce(SharedRecording) -> F,
+    ) {
+        let recording = SharedRecording::default();
+        let task = tokio::spawn(reader(Arc::clone(&recording)));
+        self.readers.insert(name, Reader { recording, task });
     }
 
-    async fn begun(&self) {
+    async fn wait_for_start(&self) {
         for (name, reader) in &self.readers {
-            let begun = async || if lock(&reader.tape).has_begun() { Ok(()) } else { Err("nothing came") };
-            wait_for(format!("the first message of stream {name}"), LIMIT, begun).await;
+            let has_started = async || if lock(&reader.recording).has_started() { Ok(()) } else { Err("nothing came") };
+            wait_for(format!("the first message of stream {name}"), MAX_WAIT, has_started).await;
         }
     }
 
     /// Waits until every stream has reported this view as stable.
-    pub async fn all_told(&self, view: &v1::View) {
-        self.all_told_but(view, &[]).await;
+    pub async fn wait_for_view(&self, view: &v1::View) {
+        self.wait_for_view_except(view, &[]).await;
     }
 
-    /// Like `all_told`, except for the streams in `without`.
-    pub async fn all_told_but(&self, view: &v1::View, without: &[&str]) {
+    /// Like `wait_for_view`, except for the streams in `excluded`.
+    pub async fn wait_for_view_except(&self, view: &v1::View, excluded: &[&str]) {
         let id = id_of(view);
-        for (name, reader) in self.readers.iter().filter(|(name, _)| !without.contains(&name.as_str())) {
-            let told = async || {
-                let tape = lock(&reader.tape);
-                if tape.has_stable(&id) { Ok(()) } else { Err(format!("\n{tape}")) }
+        for (name, reader) in self.readers.iter().filter(|(name, _)| !excluded.contains(&name.as_str())) {
+            let is_stable = async || {
+                let recording = lock(&reader.recording);
+                if recording.has_stable(&id) { Ok(()) } else { Err(format!("\n{recording}")) }
             };
-            wait_for(format!("stream {name} to tell that {id:?} is stable"), LIMIT, told).await;
+            wait_for(format!("stream {name} to tell that {id:?} is stable"), MAX_WAIT, is_stable).await;
         }
     }
 
-    /// Returns, for each stream, the time from `since` until it reported a view for which `holds` is true.
-    pub fn told_after(&self, since: Instant, holds: impl Fn(&v1::View) -> bool) -> BTreeMap<&str, Duration> {
-        let found = self.readers.iter().filter_map(|(name, reader)| {
-            let at = lock(&reader.tape).told_at(since, &holds)?;
+    /// Returns, for each stream, the time from `since` until it reported a view for which `condition` is true.
+    pub fn report_delays(&self, since: Instant, condition: impl Fn(&v1::View) -> bool) -> BTreeMap<&str, Duration> {
+        let delays = self.readers.iter().filter_map(|(name, reader)| {
+            let at = lock(&reader.recording).reported_at(since, &condition)?;
             Some((name.as_str(), at.duration_since(since)))
         });
-        found.collect()
+        delays.collect()
     }
 
     /// Returns the views that this stream reported as events, in order.
     #[must_use]
-    pub fn views_told(&self, name: &str) -> Vec<v1::View> {
-        lock(&self.readers[name].tape).views().cloned().collect()
+    pub fn reported_views(&self, name: &str) -> Vec<v1::View> {
+        lock(&self.readers[name].recording).views().cloned().collect()
     }
 
     /// Formats the messages of this stream so far, for people.
     #[must_use]
-    pub fn tape(&self, name: &str) -> String {
-        lock(&self.readers[name].tape).to_string()
+    pub fn transcript(&self, name: &str) -> String {
+        lock(&self.readers[name].recording).to_string()
     }
 
     /// Checks every stream. When all running agents are in one view, each stream must have reported every view that any
@@ -149,7 +153,7 @@ impl StreamChecker {
     /// With the stream that breaks a rule.
     pub async fn verify(&self, cluster: &Cluster, dropped: &[&str]) {
         loop {
-            let view = self.up_to_date(cluster).await;
+            let view = self.wait_until_current(cluster).await;
             let history = cluster.history().await;
             let problems = self.problems(cluster, &history, dropped).await;
             if problems.is_empty() {
@@ -162,14 +166,15 @@ impl StreamChecker {
     }
 
     /// Waits until every stream has reported everything up to the common view of all running agents.
-    async fn up_to_date(&self, cluster: &Cluster) -> v1::View {
-        wait_for("all streams to tell of the view of all agents", 2 * LIMIT, async || {
-            let view = cluster.agreed(&cluster.running()).await?;
-            let behind = self.readers.iter().find(|(_, reader)| !lock(&reader.tape).ends_stable_with(&id_of(&view)));
+    async fn wait_until_current(&self, cluster: &Cluster) -> v1::View {
+        wait_for("all streams to tell of the view of all agents", 2 * MAX_WAIT, async || {
+            let view = cluster.agreed_view(&cluster.running()).await?;
+            let behind =
+                self.readers.iter().find(|(_, reader)| !lock(&reader.recording).ends_stable_with(&id_of(&view)));
             match behind {
                 None => Ok(view),
                 Some((name, reader)) => {
-                    Err(format!("the view is {:?}, and stream {name} told\n{}", id_of(&view), lock(&reader.tape)))
+                    Err(format!("the view is {:?}, and stream {name} told\n{}", id_of(&view), lock(&reader.recording)))
                 }
             }
         })
@@ -179,13 +184,13 @@ impl StreamChecker {
     async fn problems(&self, cluster: &Cluster, history: &History, dropped: &[&str]) -> Vec<String> {
         let mut problems = Vec::new();
         for (name, reader) in &self.readers {
-            let tape = lock(&reader.tape).clone();
-            let found = check::check(&tape, history, dropped.contains(&name.as_str()));
-            if !found.is_empty() {
-                problems.push(format!("stream {name}: {}\n{tape}", found.join("; ")));
+            let recording = lock(&reader.recording).clone();
+            let violations = check::check(&recording, history, dropped.contains(&name.as_str()));
+            if !violations.is_empty() {
+                problems.push(format!("stream {name}: {}\n{recording}", violations.join("; ")));
             }
             if !self.skips_cursors {
-                problems.extend(cursors::check(name, &tape, history, cluster).await);
+                problems.extend(cursors::check(name, &recording, history, cluster).await);
             }
         }
         problems
@@ -200,36 +205,42 @@ impl Drop for StreamChecker {
     }
 }
 
-fn lock(tape: &Shared) -> MutexGuard<'_, Tape> {
-    tape.lock().unwrap_or_else(PoisonError::into_inner)
+fn lock(recording: &SharedRecording) -> MutexGuard<'_, Recording> {
+    recording.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Reads a watch of the SDK, which reconnects by itself.
-async fn watch(client: Client, tape: Shared) {
+async fn read_sdk_watch(client: Client, recording: SharedRecording) {
     let mut watch = client.watch_events(EventWatchOptions::new()).expect("good options");
     while let Some(message) = watch.next().await {
         match message {
-            Ok(message) => lock(&tape).message(message),
-            Err(why) => lock(&tape).ended(why.to_string()),
+            Ok(message) => lock(&recording).record(message),
+            Err(error) => lock(&recording).record_end(error.to_string()),
         }
     }
 }
 
 /// Reads the stream of one agent, and reopens it after the last cursor whenever it ends.
-async fn pinned(api: String, tape: Shared) {
+async fn read_pinned(api: String, recording: SharedRecording) {
     loop {
-        let why = one_stream(&api, &tape).await.err().map_or_else(|| "it was ended".to_owned(), |why| why.to_string());
-        lock(&tape).ended(why);
-        sleep(AGAIN).await;
+        let reason = read_until_end(&api, &recording)
+            .await
+            .err()
+            .map_or_else(|| "it was ended".to_owned(), |reason| reason.to_string());
+        lock(&recording).record_end(reason);
+        sleep(RETRY_DELAY).await;
     }
 }
 
-async fn one_stream(api: &str, tape: &Shared) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
+async fn read_until_end(
+    api: &str,
+    recording: &SharedRecording,
+) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
     let mut client = EventServiceClient::connect(api.to_owned()).await?;
-    let cursor = lock(tape).cursor().to_owned();
+    let cursor = lock(recording).cursor().to_owned();
     let mut stream = client.watch_events(v1::WatchEventsRequest { cursor, ..Default::default() }).await?.into_inner();
     while let Some(message) = stream.message().await? {
-        lock(tape).message(message);
+        lock(recording).record(message);
     }
     Ok(())
 }

@@ -4,22 +4,22 @@ use quorate::v1::{WatchEventsRequest, event::Kind, watch_events_response::Messag
 use quorate_proto::v1::event_service_client::EventServiceClient;
 use tokio::time::sleep;
 
-use super::{AGAIN, Shared, lock};
+use super::{RETRY_DELAY, SharedRecording, lock};
 
 /// Reads forever, each event at another agent. Skips agents that do not respond.
-pub(super) async fn read(apis: Vec<String>, tape: Shared) {
+pub(super) async fn read(apis: Vec<String>, recording: SharedRecording) {
     for api in apis.iter().cycle() {
-        if let Err(why) = until_event(api, &tape).await {
-            lock(&tape).ended(why.to_string());
-            sleep(AGAIN).await;
+        if let Err(error) = until_event(api, &recording).await {
+            lock(&recording).record_end(error.to_string());
+            sleep(RETRY_DELAY).await;
         }
     }
 }
 
 /// Reads until a new event arrives: a view, or any event after the first bookmark.
-async fn until_event(api: &str, tape: &Shared) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
+async fn until_event(api: &str, recording: &SharedRecording) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
     let mut client = EventServiceClient::connect(api.to_owned()).await?;
-    let cursor = lock(tape).cursor().to_owned();
+    let cursor = lock(recording).cursor().to_owned();
     let mut stream = client.watch_events(WatchEventsRequest { cursor, ..Default::default() }).await?.into_inner();
     let mut live = false;
     while let Some(message) = stream.message().await? {
@@ -31,7 +31,7 @@ async fn until_event(api: &str, tape: &Shared) -> Result<(), Box<dyn std::error:
             }
             Some(Message::Snapshot(_) | Message::Coordination(_) | Message::Recovery(_)) | None => false,
         };
-        lock(tape).message(message);
+        lock(recording).record(message);
         if is_new {
             return Ok(());
         }

@@ -4,9 +4,9 @@ use quorate::v1::{self, SnapshotReason, ViewState};
 
 use super::{
     check::check,
-    tape::{Entry, Said, Tape},
+    recording::{Content, Entry, Recording},
 };
-use crate::views::{History, Id, id_of};
+use crate::views::{History, ViewKey, id_of};
 
 fn id(incarnation: u64, controller: &str) -> v1::ViewId {
     v1::ViewId { incarnation, controller: controller.to_owned() }
@@ -27,7 +27,7 @@ fn missed(view: v1::View) -> v1::View {
 }
 
 /// n3 was apart for a while, with a view of its own: 1@n1, then 2@n1 and 2@n3, then 3@n1.
-fn whole() -> v1::View {
+fn initial() -> v1::View {
     view(1, &["n1", "n2", "n3"], &[])
 }
 fn majority() -> v1::View {
@@ -41,115 +41,118 @@ fn healed() -> v1::View {
 }
 
 fn history() -> History {
-    [whole(), majority(), minority(), healed()].into_iter().map(|view| (id_of(&view), view)).collect()
+    [initial(), majority(), minority(), healed()].into_iter().map(|view| (id_of(&view), view)).collect()
 }
 
-fn start() -> Said {
-    Said::Snapshot { reason: SnapshotReason::Start, view: Some(whole()), state: ViewState::Stable }
+fn start() -> Content {
+    Content::Snapshot { reason: SnapshotReason::Start, view: Some(initial()), state: ViewState::Stable }
 }
 
-fn left(view: &v1::View) -> Said {
-    Said::Started { left: Some(id_of(view)) }
+fn transition_from(view: &v1::View) -> Content {
+    Content::Started { left: Some(id_of(view)) }
 }
 
 /// The valid messages for a reader of n1.
-fn good() -> Vec<Said> {
+fn valid_messages() -> Vec<Content> {
     vec![
         start(),
-        left(&whole()),
-        Said::View(majority()),
-        Said::Stable(id_of(&majority())),
-        left(&majority()),
-        Said::View(missed(minority())),
-        Said::View(healed()),
-        Said::Stable(id_of(&healed())),
+        transition_from(&initial()),
+        Content::View(majority()),
+        Content::Stable(id_of(&majority())),
+        transition_from(&majority()),
+        Content::View(missed(minority())),
+        Content::View(healed()),
+        Content::Stable(id_of(&healed())),
     ]
 }
 
-fn problems(said: Vec<Said>, may_drop: bool) -> String {
+fn problems(messages: Vec<Content>, may_drop: bool) -> String {
     let at = std::time::Instant::now();
-    let entry = |said| Entry { at, from: "n1".to_owned(), cursor: String::new(), said };
-    check(&Tape { entries: said.into_iter().map(entry).collect() }, &history(), may_drop).join("; ")
+    let entry = |messages| Entry { at, from: "n1".to_owned(), cursor: String::new(), content: messages };
+    check(&Recording { entries: messages.into_iter().map(entry).collect() }, &history(), may_drop).join("; ")
 }
 
 /// The good recording with one entry exchanged.
-fn but(index: usize, said: Said) -> String {
-    let mut all = good();
-    all[index] = said;
-    problems(all, false)
+fn problems_with(index: usize, content: Content) -> String {
+    let mut messages = valid_messages();
+    messages[index] = content;
+    problems(messages, false)
 }
 
 #[test]
-fn a_good_tape_has_no_problem() {
-    assert_eq!(problems(good(), false), "");
+fn valid_recording_has_no_problem() {
+    assert_eq!(problems(valid_messages(), false), "");
 }
 
 #[test]
 fn e1_a_gap_is_found() {
-    let mut said = good();
-    said.truncate(5);
-    assert_eq!(problems(said, false), format!("E1/V4: never told of {:?}", [Id(2, "n3".into()), Id(3, "n1".into())]));
+    let mut messages = valid_messages();
+    messages.truncate(5);
+    assert_eq!(
+        problems(messages, false),
+        format!("E1/V4: never told of {:?}", [ViewKey(2, "n3".into()), ViewKey(3, "n1".into())])
+    );
 }
 
 #[test]
-fn e1_a_view_told_twice_is_found() {
-    let mut said = good();
-    said.push(Said::View(missed(minority())));
-    assert_eq!(problems(said, false), "E1: 2@n3 is told twice");
+fn e1_view_reported_twice_is_found() {
+    let mut messages = valid_messages();
+    messages.push(Content::View(missed(minority())));
+    assert_eq!(problems(messages, false), "E1: 2@n3 is told twice");
 }
 
 #[test]
 fn v4_a_view_before_its_parent_is_found() {
-    let mut said = good();
-    said.swap(5, 6);
-    assert!(problems(said, false).contains("V4: 3@n1 is told before 2@n3"));
+    let mut messages = valid_messages();
+    messages.swap(5, 6);
+    assert!(problems(messages, false).contains("V4: 3@n1 is told before 2@n3"));
 }
 
 #[test]
-fn v4_a_view_that_is_kept_from_readers_is_found() {
-    let found = but(5, Said::Bookmark);
-    assert!(found.contains("V4: 3@n1 is told before 2@n3") && found.contains("never told of [2@n3]"), "{found}");
+fn v4_unreported_view_is_found() {
+    let report = problems_with(5, Content::Bookmark);
+    assert!(report.contains("V4: 3@n1 is told before 2@n3") && report.contains("never told of [2@n3]"), "{report}");
 }
 
 #[test]
 fn v4_a_missed_view_that_is_not_marked_is_found() {
-    let found = but(5, Said::View(minority()));
-    assert!(found.contains("V2: n1 installs 2@n3, which does not contain it"), "{found}");
+    let report = problems_with(5, Content::View(minority()));
+    assert!(report.contains("V2: n1 installs 2@n3, which does not contain it"), "{report}");
 }
 
 #[test]
 fn v3_a_view_installed_before_the_old_one_was_left_is_found() {
-    assert_eq!(but(1, Said::Bookmark), "V3: 2@n1 is installed in Some(1@n1) before that was left");
+    assert_eq!(problems_with(1, Content::Bookmark), "V3: 2@n1 is installed in Some(1@n1) before that was left");
 }
 
 #[test]
-fn v2_views_that_fall_are_found() {
-    let mut said = good();
-    said.push(left(&healed()));
-    said.push(Said::View(view(1, &["n1"], &[])));
-    assert!(problems(said, false).contains("V2: 1@n1 is installed after Some(3@n1)"));
+fn v2_decreasing_view_id_is_found() {
+    let mut messages = valid_messages();
+    messages.push(transition_from(&healed()));
+    messages.push(Content::View(view(1, &["n1"], &[])));
+    assert!(problems(messages, false).contains("V2: 1@n1 is installed after Some(3@n1)"));
 }
 
 #[test]
-fn v1_other_members_are_found() {
-    let found = but(2, Said::View(view(2, &["n1", "n3"], &[id(1, "n1")])));
-    assert_eq!(found, "V1: 2@n1 is told with other members than are kept");
+fn v1_differing_members_are_found() {
+    let report = problems_with(2, Content::View(view(2, &["n1", "n3"], &[id(1, "n1")])));
+    assert_eq!(report, "V1: 2@n1 is told with other members than are kept");
 }
 
 #[test]
-fn e1_a_resumption_from_nowhere_is_found() {
-    let mut said = good();
-    let ahead = Said::Snapshot { reason: SnapshotReason::Resumed, view: Some(healed()), state: ViewState::Stable };
-    said.insert(5, ahead);
-    assert!(problems(said, false).contains("E1: it resumes at 3@n1, of which it never told"));
+fn e1_resume_at_unreported_view_is_found() {
+    let mut messages = valid_messages();
+    let ahead = Content::Snapshot { reason: SnapshotReason::Resumed, view: Some(healed()), state: ViewState::Stable };
+    messages.insert(5, ahead);
+    assert!(problems(messages, false).contains("E1: it resumes at 3@n1, of which it never told"));
 }
 
 #[test]
 fn e1_dropped_history_is_found_where_it_is_not_expected() {
-    let again =
-        Said::Snapshot { reason: SnapshotReason::HistoryDropped, view: Some(healed()), state: ViewState::Stable };
-    let mut said = good();
-    said.push(again);
-    assert_eq!(problems(said.clone(), false), "E1: it says 1 times that events were dropped");
-    assert_eq!(problems(said, true), "");
+    let snapshot =
+        Content::Snapshot { reason: SnapshotReason::HistoryDropped, view: Some(healed()), state: ViewState::Stable };
+    let mut messages = valid_messages();
+    messages.push(snapshot);
+    assert_eq!(problems(messages.clone(), false), "E1: it says 1 times that events were dropped");
+    assert_eq!(problems(messages, true), "");
 }

@@ -10,10 +10,10 @@ mod as_root {
     use super::*;
 
     #[tokio::test]
-    async fn a14_changes_name_their_caller_and_a_flood_of_refusals_displaces_none() {
-        let mut cluster = enforced(1, RULES).await;
+    async fn a14_changes_name_caller_and_survive_flood_of_refusals() {
+        let mut cluster = enforced_cluster(1, RULES).await;
         let n1 = cluster.agent("n1");
-        let (secret, bob, cli) = (key(n1, "admin").await, client(n1, "bob").await, Cli::new([n1.socket()]));
+        let (secret, bob, cli) = (new_key(n1, "admin").await, client(n1, "bob").await, Cli::new([n1.socket()]));
         let admin = with_key(n1, &secret);
         admin.set_setting("voter_grace", "2m").await.unwrap();
         admin.end_session(session(&bob).await.id(), true).await.unwrap();
@@ -26,25 +26,25 @@ mod as_root {
 
         let refusals = EventWatchOptions::new().kinds([v1::EventKind::Refusal]);
         let mut events = admin.watch_events(refusals.clone()).unwrap();
-        until(&mut events, "Snapshot").await.unwrap();
+        read_until(&mut events, "Snapshot").await.unwrap();
         for number in 0..500 {
             denied(bob.value(&format!("secret/{number}")).await);
         }
-        until(&mut events, "ValueService/GetValue without read access to secret").await.unwrap();
-        n1.logged(&["access denied", "bob"]).await;
+        read_until(&mut events, "ValueService/GetValue without read access to secret").await.unwrap();
+        n1.wait_for_log(&["access denied", "bob"]).await;
         let metrics = http(n1.http(), "GET /metrics", &[("Host", "localhost")]).await;
         assert!(metrics.contains(r#"quorate_access_decisions_total{right="see",result="refused"} 500"#), "{metrics}");
-        denied(until(&mut bob.watch_events(refusals).unwrap(), "Snapshot").await);
+        denied(read_until(&mut bob.watch_events(refusals).unwrap(), "Snapshot").await);
         let request = v1::ListHistoryRequest { kinds: vec![v1::HistoryKind::Refusal.into()], ..<_>::default() };
         denied(bob.list_history(request).await);
-        let refused = async || cli.json_lines(&["history", "--kind=refusal"]).await;
-        wait_until("the refusal is recorded", async || !refused().await.is_empty()).await;
+        let refusal_history = async || cli.json_lines(&["history", "--kind=refusal"]).await;
+        wait_until("the refusal is recorded", async || !refusal_history().await.is_empty()).await;
 
-        cluster.agent_mut("n1").kill_dash_nine();
+        cluster.agent_mut("n1").sigkill();
         cluster.agent_mut("n1").restart();
         admin.put_value("up", "").await.unwrap();
-        let refused = refused().await;
-        assert!(refused.len() < 5 && refused[0]["caller"]["account"] == "bob", "{refused:?}");
+        let refusal_history = refusal_history().await;
+        assert!(refusal_history.len() < 5 && refusal_history[0]["caller"]["account"] == "bob", "{refusal_history:?}");
         // The write may have started a feature, which is a change too.
         let after = changes().await;
         assert!(after.starts_with(&before), "{after}");

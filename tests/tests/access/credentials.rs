@@ -3,7 +3,9 @@
 use std::{fs, os::unix::fs::MetadataExt, time::Duration};
 
 use quorate::{Client, ClientOptions, Reason, SessionOptions, v1};
-use quorate_tests::{Cli, LIMIT, Plan, cli_program, metrics, services::Stage, tls::Certificates, wait_for, wait_until};
+use quorate_tests::{
+    Cli, MAX_WAIT, Plan, cli_program, metrics, services::ServiceFixture, tls::Certificates, wait_for, wait_until,
+};
 use tokio::{
     io::{AsyncBufReadExt, BufReader},
     time::timeout,
@@ -17,50 +19,55 @@ fn key_id(secret: &str) -> &str {
 
 #[tokio::test]
 async fn a16_expiry_of_a_key_in_use_is_in_status_log_and_metrics() {
-    let cluster = enforced(1, RULES).await;
+    let cluster = enforced_cluster(1, RULES).await;
     let n1 = cluster.agent("n1");
     let secret = root(n1).create_access_key("bob", Duration::from_secs(40)).await.unwrap().secret;
-    let (bob, words) = (with_key(n1, &secret), format!("the access key {} of account bob expires", key_id(&secret)));
+    let (bob, warning) = (with_key(n1, &secret), format!("the access key {} of account bob expires", key_id(&secret)));
     // The account gets a newer key. Only the renewals of a session use the expiring key.
-    key(n1, "bob").await;
+    new_key(n1, "bob").await;
     let _session = bob.open_session(SessionOptions::new().ttl(Duration::from_secs(6))).await.unwrap();
-    wait_for("the announcement", LIMIT, async || {
-        let (status, figures) = (Cli::new([n1.socket()]).run(&["status"]).await.stdout, metrics(n1).await.unwrap());
-        if status.contains(&words) && figures.contains(key_id(&secret)) { Ok(()) } else { Err(status + &figures) }
+    wait_for("the announcement", MAX_WAIT, async || {
+        let (status, metrics_text) =
+            (Cli::new([n1.socket()]).run(&["status"]).await.stdout, metrics(n1).await.unwrap());
+        if status.contains(&warning) && metrics_text.contains(key_id(&secret)) {
+            Ok(())
+        } else {
+            Err(status + &metrics_text)
+        }
     })
     .await;
-    n1.logged(&["WARN", &words]).await;
-    n1.logged(&["WARN", "of account bob has expired"]).await;
+    n1.wait_for_log(&["WARN", &warning]).await;
+    n1.wait_for_log(&["WARN", "of account bob has expired"]).await;
 }
 
 #[tokio::test]
-async fn a16_holder_keeps_its_lock_when_its_key_file_is_renewed_and_the_old_key_is_revoked() {
-    let cluster = enforced(1, RULES).await;
+async fn a16_key_rotation_keeps_lock() {
+    let cluster = enforced_cluster(1, RULES).await;
     let n1 = cluster.agent("n1");
-    let (old, file) = (key(n1, "bob").await, n1.spec().log.with_extension("key"));
+    let (old, file) = (new_key(n1, "bob").await, n1.spec().log.with_extension("key"));
     fs::write(&file, &old).unwrap();
     let bob = Client::new(options(n1.api()).key_file(&file)).unwrap();
-    let held = session(&bob).await;
-    let token = held.acquire(claim("a")).await.unwrap().token;
-    fs::write(&file, key(n1, "bob").await).unwrap();
+    let holder = session(&bob).await;
+    let token = holder.acquire(claim("a")).await.unwrap().token;
+    fs::write(&file, new_key(n1, "bob").await).unwrap();
     root(n1).revoke_access_key(key_id(&old)).await.unwrap();
     assert!(with_key(n1, &old).view().await.is_err());
-    held.acquire(claim("b")).await.unwrap();
+    holder.acquire(claim("b")).await.unwrap();
     assert_eq!(bob.lock("a").await.unwrap().holders[0].token, token);
 }
 
 #[tokio::test]
 async fn a15_repeated_actions_of_an_account_are_folded_in_the_history() {
-    let cluster = enforced(1, "accounts.team.may = ['operate:web']").await;
-    let (n1, stage) = (cluster.agent("n1"), Stage::default());
+    let cluster = enforced_cluster(1, "accounts.team.may = ['operate:web']").await;
+    let (n1, fixture) = (cluster.agent("n1"), ServiceFixture::default());
     let (cli, team) = (Cli::new([n1.socket()]), client(n1, "team").await);
-    define(&root(n1), stage.single("web"), false).await.unwrap();
+    define(&root(n1), fixture.single("web"), false).await.unwrap();
     cli.stdout(&["service", "stop", "web"]).await;
     for _ in 0..300 {
         team.restart_service("web").await.unwrap();
     }
     cli.stdout(&["service", "restart", "web"]).await;
-    let history = wait_for("the last action", LIMIT, async || {
+    let history = wait_for("the last action", MAX_WAIT, async || {
         let history = cli.stdout(&["history", "--kind=action", "--last=1000"]).await;
         if history.contains("restart of web requested\n    by root") { Ok(history) } else { Err(history) }
     })
@@ -69,15 +76,15 @@ async fn a15_repeated_actions_of_an_account_are_folded_in_the_history() {
 }
 
 #[tokio::test]
-async fn a15_removed_account_stays_removed_after_a_forced_cluster_and_a_restore() {
-    let mut cluster = enforced(3, &format!("{RULES}accounts.former.may = ['root']")).await;
-    let (secret, admin) = (key(cluster.agent("n1"), "former").await, root(cluster.agent("n1")));
+async fn a15_removed_account_stays_removed_after_force_and_restore() {
+    let mut cluster = enforced_cluster(3, &format!("{RULES}accounts.former.may = ['root']")).await;
+    let (secret, admin) = (new_key(cluster.agent("n1"), "former").await, root(cluster.agent("n1")));
     let (backup, uid) = (admin.backup().await.unwrap(), cluster.quorum("n1").await.cluster_uid);
     apply(cluster.agent("n1"), RULES).await;
     // A read of a value waits until the agent has applied all earlier changes.
     admin.put_value("a", "1").await.unwrap();
     admin.value("a").await.unwrap();
-    ["n2", "n3"].into_iter().for_each(|name| cluster.agent_mut(name).kill_dash_nine());
+    ["n2", "n3"].into_iter().for_each(|name| cluster.agent_mut(name).sigkill());
     wait_until("a forced cluster", async || admin.force_new_cluster(&uid, false).await.is_ok()).await;
     admin.restore(&backup, Some(&uid), false).await.unwrap();
     let former = Client::new(options(cluster.agent("n1").api()).key(&secret).rounds(1)).unwrap();
@@ -88,19 +95,20 @@ async fn a15_removed_account_stays_removed_after_a_forced_cluster_and_a_restore(
 
 #[tokio::test]
 async fn service_reaches_an_agent_that_asks_for_client_certificates() {
-    let (certificates, stage, mut plan) = (Certificates::new("ours"), Stage::default(), Plan::new(1).quorate());
+    let (certificates, fixture, mut plan) =
+        (Certificates::new("ours"), ServiceFixture::default(), Plan::new(1).quorate());
     certificates.secure(plan.specs());
     let cluster = form(plan).await;
     let script = format!("echo $({} access whoami 2>&1); exec sleep 600", cli_program().display());
-    define(&root(cluster.agent("n1")), stage.script("job", &script), false).await.unwrap();
+    define(&root(cluster.agent("n1")), fixture.script("job", &script), false).await.unwrap();
     let cli = Cli::new([cluster.agent("n1").socket()]);
-    wait_for("the answer", LIMIT, async || {
+    wait_for("the answer", MAX_WAIT, async || {
         let logs = cli.run(&["service", "logs", "job"]).await.stdout;
         if logs.contains("service:job") { Ok(()) } else { Err(logs) }
     })
     .await;
-    let stranger = ClientOptions::new([cluster.agent("n1").api()]).rounds(1);
-    assert!(Client::new(stranger).unwrap().view().await.is_err(), "others may not speak plain text");
+    let plain_options = ClientOptions::new([cluster.agent("n1").api()]).rounds(1);
+    assert!(Client::new(plain_options).unwrap().view().await.is_err(), "others may not speak plain text");
 }
 
 #[tokio::test]
@@ -118,16 +126,16 @@ async fn backup_is_private_and_status_shows_a_trial_of_rules() {
 
 #[tokio::test]
 async fn service_show_escapes_control_characters() {
-    let (cluster, stage) = (form(Plan::new(1).quorate()).await, Stage::default());
-    let service = v1::Service { description: "x\u{9b}31m red".into(), ..stage.single("web") };
+    let (cluster, fixture) = (form(Plan::new(1).quorate()).await, ServiceFixture::default());
+    let service = v1::Service { description: "x\u{9b}31m red".into(), ..fixture.single("web") };
     define(&root(cluster.agent("n1")), service, false).await.unwrap();
-    let shown = cluster.cli(&["n1"]).stdout(&["service", "show", "web"]).await;
-    assert!(shown.contains("31m red") && !shown.contains('\u{9b}'), "{shown}");
+    let output = cluster.cli(&["n1"]).stdout(&["service", "show", "web"]).await;
+    assert!(output.contains("31m red") && !output.contains('\u{9b}'), "{output}");
 }
 
 #[tokio::test]
 async fn watch_beyond_the_limit_of_its_account_names_the_limit() {
-    let cluster = enforced(1, &format!("{RULES}accounts.bob.limits.watches = 1")).await;
+    let cluster = enforced_cluster(1, &format!("{RULES}accounts.bob.limits.watches = 1")).await;
     let n1 = cluster.agent("n1");
     let file = key_file(n1, "bob").await;
     root(n1).put_value("a", "1").await.unwrap();
@@ -136,7 +144,7 @@ async fn watch_beyond_the_limit_of_its_account_names_the_limit() {
     first.next().await;
     let mut second = cli.start(&args);
     let mut errors = BufReader::new(second.stderr.take().unwrap()).lines();
-    let warning = timeout(LIMIT, errors.next_line()).await.unwrap().unwrap().unwrap();
+    let warning = timeout(MAX_WAIT, errors.next_line()).await.unwrap().unwrap().unwrap();
     assert!(warning.contains("limit"), "{warning}");
 }
 
@@ -150,22 +158,22 @@ async fn a15_no_account_takes_all_connections_and_root_always_has_one() {
     let mut open = Vec::new();
     // Each account opens connections until one is refused.
     for (account, limit) in [("bob", "connections of one account"), ("alice", "connections")] {
-        let secret = admin.create_access_key(account, LIMIT * 10).await.unwrap().secret;
-        let refused = loop {
+        let secret = admin.create_access_key(account, MAX_WAIT * 10).await.unwrap().secret;
+        let result = loop {
             let client = Client::new(options(n1.api()).key(&secret).rounds(1)).unwrap();
             match client.view().await {
                 Ok(_) => open.push(client),
-                refused => break refused,
+                result => break result,
             }
         };
-        assert!(fails(refused, Reason::LimitReached).contains(limit));
+        assert!(assert_fails(result, Reason::LimitReached).contains(limit));
     }
     root(n1).view().await.unwrap();
 }
 
 #[tokio::test]
-async fn rules_that_a_restore_has_left_can_be_applied_again() {
-    let cluster = enforced(1, RULES).await;
+async fn rules_after_restore_can_be_applied_again() {
+    let cluster = enforced_cluster(1, RULES).await;
     let n1 = cluster.agent("n1");
     let backup = root(n1).backup().await.unwrap();
     apply(n1, "accounts.bob.may = ['see', 'use']").await;

@@ -8,14 +8,14 @@ use quorate_tests::{Plan, tls::Certificates, wait_until};
 use crate::support::*;
 
 /// Checks the account of a client, and that it may read but not write.
-async fn is_reader(client: Client) {
+async fn assert_reader(client: Client) {
     assert_eq!(client.caller().await.unwrap().caller.unwrap().account, "reader");
     client.view().await.unwrap();
     denied(client.put_value("a", "1").await);
 }
 
 #[tokio::test]
-async fn a_certificate_counts_by_its_alternative_names_or_its_key_and_never_by_its_common_name() {
+async fn certificate_matches_by_san_or_key_but_not_common_name() {
     let (certificates, folder) = (Certificates::new("ours"), tempfile::tempdir().unwrap());
     let script = r#"
         new="openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes"
@@ -37,37 +37,37 @@ async fn a_certificate_counts_by_its_alternative_names_or_its_key_and_never_by_i
         TlsOptions::new(certificates.ca())
             .certificate(folder.path().join(format!("{name}.pem")), folder.path().join(format!("{name}.key")))
     };
-    let showing = |tls| Client::new(options(n1.api()).tls(tls)).unwrap();
+    let client_with = |tls| Client::new(options(n1.api()).tls(tls)).unwrap();
     for tls in [certificates.client("reader"), made("uri"), made("pinned")] {
-        is_reader(showing(tls)).await;
+        assert_reader(client_with(tls)).await;
     }
-    denied(showing(made("cn")).view().await);
+    denied(client_with(made("cn")).view().await);
 }
 
 #[tokio::test]
 async fn a_key_works_at_every_agent_until_it_expires_or_is_revoked() {
-    let cluster = enforced(4, "accounts.reader.may = ['see']").await;
+    let cluster = enforced_cluster(4, "accounts.reader.may = ['see']").await;
     let (n1, n4) = (cluster.agent("n1"), cluster.agent("n4"));
-    let secret = key(n1, "reader").await;
-    is_reader(with_key(n4, &secret)).await;
+    let secret = new_key(n1, "reader").await;
+    assert_reader(with_key(n4, &secret)).await;
     let (public, hidden) = secret.rsplit_once('.').unwrap();
     assert!(!String::from_utf8_lossy(&root(n1).backup().await.unwrap()).contains(hidden));
     for wrong in [format!("{public}.0"), "other".to_owned()] {
-        fails(with_key(n4, &wrong).view().await, Reason::BadKey);
+        assert_fails(with_key(n4, &wrong).view().await, Reason::BadKey);
         with_key(n4, &wrong).quorum().await.unwrap();
     }
     let mut watch = with_key(n4, &secret).watch_names(NameWatchOptions::new("")).unwrap();
-    until(&mut watch, "Snapshot").await.unwrap();
+    read_until(&mut watch, "Snapshot").await.unwrap();
     root(n1).revoke_access_key(&public[3..]).await.unwrap();
-    fails(until(&mut watch, "never").await, Reason::BadKey);
+    assert_fails(read_until(&mut watch, "never").await, Reason::BadKey);
     let short = with_key(n1, &root(n1).create_access_key("reader", Duration::from_secs(1)).await.unwrap().secret);
     wait_until("the key expires", async || short.view().await.is_err()).await;
-    assert!(fails(short.view().await, Reason::BadKey).contains("expired"));
+    assert!(assert_fails(short.view().await, Reason::BadKey).contains("expired"));
 }
 
 #[tokio::test]
 async fn a_session_works_only_for_its_account() {
-    let cluster = enforced(1, RULES).await;
+    let cluster = enforced_cluster(1, RULES).await;
     let n1 = cluster.agent("n1");
     let opened = session(&client(n1, "alice").await).await;
     denied(client(n1, "bob").await.resume_session(opened.token()).await);
@@ -77,7 +77,7 @@ async fn a_session_works_only_for_its_account() {
 
 #[tokio::test]
 async fn a15_accounts_do_not_share_the_request_ids_of_sessions() {
-    let cluster = enforced(1, RULES).await;
+    let cluster = enforced_cluster(1, RULES).await;
     let open = async |account| {
         let request = quorate::v1::OpenSessionRequest { request_id: "job-1".into(), ..<_>::default() };
         let call = |a: quorate::Attempt| {
@@ -103,8 +103,8 @@ mod as_root {
         let (n1, n2) = (cluster.agent("n1"), cluster.agent("n2"));
         apply(n1, "accounts.reader = { shows = ['os:nobody'], may = ['see'] }\naccounts.admin = { shows = ['os:root'], may = ['root'] }").await;
         enforce(&root(n1)).await;
-        as_nobody(&n1.socket(), is_reader).await;
-        as_nobody(n1.api(), is_reader).await;
+        as_nobody(&n1.socket(), assert_reader).await;
+        as_nobody(n1.api(), assert_reader).await;
         as_nobody(&n2.socket(), async |client| assert!(matches!(client.view().await, Err(Error::Unavailable { .. }))))
             .await;
         n1.client().put_value("a", "1").await.unwrap();

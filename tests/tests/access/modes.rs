@@ -1,4 +1,4 @@
-//! Tests of the access modes: from `open` to `enforced`, and back.
+//! Tests of the access modes: from `open` to `enforced_cluster`, and back.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -13,49 +13,49 @@ use crate::support::*;
 
 #[tokio::test]
 async fn a1_a_caller_without_rights_is_refused_by_every_method() {
-    let cluster = enforced(1, "").await;
+    let cluster = enforced_cluster(1, "").await;
     let schema = prost_types::FileDescriptorSet::decode(quorate_proto::FILE_DESCRIPTOR_SET).unwrap();
-    let mut served = BTreeSet::new();
+    let mut allowed = BTreeSet::new();
     for service in schema.file.iter().filter(|file| file.package() == "quorate.v1").flat_map(|file| &file.service) {
         // WatchQuorum is allowed, and never ends.
         for method in service.method.iter().map(|method| method.name()).filter(|name| *name != "WatchQuorum") {
             let path = format!("quorate.v1.{}/{method}", service.name());
-            let answer = grpc_web(cluster.agent("n1").api(), &path, &[("Host", "localhost")], &[]).await;
-            if answer.status() != Some(tonic::Code::PermissionDenied as u32) {
-                served.insert(method);
+            let response = grpc_web(cluster.agent("n1").api(), &path, &[("Host", "localhost")], &[]).await;
+            if response.status() != Some(tonic::Code::PermissionDenied as u32) {
+                allowed.insert(method);
             }
         }
     }
     let need_a_session = ["CloseSession", "KeepAlive", "LeaveBarrier", "ReleaseLock", "Resign", "UnbindName"];
     assert_eq!(
-        served,
+        allowed,
         need_a_session.into_iter().chain(["GetCaller", "GetQuorum", "RenewCertificate", "StreamCalls"]).collect()
     );
 }
 
 /// The SDK sends these calls on one stream, as long as none fails.
 #[tokio::test]
-async fn a1_each_call_on_an_open_stream_passes_the_present_rules() {
-    let cluster = enforced(1, RULES).await;
+async fn a1_each_call_on_open_stream_is_checked_by_current_rules() {
+    let cluster = enforced_cluster(1, RULES).await;
     let agent = cluster.agent("n1");
-    let secret = key(agent, "bob").await;
+    let secret = new_key(agent, "bob").await;
     let bob = with_key(agent, &secret);
-    let held = session(&bob).await;
-    held.acquire(claim("a")).await.unwrap();
+    let holder = session(&bob).await;
+    holder.acquire(claim("a")).await.unwrap();
     apply(agent, &RULES.replace(r#"bob.may = ["see", "use"]"#, r#"bob.may = ["see"]"#)).await;
     denied(bob.put_value("a", "1").await);
     denied(bob.delete_value("a").await);
     denied(bob.change_values(<_>::default()).await);
-    denied(held.acquire(claim("b")).await);
-    denied(held.bind("b", "").await);
-    denied(held.enter_barrier("b", <_>::default()).await);
-    held.release("a").await.unwrap();
+    denied(holder.acquire(claim("b")).await);
+    denied(holder.bind("b", "").await);
+    denied(holder.enter_barrier("b", <_>::default()).await);
+    holder.release("a").await.unwrap();
     root(agent).revoke_access_key(&secret[3..15]).await.unwrap();
-    fails(held.release("a").await, Reason::BadKey);
+    assert_fails(holder.release("a").await, Reason::BadKey);
 }
 
 /// Makes calls of several kinds. Returns the account and the method of each refused one.
-async fn refused(clients: &[(&str, Client)]) -> BTreeSet<(String, String)> {
+async fn refused_calls(clients: &[(&str, Client)]) -> BTreeSet<(String, String)> {
     let mut all = BTreeSet::new();
     for (account, client) in clients {
         let calls = [
@@ -76,26 +76,26 @@ async fn refused(clients: &[(&str, Client)]) -> BTreeSet<(String, String)> {
 }
 
 #[tokio::test]
-async fn a3_a4_open_refuses_nobody_and_reports_exactly_whom_enforcement_refuses() {
+async fn a3_a4_open_mode_allows_and_reports_what_enforced_refuses() {
     let cluster = form(Plan::new(3).quorate()).await;
     let [n1, n2, n3] = ["n1", "n2", "n3"].map(|name| cluster.agent(name));
     apply(n1, RULES).await;
     let clients =
         [("alice", client(n1, "alice").await), ("bob", client(n2, "bob").await), ("anonymous", n3.client().clone())];
-    assert_eq!(refused(&clients).await, BTreeSet::new());
+    assert_eq!(refused_calls(&clients).await, BTreeSet::new());
     let report = root(n1).access_report().await.unwrap().refused.into_iter();
     let reported: BTreeSet<_> = report.map(|calls| (calls.caller.unwrap().account, calls.method)).collect();
     enforce(&root(n1)).await;
     for (_, client) in &clients {
         wait_until("the agent enforces", async || client.caller().await.unwrap().mode() == AccessMode::Enforced).await;
     }
-    assert_eq!((refused(&clients).await, reported.len()), (reported.clone(), 10));
+    assert_eq!((refused_calls(&clients).await, reported.len()), (reported.clone(), 10));
 
     apply(n1, &Cli::new([n1.socket()]).stdout(&["access", "report", "--as-rules"]).await).await;
-    let left: BTreeSet<_> =
+    let remaining: BTreeSet<_> =
         root(n1).access_report().await.unwrap().refused.into_iter().map(|calls| calls.lacks).collect();
-    assert_eq!(left, ["read access to secret".to_owned(), "write access to secret".to_owned()].into());
-    assert_eq!(refused(&clients).await.len(), 4, "a draft opens no space");
+    assert_eq!(remaining, ["read access to secret".to_owned(), "write access to secret".to_owned()].into());
+    assert_eq!(refused_calls(&clients).await.len(), 4, "a draft opens no space");
 }
 
 #[tokio::test]
@@ -104,36 +104,36 @@ async fn a5_nobody_locks_themselves_out() {
     let n1 = cluster.agent("n1");
     let before = root(n1).backup().await.unwrap();
     apply(n1, RULES).await;
-    fails(n1.client().set_access_mode(AccessMode::Enforced, None).await, Reason::ClusterState);
+    assert_fails(n1.client().set_access_mode(AccessMode::Enforced, None).await, Reason::ClusterState);
     let admin = client(n1, "admin").await;
     enforce(&admin).await;
-    let nobody = v1::ApplyAccessRulesRequest { rules: Some(<_>::default()), ..<_>::default() };
-    fails(admin.apply_access_rules(nobody.clone()).await, Reason::ClusterState);
+    let empty_rules = v1::ApplyAccessRulesRequest { rules: Some(<_>::default()), ..<_>::default() };
+    assert_fails(admin.apply_access_rules(empty_rules.clone()).await, Reason::ClusterState);
     admin.restore(&before, None, false).await.unwrap();
-    let own = admin.access().await.unwrap().keys.remove(0);
-    fails(admin.revoke_access_key(&own.key_id).await, Reason::ClusterState);
-    let stale = v1::ApplyAccessRulesRequest { expected_revision: Some(0), ..nobody.clone() };
-    fails(root(n1).apply_access_rules(stale).await, Reason::Conflict);
-    root(n1).apply_access_rules(nobody).await.unwrap();
+    let own_key = admin.access().await.unwrap().keys.remove(0);
+    assert_fails(admin.revoke_access_key(&own_key.key_id).await, Reason::ClusterState);
+    let stale = v1::ApplyAccessRulesRequest { expected_revision: Some(0), ..empty_rules.clone() };
+    assert_fails(root(n1).apply_access_rules(stale).await, Reason::Conflict);
+    root(n1).apply_access_rules(empty_rules).await.unwrap();
     root(n1).set_access_mode(AccessMode::Open, None).await.unwrap();
 }
 
 #[tokio::test]
 async fn a_trial_ends_although_the_leader_that_started_it_is_gone() {
     let mut cluster = form(Plan::new(3).quorate()).await;
-    let leader = cluster.holder().await;
+    let leader = cluster.primary().await;
     root(cluster.agent(&leader)).set_access_mode(AccessMode::Enforced, Some(Duration::from_secs(2))).await.unwrap();
-    cluster.agent_mut(&leader).kill_dash_nine();
+    cluster.agent_mut(&leader).sigkill();
     let other = root(cluster.agent(cluster.others(&leader)[0]));
     wait_until("the trial ends", async || {
         other.access().await.is_ok_and(|now| (now.revision, now.mode()) == (2, AccessMode::Open))
     })
     .await;
-    fails(other.confirm_access_mode().await, Reason::ClusterState);
+    assert_fails(other.confirm_access_mode().await, Reason::ClusterState);
 }
 
 #[tokio::test]
-async fn a15_guarded_holds_a_key_to_the_rights_of_its_account() {
+async fn a15_guarded_mode_limits_key_to_rights_of_its_account() {
     let cluster = form(Plan::new(1).quorate().flags(&["--access-mode=guarded"])).await;
     let n1 = cluster.agent("n1");
     apply(n1, &format!("{RULES}accounts.monitor.may = ['see']")).await;
@@ -160,7 +160,7 @@ mod as_root {
         n1.client().set_access_mode(AccessMode::Open, None).await.unwrap();
         with_key(n1, "the-token-of-a-proxy").backup().await.unwrap();
         as_nobody(n1.api(), async |client| {
-            assert_eq!(refused(&[("", client.clone())]).await, BTreeSet::new());
+            assert_eq!(refused_calls(&[("", client.clone())]).await, BTreeSet::new());
             denied(client.backup().await);
             assert!(denied(client.apply_services(<_>::default()).await).contains("at that member's own agent"));
             denied(client.values("_quorate/").await);

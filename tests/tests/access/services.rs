@@ -7,12 +7,13 @@ use quorate::{
     Reason,
     v1::{self, service::Kind},
 };
-use quorate_tests::{LIMIT, Plan, services::Stage, wait_for, wait_until, web::grpc_web};
+use quorate_tests::{MAX_WAIT, Plan, services::ServiceFixture, wait_for, wait_until, web::grpc_web};
 
 use crate::support::*;
 
-fn service(stage: &Stage, name: &str, user: &str, group: &str) -> v1::Service {
-    let mut service = stage.script(name, "echo $(id -un) $(cat $QUORATE_KEY_FILE) $QUORATE_KEY_FILE; exec sleep 1000");
+fn service(fixture: &ServiceFixture, name: &str, user: &str, group: &str) -> v1::Service {
+    let mut service =
+        fixture.script(name, "echo $(id -un) $(cat $QUORATE_KEY_FILE) $QUORATE_KEY_FILE; exec sleep 1000");
     if let Some(Kind::Program(program)) = &mut service.kind {
         (program.user, program.group) = (user.into(), group.into());
     }
@@ -20,15 +21,15 @@ fn service(stage: &Stage, name: &str, user: &str, group: &str) -> v1::Service {
 }
 
 #[tokio::test]
-async fn a12_a13_define_runs_nothing_as_another_user_and_a_service_has_its_own_account() {
-    let stage = Stage::default();
+async fn a12_a13_define_is_bound_to_user_and_service_has_own_account() {
+    let fixture = ServiceFixture::default();
     let rules = "accounts.dev = { may = ['see', 'use', 'define:nobody', 'operate:web'], groups = ['web'] }
         spaces.web = { owner = 'service:web', group = 'web' }
         spaces.db.owner = 'service:db'";
-    let cluster = enforced(1, rules).await;
+    let cluster = enforced_cluster(1, rules).await;
     let n1 = cluster.agent("n1");
-    let (dev, web) = (client(n1, "dev").await, service(&stage, "web", "nobody", ""));
-    define(&root(n1), service(&stage, "system", "", ""), false).await.unwrap();
+    let (dev, web) = (client(n1, "dev").await, service(&fixture, "web", "nobody", ""));
+    define(&root(n1), service(&fixture, "system", "", ""), false).await.unwrap();
     for (name, user, group) in [
         ("web", "", ""),
         ("web", "root", ""),
@@ -37,25 +38,25 @@ async fn a12_a13_define_runs_nothing_as_another_user_and_a_service_has_its_own_a
         ("system", "nobody", ""),
         ("db", "nobody", ""),
     ] {
-        denied(define(&dev, service(&stage, name, user, group), false).await);
+        denied(define(&dev, service(&fixture, name, user, group), false).await);
     }
     let ocf = Kind::Ocf(v1::OcfAgent { agent: "heartbeat:Dummy".into(), ..<_>::default() });
     for kind in [ocf, Kind::Systemd(v1::SystemdUnit { unit: "web.service".into() })] {
         denied(define(&dev, v1::Service { kind: Some(kind), ..web.clone() }, false).await);
     }
     denied(define(&dev, v1::Service { fencing: v1::Fencing::Required.into(), ..web.clone() }, false).await);
-    let storage = v1::Service { fencing: v1::Fencing::Required.into(), ..service(&stage, "storage", "", "") };
+    let storage = v1::Service { fencing: v1::Fencing::Required.into(), ..service(&fixture, "storage", "", "") };
     define(&root(n1), storage, false).await.unwrap();
     let dependent = v1::Service { requires: vec!["storage".into()], ..web.clone() };
     assert!(denied(define(&dev, dependent, false).await).contains("operate:storage"));
     denied(define(&dev, web.clone(), true).await);
     // The service of dev could read the key of another service of its user.
-    define(&root(n1), service(&stage, "db", "nobody", ""), false).await.unwrap();
+    define(&root(n1), service(&fixture, "db", "nobody", ""), false).await.unwrap();
     denied(define(&dev, web.clone(), false).await);
-    define(&root(n1), service(&stage, "db", "daemon", ""), false).await.unwrap();
+    define(&root(n1), service(&fixture, "db", "daemon", ""), false).await.unwrap();
     define(&dev, web, false).await.unwrap();
 
-    let line = wait_for("the service prints its key", LIMIT, async || {
+    let line = wait_for("the service prints its key", MAX_WAIT, async || {
         let output = dev.service_output(v1::ReadServiceOutputRequest { service: "web".into(), ..<_>::default() }).await;
         let mut lines = output.unwrap_or_default().lines.into_iter();
         lines.find(|line| line.stream() == v1::OutputStream::Stdout).ok_or("nothing")
@@ -63,51 +64,53 @@ async fn a12_a13_define_runs_nothing_as_another_user_and_a_service_has_its_own_a
     let line = line.await.text;
     let ["nobody", key, file] = line.split(' ').collect::<Vec<_>>()[..] else { panic!("{line}") };
     assert_eq!(fs::metadata(file).unwrap().mode() & 0o777, 0o400);
-    let itself = with_key(n1, key);
-    itself.put_value("web/a", "1").await.unwrap();
-    assert!(denied(itself.put_value("db/a", "1").await).contains("service:web"));
+    let web_client = with_key(n1, key);
+    web_client.put_value("web/a", "1").await.unwrap();
+    assert!(denied(web_client.put_value("db/a", "1").await).contains("service:web"));
 
     denied(dev.stop_service("system").await);
     denied(dev.drain_node("n1", "").await);
     denied(dev.maintain(<_>::default()).await);
     dev.stop_service("web").await.unwrap();
-    wait_until("the key ends with the service", async || itself.view().await.is_err()).await;
+    wait_until("the key ends with the service", async || web_client.view().await.is_err()).await;
 }
 
 #[tokio::test]
-async fn a15_only_authors_read_the_environment_and_a_redacted_copy_replaces_nothing() {
-    let stage = Stage::default();
-    let cluster = enforced(1, "accounts.dev.may = ['see', 'use', 'define:nobody']").await;
+async fn a15_environment_is_redacted_for_all_but_authors() {
+    let fixture = ServiceFixture::default();
+    let cluster = enforced_cluster(1, "accounts.dev.may = ['see', 'use', 'define:nobody']").await;
     let n1 = cluster.agent("n1");
     let (root, dev) = (root(n1), client(n1, "dev").await);
     for (name, user) in [("db", "daemon"), ("web", "nobody")] {
-        let mut service = service(&stage, name, user, "");
+        let mut service = service(&fixture, name, user, "");
         if let Some(Kind::Program(program)) = &mut service.kind {
             program.environment.insert("PASSWORD".into(), format!("password-of-{name}"));
         }
         define(&root, service, false).await.unwrap();
     }
-    let seen = dev.services().await.unwrap().services;
-    let text = format!("{seen:?}");
+    let listed = dev.services().await.unwrap().services;
+    let text = format!("{listed:?}");
     assert!(text.contains("password-of-web") && !text.contains("password-of-db"), "{text}");
 
-    let db = seen[0].service.clone().unwrap();
+    let db = listed[0].service.clone().unwrap();
     let changed = v1::Service { description: "changed".into(), ..db.clone() };
-    assert!(fails(define(&root, changed, false).await, Reason::ServiceInvalid).contains("hidden by access rules"));
+    assert!(
+        assert_fails(define(&root, changed, false).await, Reason::ServiceInvalid).contains("hidden by access rules")
+    );
     define(&dev, db, true).await.unwrap();
     let text = format!("{:?}", root.services().await.unwrap().services);
     assert!(text.contains("password-of-db") && !text.contains("password-of-web"), "{text}");
 }
 
 #[tokio::test]
-async fn a15_definition_needs_a_right_for_each_service_of_others_that_it_can_move_or_delay() {
+async fn a15_definition_needs_operate_on_each_service_it_affects() {
     let rules = "accounts.keeper.may = ['see', 'operate:own']\n\
                  accounts.team.may = ['see', 'use', 'define:nobody']\n\
                  accounts.trusted.may = ['see', 'use', 'define:nobody', 'operate:db']";
-    let (cluster, stage) = (enforced(1, rules).await, Stage::default());
+    let (cluster, fixture) = (enforced_cluster(1, rules).await, ServiceFixture::default());
     let (n1, db) = (cluster.agent("n1"), || vec!["db".to_owned()]);
-    define(&root(n1), v1::Service { ticket: "shop".into(), ..stage.single("db") }, false).await.unwrap();
-    let own = service(&stage, "own", "nobody", "");
+    define(&root(n1), v1::Service { ticket: "shop".into(), ..fixture.single("db") }, false).await.unwrap();
+    let own = service(&fixture, "own", "nobody", "");
     let placed = |placement| v1::Service { placement: Some(placement), ..own.clone() };
     let (team, trusted) = (client(n1, "team").await, client(n1, "trusted").await);
     for service in [
@@ -123,22 +126,22 @@ async fn a15_definition_needs_a_right_for_each_service_of_others_that_it_can_mov
     define(&root(n1), placed(v1::Placement { with: "db".into(), ..<_>::default() }), false).await.unwrap();
     let file = key_file(n1, "keeper").await;
     let maintain = ["--key-file", &file, "maintenance", "on", "--service=own", "--reason=test"];
-    let refused = cluster.cli(&["n1"]).run(&maintain).await;
-    assert!(refused.stderr.contains("operate:db"), "{refused:?}");
+    let output = cluster.cli(&["n1"]).run(&maintain).await;
+    assert!(output.stderr.contains("operate:db"), "{output:?}");
     define(&team, own, false).await.unwrap();
-    let dependent = v1::Service { requires: vec!["own".into()], ..service(&stage, "second", "nobody", "") };
+    let dependent = v1::Service { requires: vec!["own".into()], ..service(&fixture, "second", "nobody", "") };
     define(&team, dependent, false).await.unwrap();
 }
 
 #[tokio::test]
 async fn a15_participant_needs_operate_to_make_recovery_wait() {
-    let cluster = enforced(1, "accounts.app.may = ['use']\naccounts.ops.may = ['use', 'operate']").await;
+    let cluster = enforced_cluster(1, "accounts.app.may = ['use']\naccounts.ops.may = ['use', 'operate']").await;
     let n1 = cluster.agent("n1");
     let status = async |account, late: v1::LatePolicy, seconds| {
         let deadline = Some(prost_types::Duration { seconds, nanos: 0 });
         let participant = v1::Participant { name: "app".into(), late: late.into(), deadline, ..<_>::default() };
         let message = Some(v1::participate_request::Message::Participant(participant));
-        let headers = [("Host", "localhost"), ("Authorization", &format!("Bearer {}", key(n1, account).await))];
+        let headers = [("Host", "localhost"), ("Authorization", &format!("Bearer {}", new_key(n1, account).await))];
         let request = v1::ParticipateRequest { message }.encode_to_vec();
         grpc_web(n1.api(), "quorate.v1.RecoveryService/Participate", &headers, &request).await.status()
     };
@@ -150,22 +153,22 @@ async fn a15_participant_needs_operate_to_make_recovery_wait() {
 }
 
 #[tokio::test]
-async fn a12_a_node_has_the_last_word_on_users() {
-    let stage = Stage::default();
+async fn a12_node_setting_restricts_service_users() {
+    let fixture = ServiceFixture::default();
     let cluster = form(Plan::new(1).quorate().flags(&["--service-user=nobody"])).await;
     let root = root(cluster.agent("n1"));
-    define(&root, stage.single("system"), false).await.unwrap();
-    define(&root, service(&stage, "web", "nobody", ""), false).await.unwrap();
-    wait_for("only web runs", LIMIT, async || {
+    define(&root, fixture.single("system"), false).await.unwrap();
+    define(&root, service(&fixture, "web", "nobody", ""), false).await.unwrap();
+    wait_for("only web runs", MAX_WAIT, async || {
         let text = format!("{:?}", root.recovery().await);
         if text.contains("access.service_users") && text.contains("state: Ready") { Ok(()) } else { Err(text) }
     })
     .await;
-    assert_eq!(stage.lines(), [""; 0]);
+    assert_eq!(fixture.lines(), [""; 0]);
 }
 
 #[tokio::test]
-async fn the_page_changes_nothing_without_the_right_even_in_the_mode_open() {
+async fn web_page_needs_rights_for_changes_even_in_open_mode() {
     let cluster = form(Plan::new(1).quorate()).await;
     let n1 = cluster.agent("n1");
     apply(n1, RULES).await;
@@ -173,7 +176,7 @@ async fn the_page_changes_nothing_without_the_right_even_in_the_mode_open() {
         Some(v1::control_service_request::Action::Drain(v1::DrainNode { node_name: "n1".into(), ..<_>::default() }));
     let drain = v1::ControlServiceRequest { action }.encode_to_vec();
     for (key, status) in
-        [("x".to_owned(), 16), ("qs.x".to_owned(), 7), (key(n1, "bob").await, 7), (key(n1, "admin").await, 0)]
+        [("x".to_owned(), 16), ("qs.x".to_owned(), 7), (new_key(n1, "bob").await, 7), (new_key(n1, "admin").await, 0)]
     {
         let headers = [("Host", "localhost"), ("Authorization", &format!("Bearer {key}"))];
         let response = grpc_web(n1.http(), "quorate.v1.RecoveryService/ControlService", &headers, &drain).await;

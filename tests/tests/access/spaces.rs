@@ -16,7 +16,7 @@ use quorate_tests::{Plan, services::millis, wait_until, web::grpc_web};
 use crate::support::*;
 
 /// Opens a session, and creates a name, a lock, a barrier and values under `prefix`.
-async fn fill(client: &Client, prefix: &str) -> quorate::Session {
+async fn populate(client: &Client, prefix: &str) -> quorate::Session {
     let session = client.open_session(SessionOptions::new().label(prefix).ttl(Duration::from_secs(60))).await.unwrap();
     let plan = v1::BarrierPlan { parties: Some(v1::barrier_plan::Parties::Count(1)), ..<_>::default() };
     session.enter_barrier(&format!("{prefix}/barrier"), plan).await.unwrap();
@@ -29,33 +29,38 @@ async fn fill(client: &Client, prefix: &str) -> quorate::Session {
 }
 
 #[tokio::test]
-async fn a2_nothing_reveals_what_a_get_refuses() {
-    let cluster = enforced(4, &format!("{RULES}accounts.anonymous.may = ['see']")).await;
+async fn a2_no_list_or_watch_reveals_hidden_paths() {
+    let cluster = enforced_cluster(4, &format!("{RULES}accounts.anonymous.may = ['see']")).await;
     let alice = client(cluster.agent("n1"), "alice").await;
-    let held = fill(&alice, "secret/old").await;
+    let holder = populate(&alice, "secret/old").await;
     for name in ["n2", "n4"] {
         let bob = client(cluster.agent(name), "bob").await;
         let mut names = bob.watch_names(NameWatchOptions::new("")).unwrap();
         let mut values = bob.watch_values(ValueWatchOptions::new("")).unwrap();
         let mut events = bob.watch_events(EventWatchOptions::new()).unwrap();
-        let mut seen = vec![
-            until(&mut names, "Snapshot").await,
-            until(&mut values, "Snapshot").await,
-            until(&mut events, "Coordination").await,
+        let mut watch_texts = vec![
+            read_until(&mut names, "Snapshot").await,
+            read_until(&mut values, "Snapshot").await,
+            read_until(&mut events, "Coordination").await,
         ];
-        fill(&alice, &format!("secret/{name}")).await.close().await.unwrap();
-        let (own, last) = (fill(&bob, &format!("visible/{name}")).await, format!("visible/{name}/last"));
-        seen.extend([until(&mut names, &last).await, until(&mut values, &last).await, until(&mut events, &last).await]);
-        let one = v1::ListValuesRequest { page_size: 1, ..<_>::default() };
-        let one = &one;
-        let page = bob
-            .call(Safety::Idempotent, |a: Attempt| async move { a.values().list_values(a.request(one.clone())).await });
+        populate(&alice, &format!("secret/{name}")).await.close().await.unwrap();
+        let (own_session, last) = (populate(&bob, &format!("visible/{name}")).await, format!("visible/{name}/last"));
+        watch_texts.extend([
+            read_until(&mut names, &last).await,
+            read_until(&mut values, &last).await,
+            read_until(&mut events, &last).await,
+        ]);
+        let page_request = v1::ListValuesRequest { page_size: 1, ..<_>::default() };
+        let page_request = &page_request;
+        let page = bob.call(Safety::Idempotent, |a: Attempt| async move {
+            a.values().list_values(a.request(page_request.clone())).await
+        });
         let page = page.await.unwrap();
         assert_eq!(page.values[0].path, "visible/n2/first", "a page does not end at a hidden path");
         let web =
             grpc_web(cluster.agent(name).http(), "quorate.v1.NameService/ListNames", &[("Host", "localhost")], &[])
                 .await;
-        held.acquire(claim(&format!("common/{name}"))).await.unwrap();
+        holder.acquire(claim(&format!("common/{name}"))).await.unwrap();
         let common = bob.lock(&format!("common/{name}")).await.unwrap();
         assert!(!format!("{common:?}").contains("secret"), "the label of a holder: {common:?}");
         let lists = [
@@ -63,10 +68,10 @@ async fn a2_nothing_reveals_what_a_get_refuses() {
             format!("{:?}", bob.values("sec").await),
             format!("{:?}", bob.barriers("").await),
             format!("{:?}", bob.sessions().await),
-            format!("{:?} {:?}", bob.session(held.id()).await, bob.list_history(<_>::default()).await.unwrap()),
+            format!("{:?} {:?}", bob.session(holder.id()).await, bob.list_history(<_>::default()).await.unwrap()),
             format!("{:?}", v1::ListNamesResponse::decode(&*web.frames[0].1)),
         ];
-        for text in seen.into_iter().map(Result::unwrap).chain(lists) {
+        for text in watch_texts.into_iter().map(Result::unwrap).chain(lists) {
             assert!(text.contains("filtered: true") && !text.contains("secret"), "{text}");
         }
         assert!(!bob.names("visible/").await.unwrap().header.unwrap().filtered);
@@ -95,51 +100,51 @@ async fn a2_nothing_reveals_what_a_get_refuses() {
             denied(bob.lock(path).await);
             denied(bob.leader(path).await);
             denied(bob.barrier(path).await);
-            denied(until(&mut bob.observe_leader(path), "header").await);
-            denied(until(&mut bob.watch_barrier(path), "header").await);
-            denied(own.acquire(claim(path)).await);
-            denied(own.release(path).await);
-            denied(own.bind(path, "").await);
-            denied(own.unbind(path).await);
-            denied(own.campaign(path, "").await);
-            denied(own.resign(path).await);
-            denied(own.leave_barrier(path).await);
-            denied(own.abort_barrier(path, "").await);
+            denied(read_until(&mut bob.observe_leader(path), "header").await);
+            denied(read_until(&mut bob.watch_barrier(path), "header").await);
+            denied(own_session.acquire(claim(path)).await);
+            denied(own_session.release(path).await);
+            denied(own_session.bind(path, "").await);
+            denied(own_session.unbind(path).await);
+            denied(own_session.campaign(path, "").await);
+            denied(own_session.resign(path).await);
+            denied(own_session.leave_barrier(path).await);
+            denied(own_session.abort_barrier(path, "").await);
         }
     }
 }
 
 #[tokio::test]
 async fn a2_open_and_resumed_watches_follow_changes_of_the_rules() {
-    let cluster = enforced(1, RULES).await;
+    let cluster = enforced_cluster(1, RULES).await;
     let n1 = cluster.agent("n1");
-    let (bob, _held) = (client(n1, "bob").await, fill(&root(n1), "secret").await);
+    let (bob, _holder) = (client(n1, "bob").await, populate(&root(n1), "secret").await);
     let (all_names, all_values) = (NameWatchOptions::new(""), ValueWatchOptions::new(""));
     let (mut names, mut values) =
         (bob.watch_names(all_names.clone()).unwrap(), bob.watch_values(all_values.clone()).unwrap());
     let cursors = (names.next().await.unwrap().unwrap().cursor, values.next().await.unwrap().unwrap().cursor);
     apply(n1, &format!("{RULES}spaces.secret.others = 'see'")).await;
     let texts = [
-        until(&mut names, "AccessChanged").await,
-        until(&mut values, "AccessChanged").await,
-        until(&mut bob.watch_names(all_names.cursor(cursors.0)).unwrap(), "AccessChanged").await,
-        until(&mut bob.watch_values(all_values.cursor(cursors.1)).unwrap(), "AccessChanged").await,
+        read_until(&mut names, "AccessChanged").await,
+        read_until(&mut values, "AccessChanged").await,
+        read_until(&mut bob.watch_names(all_names.cursor(cursors.0)).unwrap(), "AccessChanged").await,
+        read_until(&mut bob.watch_values(all_values.cursor(cursors.1)).unwrap(), "AccessChanged").await,
     ];
     assert!(texts.iter().all(|text| text.as_ref().unwrap().contains("secret/last")), "{texts:?}");
     let mut leader = bob.observe_leader("secret/leader");
-    until(&mut leader, "NoLeader").await.unwrap();
+    read_until(&mut leader, "NoLeader").await.unwrap();
     apply(n1, RULES).await;
-    let later = fill(&root(n1), "secret/later").await;
+    let later = populate(&root(n1), "secret/later").await;
     later.campaign("secret/leader", "").await.unwrap();
-    denied(until(&mut leader, "secret").await);
-    for text in [until(&mut names, "AccessChanged").await, until(&mut values, "AccessChanged").await] {
+    denied(read_until(&mut leader, "secret").await);
+    for text in [read_until(&mut names, "AccessChanged").await, read_until(&mut values, "AccessChanged").await] {
         assert!(!text.unwrap().contains("secret"));
     }
 }
 
 #[tokio::test]
-async fn a6_an_agent_that_slept_through_a_change_lets_no_write_pass() {
-    let cluster = enforced(4, RULES).await;
+async fn a6_agent_frozen_during_rule_change_allows_no_write() {
+    let cluster = enforced_cluster(4, RULES).await;
     let (n1, n4) = (cluster.agent("n1"), cluster.agent("n4"));
     let bob = client(n4, "bob").await;
     let session = session(&bob).await;
@@ -156,7 +161,7 @@ async fn a6_an_agent_that_slept_through_a_change_lets_no_write_pass() {
 
 #[tokio::test]
 async fn a6_a_waiter_that_loses_the_space_never_gets_the_lock() {
-    let cluster = enforced(3, RULES).await;
+    let cluster = enforced_cluster(3, RULES).await;
     let (n1, n2) = (cluster.agent("n1"), cluster.agent("n2"));
     let (holder, bob) = (session(&root(n1)).await, session(&client(n2, "bob").await).await);
     let alice = session(&client(n2, "alice").await).await;
@@ -164,12 +169,12 @@ async fn a6_a_waiter_that_loses_the_space_never_gets_the_lock() {
     let waiting = async |count| {
         wait_until("the queue", async || root(n1).lock("new/a").await.unwrap().waiting == count).await;
     };
-    let patient = || v1::LockClaim { no_wait: false, ..claim("new/a") };
+    let waiting_claim = || v1::LockClaim { no_wait: false, ..claim("new/a") };
     let second = async {
         waiting(1).await;
-        alice.acquire(patient()).await
+        alice.acquire(waiting_claim()).await
     };
-    let first = async { denied(bob.acquire(patient()).await) };
+    let first = async { denied(bob.acquire(waiting_claim()).await) };
     let (_, second, ()) = tokio::join!(first, second, async {
         waiting(2).await;
         apply(n1, &format!("{RULES}spaces.new.owner = 'alice'")).await;
@@ -180,19 +185,19 @@ async fn a6_a_waiter_that_loses_the_space_never_gets_the_lock() {
 
 #[tokio::test]
 async fn an_operator_frees_all_reserved_names_only_with_access_to_all_spaces() {
-    let cluster = enforced(1, &format!("{RULES}accounts.carl.may = ['operate']")).await;
+    let cluster = enforced_cluster(1, &format!("{RULES}accounts.carl.may = ['operate']")).await;
     let free = |a: Attempt| async move { a.names().end_reservation(a.request(<_>::default())).await };
     let text = denied(client(cluster.agent("n1"), "carl").await.call(Safety::Idempotent, free).await);
     assert!(text.contains("secret"), "{text}");
 }
 
 #[tokio::test]
-async fn a7_a_holder_keeps_its_lock_until_it_releases_it_or_its_time_is_over() {
-    let cluster = enforced(1, RULES).await;
+async fn a7_holder_without_rights_keeps_lock_until_release_or_expiry() {
+    let cluster = enforced_cluster(1, RULES).await;
     let n1 = cluster.agent("n1");
     let (bob, next) = (client(n1, "bob").await, session(&root(n1)).await);
-    let own = session(&bob).await;
-    own.acquire(claim("db/a")).await.unwrap();
+    let own_session = session(&bob).await;
+    own_session.acquire(claim("db/a")).await.unwrap();
     let hold = |a: Attempt| async move {
         let mut request =
             a.request(v1::HoldLockRequest { claim: Some(claim("db/b")), ttl: millis(4000), ..<_>::default() });
@@ -203,26 +208,26 @@ async fn a7_a_holder_keeps_its_lock_until_it_releases_it_or_its_time_is_over() {
     stream.message().await.unwrap();
 
     apply(n1, "accounts.bob.may = []\nspaces.db.owner = 'root'").await;
-    denied(own.acquire(claim("db/c")).await);
-    let _renewed = bob.resume_session(own.token()).await.unwrap();
-    fails(next.acquire(claim("db/a")).await, Reason::NameHeld);
-    own.release("db/a").await.unwrap();
+    denied(own_session.acquire(claim("db/c")).await);
+    let _renewed = bob.resume_session(own_session.token()).await.unwrap();
+    assert_fails(next.acquire(claim("db/a")).await, Reason::NameHeld);
+    own_session.release("db/a").await.unwrap();
     next.acquire(claim("db/a")).await.unwrap();
 
     let Some(Message::Extended(extended)) = stream.message().await.unwrap().unwrap().message else {
         panic!("the lock is lost")
     };
-    let (promised, begun) = (Duration::try_from(extended.valid_for.unwrap()).unwrap(), Instant::now());
+    let (promised, start) = (Duration::try_from(extended.valid_for.unwrap()).unwrap(), Instant::now());
     apply(n1, "").await;
     wait_until("the session of the removed account runs out", async || next.acquire(claim("db/b")).await.is_ok()).await;
     // The message may have been delayed by part of the interval between two renewals.
-    assert!(begun.elapsed() > promised / 2, "free after {:?} of {promised:?}", begun.elapsed());
+    assert!(start.elapsed() > promised / 2, "free after {:?} of {promised:?}", start.elapsed());
 }
 
 #[tokio::test]
-async fn a8_spaces_survive_restarts_without_quorum_a_damaged_copy_and_a_restore() {
-    let mut cluster = enforced(4, RULES).await;
-    let bob = key(cluster.agent("n1"), "bob").await;
+async fn a8_spaces_survive_restart_damaged_copy_and_restore() {
+    let mut cluster = enforced_cluster(4, RULES).await;
+    let bob = new_key(cluster.agent("n1"), "bob").await;
     root(cluster.agent("n1")).put_value("secret/a", "1").await.unwrap();
     let (backup, uid) = (root(cluster.agent("n1")).backup().await.unwrap(), cluster.quorum("n1").await.cluster_uid);
     let file = cluster.agent("n4").spec().data.join("access.quorate");
@@ -230,14 +235,14 @@ async fn a8_spaces_survive_restarts_without_quorum_a_damaged_copy_and_a_restore(
         String::from_utf8_lossy(&fs::read(&file).unwrap_or_default()).contains(&bob[3..15])
     })
     .await;
-    ["n1", "n2", "n3", "n4"].into_iter().for_each(|name| cluster.agent_mut(name).kill_dash_nine());
+    ["n1", "n2", "n3", "n4"].into_iter().for_each(|name| cluster.agent_mut(name).sigkill());
     cluster.agent_mut("n4").restart();
     denied(with_key(cluster.agent("n4"), &bob).value("secret/a").await);
 
     let newer = Client::new(options(cluster.agent("n4").api()).key("qk.made.meanwhile").rounds(1)).unwrap();
     assert!(matches!(newer.agent().await, Err(quorate::Error::Unavailable { .. })));
 
-    cluster.agent_mut("n4").kill_dash_nine();
+    cluster.agent_mut("n4").sigkill();
     fs::write(&file, "damaged").unwrap();
     cluster.agent_mut("n4").restart();
     root(cluster.agent("n4")).agent().await.unwrap();
@@ -255,7 +260,7 @@ async fn a8_spaces_survive_restarts_without_quorum_a_damaged_copy_and_a_restore(
 
 #[tokio::test]
 async fn a13_an_owner_shares_only_what_is_inside_its_space() {
-    let cluster = enforced(1, RULES).await;
+    let cluster = enforced_cluster(1, RULES).await;
     let (alice, bob) = (client(cluster.agent("n1"), "alice").await, client(cluster.agent("n1"), "bob").await);
     let for_bob = |path: &str| v1::SetSpaceRequest {
         space: Some(v1::Space { path: path.into(), owner: "bob".into(), ..<_>::default() }),
@@ -270,11 +275,11 @@ async fn a13_an_owner_shares_only_what_is_inside_its_space() {
     for _ in 0..99 {
         alice.set_space(for_bob("secret/bob")).await.unwrap();
     }
-    let impatient =
-        Client::new(options(cluster.agent("n1").api()).key(key(cluster.agent("n1"), "alice").await).rounds(1));
+    let no_retry =
+        Client::new(options(cluster.agent("n1").api()).key(new_key(cluster.agent("n1"), "alice").await).rounds(1));
     let mut refusals = String::new();
     for _ in 0..3 {
-        refusals += &format!("{:?}", impatient.as_ref().unwrap().set_space(for_bob("secret/bob")).await);
+        refusals += &format!("{:?}", no_retry.as_ref().unwrap().set_space(for_bob("secret/bob")).await);
     }
     assert!(refusals.contains("changes of spaces per hour"), "{refusals}");
 }
@@ -285,7 +290,7 @@ mod as_root {
 
     #[tokio::test]
     async fn a2_only_root_sees_rules_and_credentials_in_the_history() {
-        let cluster = enforced(1, RULES).await;
+        let cluster = enforced_cluster(1, RULES).await;
         let n1 = cluster.agent("n1");
         root(n1).set_setting("voter_grace", "2m").await.unwrap();
         let history =
@@ -300,8 +305,8 @@ mod as_root {
 }
 
 #[tokio::test]
-async fn range_within_a_hidden_space_does_not_look_empty() {
-    let cluster = enforced(1, RULES).await;
+async fn range_within_hidden_space_is_denied() {
+    let cluster = enforced_cluster(1, RULES).await;
     let bob = client(cluster.agent("n1"), "bob").await;
     let range = |start: &str| quorate::ValueRange::all().start(start).end("secret/z");
     denied(bob.count_values(&range("secret/a"), <_>::default()).await);

@@ -4,7 +4,7 @@ use std::{fmt::Debug, fs, os::unix::fs::PermissionsExt, time::Duration};
 
 use futures_util::StreamExt;
 use quorate::{Client, ClientOptions, Error, Reason, Session, SessionOptions, Watch, v1};
-use quorate_tests::{Agent, Cli, Cluster, LIMIT, Plan, services::PATIENT};
+use quorate_tests::{Agent, Cli, Cluster, MAX_WAIT, Plan, services::LONG_TIMEOUTS};
 use tokio::time::timeout;
 
 pub const RULES: &str = r#"
@@ -17,13 +17,13 @@ spaces.secret.owner = "alice"
 /// A cluster with quorum, whose folders other users can pass through.
 pub async fn form(mut plan: Plan) -> Cluster {
     fs::set_permissions(plan.specs()[0].data.parent().unwrap(), fs::Permissions::from_mode(0o711)).unwrap();
-    let cluster = plan.flags(&PATIENT).start();
+    let cluster = plan.flags(&LONG_TIMEOUTS).start();
     cluster.quorum_all().await;
     cluster
 }
 
 /// Starts a cluster of `size` agents that enforces these rules. Only `n1` to `n3` vote.
-pub async fn enforced(size: usize, rules: &str) -> Cluster {
+pub async fn enforced_cluster(size: usize, rules: &str) -> Cluster {
     let mut plan = Plan::new(size).flags(&[&format!("--bootstrap-expect={}", size.min(3))]);
     plan.specs().iter_mut().skip(3).for_each(|spec| spec.flags.push("--vote=never".into()));
     let cluster = form(plan).await;
@@ -50,7 +50,7 @@ pub async fn apply_at(agent: &Agent, level: &str, rules: &str) {
 }
 
 pub fn options(endpoint: &str) -> ClientOptions {
-    ClientOptions::new([endpoint]).call_timeout(LIMIT).rounds(20)
+    ClientOptions::new([endpoint]).call_timeout(MAX_WAIT).rounds(20)
 }
 
 /// Returns a client that calls as root on the agent's socket.
@@ -58,14 +58,14 @@ pub fn root(agent: &Agent) -> Client {
     Client::new(options(&agent.socket())).unwrap()
 }
 
-pub async fn key(agent: &Agent, account: &str) -> String {
+pub async fn new_key(agent: &Agent, account: &str) -> String {
     root(agent).create_access_key(account, Duration::from_secs(3600)).await.unwrap().secret
 }
 
 /// Writes a new key of an account to a file, and returns its path. Each call for an agent writes the same file.
 pub async fn key_file(agent: &Agent, account: &str) -> String {
     let file = agent.spec().log.with_extension("key");
-    fs::write(&file, key(agent, account).await).unwrap();
+    fs::write(&file, new_key(agent, account).await).unwrap();
     file.display().to_string()
 }
 
@@ -75,11 +75,11 @@ pub fn with_key(agent: &Agent, key: &str) -> Client {
 
 /// A client with a new key of an account.
 pub async fn client(agent: &Agent, account: &str) -> Client {
-    with_key(agent, &key(agent, account).await)
+    with_key(agent, &new_key(agent, account).await)
 }
 
 pub async fn session(client: &Client) -> Session {
-    client.open_session(SessionOptions::new().ttl(LIMIT)).await.unwrap()
+    client.open_session(SessionOptions::new().ttl(MAX_WAIT)).await.unwrap()
 }
 
 pub async fn define(client: &Client, service: v1::Service, prune: bool) -> Result<v1::ApplyServicesResponse, Error> {
@@ -91,7 +91,7 @@ pub fn claim(path: &str) -> v1::LockClaim {
 }
 
 #[track_caller]
-pub fn fails<T: Debug>(result: Result<T, Error>, reason: Reason) -> String {
+pub fn assert_fails<T: Debug>(result: Result<T, Error>, reason: Reason) -> String {
     let error = result.unwrap_err();
     assert_eq!(error.reason(), Some(&reason), "{error}");
     error.to_string()
@@ -99,19 +99,19 @@ pub fn fails<T: Debug>(result: Result<T, Error>, reason: Reason) -> String {
 
 #[track_caller]
 pub fn denied<T: Debug>(result: Result<T, Error>) -> String {
-    fails(result, Reason::AccessDenied)
+    assert_fails(result, Reason::AccessDenied)
 }
 
-/// Returns the messages of a watch as text, up to the first that contains `word`. Fails if the watch ends earlier.
-pub async fn until<T: Debug>(watch: &mut Watch<T>, word: &str) -> Result<String, Error> {
+/// Returns the messages of a watch as text, up to the first that contains `pattern`. Fails if the watch ends earlier.
+pub async fn read_until<T: Debug>(watch: &mut Watch<T>, pattern: &str) -> Result<String, Error> {
     let mut all = String::new();
     let read = async {
-        while !all.contains(word) {
+        while !all.contains(pattern) {
             all += &format!("{:?}\n", watch.next().await.unwrap()?);
         }
         Ok(all.clone())
     };
-    timeout(LIMIT, read).await.unwrap_or_else(|_| panic!("no {word:?} in:\n{all}"))
+    timeout(MAX_WAIT, read).await.unwrap_or_else(|_| panic!("no {pattern:?} in:\n{all}"))
 }
 
 /// Runs a client in a thread of the user `nobody`.

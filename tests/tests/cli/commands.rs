@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use quorate_tests::{Cli, Cluster, LIMIT, Plan, free_address, id_of, wait_for, wait_until};
+use quorate_tests::{Cli, Cluster, MAX_WAIT, Plan, free_address, id_of, wait_for, wait_until};
 use serde_json::{Value, json};
 
 fn names(list: &Value) -> BTreeSet<&str> {
-    list.as_array().unwrap().iter().map(|one| one["node_name"].as_str().unwrap()).collect()
+    list.as_array().unwrap().iter().map(|node| node["node_name"].as_str().unwrap()).collect()
 }
 
 fn incarnation(event: &Value) -> u64 {
@@ -22,7 +22,7 @@ fn ids(events: &[Value]) -> Vec<(u64, &str)> {
 }
 
 #[tokio::test]
-async fn every_question_has_an_answer() {
+async fn status_members_nodes_and_links_describe_the_cluster() {
     let cluster = Cluster::form(3).await;
     let view = cluster.agree_all().await;
     let id = json!({ "incarnation": id_of(&view).0, "controller": id_of(&view).1 });
@@ -49,7 +49,7 @@ async fn every_question_has_an_answer() {
     }
 
     // Two nodes that the third admitted may have no link to each other yet.
-    wait_for("good links of n2 to both", LIMIT, async || {
+    wait_for("good links of n2 to both", MAX_WAIT, async || {
         let links = cluster.cli(&["n2"]).json(&["links"]).await;
         let all = links["links"].as_array().unwrap();
         let is_good = |link: &&Value| {
@@ -69,13 +69,13 @@ async fn an_agent_describes_itself() {
     let (agent, cli) = (cluster.agent("n1"), cluster.cli(&["n1"]));
     // On a busy machine its timers may have been late.
     wait_until("the agent to trust itself", async || cli.json(&["agent"]).await["self_distrust"] == 0).await;
-    let told = cli.json(&["agent"]).await;
-    assert_eq!((&told["node_name"], &told["pid"]), (&"n1".into(), &agent.pid().into()));
-    assert_eq!(told["boot_count"], 1, "{told}");
-    assert_eq!(told["api_address"], agent.spec().api.as_str());
-    assert_eq!(told["http_address"], agent.spec().http.as_str());
-    assert_eq!(told["peer_listen_addresses"][0]["address"], agent.spec().peers[0].1.as_str());
-    assert!(told["uptime_seconds"].as_f64().unwrap() > 0.0);
+    let info = cli.json(&["agent"]).await;
+    assert_eq!((&info["node_name"], &info["pid"]), (&"n1".into(), &agent.pid().into()));
+    assert_eq!(info["boot_count"], 1, "{info}");
+    assert_eq!(info["api_address"], agent.spec().api.as_str());
+    assert_eq!(info["http_address"], agent.spec().http.as_str());
+    assert_eq!(info["peer_listen_addresses"][0]["address"], agent.spec().peers[0].1.as_str());
+    assert!(info["uptime_seconds"].as_f64().unwrap() > 0.0);
     let config = cli.stdout(&["agent", "--config"]).await;
     assert!(config.contains("node_name = \"n1\"") && config.contains("detect_timeout = \"1s\""), "{config}");
     for (args, expected) in [
@@ -108,33 +108,33 @@ async fn events_are_followed_over_a_crash_and_a_return() {
     let history = cli.json_lines(&["events"]).await;
     assert!(history.iter().all(|event| event["kind"] == "view"), "{history:?}");
     let mut follow = cli.follow(&["events", "--follow", "--kind", "view"]);
-    let mut told = Vec::new();
-    while told.len() < history.len() {
-        told.push(follow.next().await);
+    let mut followed = Vec::new();
+    while followed.len() < history.len() {
+        followed.push(follow.next().await);
     }
-    assert_eq!(told, history, "following begins with the history");
+    assert_eq!(followed, history, "following begins with the history");
 
     // The followed agent dies: the command continues at another agent, and reports the death.
     let without = cluster.kill_and_agree("n1").await;
-    told.push(follow.next().await);
-    let last = told.last().unwrap();
+    followed.push(follow.next().await);
+    let last = followed.last().unwrap();
     assert_eq!(incarnation(last), id_of(&without).0, "{last}");
     assert_eq!(last["view"]["transition"]["causes"][0]["kind"], "lost");
     let with = cluster.restart_and_agree("n1").await;
-    while incarnation(told.last().unwrap()) != id_of(&with).0 {
-        told.push(follow.next().await);
+    while incarnation(followed.last().unwrap()) != id_of(&with).0 {
+        followed.push(follow.next().await);
     }
     assert_eq!(follow.interrupt().await, Some(0));
-    assert!(told.iter().all(|event| event["kind"] == "view"), "E1, without a gap: {told:?}");
+    assert!(followed.iter().all(|event| event["kind"] == "view"), "E1, without a gap: {followed:?}");
 
     // The followed events equal the current list, also from any cursor on. (Views of two merged sides have no order
     // among each other, so the events are compared as sets, after a check for duplicates.)
     let listed = cluster.cli(&["n2"]).json_lines(&["events"]).await;
-    assert_eq!(told.len(), listed.len(), "{told:?}");
-    assert_eq!(ids(&told), ids(&listed));
-    let cursor = told[0]["cursor"].as_str().unwrap();
+    assert_eq!(followed.len(), listed.len(), "{followed:?}");
+    assert_eq!(ids(&followed), ids(&listed));
+    let cursor = followed[0]["cursor"].as_str().unwrap();
     let rest = cluster.cli(&["n3"]).json_lines(&["events", "--since", cursor]).await;
-    assert_eq!(ids(&rest), ids(&told[1..]));
+    assert_eq!(ids(&rest), ids(&followed[1..]));
     assert_eq!(cli.json_lines(&["events", "--since", "1h"]).await.len(), listed.len());
 }
 
@@ -168,9 +168,9 @@ async fn membership_is_changed() {
 async fn exit_codes_are_as_documented() {
     let cluster = Cluster::form(1).await;
     let cli = cluster.cli(&["n1"]);
-    let nowhere = Cli::new([free_address("127.0.0.1")]);
+    let unreachable = Cli::new([free_address("127.0.0.1")]);
     for args in [&["status"][..], &["members"], &["nodes"], &["links"], &["events"], &["agent"], &["leave", "--yes"]] {
-        let output = nowhere.run(args).await;
+        let output = unreachable.run(args).await;
         assert_eq!(output.code, 3, "{args:?}: {}", output.stderr);
         assert!(output.stdout.is_empty() && output.stderr.contains("refused"), "{args:?}: {output:?}");
     }
@@ -198,9 +198,9 @@ async fn exit_codes_are_as_documented() {
 
 #[tokio::test]
 async fn completions_need_no_cluster() {
-    let nowhere = Cli::new(["127.0.0.1:1"]);
+    let unreachable = Cli::new(["127.0.0.1:1"]);
     for shell in ["bash", "zsh", "fish"] {
-        let script = nowhere.stdout(&["completions", shell]).await;
+        let script = unreachable.stdout(&["completions", shell]).await;
         assert!(script.contains("quorate") && script.contains("readmit"), "{shell}");
     }
 }

@@ -5,7 +5,7 @@ use std::{fs, os::unix::fs::PermissionsExt};
 use quorate::v1::{self, ReadServiceOutputRequest};
 use quorate_tests::{
     Cluster, Plan, free_port,
-    services::{PATIENT, Stage, apply, recovery},
+    services::{LONG_TIMEOUTS, ServiceFixture, apply, recovery},
     systemd::{Systemd, UnitFile, unit_service},
     wait_until,
 };
@@ -19,14 +19,14 @@ async fn define(cluster: &Cluster, toml: &str) {
 }
 
 fn texts(lines: &str) -> Vec<(String, String, String)> {
-    let word = |line: &Value, key: &str| line[key].as_str().unwrap().to_owned();
+    let field = |line: &Value, key: &str| line[key].as_str().unwrap().to_owned();
     let read = lines.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
-    read.map(|line| (word(&line, "node_name"), word(&line, "stream"), word(&line, "text"))).collect()
+    read.map(|line| (field(&line, "node_name"), field(&line, "stream"), field(&line, "text"))).collect()
 }
 
 #[tokio::test]
-async fn what_a_service_prints_is_read_through_any_agent_wherever_it_ran() {
-    let cluster = Plan::new(3).flags(&PATIENT).form_quorate().await;
+async fn service_output_is_read_through_any_agent() {
+    let cluster = Plan::new(3).flags(&LONG_TIMEOUTS).form_quorate().await;
     let toml = r#"
 [services.talk]
 command = ["/bin/sh", "-c", 'printf "hello\tfrom \033[1m$QUORATE_NODE\n"; echo oops >&2; exec sleep 1000']
@@ -35,16 +35,16 @@ placement = { preferred = ["n1"] }
     define(&cluster, toml).await;
     let cli = cluster.cli(&["n3"]);
     wait_until("two lines", async || cli.stdout(&["service", "logs", "talk"]).await.lines().count() == 2).await;
-    let seen = cluster.agent("n3").client().service_output(request("talk", Vec::new())).await.unwrap();
+    let first_page = cluster.agent("n3").client().service_output(request("talk", Vec::new())).await.unwrap();
 
     cli.stdout(&["service", "move", "talk", "n2", "--wait=60s"]).await;
     // A reader resumes at another agent, and gets the output of another node.
-    let mut after = seen.next;
+    let mut after = first_page.next;
     let mut more = Vec::new();
     while more.len() < 2 {
-        let answer = cluster.agent("n2").client().service_output(request("talk", after)).await.unwrap();
-        after = answer.next;
-        more.extend(answer.lines.into_iter().map(|line| (line.node_name, line.text)));
+        let response = cluster.agent("n2").client().service_output(request("talk", after)).await.unwrap();
+        after = response.next;
+        more.extend(response.lines.into_iter().map(|line| (line.node_name, line.text)));
     }
     more.sort();
     let line = |text: &str| ("n2".to_owned(), text.to_owned());
@@ -53,8 +53,8 @@ placement = { preferred = ["n1"] }
     let all = texts(&cli.stdout(&["service", "logs", "talk/0", "-o", "json"]).await);
     assert_eq!(all.iter().map(|(node, ..)| node.as_str()).collect::<Vec<_>>(), ["n1", "n1", "n2", "n2"], "{all:?}");
     assert!(all.contains(&("n1".to_owned(), "stderr".to_owned(), "oops".to_owned())), "{all:?}");
-    let there = cli.stdout(&["service", "logs", "talk", "--node", "n1"]).await;
-    assert!(there.contains("hello\tfrom \\u{1b}[1mn1") && !there.contains("n2"), "{there}");
+    let from_n1 = cli.stdout(&["service", "logs", "talk", "--node", "n1"]).await;
+    assert!(from_n1.contains("hello\tfrom \\u{1b}[1mn1") && !from_n1.contains("n2"), "{from_n1}");
     assert_eq!(cli.stdout(&["service", "logs", "talk", "-n", "1"]).await.lines().count(), 1);
 
     let unknown = cli.run(&["service", "logs", "tlak"]).await;
@@ -69,21 +69,21 @@ fn request(service: &str, after: Vec<u8>) -> ReadServiceOutputRequest {
 /// Without quorum the status of services is unknown, but their output stays available. It is needed most at that time.
 #[tokio::test]
 async fn output_needs_no_quorum() {
-    let mut cluster = Plan::new(3).flags(&PATIENT).form_quorate().await;
+    let mut cluster = Plan::new(3).flags(&LONG_TIMEOUTS).form_quorate().await;
     define(&cluster, "[services.talk]\ncommand = ['/bin/sh', '-c', 'echo here; exec sleep 1000']\nplacement = { every_member = true }\n").await;
     let cli = cluster.cli(&["n1"]);
     wait_until("a line", async || cli.stdout(&["service", "logs", "talk", "--node", "n1"]).await.contains("here"))
         .await;
     for name in ["n2", "n3"] {
-        cluster.agent_mut(name).kill_dash_nine();
+        cluster.agent_mut(name).sigkill();
     }
     cluster.agree(&["n1"]).await;
     assert!(cli.stdout(&["service", "logs", "talk"]).await.contains("here"));
 }
 
-/// `why` shows what an operator needs next: which check fails and how, and the service's output.
+/// `output` shows what an operator needs next: which check fails and how, and the service's output.
 #[tokio::test]
-async fn why_shows_the_failing_check_and_the_last_lines() {
+async fn why_command_shows_failing_check_and_last_lines() {
     let cluster = Plan::new(1).form_quorate().await;
     let port = free_port("127.0.0.1");
     let toml = format!(
@@ -92,17 +92,20 @@ async fn why_shows_the_failing_check_and_the_last_lines() {
     );
     define(&cluster, &toml).await;
     let cli = cluster.cli(&["n1"]);
-    let fails = format!("its readiness check fails: tcp 127.0.0.1:{port}: cannot connect");
-    for words in [fails.clone(), format!("not ready within 1s: {fails}")] {
-        wait_until(&words, async || cli.run(&["service", "why", "deaf"]).await.stdout.contains(&words)).await;
+    let failure = format!("its readiness check fails: tcp 127.0.0.1:{port}: cannot connect");
+    for expected in [failure.clone(), format!("not ready within 1s: {failure}")] {
+        wait_until(&expected, async || cli.run(&["service", "why", "deaf"]).await.stdout.contains(&expected)).await;
     }
-    let why = cli.run(&["service", "why", "deaf"]).await;
-    assert!(why.stdout.contains("It printed last:") && why.stdout.contains("no such file: deaf.conf"), "{why:?}");
+    let output = cli.run(&["service", "why", "deaf"]).await;
+    assert!(
+        output.stdout.contains("It printed last:") && output.stdout.contains("no such file: deaf.conf"),
+        "{output:?}"
+    );
 }
 
 /// The output of units comes from the journal, through `journalctl`.
 #[tokio::test]
-async fn what_units_print_comes_from_the_journal() {
+async fn unit_output_comes_from_journal() {
     let folder = tempfile::tempdir().unwrap();
     let tool = folder.path().join("journalctl");
     let script = "#!/bin/sh\ncase \"$*\" in *--after-cursor=*) exit 0;; *--unit=good.service*) ;; *) exit 1;; esac\n\
@@ -111,7 +114,7 @@ async fn what_units_print_comes_from_the_journal() {
     fs::write(&tool, script).unwrap();
     fs::set_permissions(&tool, fs::Permissions::from_mode(0o755)).unwrap();
     let systemd = Systemd::start("n1")
-        .with("good.service", UnitFile::running(&Stage::default().script("good", "exec sleep 1000")));
+        .with("good.service", UnitFile::running(&ServiceFixture::default().script("good", "exec sleep 1000")));
     let mut plan = Plan::new(1);
     let path = format!("PATH={}:{}", folder.path().display(), std::env::var("PATH").unwrap());
     plan.specs()[0].launcher = systemd.launcher().into_iter().chain([path]).collect();
@@ -119,12 +122,14 @@ async fn what_units_print_comes_from_the_journal() {
     let n1 = cluster.agent("n1");
     apply(n1, vec![unit_service("good", "good.service")]).await.unwrap();
     wait_until("it to run", async || {
-        recovery(n1).await.is_ok_and(|now| now.instances.iter().any(|one| one.state() == v1::InstanceState::Ready))
+        recovery(n1)
+            .await
+            .is_ok_and(|status| status.instances.iter().any(|instance| instance.state() == v1::InstanceState::Ready))
     })
     .await;
     let text = |lines: Vec<v1::OutputLine>| lines.into_iter().map(|line| line.text).collect::<Vec<_>>();
-    let answer = n1.client().service_output(request("good", Vec::new())).await.unwrap();
-    assert_eq!(text(answer.lines), ["from the journal", "hi\u{fffd}"]);
-    let none = ReadServiceOutputRequest { wait: None, ..request("good", answer.next) };
+    let response = n1.client().service_output(request("good", Vec::new())).await.unwrap();
+    assert_eq!(text(response.lines), ["from the journal", "hi\u{fffd}"]);
+    let none = ReadServiceOutputRequest { wait: None, ..request("good", response.next) };
     assert_eq!(text(n1.client().service_output(none).await.unwrap().lines), [""; 0]);
 }

@@ -4,7 +4,7 @@
 
 mod commands;
 mod guard;
-mod held;
+mod holding;
 mod logs;
 mod once;
 mod services;

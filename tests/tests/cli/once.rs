@@ -45,10 +45,10 @@ async fn failed_job_is_repeated_by_one_waiting_machine() {
     let machines = [(); 3].map(|()| spawn(&cli, &job(&script)));
     wait_for_queue(&cli, 2).await;
     std::fs::write(folder.path().join("fail"), "").unwrap();
-    let ends = futures_util::future::try_join_all(machines).await.unwrap();
-    let mut results: Vec<_> = ends.iter().map(|end| (end.code, end.stdout.as_str())).collect();
+    let outputs = futures_util::future::try_join_all(machines).await.unwrap();
+    let mut results: Vec<_> = outputs.iter().map(|end| (end.code, end.stdout.as_str())).collect();
     results.sort_unstable();
-    assert_eq!(results, [(0, ""), (0, "ran\n"), (7, "")], "{ends:?}");
+    assert_eq!(results, [(0, ""), (0, "ran\n"), (7, "")], "{outputs:?}");
     assert_eq!(cli.stdout(&job(&script)).await, "", "a late machine finds it done");
 }
 
@@ -87,10 +87,10 @@ async fn waiting_machine_queues_again_after_its_session_has_expired() {
 async fn success_is_recorded_after_the_marker_was_rewritten() {
     let (_cluster, cli) = single_node().await;
     let folder = tempfile::tempdir().unwrap();
-    let [began, done] = ["began", "done"].map(|name| folder.path().join(name));
-    let script = format!("touch {}; until [ -e {} ]; do sleep 0.1; done", began.display(), done.display());
+    let [started_file, done] = ["began", "done"].map(|name| folder.path().join(name));
+    let script = format!("touch {}; until [ -e {} ]; do sleep 0.1; done", started_file.display(), done.display());
     let first = spawn(&cli, &job(&script));
-    wait_until("the job runs", async || began.exists()).await;
+    wait_until("the job runs", async || started_file.exists()).await;
     // Rewrite the marker, as a machine that takes over does.
     let due = cli.stdout(&["value", "get", "once/job/.pending"]).await;
     cli.stdout(&["value", "put", "once/job/.pending", due.trim_end()]).await;
@@ -112,11 +112,11 @@ async fn job_named_like_a_marker_does_not_repeat_another_job() {
 async fn success_during_a_pause_of_quorate_is_recorded() {
     let (_cluster, cli) = single_node().await;
     let folder = tempfile::tempdir().unwrap();
-    let [began, done] = ["began", "done"].map(|name| folder.path().join(name));
-    let script = format!("touch {}; until [ -e {} ]; do sleep 0.1; done", began.display(), done.display());
+    let [started_file, done] = ["began", "done"].map(|name| folder.path().join(name));
+    let script = format!("touch {}; until [ -e {} ]; do sleep 0.1; done", started_file.display(), done.display());
     let mut first = cli.start(&job(&script));
     let pid = Pid::from_raw(first.id().unwrap().cast_signed()).unwrap();
-    wait_until("the job runs", async || began.exists()).await;
+    wait_until("the job runs", async || started_file.exists()).await;
     kill_process(pid, Signal::STOP).unwrap();
     std::fs::write(done, "").unwrap();
     let is_free = async || cli.json(&["lock", "once/job/.pending", "--show"]).await["holder_count"] == 0;
@@ -152,8 +152,8 @@ async fn interrupted_job_stays_due_whatever_its_exit_code() {
 async fn misleading_periods_get_warning() {
     let (_cluster, cli) = single_node().await;
     for (period, warns) in [("0s", true), ("1month", true), ("3M", true), ("1year", true), ("27days", false)] {
-        let ran = cli.run(&["once", period, "--every", period, "--", "echo", "ran"]).await;
-        assert_eq!((ran.stdout.as_str(), ran.stderr.starts_with("warning:")), ("ran\n", warns), "{period}");
+        let output = cli.run(&["once", period, "--every", period, "--", "echo", "ran"]).await;
+        assert_eq!((output.stdout.as_str(), output.stderr.starts_with("warning:")), ("ran\n", warns), "{period}");
     }
 }
 
@@ -181,7 +181,7 @@ async fn waiting_machine_takes_over_after_a_restart_of_the_cluster() {
     wait_for_queue(&cli, 0).await;
     let second = spawn(&cli, &job("echo ran"));
     wait_for_queue(&cli, 1).await;
-    cluster.agent_mut("n1").kill_dash_nine();
+    cluster.agent_mut("n1").sigkill();
     cluster.agent_mut("n1").restart();
     let second = second.await.unwrap();
     assert_eq!(second.stdout, "ran\n", "{second:?}");
@@ -259,9 +259,9 @@ async fn lossy_proxy(agent: &str, release: Arc<Notify>) -> Cli {
             };
             let (mut request, mut response) = (Vec::new(), Vec::new());
             while !request.windows(8).any(|bytes| bytes == b"once/job") {
-                let known = request.len();
+                let forwarded = request.len();
                 tokio::select! {
-                    _ = client.read_buf(&mut request) => server.write_all(&request[known..]).await.unwrap(),
+                    _ = client.read_buf(&mut request) => server.write_all(&request[forwarded..]).await.unwrap(),
                     _ = server.read_buf(&mut response) => client.write_all(&std::mem::take(&mut response)).await.unwrap(),
                 }
             }

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use quorate_tests::{Cli, services::PATIENT};
+use quorate_tests::{Cli, services::LONG_TIMEOUTS};
 use serde_json::Value;
 
 use crate::support::{assert_exit, three_nodes};
@@ -47,19 +47,19 @@ async fn apply(cli: &Cli, toml: &str) -> Value {
 
 fn states(list: &Value) -> Vec<(&str, &str)> {
     let services = list["services"].as_array().unwrap();
-    services.iter().map(|one| (one["name"].as_str().unwrap(), one["state"].as_str().unwrap())).collect()
+    services.iter().map(|entry| (entry["name"].as_str().unwrap(), entry["state"].as_str().unwrap())).collect()
 }
 
 /// The nodes where the instances of a service are ready, in their order.
 fn nodes<'a>(recovery: &'a Value, service: &str) -> Vec<&'a str> {
     let instances = recovery["recovery"]["instances"].as_array().unwrap();
-    let ready = instances.iter().filter(|one| one["service"] == service && one["state"] == "ready");
-    ready.map(|one| one["node_name"].as_str().unwrap()).collect()
+    let ready = instances.iter().filter(|entry| entry["service"] == service && entry["state"] == "ready");
+    ready.map(|entry| entry["node_name"].as_str().unwrap()).collect()
 }
 
 #[tokio::test]
-async fn services_are_applied_run_and_are_exported_as_they_are() {
-    let (_cluster, cli) = three_nodes(&PATIENT).await;
+async fn applied_services_run_and_export_unchanged() {
+    let (_cluster, cli) = three_nodes(&LONG_TIMEOUTS).await;
     let applied = apply(&cli, SERVICES).await;
     assert_eq!((&applied["applied"], applied["changes"].as_array().unwrap().len()), (&true.into(), 4), "{applied}");
     assert_eq!(nodes(&applied, "db"), ["n1"], "{applied}");
@@ -68,8 +68,8 @@ async fn services_are_applied_run_and_are_exported_as_they_are() {
 
     let list = cli.json(&["service", "list"]).await;
     assert_eq!(states(&list), [("beacon", "ready"), ("db", "ready"), ("seed", "ready"), ("web", "ready")], "{list}");
-    let why = cli.stdout(&["service", "why", "web"]).await;
-    assert!(why.starts_with("web runs: 2 of 2 instances ready"), "{why}");
+    let explanation = cli.stdout(&["service", "why", "web"]).await;
+    assert!(explanation.starts_with("web runs: 2 of 2 instances ready"), "{explanation}");
     let tree = cli.stdout(&["recovery"]).await;
     assert!(tree.contains("recovered") && tree.contains("level 1") && tree.contains("    web/1"), "{tree}");
 
@@ -99,24 +99,27 @@ async fn services_are_applied_run_and_are_exported_as_they_are() {
 
 #[tokio::test]
 async fn operators_stop_move_drain_and_remove() {
-    let (_cluster, cli) = three_nodes(&PATIENT).await;
+    let (_cluster, cli) = three_nodes(&LONG_TIMEOUTS).await;
     apply(&cli, SERVICES).await;
 
     let stopped = cli.json(&["service", "stop", "db", WAIT]).await;
     assert!(nodes(&stopped, "db").is_empty(), "{stopped}");
-    let why = cli.run(&["service", "why", "web"]).await;
-    assert_eq!(why.code, 10, "{why:?}");
-    assert!(why.stdout.contains("web requires db") && why.stdout.contains("quorate service start db"), "{why:?}");
+    let explanation = cli.run(&["service", "why", "web"]).await;
+    assert_eq!(explanation.code, 10, "{explanation:?}");
+    assert!(
+        explanation.stdout.contains("web requires db") && explanation.stdout.contains("quorate service start db"),
+        "{explanation:?}"
+    );
     assert_eq!(cli.json(&["service", "start", "db", WAIT]).await["action"], "start");
 
     let moved = cli.json(&["service", "move", "db", "n2", WAIT]).await;
     assert_eq!(nodes(&moved, "db"), ["n2"], "{moved}");
     let shifts = cli.json(&["recovery", "what-if", "--drain", "n2"]).await;
-    let of_db = shifts["shifts"].as_array().unwrap().iter().find(|one| one["service"] == "db").unwrap();
+    let of_db = shifts["shifts"].as_array().unwrap().iter().find(|entry| entry["service"] == "db").unwrap();
     assert_eq!(of_db["from_node"], "n2", "{shifts}");
     let drained = cli.json(&["drain", "n2", "--reason", "new disk", WAIT]).await;
-    let left = drained["recovery"]["instances"].as_array().unwrap();
-    assert!(left.iter().all(|one| one["node_name"] != "n2"), "{drained}");
+    let remaining = drained["recovery"]["instances"].as_array().unwrap();
+    assert!(remaining.iter().all(|entry| entry["node_name"] != "n2"), "{drained}");
     assert_exit(cli.run(&["service", "move", "db", "n2"]).await, 5, "");
     cli.json(&["undrain", "n2", WAIT]).await;
 
@@ -132,7 +135,7 @@ async fn operators_stop_move_drain_and_remove() {
 
 #[tokio::test]
 async fn u4_a_wait_succeeds_only_when_services_stay_up() {
-    let (_cluster, cli) = three_nodes(&PATIENT).await;
+    let (_cluster, cli) = three_nodes(&LONG_TIMEOUTS).await;
     apply(&cli, SERVICES).await;
     let folder = tempfile::tempdir().unwrap();
     let (path, bad) = (folder.path().join("bad.toml"), folder.path().join("bad"));
@@ -154,7 +157,7 @@ async fn u4_a_wait_succeeds_only_when_services_stay_up() {
 
 #[tokio::test]
 async fn recovery_is_watched_over_a_crash() {
-    let (mut cluster, cli) = three_nodes(&PATIENT).await;
+    let (mut cluster, cli) = three_nodes(&LONG_TIMEOUTS).await;
     apply(&cli, SERVICES).await;
     let mut watch = cli.follow(&["recovery", "--watch"]);
     let first = watch.next().await;
@@ -165,8 +168,8 @@ async fn recovery_is_watched_over_a_crash() {
     let last = loop {
         let now = watch.next().await;
         let recovery = &now["recovery"];
-        let begun_anew = recovery["epoch"].as_u64().is_some_and(|now| now > epoch);
-        if begun_anew && recovery["stage"] == "recovered" && !nodes(&now, "db").is_empty() {
+        let is_new_epoch = recovery["epoch"].as_u64().is_some_and(|now| now > epoch);
+        if is_new_epoch && recovery["stage"] == "recovered" && !nodes(&now, "db").is_empty() {
             break now;
         }
     };
@@ -179,7 +182,7 @@ async fn recovery_is_watched_over_a_crash() {
 /// response.
 #[tokio::test]
 async fn many_large_definitions_are_applied_at_once_and_listed() {
-    let (_cluster, cli) = three_nodes(&PATIENT).await;
+    let (_cluster, cli) = three_nodes(&LONG_TIMEOUTS).await;
     let folder = tempfile::tempdir().unwrap();
     let text = "x".repeat(5000);
     for round in 0..5 {

@@ -1,21 +1,21 @@
 //! Tests of `quorate status` on unhealthy clusters.
 
-use quorate_tests::{Cli, LIMIT, Plan, free_address, services::PATIENT, wait_for};
+use quorate_tests::{Cli, MAX_WAIT, Plan, free_address, services::LONG_TIMEOUTS, wait_for};
 use serde_json::Value;
 
 /// The old majority comes back after the cluster was formed anew without it: both have quorum.
 #[tokio::test]
-async fn two_clusters_of_one_name_are_told_apart() {
-    let mut cluster = Plan::new(3).flags(&PATIENT).form_quorate().await;
+async fn status_detects_two_clusters_with_one_name() {
+    let mut cluster = Plan::new(3).flags(&LONG_TIMEOUTS).form_quorate().await;
     let uid = cluster.quorum("n1").await.cluster_uid;
     for name in ["n2", "n3"] {
-        cluster.agent_mut(name).kill_dash_nine();
+        cluster.agent_mut(name).sigkill();
     }
-    cluster.minority("n1").await;
+    cluster.wait_for_minority("n1").await;
     cluster.cli(&["n1"]).stdout(&["force-new-cluster", "--cluster-uid", &uid]).await;
     // The old majority would stop if it found n1 at a known address.
     let forced = cluster.agent_mut("n1");
-    forced.kill_dash_nine();
+    forced.sigkill();
     forced.spec_mut().peers[0].1 = free_address("127.0.0.1");
     forced.restart();
     cluster.quorum_of(&["n1"]).await;
@@ -25,11 +25,11 @@ async fn two_clusters_of_one_name_are_told_apart() {
     cluster.quorum_of(&["n2", "n3"]).await;
 
     let cli = cluster.cli(&["n2", "n1", "n3"]);
-    let status = wait_for("a status of both clusters", LIMIT, async || {
+    let status = wait_for("a status of both clusters", MAX_WAIT, async || {
         let output = cli.run(&["status", "--check", "-o", "json"]).await;
-        let status: Value = serde_json::from_str(&output.stdout).map_err(|why| format!("{why}: {output:?}"))?;
-        let tells = output.code == 11 && status["problems"][0]["kind"] == "two_clusters";
-        if tells { Ok(status) } else { Err(format!("{output:?}")) }
+        let status: Value = serde_json::from_str(&output.stdout).map_err(|error| format!("{error}: {output:?}"))?;
+        let is_reported = output.code == 11 && status["problems"][0]["kind"] == "two_clusters";
+        if is_reported { Ok(status) } else { Err(format!("{output:?}")) }
     })
     .await;
     assert_eq!(status["answered_by"], "n1", "its epoch is the higher one: {status}");
@@ -46,7 +46,7 @@ async fn an_endpoint_that_does_not_answer_is_unknown() {
     let cluster = Plan::new(1).form_quorate().await;
     let dead = free_address("127.0.0.1");
     let cli = Cli::new([dead.as_str(), cluster.agent("n1").api()]);
-    let text = wait_for("a good status", LIMIT, async || match cli.run(&["status", "--check"]).await {
+    let text = wait_for("a good status", MAX_WAIT, async || match cli.run(&["status", "--check"]).await {
         output if output.code == 0 => Ok(output.stdout),
         output => Err(format!("{output:?}")),
     })
@@ -69,5 +69,5 @@ async fn top_ends_when_q_is_typed() {
     let (mut keys, mut screen) = (top.stdin.take().unwrap(), BufReader::new(top.stdout.take().unwrap()).lines());
     while !screen.next_line().await.unwrap().unwrap().contains("q or Ctrl-C") {}
     keys.write_all(b"q").await.unwrap();
-    assert!(tokio::time::timeout(LIMIT, top.wait()).await.unwrap().unwrap().success());
+    assert!(tokio::time::timeout(MAX_WAIT, top.wait()).await.unwrap().unwrap().success());
 }

@@ -13,12 +13,12 @@ async fn an_operator_frees_a_lock_whose_program_is_stuck() {
     let names = cli.stdout(&["names"]).await;
     assert!(names.contains("nightly"), "{names}");
 
-    let unasked = cli.run(&["free", "job"]).await;
-    assert_eq!(unasked.code, 2, "there is nobody to ask");
+    let unconfirmed = cli.run(&["free", "job"]).await;
+    assert_eq!(unconfirmed.code, 2, "there is nobody to ask");
     let freed = cli.json(&["free", "job", "--yes"]).await;
     assert_eq!(freed["ended_session_ids"].as_array().map(Vec::len), Some(1), "{freed}");
     // The holder is notified, and stops its command, before another client can get the lock.
-    assert!(freed["reserved_seconds"].as_f64().is_some_and(|left| left > 0.0 && left <= 31.0), "{freed}");
+    assert!(freed["reserved_seconds"].as_f64().is_some_and(|seconds| seconds > 0.0 && seconds <= 31.0), "{freed}");
     assert_eq!(stuck.wait().await.unwrap().code(), Some(9));
     let shown = cli.stdout(&["lock", "job", "--show"]).await;
     assert!(shown.contains("reserved"), "{shown}");
@@ -31,19 +31,19 @@ async fn an_operator_frees_a_lock_whose_program_is_stuck() {
 }
 
 #[tokio::test]
-async fn an_operator_frees_what_is_reserved_after_a_full_restart() {
+async fn operator_frees_reserved_names_after_full_restart() {
     let (mut cluster, cli) = three_nodes(&[]).await;
     let mut holder = cli.start(&["lock", "job", "--ttl", "5m", "--", "sleep", "600"]);
     wait_until("the lock is held", async || self::holder(&cli.json(&["lock", "job", "--show"]).await).is_some()).await;
     let names = ["n1", "n2", "n3"];
-    names.iter().for_each(|name| cluster.agent_mut(name).kill_dash_nine());
+    names.iter().for_each(|name| cluster.agent_mut(name).sigkill());
     holder.kill().await.unwrap();
     names.iter().for_each(|name| cluster.agent_mut(name).restart());
     cluster.quorum_all().await;
 
     assert_exit(cli.run(&["lock", "other", "--no-wait", "--", "true"]).await, 8, "");
-    let left = cli.json(&["names"]).await["all_reserved_seconds"].as_f64();
-    assert!(left.is_some_and(|left| left > 60.0), "{left:?}");
+    let seconds = cli.json(&["names"]).await["all_reserved_seconds"].as_f64();
+    assert!(seconds.is_some_and(|seconds| seconds > 60.0), "{seconds:?}");
     let status = cli.stdout(&["status"]).await;
     assert!(status.contains("quorate free --all-reserved"), "{status}");
     cli.stdout(&["free", "--all-reserved", "--yes"]).await;

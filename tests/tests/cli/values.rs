@@ -6,46 +6,46 @@ use quorate_tests::{Plan, agent_program, wait_until};
 
 use crate::support::{assert_exit, single_node};
 
-fn words(line: &str) -> Vec<&str> {
+fn split_args(line: &str) -> Vec<&str> {
     line.split(' ').collect()
 }
 
 #[tokio::test]
 async fn ranges_are_deleted_and_stay_readable_at_older_revision() {
     let (_cluster, cli) = single_node().await;
-    let old = cli.json(&words("value txn --put a/1=x --put a/2=x --put a/3=x --put b=x")).await["revision"].take();
+    let old = cli.json(&split_args("value txn --put a/1=x --put a/2=x --put a/3=x --put b=x")).await["revision"].take();
     for (refused, code) in [("b --if-revision 99", 5), ("--prefix ", 2), ("--prefix a/ --end ", 2), ("b --end c", 2)] {
-        assert_eq!(cli.run(&words(&format!("value delete {refused}"))).await.code, code, "{refused}");
+        assert_eq!(cli.run(&split_args(&format!("value delete {refused}"))).await.code, code, "{refused}");
     }
-    assert_eq!(cli.json(&words("value delete --prefix a/ --start a/2")).await["changed"], 2);
-    assert_eq!(cli.stdout(&words("value list --paths-only")).await, "a/1\nb\n");
-    assert_eq!(cli.stdout(&words(&format!("value count --end a/3 --revision {old}"))).await, "2\n");
-    assert_eq!(cli.stdout(&words(&format!("value get a/3 --revision {old}"))).await, "x");
-    assert_eq!(cli.json(&words(&format!("value delete b --if-revision {old}"))).await["changed"], 1);
-    assert_eq!(cli.json(&words("value delete --all")).await["changed"], 1);
+    assert_eq!(cli.json(&split_args("value delete --prefix a/ --start a/2")).await["changed"], 2);
+    assert_eq!(cli.stdout(&split_args("value list --paths-only")).await, "a/1\nb\n");
+    assert_eq!(cli.stdout(&split_args(&format!("value count --end a/3 --revision {old}"))).await, "2\n");
+    assert_eq!(cli.stdout(&split_args(&format!("value get a/3 --revision {old}"))).await, "x");
+    assert_eq!(cli.json(&split_args(&format!("value delete b --if-revision {old}"))).await["changed"], 1);
+    assert_eq!(cli.json(&split_args("value delete --all")).await["changed"], 1);
 }
 
 #[tokio::test]
 async fn values_end_with_their_lease() {
     let (_cluster, cli) = single_node().await;
-    let lease: u64 = cli.stdout(&words("value lease grant 10m")).await.trim().parse().unwrap();
-    cli.stdout(&words(&format!("value put a x --lease {lease}"))).await;
-    cli.stdout(&words(&format!("value txn --put b=x --lease {lease}"))).await;
-    cli.stdout(&words("value put c x --ttl 1s")).await;
-    assert_eq!(cli.json(&words(&format!("value lease renew {lease}"))).await["ttl_seconds"], 600.0);
-    assert_eq!(cli.json(&words(&format!("value lease revoke {lease}"))).await["changed"], 2);
-    assert_eq!(cli.run(&words(&format!("value lease show {lease}"))).await.code, 4);
-    wait_until("the value expires", async || cli.stdout(&words("value count")).await == "0\n").await;
+    let lease: u64 = cli.stdout(&split_args("value lease grant 10m")).await.trim().parse().unwrap();
+    cli.stdout(&split_args(&format!("value put a x --lease {lease}"))).await;
+    cli.stdout(&split_args(&format!("value txn --put b=x --lease {lease}"))).await;
+    cli.stdout(&split_args("value put c x --ttl 1s")).await;
+    assert_eq!(cli.json(&split_args(&format!("value lease renew {lease}"))).await["ttl_seconds"], 600.0);
+    assert_eq!(cli.json(&split_args(&format!("value lease revoke {lease}"))).await["changed"], 2);
+    assert_eq!(cli.run(&split_args(&format!("value lease show {lease}"))).await.code, 4);
+    wait_until("the value expires", async || cli.stdout(&split_args("value count")).await == "0\n").await;
 }
 
 #[tokio::test]
 async fn watch_of_one_path_starts_after_revision_or_cursor() {
     let (_cluster, cli) = single_node().await;
-    let old = cli.json(&words("value put a 1")).await["revision"].take();
+    let old = cli.json(&split_args("value put a 1")).await["revision"].take();
     for change in ["value put ab 1", "value put a 2", "value delete a"] {
-        cli.stdout(&words(change)).await;
+        cli.stdout(&split_args(change)).await;
     }
-    let put = cli.follow(&words(&format!("value watch a --exact --previous --after-revision {old}"))).next().await;
+    let put = cli.follow(&split_args(&format!("value watch a --exact --previous --after-revision {old}"))).next().await;
     assert!(put["value"]["value"] == "2" && put["previous"]["value"] == "1", "{put}");
     let next = cli.follow(&["value", "watch", "a", "--cursor", put["cursor"].as_str().unwrap()]).next().await;
     assert_eq!(next["event"], "deleted");
@@ -55,12 +55,12 @@ async fn watch_of_one_path_starts_after_revision_or_cursor() {
 async fn local_read_works_without_quorum() {
     let mut cluster = Plan::new(3).form_quorate().await;
     let cli = cluster.cli(&["n1"]);
-    cli.stdout(&words("value put a 1")).await;
-    wait_until("n1 has it", async || cli.run(&words("value get a --local")).await.code == 0).await;
-    cluster.agent_mut("n2").kill_dash_nine();
-    cluster.agent_mut("n3").kill_dash_nine();
-    wait_until("quorum is lost", async || cli.run(&words("value get a --timeout 1s")).await.code != 0).await;
-    assert_eq!(cli.stdout(&words("value get a --local")).await, "1");
+    cli.stdout(&split_args("value put a 1")).await;
+    wait_until("n1 has it", async || cli.run(&split_args("value get a --local")).await.code == 0).await;
+    cluster.agent_mut("n2").sigkill();
+    cluster.agent_mut("n3").sigkill();
+    wait_until("quorum is lost", async || cli.run(&split_args("value get a --timeout 1s")).await.code != 0).await;
+    assert_eq!(cli.stdout(&split_args("value get a --local")).await, "1");
 }
 
 #[tokio::test]
@@ -74,10 +74,10 @@ async fn import_restores_export_exactly_and_writes_nothing_of_cut_file() {
         cli.stdout(&["value", "put", path, "--file", &bytes]).await;
     }
     assert_eq!(cli.json(&["value", "export", "--file", &export]).await["value_count"], 3);
-    cli.stdout(&words("value delete --all")).await;
+    cli.stdout(&split_args("value delete --all")).await;
     fs::write(&cut, fs::read_to_string(&export).unwrap().trim_end().rsplit_once('\n').unwrap().0).unwrap();
     assert_exit(cli.run(&["value", "import", &cut]).await, 2, "cut short");
-    assert_eq!(cli.stdout(&words("value count")).await, "0\n");
+    assert_eq!(cli.stdout(&split_args("value count")).await, "0\n");
     assert_eq!(cli.stdout(&["value", "import", &export]).await, "3 values imported\n");
     assert!(cli.start(&["value", "get", "ü/c d"]).wait_with_output().await.unwrap().stdout == content);
 }
@@ -89,7 +89,7 @@ async fn nested_command_is_fenced_by_each_grant() {
     let nested = async |script: &str| {
         // With this time to live, no keep-alive tells a holder of its loss before the script ends.
         let line = "lock outer --ttl 1h -- Q elect middle --ttl 1h -- Q bind inner x --ttl 1h -- sh -c";
-        let args = words(line).into_iter().chain([script, "Q"]).map(|word| if word == "Q" { &program } else { word });
+        let args = split_args(line).into_iter().chain([script, "Q"]).map(|arg| if arg == "Q" { &program } else { arg });
         cli.run(&args.collect::<Vec<_>>()).await
     };
     let held = nested("$0 value put a 1 --fenced").await;
@@ -103,12 +103,12 @@ async fn nested_command_is_fenced_by_each_grant() {
 #[tokio::test]
 async fn bounds_without_prefix_need_all() {
     let (_cluster, cli) = single_node().await;
-    cli.stdout(&words("value txn --put a=x --put z=x")).await;
+    cli.stdout(&split_args("value txn --put a=x --put z=x")).await;
     for bound in ["--start", "--end"] {
         assert_eq!(cli.run(&["value", "delete", "--prefix", "", bound, "m"]).await.code, 2);
     }
-    cli.stdout(&words("value delete --all --end m")).await;
-    assert_eq!(cli.stdout(&words("value list --paths-only")).await, "z\n");
+    cli.stdout(&split_args("value delete --all --end m")).await;
+    assert_eq!(cli.stdout(&split_args("value list --paths-only")).await, "z\n");
 }
 
 #[tokio::test]
@@ -131,8 +131,12 @@ async fn force_replaces_only_regular_files() {
     for (name, code) in [("link", 2), ("dangling", 2), ("pipe", 2), ("file", 0)] {
         let path = folder.path().join(name);
         for command in ["backup --force", "value export --force --file"] {
-            let ran = cli.run(&[words(command), vec![path.to_str().unwrap()]].concat()).await;
-            assert_eq!((ran.code, path.symlink_metadata().unwrap().is_file()), (code, code == 0), "{name}: {ran:?}");
+            let output = cli.run(&[split_args(command), vec![path.to_str().unwrap()]].concat()).await;
+            assert_eq!(
+                (output.code, path.symlink_metadata().unwrap().is_file()),
+                (code, code == 0),
+                "{name}: {output:?}"
+            );
         }
     }
 }
@@ -140,19 +144,19 @@ async fn force_replaces_only_regular_files() {
 #[tokio::test]
 async fn grant_of_another_cluster_with_the_same_name_is_no_fence() {
     let ((_first, first), (_second, second)) = tokio::join!(single_node(), single_node());
-    let foreign = first.stdout(&words("lock x -- printenv QUORATE_HELD")).await;
+    let foreign = first.stdout(&split_args("lock x -- printenv QUORATE_HELD")).await;
     for (held, code) in [("$0", 2), ("$0\n$QUORATE_HELD", 0)] {
         let script = format!("QUORATE_TOKEN= QUORATE_HELD=\"{held}\" /proc/$PPID/exe value put a 1 --fenced");
-        let ran = second.run(&["lock", "x", "--", "sh", "-c", &script, foreign.trim()]).await;
-        assert_eq!(ran.code, code, "{ran:?}");
+        let output = second.run(&["lock", "x", "--", "sh", "-c", &script, foreign.trim()]).await;
+        assert_eq!(output.code, code, "{output:?}");
     }
 }
 
 #[tokio::test]
 async fn revision_zero_is_not_read_as_the_current_one() {
     let (_cluster, cli) = single_node().await;
-    cli.stdout(&words("value put a 1")).await;
-    assert_eq!(cli.run(&words("value get a --revision 0")).await.code, 2);
+    cli.stdout(&split_args("value put a 1")).await;
+    assert_eq!(cli.run(&split_args("value get a --revision 0")).await.code, 2);
 }
 
 #[tokio::test]
@@ -163,28 +167,28 @@ async fn c1_local_failures_of_restores_and_imports_name_their_cause() {
         ("$Q backup - | TMPDIR=/missing $Q restore - --yes", "/missing (TMPDIR)"),
         ("$Q value export - | TMPDIR=/missing $Q value import -", "/missing (TMPDIR)"),
     ] {
-        let ran = cli.run(&["lock", "x", "--", "sh", "-c", &format!("Q=/proc/$PPID/exe; {script}")]).await;
-        assert!(ran.code != 0 && ran.stderr.contains(cause), "{ran:?}");
+        let output = cli.run(&["lock", "x", "--", "sh", "-c", &format!("Q=/proc/$PPID/exe; {script}")]).await;
+        assert!(output.code != 0 && output.stderr.contains(cause), "{output:?}");
     }
 }
 
 #[tokio::test]
-async fn watch_without_an_agent_says_so() {
+async fn watch_without_agent_warns() {
     use tokio::io::{AsyncBufReadExt, BufReader};
     let (mut cluster, cli) = single_node().await;
-    cluster.agent_mut("n1").kill_dash_nine();
-    let mut watch = cli.start(&words("value watch"));
+    cluster.agent_mut("n1").sigkill();
+    let mut watch = cli.start(&split_args("value watch"));
     let mut lines = BufReader::new(watch.stderr.take().unwrap()).lines();
-    let line = tokio::time::timeout(quorate_tests::LIMIT, lines.next_line()).await.unwrap().unwrap().unwrap();
+    let line = tokio::time::timeout(quorate_tests::MAX_WAIT, lines.next_line()).await.unwrap().unwrap().unwrap();
     assert!(line.contains("has no agent"), "{line}");
 }
 
 #[tokio::test]
 async fn confirmed_read_after_a_restart_gives_no_warning() {
-    let mut cluster = Plan::new(1).flags(&quorate_tests::services::PATIENT).form_quorate().await;
-    cluster.agent_mut("n1").kill_dash_nine();
+    let mut cluster = Plan::new(1).flags(&quorate_tests::services::LONG_TIMEOUTS).form_quorate().await;
+    cluster.agent_mut("n1").sigkill();
     cluster.agent_mut("n1").restart();
     let cli = cluster.cli(&["n1"]);
-    wait_until("a write", async || cli.run(&words("value put a 1")).await.code == 0).await;
-    assert_eq!(cli.run(&words("value get a")).await.stderr, "");
+    wait_until("a write", async || cli.run(&split_args("value put a 1")).await.code == 0).await;
+    assert_eq!(cli.run(&split_args("value get a")).await.stderr, "");
 }

@@ -53,9 +53,9 @@ async fn serve(socket: TcpStream, fenced: bool, counter: Arc<Mutex<Counter>>) {
     let (reader, mut writer) = socket.into_split();
     let mut lines = BufReader::new(reader).lines();
     while let Ok(Some(line)) = lines.next_line().await {
-        let answer = {
+        let response = {
             let mut counter = counter.lock().unwrap();
-            let numbers: Vec<u64> = line.split(' ').skip(1).map(|word| word.parse().unwrap()).collect();
+            let numbers: Vec<u64> = line.split(' ').skip(1).map(|field| field.parse().unwrap()).collect();
             match numbers[..] {
                 [epoch, count, _] if fenced && (epoch, count) < counter.token => {
                     counter.refused += 1;
@@ -70,7 +70,7 @@ async fn serve(socket: TcpStream, fenced: bool, counter: Arc<Mutex<Counter>>) {
                 _ => format!("{}\n", counter.value),
             }
         };
-        if writer.write_all(answer.as_bytes()).await.is_err() {
+        if writer.write_all(response.as_bytes()).await.is_err() {
             return;
         }
     }
@@ -80,20 +80,20 @@ async fn serve(socket: TcpStream, fenced: bool, counter: Arc<Mutex<Counter>>) {
 struct Holder {
     quorate: Child,
     /// File that appears after the read. It holds the process group, and the id of the guard process.
-    read: PathBuf,
+    read_file: PathBuf,
     /// File that allows the write.
-    go: PathBuf,
+    go_file: PathBuf,
     /// File that appears after the write.
-    written: PathBuf,
+    written_file: PathBuf,
 }
 
 impl Holder {
     fn start(cli: &Cli, folder: &Path, name: &str, stores: [&Store; 2]) -> Self {
-        let file = |what: &str| folder.join(format!("{name}-{what}"));
+        let file = |suffix: &str| folder.join(format!("{name}-{suffix}"));
         let (read, go, written) = (file("read"), file("go"), file("written"));
-        let [fenced, trusting] = stores.map(|store| store.port);
+        let [fenced, unfenced] = stores.map(|store| store.port);
         let script = format!(
-            "exec 3<>/dev/tcp/127.0.0.1/{fenced} 4<>/dev/tcp/127.0.0.1/{trusting}
+            "exec 3<>/dev/tcp/127.0.0.1/{fenced} 4<>/dev/tcp/127.0.0.1/{unfenced}
              echo get >&3; read -r a <&3; echo get >&4; read -r b <&4
              echo $$ $PPID >{read}.new; mv {read}.new {read}
              until [ -e {go} ]; do sleep 0.02; done
@@ -105,11 +105,11 @@ impl Holder {
             written = written.display(),
         );
         let quorate = cli.start(&["lock", "counter", "--ttl", "5s", "--", "bash", "-c", &script]);
-        Self { quorate, read, go, written }
+        Self { quorate, read_file: read, go_file: go, written_file: written }
     }
 
-    async fn has_read(&self) {
-        wait_until("it has read", async || self.read.exists()).await;
+    async fn wait_for_read(&self) {
+        wait_until("it has read", async || self.read_file.exists()).await;
     }
 
     /// Pauses all its processes, like a paused machine. A running guard would kill the command in time.
@@ -122,9 +122,9 @@ impl Holder {
     /// Resumes the command, and lets it write. The processes that supervise its lock stay paused, or they would end the
     /// command first.
     async fn write(&self) {
-        fs::write(&self.go, "").unwrap();
+        fs::write(&self.go_file, "").unwrap();
         kill_process_group(self.group(), Signal::CONT).unwrap();
-        wait_until("it has written", async || self.written.exists()).await;
+        wait_until("it has written", async || self.written_file.exists()).await;
     }
 
     fn pid(&self) -> Pid {
@@ -140,25 +140,25 @@ impl Holder {
     }
 
     fn reported_id(&self, index: usize) -> Pid {
-        let text = fs::read_to_string(&self.read).unwrap();
+        let text = fs::read_to_string(&self.read_file).unwrap();
         Pid::from_raw(text.split_whitespace().nth(index).unwrap().parse().unwrap()).unwrap()
     }
 }
 
 #[tokio::test]
-async fn s1_a_store_that_looks_at_tokens_loses_nothing() {
+async fn s1_store_that_checks_tokens_loses_no_write() {
     let cluster = Plan::new(3).form_quorate().await;
     let cli = cluster.cli(&["n1", "n2", "n3"]);
     let folder = tempfile::tempdir().unwrap();
-    let (fenced, trusting) = (Store::start(true).await, Store::start(false).await);
+    let (fenced, unfenced) = (Store::start(true).await, Store::start(false).await);
     for round in 0..ROUNDS {
-        let start = |who: &str| Holder::start(&cli, folder.path(), &format!("{round}-{who}"), [&fenced, &trusting]);
+        let start = |name: &str| Holder::start(&cli, folder.path(), &format!("{round}-{name}"), [&fenced, &unfenced]);
         let mut slow = start("slow");
-        slow.has_read().await;
+        slow.wait_for_read().await;
         slow.stop();
         // The paused holder's session soon expires, and the next holder gets the lock.
         let mut quick = start("quick");
-        quick.has_read().await;
+        quick.wait_for_read().await;
         quick.write().await;
         assert!(quick.quorate.wait().await.unwrap().success());
         slow.write().await;
@@ -166,11 +166,11 @@ async fn s1_a_store_that_looks_at_tokens_loses_nothing() {
         kill_process(slow.pid(), Signal::CONT).unwrap();
         let _ = slow.quorate.wait().await;
     }
-    let (fenced, trusting) = (fenced.counter.lock().unwrap(), trusting.counter.lock().unwrap());
-    println!("with tokens {fenced:?}; without {trusting:?}");
+    let (fenced, unfenced) = (fenced.counter.lock().unwrap(), unfenced.counter.lock().unwrap());
+    println!("with tokens {fenced:?}; without {unfenced:?}");
     let rounds = ROUNDS as u64;
     assert_eq!((fenced.value, fenced.acknowledged), (rounds, rounds), "nothing that was acknowledged is lost");
     assert_eq!(fenced.refused, rounds, "whoever came too late was told so");
-    assert_eq!(trusting.acknowledged, 2 * rounds);
-    assert_eq!(trusting.value, rounds, "half of what was acknowledged is lost");
+    assert_eq!(unfenced.acknowledged, 2 * rounds);
+    assert_eq!(unfenced.value, rounds, "half of what was acknowledged is lost");
 }

@@ -13,7 +13,7 @@ use quorate_proto::v1::{
     name_service_client::NameServiceClient, observe_leader_response, session_service_client::SessionServiceClient,
     watch_names_response::Message,
 };
-use quorate_tests::{Agent, LIMIT, Plan, lock_claim, next_message, wait_for, wait_until};
+use quorate_tests::{Agent, MAX_WAIT, Plan, lock_claim, next_message, wait_for, wait_until};
 use tokio::{sync::mpsc, time::timeout};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Status, Streaming};
@@ -35,8 +35,8 @@ async fn open(agent: &Agent, ttl: i64) -> OpenSessionResponse {
 
 async fn acquire(agent: &Agent, session: &str, path: &str) -> Result<(u64, u64), Status> {
     let request = AcquireLockRequest { session: session.into(), claim: Some(lock_claim(path)), ..<_>::default() };
-    let answer = timeout(LIMIT, async { LockServiceClient::new(agent.channel()).acquire_lock(request).await });
-    let token = answer.await.expect("an answer in time")?.into_inner().token.unwrap();
+    let response = timeout(MAX_WAIT, async { LockServiceClient::new(agent.channel()).acquire_lock(request).await });
+    let token = response.await.expect("an answer in time")?.into_inner().token.unwrap();
     Ok((token.epoch, token.counter))
 }
 
@@ -54,20 +54,20 @@ async fn latest_lock(agent: &Agent, path: &str) -> GetLockResponse {
 
 /// Keeps a session alive for as long as the sender lives.
 async fn keep_alive(agent: &Agent, session: &str) -> mpsc::Sender<KeepAliveRequest> {
-    let (sender, signs) = mpsc::channel(4);
+    let (sender, requests) = mpsc::channel(4);
     let mut client = SessionServiceClient::new(agent.channel());
-    let sign = KeepAliveRequest { session: session.into() };
-    sender.send(sign.clone()).await.unwrap();
-    let mut answers = client.keep_alive(ReceiverStream::new(signs)).await.unwrap().into_inner();
-    let beat = sender.downgrade();
+    let request = KeepAliveRequest { session: session.into() };
+    sender.send(request.clone()).await.unwrap();
+    let mut responses = client.keep_alive(ReceiverStream::new(requests)).await.unwrap().into_inner();
+    let weak_sender = sender.downgrade();
     tokio::spawn(async move {
-        let mut pace = tokio::time::interval(Duration::from_millis(300));
+        let mut interval = tokio::time::interval(Duration::from_millis(300));
         loop {
             tokio::select! {
-                answer = answers.message() => if !matches!(answer, Ok(Some(_))) { return },
-                _ = pace.tick() => {
-                    let Some(sender) = beat.upgrade() else { return };
-                    let _ = sender.send(sign.clone()).await;
+                response = responses.message() => if !matches!(response, Ok(Some(_))) { return },
+                _ = interval.tick() => {
+                    let Some(sender) = weak_sender.upgrade() else { return };
+                    let _ = sender.send(request.clone()).await;
                 }
             }
         }
@@ -78,26 +78,32 @@ async fn keep_alive(agent: &Agent, session: &str) -> mpsc::Sender<KeepAliveReque
 #[tokio::test]
 async fn s1_a_lock_goes_from_holder_to_waiter_through_different_agents() {
     let cluster = Plan::new(3).form_quorate().await;
-    let (one, two) = (open(cluster.agent("n1"), 60).await, open(cluster.agent("n2"), 60).await);
-    let first = acquire(cluster.agent("n2"), &one.session, "db/migrate").await.unwrap();
-    assert_eq!(acquire(cluster.agent("n3"), &one.session, "db/migrate").await.unwrap(), first, "a retry elsewhere");
+    let (session_a, session_b) = (open(cluster.agent("n1"), 60).await, open(cluster.agent("n2"), 60).await);
+    let first = acquire(cluster.agent("n2"), &session_a.session, "db/migrate").await.unwrap();
+    assert_eq!(
+        acquire(cluster.agent("n3"), &session_a.session, "db/migrate").await.unwrap(),
+        first,
+        "a retry elsewhere"
+    );
     let get = || latest_lock(cluster.agent("n1"), "db/migrate");
-    let waiter = async { acquire(cluster.agent("n3"), &two.session, "db/migrate").await.unwrap() };
+    let waiter = async { acquire(cluster.agent("n3"), &session_b.session, "db/migrate").await.unwrap() };
     let release = async {
-        wait_until("the other one queues", async || get().await.waiting_session_ids == [two.session_id.clone()]).await;
-        let request = ReleaseLockRequest { session: one.session.clone(), path: "db/migrate".into(), ..<_>::default() };
+        wait_until("the other one queues", async || get().await.waiting_session_ids == [session_b.session_id.clone()])
+            .await;
+        let request =
+            ReleaseLockRequest { session: session_a.session.clone(), path: "db/migrate".into(), ..<_>::default() };
         LockServiceClient::new(cluster.agent("n1").channel()).release_lock(request).await.unwrap();
     };
     let (second, ()) = tokio::join!(waiter, release);
     assert!(second > first, "{second:?} after {first:?}");
-    assert_eq!(get().await.holders[0].session_id, two.session_id);
-    assert_eq!(refusal_reason(cluster.agent("n1"), &one.session, "db/migrate").await, "NAME_HELD");
+    assert_eq!(get().await.holders[0].session_id, session_b.session_id);
+    assert_eq!(refusal_reason(cluster.agent("n1"), &session_a.session, "db/migrate").await, "NAME_HELD");
 }
 
 #[tokio::test]
-async fn s2_what_was_granted_survives_kill_dash_nine_of_whoever_leads() {
+async fn s2_grants_survive_leader_crash() {
     let mut cluster = Plan::new(3).form_quorate().await;
-    let leader = cluster.holder().await;
+    let leader = cluster.primary().await;
     let others: Vec<String> = cluster.others(&leader).into_iter().map(str::to_owned).collect();
     let session = open(cluster.agent(&leader), 20).await;
     let token = acquire(cluster.agent(&others[0]), &session.session, "lock").await.unwrap();
@@ -111,7 +117,7 @@ async fn s2_what_was_granted_survives_kill_dash_nine_of_whoever_leads() {
     };
     let mut names = NameServiceClient::new(cluster.agent(&others[1]).channel());
     let first = names.bind_name(bound.clone()).await.unwrap().into_inner();
-    cluster.agent_mut(&leader).kill_dash_nine();
+    cluster.agent_mut(&leader).sigkill();
     let again = names.bind_name(bound).await.unwrap().into_inner();
     assert_eq!(again.modified_revision, first.modified_revision, "a retry is answered alike, by another leader");
     assert_eq!(acquire(cluster.agent(&others[0]), &session.session, "lock").await.unwrap(), token);
@@ -123,20 +129,20 @@ async fn s2_what_was_granted_survives_kill_dash_nine_of_whoever_leads() {
     let request =
         GetNameRequest { path: "service/a".into(), consistency: Consistency::Latest.into(), require_quorum: false };
     let mut names = NameServiceClient::new(cluster.agent(&leader).channel());
-    let found = names.get_name(request).await.unwrap().into_inner();
-    assert_eq!(found.bindings[0].value, b"1");
-    assert!(found.header.unwrap().epoch > token.0);
+    let response = names.get_name(request).await.unwrap().into_inner();
+    assert_eq!(response.bindings[0].value, b"1");
+    assert!(response.header.unwrap().epoch > token.0);
 }
 
 #[tokio::test]
-async fn s1_after_a_loss_of_the_state_no_name_is_granted_before_all_lost_sessions_are_over() {
+async fn s1_state_loss_delays_grants_until_lost_sessions_expire() {
     let mut cluster = Plan::new(3).form_quorate().await;
     // This session's client never calls again, so it never learns that the session was lost.
-    let begun = Instant::now();
+    let start = Instant::now();
     let lost = open(cluster.agent("n1"), 10).await;
     let token = acquire(cluster.agent("n1"), &lost.session, "lock").await.unwrap();
     let all = ["n1", "n2", "n3"];
-    all.iter().for_each(|name| cluster.agent_mut(name).kill_dash_nine());
+    all.iter().for_each(|name| cluster.agent_mut(name).sigkill());
     all.iter().for_each(|name| cluster.agent_mut(name).restart());
     cluster.quorum_all().await;
     let next = open(cluster.agent("n2"), 10).await;
@@ -144,27 +150,27 @@ async fn s1_after_a_loss_of_the_state_no_name_is_granted_before_all_lost_session
     let _alive =
         (keep_alive(cluster.agent("n2"), &next.session).await, keep_alive(cluster.agent("n3"), &next.session).await);
     assert_eq!(refusal_reason(cluster.agent("n2"), &next.session, "lock").await, "NAME_DELAYED");
-    let seen = latest_lock(cluster.agent("n3"), "lock").await;
-    assert!(seen.delayed && seen.holders.is_empty(), "{seen:?}");
+    let lock = latest_lock(cluster.agent("n3"), "lock").await;
+    assert!(lock.delayed && lock.holders.is_empty(), "{lock:?}");
     let bind = BindNameRequest { session: next.session.clone(), path: "service/a".into(), ..<_>::default() };
-    let refused = NameServiceClient::new(cluster.agent("n3").channel()).bind_name(bind).await;
-    assert_eq!(reason(&refused.unwrap_err()), "NAME_DELAYED");
+    let status = NameServiceClient::new(cluster.agent("n3").channel()).bind_name(bind).await;
+    assert_eq!(reason(&status.unwrap_err()), "NAME_DELAYED");
     // The queued client gets the lock when the wait is over, although the leader has changed meanwhile.
-    let leader = cluster.holder().await;
-    cluster.agent_mut(&leader).kill_dash_nine();
+    let leader = cluster.primary().await;
+    cluster.agent_mut(&leader).sigkill();
     let other = cluster.others(&leader)[0].to_owned();
     assert!(acquire(cluster.agent(&other), &next.session, "lock").await.unwrap() > token);
-    assert!(begun.elapsed() > Duration::from_secs(10), "{:?}", begun.elapsed());
+    assert!(start.elapsed() > Duration::from_secs(10), "{:?}", start.elapsed());
 }
 
 #[tokio::test]
-async fn locks_wait_for_a_missing_voter_as_long_as_the_setting_of_the_cluster_says() {
+async fn wait_for_missing_voter_follows_voter_grace_setting() {
     let mut cluster = Plan::new(3).flags(&["--voter-grace=1h"]).form_quorate().await;
     cluster.agent("n1").client().set_setting("voter_grace", "1s").await.unwrap();
     let lost = open(cluster.agent("n1"), 2).await;
-    ["n2", "n3"].iter().for_each(|name| cluster.agent_mut(name).kill_dash_nine());
+    ["n2", "n3"].iter().for_each(|name| cluster.agent_mut(name).sigkill());
     cluster.agent_mut("n2").restart();
-    let next = wait_for("a session", LIMIT, async || {
+    let next = wait_for("a session", MAX_WAIT, async || {
         let request = OpenSessionRequest { ttl: secs(2), ..OpenSessionRequest::default() };
         SessionServiceClient::new(cluster.agent("n2").channel()).open_session(request).await
     });
@@ -172,9 +178,9 @@ async fn locks_wait_for_a_missing_voter_as_long_as_the_setting_of_the_cluster_sa
 }
 
 #[tokio::test]
-async fn a_session_that_is_not_heard_of_expires_and_one_that_is_lives() {
+async fn session_expires_only_without_keep_alives() {
     let cluster = Plan::new(3).form_quorate().await;
-    let begun = Instant::now();
+    let start = Instant::now();
     let (silent, alive) = (open(cluster.agent("n1"), 10).await, open(cluster.agent("n2"), 10).await);
     let _alive = keep_alive(cluster.agent("n3"), &alive.session).await;
     acquire(cluster.agent("n1"), &silent.session, "lock").await.unwrap();
@@ -187,23 +193,23 @@ async fn a_session_that_is_not_heard_of_expires_and_one_that_is_lives() {
     );
     granted.unwrap();
     assert_eq!(reason(&waited.unwrap_err()), "SESSION_ENDED");
-    assert!(begun.elapsed() > Duration::from_secs(10), "{:?}", begun.elapsed());
+    assert!(start.elapsed() > Duration::from_secs(10), "{:?}", start.elapsed());
     let mut sessions = SessionServiceClient::new(cluster.agent("n3").channel());
     // n3 reads its own copy, which can lag behind those of n1 and n2.
-    let ended = wait_for("n3 to learn of the end", LIMIT, async || {
+    let ended = wait_for("n3 to learn of the end", MAX_WAIT, async || {
         let get = GetSessionRequest { session_id: silent.session_id.clone(), require_quorum: false };
         sessions.clone().get_session(get).await.err().ok_or("the session lives")
     })
     .await;
     assert_eq!(reason(&ended), "SESSION_ENDED");
     let get = GetSessionRequest { session_id: alive.session_id, require_quorum: false };
-    let found = sessions.get_session(get).await.unwrap().into_inner().session.unwrap();
-    assert_eq!((found.paths, found.label.as_str()), (vec!["lock".to_owned(), "other".to_owned()], "test"));
+    let response = sessions.get_session(get).await.unwrap().into_inner().session.unwrap();
+    assert_eq!((response.paths, response.label.as_str()), (vec!["lock".to_owned(), "other".to_owned()], "test"));
     // A keep-alive stream for an ended session ends with the reason.
-    let (_sender, signs) = mpsc::channel::<KeepAliveRequest>(1);
+    let (_sender, requests) = mpsc::channel::<KeepAliveRequest>(1);
     _sender.send(KeepAliveRequest { session: silent.session.clone() }).await.unwrap();
-    let mut answers = sessions.keep_alive(ReceiverStream::new(signs)).await.unwrap().into_inner();
-    assert_eq!(reason(&answers.message().await.unwrap_err()), "SESSION_ENDED");
+    let mut responses = sessions.keep_alive(ReceiverStream::new(requests)).await.unwrap().into_inner();
+    assert_eq!(reason(&responses.message().await.unwrap_err()), "SESSION_ENDED");
 }
 
 async fn hold(agent: &Agent, path: &str) -> Streaming<HoldLockResponse> {
@@ -212,7 +218,7 @@ async fn hold(agent: &Agent, path: &str) -> Streaming<HoldLockResponse> {
 }
 
 /// Returns the next message that is more than a confirmation that the lock is still held.
-async fn told(stream: &mut Streaming<HoldLockResponse>) -> hold_lock_response::Message {
+async fn next_change(stream: &mut Streaming<HoldLockResponse>) -> hold_lock_response::Message {
     loop {
         match next_message(stream).await.message.unwrap() {
             hold_lock_response::Message::Extended(_) => {}
@@ -222,16 +228,16 @@ async fn told(stream: &mut Streaming<HoldLockResponse>) -> hold_lock_response::M
 }
 
 #[tokio::test]
-async fn a_call_without_a_session_holds_a_lock_for_as_long_as_it_lasts() {
+async fn hold_lock_without_session_holds_until_call_ends() {
     let cluster = Plan::new(3).form_quorate().await;
     let mut first = hold(cluster.agent("n1"), "lock").await;
-    let hold_lock_response::Message::Held(held) = told(&mut first).await else { panic!("not held") };
+    let hold_lock_response::Message::Held(held) = next_change(&mut first).await else { panic!("not held") };
     let mut second = hold(cluster.agent("n2"), "lock").await;
-    let hold_lock_response::Message::Queued(queued) = told(&mut second).await else { panic!("not queued") };
+    let hold_lock_response::Message::Queued(queued) = next_change(&mut second).await else { panic!("not queued") };
     assert_eq!((queued.ahead, queued.holder_session_ids, queued.delayed), (0, vec![held.session_id], false));
     assert_eq!(latest_lock(cluster.agent("n3"), "lock").await.waiting, 1);
     drop(first);
-    let hold_lock_response::Message::Held(again) = told(&mut second).await else { panic!("not held") };
+    let hold_lock_response::Message::Held(again) = next_change(&mut second).await else { panic!("not held") };
     let second = again.token.unwrap();
     let first = held.token.unwrap();
     assert!((second.epoch, second.counter) > (first.epoch, first.counter));
@@ -241,23 +247,23 @@ async fn a_call_without_a_session_holds_a_lock_for_as_long_as_it_lasts() {
     let request = HoldLockRequest { session: session.session.clone(), claim, ..<_>::default() };
     let mut locks = LockServiceClient::new(cluster.agent("n1").channel());
     let mut mine = locks.hold_lock(request).await.unwrap().into_inner();
-    assert!(matches!(told(&mut mine).await, hold_lock_response::Message::Held(_)));
+    assert!(matches!(next_change(&mut mine).await, hold_lock_response::Message::Held(_)));
     let close = CloseSessionRequest { session: session.session };
     let mut sessions = SessionServiceClient::new(cluster.agent("n2").channel());
     sessions.close_session(close.clone()).await.unwrap();
-    let hold_lock_response::Message::Lost(lost) = told(&mut mine).await else { panic!("not lost") };
+    let hold_lock_response::Message::Lost(lost) = next_change(&mut mine).await else { panic!("not lost") };
     assert_eq!(lost.reason(), EndReason::Closed);
     sessions.close_session(close).await.expect("closing is safe to repeat");
 }
 
 /// A client that cancels many calls at once keeps its connection, and everything that it holds over that connection.
 #[tokio::test]
-async fn cancelled_calls_leave_a_connection_alone() {
+async fn cancelled_calls_keep_connection_open() {
     let cluster = Plan::new(1).form_quorate().await;
     let channel = cluster.agent("n1").channel();
     let request = HoldLockRequest { claim: Some(lock_claim("lock")), ttl: secs(2), ..HoldLockRequest::default() };
     let mut held = LockServiceClient::new(channel.clone()).hold_lock(request).await.unwrap().into_inner();
-    assert!(matches!(told(&mut held).await, hold_lock_response::Message::Held(_)));
+    assert!(matches!(next_change(&mut held).await, hold_lock_response::Message::Held(_)));
     for _ in 0..10 {
         let calls = (0..400).map(|_| {
             let mut locks = LockServiceClient::new(channel.clone());
@@ -293,7 +299,7 @@ async fn b1_a_double_barrier_is_passed_and_left_together() {
             assert_eq!(barriers.leave_barrier(leave).await.unwrap().into_inner().generation, generation);
         }
     };
-    timeout(LIMIT, async { tokio::join!(pass("n1"), pass("n2"), pass("n3")) }).await.expect("all pass");
+    timeout(MAX_WAIT, async { tokio::join!(pass("n1"), pass("n2"), pass("n3")) }).await.expect("all pass");
     let get = GetBarrierRequest { path: "job".into(), require_quorum: false };
     let mut barriers = BarrierServiceClient::new(cluster.agent("n2").channel());
     let barrier = barriers.get_barrier(get).await.unwrap().into_inner().barrier.unwrap();
@@ -301,40 +307,40 @@ async fn b1_a_double_barrier_is_passed_and_left_together() {
     // A participant that waits for too many others gets an error at the deadline, also without a session.
     let plan = BarrierPlan { parties: Some(Parties::Count(2)), deadline: secs(1), ..BarrierPlan::default() };
     let enter = EnterBarrierRequest { path: "late".into(), plan: Some(plan), ..EnterBarrierRequest::default() };
-    let broken = timeout(LIMIT, barriers.enter_barrier(enter)).await.expect("an answer in time").unwrap_err();
+    let broken = timeout(MAX_WAIT, barriers.enter_barrier(enter)).await.expect("an answer in time").unwrap_err();
     assert_eq!(reason(&broken), "BARRIER_BROKEN");
     assert_eq!(broken.get_details_error_info().unwrap().metadata["why"], "overdue");
 }
 
 #[tokio::test]
-async fn an_election_is_observed_across_kill_dash_nine_of_whoever_leads_the_log() {
+async fn election_is_observed_across_log_leader_crash() {
     let mut cluster = Plan::new(3).form_quorate().await;
-    let holder = cluster.holder().await;
+    let holder = cluster.primary().await;
     let others: Vec<String> = cluster.others(&holder).into_iter().map(str::to_owned).collect();
     let mut elections = ElectionServiceClient::new(cluster.agent(&others[0]).channel());
     let observe = ObserveLeaderRequest { path: "boss".into(), require_quorum: false };
-    let mut seen = elections.observe_leader(observe).await.unwrap().into_inner();
+    let mut stream = elections.observe_leader(observe).await.unwrap().into_inner();
     let mut leader = async || loop {
-        match next_message(&mut seen).await.message.unwrap() {
+        match next_message(&mut stream).await.message.unwrap() {
             observe_leader_response::Message::Leader(leader) => return Some(leader.value),
             observe_leader_response::Message::NoLeader(_) => return None,
             observe_leader_response::Message::Bookmark(_) => {}
         }
     };
     assert_eq!(leader().await, None);
-    let (one, two) = (open(cluster.agent(&others[0]), 60).await, open(cluster.agent(&others[1]), 60).await);
+    let (session_a, session_b) = (open(cluster.agent(&others[0]), 60).await, open(cluster.agent(&others[1]), 60).await);
     let campaign = |session: &OpenSessionResponse, value: &[u8]| CampaignRequest {
         session: session.session.clone(),
         path: "boss".into(),
         value: value.to_vec(),
         ..CampaignRequest::default()
     };
-    elections.campaign(campaign(&one, b"one")).await.unwrap();
+    elections.campaign(campaign(&session_a, b"one")).await.unwrap();
     assert_eq!(leader().await, Some(b"one".to_vec()));
     let mut others_elections = ElectionServiceClient::new(cluster.agent(&others[1]).channel());
-    let second = tokio::spawn(async move { others_elections.campaign(campaign(&two, b"two")).await });
-    cluster.agent_mut(&holder).kill_dash_nine();
-    let resign = ResignRequest { session: one.session, path: "boss".into(), ..ResignRequest::default() };
+    let second = tokio::spawn(async move { others_elections.campaign(campaign(&session_b, b"two")).await });
+    cluster.agent_mut(&holder).sigkill();
+    let resign = ResignRequest { session: session_a.session, path: "boss".into(), ..ResignRequest::default() };
     let queued = async || {
         let request = GetLockRequest { path: "boss".into(), ..GetLockRequest::default() };
         let mut locks = LockServiceClient::new(cluster.agent(&others[0]).channel());
@@ -342,7 +348,7 @@ async fn an_election_is_observed_across_kill_dash_nine_of_whoever_leads_the_log(
     };
     wait_until("the agents go on", queued).await;
     elections.resign(resign).await.unwrap();
-    timeout(LIMIT, second).await.expect("elected in time").unwrap().unwrap();
+    timeout(MAX_WAIT, second).await.expect("elected in time").unwrap().unwrap();
     while leader().await != Some(b"two".to_vec()) {}
     let request =
         GetLeaderRequest { path: "boss".into(), consistency: Consistency::Latest.into(), require_quorum: false };
@@ -429,15 +435,15 @@ async fn bad_input_is_named_and_changes_nothing() {
         (BindNameRequest { request_id: "x".repeat(129), ..bind(&session.session, "a", vec![]) }, "BAD_REQUEST"),
     ];
     for (request, expected) in cases {
-        let refused = names.bind_name(request).await.unwrap_err();
-        assert_eq!(reason(&refused), expected, "{refused:?}");
+        let status = names.bind_name(request).await.unwrap_err();
+        assert_eq!(reason(&status), expected, "{status:?}");
     }
     let all = names.list_names(ListNamesRequest::default()).await.unwrap().into_inner();
     assert_eq!(all.bindings, []);
     let watch = WatchNamesRequest { cursor: "nonsense".into(), ..WatchNamesRequest::default() };
     assert_eq!(reason(&names.watch_names(watch).await.unwrap_err()), "BAD_CURSOR");
     let open = OpenSessionRequest { ttl: secs(7200), ..OpenSessionRequest::default() };
-    let refused = SessionServiceClient::new(agent.channel()).open_session(open).await.unwrap_err();
-    assert_eq!(reason(&refused), "BAD_REQUEST");
-    assert_eq!(refused.get_details_error_info().unwrap().metadata["field"], "ttl");
+    let status = SessionServiceClient::new(agent.channel()).open_session(open).await.unwrap_err();
+    assert_eq!(reason(&status), "BAD_REQUEST");
+    assert_eq!(status.get_details_error_info().unwrap().metadata["field"], "ttl");
 }

@@ -11,7 +11,7 @@ use quorate::{
     Client, Code, Error, Loss, NameWatchOptions, Reason, Session, SessionOptions,
     v1::{BarrierPlan, LockClaim, barrier_plan::Parties, watch_names_response::Message},
 };
-use quorate_tests::{Cluster, LIMIT, Plan, lock_claim, wait_until};
+use quorate_tests::{Cluster, MAX_WAIT, Plan, lock_claim, wait_until};
 use tokio::time::timeout;
 
 const TTL: Duration = Duration::from_secs(5);
@@ -33,7 +33,7 @@ async fn a_session_outlives_the_agents_that_keep_it_alive() {
     let session = open_for(LONG_TTL, &cluster, "n1").await;
     let token = session.acquire(lock_claim("a")).await.unwrap().token;
     for agent in ["n1", "n2"] {
-        cluster.agent_mut(agent).kill_dash_nine();
+        cluster.agent_mut(agent).sigkill();
         let killed = Instant::now();
         wait_until("more than a session's time passes", async || {
             assert!(session.is_live(), "it was lost after {:?}", killed.elapsed());
@@ -48,7 +48,7 @@ async fn a_session_outlives_the_agents_that_keep_it_alive() {
 }
 
 #[tokio::test]
-async fn a_session_is_taken_up_by_its_token_by_another_client() {
+async fn another_client_resumes_session_by_token() {
     let cluster = Plan::new(3).form_quorate().await;
     let session = open(&cluster, "n1").await;
     let held = session.acquire(lock_claim("a")).await.unwrap().token;
@@ -58,10 +58,10 @@ async fn a_session_is_taken_up_by_its_token_by_another_client() {
     let client = Client::connect(cluster.endpoints("n2")).await.unwrap();
     let session = client.resume_session(&token).await.unwrap();
     assert_eq!((session.id(), session.ttl()), (id.as_str(), TTL));
-    let taken_up = Instant::now();
+    let resumed_at = Instant::now();
     wait_until("more than a session's time passes", async || {
         assert!(session.is_live(), "it is kept alive");
-        taken_up.elapsed() > TTL + Duration::from_secs(1)
+        resumed_at.elapsed() > TTL + Duration::from_secs(1)
     })
     .await;
     assert_eq!(session.acquire(lock_claim("a")).await.unwrap().token, held, "the lock is still held");
@@ -73,7 +73,7 @@ async fn a_session_is_taken_up_by_its_token_by_another_client() {
 }
 
 #[tokio::test]
-async fn s1_its_holder_knows_first_that_it_is_over() {
+async fn s1_holder_detects_loss_before_session_expires() {
     let cluster = Plan::new(3).form_quorate().await;
     let (holder, waiter) = (open(&cluster, "n1").await, open(&cluster, "n2").await);
     let first = holder.acquire(lock_claim("a")).await.unwrap().token;
@@ -113,61 +113,64 @@ async fn a_session_that_somebody_else_closed_is_lost_at_once() {
 }
 
 #[tokio::test]
-async fn everything_a_session_can_do_is_done() {
+async fn session_supports_elections_names_barriers_and_locks() {
     let cluster = Plan::new(3).form_quorate().await;
-    let (one, two) = (open(&cluster, "n1").await, open(&cluster, "n2").await);
+    let (first, other) = (open(&cluster, "n1").await, open(&cluster, "n2").await);
     let client = Client::connect(cluster.endpoints("n3")).await.unwrap();
     let mut names = client.watch_names(NameWatchOptions::new("office")).unwrap();
 
-    one.campaign("office", "one").await.unwrap();
+    first.campaign("office", "one").await.unwrap();
     let leader = client.leader("office").await.unwrap().leader.unwrap();
-    assert_eq!((leader.session_id.as_str(), leader.value.as_slice()), (one.id(), &b"one"[..]));
-    one.proclaim("office", "still one").await.unwrap();
-    let (second, resigned) = tokio::join!(two.campaign("office", "two"), one.resign("office"));
+    assert_eq!((leader.session_id.as_str(), leader.value.as_slice()), (first.id(), &b"one"[..]));
+    first.proclaim("office", "still one").await.unwrap();
+    let (second, resigned) = tokio::join!(other.campaign("office", "two"), first.resign("office"));
     assert!(second.unwrap().token > leader.token && resigned.is_ok());
-    let mut seen = Vec::new();
-    while !seen.iter().any(|value| value == b"two") {
+    let mut values = Vec::new();
+    while !values.iter().any(|value| value == b"two") {
         match names.next().await.unwrap().unwrap().message {
-            Some(Message::Bound(binding)) => seen.push(binding.value),
-            Some(Message::Snapshot(snapshot)) => seen.extend(snapshot.bindings.into_iter().map(|one| one.value)),
+            Some(Message::Bound(binding)) => values.push(binding.value),
+            Some(Message::Snapshot(snapshot)) => values.extend(snapshot.bindings.into_iter().map(|first| first.value)),
             _ => {}
         }
     }
 
-    one.bind("names/b", "1").await.unwrap();
-    two.bind("names/a", [0xff]).await.unwrap();
+    first.bind("names/b", "1").await.unwrap();
+    other.bind("names/a", [0xff]).await.unwrap();
     let bound = client.name("names/b").await.unwrap();
     assert_eq!(bound.bindings[0].value, b"1");
     wait_until("the other agent has both", async || client.names("names/").await.unwrap().bindings.len() == 2).await;
-    assert_eq!(one.bind("names/a", "2").await.unwrap_err().reason(), Some(&Reason::NameHeld));
-    one.unbind("names/b").await.unwrap();
+    assert_eq!(first.bind("names/a", "2").await.unwrap_err().reason(), Some(&Reason::NameHeld));
+    first.unbind("names/b").await.unwrap();
 
     let plan = BarrierPlan { parties: Some(Parties::Count(2)), is_double: true, ..BarrierPlan::default() };
-    let (a, b) = tokio::join!(one.enter_barrier("gate", plan.clone()), two.enter_barrier("gate", plan.clone()));
+    let (a, b) = tokio::join!(first.enter_barrier("gate", plan.clone()), other.enter_barrier("gate", plan.clone()));
     assert_eq!(a.unwrap().generation, b.unwrap().generation);
     wait_until("the other agent knows that both are inside", async || {
-        client.barrier("gate").await.is_ok_and(|answer| answer.barrier.unwrap().inside)
+        client.barrier("gate").await.is_ok_and(|response| response.barrier.unwrap().inside)
     })
     .await;
     assert_eq!(client.barriers("ga").await.unwrap().barriers.len(), 1);
-    let (a, b) = tokio::join!(one.leave_barrier("gate"), two.leave_barrier("gate"));
+    let (a, b) = tokio::join!(first.leave_barrier("gate"), other.leave_barrier("gate"));
     assert!(a.is_ok() && b.is_ok());
-    let entered = one.enter_barrier("gate", plan);
+    let entered = first.enter_barrier("gate", plan);
     let aborted = async {
         wait_until("one is there", async || {
-            client.barrier("gate").await.is_ok_and(|answer| answer.barrier.unwrap().arrived_session_ids == [one.id()])
+            client
+                .barrier("gate")
+                .await
+                .is_ok_and(|response| response.barrier.unwrap().arrived_session_ids == [first.id()])
         })
         .await;
-        one.abort_barrier("gate", "enough").await.unwrap();
+        first.abort_barrier("gate", "enough").await.unwrap();
     };
     let (broken, ()) = tokio::join!(entered, aborted);
     assert_eq!(broken.unwrap_err().reason(), Some(&Reason::BarrierBroken));
 
-    let known = client.session(one.id()).await.unwrap().session.unwrap();
-    assert_eq!((known.label.as_str(), known.node_name.as_str()), ("test", "n1"));
+    let info = client.session(first.id()).await.unwrap().session.unwrap();
+    assert_eq!((info.label.as_str(), info.node_name.as_str()), ("test", "n1"));
     assert_eq!(client.sessions().await.unwrap().sessions.len(), 2);
-    one.acquire(lock_claim("lock")).await.unwrap();
-    one.release("lock").await.unwrap();
+    first.acquire(lock_claim("lock")).await.unwrap();
+    first.release("lock").await.unwrap();
     wait_until("it is free", async || client.lock("lock").await.unwrap().holders.is_empty()).await;
 }
 
@@ -187,8 +190,8 @@ async fn a_session_ends_with_the_process_that_it_is_tied_to() {
     })
     .await;
 
-    for nobody in [u32::MAX, u32::try_from(i32::MAX).unwrap()] {
-        let refused = client.open_session(SessionOptions::new().tied_to_process(nobody)).await.unwrap_err();
+    for unused_pid in [u32::MAX, u32::try_from(i32::MAX).unwrap()] {
+        let refused = client.open_session(SessionOptions::new().tied_to_process(unused_pid)).await.unwrap_err();
         assert_eq!(refused.reason(), Some(&Reason::BadRequest), "{refused}");
     }
     // A closed session leaves nothing behind for the process that it was tied to.
@@ -199,15 +202,15 @@ async fn a_session_ends_with_the_process_that_it_is_tied_to() {
 
 /// Tasks that share a session hold a lock one after the other. A task that stops waiting does not get the lock later.
 #[tokio::test]
-async fn a_lock_is_held_by_one_task_and_given_up_with_it() {
+async fn lock_excludes_tasks_of_one_session_and_is_released_on_drop() {
     let cluster = Plan::new(3).form_quorate().await;
     let (session, other) = (open(&cluster, "n1").await, open(&cluster, "n2").await);
     let inside = AtomicUsize::new(0);
     let work = async || {
         let held = session.lock(lock_claim("a")).await.unwrap();
         assert_eq!(inside.fetch_add(1, Ordering::SeqCst), 0, "two tasks hold it");
-        let taken = session.lock(LockClaim { no_wait: true, ..lock_claim("a") }).await.unwrap_err();
-        assert_eq!(taken.reason(), Some(&Reason::NameHeld));
+        let error = session.lock(LockClaim { no_wait: true, ..lock_claim("a") }).await.unwrap_err();
+        assert_eq!(error.reason(), Some(&Reason::NameHeld));
         tokio::task::yield_now().await;
         inside.fetch_sub(1, Ordering::SeqCst);
         held.release().await.unwrap();
@@ -216,8 +219,8 @@ async fn a_lock_is_held_by_one_task_and_given_up_with_it() {
 
     let held = other.lock(lock_claim("a")).await.unwrap();
     assert!(timeout(Duration::from_millis(300), session.lock(lock_claim("a"))).await.is_err());
-    let leads = timeout(LIMIT, session.lead("office", "x")).await.expect("another path is free");
-    drop(leads.unwrap());
+    let leadership = timeout(MAX_WAIT, session.lead("office", "x")).await.expect("another path is free");
+    drop(leadership.unwrap());
     // Dropped, as by a panic.
     drop(held);
     wait_until("nobody holds it, waits for it, or leads", async || {
@@ -229,25 +232,25 @@ async fn a_lock_is_held_by_one_task_and_given_up_with_it() {
 }
 
 #[tokio::test]
-async fn who_waits_leaves_an_agent_that_is_silent() {
+async fn waiter_fails_over_from_frozen_agent() {
     let cluster = Plan::new(3).form_quorate().await;
     let session = open(&cluster, "n1").await;
     let holder = open(&cluster, "n2").await;
     let held = holder.lock(lock_claim("a")).await.unwrap();
-    let waits = tokio::spawn(async move { session.lock(lock_claim("a")).await.map(|held| held.token()) });
+    let waiter = tokio::spawn(async move { session.lock(lock_claim("a")).await.map(|held| held.token()) });
     let queued = async || cluster.agent("n2").client().lock("a").await.is_ok_and(|lock| lock.waiting == 1);
     wait_until("it waits", queued).await;
     cluster.agent("n1").sigstop();
     held.release().await.unwrap();
     let since = Instant::now();
-    waits.await.unwrap().unwrap();
+    waiter.await.unwrap().unwrap();
     println!("granted through another agent after {:?}", since.elapsed());
     cluster.agent("n1").sigcont();
 }
 
 /// A frozen agent still has the request, and executes it when it resumes.
 #[tokio::test]
-async fn what_was_given_up_at_a_silent_agent_is_not_taken_later() {
+async fn lock_request_abandoned_at_frozen_agent_is_not_granted() {
     let cluster = Plan::new(3).form_quorate().await;
     let session = open(&cluster, "n1").await;
     cluster.agent("n1").sigstop();

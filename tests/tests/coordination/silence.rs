@@ -7,7 +7,7 @@ use quorate::v1::{
     await_barrier_response, barrier_plan::Parties, barrier_service_client::BarrierServiceClient,
     hold_lock_response::Message, lock_service_client::LockServiceClient, session_service_client::SessionServiceClient,
 };
-use quorate_tests::{Agent, LIMIT, Plan, lock_claim, next_message, services::PATIENT};
+use quorate_tests::{Agent, MAX_WAIT, Plan, lock_claim, next_message, services::LONG_TIMEOUTS};
 use tokio::{
     io::copy_bidirectional,
     net::{TcpListener, TcpStream},
@@ -41,11 +41,11 @@ async fn relay(agent: &Agent) -> (Channel, oneshot::Sender<()>) {
     (channel, freeze)
 }
 
-/// Waits for the grant. Returns a time until which the lock is valid, if the call began after `begun`.
-async fn granted(stream: &mut Streaming<HoldLockResponse>, begun: Instant) -> Instant {
+/// Waits for the grant. Returns a time until which the lock is valid, if the call began after `start`.
+async fn wait_for_grant(stream: &mut Streaming<HoldLockResponse>, start: Instant) -> Instant {
     loop {
         if let Some(Message::Held(held)) = next_message(stream).await.message {
-            return begun + Duration::try_from(held.valid_for.unwrap()).unwrap();
+            return start + Duration::try_from(held.valid_for.unwrap()).unwrap();
         }
     }
 }
@@ -55,52 +55,52 @@ fn with_ttl(seconds: u64) -> HoldLockRequest {
 }
 
 #[tokio::test]
-async fn a_holder_that_cannot_hear_of_the_end_of_its_call_keeps_the_lock_for_the_promised_time() {
+async fn unreachable_holder_keeps_lock_for_promised_time() {
     let check = async |stops_agent: bool| {
         let keepalive = if stops_agent { "--keepalive=30s" } else { "--keepalive=1s" };
-        let cluster = Plan::new(3).flags(&PATIENT).flags(&[keepalive]).form_quorate().await;
-        let leader = cluster.holder().await;
+        let cluster = Plan::new(3).flags(&LONG_TIMEOUTS).flags(&[keepalive]).form_quorate().await;
+        let leader = cluster.primary().await;
         let follower = if leader == "n1" { "n2" } else { "n1" };
-        let ((channel, freeze), begun) = (relay(cluster.agent(follower)).await, Instant::now());
+        let ((channel, freeze), start) = (relay(cluster.agent(follower)).await, Instant::now());
         let mut first = hold(channel, with_ttl(12)).await;
-        let valid_until = granted(&mut first, begun).await;
+        let valid_until = wait_for_grant(&mut first, start).await;
         let mut second = hold(cluster.agent(&leader).channel(), HoldLockRequest::default()).await;
         freeze.send(()).unwrap();
         if stops_agent {
             cluster.agent(follower).sigterm();
         }
-        granted(&mut second, begun).await;
+        wait_for_grant(&mut second, start).await;
         assert!(Instant::now() >= valid_until, "two holders; the agent was stopped: {stops_agent}");
     };
     tokio::join!(check(false), check(true));
 }
 
 #[tokio::test]
-async fn a_holder_that_ends_its_call_or_connection_after_a_silence_frees_the_lock_at_once() {
-    let cluster = Plan::new(1).flags(&PATIENT).form_quorate().await;
+async fn ending_idle_call_or_connection_frees_lock_at_once() {
+    let cluster = Plan::new(1).flags(&LONG_TIMEOUTS).form_quorate().await;
     let n1 = cluster.agent("n1");
     for keeps_connection in [true, false] {
         let channel = n1.channel();
-        let _kept = keeps_connection.then(|| channel.clone());
+        let _connection = keeps_connection.then(|| channel.clone());
         let mut first = hold(channel, with_ttl(3600)).await;
-        granted(&mut first, Instant::now()).await;
+        wait_for_grant(&mut first, Instant::now()).await;
         let mut second = hold(n1.channel(), HoldLockRequest::default()).await;
         // The second message comes after 5 s.
         for _ in 0..2 {
             assert!(matches!(next_message(&mut second).await.message, Some(Message::Queued(_))));
         }
         drop(first);
-        timeout(LIMIT, granted(&mut second, Instant::now())).await.expect("the lock is free");
+        timeout(MAX_WAIT, wait_for_grant(&mut second, Instant::now())).await.expect("the lock is free");
     }
 }
 
 #[tokio::test]
 async fn a_client_of_hold_lock_that_falls_silent_loses_its_lock() {
-    let cluster = Plan::new(1).flags(&PATIENT).form_quorate().await;
+    let cluster = Plan::new(1).flags(&LONG_TIMEOUTS).form_quorate().await;
     let n1 = cluster.agent("n1");
     let (channel, freeze) = relay(n1).await;
     let mut first = hold(channel, with_ttl(3)).await;
-    granted(&mut first, Instant::now()).await;
+    wait_for_grant(&mut first, Instant::now()).await;
     let mut second = hold(n1.channel(), HoldLockRequest::default()).await;
     // The second message comes after more than the TTL: a client that answers keeps its lock.
     for _ in 0..2 {
@@ -118,8 +118,8 @@ async fn a_client_of_hold_lock_that_falls_silent_loses_its_lock() {
 }
 
 #[tokio::test]
-async fn a_lock_of_a_session_is_confirmed_again_and_again() {
-    let cluster = Plan::new(1).flags(&PATIENT).form_quorate().await;
+async fn lock_of_session_is_confirmed_periodically() {
+    let cluster = Plan::new(1).flags(&LONG_TIMEOUTS).form_quorate().await;
     let n1 = cluster.agent("n1");
     let mut held = hold(n1.channel(), HoldLockRequest { session: session(n1).await, ..<_>::default() }).await;
     while !matches!(next_message(&mut held).await.message, Some(Message::Held(_))) {}
@@ -129,7 +129,7 @@ async fn a_lock_of_a_session_is_confirmed_again_and_again() {
 #[tokio::test]
 async fn await_barrier_sends_bookmarks_until_all_have_arrived() {
     use await_barrier_response::Message::{Bookmark, Passed};
-    let cluster = Plan::new(1).flags(&PATIENT).form_quorate().await;
+    let cluster = Plan::new(1).flags(&LONG_TIMEOUTS).form_quorate().await;
     let n1 = cluster.agent("n1");
     let arrive = async |session| {
         let plan = Some(BarrierPlan { parties: Some(Parties::Count(2)), ..<_>::default() });

@@ -5,9 +5,9 @@ use std::time::Duration;
 use quorate::{Client, ClientOptions, SessionOptions};
 use quorate_proto::v1::{
     AcquireLockRequest, PutValueRequest, StreamCallsRequest, StreamCallsResponse,
-    call_service_client::CallServiceClient, stream_calls_request::Call, stream_calls_response::Call as Answer,
+    call_service_client::CallServiceClient, stream_calls_request::Call, stream_calls_response::Call as CallResponse,
 };
-use quorate_tests::{Agent, LIMIT, Plan, lock_claim, wait_until};
+use quorate_tests::{Agent, MAX_WAIT, Plan, lock_claim, wait_until};
 use tokio::time::timeout;
 use tokio_stream::StreamExt;
 use tonic::{Code, Request, Status, Streaming};
@@ -29,8 +29,8 @@ async fn stream(agent: &Agent, requests: Vec<StreamCallsRequest>) -> Streaming<S
     open(agent, &agent.spec().cluster, requests).await.unwrap()
 }
 
-async fn next(responses: &mut Streaming<StreamCallsResponse>) -> Result<Answer, Status> {
-    Ok(timeout(LIMIT, responses.message()).await.unwrap()?.unwrap().call.unwrap())
+async fn next(responses: &mut Streaming<StreamCallsResponse>) -> Result<CallResponse, Status> {
+    Ok(timeout(MAX_WAIT, responses.message()).await.unwrap()?.unwrap().call.unwrap())
 }
 
 fn put(path: &str) -> StreamCallsRequest {
@@ -44,7 +44,7 @@ async fn calls_are_executed_in_order_until_one_fails() {
     let agent = cluster.agent("n1");
     for bad in [put(""), StreamCallsRequest::default()] {
         let mut responses = stream(agent, vec![put("a"), put("b"), bad, put("c")]).await;
-        let (Ok(Answer::PutValue(a)), Ok(Answer::PutValue(b))) =
+        let (Ok(CallResponse::PutValue(a)), Ok(CallResponse::PutValue(b))) =
             (next(&mut responses).await, next(&mut responses).await)
         else {
             panic!("two puts have no two responses");
@@ -56,10 +56,10 @@ async fn calls_are_executed_in_order_until_one_fails() {
 }
 
 #[tokio::test]
-async fn a_call_ends_at_its_timeout_and_its_session_keeps_the_place() {
+async fn timed_out_call_keeps_its_session_queued() {
     let cluster = Plan::new(1).form_quorate().await;
     let (agent, client) = (cluster.agent("n1"), cluster.agent("n1").client());
-    let session = async || client.open_session(SessionOptions::new().ttl(LIMIT)).await.unwrap();
+    let session = async || client.open_session(SessionOptions::new().ttl(MAX_WAIT)).await.unwrap();
     let (holder, waiter) = (session().await, session().await);
     holder.acquire(lock_claim("a")).await.unwrap();
     let acquire = AcquireLockRequest { session: waiter.token().into(), claim: Some(lock_claim("a")), ..<_>::default() };
@@ -75,7 +75,7 @@ async fn an_open_stream_ends_with_the_agent_and_the_sdk_opens_another_one() {
     let mut cluster = Plan::new(1).form_quorate().await;
     let agent = cluster.agent_mut("n1");
     // One round: a stream that has ended must not cost an attempt.
-    let client = Client::new(ClientOptions::new([agent.api()]).call_timeout(LIMIT).rounds(1)).unwrap();
+    let client = Client::new(ClientOptions::new([agent.api()]).call_timeout(MAX_WAIT).rounds(1)).unwrap();
     client.put_value("a", "1").await.unwrap();
     let mut responses = stream(agent, vec![put("b")]).await;
     next(&mut responses).await.unwrap();
@@ -88,23 +88,23 @@ async fn an_open_stream_ends_with_the_agent_and_the_sdk_opens_another_one() {
 }
 
 #[tokio::test]
-async fn a_call_that_waits_holds_up_no_other_one() {
+async fn waiting_call_does_not_block_others() {
     let cluster = Plan::new(1).form_quorate().await;
     let client = cluster.agent("n1").client();
-    let session = async || client.open_session(SessionOptions::new().ttl(LIMIT)).await.unwrap();
+    let session = async || client.open_session(SessionOptions::new().ttl(MAX_WAIT)).await.unwrap();
     let (holder, waiter) = (session().await, session().await);
     holder.acquire(lock_claim("a")).await.unwrap();
     let release = async {
         wait_until("the session is in the queue", async || client.lock("a").await.unwrap().waiting == 1).await;
         holder.release("a").await
     };
-    timeout(LIMIT, async { tokio::try_join!(waiter.acquire(lock_claim("a")), release) }).await.unwrap().unwrap();
+    timeout(MAX_WAIT, async { tokio::try_join!(waiter.acquire(lock_claim("a")), release) }).await.unwrap().unwrap();
 }
 
 #[tokio::test]
-async fn a_stream_cannot_be_about_another_level() {
+async fn stream_for_another_level_is_refused() {
     let cluster = Plan::new(1).form_quorate().await;
-    let refused = open(cluster.agent("n1"), "above", vec![put("a")]).await.unwrap_err();
-    assert_eq!(reason(&refused), "BAD_REQUEST");
-    assert!(refused.message().contains("StreamCalls"), "{refused}");
+    let status = open(cluster.agent("n1"), "above", vec![put("a")]).await.unwrap_err();
+    assert_eq!(reason(&status), "BAD_REQUEST");
+    assert!(status.message().contains("StreamCalls"), "{status}");
 }

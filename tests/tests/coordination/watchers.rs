@@ -5,20 +5,20 @@ use quorate::{
     Client, ClientOptions, NameWatchOptions, SessionOptions, ValueWatchOptions, Watch,
     v1::{watch_names_response::Message as Name, watch_values_response::Message as Value},
 };
-use quorate_tests::{Cluster, LIMIT, Plan, services::PATIENT};
+use quorate_tests::{Cluster, MAX_WAIT, Plan, services::LONG_TIMEOUTS};
 use tokio::time::timeout;
 
 /// Three voters, and `n4`, which has no copy of the values.
 async fn cluster() -> Cluster {
-    Plan::new(4).flags(&PATIENT).flags(&["--event-buffer=16"]).form_quorate().await
+    Plan::new(4).flags(&LONG_TIMEOUTS).flags(&["--event-buffer=16"]).form_quorate().await
 }
 
 fn client(cluster: &Cluster, name: &str) -> Client {
-    Client::new(ClientOptions::new([cluster.agent(name).api().to_string()]).call_timeout(LIMIT)).unwrap()
+    Client::new(ClientOptions::new([cluster.agent(name).api().to_string()]).call_timeout(MAX_WAIT)).unwrap()
 }
 
 /// The first message in which `find` finds something.
-async fn first<M, T>(watch: &mut Watch<M>, mut find: impl FnMut(M) -> Option<T>) -> T {
+async fn find_first<M, T>(watch: &mut Watch<M>, mut find: impl FnMut(M) -> Option<T>) -> T {
     let found = async {
         loop {
             if let Some(found) = find(watch.next().await.unwrap().unwrap()) {
@@ -26,28 +26,29 @@ async fn first<M, T>(watch: &mut Watch<M>, mut find: impl FnMut(M) -> Option<T>)
             }
         }
     };
-    timeout(LIMIT, found).await.unwrap()
+    timeout(MAX_WAIT, found).await.unwrap()
 }
 
 #[tokio::test]
 async fn e1_the_bookmark_of_a_quiet_name_moves_past_other_names() {
     let cluster = cluster().await;
-    let session = client(&cluster, "n1").open_session(SessionOptions::new().ttl(LIMIT)).await.unwrap();
+    let session = client(&cluster, "n1").open_session(SessionOptions::new().ttl(MAX_WAIT)).await.unwrap();
     let (reader, quiet) = (client(&cluster, "n2"), NameWatchOptions::new("quiet/"));
     let mut watch = reader.watch_names(quiet.clone()).unwrap();
-    first(&mut watch, Some).await;
+    find_first(&mut watch, Some).await;
     let mut last = 0;
     for number in 0..50 {
         last = session.bind("quiet", number.to_string()).await.unwrap().header.unwrap().revision;
     }
-    let cursor = first(&mut watch, |response| {
+    let cursor = find_first(&mut watch, |response| {
         assert!(matches!(response.message, Some(Name::Bookmark(_))), "{response:?}");
         (response.header.unwrap().revision >= last).then_some(response.cursor)
     });
     let resumed = reader.watch_names(quiet.cursor(cursor.await)).unwrap();
     session.bind("quiet/1", "").await.unwrap();
     for mut watch in [watch, resumed] {
-        let change = first(&mut watch, |response| response.message.filter(|one| !matches!(one, Name::Bookmark(_))));
+        let change =
+            find_first(&mut watch, |response| response.message.filter(|message| !matches!(message, Name::Bookmark(_))));
         assert!(matches!(change.await, Name::Bound(bound) if bound.path == "quiet/1"));
     }
 }
@@ -56,28 +57,30 @@ async fn e1_the_bookmark_of_a_quiet_name_moves_past_other_names() {
 async fn e1_the_bookmark_of_a_quiet_value_moves_past_other_values() {
     let cluster = cluster().await;
     let writer = client(&cluster, "n1");
-    let at = async |name: &str| {
+    let check_at = async |name: &str| {
         let mut watch = client(&cluster, name).watch_values(ValueWatchOptions::new(format!("{name}/"))).unwrap();
-        first(&mut watch, Some).await;
+        find_first(&mut watch, Some).await;
         let mut last = 0;
         for _ in 0..50 {
             last = writer.put_value(name, "").await.unwrap().modified_revision;
         }
-        first(&mut watch, |response| {
+        find_first(&mut watch, |response| {
             assert!(matches!(response.message, Some(Value::Bookmark(_))), "{response:?}");
             (response.header.unwrap().revision >= last).then_some(())
         })
         .await;
         let revision = writer.put_value(&format!("{name}/1"), "").await.unwrap().modified_revision;
-        let change = first(&mut watch, |response| response.message.filter(|one| !matches!(one, Value::Bookmark(_))));
+        let change = find_first(&mut watch, |response| {
+            response.message.filter(|message| !matches!(message, Value::Bookmark(_)))
+        });
         assert!(matches!(change.await, Value::Put(put) if put.modified_revision == revision));
     };
-    join_all(["n2", "n4"].map(at)).await;
+    join_all(["n2", "n4"].map(check_at)).await;
 }
 
 /// Watchers begin while others write. They read only at the end, so that the early ones fall behind.
 #[tokio::test]
-async fn e1_watchers_of_values_that_begin_at_any_time_and_read_late_miss_nothing() {
+async fn e1_slow_value_watchers_miss_nothing() {
     const WRITES: u8 = 100;
     let cluster = cluster().await;
     let counter = async |(path, name, size): (&str, &str, usize)| {
@@ -86,19 +89,19 @@ async fn e1_watchers_of_values_that_begin_at_any_time_and_read_late_miss_nothing
             writer.put_value(path, vec![number; size]).await.unwrap();
             if number % 20 == 0 {
                 let mut watch = client(&cluster, name).watch_values(ValueWatchOptions::new(path)).unwrap();
-                first(&mut watch, Some).await;
+                find_first(&mut watch, Some).await;
                 watches.push((number, watch));
             }
         }
-        for (begun, mut watch) in watches {
-            for number in begun + 1..=WRITES {
-                let put = first(&mut watch, |response| match response.message.unwrap() {
+        for (start, mut watch) in watches {
+            for number in start + 1..=WRITES {
+                let put = find_first(&mut watch, |response| match response.message.unwrap() {
                     Value::Put(put) => Some(put),
                     Value::Bookmark(_) => None,
                     Value::Snapshot(snapshot) => panic!("a gap: {:?}", snapshot.reason()),
                     Value::Deleted(deleted) => panic!("{deleted:?}"),
                 });
-                assert_eq!(put.await.value[0], number, "{path} at {name}, from {begun}");
+                assert_eq!(put.await.value[0], number, "{path} at {name}, from {start}");
             }
         }
     };

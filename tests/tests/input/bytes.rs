@@ -4,7 +4,9 @@
 use std::time::Duration;
 
 use futures_util::{StreamExt, stream};
-use quorate_tests::{Agent, Calm, Cluster, LIMIT, Plan, metrics, services::PATIENT, tls::Certificates, wait_for};
+use quorate_tests::{
+    Agent, Cluster, MAX_WAIT, Plan, StabilityCheck, metrics, services::LONG_TIMEOUTS, tls::Certificates, wait_for,
+};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::TcpStream,
@@ -24,10 +26,10 @@ fn ports(agent: &Agent) -> [String; 3] {
 }
 
 /// Waits until the agent has ended the connection.
-async fn ended(tcp: &mut TcpStream) {
-    let mut waste = vec![0; 4096];
-    let end = async { while tcp.read(&mut waste).await.is_ok_and(|bytes| bytes > 0) {} };
-    timeout(LIMIT, end).await.expect("the agent ends the connection");
+async fn wait_for_close(tcp: &mut TcpStream) {
+    let mut buffer = vec![0; 4096];
+    let end = async { while tcp.read(&mut buffer).await.is_ok_and(|bytes| bytes > 0) {} };
+    timeout(MAX_WAIT, end).await.expect("the agent ends the connection");
 }
 
 fn garbage(seed: u64) -> Vec<u8> {
@@ -46,41 +48,41 @@ fn garbage(seed: u64) -> Vec<u8> {
 
 #[tokio::test]
 async fn garbage_on_all_ports_does_no_harm() {
-    let cluster = Plan::new(2).flags(&PATIENT).flags(&["--handshake-timeout=2s"]).form().await;
-    let calm = Calm::before(&cluster).await;
+    let cluster = Plan::new(2).flags(&LONG_TIMEOUTS).flags(&["--handshake-timeout=2s"]).form().await;
+    let baseline = StabilityCheck::start(&cluster).await;
     let first = fastrand::u64(..1_000_000);
     println!("garbage of seeds {first} to {}", first + 300);
     for address in ports(cluster.agent("n1")) {
-        let throw = (first..first + 300).map(async |seed| {
+        let sends = (first..first + 300).map(async |seed| {
             let mut tcp = TcpStream::connect(&address).await.unwrap();
             // The agent may hang up in the middle.
             let _ = tcp.write_all(&garbage(seed)).await;
             let _ = tcp.shutdown().await;
-            ended(&mut tcp).await;
+            wait_for_close(&mut tcp).await;
         });
-        stream::iter(throw).buffer_unordered(50).count().await;
+        stream::iter(sends).buffer_unordered(50).count().await;
     }
-    calm.after(&cluster).await;
+    baseline.verify(&cluster).await;
 }
 
 /// Behaviour of a client that tries to hold a connection forever.
 #[derive(Clone, Copy, Debug)]
-enum Slow {
+enum SlowClient {
     /// Sends nothing.
-    Mute,
+    Silent,
     /// Sends the opening of the protocol, and no more.
-    Opening,
+    OpeningOnly,
     /// Sends the opening one byte at a time, with pauses.
-    Dripping,
+    ByteByByte,
 }
 
 /// Acts as a slow client until the agent ends the connection. `opening` is the start of the protocol.
-async fn slow(address: &str, how: Slow, opening: &[u8]) {
+async fn run_slow_client(address: &str, behaviour: SlowClient, opening: &[u8]) {
     let mut tcp = TcpStream::connect(address).await.unwrap();
-    match how {
-        Slow::Mute => {}
-        Slow::Opening => tcp.write_all(opening).await.unwrap(),
-        Slow::Dripping => {
+    match behaviour {
+        SlowClient::Silent => {}
+        SlowClient::OpeningOnly => tcp.write_all(opening).await.unwrap(),
+        SlowClient::ByteByByte => {
             let (mut reads, mut writes) = tcp.split();
             let drip = async {
                 for byte in opening.iter().cycle().skip(1) {
@@ -90,73 +92,75 @@ async fn slow(address: &str, how: Slow, opening: &[u8]) {
                     }
                 }
             };
-            let mut answer = Vec::new();
-            let end = async { drop(reads.read_to_end(&mut answer).await) };
+            let mut response = Vec::new();
+            let end = async { drop(reads.read_to_end(&mut response).await) };
             let either = async {
                 tokio::select! { () = drip => {}, () = end => {} }
             };
-            return timeout(LIMIT, either).await.expect("the agent ends the connection");
+            return timeout(MAX_WAIT, either).await.expect("the agent ends the connection");
         }
     }
-    ended(&mut tcp).await;
+    wait_for_close(&mut tcp).await;
 }
 
-async fn counted(agent: &Agent, line: &str) -> u64 {
+async fn metric_value(agent: &Agent, line: &str) -> u64 {
     let text = metrics(agent).await.unwrap();
-    let count = text.lines().find_map(|found| found.strip_prefix(line)?.trim().parse().ok());
+    let count = text.lines().find_map(|text_line| text_line.strip_prefix(line)?.trim().parse().ok());
     count.unwrap_or_else(|| panic!("no {line} in\n{text}"))
 }
 
 /// Runs slow loris clients on every port at once. A client whose bytes are invalid may be rejected for that reason
 /// instead.
-async fn loris(cluster: &Cluster, opening: &[u8]) {
-    let calm = Calm::before(cluster).await;
+async fn check_slow_clients(cluster: &Cluster, opening: &[u8]) {
+    let baseline = StabilityCheck::start(cluster).await;
     let n1 = cluster.agent("n1");
     let mut all = Vec::new();
     for address in ports(n1) {
-        for how in [Slow::Mute, Slow::Opening, Slow::Dripping] {
-            all.extend((0..20).map(|_| (address.clone(), how, opening)));
+        for behaviour in [SlowClient::Silent, SlowClient::OpeningOnly, SlowClient::ByteByByte] {
+            all.extend((0..20).map(|_| (address.clone(), behaviour, opening)));
         }
     }
-    let all = all.into_iter().map(async |(address, how, opening)| slow(&address, how, opening).await);
+    let all =
+        all.into_iter().map(async |(address, behaviour, opening)| run_slow_client(&address, behaviour, opening).await);
     stream::iter(all).buffer_unordered(usize::MAX).count().await;
     for listener in ["peers", "api"] {
         let line = format!("quorate_connections_turned_away_total{{listener=\"{listener}\",reason=\"slow\"}}");
-        let slow = counted(n1, &line).await;
+        let slow = metric_value(n1, &line).await;
         assert!(slow >= 40, "{listener}: {slow} of 60 were too slow, the others wrong");
     }
-    calm.after(cluster).await;
+    baseline.verify(cluster).await;
 }
 
 #[tokio::test]
-async fn l1_connections_that_say_too_little_are_ended() {
-    loris(&Plan::new(2).flags(&PATIENT).flags(&["--handshake-timeout=1s"]).form().await, PREFACE).await;
+async fn l1_slow_connections_are_closed() {
+    check_slow_clients(&Plan::new(2).flags(&LONG_TIMEOUTS).flags(&["--handshake-timeout=1s"]).form().await, PREFACE)
+        .await;
 }
 
 #[tokio::test]
-async fn l1_connections_that_say_too_little_are_ended_in_tls_too() {
+async fn l1_slow_tls_connections_are_closed() {
     let certificates = Certificates::new("ours");
-    let mut plan = Plan::new(2).flags(&PATIENT).flags(&["--handshake-timeout=1s"]);
+    let mut plan = Plan::new(2).flags(&LONG_TIMEOUTS).flags(&["--handshake-timeout=1s"]);
     certificates.secure(plan.specs());
-    loris(&plan.form().await, CLIENT_HELLO).await;
+    check_slow_clients(&plan.form().await, CLIENT_HELLO).await;
 }
 
 /// A client opens a stream, and then neither reads nor responds, as when its machine has lost power.
 #[tokio::test]
 async fn l1_half_open_connections_are_noticed() {
-    let cluster = Plan::new(2).flags(&PATIENT).flags(&["--keepalive=3s"]).form().await;
+    let cluster = Plan::new(2).flags(&LONG_TIMEOUTS).flags(&["--keepalive=3s"]).form().await;
     let n1 = cluster.agent("n1");
-    let calm = Calm::before(&cluster).await;
-    let before = counted(n1, "quorate_watchers").await;
+    let baseline = StabilityCheck::start(&cluster).await;
+    let before = metric_value(n1, "quorate_watchers").await;
     let frozen = frozen::Watchers::open(n1.api().to_owned(), 8).await;
-    assert_eq!(counted(n1, "quorate_watchers").await, before + 8);
-    let gone = async || match counted(n1, "quorate_watchers").await {
+    assert_eq!(metric_value(n1, "quorate_watchers").await, before + 8);
+    let gone = async || match metric_value(n1, "quorate_watchers").await {
         watchers if watchers == before => Ok(()),
         watchers => Err(format!("{watchers} watchers")),
     };
-    wait_for("the frozen watchers to be given up", LIMIT, gone).await;
+    wait_for("the frozen watchers to be given up", MAX_WAIT, gone).await;
     drop(frozen);
-    calm.after(&cluster).await;
+    baseline.verify(&cluster).await;
 }
 
 /// Clients on a blocked runtime: their kernel still responds, but the clients do not.
@@ -173,7 +177,7 @@ mod frozen {
     impl Watchers {
         /// Opens `count` streams, each on its own connection, and waits for the first message of each.
         pub async fn open(api: String, count: usize) -> Self {
-            let (hold, held) = mpsc::channel();
+            let (hold, blocker) = mpsc::channel();
             let (ready, is_ready) = tokio::sync::oneshot::channel();
             thread::spawn(move || {
                 let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
@@ -189,7 +193,7 @@ mod frozen {
                 });
                 ready.send(()).unwrap();
                 // Nothing is polled while this call blocks.
-                let _ = held.recv();
+                let _ = blocker.recv();
                 drop(streams);
             });
             is_ready.await.unwrap();
@@ -200,14 +204,14 @@ mod frozen {
 
 /// Clients that never finish their request hold most of the connections that the HTTP server accepts.
 #[tokio::test]
-async fn http_goes_on_beside_bad_clients() {
+async fn http_serves_despite_unfinished_requests() {
     let cluster = Cluster::form(1).await;
     let http = cluster.agent("n1").spec().http.clone();
-    let mut held = Vec::new();
+    let mut blocker = Vec::new();
     for _ in 0..200 {
         let mut tcp = TcpStream::connect(&http).await.unwrap();
         tcp.write_all(b"GET /metrics HTTP/1.1\r\n").await.unwrap();
-        held.push(tcp);
+        blocker.push(tcp);
     }
     assert!(metrics(cluster.agent("n1")).await.unwrap().contains("200 OK"));
 }

@@ -6,7 +6,9 @@ use quorate::v1::{
     self, SnapshotReason, WatchEventsRequest, WatchEventsResponse, event, event_service_client::EventServiceClient,
     membership_service_client::MembershipServiceClient, watch_events_response::Message,
 };
-use quorate_tests::{Agent, Calm, Id, LIMIT, Plan, id_of, next_message, services::PATIENT, wait_for};
+use quorate_tests::{
+    Agent, MAX_WAIT, Plan, StabilityCheck, ViewKey, id_of, next_message, services::LONG_TIMEOUTS, wait_for,
+};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
@@ -25,7 +27,7 @@ fn endpoint(agent: &Agent) -> Endpoint {
 }
 
 async fn connect(agent: &Agent) -> Channel {
-    timeout(LIMIT, endpoint(agent).connect()).await.expect("a connection in time").unwrap()
+    timeout(MAX_WAIT, endpoint(agent).connect()).await.expect("a connection in time").unwrap()
 }
 
 /// Raises this process's limit of open files to the maximum.
@@ -38,8 +40,8 @@ fn raise_open_files() {
 fn reason(status: &Status) -> (Code, String, Option<String>) {
     let info = status.get_details_error_info().unwrap_or_else(|| panic!("no reason: {status:?}"));
     assert_eq!(info.domain, "quorate.v1");
-    let named = info.metadata.get("field").or_else(|| info.metadata.get("limit_of"));
-    (status.code(), info.reason, named.cloned())
+    let subject = info.metadata.get("field").or_else(|| info.metadata.get("limit_of"));
+    (status.code(), info.reason, subject.cloned())
 }
 
 async fn message(stream: &mut Streaming<WatchEventsResponse>) -> Message {
@@ -47,25 +49,25 @@ async fn message(stream: &mut Streaming<WatchEventsResponse>) -> Message {
 }
 
 /// Reads until the stream reports this view. Returns the reasons of the snapshots that restarted the stream.
-async fn told_of(stream: &mut Streaming<WatchEventsResponse>, view: &Id) -> Vec<SnapshotReason> {
-    let mut begun = Vec::new();
+async fn read_until_view(stream: &mut Streaming<WatchEventsResponse>, view: &ViewKey) -> Vec<SnapshotReason> {
+    let mut reasons = Vec::new();
     loop {
-        let told = match message(stream).await {
+        let reported = match message(stream).await {
             Message::Snapshot(snapshot) => {
-                begun.push(snapshot.reason());
+                reasons.push(snapshot.reason());
                 snapshot.view
             }
             Message::Event(v1::Event { kind: Some(event::Kind::View(view)), .. }) => Some(view),
             _ => None,
         };
-        if told.as_ref().map(id_of).as_ref() == Some(view) {
-            return begun;
+        if reported.as_ref().map(id_of).as_ref() == Some(view) {
+            return reasons;
         }
     }
 }
 
 /// Returns the next view that the stream reports.
-async fn next_view(mut stream: Streaming<WatchEventsResponse>) -> Id {
+async fn next_view(mut stream: Streaming<WatchEventsResponse>) -> ViewKey {
     loop {
         if let Message::Event(v1::Event { kind: Some(event::Kind::View(view)), .. }) = message(&mut stream).await {
             return id_of(&view);
@@ -74,9 +76,9 @@ async fn next_view(mut stream: Streaming<WatchEventsResponse>) -> Id {
 }
 
 #[tokio::test]
-async fn bad_requests_are_named() {
-    let cluster = Plan::new(2).flags(&PATIENT).form().await;
-    let calm = Calm::before(&cluster).await;
+async fn bad_requests_are_refused_with_reason() {
+    let cluster = Plan::new(2).flags(&LONG_TIMEOUTS).form().await;
+    let baseline = StabilityCheck::start(&cluster).await;
     let channel = connect(cluster.agent("n1")).await;
     let mut events = EventServiceClient::new(channel.clone());
     let mut membership = MembershipServiceClient::new(channel);
@@ -105,18 +107,21 @@ async fn bad_requests_are_named() {
         assert_eq!(reason(&status), bad("request"), "{status}");
         assert!(status.message().contains("1048576"), "what is allowed: {status}");
     }
-    calm.after(&cluster).await;
+    baseline.verify(&cluster).await;
 }
 
 #[tokio::test]
-async fn a_request_that_is_no_message_is_named() {
+async fn undecodable_request_is_refused_with_reason() {
     let cluster = Plan::new(1).form().await;
     let n1 = cluster.agent("n1");
     // A string that is longer than its message, and messages with an unknown compression.
     for body in [&b"\0\0\0\0\x02\x0a\x7f"[..], b"\x01\0\0\0\x02\x0a\x7f", b"\x07\0\0\0\0"] {
-        let answer = grpc_web(n1, body, body.len()).await;
-        assert!(answer.contains("grpc-status: 3") && answer.contains("request:%20cannot%20be%20read"), "{answer}");
-        assert!(answer.contains("grpc-status-details-bin"), "{answer}");
+        let response = grpc_web(n1, body, body.len()).await;
+        assert!(
+            response.contains("grpc-status: 3") && response.contains("request:%20cannot%20be%20read"),
+            "{response}"
+        );
+        assert!(response.contains("grpc-status-details-bin"), "{response}");
     }
 }
 
@@ -130,59 +135,60 @@ async fn grpc_web(agent: &Agent, body: &[u8], length: usize) -> String {
     tcp.write_all(head.as_bytes()).await.unwrap();
     // An agent that has refused the request no longer reads it.
     let _ = tcp.write_all(body).await;
-    let mut answer = Vec::new();
-    let _ = timeout(LIMIT, tcp.read_to_end(&mut answer)).await.expect("the agent answers, and ends the connection");
-    String::from_utf8_lossy(&answer).into_owned()
+    let mut response = Vec::new();
+    let _ =
+        timeout(MAX_WAIT, tcp.read_to_end(&mut response)).await.expect("the agent answers, and ends the connection");
+    String::from_utf8_lossy(&response).into_owned()
 }
 
 /// Many large requests that never complete.
 #[tokio::test]
 async fn l1_requests_that_never_end_are_bounded() {
     // The first requests must still hold their memory when a busy machine has read the last ones.
-    let cluster = Plan::new(2).flags(&PATIENT).flags(&["--handshake-timeout=15s"]).form().await;
-    let calm = Calm::before(&cluster).await;
+    let cluster = Plan::new(2).flags(&LONG_TIMEOUTS).flags(&["--handshake-timeout=15s"]).form().await;
+    let baseline = StabilityCheck::start(&cluster).await;
     let n1 = cluster.agent("n1");
     // 900,000 bytes of a message of 1,000,000.
     let half = [&[0][..], &1_000_000_u32.to_be_bytes(), &vec![0; 900_000]].concat();
     let calls = (0..100).map(|_| grpc_web(n1, &half, 1_000_005));
-    let answers: Vec<_> = stream::iter(calls).buffer_unordered(100).collect().await;
-    let count = |status: &str| answers.iter().filter(|answer| answer.contains(status)).count();
+    let responses: Vec<_> = stream::iter(calls).buffer_unordered(100).collect().await;
+    let count = |status: &str| responses.iter().filter(|response| response.contains(status)).count();
     let (slow, full) = (count("grpc-status: 3"), count("grpc-status: 8"));
     println!("{slow} did not come in time, for {full} there was no room");
-    assert!(slow > 0 && full > 0 && slow + full > 90, "{answers:?}");
-    calm.after(&cluster).await;
+    assert!(slow > 0 && full > 0 && slow + full > 90, "{responses:?}");
+    baseline.verify(&cluster).await;
 }
 
 #[tokio::test]
-async fn l1_clients_over_the_limit_are_told_so() {
+async fn l1_clients_over_limit_get_limit_reached() {
     raise_open_files();
-    let cluster = Plan::new(2).flags(&PATIENT).form().await;
-    let calm = Calm::before(&cluster).await;
+    let cluster = Plan::new(2).flags(&LONG_TIMEOUTS).form().await;
+    let baseline = StabilityCheck::start(&cluster).await;
     let n1 = cluster.agent("n1");
     let call = async || {
         let mut client = MembershipServiceClient::new(connect(n1).await);
-        let answer = client.get_view(v1::GetViewRequest {}).await;
-        (client, answer.map(drop))
+        let response = client.get_view(v1::GetViewRequest {}).await;
+        (client, response.map(drop))
     };
-    let mut served = Vec::new();
-    let refused = wait_for("a client for which there is no room", LIMIT, async || {
+    let mut admitted = Vec::new();
+    let refused = wait_for("a client for which there is no room", MAX_WAIT, async || {
         let batch: Vec<_> = stream::iter((0..50).map(|_| call())).buffer_unordered(50).collect().await;
-        let (good, bad): (Vec<_>, Vec<_>) = batch.into_iter().partition(|(_, answer)| answer.is_ok());
-        served.extend(good);
-        bad.into_iter().find_map(|(_, answer)| answer.err()).ok_or(format!("{} are served", served.len()))
+        let (good, bad): (Vec<_>, Vec<_>) = batch.into_iter().partition(|(_, response)| response.is_ok());
+        admitted.extend(good);
+        bad.into_iter().find_map(|(_, response)| response.err()).ok_or(format!("{} are served", admitted.len()))
     })
     .await;
-    println!("{} clients were served", served.len());
+    println!("{} clients were served", admitted.len());
     let full = (Code::ResourceExhausted, "LIMIT_REACHED".to_owned(), Some("connections".to_owned()));
     assert_eq!(reason(&refused), full, "{refused}");
-    assert!((900..=1000).contains(&served.len()), "{} of 1,000 were served", served.len());
-    for (client, _) in &mut served {
+    assert!((900..=1000).contains(&admitted.len()), "{} of 1,000 were served", admitted.len());
+    for (client, _) in &mut admitted {
         client.get_view(v1::GetViewRequest {}).await.expect("who is in stays in");
     }
-    served.clear();
+    admitted.clear();
     let room = async || call().await.1;
-    wait_for("room again", LIMIT, room).await;
-    calm.after(&cluster).await;
+    wait_for("room again", MAX_WAIT, room).await;
+    baseline.verify(&cluster).await;
 }
 
 /// Ten thousand readers of one agent all receive the new view.
@@ -190,7 +196,8 @@ async fn l1_clients_over_the_limit_are_told_so() {
 async fn ten_thousand_watchers_see_a_new_view() {
     raise_open_files();
     // On a busy machine, opening the streams takes so long that the first would get a keep-alive check.
-    let mut cluster = Plan::new(3).flags(&PATIENT).flags(&["--max-watchers=10000", "--keepalive=1h"]).form().await;
+    let mut cluster =
+        Plan::new(3).flags(&LONG_TIMEOUTS).flags(&["--max-watchers=10000", "--keepalive=1h"]).form().await;
     let n1 = cluster.agent("n1");
     let open = async |channel: Channel| {
         let mut client = EventServiceClient::new(channel);
@@ -212,8 +219,8 @@ async fn ten_thousand_watchers_see_a_new_view() {
     assert_eq!(reason(&status), full, "{status}");
     println!("{} KiB resident with {} watchers", n1.memory("VmRSS") / 1024, readers.len());
     let view = id_of(&cluster.kill_and_agree("n3").await);
-    while let Some(told) = readers.join_next().await {
-        assert_eq!(told.unwrap(), view);
+    while let Some(reported) = readers.join_next().await {
+        assert_eq!(reported.unwrap(), view);
     }
     let n1 = cluster.agent("n1");
     println!("{} KiB at most", n1.memory("VmHWM") / 1024);
@@ -223,7 +230,7 @@ async fn ten_thousand_watchers_see_a_new_view() {
 /// The agent does not wait for a reader that does not read. That reader's stream restarts with a snapshot that reports
 /// the lag.
 #[tokio::test]
-async fn e1_a_reader_that_lags_is_told_so() {
+async fn e1_lagging_reader_gets_lagged_snapshot() {
     let mut cluster = Plan::new(3).flags(&["--event-buffer=16", "--damping-min=0s"]).form().await;
     // The window passes one byte at a time, and only while the stream is read.
     let narrow = endpoint(cluster.agent("n1")).initial_stream_window_size(1).connect().await.unwrap();
@@ -235,13 +242,13 @@ async fn e1_a_reader_that_lags_is_told_so() {
         cluster.kill_and_agree("n3").await;
         cluster.restart_and_agree("n3").await;
     }
-    let grown = cluster.agent("n1").memory("VmRSS").saturating_sub(before);
-    assert!(grown < 64 * 1024 * 1024, "{grown} bytes more");
+    let growth = cluster.agent("n1").memory("VmRSS").saturating_sub(before);
+    assert!(growth < 64 * 1024 * 1024, "{growth} bytes more");
     let view = id_of(&cluster.agree_all().await);
-    let begun = told_of(&mut slow, &view).await;
-    assert!(begun.contains(&SnapshotReason::Lagged), "{begun:?}");
-    assert_eq!(begun.first(), Some(&SnapshotReason::Start), "{begun:?}");
+    let reasons = read_until_view(&mut slow, &view).await;
+    assert!(reasons.contains(&SnapshotReason::Lagged), "{reasons:?}");
+    assert_eq!(reasons.first(), Some(&SnapshotReason::Start), "{reasons:?}");
     // From here on, the reader receives every event.
     let last = id_of(&cluster.kill_and_agree("n3").await);
-    assert!(told_of(&mut slow, &last).await.is_empty(), "it began anew although it reads");
+    assert!(read_until_view(&mut slow, &last).await.is_empty(), "it began anew although it reads");
 }

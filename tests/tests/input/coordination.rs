@@ -15,15 +15,15 @@ use quorate::{
         session_service_client::SessionServiceClient,
     },
 };
-use quorate_tests::{Agent, Calm, Cluster, LIMIT, Plan, lock_claim, services::PATIENT};
+use quorate_tests::{Agent, Cluster, MAX_WAIT, Plan, StabilityCheck, lock_claim, services::LONG_TIMEOUTS};
 use tonic::{Code, Status};
 use tonic_types::StatusExt;
 
 /// Number of concurrent requests in a flood.
-const AT_ONCE: usize = 256;
+const CONCURRENCY: usize = 256;
 
 async fn cluster(flags: &[&str]) -> Cluster {
-    Plan::new(3).flags(&PATIENT).flags(flags).form_quorate().await
+    Plan::new(3).flags(&LONG_TIMEOUTS).flags(flags).form_quorate().await
 }
 
 async fn open(agent: &Agent) -> Session {
@@ -35,16 +35,16 @@ fn reason(status: &Status) -> (Code, String) {
     (status.code(), info.reason)
 }
 
-fn refused<T: std::fmt::Debug>(result: Result<T, Error>) -> Reason {
+fn refusal_reason<T: std::fmt::Debug>(result: Result<T, Error>) -> Reason {
     result.unwrap_err().reason().unwrap_or_else(|| panic!("no reason")).clone()
 }
 
-/// Lets another client acquire and release a lock in a loop during `while_there`. Returns its longest wait.
-async fn others_go_on(agent: &Agent, while_there: impl Future<Output = ()>) -> Duration {
-    let client = Client::new(ClientOptions::new([agent.api()]).call_timeout(LIMIT)).unwrap();
+/// Lets another client acquire and release a lock in a loop during `load`. Returns its longest wait.
+async fn longest_lock_wait(agent: &Agent, load: impl Future<Output = ()>) -> Duration {
+    let client = Client::new(ClientOptions::new([agent.api()]).call_timeout(MAX_WAIT)).unwrap();
     let session = client.open_session(SessionOptions::new()).await.unwrap();
     let mut longest = Duration::ZERO;
-    let mut flood = std::pin::pin!(while_there);
+    let mut flood = std::pin::pin!(load);
     loop {
         let start = Instant::now();
         let once = async {
@@ -60,10 +60,11 @@ async fn others_go_on(agent: &Agent, while_there: impl Future<Output = ()>) -> D
 
 #[tokio::test]
 async fn l1_a_client_that_opens_too_many_sessions_hurts_nobody_else() {
-    let asked = std::env::var("QUORATE_TEST_FLOOD").map_or(4_000, |text| text.parse().expect("a number of sessions"));
-    let allowed = asked / 10;
+    let requested =
+        std::env::var("QUORATE_TEST_FLOOD").map_or(4_000, |text| text.parse().expect("a number of sessions"));
+    let allowed = requested / 10;
     let cluster = cluster(&["--max-client-sessions", &allowed.to_string()]).await;
-    let calm = Calm::before(&cluster).await;
+    let baseline = StabilityCheck::start(&cluster).await;
     let (flooded, other) = (cluster.agent("n1").channel(), cluster.agent("n2"));
     let flood = async {
         let open = |_| {
@@ -75,9 +76,9 @@ async fn l1_a_client_that_opens_too_many_sessions_hurts_nobody_else() {
             }
         };
         let (mut opened, mut limited) = (0, 0);
-        let mut answers = stream::iter(0..asked).map(open).buffer_unordered(AT_ONCE);
-        while let Some(answer) = answers.next().await {
-            match answer {
+        let mut responses = stream::iter(0..requested).map(open).buffer_unordered(CONCURRENCY);
+        while let Some(response) = responses.next().await {
+            match response {
                 Ok(()) => opened += 1,
                 Err(status) => {
                     assert_eq!(reason(&status), (Code::ResourceExhausted, "LIMIT_REACHED".to_owned()), "{status}");
@@ -89,43 +90,43 @@ async fn l1_a_client_that_opens_too_many_sessions_hurts_nobody_else() {
         // The other client has the same address, so it shares the limit.
         assert!((allowed - 10..=allowed).contains(&opened), "as many as one client may have: {opened}");
     };
-    let longest = others_go_on(other, flood).await;
+    let longest = longest_lock_wait(other, flood).await;
     println!("somebody else waited {longest:?} for a lock at most");
     // A client at its limit has room again when its sessions end. Other clients always had room.
-    calm.after(&cluster).await;
+    baseline.verify(&cluster).await;
 }
 
 #[tokio::test]
 async fn l1_a_lock_that_is_flooded_hurts_nobody_else() {
     let cluster = cluster(&["--max-queue", "50"]).await;
-    let calm = Calm::before(&cluster).await;
+    let baseline = StabilityCheck::start(&cluster).await;
     let holder = open(cluster.agent("n1")).await;
     holder.acquire(lock_claim("flooded")).await.unwrap();
     let flood = async {
-        let wait = |_| async { refused(open(cluster.agent("n1")).await.acquire(lock_claim("flooded")).await) };
+        let wait = |_| async { refusal_reason(open(cluster.agent("n1")).await.acquire(lock_claim("flooded")).await) };
         // The requests that fit into the queue keep waiting.
-        let mut answers = stream::iter(0..200).map(wait).buffer_unordered(200);
+        let mut responses = stream::iter(0..200).map(wait).buffer_unordered(200);
         for _ in 0..150 {
-            assert_eq!(answers.next().await, Some(Reason::LimitReached));
+            assert_eq!(responses.next().await, Some(Reason::LimitReached));
         }
         let queue = cluster.agent("n1").client().lock("flooded").await.unwrap();
         assert_eq!(queue.waiting, 50, "{queue:?}");
     };
-    let longest = others_go_on(cluster.agent("n2"), flood).await;
+    let longest = longest_lock_wait(cluster.agent("n2"), flood).await;
     println!("somebody else waited {longest:?} for a lock at most");
-    calm.after(&cluster).await;
+    baseline.verify(&cluster).await;
 }
 
 #[tokio::test]
-async fn what_is_wrong_is_named() {
+async fn invalid_requests_are_refused_with_reason() {
     let cluster = cluster(&["--max-names", "40", "--max-session-names", "20", "--max-participants", "3"]).await;
     let n1 = cluster.agent("n1");
     let session = open(n1).await;
     for path in ["", "/a", "a/", "a//b", "a/./b", "..", "a\nb", &"x".repeat(1025), &"y".repeat(256)] {
-        assert_eq!(refused(session.acquire(lock_claim(path)).await), Reason::BadRequest, "{path:?}");
-        assert_eq!(refused(session.bind(path, "").await), Reason::BadRequest, "{path:?}");
+        assert_eq!(refusal_reason(session.acquire(lock_claim(path)).await), Reason::BadRequest, "{path:?}");
+        assert_eq!(refusal_reason(session.bind(path, "").await), Reason::BadRequest, "{path:?}");
     }
-    assert_eq!(refused(session.bind("a", vec![0; 64 * 1024 + 1]).await), Reason::LimitReached);
+    assert_eq!(refusal_reason(session.bind("a", vec![0; 64 * 1024 + 1]).await), Reason::LimitReached);
     session.bind("a", vec![0; 64 * 1024]).await.unwrap();
 
     // Sessions that are invalid, or belong to another client.
@@ -160,19 +161,23 @@ async fn what_is_wrong_is_named() {
     for number in 1..20 {
         session.bind(&format!("n/{number}"), "").await.unwrap();
     }
-    assert_eq!(refused(session.bind("n/20", "").await), Reason::LimitReached, "of one session");
+    assert_eq!(refusal_reason(session.bind("n/20", "").await), Reason::LimitReached, "of one session");
     let other = open(n1).await;
     for number in 20..40 {
         other.bind(&format!("n/{number}"), "").await.unwrap();
     }
-    assert_eq!(refused(open(n1).await.bind("n/40", "").await), Reason::LimitReached, "in all");
+    assert_eq!(refusal_reason(open(n1).await.bind("n/40", "").await), Reason::LimitReached, "in all");
     session.unbind("n/1").await.unwrap();
     let plan = BarrierPlan { parties: Some(Parties::Count(4)), ..BarrierPlan::default() };
-    assert_eq!(refused(session.enter_barrier("gate", plan).await), Reason::LimitReached, "so many could never come");
+    assert_eq!(
+        refusal_reason(session.enter_barrier("gate", plan).await),
+        Reason::LimitReached,
+        "so many could never come"
+    );
     // A path that is used as one kind of name cannot be used as another kind.
-    assert_eq!(refused(session.release("n/2").await), Reason::NameMismatch);
-    assert_eq!(refused(session.resign("n/2").await), Reason::NameMismatch);
-    assert_eq!(refused(session.proclaim("n/2", "").await), Reason::NameMismatch);
+    assert_eq!(refusal_reason(session.release("n/2").await), Reason::NameMismatch);
+    assert_eq!(refusal_reason(session.resign("n/2").await), Reason::NameMismatch);
+    assert_eq!(refusal_reason(session.proclaim("n/2", "").await), Reason::NameMismatch);
     // The refused requests have changed nothing.
     let names = n1.client().names("").await.unwrap().bindings;
     assert_eq!(names.len(), 39);

@@ -7,7 +7,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use quorate_tests::{Cluster, Plan, Probe, seeded, services::PATIENT, wait_until};
+use quorate_tests::{Cluster, Plan, Probe, seeded, services::LONG_TIMEOUTS, wait_until};
 use redb::{Database, TableDefinition};
 
 const FILE: &str = "database.redb";
@@ -15,29 +15,29 @@ const META: TableDefinition<'static, &str, &[u8]> = TableDefinition::new("meta")
 
 /// Starts three voters, and kills the last. Also returns the path of that voter's database file.
 async fn with_one_stopped() -> (Cluster, Probe, PathBuf) {
-    let mut cluster = Plan::new(3).flags(&PATIENT).flags(&["--damping-min", "1s"]).form_quorate().await;
-    cluster.agent_mut("n3").kill_dash_nine();
+    let mut cluster = Plan::new(3).flags(&LONG_TIMEOUTS).flags(&["--damping-min", "1s"]).form_quorate().await;
+    cluster.agent_mut("n3").sigkill();
     cluster.quorum_of(&["n1", "n2"]).await;
     let file = cluster.agent("n3").spec().data.join(FILE);
     let probe = Probe::start(&cluster);
     (cluster, probe, file)
 }
 
-/// Checks that n3 starts, logs the file's name and `words`, and exits. The file must be unchanged.
-async fn is_refused(cluster: &mut Cluster, file: &Path, words: &str) {
+/// Checks that n3 starts, logs the file's name and `expected`, and exits. The file must be unchanged.
+async fn assert_refused(cluster: &mut Cluster, file: &Path, expected: &str) {
     let before = fs::read(file).ok();
     let n3 = cluster.agent_mut("n3");
     n3.restart();
-    assert_eq!(n3.exit().await.code(), Some(3), "{words}: {}", n3.log());
+    assert_eq!(n3.exit().await.code(), Some(3), "{expected}: {}", n3.log());
     let log = n3.log();
     let last = log.lines().last().unwrap();
     println!("{last}");
-    assert!(last.contains(FILE) && last.contains(words), "{words}: {last}");
+    assert!(last.contains(FILE) && last.contains(expected), "{expected}: {last}");
     assert!(fs::read(file).ok() == before, "a refused file is left alone: {last}");
 }
 
 /// Checks that n3 votes again with its own file, and that its failed starts did not disturb the other voters.
-async fn is_well_again(mut cluster: Cluster, probe: Probe, epoch: u64) {
+async fn assert_recovered(mut cluster: Cluster, probe: Probe, epoch: u64) {
     assert_eq!(cluster.quorum_of(&["n1", "n2"]).await, epoch, "the others were disturbed");
     cluster.agent_mut("n3").restart();
     assert!(cluster.quorum_all().await > epoch, "Q2");
@@ -45,36 +45,36 @@ async fn is_well_again(mut cluster: Cluster, probe: Probe, epoch: u64) {
 }
 
 /// Checks that n3 reports an unusable file, keeps it beside a new file, and votes again as a new node.
-async fn is_set_aside(cluster: &mut Cluster, file: &Path, words: &str) {
+async fn assert_set_aside(cluster: &mut Cluster, file: &Path, expected: &str) {
     let before = fs::read(file).ok().filter(|bytes| !bytes.is_empty());
     let n3 = cluster.agent_mut("n3");
     n3.restart();
-    println!("{}", n3.logged(&["WARN", FILE, words, "joins as a new one"]).await);
+    println!("{}", n3.wait_for_log(&["WARN", FILE, expected, "joins as a new one"]).await);
     let data = n3.spec().data.clone();
     wait_until("the file to be kept", async || {
         let folders = fs::read_dir(&data).unwrap().map(|entry| entry.unwrap().path());
-        let mut kept = folders.filter(|path| path.display().to_string().contains("set-aside"));
-        kept.any(|folder| fs::read(folder.join(FILE)).ok().filter(|bytes| !bytes.is_empty()) == before)
+        let mut set_aside = folders.filter(|path| path.display().to_string().contains("set-aside"));
+        set_aside.any(|folder| fs::read(folder.join(FILE)).ok().filter(|bytes| !bytes.is_empty()) == before)
     })
     .await;
     cluster.quorum_all().await;
     wait_until("all to vote, and to be there", async || {
-        let voters = cluster.agent("n1").client().voters().await.map(|answer| answer.voters).unwrap_or_default();
+        let voters = cluster.agent("n1").client().voters().await.map(|response| response.voters).unwrap_or_default();
         voters.len() == 3 && voters.iter().all(|voter| voter.present)
     })
     .await;
-    cluster.agent_mut("n3").kill_dash_nine();
+    cluster.agent_mut("n3").sigkill();
     cluster.quorum_of(&["n1", "n2"]).await;
 }
 
 #[tokio::test]
-async fn what_is_damaged_is_set_aside() {
+async fn damaged_database_is_set_aside() {
     let (mut cluster, probe, file) = with_one_stopped().await;
     let good = fs::read(&file).unwrap();
-    let (_, mut chance) = seeded("damage");
-    let garbage = |length: usize, chance: &mut fastrand::Rng| (0..length).map(|_| chance.u8(..)).collect::<Vec<_>>();
+    let (_, mut rng) = seeded("damage");
+    let garbage = |length: usize, rng: &mut fastrand::Rng| (0..length).map(|_| rng.u8(..)).collect::<Vec<_>>();
     let mut damaged = vec![
-        garbage(good.len(), &mut chance),
+        garbage(good.len(), &mut rng),
         b"#!/bin/sh\n".to_vec(),
         vec![0; good.len()],
         good[..good.len() / 2].to_vec(),
@@ -84,29 +84,29 @@ async fn what_is_damaged_is_set_aside() {
     // Flip many bits after the first page, because damage in unused space goes unnoticed. In the first page, flip one
     // bit of the magic number.
     let mut flipped = good.clone();
-    flipped[4096..].chunks_mut(64).for_each(|part| part[chance.usize(..part.len())] ^= 1 << chance.u8(..8));
+    flipped[4096..].chunks_mut(64).for_each(|part| part[rng.usize(..part.len())] ^= 1 << rng.u8(..8));
     damaged.push(flipped);
     let mut flipped = good.clone();
     flipped[2] ^= 1;
     damaged.push(flipped);
     for bytes in damaged {
         fs::write(&file, bytes).unwrap();
-        is_set_aside(&mut cluster, &file, "is damaged").await;
+        assert_set_aside(&mut cluster, &file, "is damaged").await;
     }
-    probe.without_a_gap(&["n1", "n2"]);
+    probe.assert_no_gap(&["n1", "n2"]);
 }
 
 /// A voter that forgot its vote could vote twice, and data that others rely on would be lost.
 #[tokio::test]
-async fn d1_a_node_whose_file_is_gone_or_empty_or_that_of_another_votes_as_a_new_one() {
+async fn d1_missing_empty_or_foreign_database_makes_a_new_voter() {
     let (mut cluster, probe, file) = with_one_stopped().await;
     fs::write(&file, []).unwrap();
-    is_set_aside(&mut cluster, &file, "is missing or empty").await;
+    assert_set_aside(&mut cluster, &file, "is missing or empty").await;
     fs::remove_file(&file).unwrap();
-    is_set_aside(&mut cluster, &file, "is missing or empty").await;
+    assert_set_aside(&mut cluster, &file, "is missing or empty").await;
     fs::copy(cluster.agent("n1").spec().data.join(FILE), &file).unwrap();
-    is_set_aside(&mut cluster, &file, "is that of another node").await;
-    probe.without_a_gap(&["n1", "n2"]);
+    assert_set_aside(&mut cluster, &file, "is that of another node").await;
+    probe.assert_no_gap(&["n1", "n2"]);
 }
 
 #[tokio::test]
@@ -128,15 +128,19 @@ async fn the_file_of_a_later_version_is_refused() {
     write.open_table(META).unwrap().insert("format", value.as_slice()).unwrap();
     write.commit().unwrap();
     drop(database);
-    is_refused(&mut cluster, &file, "has format 7, and this version supports formats up to 2: run a newer quorated")
-        .await;
+    assert_refused(
+        &mut cluster,
+        &file,
+        "has format 7, and this version supports formats up to 2: run a newer quorated",
+    )
+    .await;
     fs::write(&file, good).unwrap();
-    is_well_again(cluster, probe, epoch).await;
+    assert_recovered(cluster, probe, epoch).await;
 }
 
 #[tokio::test]
-async fn two_agents_on_one_folder_are_one_too_many() {
-    let mut cluster = Plan::new(3).quorate().flags(&PATIENT).start();
+async fn second_agent_on_same_folder_is_refused() {
+    let mut cluster = Plan::new(3).quorate().flags(&LONG_TIMEOUTS).start();
     let epoch = cluster.quorum_all().await;
     let probe = Probe::start(&cluster);
     let folder = cluster.agent("n3").spec().data.clone();

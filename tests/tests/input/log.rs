@@ -3,12 +3,12 @@
 use std::io::{BufRead, BufReader};
 
 use quorate::v1::{EvictNodeRequest, ReadmitNodeRequest, membership_service_client::MembershipServiceClient};
-use quorate_tests::{Plan, metrics, services::PATIENT, wait_until};
+use quorate_tests::{Plan, metrics, services::LONG_TIMEOUTS, wait_until};
 use rustix::fs::{CWD, Mode, mkfifoat};
 
 #[tokio::test]
-async fn a_full_log_pipe_costs_lines_and_nothing_else() {
-    let mut plan = Plan::new(1).quorate().flags(&PATIENT).flags(&["--log-level=trace"]);
+async fn full_log_pipe_only_drops_lines() {
+    let mut plan = Plan::new(1).quorate().flags(&LONG_TIMEOUTS).flags(&["--log-level=trace"]);
     let spec = &mut plan.specs()[0];
     let pipe = spec.data.with_extension("pipe");
     mkfifoat(CWD, &pipe, Mode::RWXU).unwrap();

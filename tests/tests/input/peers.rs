@@ -4,7 +4,7 @@ use futures_util::StreamExt;
 use quorate_proto::peer::v1::{
     self as pb, RefuseReason, client_request::Act, frame::Kind, payload, peer_service_client::PeerServiceClient,
 };
-use quorate_tests::{Agent, Calm, Cluster, LIMIT, Plan, services::PATIENT, wait_for};
+use quorate_tests::{Agent, Cluster, MAX_WAIT, Plan, StabilityCheck, services::LONG_TIMEOUTS, wait_for};
 use tokio::{sync::mpsc, time::timeout};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Code, Streaming, transport::Channel};
@@ -19,24 +19,28 @@ fn connect(agent: &Agent) -> PeerServiceClient<Channel> {
 /// A fake peer, controlled by the test, that has called an agent.
 struct Caller {
     say: mpsc::Sender<pb::Frame>,
-    answers: Streaming<pb::ChannelResponse>,
+    responses: Streaming<pb::ChannelResponse>,
     /// The rest of the last response.
     frames: std::vec::IntoIter<pb::Frame>,
 }
 
 impl Caller {
     async fn call(agent: &Agent) -> Result<Self, String> {
-        let (say, frames) = mpsc::channel(64);
+        let (sender, frames) = mpsc::channel(64);
         let request = |frame| pb::ChannelRequest { frames: vec![frame], error: String::new() };
-        let answers = connect(agent).channel(ReceiverStream::new(frames).map(request)).await;
-        Ok(Self { say, answers: answers.map_err(|why| why.to_string())?.into_inner(), frames: <_>::default() })
+        let responses = connect(agent).channel(ReceiverStream::new(frames).map(request)).await;
+        Ok(Self {
+            say: sender,
+            responses: responses.map_err(|error| error.to_string())?.into_inner(),
+            frames: <_>::default(),
+        })
     }
 
     /// Opens a connection that the agent accepts as a peer's.
     async fn introduced(agent: &Agent, name: &str) -> Self {
         let mut caller = Self::call(agent).await.unwrap();
         caller.say(Kind::Hello(hello(agent, name))).await;
-        let welcome = caller.answer().await.unwrap();
+        let welcome = caller.next_frame().await.unwrap();
         assert!(matches!(welcome, Kind::Welcome(_)), "{welcome:?}");
         caller
     }
@@ -47,21 +51,22 @@ impl Caller {
     }
 
     /// Returns the next frame, or the reason why the call ended.
-    async fn answer(&mut self) -> Result<Kind, String> {
+    async fn next_frame(&mut self) -> Result<Kind, String> {
         loop {
             if let Some(frame) = self.frames.next() {
                 return frame.kind.ok_or_else(|| "an empty frame".to_owned());
             }
-            let next = timeout(LIMIT, self.answers.next()).await.expect("an answer in time");
-            self.frames = next.ok_or("the agent ended the call")?.map_err(|why| why.to_string())?.frames.into_iter();
+            let next = timeout(MAX_WAIT, self.responses.next()).await.expect("an answer in time");
+            self.frames =
+                next.ok_or("the agent ended the call")?.map_err(|error| error.to_string())?.frames.into_iter();
         }
     }
 
     /// Waits until the agent ends the call, and returns the reason.
-    async fn end(&mut self) -> String {
+    async fn wait_for_end(&mut self) -> String {
         loop {
-            if let Err(why) = self.answer().await {
-                return why;
+            if let Err(error) = self.next_frame().await {
+                return error;
             }
         }
     }
@@ -93,14 +98,14 @@ fn beat(sequence: u64, echo_sequence: u64) -> Kind {
 async fn refusal(agent: &Agent, hello: pb::Hello) -> pb::Refuse {
     let mut caller = Caller::call(agent).await.unwrap();
     caller.say(Kind::Hello(hello)).await;
-    match caller.answer().await {
+    match caller.next_frame().await {
         Ok(Kind::Refuse(refuse)) => refuse,
         other => panic!("{other:?}"),
     }
 }
 
 #[tokio::test]
-async fn an_end_is_reported_only_by_whom_it_concerns() {
+async fn invalid_end_holder_requests_are_refused() {
     let cluster = Plan::new(1).form_quorate().await;
     let session = Some(pb::SessionId { epoch: 1, number: 1 });
     let ended = pb::HolderEnded { path: "db".to_owned(), token: Some(pb::Token { epoch: 1, counter: 1 }) };
@@ -122,9 +127,9 @@ async fn an_end_is_reported_only_by_whom_it_concerns() {
 }
 
 #[tokio::test]
-async fn a_caller_that_does_not_fit_is_told_why() {
+async fn incompatible_caller_is_refused_with_reason() {
     let cluster = Cluster::form(2).await;
-    let calm = Calm::before(&cluster).await;
+    let baseline = StabilityCheck::start(&cluster).await;
     let n1 = cluster.agent("n1");
     let good = hello(n1, "x1");
     for (min_version, max_version) in [(0, 0), (VERSION + 1, 9)] {
@@ -132,7 +137,7 @@ async fn a_caller_that_does_not_fit_is_told_why() {
         assert_eq!(refuse.reason(), RefuseReason::ProtocolVersion, "{refuse:?}");
         let versions = format!("version: {min_version} to {max_version} against {VERSION} to {VERSION}");
         assert!(refuse.text.contains(&versions), "{refuse:?}");
-        n1.logged(&["WARN", "peer refused", "x1", "ProtocolVersion", &versions]).await;
+        n1.wait_for_log(&["WARN", "peer refused", "x1", "ProtocolVersion", &versions]).await;
     }
     let refuse = refusal(n1, pb::Hello { cluster_id: "another".into(), ..good.clone() }).await;
     assert_eq!(refuse.reason(), RefuseReason::WrongCluster, "{refuse:?}");
@@ -140,21 +145,21 @@ async fn a_caller_that_does_not_fit_is_told_why() {
     assert_eq!(refuse.reason(), RefuseReason::NameTaken, "{refuse:?}");
     let mut early = Caller::call(n1).await.unwrap();
     early.say(beat(1, 0)).await;
-    let answer = early.answer().await.unwrap();
-    assert!(matches!(&answer, Kind::Refuse(refuse) if refuse.reason() == RefuseReason::BadHello), "{answer:?}");
-    calm.after(&cluster).await;
+    let response = early.next_frame().await.unwrap();
+    assert!(matches!(&response, Kind::Refuse(refuse) if refuse.reason() == RefuseReason::BadHello), "{response:?}");
+    baseline.verify(&cluster).await;
 }
 
 /// An unreadable frame ends the call with an error message, and the log has the same message.
 #[tokio::test]
-async fn frames_that_cannot_be_read_are_named() {
+async fn unreadable_frames_are_reported() {
     let cluster = Cluster::form(2).await;
-    let calm = Calm::before(&cluster).await;
+    let baseline = StabilityCheck::start(&cluster).await;
     let n1 = cluster.agent("n1");
     let mut nameless = hello(n1, "x1");
     nameless.identity.as_mut().unwrap().name = "No Name".to_owned();
     let many = pb::Hello { endpoints: vec![pb::Endpoint::default(); 10_001], ..hello(n1, "x1") };
-    for (frame, words) in [
+    for (frame, expected) in [
         (pb::Frame { kind: None }, "frame.kind is missing"),
         (pb::Frame { kind: Some(Kind::Hello(nameless)) }, "is not a valid name"),
         (pb::Frame { kind: Some(Kind::Hello(many)) }, "endpoints has 10001 entries, more than 10000"),
@@ -162,11 +167,11 @@ async fn frames_that_cannot_be_read_are_named() {
     ] {
         let mut caller = Caller::call(n1).await.unwrap();
         caller.say.send(frame).await.unwrap();
-        let why = caller.end().await;
-        assert!(why.contains(words), "{why}");
-        n1.logged(&["WARN", "a frame cannot be read", words]).await;
+        let error = caller.wait_for_end().await;
+        assert!(error.contains(expected), "{error}");
+        n1.wait_for_log(&["WARN", "a frame cannot be read", expected]).await;
     }
-    calm.after(&cluster).await;
+    baseline.verify(&cluster).await;
 }
 
 fn reports(reports: Vec<pb::Report>) -> Kind {
@@ -178,31 +183,31 @@ fn reports(reports: Vec<pb::Report>) -> Kind {
 async fn l1_frames_that_are_too_large_are_refused() {
     // The timeout is long, so that no caller counts as silent while it sends large frames.
     let cluster = Plan::new(2).flags(&["--detect-timeout=30s"]).form().await;
-    let calm = Calm::before(&cluster).await;
+    let baseline = StabilityCheck::start(&cluster).await;
     let n1 = cluster.agent("n1");
     // Two bytes each on the wire, hundreds in memory.
     let mut caller = Caller::introduced(n1, "x1").await;
     caller.say(reports(vec![pb::Report::default(); 300_000])).await;
-    caller.end().await;
-    n1.logged(&["WARN", "a frame cannot be read", "more than 262144 parts"]).await;
+    caller.wait_for_end().await;
+    n1.wait_for_log(&["WARN", "a frame cannot be read", "more than 262144 parts"]).await;
     // Before its introduction, a peer has an even lower size limit.
     let mut caller = Caller::call(n1).await.unwrap();
     let endpoint = pb::Endpoint { network: "default".into(), address: "x".repeat(1000) };
     caller.say(Kind::Hello(pb::Hello { endpoints: vec![endpoint; 100], ..hello(n1, "x1") })).await;
-    caller.end().await;
-    calm.after(&cluster).await;
+    caller.wait_for_end().await;
+    baseline.verify(&cluster).await;
 }
 
 /// The peer introduces itself, and then sends frames that no correct peer sends.
 #[tokio::test]
-async fn a_peer_that_makes_no_sense_changes_nothing() {
+async fn invalid_frame_sequences_change_nothing() {
     let cluster = Cluster::form(3).await;
-    let calm = Calm::before(&cluster).await;
+    let baseline = StabilityCheck::start(&cluster).await;
     let n1 = cluster.agent("n1");
     let last = u64::MAX;
     let ack = |acknowledged| Kind::LinkAck(pb::LinkAck { own_session: 1, peer_session: 1, acknowledged });
     let reset = Kind::LinkReset(pb::LinkReset { own_session: last, peer_session: last });
-    let far = |source: &str| {
+    let relayed = |source: &str| {
         let frame = pb::Frame { kind: Some(Kind::Hello(hello(n1, "x9"))) };
         Kind::Relay(Box::new(pb::Relay {
             source: source.to_owned(),
@@ -217,7 +222,7 @@ async fn a_peer_that_makes_no_sense_changes_nothing() {
         vec![beat(last, last), beat(last, 0), beat(0, 0)],
         vec![Kind::Welcome(hello(n1, "x1")), Kind::Hello(hello(n1, "x1")), Kind::Hello(hello(n1, "n2"))],
         // Frames in the name of other nodes.
-        vec![far("n3"), far("x1"), far("n2")],
+        vec![relayed("n3"), relayed("x1"), relayed("n2")],
         vec![Kind::Close(pb::Close { reason: pb::CloseReason::Leaving.into() }), beat(1, 0)],
         vec![
             Kind::Refuse(pb::Refuse { reason: RefuseReason::Evicted.into(), text: "you".into(), newest_start: None }),
@@ -231,69 +236,70 @@ async fn a_peer_that_makes_no_sense_changes_nothing() {
         }
         // Dropping the sender ends the request stream.
         caller.say = mpsc::channel(1).0;
-        caller.end().await;
+        caller.wait_for_end().await;
     }
-    calm.after(&cluster).await;
+    baseline.verify(&cluster).await;
 }
 
 /// The peer introduces itself and then stays silent, so its connection is ended.
 #[tokio::test]
 async fn a_peer_that_never_answers_is_dropped() {
     let cluster = Cluster::form(2).await;
-    let calm = Calm::before(&cluster).await;
+    let baseline = StabilityCheck::start(&cluster).await;
     let n1 = cluster.agent("n1");
-    Caller::introduced(n1, "x1").await.end().await;
-    calm.after(&cluster).await;
+    Caller::introduced(n1, "x1").await.wait_for_end().await;
+    baseline.verify(&cluster).await;
 }
 
 #[tokio::test]
 async fn l1_a_flood_of_introductions_is_bounded() {
     // On a busy machine, a thousand concurrent callers may keep an agent from its peer for a second.
     let cluster = Plan::new(2).flags(&["--max-nodes=32", "--detect-timeout=3s"]).form().await;
-    let calm = Calm::before(&cluster).await;
+    let baseline = StabilityCheck::start(&cluster).await;
     let n1 = cluster.agent("n1");
     let flood = (0..1_000).map(async |number| {
         let cluster_id = if number % 2 == 0 { n1.spec().cluster.clone() } else { format!("other-{number}") };
         let mut caller = Caller::call(n1).await?;
         caller.say(Kind::Hello(pb::Hello { cluster_id, ..hello(n1, &format!("x{number}")) })).await;
-        let answer = caller.answer().await?;
+        let response = caller.next_frame().await?;
         // Admitted callers stay connected; together they would exceed the agent's limit.
-        let stays = matches!(answer, Kind::Welcome(_)).then_some(caller);
-        Ok::<_, String>((answer, stays))
+        let admitted = matches!(response, Kind::Welcome(_)).then_some(caller);
+        Ok::<_, String>((response, admitted))
     });
-    let met: Vec<_> = futures_util::stream::iter(flood).buffer_unordered(50).collect().await;
-    let count = |is: fn(&Kind) -> bool| met.iter().flatten().filter(|(answer, _)| is(answer)).count();
-    let welcomed = count(|answer| matches!(answer, Kind::Welcome(_)));
-    let refused = count(|answer| matches!(answer, Kind::Refuse(_)));
-    let others: Vec<_> = met.iter().filter_map(|met| met.as_ref().err()).collect();
-    println!("{welcomed} welcomed, {refused} refused, of {}; {others:?}", met.len());
+    let outcomes: Vec<_> = futures_util::stream::iter(flood).buffer_unordered(50).collect().await;
+    let count =
+        |predicate: fn(&Kind) -> bool| outcomes.iter().flatten().filter(|(response, _)| predicate(response)).count();
+    let welcomed = count(|response| matches!(response, Kind::Welcome(_)));
+    let refused = count(|response| matches!(response, Kind::Refuse(_)));
+    let others: Vec<_> = outcomes.iter().filter_map(|outcomes| outcomes.as_ref().err()).collect();
+    println!("{welcomed} welcomed, {refused} refused, of {}; {others:?}", outcomes.len());
     assert_eq!(refused, 500, "all of other clusters are told so; {welcomed} others were let in");
-    calm.after(&cluster).await;
+    baseline.verify(&cluster).await;
 }
 
 /// The agent calls a peer with another protocol version: the agent refuses the peer, and reports that.
 #[tokio::test]
 async fn a_called_peer_of_another_version_is_refused() {
-    let fake = fake::Answering::start().await;
-    let mut plan = Plan::new(2).flags(&PATIENT);
+    let fake = fake::CalledPeer::start().await;
+    let mut plan = Plan::new(2).flags(&LONG_TIMEOUTS);
     for spec in plan.specs() {
         spec.seeds.push(fake.address.clone());
     }
     let cluster = plan.form().await;
-    let calm = Calm::before(&cluster).await;
+    let baseline = StabilityCheck::start(&cluster).await;
     let n1 = cluster.agent("n1");
     for (min_version, max_version) in [(0, 0), (7, 8)] {
         *fake.welcome.lock().unwrap() = pb::Hello { min_version, max_version, ..hello(n1, "x1") };
         let versions = format!("version: {min_version} to {max_version} against {VERSION} to {VERSION}");
-        n1.logged(&["WARN", "peer refused", "x1", "ProtocolVersion", &versions]).await;
+        n1.wait_for_log(&["WARN", "peer refused", "x1", "ProtocolVersion", &versions]).await;
     }
-    let heard = async || {
-        let heard = fake.heard.lock().unwrap().clone();
-        let told = heard.iter().find(|refuse| refuse.reason() == RefuseReason::ProtocolVersion).cloned();
-        told.ok_or_else(|| format!("{heard:?}"))
+    let refusals = async || {
+        let refusals = fake.refusals.lock().unwrap().clone();
+        let refusal = refusals.iter().find(|refuse| refuse.reason() == RefuseReason::ProtocolVersion).cloned();
+        refusal.ok_or_else(|| format!("{refusals:?}"))
     };
-    wait_for("the called peer to be told", LIMIT, heard).await;
-    calm.after(&cluster).await;
+    wait_for("the called peer to be told", MAX_WAIT, refusals).await;
+    baseline.verify(&cluster).await;
 }
 
 /// A fake peer that responds to calls as the test dictates.
@@ -310,20 +316,20 @@ mod fake {
     use tokio_stream::wrappers::TcpListenerStream;
     use tonic::{Request, Response, Status, Streaming, transport::Server};
 
-    type Answer<T> = Result<Response<T>, Status>;
+    type RpcResult<T> = Result<Response<T>, Status>;
 
     #[derive(Clone)]
-    pub struct Answering {
+    pub struct CalledPeer {
         pub address: String,
         pub welcome: Arc<Mutex<pb::Hello>>,
-        pub heard: Arc<Mutex<Vec<pb::Refuse>>>,
+        pub refusals: Arc<Mutex<Vec<pb::Refuse>>>,
     }
 
-    impl Answering {
+    impl CalledPeer {
         pub async fn start() -> Self {
             let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
             let address = listener.local_addr().unwrap().to_string();
-            let fake = Self { address, welcome: Arc::default(), heard: Arc::default() };
+            let fake = Self { address, welcome: Arc::default(), refusals: Arc::default() };
             let service = PeerServiceServer::new(fake.clone());
             tokio::spawn(Server::builder().serve_with_incoming(service, TcpListenerStream::new(listener)));
             fake
@@ -331,17 +337,17 @@ mod fake {
     }
 
     #[tonic::async_trait]
-    impl PeerService for Answering {
+    impl PeerService for CalledPeer {
         type ChannelStream = BoxStream<'static, Result<pb::ChannelResponse, Status>>;
         type TunnelStream = BoxStream<'static, Result<pb::TunnelResponse, Status>>;
 
-        async fn channel(&self, request: Request<Streaming<pb::ChannelRequest>>) -> Answer<Self::ChannelStream> {
+        async fn channel(&self, request: Request<Streaming<pb::ChannelRequest>>) -> RpcResult<Self::ChannelStream> {
             let welcome = pb::Frame { kind: Some(Kind::Welcome(self.welcome.lock().unwrap().clone())) };
-            let (heard, mut first) = (self.heard.clone(), Some(welcome));
+            let (refusals, mut first) = (self.refusals.clone(), Some(welcome));
             let responses = request.into_inner().map(move |request| {
                 for frame in request?.frames {
                     if let Some(Kind::Refuse(refuse)) = frame.kind {
-                        heard.lock().unwrap().push(refuse);
+                        refusals.lock().unwrap().push(refuse);
                     }
                 }
                 Ok(pb::ChannelResponse { frames: first.take().into_iter().collect() })
@@ -349,15 +355,15 @@ mod fake {
             Ok(Response::new(responses.boxed()))
         }
 
-        async fn end_holder(&self, _: Request<pb::EndHolderRequest>) -> Answer<pb::EndHolderResponse> {
+        async fn end_holder(&self, _: Request<pb::EndHolderRequest>) -> RpcResult<pb::EndHolderResponse> {
             Err(Status::unimplemented("EndHolder"))
         }
 
-        async fn admit(&self, _: Request<pb::AdmitRequest>) -> Answer<pb::AdmitResponse> {
+        async fn admit(&self, _: Request<pb::AdmitRequest>) -> RpcResult<pb::AdmitResponse> {
             Err(Status::unimplemented("Admit"))
         }
 
-        async fn tunnel(&self, _: Request<Streaming<pb::TunnelRequest>>) -> Answer<Self::TunnelStream> {
+        async fn tunnel(&self, _: Request<Streaming<pb::TunnelRequest>>) -> RpcResult<Self::TunnelStream> {
             Err(Status::unimplemented("Tunnel"))
         }
     }

@@ -10,7 +10,7 @@ use hickory_resolver::proto::{
 use quorate_tests::{
     Cluster, Plan,
     links::{every_pair, has_trusted},
-    services::PATIENT,
+    services::LONG_TIMEOUTS,
     wait_until,
 };
 use tokio::net::UdpSocket;
@@ -38,11 +38,12 @@ async fn dns_server() -> SocketAddr {
 
 #[tokio::test]
 async fn advertised_names_are_looked_up_at_the_configured_dns_server() {
-    let mut plan = Plan::new(3).quorate().flags(&PATIENT).flags(&["--dns-server", &dns_server().await.to_string()]);
-    let named = |address: &str| address.replace("127.0.0.1", "pod.svc.test");
-    let seed = named(&plan.specs()[0].peers[0].1);
+    let mut plan =
+        Plan::new(3).quorate().flags(&LONG_TIMEOUTS).flags(&["--dns-server", &dns_server().await.to_string()]);
+    let with_host_name = |address: &str| address.replace("127.0.0.1", "pod.svc.test");
+    let seed = with_host_name(&plan.specs()[0].peers[0].1);
     for spec in plan.specs() {
-        spec.flags.push(format!("--peer-advertise={}", named(&spec.peers[0].1)));
+        spec.flags.push(format!("--peer-advertise={}", with_host_name(&spec.peers[0].1)));
         spec.seeds = vec![seed.clone()];
     }
     let mut cluster = plan.form().await;
@@ -53,18 +54,18 @@ async fn advertised_names_are_looked_up_at_the_configured_dns_server() {
 }
 
 #[tokio::test]
-async fn a_stranger_at_the_address_of_a_lost_member_joins_only_when_it_asks() {
-    stranger_at_n3(2).await;
+async fn other_node_at_lost_members_address_joins_only_with_seed() {
+    other_node_at_n3(2).await;
 }
 
 #[tokio::test]
-async fn a_stranger_at_the_address_of_a_lost_seed_joins_only_when_it_asks() {
-    stranger_at_n3(3).await;
+async fn other_node_at_lost_seeds_address_joins_only_with_seed() {
+    other_node_at_n3(3).await;
 }
 
 /// The first `seeds` nodes are the seeds of the cluster.
-async fn stranger_at_n3(seeds: usize) {
-    let mut plan = Plan::new(3).flags(&PATIENT);
+async fn other_node_at_n3(seeds: usize) {
+    let mut plan = Plan::new(3).flags(&LONG_TIMEOUTS);
     plan.specs().iter_mut().for_each(|spec| spec.seeds.truncate(seeds));
     let mut cluster = plan.form_quorate().await;
     cluster.kill_and_agree("n3").await;
@@ -72,20 +73,23 @@ async fn stranger_at_n3(seeds: usize) {
     let lost = cluster.agent("n3").spec().peers.clone();
     let mut stranger = cluster.add("b1", |spec| (spec.peers, spec.seeds) = (lost, Vec::new()));
     for name in ["n1", "n2"] {
-        cluster.agent(name).logged(&["WARN", "the address of a lost member", "b1"]).await;
+        cluster.agent(name).wait_for_log(&["WARN", "the address of a lost member", "b1"]).await;
     }
     cluster.agree(&["n1", "n2"]).await;
     if seeds == 3 {
         let warnings = |cluster: &Cluster| cluster.agent("n2").log().matches("the address of a lost member").count();
-        cluster.agent_mut("n2").kill_dash_nine();
+        cluster.agent_mut("n2").sigkill();
         let before = warnings(&cluster);
         cluster.agent_mut("n2").restart();
         wait_until("n2 to meet the stranger after its restart", async || warnings(&cluster) > before).await;
         cluster.agree(&["n1", "n2"]).await;
     }
 
-    stranger.kill_dash_nine();
-    stranger.seek(&cluster.agent("n1").spec().peers[0].1);
+    stranger.sigkill();
+    stranger.add_seed(&cluster.agent("n1").spec().peers[0].1);
     stranger.restart();
-    wait_until("b1 to join", async || stranger.view().await.is_ok_and(|it| it.view.unwrap().members.len() == 3)).await;
+    wait_until("b1 to join", async || {
+        stranger.view().await.is_ok_and(|response| response.view.unwrap().members.len() == 3)
+    })
+    .await;
 }

@@ -3,7 +3,7 @@
 use std::time::Instant;
 
 use quorate::v1::{self, CauseKind};
-use quorate_tests::{Cluster, Id, StreamChecker, causes_of, id_of, names_of};
+use quorate_tests::{Cluster, StreamChecker, ViewKey, causes_of, id_of, names_of};
 
 fn boot_of(view: &v1::View, node: &str) -> String {
     view.members.iter().find(|member| member.node_name == node).unwrap().boot_id.clone()
@@ -20,9 +20,12 @@ fn check_loss(before: &v1::View, view: &v1::View, node: &str) {
     assert_eq!(causes.len(), 1, "{view:?}");
     assert_eq!(causes[0].kind(), CauseKind::Lost, "{view:?}");
     assert!(!causes[0].observations.is_empty(), "nobody says what was seen: {view:?}");
-    for seen in &causes[0].observations {
-        assert!(seen.observer != node && names_of(before).contains(&seen.observer.as_str()), "{seen:?}");
-        assert!(!seen.text.is_empty(), "{seen:?}");
+    for observation in &causes[0].observations {
+        assert!(
+            observation.observer != node && names_of(before).contains(&observation.observer.as_str()),
+            "{observation:?}"
+        );
+        assert!(!observation.text.is_empty(), "{observation:?}");
     }
     assert!(view.transition.as_ref().unwrap().summary.contains(node), "{view:?}");
 }
@@ -35,26 +38,30 @@ async fn crash_and_return(cluster: &mut Cluster, name: &str) {
     let others: Vec<_> = names_of(&first).into_iter().filter(|other| *other != name).map(str::to_owned).collect();
 
     let killed = Instant::now();
-    cluster.agent_mut(name).kill_dash_nine();
+    cluster.agent_mut(name).sigkill();
     let without = cluster.agree(&others.iter().map(String::as_str).collect::<Vec<_>>()).await;
     check_loss(&first, &without, name);
     assert!(incarnation(&without) > incarnation(&first), "V2");
-    checker.all_told_but(&without, &[&format!("pinned {name}")]).await;
-    println!("kill -9 {name}: view {:?} told after {:?}", id_of(&without), checker.told_after(killed, |_| true));
+    checker.wait_for_view_except(&without, &[&format!("pinned {name}")]).await;
+    println!("kill -9 {name}: view {:?} told after {:?}", id_of(&without), checker.report_delays(killed, |_| true));
 
     let started = Instant::now();
     let with = cluster.restart_and_agree(name).await;
-    let back = |view: &v1::View| view.members.len() == first.members.len();
-    checker.all_told(&with).await;
-    println!("start of {name}: view {:?} told after {:?}", id_of(&with), checker.told_after(started, back));
+    let is_complete = |view: &v1::View| view.members.len() == first.members.len();
+    checker.wait_for_view(&with).await;
+    println!("start of {name}: view {:?} told after {:?}", id_of(&with), checker.report_delays(started, is_complete));
     assert_ne!(boot_of(&with, name), boot_of(&first, name), "it comes with a new boot");
     let causes = causes_of(&with, name);
     assert!(causes.iter().all(|cause| cause.kind() == CauseKind::Restarted) && causes.len() == 1, "{with:?}");
     let history = cluster.history().await;
     // On a busy machine the others may at first have formed a view without this node.
     let later = history.iter().filter(|(_, view)| incarnation(view) > incarnation(&first));
-    let alike: Vec<_> = later.filter(|(_, view)| names_of(view) == others).map(|(id, _)| id).collect();
-    assert_eq!(alike, [&id_of(&without)], "V6: one crash is one view change, and no other follows until it is back");
+    let same_members: Vec<_> = later.filter(|(_, view)| names_of(view) == others).map(|(id, _)| id).collect();
+    assert_eq!(
+        same_members,
+        [&id_of(&without)],
+        "V6: one crash is one view change, and no other follows until it is back"
+    );
     // The node's own stream restarts: a freshly started agent knows no history until it is admitted.
     checker.verify(cluster, &[&format!("pinned {name}")]).await;
 }
@@ -68,9 +75,9 @@ async fn a_member_crashes_and_comes_back() {
 #[tokio::test]
 async fn the_controller_crashes_and_comes_back() {
     let mut cluster = Cluster::form(3).await;
-    let Id(_, controller) = id_of(&cluster.agree_all().await);
+    let ViewKey(_, controller) = id_of(&cluster.agree_all().await);
     crash_and_return(&mut cluster, &controller).await;
-    let Id(_, next) = id_of(&cluster.agree_all().await);
+    let ViewKey(_, next) = id_of(&cluster.agree_all().await);
     assert_ne!(next, controller, "the one that came back ranks last");
 }
 
@@ -81,13 +88,13 @@ async fn two_of_five_crash_together() {
     let first = cluster.agree_all().await;
     let killed = Instant::now();
     for name in ["n4", "n2"] {
-        cluster.agent_mut(name).kill_dash_nine();
+        cluster.agent_mut(name).sigkill();
     }
     let view = cluster.agree(&["n1", "n3", "n5"]).await;
-    checker.all_told(&view).await;
-    let told = checker.told_after(killed, |told| told.members.len() == 3);
-    let views = checker.views_told("n1");
-    println!("kill -9 of two of five: {} views, {:?} told after {told:?}", views.len(), id_of(&view));
+    checker.wait_for_view(&view).await;
+    let reported = checker.report_delays(killed, |reported| reported.members.len() == 3);
+    let views = checker.reported_views("n1");
+    println!("kill -9 of two of five: {} views, {:?} told after {reported:?}", views.len(), id_of(&view));
     // One view change for both, or one for each when the machine was busy between the two signals (V7).
     assert!((1..=2).contains(&views.len()), "{:?}", views.iter().map(id_of).collect::<Vec<_>>());
     for name in ["n4", "n2"] {

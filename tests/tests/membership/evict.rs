@@ -6,9 +6,9 @@ use quorate_tests::{Cluster, StreamChecker, causes_of, id_of, names_of, wait_unt
 const REASON: &str = "its disk is failing";
 
 /// Waits until an agent knows that another node is evicted.
-async fn refuses(cluster: &Cluster, name: &str, evicted: &str) {
+async fn wait_for_eviction(cluster: &Cluster, name: &str, evicted: &str) {
     wait_until(format!("{name} to refuse {evicted}"), async || {
-        let node = cluster.agent(name).client().node(evicted).await.ok().and_then(|answer| answer.node);
+        let node = cluster.agent(name).client().node(evicted).await.ok().and_then(|response| response.node);
         node.is_some_and(|node| node.state() == NodeState::Evicted)
     })
     .await;
@@ -24,16 +24,16 @@ async fn an_evicted_node_stays_out_until_it_is_readmitted() {
     assert!(causes.len() == 1 && causes[0].kind() == CauseKind::Evicted, "{without:?}");
     assert!(without.transition.as_ref().unwrap().summary.contains("n3"), "{without:?}");
     for name in ["n1", "n2"] {
-        refuses(&cluster, name, "n3").await;
+        wait_for_eviction(&cluster, name, "n3").await;
     }
 
     // A restart does not help: the node is refused with the operator's reason, and both sides log that.
-    cluster.agent_mut("n3").kill_dash_nine();
+    cluster.agent_mut("n3").sigkill();
     cluster.agent_mut("n3").restart();
-    cluster.agent("n3").logged(&["WARN", "refused by a peer", "Evicted", REASON]).await;
-    cluster.agent("n1").logged(&["WARN", "peer refused", "peer=\"n3\"", "Evicted", REASON]).await;
+    cluster.agent("n3").wait_for_log(&["WARN", "refused by a peer", "Evicted", REASON]).await;
+    cluster.agent("n1").wait_for_log(&["WARN", "peer refused", "peer=\"n3\"", "Evicted", REASON]).await;
     wait_until("n3 to have a view of its own", async || {
-        let view = cluster.agent("n3").view().await.ok().and_then(|answer| answer.view);
+        let view = cluster.agent("n3").view().await.ok().and_then(|response| response.view);
         view.is_some_and(|view| names_of(&view) == ["n3"])
     })
     .await;
@@ -53,7 +53,7 @@ async fn an_eviction_survives_a_stop_of_all() {
     let mut cluster = Cluster::form(3).await;
     cluster.agent("n1").client().evict("n3", REASON).await.unwrap();
     cluster.agree(&["n1", "n2"]).await;
-    cluster.agent_mut("n3").kill_dash_nine();
+    cluster.agent_mut("n3").sigkill();
     for name in ["n1", "n2"] {
         cluster.agent(name).sigterm();
     }
@@ -64,7 +64,7 @@ async fn an_eviction_survives_a_stop_of_all() {
         cluster.agent_mut(name).restart();
     }
     let view = cluster.agree(&["n1", "n2"]).await;
-    cluster.agent("n3").logged(&["refused by a peer", "Evicted", REASON]).await;
+    cluster.agent("n3").wait_for_log(&["refused by a peer", "Evicted", REASON]).await;
     assert_eq!(id_of(&cluster.agree(&["n1", "n2"]).await), id_of(&view));
 }
 
@@ -75,9 +75,9 @@ async fn a_node_that_is_down_can_be_evicted() {
     let without = cluster.kill_and_agree("n2").await;
     cluster.agent("n3").client().evict("n2", REASON).await.unwrap();
     cluster.agent_mut("n2").restart();
-    cluster.agent("n2").logged(&["refused by a peer", "Evicted", REASON]).await;
+    cluster.agent("n2").wait_for_log(&["refused by a peer", "Evicted", REASON]).await;
     assert_eq!(id_of(&cluster.agree(&["n1", "n3"]).await), id_of(&without));
-    refuses(&cluster, "n1", "n2").await;
+    wait_for_eviction(&cluster, "n1", "n2").await;
     cluster.agent("n1").client().readmit("n2").await.unwrap();
     cluster.agree_all().await;
 }

@@ -14,7 +14,7 @@ use quorate_proto::{
 };
 use quorate_tests::{
     Agent, Cluster, Plan, wait_until,
-    web::{self, WebAnswer},
+    web::{self, WebResponse},
 };
 use tokio::net::TcpStream;
 use tokio_stream::once;
@@ -69,7 +69,7 @@ async fn reflection_lists_the_services() {
 
 /// grpcurl prints the details of an error only if reflection knows their type.
 #[tokio::test]
-async fn reflection_knows_the_details_of_errors() {
+async fn reflection_describes_error_details() {
     let cluster = Cluster::form(1).await;
     let channel = cluster.agent("n1").channel();
     reflect!(v1, channel, FileContainingSymbol("google.rpc.ErrorInfo".into()), FileDescriptorResponse);
@@ -81,7 +81,7 @@ async fn health(agent: &Agent, service: &str) -> Result<ServingStatus, Status> {
 }
 
 #[tokio::test]
-async fn an_agent_without_a_view_is_alive_but_does_not_serve() {
+async fn agent_without_view_is_live_but_not_serving() {
     let cluster = Plan::new(1).flags(&["--form-time", "60s"]).start();
     let agent = cluster.agent("n1");
     wait_until("the agent to listen", async || TcpStream::connect(agent.api()).await.is_ok()).await;
@@ -141,8 +141,8 @@ async fn errors_carry_a_documented_reason() {
 
 #[tokio::test]
 async fn a_cursor_of_another_cluster_is_refused() {
-    let (one, other) = (Cluster::form(1).await, Cluster::form(1).await);
-    let mut events = EventServiceClient::new(one.agent("n1").channel());
+    let (first_cluster, other) = (Cluster::form(1).await, Cluster::form(1).await);
+    let mut events = EventServiceClient::new(first_cluster.agent("n1").channel());
     let mut watch = events.watch_events(WatchEventsRequest::default()).await.unwrap().into_inner();
     let first = watch.message().await.unwrap().unwrap();
     assert!(matches!(first.message, Some(watch_events_response::Message::Snapshot(_))), "{first:?}");
@@ -152,57 +152,57 @@ async fn a_cursor_of_another_cluster_is_refused() {
 }
 
 #[tokio::test]
-async fn listings_have_pages() {
+async fn listings_are_paginated() {
     let mut cluster = Cluster::form(3).await;
     cluster.kill_and_agree("n3").await;
     let channel = cluster.agent("n1").channel();
     let mut members = MembershipServiceClient::new(channel.clone());
-    let whole = members.list_nodes(ListNodesRequest::default()).await.unwrap().into_inner();
-    let (mut found, mut page_token) = (Vec::new(), String::new());
-    while found.is_empty() || !page_token.is_empty() {
+    let unpaged = members.list_nodes(ListNodesRequest::default()).await.unwrap().into_inner();
+    let (mut paged, mut page_token) = (Vec::new(), String::new());
+    while paged.is_empty() || !page_token.is_empty() {
         let page = members.list_nodes(ListNodesRequest { page_size: 1, page_token }).await.unwrap().into_inner();
         assert_eq!(page.nodes.len(), 1);
-        found.extend(page.nodes.into_iter().map(|node| node.node_name));
+        paged.extend(page.nodes.into_iter().map(|node| node.node_name));
         page_token = page.next_page_token;
     }
-    assert_eq!(found, whole.nodes.iter().map(|node| node.node_name.clone()).collect::<Vec<_>>());
-    assert!(found.starts_with(&["n1".to_owned(), "n2".to_owned()]), "members come first: {found:?}");
+    assert_eq!(paged, unpaged.nodes.iter().map(|node| node.node_name.clone()).collect::<Vec<_>>());
+    assert!(paged.starts_with(&["n1".to_owned(), "n2".to_owned()]), "members come first: {paged:?}");
 
     let mut events = EventServiceClient::new(channel);
-    let whole = events.list_events(ListEventsRequest::default()).await.unwrap().into_inner();
-    assert!(whole.events.len() >= 2 && whole.next_page_token.is_empty());
-    let (mut found, mut page_token) = (Vec::new(), String::new());
-    while found.is_empty() || !page_token.is_empty() {
+    let unpaged = events.list_events(ListEventsRequest::default()).await.unwrap().into_inner();
+    assert!(unpaged.events.len() >= 2 && unpaged.next_page_token.is_empty());
+    let (mut paged, mut page_token) = (Vec::new(), String::new());
+    while paged.is_empty() || !page_token.is_empty() {
         let request = ListEventsRequest { page_size: 1, page_token, ..ListEventsRequest::default() };
         let page = events.list_events(request).await.unwrap().into_inner();
-        found.extend(page.events);
+        paged.extend(page.events);
         page_token = page.next_page_token;
     }
-    assert_eq!(found, whole.events);
+    assert_eq!(paged, unpaged.events);
 }
 
 async fn http(agent: &Agent, line: &str) -> String {
     web::http(agent.http(), line, &[("host", agent.http())]).await
 }
 
-async fn grpc_web(agent: &Agent, method: &str, message: &[u8]) -> WebAnswer {
+async fn grpc_web(agent: &Agent, method: &str, message: &[u8]) -> WebResponse {
     web::grpc_web(agent.api(), method, &[("host", agent.api())], message).await
 }
 
 #[tokio::test]
-async fn browsers_can_call_it() {
+async fn grpc_web_calls_succeed() {
     let cluster = Cluster::form(1).await;
     let agent = cluster.agent("n1");
-    let WebAnswer { head, frames } = grpc_web(agent, "quorate.v1.MembershipService/GetView", b"").await;
+    let WebResponse { head, frames } = grpc_web(agent, "quorate.v1.MembershipService/GetView", b"").await;
     assert!(head.starts_with("http/1.1 200") && head.contains("application/grpc-web"), "{head}");
     assert_eq!(frames.iter().map(|(flag, _)| *flag).collect::<Vec<_>>(), [0, 0x80], "a message and trailers");
-    let answer = GetViewResponse::decode(frames[0].1.as_slice()).unwrap();
-    assert_eq!(answer.view.unwrap().members[0].node_name, "n1");
+    let response = GetViewResponse::decode(frames[0].1.as_slice()).unwrap();
+    assert_eq!(response.view.unwrap().members[0].node_name, "n1");
     assert!(String::from_utf8_lossy(&frames[1].1).contains("grpc-status:0"), "{frames:?}");
 
-    let wanted = GetNodeRequest { node_name: "n9".to_owned() }.encode_to_vec();
-    let refused = grpc_web(agent, "quorate.v1.MembershipService/GetNode", &wanted).await;
-    assert_eq!(refused.status(), Some(5), "{refused:?}");
+    let request = GetNodeRequest { node_name: "n9".to_owned() }.encode_to_vec();
+    let refusal = grpc_web(agent, "quorate.v1.MembershipService/GetNode", &request).await;
+    assert_eq!(refusal.status(), Some(5), "{refusal:?}");
 }
 
 #[tokio::test]
@@ -211,8 +211,8 @@ async fn metrics_and_health_are_served_over_http() {
     let agent = cluster.agent("n1");
     for path in ["/livez", "/readyz"] {
         wait_until(format!("{path} to be good"), async || {
-            let answer = http(agent, &format!("GET {path}")).await;
-            answer.starts_with("HTTP/1.1 200") && answer.ends_with("ok\n")
+            let response = http(agent, &format!("GET {path}")).await;
+            response.starts_with("HTTP/1.1 200") && response.ends_with("ok\n")
         })
         .await;
     }

@@ -8,10 +8,10 @@ use quorate_tests::{Cluster, Plan, StreamChecker, causes_of, id_of};
 use super::stop;
 
 /// Detection timeout of the agents in these tests. A departure is seen much sooner.
-const DETECT: Duration = Duration::from_secs(30);
+const DETECT_TIMEOUT: Duration = Duration::from_secs(30);
 
-fn patient() -> Plan {
-    Plan::new(3).flags(&["--detect-timeout", &format!("{}s", DETECT.as_secs())])
+fn slow_detection_plan() -> Plan {
+    Plan::new(3).flags(&["--detect-timeout", &format!("{}s", DETECT_TIMEOUT.as_secs())])
 }
 
 fn check_left(view: &v1::View, node: &str) {
@@ -21,28 +21,28 @@ fn check_left(view: &v1::View, node: &str) {
 
 #[tokio::test]
 async fn sigterm_is_a_clean_leave() {
-    let mut cluster = patient().form().await;
+    let mut cluster = slow_detection_plan().form().await;
     let checker = StreamChecker::follow(&cluster).await;
-    let asked = Instant::now();
+    let started = Instant::now();
     stop(&mut cluster, &["n3"]).await;
-    let exited = asked.elapsed();
+    let exit_time = started.elapsed();
     let view = cluster.agree(&["n1", "n2"]).await;
     check_left(&view, "n3");
-    checker.all_told(&view).await;
-    println!("SIGTERM: view told after {:?}, exit after {exited:?}", checker.told_after(asked, |_| true));
-    assert!(asked.elapsed() < DETECT, "nobody has to detect it");
-    assert_eq!(checker.views_told("n1").len(), 1, "V7: it is one view change");
+    checker.wait_for_view(&view).await;
+    println!("SIGTERM: view told after {:?}, exit after {exit_time:?}", checker.report_delays(started, |_| true));
+    assert!(started.elapsed() < DETECT_TIMEOUT, "nobody has to detect it");
+    assert_eq!(checker.reported_views("n1").len(), 1, "V7: it is one view change");
     checker.verify(&cluster, &[]).await;
 }
 
 #[tokio::test]
 async fn the_controller_leaves_by_command() {
-    let mut cluster = patient().form().await;
+    let mut cluster = slow_detection_plan().form().await;
     let checker = StreamChecker::follow(&cluster).await;
     let controller = id_of(&cluster.agree_all().await).1;
-    let left = cluster.cli(&[&controller]).json(&["leave", "--yes"]).await;
-    assert_eq!((&left["action"], &left["confirmed"]), (&"leave".into(), &true.into()), "{left}");
-    assert_eq!(left["node_name"], controller.as_str());
+    let output = cluster.cli(&[&controller]).json(&["leave", "--yes"]).await;
+    assert_eq!((&output["action"], &output["confirmed"]), (&"leave".into(), &true.into()), "{output}");
+    assert_eq!(output["node_name"], controller.as_str());
     assert_eq!(cluster.agent_mut(&controller).exit().await.code(), Some(0));
     let view = cluster.agree_all().await;
     check_left(&view, &controller);
@@ -55,7 +55,7 @@ async fn the_controller_leaves_by_command() {
 }
 
 #[tokio::test]
-async fn all_leave_one_after_the_other() {
+async fn all_nodes_leave_in_sequence() {
     let mut cluster = Cluster::form(3).await;
     for name in ["n1", "n2", "n3"] {
         stop(&mut cluster, &[name]).await;
@@ -67,15 +67,15 @@ async fn all_leave_one_after_the_other() {
 
 /// All nodes leave at once, and none waits for a node that is gone.
 #[tokio::test]
-async fn all_leave_together() {
+async fn all_nodes_leave_at_once() {
     let mut cluster = Cluster::form(3).await;
-    let asked = Instant::now();
+    let started = Instant::now();
     stop(&mut cluster, &["n1", "n2", "n3"]).await;
-    println!("all three have ended {:?} after SIGTERM", asked.elapsed());
+    println!("all three have ended {:?} after SIGTERM", started.elapsed());
 }
 
 #[tokio::test]
-async fn only_member_finishes_its_departure_also_with_long_times() {
+async fn only_member_leaves_cleanly_with_long_timeouts() {
     let long_timeouts = ["--lease=3s", "--heartbeat=500ms", "--detect-timeout=5s"];
     let mut cluster = Plan::new(1).flags(&long_timeouts).form_quorate().await;
     stop(&mut cluster, &["n1"]).await;

@@ -5,25 +5,25 @@
 use std::{fs, io::ErrorKind, path::Path};
 
 use quorate::v1;
-use quorate_tests::{Agent, Cluster, LIMIT, wait_for, wait_until};
+use quorate_tests::{Agent, Cluster, MAX_WAIT, wait_for, wait_until};
 
 mod addresses;
 mod crash;
+mod data_folders;
 mod evict;
 mod form;
 mod grpc;
 mod leave;
 mod pause;
+mod random_returns;
 mod refuse;
 mod restart;
-mod returned;
-mod returns;
 mod seeds;
 mod wire;
 
 /// Kills these agents, and then starts them again.
 fn kill_and_restart(cluster: &mut Cluster, names: &[&str]) {
-    names.iter().for_each(|name| cluster.agent_mut(name).kill_dash_nine());
+    names.iter().for_each(|name| cluster.agent_mut(name).sigkill());
     names.iter().for_each(|name| cluster.agent_mut(name).restart());
 }
 
@@ -42,8 +42,8 @@ async fn wait_for_view(agent: &Agent, description: &str, condition: impl Fn(&v1:
 
 /// Waits until all nodes vote and are present, according to the agent `name`.
 async fn wait_for_all_voters(cluster: &Cluster, name: &str) {
-    wait_for("all to vote", LIMIT, async || {
-        let voters = cluster.agent(name).client().voters().await.map_err(|why| why.to_string())?.voters;
+    wait_for("all to vote", MAX_WAIT, async || {
+        let voters = cluster.agent(name).client().voters().await.map_err(|error| error.to_string())?.voters;
         let all = voters.len() == cluster.agents().len() && voters.iter().all(|voter| voter.present);
         if all { Ok(()) } else { Err(format!("{voters:?}")) }
     })
@@ -56,7 +56,7 @@ fn copy(from: &Path, to: &Path) {
     for file in fs::read_dir(from).unwrap().map(Result::unwrap).filter(|file| file.path().is_file()) {
         match fs::copy(file.path(), to.join(file.file_name())) {
             // The agent writes a file under a temporary name and renames it, so a listed name can be gone.
-            Err(why) if why.kind() == ErrorKind::NotFound => {}
+            Err(error) if error.kind() == ErrorKind::NotFound => {}
             copied => assert!(copied.is_ok(), "{copied:?}"),
         }
     }

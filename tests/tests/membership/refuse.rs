@@ -9,30 +9,30 @@ async fn an_agent_of_another_cluster_is_refused() {
     let mut cluster = Cluster::form(2).await;
     let checker = StreamChecker::follow(&cluster).await;
     let view = cluster.agree_all().await;
-    let stranger = cluster.add("stranger", |spec| spec.cluster = "another".to_owned());
-    let line = stranger.logged(&["WARN", "refused by a peer", "WrongCluster"]).await;
+    let foreign_agent = cluster.add("stranger", |spec| spec.cluster = "another".to_owned());
+    let line = foreign_agent.wait_for_log(&["WARN", "refused by a peer", "WrongCluster"]).await;
     assert!(line.contains("another") && line.contains(&cluster.agents()[0].spec().cluster), "both are named: {line}");
-    let line = cluster.agent("n1").logged(&["WARN", "peer refused", "stranger", "WrongCluster"]).await;
+    let line = cluster.agent("n1").wait_for_log(&["WARN", "peer refused", "stranger", "WrongCluster"]).await;
     assert!(line.contains("another"), "{line}");
     assert_eq!(id_of(&cluster.agree_all().await), id_of(&view), "the cluster is not disturbed");
-    assert!(checker.views_told("n1").is_empty());
+    assert!(checker.reported_views("n1").is_empty());
     checker.verify(&cluster, &[]).await;
 }
 
 #[tokio::test]
-async fn a_name_that_is_taken_is_refused_on_the_newcomer() {
+async fn newcomer_with_duplicate_name_is_refused() {
     let mut cluster = Cluster::form(3).await;
     let checker = StreamChecker::follow(&cluster).await;
     let view = cluster.agree_all().await;
     let newcomer = cluster.add("second", |spec| spec.name = "n2".to_owned());
-    let line = newcomer.logged(&["WARN", "refused by a peer", "NameTaken"]).await;
+    let line = newcomer.wait_for_log(&["WARN", "refused by a peer", "NameTaken"]).await;
     assert!(line.contains("n2") && line.contains("set a different node_name"), "{line}");
-    cluster.agent("n1").logged(&["WARN", "peer refused", "NameTaken"]).await;
-    cluster.agent("n2").logged(&["WARN", "peer refused", "NameTaken"]).await;
+    cluster.agent("n1").wait_for_log(&["WARN", "peer refused", "NameTaken"]).await;
+    cluster.agent("n2").wait_for_log(&["WARN", "peer refused", "NameTaken"]).await;
     // The newcomer stays alone, and the others continue without a view change.
     wait_for_view(&newcomer, "the newcomer to be alone", |view| names_of(view) == ["n2"]).await;
     assert_eq!(id_of(&cluster.agree_all().await), id_of(&view));
-    assert!(checker.views_told("n1").is_empty(), "V6");
+    assert!(checker.reported_views("n1").is_empty(), "V6");
     checker.verify(&cluster, &[]).await;
 }
 
@@ -58,10 +58,10 @@ async fn a_copied_data_folder_is_refused() {
     });
     // The copy counts one start more than the original, so the original is the stale node. Only one of the two is
     // admitted, the other learns the reason, and the name is in the view once.
-    let told = async || [cluster.agent("n2").log(), copy.log()].iter().any(|log| was_refused(log));
-    wait_until("one of the two to be refused", told).await;
-    wait_for_view(cluster.agent("n1"), "n1 to be in a view with one n2", |now| {
-        names_of(now) == ["n1", "n2"] && id_of(now) >= id_of(&view)
+    let is_refused = async || [cluster.agent("n2").log(), copy.log()].iter().any(|log| was_refused(log));
+    wait_until("one of the two to be refused", is_refused).await;
+    wait_for_view(cluster.agent("n1"), "n1 to be in a view with one n2", |current| {
+        names_of(current) == ["n1", "n2"] && id_of(current) >= id_of(&view)
     })
     .await;
 }

@@ -11,21 +11,21 @@ async fn e1_streams_survive_a_rolling_restart() {
     let checker = StreamChecker::follow(&cluster).await;
     for name in ["n1", "n2", "n3"] {
         stop(&mut cluster, &[name]).await;
-        let without = cluster.agree_all().await;
-        checker.all_told(&without).await;
-        let with = cluster.restart_and_agree(name).await;
-        assert!(id_of(&with) > id_of(&without), "V2");
-        checker.all_told(&with).await;
+        let view_without = cluster.agree_all().await;
+        checker.wait_for_view(&view_without).await;
+        let view_with = cluster.restart_and_agree(name).await;
+        assert!(id_of(&view_with) > id_of(&view_without), "V2");
+        checker.wait_for_view(&view_with).await;
     }
     for stream in ["n1", "n2", "n3"] {
-        assert!(checker.views_told(stream).len() >= 6, "each departure and each return is a view");
+        assert!(checker.reported_views(stream).len() >= 6, "each departure and each return is a view");
     }
     checker.verify(&cluster, &[]).await;
 }
 
 /// A rolling restart that does not wait for the streams: readers that fail over still get every event.
 #[tokio::test]
-async fn e1_streams_survive_a_rolling_restart_in_haste() {
+async fn e1_streams_survive_a_fast_rolling_restart() {
     let mut cluster = Cluster::form(3).await;
     let checker = StreamChecker::follow(&cluster).await;
     for name in ["n3", "n2", "n1"] {
@@ -37,7 +37,7 @@ async fn e1_streams_survive_a_rolling_restart_in_haste() {
 
 /// The history is lost when all agents stop, and streams report that. Incarnations continue from the disks.
 #[tokio::test]
-async fn v2_incarnations_rise_over_a_stop_of_all() {
+async fn v2_incarnations_rise_after_all_agents_stop() {
     let mut cluster = Cluster::form(3).await;
     let mut last = id_of(&cluster.agree_all().await);
     let checker = StreamChecker::follow(&cluster).await;
@@ -55,7 +55,7 @@ async fn v2_incarnations_rise_over_a_stop_of_all() {
 
 /// Incarnations also continue after a power cut.
 #[tokio::test]
-async fn v2_incarnations_rise_over_a_crash_of_all() {
+async fn v2_incarnations_rise_after_all_agents_crash() {
     let mut cluster = Cluster::form(3).await;
     let before = id_of(&cluster.agree_all().await);
     kill_and_restart(&mut cluster, &["n1", "n2", "n3"]);

@@ -3,13 +3,13 @@
 use std::fs;
 
 use quorate::v1::{ChannelState, LinkState, Node};
-use quorate_tests::{LIMIT, Plan, StreamChecker, services::PATIENT, wait_for, wait_until};
+use quorate_tests::{MAX_WAIT, Plan, StreamChecker, services::LONG_TIMEOUTS, wait_for, wait_until};
 
 use super::kill_and_restart;
 
 /// The only seed is down when the others start. Once up, it introduces them to each other.
 #[tokio::test]
-async fn a_seed_that_comes_late_brings_all_together() {
+async fn late_seed_merges_all_nodes() {
     let mut plan = Plan::new(3);
     let seed = plan.specs()[2].peers[0].1.clone();
     for spec in plan.specs() {
@@ -26,7 +26,7 @@ async fn a_seed_that_comes_late_brings_all_together() {
 
 /// All seeds name one machine, which fails. The other nodes restart, and find each other by the addresses that they have saved.
 #[tokio::test]
-async fn all_find_each_other_again_when_no_seed_is_left() {
+async fn saved_addresses_reconnect_nodes_without_a_seed() {
     let mut plan = Plan::new(3);
     let seed = plan.specs()[0].peers[0].1.clone();
     for spec in plan.specs() {
@@ -46,37 +46,39 @@ async fn all_find_each_other_again_when_no_seed_is_left() {
 
 fn check_channels(node: &Node, networks: &[&str]) -> Result<(), String> {
     let link = node.link.as_ref().ok_or("no link")?;
-    let good = |network: &&str| {
+    let is_usable = |network: &&str| {
         let mut channels = link.channels.iter().filter(|channel| channel.network == **network);
         channels.any(|channel| channel.state() == ChannelState::Up && channel.trusted && channel.relayed_by.is_empty())
     };
     let active = link.channels.iter().filter(|channel| channel.active).count();
-    let up = link.state() == LinkState::Up && networks.iter().all(good) && active == 1;
-    if up { Ok(()) } else { Err(format!("{link:?}")) }
+    let is_up = link.state() == LinkState::Up && networks.iter().all(is_usable) && active == 1;
+    if is_up { Ok(()) } else { Err(format!("{link:?}")) }
 }
 
 /// Two networks: each pair has a channel on both, and one of them carries the messages.
 #[tokio::test]
 async fn links_use_every_network() {
     let networks = [("front", "127.0.0.1"), ("back", "127.0.0.2")];
-    let cluster = Plan::on(3, &networks).flags(&PATIENT).form().await;
+    let cluster = Plan::on(3, &networks).flags(&LONG_TIMEOUTS).form().await;
     let checker = StreamChecker::follow(&cluster).await;
     for agent in cluster.agents() {
         let names = networks.map(|(name, _)| name);
-        wait_for(format!("all channels of {}", agent.name()), LIMIT, async || {
-            let nodes = agent.client().nodes().await.map_err(|why| why.to_string())?.nodes;
+        wait_for(format!("all channels of {}", agent.name()), MAX_WAIT, async || {
+            let nodes = agent.client().nodes().await.map_err(|error| error.to_string())?.nodes;
             let mut others = nodes.iter().filter(|node| !node.is_self);
-            others.try_for_each(|node| check_channels(node, &names).map_err(|why| format!("{}: {why}", node.node_name)))
+            others.try_for_each(|node| {
+                check_channels(node, &names).map_err(|error| format!("{}: {error}", node.node_name))
+            })
         })
         .await;
     }
-    assert!(checker.views_told("n1").is_empty(), "it is no matter of membership");
+    assert!(checker.reported_views("n1").is_empty(), "it is no matter of membership");
     checker.verify(&cluster, &[]).await;
 }
 
 /// The seeds are known by host names.
 #[tokio::test]
-async fn seeds_may_be_names() {
+async fn seeds_may_be_host_names() {
     let mut plan = Plan::new(3);
     for spec in plan.specs() {
         for seed in &mut spec.seeds {

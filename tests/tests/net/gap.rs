@@ -20,17 +20,18 @@ use std::{
 
 use fastrand::Rng;
 use quorate_tests::{
-    Cluster, LIMIT, Lab, Plan, Probe, Told, exchange, failover::number, seeded, services::PATIENT, wait_for,
+    AgentStats, Cluster, Lab, MAX_WAIT, Plan, Probe, failover::node_number, seeded, services::LONG_TIMEOUTS, wait_for,
+    wait_for_frames,
 };
 
 /// Flags that let a silent node return a second after it is reachable again, however often it was silent before.
-const QUICK_RETURN: [&str; 3] = ["--damping-min=1s", "--damping-max=1s", "--redial-max=1s"];
+const FAST_RETURN_FLAGS: [&str; 3] = ["--damping-min=1s", "--damping-max=1s", "--redial-max=1s"];
 /// Limit of the response time: more than three times what the API promises.
-const LONGEST_ANSWER: Duration = Duration::from_secs(3);
+const MAX_RESPONSE_TIME: Duration = Duration::from_secs(3);
 /// Maximum number of voters that a cluster chooses by itself.
-const MOST_VOTERS: usize = 5;
+const MAX_VOTERS: usize = 5;
 /// Frames from each peer: about twice the silence after which a channel is down.
-const A_WHILE: u64 = 20;
+const SETTLE_FRAMES: u64 = 20;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Fault {
@@ -50,14 +51,14 @@ enum Fault {
 
 /// One fault that hits `count` nodes at once.
 #[derive(Debug, Clone, Copy)]
-struct Blow {
+struct Injection {
     fault: Fault,
     with_leader: bool,
     count: usize,
 }
 
 /// A cluster under the probe.
-struct Trial {
+struct ProbedCluster {
     cluster: Cluster,
     probe: Probe,
     pause: Duration,
@@ -76,51 +77,55 @@ impl fmt::Display for Fault {
 }
 
 /// Returns the duration in `QUORATE_TEST_SECONDS`, if set.
-fn seconds() -> Option<Duration> {
-    let given = env::var("QUORATE_TEST_SECONDS").ok()?;
-    Some(Duration::from_secs(given.parse().expect("QUORATE_TEST_SECONDS is a number")))
+fn soak_duration() -> Option<Duration> {
+    let text = env::var("QUORATE_TEST_SECONDS").ok()?;
+    Some(Duration::from_secs(text.parse().expect("QUORATE_TEST_SECONDS is a number")))
 }
 
 /// Returns the fault in `QUORATE_TEST_FAULT`, or else the given faults. Together the sizes cover all faults, and a
 /// long run has all faults at each size.
-fn faults(some: &[Fault]) -> Vec<Fault> {
-    let Ok(asked) = env::var("QUORATE_TEST_FAULT") else {
-        return if seconds().is_some() { Fault::ALL.to_vec() } else { some.to_vec() };
+fn faults(defaults: &[Fault]) -> Vec<Fault> {
+    let Ok(name) = env::var("QUORATE_TEST_FAULT") else {
+        return if soak_duration().is_some() { Fault::ALL.to_vec() } else { defaults.to_vec() };
     };
-    let found: Vec<_> = Fault::ALL.into_iter().filter(|fault| fault.to_string() == asked).collect();
-    assert!(!found.is_empty(), "QUORATE_TEST_FAULT is one of {}", Fault::ALL.map(|fault| fault.to_string()).join(", "));
-    found
+    let matching: Vec<_> = Fault::ALL.into_iter().filter(|fault| fault.to_string() == name).collect();
+    assert!(
+        !matching.is_empty(),
+        "QUORATE_TEST_FAULT is one of {}",
+        Fault::ALL.map(|fault| fault.to_string()).join(", ")
+    );
+    matching
 }
 
 /// Returns the number of voters of a cluster of this size, which is odd.
-fn voters_of(size: usize) -> usize {
-    MOST_VOTERS.min(size - 1 + size % 2)
+fn voter_count(size: usize) -> usize {
+    MAX_VOTERS.min(size - 1 + size % 2)
 }
 
-impl Trial {
-    async fn of(size: usize) -> Self {
-        let plan = Plan::inside(Lab::new(size, 2)).quorate().flags(&QUICK_RETURN);
-        let long = seconds().is_some();
-        let (plan, pause) = if long { (plan, 600) } else { (plan.flags(&PATIENT), 2_300) };
+impl ProbedCluster {
+    async fn start(size: usize) -> Self {
+        let plan = Plan::inside(Lab::new(size, 2)).quorate().flags(&FAST_RETURN_FLAGS);
+        let is_soak = soak_duration().is_some();
+        let (plan, pause) = if is_soak { (plan, 600) } else { (plan.flags(&LONG_TIMEOUTS), 2_300) };
         let cluster = plan.start();
         cluster.quorum_all().await;
-        let between = Duration::from_millis(if long { 1 } else { 20 });
-        let (probe, pause) = (Probe::with_streams(between, &cluster), Duration::from_millis(pause));
-        let trial = Self { cluster, probe, pause, gaps: Vec::new() };
-        trial.settled().await;
-        trial
+        let poll_interval = Duration::from_millis(if is_soak { 1 } else { 20 });
+        let (probe, pause) = (Probe::with_streams(poll_interval, &cluster), Duration::from_millis(pause));
+        let scenario = Self { cluster, probe, pause, gaps: Vec::new() };
+        scenario.wait_until_stable().await;
+        scenario
     }
 
     /// Waits until all nodes have quorum in one view and know enough voters, all of them present. Returns the voters,
     /// the leader first.
-    async fn settled(&self) -> Vec<String> {
+    async fn wait_until_stable(&self) -> Vec<String> {
         self.cluster.quorum_all().await;
-        let wanted = voters_of(self.cluster.agents().len());
-        wait_for(format!("{wanted} voters, all there, and a leader"), LIMIT, async || {
+        let expected = voter_count(self.cluster.agents().len());
+        wait_for(format!("{expected} voters, all there, and a leader"), MAX_WAIT, async || {
             let (mut voters, mut leader) = (Vec::new(), None);
             for agent in self.cluster.agents() {
-                let listed = agent.client().voters().await.map_err(|why| why.to_string())?.voters;
-                if listed.len() != wanted || !listed.iter().all(|voter| voter.present) {
+                let listed = agent.client().voters().await.map_err(|reason| reason.to_string())?.voters;
+                if listed.len() != expected || !listed.iter().all(|voter| voter.present) {
                     return Err(format!("{} knows {listed:?}", agent.name()));
                 }
                 // The leader itself is the first to know.
@@ -134,34 +139,34 @@ impl Trial {
     }
 
     /// Picks the victims: voters first, then other nodes. The rest keeps a majority of the voters and of the nodes.
-    async fn victims(&self, blow: Blow) -> Vec<String> {
-        let voters = self.settled().await;
+    async fn victims(&self, injection: Injection) -> Vec<String> {
+        let voters = self.wait_until_stable().await;
         let all = self.cluster.agents().iter().map(|agent| agent.name().to_owned());
         let non_voters = all.filter(|name| !voters.contains(name));
-        let chosen = voters.iter().skip(usize::from(!blow.with_leader)).take((voters.len() - 1) / 2);
-        chosen.cloned().chain(non_voters).take(blow.count).collect()
+        let chosen = voters.iter().skip(usize::from(!injection.with_leader)).take((voters.len() - 1) / 2);
+        chosen.cloned().chain(non_voters).take(injection.count).collect()
     }
 
-    async fn suffer(&mut self, blow: Blow) {
-        let victims = self.victims(blow).await;
+    async fn run_injection(&mut self, injection: Injection) {
+        let victims = self.victims(injection).await;
         let all: Vec<String> = self.cluster.agents().iter().map(|agent| agent.name().to_owned()).collect();
         let rest: Vec<&str> =
-            all.iter().map(String::as_str).filter(|name| !victims.iter().any(|one| one == name)).collect();
+            all.iter().map(String::as_str).filter(|name| !victims.iter().any(|victim| victim == name)).collect();
         self.probe.check();
-        let struck = Instant::now();
-        self.strike(blow.fault, &victims, &rest).await;
-        let without = struck.elapsed();
-        self.settled().await;
-        exchange(&self.cluster, &rest, A_WHILE).await;
-        let who = format!("{} of {}: {:7} {}", victims.len(), all.len(), blow.fault, victims.join(" "));
-        let who = if blow.with_leader { format!("{who} (leader)") } else { who };
-        println!("{who}: {without:.1?}, and {:.1?} until all were back", struck.elapsed() - without);
+        let injected_at = Instant::now();
+        self.inject_and_repair(injection.fault, &victims, &rest).await;
+        let outage = injected_at.elapsed();
+        self.wait_until_stable().await;
+        wait_for_frames(&self.cluster, &rest, SETTLE_FRAMES).await;
+        let label = format!("{} of {}: {:7} {}", victims.len(), all.len(), injection.fault, victims.join(" "));
+        let label = if injection.with_leader { format!("{label} (leader)") } else { label };
+        println!("{label}: {outage:.1?}, and {:.1?} until all were back", injected_at.elapsed() - outage);
         for name in rest {
-            self.judge(name, &who);
+            self.check_responses(name, &label);
         }
     }
 
-    async fn strike(&mut self, fault: Fault, victims: &[String], rest: &[&str]) {
+    async fn inject_and_repair(&mut self, fault: Fault, victims: &[String], rest: &[&str]) {
         let cluster = &mut self.cluster;
         match fault {
             Fault::Pause => {
@@ -176,17 +181,17 @@ impl Trial {
                 victims.iter().for_each(|name| cluster.agent(name).sigcont());
             }
             Fault::Cut => {
-                victims.iter().for_each(|name| cluster.lab().cut_off(number(name)));
+                victims.iter().for_each(|name| cluster.lab().cut_off(node_number(name)));
                 cluster.quorum_of(rest).await;
-                victims.iter().for_each(|name| cluster.lab().reconnect(number(name)));
+                victims.iter().for_each(|name| cluster.lab().reconnect(node_number(name)));
             }
             Fault::Kill => {
-                victims.iter().for_each(|name| cluster.agent_mut(name).kill_dash_nine());
+                victims.iter().for_each(|name| cluster.agent_mut(name).sigkill());
                 cluster.quorum_of(rest).await;
                 victims.iter().for_each(|name| cluster.agent_mut(name).restart());
             }
             Fault::Restart => {
-                victims.iter().for_each(|name| cluster.agent_mut(name).kill_dash_nine());
+                victims.iter().for_each(|name| cluster.agent_mut(name).sigkill());
                 victims.iter().for_each(|name| cluster.agent_mut(name).restart());
             }
             Fault::Leave => {
@@ -201,61 +206,69 @@ impl Trial {
     }
 
     /// Checks the responses that an unharmed node has given meanwhile.
-    fn judge(&mut self, name: &str, who: &str) {
-        let Told { refusals, refusal, failures, failure, waited, no, .. } = self.probe.told(name);
+    fn check_responses(&mut self, name: &str, label: &str) {
+        let AgentStats {
+            refusals,
+            first_refusal: refusal,
+            failures,
+            first_failure: failure,
+            longest_wait: waited,
+            longest_no: no,
+            ..
+        } = self.probe.stats(name);
         println!("    {name}: longest answer {waited:.0?}, {refusals} times no, for {no:.0?}");
-        let wrong = [
-            refusal.map(|why| format!("said no {refusals} times, for {no:.0?}: {why}")),
-            failure.map(|why| format!("did not answer {failures} times: {why}")),
-            (waited > LONGEST_ANSWER).then(|| format!("took {waited:.1?} to answer")),
+        let violation = [
+            refusal.map(|reason| format!("said no {refusals} times, for {no:.0?}: {reason}")),
+            failure.map(|reason| format!("did not answer {failures} times: {reason}")),
+            (waited > MAX_RESPONSE_TIME).then(|| format!("took {waited:.1?} to answer")),
         ];
-        self.gaps.extend(wrong.into_iter().flatten().map(|wrong| format!("{who}: {name} {wrong}")));
+        self.gaps.extend(violation.into_iter().flatten().map(|violation| format!("{label}: {name} {violation}")));
     }
 
-    fn end(self) {
+    fn finish(self) {
         println!("{}", self.probe.check());
         assert!(self.gaps.is_empty(), "Q4:\n{}", self.gaps.join("\n"));
     }
 }
 
 /// Picks a random fault, and a random number of victims that leaves a majority.
-fn any(faults: &[Fault], most: usize, chance: &mut Rng) -> Blow {
-    Blow { fault: faults[chance.usize(..faults.len())], with_leader: chance.bool(), count: chance.usize(1..=most) }
+fn random_injection(faults: &[Fault], max_victims: usize, rng: &mut Rng) -> Injection {
+    Injection { fault: faults[rng.usize(..faults.len())], with_leader: rng.bool(), count: rng.usize(1..=max_victims) }
 }
 
-async fn no_gap(size: usize, some: &[Fault]) {
-    let (faults, most) = (faults(some), (size - 1) / 2);
-    let mut trial = Trial::of(size).await;
+async fn check_no_gap(size: usize, defaults: &[Fault]) {
+    let (faults, max_victims) = (faults(defaults), (size - 1) / 2);
+    let mut scenario = ProbedCluster::start(size).await;
     for &fault in &faults {
-        trial.suffer(Blow { fault, with_leader: true, count: most }).await;
+        scenario.run_injection(Injection { fault, with_leader: true, count: max_victims }).await;
     }
-    if let Some(seconds) = seconds() {
-        let (_, mut chance) = seeded("random faults to a minority");
-        let begin = Instant::now();
-        while begin.elapsed() < seconds {
-            trial.suffer(any(&faults, most, &mut chance)).await;
+    if let Some(seconds) = soak_duration() {
+        let (_, mut rng) = seeded("random faults to a minority");
+        let started = Instant::now();
+        while started.elapsed() < seconds {
+            scenario.run_injection(random_injection(&faults, max_victims, &mut rng)).await;
         }
     }
-    trial.end();
+    scenario.finish();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn q4_three() {
-    no_gap(3, &Fault::ALL).await;
+async fn q4_three_nodes_keep_quorum() {
+    check_no_gap(3, &Fault::ALL).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn q4_four() {
-    no_gap(4, &[Fault::Freeze, Fault::Leave]).await;
+async fn q4_four_nodes_keep_quorum() {
+    check_no_gap(4, &[Fault::Freeze, Fault::Leave]).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn q4_five() {
-    no_gap(5, &[Fault::Cut, Fault::Restart, Fault::Kill]).await;
+async fn q4_five_nodes_keep_quorum() {
+    check_no_gap(5, &[Fault::Cut, Fault::Restart, Fault::Kill]).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "slow"]
-async fn q4_nine() {
-    no_gap(9, &[Fault::Freeze, Fault::Kill]).await;
+async fn q4_nine_nodes_keep_quorum() {
+    check_no_gap(9, &[Fault::Freeze, Fault::Kill]).await;
 }

@@ -7,7 +7,7 @@ use futures_util::{StreamExt, stream::iter};
 use hyper::{Request, Response, body::Incoming, server::conn::http2, service::service_fn};
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use quorate_proto::peer::v1::{ChannelRequest, ChannelResponse, frame::Kind};
-use quorate_tests::{LIMIT, Lab, agent_program, wait_for};
+use quorate_tests::{Lab, MAX_WAIT, agent_program, wait_for};
 use tokio::{io::AsyncReadExt, process::Command, sync::mpsc, time::timeout};
 use tonic::{Streaming, body::Body, codec::Codec};
 use tonic_prost::ProstCodec;
@@ -15,10 +15,10 @@ use tonic_prost::ProstCodec;
 const PEER_PORTS: std::ops::RangeInclusive<u16> = 7501..=7503;
 
 /// Returns the call that the bytes of a client make.
-async fn call_in(bytes: Vec<u8>) -> Request<Incoming> {
-    let (calls, mut call) = mpsc::unbounded_channel();
+async fn parse_request(bytes: Vec<u8>) -> Request<Incoming> {
+    let (sender, mut receiver) = mpsc::unbounded_channel();
     let service = service_fn(move |request| {
-        calls.send(request).unwrap();
+        sender.send(request).unwrap();
         pending::<Result<Response<Body>, Infallible>>()
     });
     tokio::spawn(async move {
@@ -26,11 +26,11 @@ async fn call_in(bytes: Vec<u8>) -> Request<Incoming> {
         let connection = TokioIo::new(tokio::io::join(Cursor::new(bytes).chain(silence), tokio::io::sink()));
         http2::Builder::new(TokioExecutor::new()).max_frame_size(1 << 20).serve_connection(connection, service).await
     });
-    timeout(LIMIT, call.recv()).await.unwrap().expect("the bytes are a call of HTTP/2")
+    timeout(MAX_WAIT, receiver.recv()).await.unwrap().expect("the bytes are a call of HTTP/2")
 }
 
 #[tokio::test]
-async fn the_peers_of_a_development_cluster_speak_grpc() {
+async fn dev_cluster_peers_use_grpc() {
     let lab = Lab::new(1, 1);
     let (mut capture, folder) = (lab.capture(1), tempfile::tempdir().unwrap());
     let mut dev = Command::from(lab.command(1, agent_program()));
@@ -38,7 +38,7 @@ async fn the_peers_of_a_development_cluster_speak_grpc() {
         dev.arg("dev").arg("--data-dir").arg(folder.path()).stdout(Stdio::null()).kill_on_drop(true).spawn().unwrap();
 
     // Connections that carry less are duplicates, which the agents close after the handshake.
-    let channels = wait_for("three busy connections to peer ports", LIMIT, async || {
+    let channels = wait_for("three busy connections to peer ports", MAX_WAIT, async || {
         let mut streams = capture.streams();
         streams.retain(|(_, to), bytes| PEER_PORTS.contains(to) && !bytes.is_empty());
         assert!(streams.values().all(|bytes| bytes.starts_with(b"PRI * HTTP/2.0")), "another protocol");
@@ -49,13 +49,13 @@ async fn the_peers_of_a_development_cluster_speak_grpc() {
     lab.kill_all(1);
 
     for bytes in channels.into_values() {
-        let (head, body) = call_in(bytes).await.into_parts();
+        let (head, body) = parse_request(bytes).await.into_parts();
         assert_eq!(head.uri.path(), "/quorate.peer.v1.PeerService/Channel");
         assert_eq!(head.headers["content-type"], "application/grpc");
         let decoder = ProstCodec::<ChannelResponse, ChannelRequest>::default().decoder();
         let messages = Streaming::new_request(decoder, body, None, None);
         let mut kinds = messages.flat_map(|message| iter(message.unwrap().frames)).map(|frame| frame.kind.unwrap());
         assert!(matches!(kinds.next().await, Some(Kind::Hello(_))));
-        assert!(timeout(LIMIT, kinds.any(async |kind| matches!(kind, Kind::Beat(_)))).await.unwrap());
+        assert!(timeout(MAX_WAIT, kinds.any(async |kind| matches!(kind, Kind::Beat(_)))).await.unwrap());
     }
 }

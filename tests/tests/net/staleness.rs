@@ -10,14 +10,14 @@ use quorate::v1::{
     name_service_client::NameServiceClient, session_service_client::SessionServiceClient,
     value_service_client::ValueServiceClient,
 };
-use quorate_tests::{Cluster, LIMIT, Lab, Plan, Weather, services::PATIENT, wait_until};
+use quorate_tests::{Cluster, Impairment, Lab, MAX_WAIT, Plan, services::LONG_TIMEOUTS, wait_until};
 use tokio::time::timeout;
 use tonic::{Code, Request, Status};
 use tonic_types::StatusExt;
 
-use super::QUICK;
+use super::FAST_RETRY_FLAGS;
 
-const VALUES: &str = "quorate.v1.ValueService";
+const VALUE_SERVICE: &str = "quorate.v1.ValueService";
 
 pub(crate) fn assert_stale<T: Debug>(result: Result<T, Status>) {
     let status = result.unwrap_err();
@@ -25,22 +25,22 @@ pub(crate) fn assert_stale<T: Debug>(result: Result<T, Status>) {
 }
 
 /// Returns the first item that is an error, or that is wanted.
-async fn first<T>(
+async fn first_matching<T>(
     stream: impl Stream<Item = Result<T, Status>> + Unpin,
-    is_wanted: impl Fn(&T) -> bool,
+    predicate: impl Fn(&T) -> bool,
 ) -> Result<T, Status> {
-    let mut found = stream.filter(|item| std::future::ready(item.as_ref().map_or(true, &is_wanted)));
-    timeout(LIMIT, found.next()).await.expect("a message in time").expect("the stream goes on")
+    let mut matches = stream.filter(|item| std::future::ready(item.as_ref().map_or(true, &predicate)));
+    timeout(MAX_WAIT, matches.next()).await.expect("a message in time").expect("the stream goes on")
 }
 
-fn by_metadata<T>(message: T) -> Request<T> {
+fn requiring_quorum<T>(message: T) -> Request<T> {
     let mut request = Request::new(message);
     request.metadata_mut().insert("quorate-require-quorum", "true".parse().unwrap());
     request
 }
 
-async fn three(lab: Lab) -> Cluster {
-    let cluster = Plan::inside(lab).quorate().flags(&QUICK).start();
+async fn start_cluster(lab: Lab) -> Cluster {
+    let cluster = Plan::inside(lab).quorate().flags(&FAST_RETRY_FLAGS).start();
     for agent in cluster.agents() {
         wait_until("readiness", async || agent.is_ready().await).await;
     }
@@ -50,51 +50,54 @@ async fn three(lab: Lab) -> Cluster {
 }
 
 #[tokio::test]
-async fn c3_an_agent_that_is_cut_off_says_so_in_streams_responses_and_health() {
-    let cluster = three(Lab::new(3, 1)).await;
+async fn c3_isolated_agent_reports_stale_in_streams_responses_and_health() {
+    let cluster = start_cluster(Lab::new(3, 1)).await;
     let (n3, path, require_quorum) = (cluster.agent("n3"), || "config".to_owned(), true);
-    wait_until("n3 to serve values", async || n3.serves(VALUES).await).await;
+    wait_until("n3 to serve values", async || n3.serves(VALUE_SERVICE).await).await;
     let (mut values, mut names) = (ValueServiceClient::new(n3.channel()), NameServiceClient::new(n3.channel()));
     let mut members = MembershipServiceClient::new(n3.channel());
     let tolerant = values.watch_values(v1::WatchValuesRequest::default()).await.unwrap().into_inner();
-    let of_values = values.watch_values(v1::WatchValuesRequest { require_quorum, ..<_>::default() }).await.unwrap();
-    let of_names = names.watch_names(by_metadata(v1::WatchNamesRequest::default())).await.unwrap();
+    let value_stream = values.watch_values(v1::WatchValuesRequest { require_quorum, ..<_>::default() }).await.unwrap();
+    let name_stream = names.watch_names(requiring_quorum(v1::WatchNamesRequest::default())).await.unwrap();
     let observe = v1::ObserveLeaderRequest { path: path(), require_quorum };
-    let of_leader = ElectionServiceClient::new(n3.channel()).observe_leader(observe).await.unwrap();
+    let leader_stream = ElectionServiceClient::new(n3.channel()).observe_leader(observe).await.unwrap();
     let watch = v1::WatchBarrierRequest { path: path(), require_quorum };
-    let of_barrier = BarrierServiceClient::new(n3.channel()).watch_barrier(watch).await.unwrap();
+    let barrier_stream = BarrierServiceClient::new(n3.channel()).watch_barrier(watch).await.unwrap();
     let watch = v1::WatchEventsRequest { require_quorum, ..<_>::default() };
-    let of_events = EventServiceClient::new(n3.channel()).watch_events(watch).await.unwrap();
-    let of_members = members.watch_membership(by_metadata(v1::WatchMembershipRequest::default())).await.unwrap();
+    let event_stream = EventServiceClient::new(n3.channel()).watch_events(watch).await.unwrap();
+    let member_stream =
+        members.watch_membership(requiring_quorum(v1::WatchMembershipRequest::default())).await.unwrap();
 
     cluster.lab().cut_off(3);
-    assert_stale(first(of_values.into_inner(), |_| false).await);
-    assert_stale(first(of_names.into_inner(), |_| false).await);
-    assert_stale(first(of_leader.into_inner(), |_| false).await);
-    assert_stale(first(of_barrier.into_inner(), |_| false).await);
-    assert_stale(first(of_events.into_inner(), |_| false).await);
-    first(tolerant, |message| message.header.as_ref().unwrap().stale).await.unwrap();
+    assert_stale(first_matching(value_stream.into_inner(), |_| false).await);
+    assert_stale(first_matching(name_stream.into_inner(), |_| false).await);
+    assert_stale(first_matching(leader_stream.into_inner(), |_| false).await);
+    assert_stale(first_matching(barrier_stream.into_inner(), |_| false).await);
+    assert_stale(first_matching(event_stream.into_inner(), |_| false).await);
+    first_matching(tolerant, |message| message.header.as_ref().unwrap().stale).await.unwrap();
     // This stream reports the partition itself.
-    first(of_members.into_inner(), |message| message.header.as_ref().unwrap().stale).await.unwrap();
+    first_matching(member_stream.into_inner(), |message| message.header.as_ref().unwrap().stale).await.unwrap();
     assert_stale(names.list_names(v1::ListNamesRequest { require_quorum, ..<_>::default() }).await);
-    assert_stale(members.get_view(by_metadata(v1::GetViewRequest {})).await);
+    assert_stale(members.get_view(requiring_quorum(v1::GetViewRequest {})).await);
     assert!(members.get_view(v1::GetViewRequest {}).await.unwrap().into_inner().header.unwrap().stale);
-    wait_until("NOT_SERVING", async || !n3.serves("").await && !n3.serves(VALUES).await).await;
+    wait_until("NOT_SERVING", async || !n3.serves("").await && !n3.serves(VALUE_SERVICE).await).await;
     assert!(!n3.is_ready().await && n3.serves("quorate.v1.MembershipService").await);
 
     cluster.lab().reconnect(3);
-    wait_until("SERVING", async || n3.serves("").await && n3.serves(VALUES).await).await;
-    assert!(!members.get_view(by_metadata(v1::GetViewRequest {})).await.unwrap().into_inner().header.unwrap().stale);
+    wait_until("SERVING", async || n3.serves("").await && n3.serves(VALUE_SERVICE).await).await;
+    assert!(
+        !members.get_view(requiring_quorum(v1::GetViewRequest {})).await.unwrap().into_inner().header.unwrap().stale
+    );
 }
 
 #[tokio::test]
-async fn c3_the_cli_leaves_an_agent_that_is_cut_off_or_warns() {
-    let cluster = three(Lab::new(3, 1)).await;
+async fn c3_cli_fails_over_from_isolated_agent_or_warns() {
+    let cluster = start_cluster(Lab::new(3, 1)).await;
     let cli = cluster.cli(&["n3", "n1", "n2"]);
     let mut watch = cli.follow(&["value", "watch", "config/"]);
     while !watch.next().await.to_string().contains("old") {}
     cluster.lab().cut_off(3);
-    cluster.minority("n3").await;
+    cluster.wait_for_minority("n3").await;
     cluster.quorum_of(&["n1", "n2"]).await;
     cluster.cli(&["n1"]).stdout(&["value", "put", "config/mode", "new"]).await;
     while !watch.next().await.to_string().contains("new") {}
@@ -108,12 +111,12 @@ async fn c3_the_cli_leaves_an_agent_that_is_cut_off_or_warns() {
 }
 
 #[tokio::test]
-async fn c3_an_agent_in_a_minority_does_not_use_up_the_time_of_a_session() {
-    let cluster = three(Lab::new(3, 1)).await;
+async fn c3_minority_agent_refuses_keep_alive_at_once() {
+    let cluster = start_cluster(Lab::new(3, 1)).await;
     let mut sessions = SessionServiceClient::new(cluster.agent("n3").channel());
     let session = sessions.open_session(v1::OpenSessionRequest::default()).await.unwrap().into_inner().session;
     cluster.lab().cut_off(3);
-    cluster.minority("n3").await;
+    cluster.wait_for_minority("n3").await;
     let request = futures_util::stream::iter([v1::KeepAliveRequest { session }]);
     let renewal = async { sessions.keep_alive(request).await?.into_inner().message().await };
     let status = timeout(Duration::from_secs(5), renewal).await.expect("the agent does not wait for a leader");
@@ -121,10 +124,10 @@ async fn c3_an_agent_in_a_minority_does_not_use_up_the_time_of_a_session() {
 }
 
 #[tokio::test]
-async fn c3_a_command_keeps_its_lock_when_the_agent_of_its_session_hangs_or_is_cut_off() {
+async fn c3_command_keeps_lock_when_its_agent_hangs_or_is_isolated() {
     let check = async |hangs: bool| {
-        let cluster = three(Lab::new(3, 1)).await;
-        let holder = cluster.holder().await;
+        let cluster = start_cluster(Lab::new(3, 1)).await;
+        let holder = cluster.primary().await;
         let others = cluster.others(&holder);
         let (folder, cli) = (tempfile::tempdir().unwrap(), cluster.cli(&[others[0], others[1], &holder]));
         let started = folder.path().join("started");
@@ -139,15 +142,15 @@ async fn c3_a_command_keeps_its_lock_when_the_agent_of_its_session_hangs_or_is_c
             }
         };
         let command = ["lock", "job", "--ttl=12s", "--", "sh", "-c", &script];
-        let (ended, ()) = tokio::join!(cli.run(&command), fault);
-        assert_eq!(ended.code, 0, "hangs: {hangs}: {ended:?}");
+        let (output, ()) = tokio::join!(cli.run(&command), fault);
+        assert_eq!(output.code, 0, "hangs: {hangs}: {output:?}");
     };
     tokio::join!(check(true), check(false));
 }
 
 #[tokio::test]
-async fn c3_an_agent_with_a_new_disk_ends_no_call_that_another_could_answer() {
-    let mut cluster = Plan::new(3).flags(&PATIENT).form_quorate().await;
+async fn c3_calls_fail_over_from_agent_with_new_disk() {
+    let mut cluster = Plan::new(3).flags(&LONG_TIMEOUTS).form_quorate().await;
     cluster.cli(&["n1"]).stdout(&["value", "put", "config/mode", "fast"]).await;
     cluster.agent_mut("n3").restart_alone_with_new_disk().await;
     cluster.quorum_of(&["n1", "n2"]).await;
@@ -170,12 +173,12 @@ async fn c3_a_voter_that_lags_behind_the_others_is_stale() {
         let small_window = "echo 4096 65536 65536 >/proc/sys/net/ipv4/tcp_rmem";
         assert!(lab.command(node, "sh").args(["-c", small_window]).status().unwrap().success());
     }
-    let cluster = three(lab).await;
-    let (holder, file) = (cluster.holder().await, tempfile::NamedTempFile::new().unwrap());
+    let cluster = start_cluster(lab).await;
+    let (holder, file) = (cluster.primary().await, tempfile::NamedTempFile::new().unwrap());
     let slow = cluster.agent(cluster.others(&holder)[0]);
     let (node, delayed) =
-        (slow.name()[1..].parse().unwrap(), Weather { delay: Duration::from_millis(100), ..<_>::default() });
-    cluster.lab().spoil(0, node, [Weather::default(), delayed]);
+        (slow.name()[1..].parse().unwrap(), Impairment { delay: Duration::from_millis(100), ..<_>::default() });
+    cluster.lab().impair(0, node, [Impairment::default(), delayed]);
     std::fs::write(&file, vec![7; 900_000]).unwrap();
     for _ in 0..20 {
         cluster.cli(&[&holder]).stdout(&["value", "put", "big", "--file", file.path().to_str().unwrap()]).await;
@@ -190,8 +193,8 @@ async fn c3_a_voter_that_lags_behind_the_others_is_stale() {
 }
 
 #[tokio::test]
-async fn c3_a_new_voter_does_not_answer_from_a_copy_that_is_still_incomplete() {
-    let mut cluster = three(Lab::new(3, 1)).await;
+async fn c3_new_voter_serves_no_reads_from_incomplete_copy() {
+    let mut cluster = start_cluster(Lab::new(3, 1)).await;
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&file, vec![7; 900_000]).unwrap();
     for number in 0..15 {
@@ -199,7 +202,7 @@ async fn c3_a_new_voter_does_not_answer_from_a_copy_that_is_still_incomplete() {
         cluster.cli(&["n1"]).stdout(&["value", "put", &path, "--file", file.path().to_str().unwrap()]).await;
     }
     cluster.cli(&["n1"]).stdout(&["value", "put", "last", "there"]).await;
-    cluster.agent_mut("n3").kill_dash_nine();
+    cluster.agent_mut("n3").sigkill();
     std::fs::remove_dir_all(&cluster.agent("n3").spec().data).unwrap();
     cluster.agent_mut("n3").restart();
 

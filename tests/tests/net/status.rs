@@ -1,22 +1,22 @@
 //! Tests of `quorate status` on failing networks: it shows the side with quorum, and what to do next.
 
 use quorate_tests::{
-    Cli, Cluster, LIMIT, Lab, Plan,
+    Cli, Cluster, Lab, MAX_WAIT, Plan,
     links::{every_pair, has_trusted},
     wait_for,
 };
 use serde_json::Value;
 
-use super::QUICK;
+use super::FAST_RETRY_FLAGS;
 
 /// Waits until `status --check` exits with this code and reports these kinds of problems.
-async fn becomes(cli: &Cli, code: i32, kinds: &[&str]) -> Value {
-    wait_for(format!("exit code {code} and {kinds:?}"), LIMIT, async || {
+async fn wait_for_problems(cli: &Cli, code: i32, kinds: &[&str]) -> Value {
+    wait_for(format!("exit code {code} and {kinds:?}"), MAX_WAIT, async || {
         let output = cli.run(&["status", "--check", "-o", "json"]).await;
-        let status: Value = serde_json::from_str(&output.stdout).map_err(|why| format!("{why}: {output:?}"))?;
+        let status: Value = serde_json::from_str(&output.stdout).map_err(|error| format!("{error}: {output:?}"))?;
         let problems = status["problems"].as_array().unwrap();
-        let found: Vec<&str> = problems.iter().map(|problem| problem["kind"].as_str().unwrap()).collect();
-        if (output.code, found.as_slice()) == (code, kinds) {
+        let actual: Vec<&str> = problems.iter().map(|problem| problem["kind"].as_str().unwrap()).collect();
+        if (output.code, actual.as_slice()) == (code, kinds) {
             Ok(status)
         } else {
             Err(format!("{}: {status}", output.code))
@@ -29,23 +29,23 @@ async fn becomes(cli: &Cli, code: i32, kinds: &[&str]) -> Value {
 async fn follow_advice(cluster: &Cluster, status: &Value, kind: &str) -> String {
     let problems = status["problems"].as_array().unwrap();
     let problem = problems.iter().find(|problem| problem["kind"] == kind).unwrap();
-    let words: Vec<&str> = problem["command"].as_str().unwrap().split(' ').collect();
-    assert_eq!(words[0], "quorate");
-    cluster.cli(&["n1"]).stdout(&words[1..]).await
+    let args: Vec<&str> = problem["command"].as_str().unwrap().split(' ').collect();
+    assert_eq!(args[0], "quorate");
+    cluster.cli(&["n1"]).stdout(&args[1..]).await
 }
 
 #[tokio::test]
 async fn a_partition_is_shown_from_the_side_that_has_quorum() {
-    let cluster = Plan::inside(Lab::new(3, 2)).flags(&QUICK).form_quorate().await;
+    let cluster = Plan::inside(Lab::new(3, 2)).flags(&FAST_RETRY_FLAGS).form_quorate().await;
     every_pair(&cluster, "both networks up", &["n1", "n2", "n3"], |link| has_trusted(link, 2)).await;
     // The node that will be cut off is asked first, and it will have the higher view id of the two.
     let cli = cluster.cli(&["n3", "n1", "n2"]);
-    becomes(&cli, 0, &[]).await;
+    wait_for_problems(&cli, 0, &[]).await;
 
     cluster.lab().cut_off(3);
     let epoch = cluster.quorum_of(&["n1", "n2"]).await;
     cluster.agree(&["n3"]).await;
-    let status = becomes(&cli, 11, &["split", "missing_voters"]).await;
+    let status = wait_for_problems(&cli, 11, &["split", "missing_voters"]).await;
     assert_ne!(status["answered_by"], "n3", "{status}");
     assert_eq!((&status["quorum"]["granted"], &status["quorum"]["epoch"]), (&true.into(), &epoch.into()), "{status}");
     assert_eq!((&status["member_count"], &status["agents"][0]["quorum"]["granted"]), (&2.into(), &false.into()));
@@ -62,23 +62,23 @@ async fn a_partition_is_shown_from_the_side_that_has_quorum() {
     }
 
     // A client that asks only the side without quorum learns that there is no quorum.
-    let alone = becomes(&cluster.cli(&["n3"]), 7, &["no_quorum"]).await;
+    let alone = wait_for_problems(&cluster.cli(&["n3"]), 7, &["no_quorum"]).await;
     assert!(alone["problems"][0]["text"].as_str().unwrap().contains("n1"), "{alone}");
 
     cluster.lab().reconnect(3);
     cluster.quorum_all().await;
-    becomes(&cli, 0, &[]).await;
+    wait_for_problems(&cli, 0, &[]).await;
 }
 
 #[tokio::test]
-async fn a_network_that_fails_is_named_once() {
-    let cluster = Plan::inside(Lab::new(3, 2)).flags(&QUICK).form_quorate().await;
+async fn failed_network_is_reported_once() {
+    let cluster = Plan::inside(Lab::new(3, 2)).flags(&FAST_RETRY_FLAGS).form_quorate().await;
     every_pair(&cluster, "both networks up", &["n1", "n2", "n3"], |link| has_trusted(link, 2)).await;
     (1..=3).for_each(|node| cluster.lab().unplug(1, node));
     let cli = cluster.cli(&["n1", "n2", "n3"]);
     let expected = "network 'net1' is down between n1 and n2, n1 and n3, n2 and n3";
-    let status = wait_for("all pairs to be named", LIMIT, async || {
-        let status = becomes(&cli, 11, &["bad_link"]).await;
+    let status = wait_for("all pairs to be named", MAX_WAIT, async || {
+        let status = wait_for_problems(&cli, 11, &["bad_link"]).await;
         if status["problems"][0]["text"] == expected { Ok(status) } else { Err(status.to_string()) }
     })
     .await;

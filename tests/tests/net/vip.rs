@@ -8,44 +8,44 @@ use std::{os::unix::process::ExitStatusExt, process::Stdio, time::Instant};
 
 use quorate_tests::{
     Lab,
-    failover::{ADDRESS, Fault, Residence, Site, Span, program},
+    failover::{ADDRESS, AddressProbe, FailoverSetup, Fault, Span, program},
     wait_until,
 };
 use rustix::process::Signal;
 
 /// Number of polls of a node that take half a second or more.
-const LOOKS: u64 = 250;
+const POLL_COUNT: u64 = 250;
 
-async fn the_address_moves_and_is_never_twice(fault: Fault) {
+async fn check_address_failover(fault: Fault) {
     // A failed program may be restarted on the same node. Here it moves at once, which is harder, because the killed
     // program has not removed the address.
-    let mut site = Site::start(if fault.is_of_the_node() { 3 } else { 0 }).await;
+    let mut site = FailoverSetup::start(if fault.is_node_loss() { 3 } else { 0 }).await;
     let old = site.first_owner(None).await;
-    let struck = Instant::now();
-    site.strike(fault, &old);
+    let injected_at = Instant::now();
+    site.inject(fault, &old);
     let new = site.first_owner(Some(&old)).await;
     let others = site.cluster().others(&old);
-    if fault.is_of_the_node() {
+    if fault.is_node_loss() {
         site.recovered(&others).await;
     }
-    site.mend(fault, &old).await;
+    site.repair(fault, &old).await;
     // The address stays with the new owner, also after the first owner is back.
-    site.answers_after(&new, Instant::now()).await;
+    site.wait_for_response(&new, Instant::now()).await;
 
-    let (client, kernel) = (site.visitor().seen(), site.residence().seen());
-    let [before, after] = [&old, &new].map(|node| client.of(node).unwrap());
+    let (client, kernel) = (site.visitor().seen(), site.residence().owners());
+    let [before, after] = [&old, &new].map(|node| client.span_of(node).unwrap());
     println!(
         "{fault}: from {old} to {new}; no answer for {:?}, the first one {:?} after the fault; {} and {} answers",
         after.first.saturating_duration_since(before.last),
-        after.first - struck,
+        after.first - injected_at,
         before.count,
         after.count
     );
-    let [left, arrived] = [&old, &new].map(|node| kernel.of(node).unwrap());
-    println!("{fault}: the address was nowhere for {:?}", arrived.first.saturating_duration_since(left.last));
-    for seen in [client, kernel] {
-        assert_eq!(seen.overlap(), None, "{fault}: {:?}", seen.spans());
-        assert_eq!(names(&seen.spans()), [old.as_str(), new.as_str()], "{fault}: it moved once");
+    let [old_span, new_span] = [&old, &new].map(|node| kernel.span_of(node).unwrap());
+    println!("{fault}: the address was nowhere for {:?}", new_span.first.saturating_duration_since(old_span.last));
+    for observations in [client, kernel] {
+        assert_eq!(observations.overlap(), None, "{fault}: {:?}", observations.spans());
+        assert_eq!(names(&observations.spans()), [old.as_str(), new.as_str()], "{fault}: it moved once");
     }
 }
 
@@ -54,60 +54,60 @@ fn names(spans: &[(String, Span)]) -> Vec<&str> {
 }
 
 #[tokio::test]
-async fn an_address_survives_the_kill_of_its_owner_s_agent() {
-    the_address_moves_and_is_never_twice(Fault::AgentKilled).await;
+async fn address_moves_when_agent_is_killed() {
+    check_address_failover(Fault::AgentKilled).await;
 }
 
 #[tokio::test]
-async fn an_address_survives_the_kill_of_all_its_owner_s_processes() {
-    the_address_moves_and_is_never_twice(Fault::AllKilled).await;
+async fn address_moves_when_all_processes_are_killed() {
+    check_address_failover(Fault::AllKilled).await;
 }
 
 #[tokio::test]
-async fn an_address_survives_the_loss_of_its_owner_s_network() {
-    the_address_moves_and_is_never_twice(Fault::Cut).await;
+async fn address_moves_when_owner_is_isolated() {
+    check_address_failover(Fault::Cut).await;
 }
 
 #[tokio::test]
-async fn an_address_survives_its_owner_s_agent_being_frozen() {
-    the_address_moves_and_is_never_twice(Fault::AgentFrozen).await;
+async fn address_moves_when_agent_is_frozen() {
+    check_address_failover(Fault::AgentFrozen).await;
 }
 
 #[tokio::test]
-async fn an_address_survives_all_its_owner_s_processes_being_frozen() {
-    the_address_moves_and_is_never_twice(Fault::AllFrozen).await;
+async fn address_moves_when_all_processes_are_frozen() {
+    check_address_failover(Fault::AllFrozen).await;
 }
 
 #[tokio::test]
-async fn an_address_survives_the_kill_of_the_program_that_holds_it() {
-    the_address_moves_and_is_never_twice(Fault::HolderKilled).await;
+async fn address_moves_when_holder_is_killed() {
+    check_address_failover(Fault::HolderKilled).await;
 }
 
 #[tokio::test]
-async fn an_address_survives_the_program_that_holds_it_being_frozen() {
-    the_address_moves_and_is_never_twice(Fault::HolderFrozen).await;
+async fn address_moves_when_holder_is_frozen() {
+    check_address_failover(Fault::HolderFrozen).await;
 }
 
 /// The program runs alone, without an agent or a runner that could kill it.
 #[tokio::test]
 async fn a_program_that_was_frozen_does_not_renew_the_address() {
     let lab = Lab::new(1, 1);
-    let residence = Residence::start(&lab, 1, ADDRESS);
-    let words = program(&["vip.py", &ADDRESS.to_string(), "eth0"]);
-    let mut command = lab.command(1, &words[0]);
-    command.args(&words[1..]).stdin(Stdio::null()).stdout(Stdio::null());
+    let probe = AddressProbe::start(&lab, 1, ADDRESS);
+    let args = program(&["vip.py", &ADDRESS.to_string(), "eth0"]);
+    let mut command = lab.command(1, &args[0]);
+    command.args(&args[1..]).stdin(Stdio::null()).stdout(Stdio::null());
     let mut holder = tokio::process::Command::from(command).kill_on_drop(true).spawn().unwrap();
-    wait_until("the address", async || residence.seen().of("n1").is_some()).await;
+    wait_until("the address", async || probe.owners().span_of("n1").is_some()).await;
     lab.signal_all(1, Signal::STOP);
-    let gone = async || {
-        let before = residence.seen().of("n1");
-        residence.looks(LOOKS).await;
-        residence.seen().of("n1") == before
+    let is_gone = async || {
+        let before = probe.owners().span_of("n1");
+        probe.looks(POLL_COUNT).await;
+        probe.owners().span_of("n1") == before
     };
-    wait_until("the address to be gone for a while", gone).await;
-    let before = residence.seen().of("n1");
+    wait_until("the address to be gone for a while", is_gone).await;
+    let before = probe.owners().span_of("n1");
     lab.signal_all(1, Signal::CONT);
     let status = holder.wait().await.unwrap();
     assert_eq!(status.signal(), Some(Signal::ALARM.as_raw()), "its own alarm killed it");
-    assert_eq!(residence.seen().of("n1"), before, "the address did not come back");
+    assert_eq!(probe.owners().span_of("n1"), before, "the address did not come back");
 }

@@ -9,19 +9,19 @@ use quorate::{
     Client, EventWatchOptions, Reason,
     v1::{self, HistoryKind, SnapshotReason, history_record::Kind},
 };
-use quorate_tests::{Cluster, LIMIT, Plan, Probe, services::PATIENT, wait_for, wait_until};
+use quorate_tests::{Cluster, MAX_WAIT, Plan, Probe, services::LONG_TIMEOUTS, wait_for, wait_until};
 use tokio_stream::StreamExt;
 
 /// Starts `size` agents, of which an odd number votes.
-async fn quorate(size: usize) -> Cluster {
-    Plan::new(size).flags(&PATIENT).flags(&["--damping-min", "1s"]).form_quorate().await
+async fn start_cluster(size: usize) -> Cluster {
+    Plan::new(size).flags(&LONG_TIMEOUTS).flags(&["--damping-min", "1s"]).form_quorate().await
 }
 
 async fn history(cluster: &Cluster, at: &str, kinds: &[HistoryKind]) -> Vec<v1::HistoryRecord> {
     let kinds = kinds.iter().map(|kind| i32::from(*kind)).collect();
     let filter = v1::ListHistoryRequest { kinds, ..v1::ListHistoryRequest::default() };
     let client = cluster.agent(at).client();
-    wait_for(format!("the history at {at}"), LIMIT, async || client.list_history(filter.clone()).await).await.records
+    wait_for(format!("the history at {at}"), MAX_WAIT, async || client.list_history(filter.clone()).await).await.records
 }
 
 /// Waits until the records of these kinds, at the agent `at`, meet a condition.
@@ -31,7 +31,7 @@ async fn wait_for_history(
     kinds: &[HistoryKind],
     condition: impl Fn(&[v1::HistoryRecord]) -> bool,
 ) {
-    wait_for(format!("the expected records of {kinds:?} at {at}"), LIMIT, async || {
+    wait_for(format!("the expected records of {kinds:?} at {at}"), MAX_WAIT, async || {
         let records = history(cluster, at, kinds).await;
         if condition(&records) { Ok(()) } else { Err(format!("{records:?}")) }
     })
@@ -40,7 +40,7 @@ async fn wait_for_history(
 
 /// Waits for the grant after a restore, whose epoch is above all that can have followed `before`. Returns its epoch.
 async fn wait_for_epoch_jump(cluster: &Cluster, before: u64) -> u64 {
-    wait_for("a grant above all epochs there can have been", LIMIT, async || {
+    wait_for("a grant above all epochs there can have been", MAX_WAIT, async || {
         let epoch = cluster.quorum_all().await;
         if epoch > before + 999_999_999 { Ok(epoch) } else { Err(epoch.to_string()) }
     })
@@ -57,7 +57,7 @@ async fn restart_all(cluster: &mut Cluster, keeps_data: bool) {
     let names: Vec<_> = cluster.agents().iter().map(|agent| agent.name().to_owned()).collect();
     for name in &names {
         if cluster.agent(name).is_running() {
-            cluster.agent_mut(name).kill_dash_nine();
+            cluster.agent_mut(name).sigkill();
         }
     }
     for name in &names {
@@ -70,52 +70,52 @@ async fn restart_all(cluster: &mut Cluster, keeps_data: bool) {
 }
 
 #[tokio::test]
-async fn d1_a_setting_holds_everywhere_and_survives_that_all_are_killed() {
-    let mut cluster = quorate(4).await;
+async fn d1_setting_applies_everywhere_and_survives_crash_of_all() {
+    let mut cluster = start_cluster(4).await;
     let non_voter = cluster.agents().iter().map(|agent| agent.name().to_owned());
-    let voting = cluster.so_many_voters("n1", 3).await;
-    let non_voter = non_voter.into_iter().find(|name| !voting.contains(name)).unwrap();
+    let voters = cluster.wait_for_voters("n1", 3).await;
+    let non_voter = non_voter.into_iter().find(|name| !voters.contains(name)).unwrap();
     let client = cluster.agent(&non_voter).client();
     client.set_setting("voter_grace", "1s").await.unwrap();
     restart_all(&mut cluster, true).await;
     for agent in cluster.agents() {
         // The agent's copy may be a moment behind.
-        let answer = wait_for(format!("the setting at {}", agent.name()), LIMIT, async || {
-            let answer = agent.client().settings().await.map_err(|why| why.to_string())?;
-            if answer.settings[0].value == "1s" { Ok(answer) } else { Err(format!("{answer:?}")) }
+        let response = wait_for(format!("the setting at {}", agent.name()), MAX_WAIT, async || {
+            let response = agent.client().settings().await.map_err(|error| error.to_string())?;
+            if response.settings[0].value == "1s" { Ok(response) } else { Err(format!("{response:?}")) }
         })
         .await;
-        assert!(answer.header.unwrap().revision > 0);
+        assert!(response.header.unwrap().revision > 0);
     }
     // The setting takes effect: the agents' own configuration would wait for a minute.
-    let voting = cluster.so_many_voters("n1", 3).await;
-    let gone = voting.iter().find(|name| *name != "n1").unwrap().clone();
-    cluster.agent_mut(&gone).kill_dash_nine();
+    let voters = cluster.wait_for_voters("n1", 3).await;
+    let lost_voter = voters.iter().find(|name| *name != "n1").unwrap().clone();
+    cluster.agent_mut(&lost_voter).sigkill();
     wait_until("the non-voter votes in place of the voter that was killed", async || {
         cluster.voters("n1").await.contains(&non_voter)
     })
     .await;
-    let said = cluster.cli(&["n1"]).run(&["settings", "unset", "voter_grace"]).await;
-    assert!(said.code == 0 && said.stdout.contains("as configured"), "{said:?}");
+    let output = cluster.cli(&["n1"]).run(&["settings", "unset", "voter_grace"]).await;
+    assert!(output.code == 0 && output.stdout.contains("as configured"), "{output:?}");
 }
 
 #[tokio::test]
-async fn settings_that_do_not_exist_are_refused() {
-    let cluster = quorate(1).await;
+async fn invalid_settings_are_refused() {
+    let cluster = start_cluster(1).await;
     let client = cluster.agent("n1").client();
     for (name, value) in [("voters", "3"), ("voter_grace", "1ms"), ("voter_grace", "often"), ("", "")] {
-        let refused = client.set_setting(name, value).await.unwrap_err();
-        assert_eq!(refused.reason(), Some(&Reason::BadRequest), "{name} {value}");
+        let refusal = client.set_setting(name, value).await.unwrap_err();
+        assert_eq!(refusal.reason(), Some(&Reason::BadRequest), "{name} {value}");
     }
-    let said = cluster.cli(&["n1"]).run(&["settings", "set", "voter_grace", "8d"]).await;
-    assert!(said.code == 2 && said.stderr.contains("allowed are 1s to 7days"), "{said:?}");
+    let output = cluster.cli(&["n1"]).run(&["settings", "set", "voter_grace", "8d"]).await;
+    assert!(output.code == 2 && output.stderr.contains("allowed are 1s to 7days"), "{output:?}");
 }
 
 #[tokio::test]
-async fn history_tells_what_happened_before_all_were_killed() {
-    let mut cluster = quorate(4).await;
-    let begun = SystemTime::now() - Duration::from_secs(60);
-    cluster.agent_mut("n4").kill_dash_nine();
+async fn history_survives_crash_of_all() {
+    let mut cluster = start_cluster(4).await;
+    let start_time = SystemTime::now() - Duration::from_secs(60);
+    cluster.agent_mut("n4").sigkill();
     cluster.quorum_of(&["n1", "n2", "n3"]).await;
     restart_all(&mut cluster, true).await;
     let is_loss_of_n4 = |record: &v1::HistoryRecord| match &record.kind {
@@ -125,29 +125,32 @@ async fn history_tells_what_happened_before_all_were_killed() {
     for name in ["n1", "n2", "n3", "n4"] {
         wait_for_history(&cluster, name, &[HistoryKind::View], |views| views.iter().any(is_loss_of_n4)).await;
         let grants = history(&cluster, name, &[HistoryKind::Grant]).await;
-        assert!(grants.is_sorted_by(|a, b| a.epoch < b.epoch), "Q2: {grants:?}");
+        assert!(grants.is_sorted_by(|agent, b| agent.epoch < b.epoch), "Q2: {grants:?}");
     }
     // Pages and times.
     let client = cluster.agent("n1").client();
     let all = history(&cluster, "n1", &[]).await;
     let paged = client
-        .call(quorate::Safety::Idempotent, |a| async move {
+        .call(quorate::Safety::Idempotent, |agent| async move {
             let request = v1::ListHistoryRequest { page_size: 1, ..v1::ListHistoryRequest::default() };
-            a.events().list_history(a.request(request)).await
+            agent.events().list_history(agent.request(request)).await
         })
         .await
         .unwrap();
     assert_eq!((paged.records.len(), paged.records[0].number), (1, all[0].number));
     assert!(!paged.next_page_token.is_empty());
-    let before = v1::ListHistoryRequest { until_time: Some(begun.into()), ..v1::ListHistoryRequest::default() };
+    let before = v1::ListHistoryRequest { until_time: Some(start_time.into()), ..v1::ListHistoryRequest::default() };
     assert!(client.list_history(before).await.unwrap().records.is_empty());
-    let said = cluster.cli(&["n1"]).run(&["history", "--kind", "grant", "--last", "1"]).await;
-    assert!(said.code == 0 && said.stdout.lines().count() == 1 && said.stdout.contains("quorum granted"), "{said:?}");
+    let output = cluster.cli(&["n1"]).run(&["history", "--kind", "grant", "--last", "1"]).await;
+    assert!(
+        output.code == 0 && output.stdout.lines().count() == 1 && output.stdout.contains("quorum granted"),
+        "{output:?}"
+    );
 }
 
 #[tokio::test]
-async fn an_eviction_is_remembered_by_the_database() {
-    let cluster = quorate(3).await;
+async fn eviction_is_recorded_in_history() {
+    let cluster = start_cluster(3).await;
     cluster.agent("n1").client().evict("n9", "bad disk").await.unwrap();
     let is_evicted = |records: &[v1::HistoryRecord]| match records {
         [v1::HistoryRecord { kind: Some(Kind::Eviction(eviction)), .. }] => {
@@ -161,8 +164,8 @@ async fn an_eviction_is_remembered_by_the_database() {
 }
 
 #[tokio::test]
-async fn q2_a_backup_is_restored_while_all_runs() {
-    let cluster = quorate(3).await;
+async fn q2_backup_is_restored_into_running_cluster() {
+    let cluster = start_cluster(3).await;
     let probe = Probe::start(&cluster);
     let client = cluster.agent("n2").client();
     client.set_setting("voter_grace", "2m").await.unwrap();
@@ -171,19 +174,19 @@ async fn q2_a_backup_is_restored_while_all_runs() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("q.backup");
     let file = path.to_str().unwrap();
-    let said = cluster.cli(&["n3"]).run(&["backup", file]).await;
-    assert_eq!(said.code, 0, "{said:?}");
+    let output = cluster.cli(&["n3"]).run(&["backup", file]).await;
+    assert_eq!(output.code, 0, "{output:?}");
     let again = cluster.cli(&["n3"]).run(&["backup", file]).await;
     assert!(again.code == 2 && again.stderr.contains("--force"), "{again:?}");
 
     client.set_setting("voter_grace", "5m").await.unwrap();
     wait_for_voter_grace(client, "5m").await;
     let before = cluster.quorum_all().await;
-    let tried = cluster.cli(&["n1"]).run(&["restore", file, "--dry-run"]).await;
-    assert!(tried.code == 0 && tried.stdout.contains("can be restored"), "{tried:?}");
+    let dry_run = cluster.cli(&["n1"]).run(&["restore", file, "--dry-run"]).await;
+    assert!(dry_run.code == 0 && dry_run.stdout.contains("can be restored"), "{dry_run:?}");
     assert_eq!(client.settings().await.unwrap().settings[0].value, "5m");
-    let said = cluster.cli(&["n1"]).run(&["restore", file, "--yes"]).await;
-    assert_eq!(said.code, 0, "{said:?}");
+    let output = cluster.cli(&["n1"]).run(&["restore", file, "--yes"]).await;
+    assert_eq!(output.code, 0, "{output:?}");
     wait_for_voter_grace(client, "2m").await;
     let after = wait_for_epoch_jump(&cluster, before).await;
     println!("epoch {before} -> {after}; {}", probe.check());
@@ -192,8 +195,8 @@ async fn q2_a_backup_is_restored_while_all_runs() {
 }
 
 #[tokio::test]
-async fn a_file_that_is_no_backup_of_this_cluster_changes_nothing() {
-    let cluster = quorate(1).await;
+async fn invalid_or_foreign_backup_changes_nothing() {
+    let cluster = start_cluster(1).await;
     let client = cluster.agent("n1").client();
     client.set_setting("voter_grace", "2m").await.unwrap();
     let good = client.backup().await.unwrap();
@@ -203,45 +206,45 @@ async fn a_file_that_is_no_backup_of_this_cluster_changes_nothing() {
     // The history gets its entry about the backup a moment later.
     wait_for_history(&cluster, "n1", &[HistoryKind::Action], |actions| !actions.is_empty()).await;
     let revision = client.settings().await.unwrap().header.unwrap().revision;
-    let other = quorate(1).await;
+    let other = start_cluster(1).await;
     let foreign = other.agent("n1").client().backup().await.unwrap();
-    for (bytes, word) in [
+    for (bytes, expected) in [
         (vec![], "damaged"),
         (b"hello".to_vec(), "not a backup"),
         (good[..good.len() - 1].to_vec(), "damaged"),
         (flipped, "damaged"),
         (foreign, "belongs to cluster"),
     ] {
-        let refused = client.restore(&bytes, None, false).await.unwrap_err();
-        assert_eq!(refused.reason(), Some(&Reason::BadBackup), "{refused}");
-        assert!(refused.to_string().contains(word), "{refused}");
+        let refusal = client.restore(&bytes, None, false).await.unwrap_err();
+        assert_eq!(refusal.reason(), Some(&Reason::BadBackup), "{refusal}");
+        assert!(refusal.to_string().contains(expected), "{refusal}");
     }
     assert_eq!(client.settings().await.unwrap().header.unwrap().revision, revision, "something was changed");
     let huge = client.restore(&vec![0; 17 * 1024 * 1024], None, false).await.unwrap_err();
     assert_eq!(huge.reason(), Some(&Reason::BadBackup), "{huge}");
-    let said = cluster.cli(&["n1"]).run(&["restore", "/nonexistent", "--yes"]).await;
-    assert!(said.code == 2 && said.stderr.contains("/nonexistent"), "{said:?}");
+    let output = cluster.cli(&["n1"]).run(&["restore", "/nonexistent", "--yes"]).await;
+    assert!(output.code == 2 && output.stderr.contains("/nonexistent"), "{output:?}");
 }
 
 #[tokio::test]
-async fn q2_a_cluster_formed_on_empty_machines_gets_back_what_the_lost_one_had() {
-    let mut cluster = quorate(3).await;
+async fn q2_new_cluster_restores_backup_of_lost_cluster() {
+    let mut cluster = start_cluster(3).await;
     let client = cluster.agent("n1").client().clone();
     client.set_setting("voter_grace", "2m").await.unwrap();
     let backup = client.backup().await.unwrap();
     let lost = cluster.quorum("n1").await;
     let cursor = cluster_cursor(&cluster, "n1").await;
     restart_all(&mut cluster, false).await;
-    let refused = client.restore(&backup, None, false).await.unwrap_err();
-    assert_eq!(refused.reason(), Some(&Reason::BadBackup), "{refused}");
-    assert!(refused.to_string().contains(&lost.cluster_uid), "{refused}");
+    let refusal = client.restore(&backup, None, false).await.unwrap_err();
+    assert_eq!(refusal.reason(), Some(&Reason::BadBackup), "{refusal}");
+    assert!(refusal.to_string().contains(&lost.cluster_uid), "{refusal}");
     client.restore(&backup, Some(&lost.cluster_uid), false).await.unwrap();
     let epoch = wait_for_epoch_jump(&cluster, lost.epoch).await;
     wait_for_voter_grace(&client, "2m").await;
     let has_later_grant = |grants: &[v1::HistoryRecord]| grants.iter().skip(1).any(|grant| grant.epoch == epoch);
     wait_for_history(&cluster, "n1", &[HistoryKind::Grant], has_later_grant).await;
     // A cursor of the lost cluster is no position in the history of the new cluster, even if view ids match.
-    assert_eq!(resumed(&cluster, "n1", cursor).await, SnapshotReason::HistoryDropped);
+    assert_eq!(resume_reason(&cluster, "n1", cursor).await, SnapshotReason::HistoryDropped);
 }
 
 async fn cluster_cursor(cluster: &Cluster, at: &str) -> String {
@@ -250,7 +253,7 @@ async fn cluster_cursor(cluster: &Cluster, at: &str) -> String {
 }
 
 /// Resumes a stream with this cursor, and returns the reason of its first snapshot.
-async fn resumed(cluster: &Cluster, at: &str, cursor: String) -> SnapshotReason {
+async fn resume_reason(cluster: &Cluster, at: &str, cursor: String) -> SnapshotReason {
     let options = EventWatchOptions::new().cursor(cursor);
     let mut events = Box::pin(cluster.agent(at).client().watch_events(options).unwrap());
     loop {
@@ -262,19 +265,19 @@ async fn resumed(cluster: &Cluster, at: &str, cursor: String) -> SnapshotReason 
 }
 
 #[tokio::test]
-async fn a_cluster_is_formed_anew_from_a_minority_and_the_majority_stays_out() {
-    let mut cluster = quorate(5).await;
+async fn forced_cluster_from_minority_excludes_old_majority() {
+    let mut cluster = start_cluster(5).await;
     let before = cluster.quorum("n4").await;
     let uid = before.cluster_uid.clone();
     let cursor = cluster_cursor(&cluster, "n4").await;
     let cli = cluster.cli(&["n4"]);
-    let refused = cli.run(&["force-new-cluster", "--cluster-uid", &uid]).await;
-    assert!(refused.code == 5 && refused.stderr.contains("CLUSTER_STATE"), "with quorum: {refused:?}");
+    let refusal = cli.run(&["force-new-cluster", "--cluster-uid", &uid]).await;
+    assert!(refusal.code == 5 && refusal.stderr.contains("CLUSTER_STATE"), "with quorum: {refusal:?}");
 
     for name in ["n1", "n2", "n3"] {
-        cluster.agent_mut(name).kill_dash_nine();
+        cluster.agent_mut(name).sigkill();
     }
-    cluster.minority("n4").await;
+    cluster.wait_for_minority("n4").await;
     cluster.agree(&["n4", "n5"]).await;
     // The last leader may have sent an entry to only one of them.
     let is_behind = cli.run(&["force-new-cluster"]).await.stderr.contains("n5 has later changes");
@@ -282,9 +285,9 @@ async fn a_cluster_is_formed_anew_from_a_minority_and_the_majority_stays_out() {
     let cli = cluster.cli(&[node]);
     let wrong = cli.run(&["force-new-cluster", "--cluster-uid", "0b2a"]).await;
     assert!(wrong.code == 2 && wrong.stderr.contains(&uid), "{wrong:?}");
-    let said = cli.run(&["force-new-cluster"]).await;
-    assert!(said.code == 0 && said.stdout.contains("Nothing was done"), "{said:?}");
-    assert!(said.stdout.contains("n1, n2, n3") && said.stdout.contains(&uid), "{said:?}");
+    let output = cli.run(&["force-new-cluster"]).await;
+    assert!(output.code == 0 && output.stdout.contains("Nothing was done"), "{output:?}");
+    assert!(output.stdout.contains("n1, n2, n3") && output.stdout.contains(&uid), "{output:?}");
     let forced = cli.run(&["force-new-cluster", "--cluster-uid", &uid, "-o", "json"]).await;
     assert_eq!(forced.code, 0, "{forced:?}");
     let forced: serde_json::Value = serde_json::from_str(&forced.stdout).unwrap();
@@ -293,7 +296,7 @@ async fn a_cluster_is_formed_anew_from_a_minority_and_the_majority_stays_out() {
     assert!(epoch > before.epoch + 999_999_999, "Q2: {epoch} after {}", before.epoch);
     let new = cluster.quorum("n5").await.cluster_uid;
     assert!(new != uid && new == forced["cluster_uid"], "{new}");
-    assert_eq!(resumed(&cluster, "n5", cursor).await, SnapshotReason::HistoryDropped);
+    assert_eq!(resume_reason(&cluster, "n5", cursor).await, SnapshotReason::HistoryDropped);
 
     // The old majority comes back, and stops (D4).
     for name in ["n1", "n2", "n3"] {
@@ -309,8 +312,8 @@ async fn a_cluster_is_formed_anew_from_a_minority_and_the_majority_stays_out() {
         fs::remove_dir_all(&cluster.agent(name).spec().data).unwrap();
         cluster.agent_mut(name).restart();
     }
-    let whole = cluster.quorum_all().await;
-    assert!(whole > epoch);
+    let final_epoch = cluster.quorum_all().await;
+    assert!(final_epoch > epoch);
     assert_eq!(cluster.quorum("n1").await.cluster_uid, new);
     wait_for_history(&cluster, "n5", &[HistoryKind::Forced], |records| {
         matches!(records, [v1::HistoryRecord { kind: Some(Kind::Forced(forced)), .. }] if forced.node_name == node)
@@ -319,39 +322,39 @@ async fn a_cluster_is_formed_anew_from_a_minority_and_the_majority_stays_out() {
 }
 
 #[tokio::test]
-async fn only_a_voter_can_form_the_cluster_anew() {
-    let mut cluster = quorate(4).await;
-    let voting = cluster.so_many_voters("n1", 3).await;
-    let non_voter = cluster.agents().iter().map(|agent| agent.name().to_owned()).find(|name| !voting.contains(name));
+async fn only_voter_can_force_new_cluster() {
+    let mut cluster = start_cluster(4).await;
+    let voters = cluster.wait_for_voters("n1", 3).await;
+    let non_voter = cluster.agents().iter().map(|agent| agent.name().to_owned()).find(|name| !voters.contains(name));
     let non_voter = non_voter.unwrap();
     let uid = cluster.quorum(&non_voter).await.cluster_uid;
     let leader = cluster.quorum(&non_voter).await.holder;
-    let left = voting.iter().find(|name| **name != leader).unwrap();
-    for name in voting.iter().filter(|name| *name != left) {
-        cluster.agent_mut(name).kill_dash_nine();
+    let survivor = voters.iter().find(|name| **name != leader).unwrap();
+    for name in voters.iter().filter(|name| *name != survivor) {
+        cluster.agent_mut(name).sigkill();
     }
-    cluster.minority(left).await;
-    cluster.agree(&[&non_voter, left]).await;
+    cluster.wait_for_minority(survivor).await;
+    cluster.agree(&[&non_voter, survivor]).await;
     let client = cluster.agent(&non_voter).client();
-    let refused = client.force_new_cluster(&uid, false).await.unwrap_err();
-    assert_eq!(refused.reason(), Some(&Reason::ClusterState), "{refused}");
-    assert!(refused.to_string().contains("does not vote"), "{refused}");
+    let refusal = client.force_new_cluster(&uid, false).await.unwrap_err();
+    assert_eq!(refusal.reason(), Some(&Reason::ClusterState), "{refusal}");
+    assert!(refusal.to_string().contains("does not vote"), "{refusal}");
     // Without a leader, only a voter can answer from the database.
     let unknown = client.settings().await.unwrap_err();
     assert_eq!(unknown.reason(), Some(&Reason::QuorumLost), "{unknown}");
-    cluster.agent(left).client().settings().await.unwrap();
-    let lost = cluster.agent(left).client().set_setting("voter_grace", "2m").await.unwrap_err();
+    cluster.agent(survivor).client().settings().await.unwrap();
+    let lost = cluster.agent(survivor).client().set_setting("voter_grace", "2m").await.unwrap_err();
     assert_eq!(lost.reason(), Some(&Reason::QuorumLost), "nobody leads, so surely nothing was changed: {lost}");
 }
 
 #[tokio::test]
-async fn of_two_machines_either_one_can_form_the_cluster_anew() {
-    let mut cluster = quorate(2).await;
-    let voter = cluster.so_many_voters("n1", 1).await.remove(0);
+async fn non_voter_of_two_nodes_can_force_new_cluster() {
+    let mut cluster = start_cluster(2).await;
+    let voter = cluster.wait_for_voters("n1", 1).await.remove(0);
     let other = cluster.others(&voter)[0].to_owned();
-    wait_for("a copy of the database", LIMIT, async || {
-        let answer = cluster.agent(&other).client().voters().await.map_err(|why| why.to_string())?;
-        if answer.copy_names == [other.clone()] { Ok(()) } else { Err(format!("{answer:?}")) }
+    wait_for("a copy of the database", MAX_WAIT, async || {
+        let response = cluster.agent(&other).client().voters().await.map_err(|error| error.to_string())?;
+        if response.copy_names == [other.clone()] { Ok(()) } else { Err(format!("{response:?}")) }
     })
     .await;
     let before = cluster.agent(&voter).client();
@@ -361,14 +364,14 @@ async fn of_two_machines_either_one_can_form_the_cluster_anew() {
         before.put_value("later", number.to_string()).await.unwrap();
     }
     let uid = cluster.quorum(&other).await.cluster_uid;
-    cluster.agent_mut(&voter).kill_dash_nine();
-    cluster.minority(&other).await;
-    let left = cluster.agent(&other).client();
-    let backup = wait_for("a backup of the last copy", LIMIT, async || left.backup().await).await;
+    cluster.agent_mut(&voter).sigkill();
+    cluster.wait_for_minority(&other).await;
+    let survivor = cluster.agent(&other).client();
+    let backup = wait_for("a backup of the last copy", MAX_WAIT, async || survivor.backup().await).await;
     assert!(
         quorate_backup::verify(backup.as_slice()).is_ok_and(|summary| summary.stale && summary.value_count > Some(0))
     );
-    left.force_new_cluster(&uid, false).await.unwrap();
+    survivor.force_new_cluster(&uid, false).await.unwrap();
     cluster.quorum_of(&[&other]).await;
-    assert_eq!(left.value("kept").await.unwrap().unwrap().value, b"1");
+    assert_eq!(survivor.value("kept").await.unwrap().unwrap().value, b"1");
 }

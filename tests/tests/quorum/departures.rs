@@ -7,13 +7,13 @@ use quorate::v1::{
     EvictNodeRequest, GetAgentRequest, LeaveRequest, RestartAgentRequest, admin_service_client::AdminServiceClient,
     membership_service_client::MembershipServiceClient,
 };
-use quorate_tests::{Agent, BrokenDisk, Cluster, Plan, Probe, services::PATIENT, wait_until};
+use quorate_tests::{Agent, BrokenDisk, Cluster, Plan, Probe, services::LONG_TIMEOUTS, wait_until};
 use tonic::Status;
 use tonic_types::StatusExt;
 
-async fn ready(size: usize) -> Cluster {
-    let cluster = Plan::new(size).flags(&PATIENT).form_quorate().await;
-    cluster.so_many_voters("n1", size).await;
+async fn start_ready(size: usize) -> Cluster {
+    let cluster = Plan::new(size).flags(&LONG_TIMEOUTS).form_quorate().await;
+    cluster.wait_for_voters("n1", size).await;
     for agent in cluster.agents() {
         wait_until("readiness", async || agent.is_ready().await).await;
     }
@@ -47,29 +47,29 @@ async fn restart(agent: &Agent) -> bool {
 
 #[tokio::test]
 async fn q7_three_of_five_that_leave_at_once_do_not_end_quorum() {
-    let cluster = ready(5).await;
+    let cluster = start_ready(5).await;
     let probe = Probe::start(&cluster);
-    let left = join_all(["n1", "n2", "n3"].map(|name| leave(cluster.agent(name), false))).await;
-    assert!(left.iter().filter(|has_left| **has_left).count() >= 2, "{left:?}");
+    let outcomes = join_all(["n1", "n2", "n3"].map(|name| leave(cluster.agent(name), false))).await;
+    assert!(outcomes.iter().filter(|has_left| **has_left).count() >= 2, "{outcomes:?}");
     cluster.quorum_of(&["n4", "n5"]).await;
-    probe.without_a_gap(&["n4", "n5"]);
+    probe.assert_no_gap(&["n4", "n5"]);
 }
 
 #[tokio::test]
-async fn q7_of_two_leaves_that_end_quorum_together_one_is_refused() {
-    let cluster = ready(3).await;
-    let left = join_all(["n2", "n3"].map(|name| leave(cluster.agent(name), false))).await;
-    assert_eq!(left.iter().filter(|has_left| **has_left).count(), 1, "{left:?}");
-    let stays = if left[0] { "n3" } else { "n2" };
-    cluster.quorum_of(&["n1", stays]).await;
-    assert!(!restart(cluster.agent(stays)).await && !evict(cluster.agent("n1"), stays).await);
-    assert!(leave(cluster.agent(stays), true).await);
-    cluster.minority("n1").await;
+async fn q7_second_concurrent_leave_that_ends_quorum_is_refused() {
+    let cluster = start_ready(3).await;
+    let outcomes = join_all(["n2", "n3"].map(|name| leave(cluster.agent(name), false))).await;
+    assert_eq!(outcomes.iter().filter(|has_left| **has_left).count(), 1, "{outcomes:?}");
+    let survivor = if outcomes[0] { "n3" } else { "n2" };
+    cluster.quorum_of(&["n1", survivor]).await;
+    assert!(!restart(cluster.agent(survivor)).await && !evict(cluster.agent("n1"), survivor).await);
+    assert!(leave(cluster.agent(survivor), true).await);
+    cluster.wait_for_minority("n1").await;
 }
 
 #[tokio::test]
 async fn q7_an_eviction_and_a_leave_at_once_do_not_end_quorum() {
-    let cluster = ready(3).await;
+    let cluster = start_ready(3).await;
     let (is_evicted, has_left) = tokio::join!(evict(cluster.agent("n1"), "n2"), leave(cluster.agent("n3"), false));
     let remaining = [("n1", false), ("n2", is_evicted), ("n3", has_left)];
     let remaining: Vec<_> = remaining.iter().filter(|(_, is_gone)| !is_gone).map(|(name, _)| *name).collect();
@@ -79,8 +79,8 @@ async fn q7_an_eviction_and_a_leave_at_once_do_not_end_quorum() {
 
 #[tokio::test]
 async fn q7_a_voter_that_has_just_fallen_silent_does_not_count() {
-    let cluster = ready(3).await;
-    let holder = cluster.holder().await;
+    let cluster = start_ready(3).await;
+    let holder = cluster.primary().await;
     let others = cluster.others(&holder);
     cluster.agent(others[0]).sigstop();
     assert!(!leave(cluster.agent(others[1]), false).await);
@@ -88,11 +88,11 @@ async fn q7_a_voter_that_has_just_fallen_silent_does_not_count() {
 
 #[tokio::test]
 async fn q7_a_voter_whose_disk_fails_does_not_count() {
-    let mut plan = Plan::new(3).flags(&PATIENT);
-    let disk = BrokenDisk::under(&mut plan.specs()[2]);
+    let mut plan = Plan::new(3).flags(&LONG_TIMEOUTS);
+    let disk = BrokenDisk::attach(&mut plan.specs()[2]);
     let cluster = plan.form_quorate().await;
     wait_until("n3 to be ready", async || cluster.agent("n3").is_ready().await).await;
-    disk.break_down();
+    disk.fail_syncs();
     wait_until("n3 to notice", async || {
         cluster.cli(&["n1"]).run(&["value", "put", "a", "1"]).await;
         !cluster.agent("n3").is_ready().await
@@ -103,7 +103,7 @@ async fn q7_a_voter_whose_disk_fails_does_not_count() {
 
 #[tokio::test]
 async fn q7_an_agent_without_quorum_evicts_only_with_a_confirmation() {
-    let cluster = ready(3).await;
+    let cluster = start_ready(3).await;
     ["n1", "n2"].into_iter().for_each(|name| cluster.agent(name).sigstop());
     cluster.agree(&["n3"]).await;
     let mut members = MembershipServiceClient::new(cluster.agent("n3").channel());
@@ -118,10 +118,10 @@ async fn q7_an_agent_without_quorum_evicts_only_with_a_confirmation() {
 
 /// Signals are not guarded. The disks of two voters are gone, so only force brings quorum back.
 #[tokio::test]
-async fn the_way_out_is_named_after_a_scale_to_one_and_back() {
-    let mut cluster = ready(3).await;
+async fn force_is_advised_after_two_voters_lose_their_disks() {
+    let mut cluster = start_ready(3).await;
     for name in ["n3", "n2"] {
-        cluster.agent_mut(name).kill_dash_nine();
+        cluster.agent_mut(name).sigkill();
         fs::remove_dir_all(&cluster.agent(name).spec().data).unwrap();
     }
     ["n2", "n3"].into_iter().for_each(|name| cluster.agent_mut(name).restart());
@@ -134,11 +134,11 @@ async fn the_way_out_is_named_after_a_scale_to_one_and_back() {
 }
 
 #[tokio::test]
-async fn q7_of_two_nodes_that_evict_each_other_one_is_refused() {
-    let cluster = ready(3).await;
-    let evict = async |by: &str, name: &str| {
+async fn q7_mutual_eviction_succeeds_only_once() {
+    let cluster = start_ready(3).await;
+    let evict = async |through: &str, name: &str| {
         let request = EvictNodeRequest { node_name: name.into(), ..EvictNodeRequest::default() };
-        MembershipServiceClient::new(cluster.agent(by).channel()).evict_node(request).await
+        MembershipServiceClient::new(cluster.agent(through).channel()).evict_node(request).await
     };
     let outcomes = tokio::join!(evict("n1", "n3"), evict("n3", "n1"));
     assert!(outcomes.0.is_ok() != outcomes.1.is_ok(), "{outcomes:?}");

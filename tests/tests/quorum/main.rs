@@ -2,10 +2,10 @@
 
 #![allow(clippy::unwrap_used)]
 
-mod answers;
 mod database;
 mod departures;
 mod disk;
 mod operations;
-mod slow;
+mod responses;
+mod slow_disks;
 mod voters;

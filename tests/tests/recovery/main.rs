@@ -2,30 +2,30 @@
 
 #![allow(clippy::unwrap_used)]
 
-mod agents;
+mod availability;
 mod daemons;
 mod forecasts;
 mod maintenance;
-mod many;
 mod misbehaviour;
+mod ocf;
 mod order;
-mod programs;
+mod participants;
 mod readiness;
-mod right;
-mod stays;
+mod right_to_act;
+mod scale;
 mod units;
 
 use quorate::v1;
 use quorate_tests::{Cluster, Plan, services::*};
 
 fn plan(size: usize) -> Plan {
-    Plan::new(size).flags(&PATIENT)
+    Plan::new(size).flags(&LONG_TIMEOUTS)
 }
 
 /// Removes all services, and waits until no process is left.
-async fn remove_services(stage: &Stage, cluster: &Cluster) {
+async fn remove_services(fixture: &ServiceFixture, cluster: &Cluster) {
     apply(cluster.agent("n1"), Vec::new()).await.unwrap();
-    stage.empty().await;
+    fixture.wait_for_exit().await;
 }
 
 /// Returns the condition that exactly `count` instances are ready.

@@ -10,12 +10,12 @@ fn reconfigure(site: &mut Cluster, change: impl Fn(&str) -> String) {
     let file = agent.spec().data.with_extension("toml");
     let lines: Vec<String> = fs::read_to_string(&file).unwrap().lines().map(change).collect();
     fs::write(file, lines.join("\n")).unwrap();
-    agent.kill_dash_nine();
+    agent.sigkill();
     agent.restart();
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_site_with_a_new_address_comes_back_with_tls_through_an_agent_without_the_seat() {
+async fn site_with_new_address_rejoins_over_tls_through_standby() {
     let authority = Certificates::new("sites");
     let mut sites = Sites::form_with_tls(&[("berlin", 2), ("paris", 1)], &authority).await;
     let berlin = sites.site("berlin");
@@ -27,7 +27,7 @@ async fn a_site_with_a_new_address_comes_back_with_tls_through_an_agent_without_
     })
     .await;
     sites.quorum().await;
-    let follower = berlin.agent(berlin.others(&berlin.holder().await)[0]);
+    let follower = berlin.agent(berlin.others(&berlin.primary().await)[0]);
     let config = fs::read_to_string(follower.spec().data.with_extension("toml")).unwrap();
     let entry = config.lines().find_map(|line| line.strip_prefix("listen = ")).unwrap();
     let address = free_address("127.0.0.1");
@@ -37,8 +37,8 @@ async fn a_site_with_a_new_address_comes_back_with_tls_through_an_agent_without_
         _ => line.to_owned(),
     });
     sites.quorum().await;
-    let known = sites.site("berlin").cli(&["n1"]).json(&["--at", "eu", "nodes"]).await.to_string();
-    assert!(known.contains(&address), "{known}");
+    let nodes = sites.site("berlin").cli(&["n1"]).json(&["--at", "eu", "nodes"]).await.to_string();
+    assert!(nodes.contains(&address), "{nodes}");
 
     // As a new member, paris knows no address but its seed.
     sites.rejoin("paris");
@@ -47,15 +47,15 @@ async fn a_site_with_a_new_address_comes_back_with_tls_through_an_agent_without_
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn h6_an_agent_that_seeks_a_node_of_another_site_is_refused() {
+async fn h6_seed_in_another_site_is_refused() {
     let mut sites = Sites::form(&[("berlin", 1), ("paris", 2)]).await;
     // Both sites have a node n1.
-    let stranger = sites.site("paris").agent("n2").spec().peers[0].1.clone();
+    let foreign_address = sites.site("paris").agent("n2").spec().peers[0].1.clone();
     let agent = sites.site_mut("berlin").agent_mut("n1");
-    agent.seek(&stranger);
-    agent.kill_dash_nine();
+    agent.add_seed(&foreign_address);
+    agent.sigkill();
     agent.restart();
-    agent.logged(&["the cluster names differ"]).await;
+    agent.wait_for_log(&["the cluster names differ"]).await;
     sites.site("berlin").quorum_all().await;
     let view = sites.site("paris").agent("n2").view().await.unwrap().view.unwrap();
     assert_eq!(names_of(&view), ["n1", "n2"]);

@@ -3,16 +3,16 @@
 use std::fs;
 
 use quorate_tests::{
-    shop::Shop,
     sites::{LEVEL, Sites},
+    ticket_service::TicketService,
     wait_until,
 };
 
-use crate::support::{THREE, TICKET, cli, is_healthy, open, says};
+use crate::support::{THREE_SITES, TICKET, cli, open_shop, wait_for_output, wait_until_healthy};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn h3_token_of_a_service_rises_across_sites() {
-    let (mut sites, shop) = (Sites::form(&THREE).await, Shop::default());
+    let (mut sites, shop) = (Sites::form(&THREE_SITES).await, TicketService::default());
     for site in ["berlin", "paris"] {
         shop.define(&sites, site, &shop.script(site).replace("$$", "$QUORATE_TOKEN"), "").await;
     }
@@ -20,37 +20,37 @@ async fn h3_token_of_a_service_rises_across_sites() {
     for _ in 0..5 {
         cli(&sites, "berlin").stdout(&["lock", "job", "--", "true"]).await;
     }
-    shop.allow(&cli(&sites, "paris"), TICKET).await;
+    shop.define_ticket(&cli(&sites, "paris"), TICKET).await;
     let numbers = |token: String| Vec::from_iter(token.split('.').map(|number| number.parse::<u64>().unwrap()));
-    let before = numbers(shop.runs_in("berlin").await);
-    sites.site_mut("berlin").agent_mut("n1").kill_dash_nine();
-    let after = numbers(shop.runs_in("paris").await);
+    let before = numbers(shop.wait_for_run_in("berlin").await);
+    sites.site_mut("berlin").agent_mut("n1").sigkill();
+    let after = numbers(shop.wait_for_run_in("paris").await);
     assert!(after > before, "{after:?} after {before:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn h10_ticket_leaves_a_site_whose_service_keeps_failing_and_is_degraded_when_all_fail() {
-    let (sites, shop) = (Sites::form(&THREE).await, Shop::default());
+async fn h10_ticket_leaves_failing_site_and_degrades_when_all_fail() {
+    let (sites, shop) = (Sites::form(&THREE_SITES).await, TicketService::default());
     for site in ["berlin", "paris"] {
         let script = shop.script(site).replace("while :", &format!("while [ ! -e {} ]", shop.file(site).display()));
         shop.define(&sites, site, &format!("{script}; exit 3"), "").await;
     }
     let rome = cli(&sites, "rome");
-    shop.allow(&rome, TICKET).await;
-    shop.runs_in("berlin").await;
+    shop.define_ticket(&rome, TICKET).await;
+    shop.wait_for_run_in("berlin").await;
     fs::write(shop.file("berlin"), "").unwrap();
-    shop.runs_in("paris").await;
-    says(&rome, &["status"], "berlin: db keeps failing").await;
+    shop.wait_for_run_in("paris").await;
+    wait_for_output(&rome, &["status"], "berlin: db keeps failing").await;
 
     fs::write(shop.file("paris"), "").unwrap();
-    says(&rome, &["status"], "shop: degraded").await;
+    wait_for_output(&rome, &["status"], "shop: degraded").await;
     assert_ne!(rome.run(&["status", "--check"]).await.code, 0);
     assert_eq!(shop.sites(), ["berlin", "paris"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn h10_neither_a_move_nor_a_failback_stops_anything_for_a_site_that_lacks_a_need() {
-    let (sites, shop) = (Sites::form(&THREE).await, Shop::default());
+async fn h10_move_and_failback_skip_site_with_unmet_need() {
+    let (sites, shop) = (Sites::form(&THREE_SITES).await, TicketService::default());
     for site in ["berlin", "paris"] {
         let check = format!("{{ command = ['test', '-e', {:?}], interval = '200ms' }}", shop.file(site));
         let copy = format!("[services.copy]\ncommand = ['sleep', '600']\nstart_timeout = '1h'\nreadiness = {check}\n");
@@ -58,81 +58,87 @@ async fn h10_neither_a_move_nor_a_failback_stops_anything_for_a_site_that_lacks_
     }
     fs::write(shop.file("paris"), "").unwrap();
     let rome = cli(&sites, "rome");
-    shop.allow(&rome, &format!("{TICKET}needs = ['copy']\nfailback = true\n")).await;
-    let process = shop.runs_in("paris").await;
+    shop.define_ticket(&rome, &format!("{TICKET}needs = ['copy']\nfailback = true\n")).await;
+    let process = shop.wait_for_run_in("paris").await;
 
     let status =
-        says(&rome, &["status"], "no other site can take the ticket shop over: berlin: copy is not ready").await;
+        wait_for_output(&rome, &["status"], "no other site can take the ticket shop over: berlin: copy is not ready")
+            .await;
     assert!(status.contains("next: quorate --at eu recovery what-if --drain paris"), "{status}");
     let moved = rome.run(&["--at", LEVEL, "service", "move", "shop", "berlin"]).await;
     assert!(moved.code != 0 && moved.stderr.contains("copy is not ready"), "{moved:?}");
-    assert_eq!(shop.runs_in("paris").await, process);
+    assert_eq!(shop.wait_for_run_in("paris").await, process);
 
     fs::write(shop.file("berlin"), "").unwrap();
-    shop.runs_in("berlin").await;
+    shop.wait_for_run_in("berlin").await;
     assert_eq!(shop.sites(), ["paris", "berlin"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn service_of_an_isolated_site_has_the_time_of_its_ticket_to_stop() {
-    let (mut sites, shop) = (Sites::form(&THREE).await, Shop::default());
+async fn service_of_isolated_site_gets_stop_within_to_stop() {
+    let (mut sites, shop) = (Sites::form(&THREE_SITES).await, TicketService::default());
     let done = shop.file("done");
     let script = format!("trap 'sleep 3; touch {}; exit' TERM; {}", done.display(), shop.script("berlin"));
     shop.define(&sites, "berlin", &script, "stop_timeout = '60s'\n").await;
-    shop.allow(&cli(&sites, "berlin"), "stop_within = '15s'\n").await;
-    shop.runs_in("berlin").await;
-    ["paris", "rome"].into_iter().for_each(|site| sites.site_mut(site).agent_mut("n1").kill_dash_nine());
+    shop.define_ticket(&cli(&sites, "berlin"), "stop_within = '15s'\n").await;
+    shop.wait_for_run_in("berlin").await;
+    ["paris", "rome"].into_iter().for_each(|site| sites.site_mut(site).agent_mut("n1").sigkill());
     wait_until("the orderly end of the service", async || done.exists()).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn site_whose_services_are_disabled_or_whose_nodes_are_drained_is_no_standby() {
-    let sites = Sites::form(&THREE).await;
-    let (_shop, berlin, paris) = (open(&sites, "").await, cli(&sites, "berlin"), cli(&sites, "paris"));
-    for (change, undo, words) in [
+async fn disabled_or_drained_site_is_no_standby() {
+    let sites = Sites::form(&THREE_SITES).await;
+    let (_shop, berlin, paris) = (open_shop(&sites, "").await, cli(&sites, "berlin"), cli(&sites, "paris"));
+    for (change, undo, expected) in [
         (&["service", "disable", "db", "--reason=test"][..], &["service", "enable", "db"][..], "disabled there"),
         (&["service", "stop", "db"], &["service", "start", "db"], "stopped or disabled there"),
         (&["drain", "n1", "--reason=test"], &["undrain", "n1"], "db can run on no node"),
     ] {
         paris.stdout(change).await;
-        let status = says(&berlin, &["status"], words).await;
+        let status = wait_for_output(&berlin, &["status"], expected).await;
         assert!(status.contains("no other site can take the ticket shop over"), "{status}");
         assert_ne!(berlin.run(&["--at", LEVEL, "service", "move", "shop", "paris"]).await.code, 0);
         paris.stdout(undo).await;
-        is_healthy(&berlin).await;
+        wait_until_healthy(&berlin).await;
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn site_does_not_leave_while_its_ticket_is_in_maintenance() {
-    let sites = Sites::form(&THREE).await;
-    let (shop, berlin) = (open(&sites, "").await, cli(&sites, "berlin"));
+    let sites = Sites::form(&THREE_SITES).await;
+    let (shop, berlin) = (open_shop(&sites, "").await, cli(&sites, "berlin"));
     berlin.stdout(&["--at", LEVEL, "maintenance", "on", "--service", "shop", "--reason=test"]).await;
     let refused = berlin.run(&["--at", LEVEL, "leave", "--yes"]).await;
     assert!(refused.stderr.contains("end the maintenance first"), "{refused:?}");
-    shop.runs_in("berlin").await;
+    shop.wait_for_run_in("berlin").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn site_whose_services_are_disabled_gets_no_ticket_and_the_last_site_warns_when_it_leaves() {
-    let sites = Sites::form(&THREE).await;
-    let (_shop, berlin, paris) = (open(&sites, "").await, cli(&sites, "berlin"), cli(&sites, "paris"));
+async fn disabled_site_gets_no_ticket_and_last_site_warns_on_leave() {
+    let sites = Sites::form(&THREE_SITES).await;
+    let (_shop, berlin, paris) = (open_shop(&sites, "").await, cli(&sites, "berlin"), cli(&sites, "paris"));
     paris.stdout(&["service", "disable", "db", "--reason=test"]).await;
-    says(&berlin, &["status"], "disabled there").await;
-    let left = berlin.run(&["--at", LEVEL, "leave", "--yes"]).await;
-    assert!(left.stderr.contains("the ticket shop will run nowhere"), "{left:?}");
-    says(&paris, &["--at", LEVEL, "service", "why", "shop"], "paris: its services are stopped or disabled there").await;
+    wait_for_output(&berlin, &["status"], "disabled there").await;
+    let output = berlin.run(&["--at", LEVEL, "leave", "--yes"]).await;
+    assert!(output.stderr.contains("the ticket shop will run nowhere"), "{output:?}");
+    wait_for_output(
+        &paris,
+        &["--at", LEVEL, "service", "why", "shop"],
+        "paris: its services are stopped or disabled there",
+    )
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn d4_ticket_starts_with_a_new_epoch_after_a_restore_and_a_maintenance_refuses_that() {
-    let (sites, shop) = (Sites::form(&THREE).await, Shop::default());
+async fn d4_restore_gives_ticket_new_epoch_and_is_refused_in_maintenance() {
+    let (sites, shop) = (Sites::form(&THREE_SITES).await, TicketService::default());
     shop.define(&sites, "berlin", &shop.script("berlin").replace("$$", "$QUORATE_TOKEN"), "").await;
     let (berlin, backup) = (cli(&sites, "berlin"), shop.file("backup"));
     let above = async |args: &[&str]| berlin.stdout(&[&["--at", LEVEL], args].concat()).await;
     let restore = ["--at", LEVEL, "restore", "--yes", backup.to_str().unwrap()];
-    shop.allow(&berlin, TICKET).await;
-    shop.runs_in("berlin").await;
+    shop.define_ticket(&berlin, TICKET).await;
+    shop.wait_for_run_in("berlin").await;
     above(&["backup", backup.to_str().unwrap()]).await;
     above(&["maintenance", "on", "--service", "shop", "--reason=test"]).await;
     assert!(berlin.run(&restore).await.stderr.contains("end the maintenance first"));
@@ -140,33 +146,33 @@ async fn d4_ticket_starts_with_a_new_epoch_after_a_restore_and_a_maintenance_ref
     above(&["service", "stop", "shop", "--wait"]).await;
     let before = sites.client("berlin").quorum().await.unwrap().quorum.unwrap().epoch;
     berlin.stdout(&restore).await;
-    let token = shop.runs_in("berlin").await;
+    let token = shop.wait_for_run_in("berlin").await;
     assert!(token.split('.').next().unwrap().parse::<u64>().unwrap() >> 32 > before, "{token} after epoch {before}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn manual_ticket_neither_moves_in_a_shutdown_nor_prevents_it() {
-    let mut sites = Sites::form(&THREE).await;
-    let (shop, berlin) = (open(&sites, "failover = 'manual'\n").await, cli(&sites, "berlin"));
-    is_healthy(&berlin).await;
+    let mut sites = Sites::form(&THREE_SITES).await;
+    let (shop, berlin) = (open_shop(&sites, "failover = 'manual'\n").await, cli(&sites, "berlin"));
+    wait_until_healthy(&berlin).await;
     let output = berlin.run(&["shutdown", "--yes"]).await;
     assert!(output.code == 0 && output.stderr.contains("the ticket shop is manual"), "{output:?}");
     sites.site_mut("berlin").agent_mut("n1").exit().await;
-    says(&cli(&sites, "paris"), &["--at", LEVEL, "service", "why", "shop"], " free ").await;
+    wait_for_output(&cli(&sites, "paris"), &["--at", LEVEL, "service", "why", "shop"], " free ").await;
     assert_eq!(shop.sites(), ["berlin"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn d4_restores_without_a_voter_leave_room_for_tokens_on_both_levels() {
-    let (mut sites, shop) = (Sites::form(&[("berlin", 3), ("paris", 1), ("rome", 1)]).await, Shop::default());
-    shop.open(&sites, &["berlin"]).await;
+    let (mut sites, shop) = (Sites::form(&[("berlin", 3), ("paris", 1), ("rome", 1)]).await, TicketService::default());
+    shop.define_in_all(&sites, &["berlin"]).await;
     let (berlin, backup) = (cli(&sites, "berlin"), shop.file("backup"));
-    is_healthy(&berlin).await;
-    let leader = sites.site("berlin").holder().await;
+    wait_until_healthy(&berlin).await;
+    let leader = sites.site("berlin").primary().await;
     let other = sites.site("berlin").others(&leader)[0].to_owned();
-    sites.site_mut("berlin").agent_mut(&other).kill_dash_nine();
-    sites.site_mut("rome").agent_mut("n1").kill_dash_nine();
-    says(&berlin, &["status"], "missing sites: rome").await;
+    sites.site_mut("berlin").agent_mut(&other).sigkill();
+    sites.site_mut("rome").agent_mut("n1").sigkill();
+    wait_for_output(&berlin, &["status"], "missing sites: rome").await;
     for level in [&["--at", LEVEL][..], &[]] {
         berlin.stdout(&[level, &["backup", backup.to_str().unwrap()]].concat()).await;
         for _ in 0..5 {

@@ -4,38 +4,38 @@ use std::fs;
 
 use quorate_tests::{
     Cli,
-    shop::Shop,
     sites::{LEVEL, Sites},
+    ticket_service::TicketService,
     tls::Certificates,
     wait_until,
 };
 
-use crate::support::{THREE, TICKET, cli, force_new_cluster, is_healthy, says, wait_for_copy};
+use crate::support::{THREE_SITES, TICKET, cli, force_new_cluster, wait_for_copy, wait_for_output, wait_until_healthy};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn h3_former_voter_stands_down_when_it_meets_its_successor() {
-    let (mut sites, shop) = (Sites::form(&THREE[..2]).await, Shop::default());
+async fn h3_former_voter_steps_down_on_meeting_its_successor() {
+    let (mut sites, shop) = (Sites::form(&THREE_SITES[..2]).await, TicketService::default());
     let paris = cli(&sites, "paris");
     paris.stdout(&["--at", LEVEL, "voters", "pin", "berlin"]).await;
-    shop.open(&sites, &["berlin", "paris"]).await;
-    shop.allow(&paris, &format!("{TICKET}failover = 'manual'\n")).await;
-    shop.runs_in("berlin").await;
+    shop.define_in_all(&sites, &["berlin", "paris"]).await;
+    shop.define_ticket(&paris, &format!("{TICKET}failover = 'manual'\n")).await;
+    shop.wait_for_run_in("berlin").await;
     wait_for_copy(&sites, "paris").await;
     wait_until("paris to know the ticket", async || {
-        sites.client("paris").services().await.is_ok_and(|answer| !answer.services.is_empty())
+        sites.client("paris").services().await.is_ok_and(|response| !response.services.is_empty())
     })
     .await;
 
-    sites.site_mut("berlin").agent_mut("n1").kill_dash_nine();
+    sites.site_mut("berlin").agent_mut("n1").sigkill();
     force_new_cluster(&sites, "paris", &paris).await;
-    says(&paris, &["--at", LEVEL, "service", "why", "shop"], " free ").await;
+    wait_for_output(&paris, &["--at", LEVEL, "service", "why", "shop"], " free ").await;
     paris.stdout(&["--at", LEVEL, "free", "--all-reserved", "--yes"]).await;
-    shop.runs_in("paris").await;
+    shop.wait_for_run_in("paris").await;
 
     sites.site_mut("berlin").agent_mut("n1").restart();
-    says(&cli(&sites, "berlin"), &["status"], "rejoin").await;
-    says(&paris, &["status"], "change above.rejoin on the agents of berlin").await;
-    shop.runs_in("paris").await;
+    wait_for_output(&cli(&sites, "berlin"), &["status"], "rejoin").await;
+    wait_for_output(&paris, &["status"], "change above.rejoin on the agents of berlin").await;
+    shop.wait_for_run_in("paris").await;
     assert_eq!(shop.sites(), ["berlin", "paris"]);
 }
 
@@ -45,15 +45,15 @@ async fn only_agent_that_can_represent_its_site_gets_the_seat_back() {
     for name in ["n2", "n3"] {
         let agent = sites.site_mut("berlin").agent_mut(name);
         fs::write(agent.spec().data.with_extension("toml"), "").unwrap();
-        agent.kill_dash_nine();
+        agent.sigkill();
         agent.restart();
         sites.site("berlin").quorum_all().await;
     }
-    sites.site_mut("berlin").agent_mut("n1").kill_dash_nine();
-    sites.site("berlin").held_by_another("n2", "n1").await;
+    sites.site_mut("berlin").agent_mut("n1").sigkill();
+    sites.site("berlin").wait_for_new_primary("n2", "n1").await;
     sites.site_mut("berlin").agent_mut("n1").restart();
     sites.site("berlin").quorum_all().await;
-    wait_until("n1 to lead again", async || sites.site("berlin").holder().await == "n1").await;
+    wait_until("n1 to lead again", async || sites.site("berlin").primary().await == "n1").await;
     sites.quorum().await;
 }
 
@@ -62,55 +62,59 @@ async fn standby_with_bad_certificate_files_is_reported_and_does_not_get_the_sea
     let authority = Certificates::new("sites");
     let mut sites = Sites::form_with_tls(&[("berlin", 3), ("paris", 1), ("rome", 1)], &authority).await;
     let berlin = cli(&sites, "berlin");
-    is_healthy(&berlin).await;
-    let leader = sites.site("berlin").holder().await;
+    wait_until_healthy(&berlin).await;
+    let leader = sites.site("berlin").primary().await;
     let bad = sites.site("berlin").others(&leader)[0].to_owned();
     let file = sites.site("berlin").agent(&bad).spec().data.with_extension("toml");
     fs::write(&file, fs::read_to_string(&file).unwrap().replace("berlin.pem", "missing.pem")).unwrap();
     let plan = berlin.run(&["upgrade", "--run", "--all", "--yes", &bad]).await;
     assert!(plan.code == 5 && plan.stderr.contains("missing.pem"), "{plan:?}");
 
-    sites.site_mut("berlin").agent_mut(&bad).kill_dash_nine();
+    sites.site_mut("berlin").agent_mut(&bad).sigkill();
     sites.site_mut("berlin").agent_mut(&bad).restart();
     sites.site("berlin").quorum_all().await;
-    says(&Cli::new([sites.site("berlin").agent(&leader).socket()]), &["status"], &format!("{bad} cannot represent"))
-        .await;
-    sites.site_mut("berlin").agent_mut(&leader).kill_dash_nine();
-    sites.site("berlin").held_by_another(&bad, &leader).await;
+    wait_for_output(
+        &Cli::new([sites.site("berlin").agent(&leader).socket()]),
+        &["status"],
+        &format!("{bad} cannot represent"),
+    )
+    .await;
+    sites.site_mut("berlin").agent_mut(&leader).sigkill();
+    sites.site("berlin").wait_for_new_primary(&bad, &leader).await;
     wait_until("the third agent to lead", async || sites.site("berlin").quorum(&bad).await.holder != bad).await;
     sites.quorum().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn h2_ticket_goes_on_when_the_only_voting_site_changes_its_seat() {
-    let (mut sites, shop) = (Sites::form(&[("berlin", 3), ("paris", 1)]).await, Shop::default());
+async fn h2_ticket_keeps_running_when_only_voting_site_changes_seat() {
+    let (mut sites, shop) = (Sites::form(&[("berlin", 3), ("paris", 1)]).await, TicketService::default());
     let paris = cli(&sites, "paris");
     paris.stdout(&["--at", LEVEL, "voters", "pin", "berlin"]).await;
     let quorum = async |sites: &Sites| sites.client("paris").quorum().await.unwrap().quorum.unwrap();
     wait_until("berlin to lead", async || quorum(&sites).await.holder == "berlin").await;
-    shop.open(&sites, &["paris"]).await;
-    shop.allow(&paris, "sites = ['paris']\n").await;
-    let (process, epoch) = (shop.runs_in("paris").await, quorum(&sites).await.epoch);
+    shop.define_in_all(&sites, &["paris"]).await;
+    shop.define_ticket(&paris, "sites = ['paris']\n").await;
+    let (process, epoch) = (shop.wait_for_run_in("paris").await, quorum(&sites).await.epoch);
 
-    let leader = sites.site("berlin").holder().await;
+    let leader = sites.site("berlin").primary().await;
     sites.site("berlin").agent(&leader).sigterm();
     sites.site_mut("berlin").agent_mut(&leader).exit().await;
     wait_until("the grant of the next seat", async || quorum(&sites).await.epoch > epoch).await;
-    assert_eq!(shop.runs_in("paris").await, process);
+    assert_eq!(shop.wait_for_run_in("paris").await, process);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn standby_with_the_files_of_another_ca_says_so() {
+async fn standby_with_files_of_another_ca_reports_mismatch() {
     let (authority, other) = (Certificates::new("sites"), Certificates::new("other"));
     let mut sites = Sites::form_with_tls(&[("berlin", 3), ("paris", 1), ("rome", 1)], &authority).await;
-    let leader = sites.site("berlin").holder().await;
+    let leader = sites.site("berlin").primary().await;
     let name = sites.site("berlin").others(&leader)[0].to_owned();
     let agent = sites.site_mut("berlin").agent_mut(&name);
     let [ours, theirs] =
         [authority.ca(), other.node("berlin").key].map(|file| file.parent().unwrap().display().to_string());
     let file = agent.spec().data.with_extension("toml");
     fs::write(&file, fs::read_to_string(&file).unwrap().replace(&ours, &theirs)).unwrap();
-    agent.kill_dash_nine();
+    agent.sigkill();
     agent.restart();
-    says(&Cli::new([agent.socket()]), &["status"], "[above.tls] of this agent does not fit").await;
+    wait_for_output(&Cli::new([agent.socket()]), &["status"], "[above.tls] of this agent does not fit").await;
 }

@@ -4,30 +4,30 @@ use std::fs;
 
 use quorate_tests::{
     Cli,
-    shop::Shop,
     sites::{LEVEL, Sites},
+    ticket_service::TicketService,
     wait_until,
 };
 
-use crate::support::{THREE, TICKET, cli, is_healthy, open, says};
+use crate::support::{THREE_SITES, TICKET, cli, open_shop, wait_for_output, wait_until_healthy};
 
 /// Runs the first command that a text suggests after this label, as it is printed.
-async fn follow_hint(cli: &Cli, text: &str, label: &str, more: &[&str]) {
+async fn follow_hint(cli: &Cli, text: &str, label: &str, extra_args: &[&str]) {
     let hint = text.lines().find_map(|line| line.trim().strip_prefix(label)?.strip_prefix(" quorate ")).unwrap();
-    cli.stdout(&[&Vec::from_iter(hint.split(' ')), more].concat()).await;
+    cli.stdout(&[&Vec::from_iter(hint.split(' ')), extra_args].concat()).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn isolated_site_says_so_and_lists_no_ticket() {
-    let mut sites = Sites::form(&THREE).await;
-    let (_shop, berlin) = (open(&sites, "").await, cli(&sites, "berlin"));
-    is_healthy(&berlin).await;
+async fn isolated_site_reports_no_quorum_and_lists_no_ticket() {
+    let mut sites = Sites::form(&THREE_SITES).await;
+    let (_shop, berlin) = (open_shop(&sites, "").await, cli(&sites, "berlin"));
+    wait_until_healthy(&berlin).await;
     let ticket = &berlin.json(&["status"]).await["above"][0]["tickets"][0];
     assert_eq!((&ticket["site_name"], &ticket["standby"]), (&"berlin".into(), &"paris".into()), "{ticket}");
-    says(&berlin, &["sites"], "shop").await;
+    wait_for_output(&berlin, &["sites"], "shop").await;
 
-    ["paris", "rome"].into_iter().for_each(|site| sites.site_mut(site).agent_mut("n1").kill_dash_nine());
-    says(&berlin, &["status"], "eu: no quorum, so tickets stop here unless they are in maintenance").await;
+    ["paris", "rome"].into_iter().for_each(|site| sites.site_mut(site).agent_mut("n1").sigkill());
+    wait_for_output(&berlin, &["status"], "eu: no quorum, so tickets stop here unless they are in maintenance").await;
     assert_ne!(berlin.run(&["status", "--check"]).await.code, 0);
     let listed = berlin.stdout(&["sites"]).await;
     assert!(!listed.contains("shop"), "{listed}");
@@ -35,32 +35,32 @@ async fn isolated_site_says_so_and_lists_no_ticket() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn hints_for_a_manual_ticket_work_as_printed() {
-    let mut sites = Sites::form(&THREE).await;
-    let (shop, paris) = (open(&sites, "failover = 'manual'\n").await, cli(&sites, "paris"));
-    sites.site_mut("berlin").agent_mut("n1").kill_dash_nine();
-    let why = says(&paris, &["--at", LEVEL, "service", "why", "shop"], " free ").await;
+    let mut sites = Sites::form(&THREE_SITES).await;
+    let (shop, paris) = (open_shop(&sites, "failover = 'manual'\n").await, cli(&sites, "paris"));
+    sites.site_mut("berlin").agent_mut("n1").sigkill();
+    let explanation = wait_for_output(&paris, &["--at", LEVEL, "service", "why", "shop"], " free ").await;
     follow_hint(&paris, &paris.stdout(&["status"]).await, "next:", &[]).await;
-    follow_hint(&paris, &why, "What helps:", &["--yes"]).await;
-    shop.runs_in("paris").await;
+    follow_hint(&paris, &explanation, "What helps:", &["--yes"]).await;
+    shop.wait_for_run_in("paris").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn upgrade_plan_of_a_site_with_one_agent_says_that_its_services_stop() {
-    let sites = Sites::form(&THREE).await;
-    let (_shop, berlin) = (open(&sites, "").await, cli(&sites, "berlin"));
-    is_healthy(&berlin).await;
+async fn upgrade_plan_of_single_agent_site_lists_stopped_services() {
+    let sites = Sites::form(&THREE_SITES).await;
+    let (_shop, berlin) = (open_shop(&sites, "").await, cli(&sites, "berlin"));
+    wait_until_healthy(&berlin).await;
     let step = &berlin.json(&["upgrade", "--all", "--end-quorum"]).await["nodes"][0];
     assert_eq!((&step["stopped_services"][0], step["moved_services"].get(0)), (&"db".into(), None), "{step}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn output_about_a_ticket_has_its_keys_and_the_unchanged_text_of_its_author() {
-    let sites = Sites::form(&THREE).await;
+async fn ticket_output_uses_its_keys_and_keeps_its_description() {
+    let sites = Sites::form(&THREE_SITES).await;
     let description = "see `quorate status`";
-    let (shop, berlin) = (open(&sites, &format!("description = '{description}'\n")).await, cli(&sites, "berlin"));
+    let (shop, berlin) = (open_shop(&sites, &format!("description = '{description}'\n")).await, cli(&sites, "berlin"));
     for format in [&[][..], &["--toml"], &["-o", "json"]] {
-        let shown = berlin.stdout(&[&["--at", LEVEL, "service", "show", "shop"], format].concat()).await;
-        assert!(shown.contains(description), "{shown}");
+        let output = berlin.stdout(&[&["--at", LEVEL, "service", "show", "shop"], format].concat()).await;
+        assert!(output.contains(description), "{output}");
     }
     let file = shop.file("changed.toml");
     let plan = async |keys: &str| {
@@ -68,37 +68,37 @@ async fn output_about_a_ticket_has_its_keys_and_the_unchanged_text_of_its_author
         berlin.run(&["--at", LEVEL, "service", "apply", "--dry-run", file.to_str().unwrap()]).await
     };
     let changed = plan("stop_within = '3s'").await.stdout;
-    assert!(["stop_within:", "sites:", description].iter().all(|words| changed.contains(words)), "{changed}");
+    assert!(["stop_within:", "sites:", description].iter().all(|expected| changed.contains(expected)), "{changed}");
     let refused = plan("stop_within = '1m'").await.stderr;
     assert!(refused.contains("ticket shop: stop_within"), "{refused}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn status_reports_a_missing_arbitrator_also_after_a_restart_of_the_other_sites() {
-    let mut sites = Sites::form(&THREE).await;
-    let (_shop, berlin) = (open(&sites, "").await, cli(&sites, "berlin"));
-    is_healthy(&berlin).await;
-    ["rome", "berlin", "paris"].into_iter().for_each(|site| sites.site_mut(site).agent_mut("n1").kill_dash_nine());
+async fn status_reports_missing_site_after_others_restart() {
+    let mut sites = Sites::form(&THREE_SITES).await;
+    let (_shop, berlin) = (open_shop(&sites, "").await, cli(&sites, "berlin"));
+    wait_until_healthy(&berlin).await;
+    ["rome", "berlin", "paris"].into_iter().for_each(|site| sites.site_mut(site).agent_mut("n1").sigkill());
     for site in ["berlin", "paris"] {
         sites.site_mut(site).agent_mut("n1").restart();
     }
-    says(&berlin, &["status"], "missing sites: rome").await;
+    wait_for_output(&berlin, &["status"], "missing sites: rome").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn output_for_the_name_of_the_own_site_is_not_about_tickets() {
-    let sites = Sites::form(&THREE).await;
+async fn output_at_own_site_level_is_not_about_tickets() {
+    let sites = Sites::form(&THREE_SITES).await;
     let berlin = cli(&sites, "berlin");
     let own = sites.site("berlin").agent("n1").client().levels().await.unwrap().remove(0);
-    says(&berlin, &["--at", &own, "fence", "list"], "no fence devices are defined").await;
-    says(&berlin, &["--at", LEVEL, "fence", "list"], "no ticket needs a proof").await;
+    wait_for_output(&berlin, &["--at", &own, "fence", "list"], "no fence devices are defined").await;
+    wait_for_output(&berlin, &["--at", LEVEL, "fence", "list"], "no ticket needs a proof").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn site_that_has_just_restarted_never_says_that_there_are_no_tickets() {
-    let mut sites = Sites::form(&THREE).await;
-    let (_shop, paris) = (open(&sites, "").await, cli(&sites, "paris"));
-    sites.site_mut("paris").agent_mut("n1").kill_dash_nine();
+async fn restarted_site_never_lists_empty_tickets() {
+    let mut sites = Sites::form(&THREE_SITES).await;
+    let (_shop, paris) = (open_shop(&sites, "").await, cli(&sites, "paris"));
+    sites.site_mut("paris").agent_mut("n1").sigkill();
     sites.site_mut("paris").agent_mut("n1").restart();
     wait_until("the list of tickets", async || {
         let output = paris.run(&["--at", LEVEL, "service", "list"]).await;
@@ -110,10 +110,10 @@ async fn site_that_has_just_restarted_never_says_that_there_are_no_tickets() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn plan_warns_of_late_fencing_and_of_a_service_that_leaves_its_ticket() {
-    let sites = Sites::form(&THREE).await;
-    let shop = open(&sites, "").await;
+    let sites = Sites::form(&THREE_SITES).await;
+    let shop = open_shop(&sites, "").await;
     let file = shop.file("db.toml");
-    for (site, keys, words) in [
+    for (site, keys, expected) in [
         ("berlin", "ticket = 'shop'\nfencing = 'required'", "`quorate --at eu fence list` shows it"),
         (
             "berlin",
@@ -123,26 +123,26 @@ async fn plan_warns_of_late_fencing_and_of_a_service_that_leaves_its_ticket() {
         ("paris", "", "another site still runs it under the ticket shop"),
     ] {
         fs::write(&file, format!("[services.db]\ncommand = ['sleep', '600']\n{keys}")).unwrap();
-        says(&cli(&sites, site), &["service", "apply", "--dry-run", file.to_str().unwrap()], words).await;
+        wait_for_output(&cli(&sites, site), &["service", "apply", "--dry-run", file.to_str().unwrap()], expected).await;
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn move_that_a_maintenance_interrupts_says_that_the_ticket_runs_nowhere() {
-    let (sites, shop) = (Sites::form(&THREE).await, Shop::default());
+async fn move_interrupted_by_maintenance_reports_stopped_ticket() {
+    let (sites, shop) = (Sites::form(&THREE_SITES).await, TicketService::default());
     let gate = shop.file("gate");
     let script =
         format!("trap 'until [ -e {} ]; do sleep 0.1; done; exit' TERM; {}", gate.display(), shop.script("berlin"));
     shop.define(&sites, "berlin", &script, "stop_timeout = '60s'\n").await;
-    shop.open(&sites, &["paris"]).await;
+    shop.define_in_all(&sites, &["paris"]).await;
     let berlin = cli(&sites, "berlin");
-    shop.allow(&berlin, TICKET).await;
-    is_healthy(&berlin).await;
+    shop.define_ticket(&berlin, TICKET).await;
+    wait_until_healthy(&berlin).await;
     let interrupt = async {
-        says(&berlin, &["service", "list"], "stopping").await;
+        wait_for_output(&berlin, &["service", "list"], "stopping").await;
         let release = async {
             wait_until("the maintenance", async || {
-                sites.client("berlin").services().await.is_ok_and(|answer| !answer.maintenance.is_empty())
+                sites.client("berlin").services().await.is_ok_and(|response| !response.maintenance.is_empty())
             })
             .await;
             fs::write(&gate, "").unwrap();
@@ -156,37 +156,37 @@ async fn move_that_a_maintenance_interrupts_says_that_the_ticket_runs_nowhere() 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn plan_refuses_a_program_that_lacks_a_feature_of_the_cluster_of_clusters() {
-    let sites = Sites::form(&THREE).await;
+async fn upgrade_refuses_program_without_feature_used_above() {
+    let sites = Sites::form(&THREE_SITES).await;
     let paris = cli(&sites, "paris");
-    is_healthy(&paris).await;
+    wait_until_healthy(&paris).await;
     paris.stdout(&["--at", LEVEL, "value", "put", "key", "value"]).await;
     let file = sites.site("paris").agent("n1").spec().data.with_extension("toml");
     fs::write(&file, format!("disabled_features = ['value-history']\n{}", fs::read_to_string(&file).unwrap())).unwrap();
-    says(&paris, &["upgrade", "--all", "--end-quorum"], "the cluster of clusters uses value-history").await;
+    wait_for_output(&paris, &["upgrade", "--all", "--end-quorum"], "the cluster of clusters uses value-history").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn shutdown_warns_of_a_maintenance_and_of_the_loss_of_quorum_above() {
-    let mut sites = Sites::form(&THREE).await;
-    let (_shop, berlin) = (open(&sites, "").await, cli(&sites, "berlin"));
-    is_healthy(&berlin).await;
+    let mut sites = Sites::form(&THREE_SITES).await;
+    let (_shop, berlin) = (open_shop(&sites, "").await, cli(&sites, "berlin"));
+    wait_until_healthy(&berlin).await;
     berlin.stdout(&["--at", LEVEL, "maintenance", "on", "--service", "shop", "--reason=test"]).await;
     // Without --yes the command ends after its warnings.
-    let warns = async |words: &str| {
-        wait_until(words, async || berlin.run(&["shutdown"]).await.stderr.contains(words)).await;
+    let wait_for_warning = async |expected: &str| {
+        wait_until(expected, async || berlin.run(&["shutdown"]).await.stderr.contains(expected)).await;
     };
-    warns("maintenance confirm-stopped berlin").await;
-    sites.site_mut("rome").agent_mut("n1").kill_dash_nine();
-    warns("eu will lose quorum").await;
+    wait_for_warning("maintenance confirm-stopped berlin").await;
+    sites.site_mut("rome").agent_mut("n1").sigkill();
+    wait_for_warning("eu will lose quorum").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn check_never_passes_without_the_tickets() {
-    let mut sites = Sites::form(&THREE).await;
-    let (_shop, rome) = (open(&sites, "").await, cli(&sites, "rome"));
-    is_healthy(&rome).await;
-    sites.site_mut("berlin").agent_mut("n1").kill_dash_nine();
+    let mut sites = Sites::form(&THREE_SITES).await;
+    let (_shop, rome) = (open_shop(&sites, "").await, cli(&sites, "rome"));
+    wait_until_healthy(&rome).await;
+    sites.site_mut("berlin").agent_mut("n1").sigkill();
     wait_until("a failed check", async || {
         let output = rome.run(&["--timeout=1s", "status", "--check"]).await;
         assert!(output.code != 0 || output.stdout.contains("Ticket"), "{output:?}");
@@ -197,12 +197,12 @@ async fn check_never_passes_without_the_tickets() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn check_fails_while_a_ticket_has_not_started() {
-    let (sites, shop) = (Sites::form(&THREE).await, Shop::default());
+    let (sites, shop) = (Sites::form(&THREE_SITES).await, TicketService::default());
     let keys = "start_timeout = '1h'\nreadiness = { command = ['false'] }\n";
     for site in ["berlin", "paris"] {
         shop.define(&sites, site, &shop.script(site), keys).await;
     }
     let rome = cli(&sites, "rome");
-    shop.allow(&rome, TICKET).await;
-    says(&rome, &["status"], "next: quorate --at eu service why shop").await;
+    shop.define_ticket(&rome, TICKET).await;
+    wait_for_output(&rome, &["status"], "next: quorate --at eu service why shop").await;
 }

@@ -7,10 +7,10 @@ use std::{
 
 use futures_util::stream::pending;
 use hyper_util::rt::TokioIo;
-use quorate_agent::{admission::invitation, dns::Dns, tls::issued, transport::ask_admission};
+use quorate_agent::{admission::invitation, dns::Dns, tls::issued, transport::request_admission};
 use quorate_proto::{
     peer::v1::{EndHolderRequest, peer_service_client::PeerServiceClient},
-    store::v1::{AdmissionRefusal, admission_request::Kind as Asked},
+    store::v1::{AdmissionRefusal, admission_request::Kind as AdmissionKind},
     v1::EvictNodeRequest,
 };
 use quorate_tests::{Cluster, Output, wait_until, wrong_clock};
@@ -18,13 +18,16 @@ use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tonic::{Code, transport::Endpoint};
 
-use crate::invited::{HOUR, admit, authority_key, expiry, founded, generation_is, holders_are, invite, join, of_three};
+use crate::support::{
+    HOUR, admit, authority_key, invite, join, start_first_node, start_three_voters, wait_for_expiry,
+    wait_for_generation, wait_for_key_holders,
+};
 
 const DAY: i64 = 24 * 3600;
 
 #[track_caller]
-fn fails(output: &Output, code: i32, words: &str) {
-    assert!(output.code == code && output.stderr.contains(words), "{output:?}");
+fn assert_fails(output: &Output, code: i32, expected: &str) {
+    assert!(output.code == code && output.stderr.contains(expected), "{output:?}");
 }
 
 fn now() -> i64 {
@@ -35,7 +38,7 @@ fn now() -> i64 {
 fn power_cycle(cluster: &mut Cluster, clocks: &[(&str, i64)]) {
     for name in ["n1", "n2", "n3", "n4"] {
         if cluster.agent(name).is_running() {
-            cluster.agent_mut(name).kill_dash_nine();
+            cluster.agent_mut(name).sigkill();
         }
     }
     for &(name, seconds) in clocks {
@@ -46,52 +49,59 @@ fn power_cycle(cluster: &mut Cluster, clocks: &[(&str, i64)]) {
 
 #[tokio::test]
 async fn a9_an_invitation_admits_one_key_under_one_name() {
-    let (mut cluster, folders) = (founded().await, tempfile::tempdir().unwrap());
+    let (mut cluster, folders) = (start_first_node().await, tempfile::tempdir().unwrap());
     let (cli, folder) = (cluster.cli(&["n1"]), |name: &str| folders.path().join(name));
-    expiry(cluster.agent("n1"), |_| true).await;
+    wait_for_expiry(cluster.agent("n1"), |_| true).await;
     let text = cli.stdout(&["node", "invite", "n2"]).await;
     let (mut renamed, mut foreign) = (invitation::decode(&text).unwrap(), invitation::decode(&text).unwrap());
     renamed.node = "n3".into();
     foreign.authority_hash[0] ^= 1;
-    fails(&join(&text[..60], &folder("cut"), &[]).await, 2, "incomplete");
-    fails(&join(&invitation::encode(&renamed), &folder("renamed"), &[]).await, 5, "invitation is unknown");
-    fails(&join(&invitation::encode(&foreign), &folder("foreign"), &["--timeout=1s"]).await, 1, "no member admitted");
+    assert_fails(&join(&text[..60], &folder("cut"), &[]).await, 2, "incomplete");
+    assert_fails(&join(&invitation::encode(&renamed), &folder("renamed"), &[]).await, 5, "invitation is unknown");
+    assert_fails(
+        &join(&invitation::encode(&foreign), &folder("foreign"), &["--timeout=1s"]).await,
+        1,
+        "no member admitted",
+    );
 
     let [a, b] = ["a", "b"].map(folder);
     let (first, second) = tokio::join!(join(&text, &a, &[]), join(&text, &b, &[]));
     let (winner, loser) = if first.code == 0 { (a, second) } else { (b, first) };
-    fails(&loser, 5, "already admitted another key");
+    assert_fails(&loser, 5, "already admitted another key");
     assert_eq!(join(&text, &winner, &[]).await.code, 0, "the admitted key may ask again");
     cluster.agent_mut("n2").spec_mut().data = winner;
     cluster.agent_mut("n2").restart();
     cluster.quorum_all().await;
-    fails(&cli.run(&["node", "invite", "n2"]).await, 5, "a member has this name");
+    assert_fails(&cli.run(&["node", "invite", "n2"]).await, 5, "a member has this name");
 
     let cancelled = invite(cluster.agent("n2"), "n3", HOUR).await;
     assert_eq!(cli.json(&["node", "uninvite", "n3"]).await["cancelled"], true);
-    fails(&join(&cancelled, &folder("late"), &[]).await, 5, "invitation is unknown");
+    assert_fails(&join(&cancelled, &folder("late"), &[]).await, 5, "invitation is unknown");
     let short = invite(cluster.agent("n2"), "n3", Duration::from_secs(1)).await;
     let client = cluster.agent("n1").client();
     wait_until("its expiry", async || client.admission().await.is_ok_and(|all| all.invitations.is_empty())).await;
-    fails(&join(&short, &folder("late"), &[]).await, 5, "has expired");
+    assert_fails(&join(&short, &folder("late"), &[]).await, 5, "has expired");
     assert_eq!(cli.json(&["node", "keys"]).await["keys"].as_array().unwrap().len(), 2);
     let history = cli.stdout(&["history"]).await;
-    for words in ["node n2 invited", "node n2 admitted by invitation", "node:n2", "invitation of node n3 cancelled"] {
-        assert_eq!(history.matches(words).count(), 1, "{words}: {history}");
+    for expected in ["node n2 invited", "node n2 admitted by invitation", "node:n2", "invitation of node n3 cancelled"]
+    {
+        assert_eq!(history.matches(expected).count(), 1, "{expected}: {history}");
     }
 }
 
 #[tokio::test]
-async fn a9_a_node_without_an_invitation_gets_nothing() {
-    let mut cluster = founded().await;
-    expiry(cluster.agent("n1"), |_| true).await;
+async fn a9_node_without_invitation_is_refused() {
+    let mut cluster = start_first_node().await;
+    wait_for_expiry(cluster.agent("n1"), |_| true).await;
     cluster.agent_mut("n2").restart();
     cluster.agent_mut("n3").spec_mut().flags.push("--peer-tls-mode=allow".into());
     cluster.agent_mut("n3").restart();
 
-    let (address, tls) = (&cluster.agent("n1").spec().peers[0].1, issued::dialling(None, |_, _| Ok(())));
-    for asked in [Asked::AuthorityKey(1), Asked::Read(true), Asked::Invite(Default::default())] {
-        let response = ask_admission(address, &Dns::default(), tls.clone(), asked).await.unwrap().0;
+    let (address, tls) = (&cluster.agent("n1").spec().peers[0].1, issued::peer_client(None, |_, _| Ok(())));
+    for request in
+        [AdmissionKind::AuthorityKey(1), AdmissionKind::Read(true), AdmissionKind::Invite(Default::default())]
+    {
+        let response = request_admission(address, &Dns::default(), tls.clone(), request).await.unwrap().0;
         assert_eq!(response.refusal(), AdmissionRefusal::BadRequest);
     }
     let tcp = TcpStream::connect(address).await.unwrap();
@@ -103,16 +113,16 @@ async fn a9_a_node_without_an_invitation_gets_nothing() {
     assert_eq!(peer.tunnel(pending()).await.unwrap_err().code(), Code::Unauthenticated);
     assert_eq!(peer.end_holder(EndHolderRequest::default()).await.unwrap_err().code(), Code::Unauthenticated);
 
-    cluster.agent("n2").logged(&["this node has no certificate", "quorate node invite n2"]).await;
-    cluster.agent("n3").logged(&["it speaks TLS, this side speaks plain text"]).await;
+    cluster.agent("n2").wait_for_log(&["this node has no certificate", "quorate node invite n2"]).await;
+    cluster.agent("n3").wait_for_log(&["it speaks TLS, this side speaks plain text"]).await;
     cluster.quorum_of(&["n1"]).await;
 }
 
 #[tokio::test]
 async fn a10_a_cluster_forms_after_a_year_and_with_wrong_clocks() {
-    let mut cluster = of_three().await;
+    let mut cluster = start_three_voters().await;
     // n3 is down while n4 is admitted, and n4 is the first node that n3 meets afterwards.
-    cluster.agent_mut("n3").kill_dash_nine();
+    cluster.agent_mut("n3").sigkill();
     admit(&mut cluster, "n1", "n4").await;
     power_cycle(&mut cluster, &[("n3", 365 * DAY), ("n4", 365 * DAY)]);
     cluster.agree_all().await;
@@ -120,7 +130,7 @@ async fn a10_a_cluster_forms_after_a_year_and_with_wrong_clocks() {
     power_cycle(&mut cluster, &["n1", "n2", "n3", "n4"].map(|name| (name, 365 * DAY)));
     cluster.quorum_all().await;
     for agent in cluster.agents() {
-        expiry(agent, |at| (at - now() - 395 * DAY).abs() < DAY).await;
+        wait_for_expiry(agent, |expires_at| (expires_at - now() - 395 * DAY).abs() < DAY).await;
     }
 
     power_cycle(&mut cluster, &[("n1", -now() + 60), ("n2", 3650 * DAY), ("n3", 0), ("n4", -365 * DAY)]);
@@ -129,19 +139,19 @@ async fn a10_a_cluster_forms_after_a_year_and_with_wrong_clocks() {
 
 #[tokio::test]
 async fn a10_a_running_node_renews_its_certificate_after_ten_days() {
-    let mut cluster = founded().await;
-    let first = expiry(cluster.agent("n1"), |_| true).await;
+    let mut cluster = start_first_node().await;
+    let first = wait_for_expiry(cluster.agent("n1"), |_| true).await;
     power_cycle(&mut cluster, &[("n1", first - 20 * DAY - now() - 6)]);
-    let second = expiry(cluster.agent("n1"), |at| at != first).await;
+    let second = wait_for_expiry(cluster.agent("n1"), |expires_at| expires_at != first).await;
     assert!((10 * DAY..11 * DAY).contains(&(second - first)), "renewed after {} s", second - first);
 }
 
 #[tokio::test]
 async fn a11_eviction_revokes_and_rotates_the_ca_if_the_node_had_its_key() {
-    let mut cluster = of_three().await;
+    let mut cluster = start_three_voters().await;
     admit(&mut cluster, "n1", "n4").await;
     cluster.quorum_all().await;
-    holders_are(&cluster, &["n1", "n2", "n3"]).await;
+    wait_for_key_holders(&cluster, &["n1", "n2", "n3"]).await;
     let (client, key) = (cluster.agent("n2").client().clone(), authority_key(cluster.agent("n1")).unwrap());
     // The private scalar follows these bytes in PKCS #8.
     let scalar = &key[key.windows(5).position(|bytes| bytes == [2, 1, 1, 4, 32]).unwrap() + 5..][..32];
@@ -151,68 +161,68 @@ async fn a11_eviction_revokes_and_rotates_the_ca_if_the_node_had_its_key() {
     }
 
     client.evict("n4", "test").await.unwrap();
-    cluster.agent_mut("n4").kill_dash_nine();
+    cluster.agent_mut("n4").sigkill();
     wait_until("the revocation", async || client.admission().await.is_ok_and(|all| all.keys.len() == 3)).await;
-    fails(&cluster.cli(&["n2"]).run(&["node", "invite", "n4"]).await, 5, "readmit it first");
+    assert_fails(&cluster.cli(&["n2"]).run(&["node", "invite", "n4"]).await, 5, "readmit it first");
     client.readmit("n4").await.unwrap();
     invite(cluster.agent("n2"), "n4", HOUR).await;
     fs::remove_file(&cluster.agent("n4").spec().log).unwrap();
     cluster.agent_mut("n4").restart();
-    cluster.agent("n4").logged(&["it refused this side's certificate: it is revoked"]).await;
+    cluster.agent("n4").wait_for_log(&["it refused this side's certificate: it is revoked"]).await;
     cluster.quorum_of(&["n1", "n2", "n3"]).await;
-    cluster.agent_mut("n4").kill_dash_nine();
-    generation_is(cluster.agent("n2"), 1).await;
+    cluster.agent_mut("n4").sigkill();
+    wait_for_generation(cluster.agent("n2"), 1).await;
 
     client.evict("n1", "test").await.unwrap();
-    generation_is(cluster.agent("n2"), 2).await;
+    wait_for_generation(cluster.agent("n2"), 2).await;
     for name in ["n2", "n3"] {
-        cluster.agent(name).logged(&["this node has a new certificate", "authority=2"]).await;
+        cluster.agent(name).wait_for_log(&["this node has a new certificate", "authority=2"]).await;
     }
     admit(&mut cluster, "n2", "n4").await;
     cluster.quorum_of(&["n2", "n3", "n4"]).await;
-    assert!(authority_key(cluster.agent("n1")).is_none_or(|kept| kept == key));
+    assert!(authority_key(cluster.agent("n1")).is_none_or(|stored| stored == key));
     assert!(!cluster.agent("n1").log().contains("authority=2"));
 }
 
 #[tokio::test]
-async fn a11_a_node_without_quorum_refuses_the_certificate_of_a_node_that_it_evicted() {
-    let mut cluster = of_three().await;
+async fn a11_node_without_quorum_refuses_node_that_it_evicted() {
+    let mut cluster = start_three_voters().await;
     for name in ["n1", "n3"] {
-        cluster.agent_mut(name).kill_dash_nine();
+        cluster.agent_mut(name).sigkill();
     }
-    cluster.minority("n2").await;
+    cluster.wait_for_minority("n2").await;
     let eviction = EvictNodeRequest { node_name: "n3".into(), reason: "test".into(), end_quorum: true };
     cluster.agent("n2").client().evict_with(eviction).await.unwrap();
     for _ in ["before its own restart", "and after it"] {
         fs::remove_file(&cluster.agent("n3").spec().log).unwrap();
         cluster.agent_mut("n3").restart();
-        cluster.agent("n3").logged(&["it refused this side's certificate: it is revoked"]).await;
+        cluster.agent("n3").wait_for_log(&["it refused this side's certificate: it is revoked"]).await;
         power_cycle(&mut cluster, &[("n2", 0)]);
     }
 }
 
 #[tokio::test]
-async fn the_key_of_the_ca_follows_the_votes_and_is_replaced_when_it_is_lost() {
-    let mut cluster = of_three().await;
+async fn ca_key_follows_voters_and_is_replaced_when_lost() {
+    let mut cluster = start_three_voters().await;
     cluster.cli(&["n1"]).stdout(&["voters", "pin", "n2"]).await;
-    holders_are(&cluster, &["n2"]).await;
-    generation_is(cluster.agent("n2"), 1).await;
-    cluster.agent_mut("n2").kill_dash_nine();
+    wait_for_key_holders(&cluster, &["n2"]).await;
+    wait_for_generation(cluster.agent("n2"), 1).await;
+    cluster.agent_mut("n2").sigkill();
     fs::write(cluster.agent("n2").spec().data.join("authority-key.quorate"), "damaged").unwrap();
     cluster.agent_mut("n2").restart();
-    generation_is(cluster.agent("n2"), 2).await;
+    wait_for_generation(cluster.agent("n2"), 2).await;
     admit(&mut cluster, "n2", "n4").await;
     cluster.quorum_all().await;
 }
 
 #[tokio::test]
-async fn the_first_node_forms_no_second_cluster_after_it_has_lost_its_disk() {
-    let mut cluster = of_three().await;
-    cluster.agent_mut("n1").kill_dash_nine();
+async fn first_node_with_new_disk_forms_no_second_cluster() {
+    let mut cluster = start_three_voters().await;
+    cluster.agent_mut("n1").sigkill();
     fs::remove_dir_all(&cluster.agent("n1").spec().data).unwrap();
     cluster.agent_mut("n1").restart();
     assert_eq!(cluster.agent_mut("n1").exit().await.code(), Some(2));
-    cluster.agent("n1").logged(&["a cluster exists", "quorate node invite n1"]).await;
+    cluster.agent("n1").wait_for_log(&["a cluster exists", "quorate node invite n1"]).await;
 
     // With its new certificate, n1 forms no second cluster either, although it reaches no peer at first.
     let invitation = invite(cluster.agent("n2"), "n1", HOUR).await;

@@ -5,27 +5,27 @@ use std::{fs, path::Path};
 
 use quorate::{Cause, Client, ClientOptions, Error, Fault, TlsOptions};
 use quorate_tests::{
-    Calm, Cli, Cluster, LIMIT, Plan, StreamChecker,
-    services::PATIENT,
+    Cli, Cluster, MAX_WAIT, Plan, StabilityCheck, StreamChecker,
+    services::LONG_TIMEOUTS,
     tls::{Certificates, expired, node},
     wait_until,
 };
 use quorate_tls::{Pair, Subject};
 
 /// Starts `size` agents that speak TLS everywhere and demand certificates of clients.
-async fn secure(size: usize, certificates: &Certificates) -> Cluster {
-    let mut plan = Plan::new(size).flags(&PATIENT);
+async fn start_secure(size: usize, certificates: &Certificates) -> Cluster {
+    let mut plan = Plan::new(size).flags(&LONG_TIMEOUTS);
     certificates.secure(plan.specs());
     plan.form().await
 }
 
-fn shown(pair: &Pair, ca: &Path) -> TlsOptions {
+fn tls_with(pair: &Pair, ca: &Path) -> TlsOptions {
     TlsOptions::new(ca).certificate(&pair.certificate, &pair.key)
 }
 
 /// Returns the reason why a client with these options is not served.
-async fn refusal(endpoint: &str, tls: Option<TlsOptions>) -> Cause {
-    let options = ClientOptions::new([endpoint]).rounds(1).connect_timeout(LIMIT).call_timeout(LIMIT);
+async fn refusal_cause(endpoint: &str, tls: Option<TlsOptions>) -> Cause {
+    let options = ClientOptions::new([endpoint]).rounds(1).connect_timeout(MAX_WAIT).call_timeout(MAX_WAIT);
     let options = if let Some(tls) = tls { options.tls(tls) } else { options };
     match Client::new(options).unwrap().view().await {
         Err(Error::Unavailable { mut tried }) => tried.remove(0).cause,
@@ -36,7 +36,7 @@ async fn refusal(endpoint: &str, tls: Option<TlsOptions>) -> Cause {
 #[tokio::test]
 async fn the_cli_and_the_sdk_work_over_tls() {
     let certificates = Certificates::new("ours");
-    let mut cluster = secure(3, &certificates).await;
+    let mut cluster = start_secure(3, &certificates).await;
     let checker = StreamChecker::follow(&cluster).await;
     let (ca, pair) = (certificates.ca().display().to_string(), certificates.issue(&Subject::client("alice")));
     let (certificate, key) = (pair.certificate.display().to_string(), pair.key.display().to_string());
@@ -48,47 +48,52 @@ async fn the_cli_and_the_sdk_work_over_tls() {
     let members = plain_endpoints.stdout(&[&["members"], &flags[..]].concat()).await;
     assert!(members.contains("n3"), "without a scheme the flags decide: {members}");
     let view = cluster.kill_and_agree("n2").await;
-    checker.all_told(&view).await;
+    checker.wait_for_view(&view).await;
     cluster.agent_mut("n2").restart();
-    checker.all_told(&cluster.agree_all().await).await;
+    checker.wait_for_view(&cluster.agree_all().await).await;
     checker.verify(&cluster, &[]).await;
 }
 
 #[tokio::test]
-async fn a_client_that_does_not_fit_is_told_why_and_disturbs_nobody() {
+async fn mismatched_client_gets_reason_and_disturbs_no_member() {
     let (ours, theirs) = (Certificates::new("ours"), Certificates::new("theirs"));
-    let cluster = secure(2, &ours).await;
-    let calm = Calm::before(&cluster).await;
+    let cluster = start_secure(2, &ours).await;
+    let baseline = StabilityCheck::start(&cluster).await;
     let n1 = cluster.agent("n1");
     let good = ours.issue(&Subject::client("alice"));
-    let strange = theirs.issue(&Subject::client("bob"));
-    let over = ours.issue(&expired(Subject::client("carol")));
-    let none = "its certificate is not signed by the cluster's CA";
+    let foreign = theirs.issue(&Subject::client("bob"));
+    let outdated = ours.issue(&expired(Subject::client("carol")));
+    let unknown_ca = "its certificate is not signed by the cluster's CA";
     let (speaks_tls, speaks_plain) =
         ("it speaks TLS, this side speaks plain text", "it speaks plain text, this side speaks TLS");
     let anonymous = TlsOptions::new(ours.ca());
     for (name, tls, at_client, at_agent) in [
         ("plain text", None, speaks_tls, speaks_plain),
         ("no certificate", Some(anonymous), "there is none, and it wants one", "it has no certificate"),
-        ("wrong CA", Some(shown(&good, &theirs.ca())), none, "it is not signed by the CA trusted there"),
-        ("of another CA", Some(shown(&strange, &ours.ca())), "it is not signed by the CA trusted there", none),
-        ("expired", Some(shown(&over, &ours.ca())), "it is expired, or not valid yet", "its certificate is expired"),
-        ("wrong name", Some(shown(&good, &ours.ca()).server_name("n2")), "not for n2", "it cannot be used there"),
+        ("wrong CA", Some(tls_with(&good, &theirs.ca())), unknown_ca, "it is not signed by the CA trusted there"),
+        ("of another CA", Some(tls_with(&foreign, &ours.ca())), "it is not signed by the CA trusted there", unknown_ca),
+        (
+            "expired",
+            Some(tls_with(&outdated, &ours.ca())),
+            "it is expired, or not valid yet",
+            "its certificate is expired",
+        ),
+        ("wrong name", Some(tls_with(&good, &ours.ca()).server_name("n2")), "not for n2", "it cannot be used there"),
     ] {
-        let cause = refusal(n1.api(), tls).await;
+        let cause = refusal_cause(n1.api(), tls).await;
         assert!(matches!(&cause, Cause::Untrusted(fault) if fault.to_string().contains(at_client)), "{name}: {cause}");
-        n1.logged(&["WARN", "client turned away", at_agent]).await;
+        n1.wait_for_log(&["WARN", "client turned away", at_agent]).await;
     }
-    calm.after(&cluster).await;
+    baseline.verify(&cluster).await;
 }
 
 #[tokio::test]
-async fn the_cli_ends_with_its_code_for_the_unreachable_and_for_wrong_usage() {
+async fn cli_exit_codes_for_tls_failures_and_usage_errors() {
     let (ours, theirs) = (Certificates::new("ours"), Certificates::new("theirs"));
-    let cluster = secure(1, &ours).await;
+    let cluster = start_secure(1, &ours).await;
     let (ca, wrong) = (ours.ca().display().to_string(), theirs.ca().display().to_string());
     let cli = cluster.cli(&["n1"]);
-    for (args, code, words) in [
+    for (args, code, expected) in [
         (vec!["members"], 3, "not trusted: it speaks TLS, this side speaks plain text"),
         (vec!["members", "--tls-ca", &ca], 3, "not trusted: it refused this side's certificate: there is none"),
         (vec!["members", "--tls-ca", &wrong], 3, "not trusted: its certificate is not signed by the cluster's CA"),
@@ -103,22 +108,25 @@ async fn the_cli_ends_with_its_code_for_the_unreachable_and_for_wrong_usage() {
     ] {
         let output = cli.run(&args).await;
         assert_eq!(output.code, code, "{args:?}: {}", output.stderr);
-        assert!(output.stderr.contains(words), "{args:?}: {}", output.stderr);
+        assert!(output.stderr.contains(expected), "{args:?}: {}", output.stderr);
     }
 }
 
 #[tokio::test]
-async fn an_api_in_plain_text_is_named_to_a_client_in_tls() {
+async fn tls_client_reports_plain_text_api() {
     let cluster = Cluster::form(1).await;
     let certificates = Certificates::new("ours");
-    let cause = refusal(cluster.agent("n1").api(), Some(TlsOptions::new(certificates.ca()))).await;
+    let cause = refusal_cause(cluster.agent("n1").api(), Some(TlsOptions::new(certificates.ca()))).await;
     assert_eq!(cause, Cause::Untrusted(Fault::PlainText));
-    cluster.agent("n1").logged(&["WARN", "client turned away", "it speaks TLS, this side speaks plain text"]).await;
+    cluster
+        .agent("n1")
+        .wait_for_log(&["WARN", "client turned away", "it speaks TLS, this side speaks plain text"])
+        .await;
     cluster.agree_all().await;
 }
 
 #[tokio::test]
-async fn a_renewed_certificate_of_the_api_is_taken_up() {
+async fn renewed_api_certificate_is_reloaded() {
     let (ours, theirs) = (Certificates::new("ours"), Certificates::new("theirs"));
     let pair = ours.node("n1");
     let mut plan = Plan::new(1);
@@ -131,12 +139,12 @@ async fn a_renewed_certificate_of_the_api_is_taken_up() {
     old.view().await.unwrap();
 
     fs::write(&pair.certificate, "-----BEGIN CERTIFICATE-----\n").unwrap();
-    let cause = refusal(n1.api(), Some(TlsOptions::new(theirs.ca()))).await;
+    let cause = refusal_cause(n1.api(), Some(TlsOptions::new(theirs.ca()))).await;
     assert_eq!(cause, Cause::Untrusted(Fault::UnknownIssuer), "the last good one stays");
-    n1.logged(&["WARN", "cannot be used: the last good ones stay"]).await;
+    n1.wait_for_log(&["WARN", "cannot be used: the last good ones stay"]).await;
     theirs.issue_in(pair.certificate.parent().unwrap(), &node("n1"));
     let new = Client::new(ClientOptions::new([n1.api()]).tls(TlsOptions::new(theirs.ca()))).unwrap();
     wait_until("the new certificate to be shown", async || new.view().await.is_ok()).await;
     old.view().await.expect("an open connection goes on");
-    assert_eq!(refusal(n1.api(), Some(TlsOptions::new(ours.ca()))).await, Cause::Untrusted(Fault::UnknownIssuer));
+    assert_eq!(refusal_cause(n1.api(), Some(TlsOptions::new(ours.ca()))).await, Cause::Untrusted(Fault::UnknownIssuer));
 }

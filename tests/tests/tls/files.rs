@@ -8,25 +8,25 @@ use std::{
 
 use quorate::{Client, ClientOptions, TlsOptions};
 use quorate_tests::{
-    Agent, Cli, LIMIT, Plan, metrics, quorated,
-    services::PATIENT,
+    Agent, Cli, MAX_WAIT, Plan, metrics, quorated,
+    services::LONG_TIMEOUTS,
     tls::{Certificates, node},
     wait_for, wait_until,
 };
 use quorate_tls::{Pair, Subject};
 
-use crate::invited::{OWN_AUTHORITY, admit, founded};
+use crate::support::{OWN_AUTHORITY, admit, start_first_node};
 
 const ACCOUNTS: &str = "accounts.monitor.may = ['see']\naccounts.app = { shows = ['dns:app'], may = ['see'] }";
 
-fn text(path: &Path) -> &str {
+fn path_str(path: &Path) -> &str {
     path.to_str().unwrap()
 }
 
-async fn status_says(agent: &Agent, words: &str) {
-    wait_for(format!("status to say {words:?}"), LIMIT, async || {
+async fn wait_for_status(agent: &Agent, expected: &str) {
+    wait_for(format!("status to say {expected:?}"), MAX_WAIT, async || {
         let status = Cli::new([agent.socket()]).run(&["status"]).await.stdout;
-        if status.contains(words) { Ok(()) } else { Err(status) }
+        if status.contains(expected) { Ok(()) } else { Err(status) }
     })
     .await;
 }
@@ -35,14 +35,14 @@ async fn status_says(agent: &Agent, words: &str) {
 async fn enforce(agent: &Agent) -> String {
     let (cli, file) = (Cli::new([agent.socket()]), agent.spec().log.with_extension("rules"));
     fs::write(&file, ACCOUNTS).unwrap();
-    for args in [&["apply", "--yes", text(&file)][..], &["enforce"], &["confirm"]] {
+    for args in [&["apply", "--yes", path_str(&file)][..], &["enforce"], &["confirm"]] {
         cli.stdout(&[&["access"], args].concat()).await;
     }
     cli.stdout(&["access", "key", "create", "monitor"]).await.trim().to_owned()
 }
 
 fn options(agent: &Agent, tls: TlsOptions) -> ClientOptions {
-    ClientOptions::new([agent.api()]).tls(tls).call_timeout(LIMIT).rounds(2)
+    ClientOptions::new([agent.api()]).tls(tls).call_timeout(MAX_WAIT).rounds(2)
 }
 
 async fn is_served(options: ClientOptions) -> bool {
@@ -50,13 +50,13 @@ async fn is_served(options: ClientOptions) -> bool {
 }
 
 #[tokio::test]
-async fn config_check_takes_usable_files_and_names_the_fault_of_others() {
+async fn config_check_accepts_usable_files_and_explains_others() {
     let certificates = Certificates::new("ours");
     let (pair, file) = (certificates.node("n1"), certificates.ca().with_extension("toml"));
     let check = async |Pair { certificate, key }: &Pair| {
         let tls = format!("certificate = {certificate:?}, key = {key:?}, ca = {:?}", certificates.ca());
         fs::write(&file, format!("cluster = 't'\nnode_name = 'n1'\ntls.peer = {{ {tls} }}\n")).unwrap();
-        quorated(&["config", "check", text(&file)]).await
+        quorated(&["config", "check", path_str(&file)]).await
     };
     let pem = fs::read_to_string(&pair.certificate).unwrap();
     let utf16 = [0xff, 0xfe].into_iter().chain(pem.encode_utf16().flat_map(u16::to_le_bytes)).collect();
@@ -79,7 +79,7 @@ async fn config_check_takes_usable_files_and_names_the_fault_of_others() {
 
 #[tokio::test]
 async fn a16_certificate_that_arrives_early_is_used_once_it_is_valid() {
-    let (certificates, mut plan) = (Certificates::new("ours"), Plan::new(1).flags(&PATIENT));
+    let (certificates, mut plan) = (Certificates::new("ours"), Plan::new(1).flags(&LONG_TIMEOUTS));
     certificates.secure_peers(&mut plan.specs()[0]);
     let cluster = plan.form().await;
     let (from, until) = (SystemTime::now() + Duration::from_secs(5), node("n1").until + Duration::from_secs(3600));
@@ -91,33 +91,33 @@ async fn a16_certificate_that_arrives_early_is_used_once_it_is_valid() {
 
 #[tokio::test]
 async fn a16_member_with_a_certificate_of_a_removed_ca_is_reported() {
-    let (old, new, mut plan) = (Certificates::new("old"), Certificates::new("new"), Plan::new(2).flags(&PATIENT));
+    let (old, new, mut plan) = (Certificates::new("old"), Certificates::new("new"), Plan::new(2).flags(&LONG_TIMEOUTS));
     new.secure_peers(&mut plan.specs()[0]);
     old.secure_peers(&mut plan.specs()[1]);
     let [old_ca, new_ca] = [&old, &new].map(|authority| fs::read_to_string(authority.ca()).unwrap());
     [&old, &new].into_iter().for_each(|authority| fs::write(authority.ca(), format!("{old_ca}{new_ca}")).unwrap());
     let cluster = plan.form().await;
     fs::write(new.ca(), new_ca).unwrap();
-    status_says(cluster.agent("n1"), "a new connection to n2 fails").await;
+    wait_for_status(cluster.agent("n1"), "a new connection to n2 fails").await;
 }
 
 #[tokio::test]
 async fn one_port_serves_keys_and_certificates() {
     let (certificates, plan) = (Certificates::new("ours"), Plan::new(1).quorate());
-    let mut plan = plan.flags(&PATIENT).flags(&["--api-tls-require-certificate=off"]);
+    let mut plan = plan.flags(&LONG_TIMEOUTS).flags(&["--api-tls-require-certificate=off"]);
     certificates.secure(plan.specs());
     let cluster = plan.start();
     cluster.quorum_all().await;
     let n1 = cluster.agent("n1");
-    let (key, without) = (enforce(n1).await, options(n1, TlsOptions::new(certificates.ca())));
-    assert!(is_served(without.clone().key(&key)).await);
+    let (key, anonymous) = (enforce(n1).await, options(n1, TlsOptions::new(certificates.ca())));
+    assert!(is_served(anonymous.clone().key(&key)).await);
     assert!(is_served(options(n1, certificates.client("app"))).await);
-    assert!(!is_served(without).await);
+    assert!(!is_served(anonymous).await);
 }
 
 #[tokio::test]
-async fn a16_own_ca_serves_the_api_and_issues_renews_and_revokes_client_certificates() {
-    let plan = Plan::new(1).quorate().flags(&PATIENT).flags(&[OWN_AUTHORITY, "--api-tls-authority=cluster"]);
+async fn a16_own_ca_serves_api_and_manages_client_certificates() {
+    let plan = Plan::new(1).quorate().flags(&LONG_TIMEOUTS).flags(&[OWN_AUTHORITY, "--api-tls-authority=cluster"]);
     let cluster = plan.start();
     cluster.quorum_all().await;
     let n1 = cluster.agent("n1");
@@ -126,13 +126,13 @@ async fn a16_own_ca_serves_the_api_and_issues_renews_and_revokes_client_certific
     fs::write(&ca, root.stdout(&["node", "ca"]).await).unwrap();
     wait_until("the API to speak TLS", async || is_served(options(n1, TlsOptions::new(&ca)).key(&key)).await).await;
 
-    let created = root.json(&["access", "certificate", "create", "app", text(&pem), "--ttl=30s"]).await;
+    let created = root.json(&["access", "certificate", "create", "app", path_str(&pem), "--ttl=30s"]).await;
     let app = Client::new(options(n1, TlsOptions::new(&ca).certificate(&pem, &pem))).unwrap();
     app.view().await.unwrap();
     assert!(app.put_value("a", "1").await.is_err(), "the certificate has the rights of its account");
-    let tls = ["--tls-ca", text(&ca), "--tls-certificate", text(&pem), "--tls-key", text(&pem)];
-    let renew = [&tls[..], &["access", "certificate", "renew", text(&pem)]].concat();
-    let renewed = wait_for("a later end", LIMIT, async || {
+    let tls = ["--tls-ca", path_str(&ca), "--tls-certificate", path_str(&pem), "--tls-key", path_str(&pem)];
+    let renew = [&tls[..], &["access", "certificate", "renew", path_str(&pem)]].concat();
+    let renewed = wait_for("a later end", MAX_WAIT, async || {
         let renewed = Cli::new([n1.api()]).json(&renew).await;
         if renewed["key"]["expire_time"] == created["key"]["expire_time"] { Err(renewed) } else { Ok(renewed) }
     })
@@ -140,7 +140,7 @@ async fn a16_own_ca_serves_the_api_and_issues_renews_and_revokes_client_certific
     app.view().await.unwrap();
 
     // A client whose file has a new certificate outlives the revocation of the old one.
-    let next = root.json(&["access", "certificate", "create", "app", text(&pem), "--force"]).await;
+    let next = root.json(&["access", "certificate", "create", "app", path_str(&pem), "--force"]).await;
     root.stdout(&["access", "key", "revoke", renewed["key"]["key_id"].as_str().unwrap()]).await;
     app.view().await.unwrap();
     root.stdout(&["access", "key", "revoke", next["key"]["key_id"].as_str().unwrap()]).await;
@@ -148,14 +148,14 @@ async fn a16_own_ca_serves_the_api_and_issues_renews_and_revokes_client_certific
 }
 
 #[tokio::test]
-async fn readmit_says_that_the_node_needs_an_invitation() {
-    let mut cluster = founded().await;
+async fn readmit_reports_that_invitation_is_needed() {
+    let mut cluster = start_first_node().await;
     admit(&mut cluster, "n1", "n4").await;
     cluster.quorum_all().await;
     let cli = cluster.cli(&["n1"]);
     cli.stdout(&["evict", "n4", "--reason=test", "--yes"]).await;
     let client = cluster.agent("n1").client();
     wait_until("the revocation", async || client.admission().await.is_ok_and(|all| all.keys.len() == 1)).await;
-    let said = cli.run(&["readmit", "n4"]).await;
-    assert!(said.code == 0 && format!("{said:?}").contains("quorate node invite n4"), "{said:?}");
+    let output = cli.run(&["readmit", "n4"]).await;
+    assert!(output.code == 0 && format!("{output:?}").contains("quorate node invite n4"), "{output:?}");
 }

@@ -6,6 +6,6 @@ mod admission;
 mod clients;
 mod damage;
 mod files;
-mod invited;
 mod modes;
 mod peers;
+mod support;

@@ -2,15 +2,15 @@
 
 use std::time::Duration;
 
-use quorate_tests::{Cluster, Plan, Probe, Spec, services::PATIENT, tls::Certificates};
+use quorate_tests::{Cluster, Plan, Probe, Spec, services::LONG_TIMEOUTS, tls::Certificates};
 
-use crate::invited::{OWN_AUTHORITY, expiry};
+use crate::support::{OWN_AUTHORITY, wait_for_expiry};
 
 /// Restarts each agent in each mode. The other two must keep quorum meanwhile.
 async fn migrate(modes: &[&str], configure: impl Fn(&mut Spec)) -> Cluster {
-    let mut cluster = Plan::new(3).flags(&PATIENT).form_quorate().await;
-    let refused = cluster.cli(&["n1"]).run(&["node", "invite", "n4"]).await;
-    assert!(refused.code == 5 && refused.stderr.contains("no CA of its own"), "{refused:?}");
+    let mut cluster = Plan::new(3).flags(&LONG_TIMEOUTS).form_quorate().await;
+    let refusal = cluster.cli(&["n1"]).run(&["node", "invite", "n4"]).await;
+    assert!(refusal.code == 5 && refusal.stderr.contains("no CA of its own"), "{refusal:?}");
     for mode in modes {
         for name in ["n1", "n2", "n3"] {
             let probe = Probe::with_streams(Duration::from_millis(100), &cluster);
@@ -22,14 +22,14 @@ async fn migrate(modes: &[&str], configure: impl Fn(&mut Spec)) -> Cluster {
             configure(agent.spec_mut());
             agent.restart();
             cluster.quorum_all().await;
-            probe.without_a_gap(&cluster.others(name));
+            probe.assert_no_gap(&cluster.others(name));
         }
         for agent in cluster.agents() {
-            expiry(agent, |_| true).await;
+            wait_for_expiry(agent, |_| true).await;
         }
     }
     let plain = cluster.add("plain", |spec| spec.flags.clear());
-    plain.logged(&["it speaks TLS, this side speaks plain text"]).await;
+    plain.wait_for_log(&["it speaks TLS, this side speaks plain text"]).await;
     cluster
 }
 

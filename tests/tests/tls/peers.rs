@@ -8,8 +8,8 @@ use std::{
 };
 
 use quorate_tests::{
-    Agent, Calm, Cluster, Plan, Spec, causes_of, names_of,
-    services::PATIENT,
+    Agent, Cluster, Plan, Spec, StabilityCheck, causes_of, names_of,
+    services::LONG_TIMEOUTS,
     slow_disk,
     tls::{Certificates, expired, node},
     wait_until,
@@ -17,27 +17,27 @@ use quorate_tests::{
 use quorate_tls::{Pair, Subject};
 
 /// Validity of a certificate that expires during a test.
-const SHORT: Duration = Duration::from_secs(10);
+const SHORT_VALIDITY: Duration = Duration::from_secs(10);
 /// Validity when agents with slow disks must know each other before the expiry.
-const LONGER: Duration = Duration::from_secs(20);
+const LONG_VALIDITY: Duration = Duration::from_secs(20);
 
 fn plan(size: usize, certificates: &Certificates) -> Plan {
-    let mut plan = Plan::new(size).flags(&PATIENT);
+    let mut plan = Plan::new(size).flags(&LONG_TIMEOUTS);
     plan.specs().iter_mut().for_each(|spec| certificates.secure_peers(spec));
     plan
 }
 
 /// Whether an agent's channels to `peer` report this text as their last failure.
-async fn says(agent: &Agent, peer: &str, words: &str) -> bool {
-    let Ok(answer) = agent.client().node(peer).await else { return false };
-    let link = answer.node.and_then(|node| node.link);
-    link.is_some_and(|link| link.channels.iter().any(|channel| channel.last_failure.contains(words)))
+async fn has_channel_failure(agent: &Agent, peer: &str, text: &str) -> bool {
+    let Ok(response) = agent.client().node(peer).await else { return false };
+    let link = response.node.and_then(|node| node.link);
+    link.is_some_and(|link| link.channels.iter().any(|channel| channel.last_failure.contains(text)))
 }
 
 /// Waits until the agent is in a view of exactly these members.
 async fn wait_for_members(agent: &Agent, members: &[&str]) {
     wait_until(format!("a view of {members:?}"), async || {
-        let view = agent.view().await.ok().and_then(|answer| answer.view);
+        let view = agent.view().await.ok().and_then(|response| response.view);
         view.is_some_and(|view| names_of(&view) == members)
     })
     .await;
@@ -59,37 +59,40 @@ async fn a_cluster_forms_in_tls_and_notices_a_crash_at_once() {
 }
 
 #[tokio::test]
-async fn a_stranger_is_refused_and_both_ends_say_why() {
+async fn foreign_node_is_refused_and_both_ends_log_reason() {
     let (ours, theirs) = (Certificates::new("ours"), Certificates::new("theirs"));
     let mut cluster = plan(2, &ours).form().await;
-    let calm = Calm::before(&cluster).await;
+    let baseline = StabilityCheck::start(&cluster).await;
 
     let other_ca = cluster.add("other-ca", |spec| {
         spec.flags.clear();
         theirs.secure_peers(spec);
     });
-    let why = "its certificate is not signed by the cluster's CA";
-    other_ca.logged(&["WARN", "connection to a peer given up", why]).await;
-    cluster.agent("n1").logged(&["WARN", "peer turned away", "127.0.0.1", "it refused this side's certificate"]).await;
+    let reason = "its certificate is not signed by the cluster's CA";
+    other_ca.wait_for_log(&["WARN", "connection to a peer given up", reason]).await;
+    cluster
+        .agent("n1")
+        .wait_for_log(&["WARN", "peer turned away", "127.0.0.1", "it refused this side's certificate"])
+        .await;
     wait_for_members(&other_ca, &["other-ca"]).await;
 
     let plain = cluster.add("plain", |spec| spec.flags.clear());
-    plain.logged(&["WARN", "connection to a peer given up", "it speaks TLS, this side speaks plain text"]).await;
-    cluster.agent("n1").logged(&["WARN", "peer turned away", "it speaks plain text, this side speaks TLS"]).await;
+    plain.wait_for_log(&["WARN", "connection to a peer given up", "it speaks TLS, this side speaks plain text"]).await;
+    cluster.agent("n1").wait_for_log(&["WARN", "peer turned away", "it speaks plain text, this side speaks TLS"]).await;
     wait_for_members(&plain, &["plain"]).await;
-    calm.after(&cluster).await;
+    baseline.verify(&cluster).await;
 }
 
 #[tokio::test]
 async fn an_agent_in_tls_is_refused_by_a_cluster_in_plain_text() {
     let mut cluster = Cluster::form(2).await;
-    let calm = Calm::before(&cluster).await;
+    let baseline = StabilityCheck::start(&cluster).await;
     let certificates = Certificates::new("ours");
     let secure = cluster.add("secure", |spec| certificates.secure_peers(spec));
-    secure.logged(&["WARN", "connection to a peer given up", "it speaks plain text, this side speaks TLS"]).await;
-    cluster.agent("n1").logged(&["WARN", "peer turned away", "it speaks TLS, this side speaks plain text"]).await;
+    secure.wait_for_log(&["WARN", "connection to a peer given up", "it speaks plain text, this side speaks TLS"]).await;
+    cluster.agent("n1").wait_for_log(&["WARN", "peer turned away", "it speaks TLS, this side speaks plain text"]).await;
     wait_for_members(&secure, &["secure"]).await;
-    calm.after(&cluster).await;
+    baseline.verify(&cluster).await;
 }
 
 #[tokio::test]
@@ -100,7 +103,7 @@ async fn an_agent_does_not_start_with_files_that_peers_would_refuse() {
     let only_ca = vec!["--peer-tls-ca=/nowhere".to_owned()];
     let missing = vec!["--api-tls-certificate=/nowhere".to_owned(), "--api-tls-key=/nowhere".to_owned()];
     let wrong_usage = "a node's certificate must be for both serverAuth and clientAuth";
-    for (label, flags, words) in [
+    for (label, flags, texts) in [
         ("a", peer(ours.issue(&expired(node("a")))), vec!["tls.peer", "a.pem cannot be used: it is expired"]),
         ("b", peer(ours.node("other")), vec!["it is for other, localhost, and this node is b"]),
         ("c", peer(theirs.node("c")), vec!["c.pem cannot be used: it is not signed by", "ca.pem"]),
@@ -111,8 +114,8 @@ async fn an_agent_does_not_start_with_files_that_peers_would_refuse() {
         let mut agent = cluster.add(label, |spec| spec.flags.extend(flags));
         assert_eq!(agent.exit().await.code(), Some(2), "{label}: {}", agent.log());
         assert!(!agent.spec().data.exists(), "{label} has made a data folder");
-        for word in words {
-            assert!(agent.log().contains(word), "{label}: no {word:?} in {}", agent.log());
+        for text in texts {
+            assert!(agent.log().contains(text), "{label}: no {text:?} in {}", agent.log());
         }
     }
 }
@@ -121,30 +124,30 @@ async fn an_agent_does_not_start_with_files_that_peers_would_refuse() {
 async fn an_expired_certificate_is_refused_until_it_is_renewed() {
     let certificates = Certificates::new("ours");
     let mut cluster = plan(1, &certificates).form().await;
-    cluster.agent_mut("n1").kill_dash_nine();
-    let until = SystemTime::now() + SHORT;
+    cluster.agent_mut("n1").sigkill();
+    let until = SystemTime::now() + SHORT_VALIDITY;
     let late = cluster.add("late", |spec| {
         spec.flags = certificates.peer_flags(&certificates.issue(&Subject { until, ..node("late") })).to_vec();
     });
     wait_for_members(&late, &["late"]).await;
     wait_until("the certificate to expire", async || SystemTime::now() > until + Duration::from_secs(1)).await;
     cluster.agent_mut("n1").restart();
-    cluster.agent("n1").logged(&["WARN", "peer turned away", "its certificate is expired"]).await;
-    late.logged(&["WARN", "it refused this side's certificate: it is expired, or not valid yet"]).await;
+    cluster.agent("n1").wait_for_log(&["WARN", "peer turned away", "its certificate is expired"]).await;
+    late.wait_for_log(&["WARN", "it refused this side's certificate: it is expired, or not valid yet"]).await;
     wait_for_members(&late, &["late"]).await;
 
     let _ = certificates.node("late");
-    late.logged(&["INFO", "certificate files have changed: new connections use them"]).await;
+    late.wait_for_log(&["INFO", "certificate files have changed: new connections use them"]).await;
     wait_for_members(&late, &["late", "n1"]).await;
 }
 
 /// All certificates expire at once, as when they were made on one day and forgotten. Frozen and restarted nodes are
 /// still trusted by the nodes that knew them, and every node warns that a renewal is due.
 #[tokio::test]
-async fn a_cluster_stays_together_when_its_certificates_expire() {
+async fn cluster_keeps_view_when_certificates_expire() {
     let certificates = Certificates::new("ours");
     let mut plan = Plan::new(3);
-    let until = SystemTime::now() + LONGER;
+    let until = SystemTime::now() + LONG_VALIDITY;
     for spec in plan.specs() {
         spec.flags = certificates.peer_flags(&certificates.issue(&Subject { until, ..node(&spec.name) })).to_vec();
     }
@@ -154,13 +157,13 @@ async fn a_cluster_stays_together_when_its_certificates_expire() {
     let known = cluster.agent("n1").spec().data.join("known-certificates.txt");
     wait_until("them to be remembered", async || fs::read_to_string(&known).is_ok_and(|text| text.contains("n3")))
         .await;
-    cluster.agent("n1").logged(&["WARN", "n1.pem has expired", "renew it"]).await;
+    cluster.agent("n1").wait_for_log(&["WARN", "n1.pem has expired", "renew it"]).await;
     cluster.agent("n2").sigstop();
     cluster.agree(&["n1", "n3"]).await;
     cluster.agent("n2").sigcont();
     cluster.agree_all().await;
     for name in ["n1", "n3"] {
-        cluster.agent_mut(name).kill_dash_nine();
+        cluster.agent_mut(name).sigkill();
         cluster.restart_and_agree(name).await;
     }
     let problems = async || cluster.agent("n3").client().agent().await.unwrap().agent.unwrap().problems;
@@ -171,32 +174,33 @@ async fn a_cluster_stays_together_when_its_certificates_expire() {
 }
 
 #[tokio::test]
-async fn why_a_known_peer_is_not_trusted_is_seen_beside_its_channels() {
+async fn reason_for_untrusted_peer_shows_in_links() {
     let (ours, theirs) = (Certificates::new("ours"), Certificates::new("theirs"));
     let mut cluster = plan(3, &ours).form().await;
     cluster.kill_and_agree("n3").await;
     let own = cluster.agent("n3").spec().clone();
     let wrong = Agent::start(Spec { flags: theirs.peer_flags(&theirs.node("n3")).to_vec(), ..own });
     for name in ["n1", "n2"] {
-        let why = "its certificate is not signed by the cluster's CA";
-        wait_until(format!("{name} to say why"), async || says(cluster.agent(name), "n3", why).await).await;
-        let shown = cluster.cli(&[name]).stdout(&["links"]).await;
-        assert!(shown.contains(why), "{shown}");
+        let reason = "its certificate is not signed by the cluster's CA";
+        wait_until(format!("{name} to say why"), async || has_channel_failure(cluster.agent(name), "n3", reason).await)
+            .await;
+        let links = cluster.cli(&[name]).stdout(&["links"]).await;
+        assert!(links.contains(reason), "{links}");
     }
     drop(wrong);
     cluster.restart_and_agree("n3").await;
 }
 
 #[tokio::test]
-async fn a_bad_new_file_changes_nothing_and_a_key_for_everybody_is_warned_of() {
+async fn bad_new_certificate_is_ignored_and_readable_key_warns() {
     let certificates = Certificates::new("ours");
     let mut plan = plan(2, &certificates);
     let pair = certificates.node("n1");
     fs::set_permissions(&pair.key, fs::Permissions::from_mode(0o644)).unwrap();
     plan.specs()[0].flags = certificates.peer_flags(&pair).to_vec();
     let mut cluster = plan.form().await;
-    cluster.agent("n1").logged(&["WARN", "everybody on this machine can use this private key", "644"]).await;
-    let calm = Calm::before(&cluster).await;
+    cluster.agent("n1").wait_for_log(&["WARN", "everybody on this machine can use this private key", "644"]).await;
+    let baseline = StabilityCheck::start(&cluster).await;
     let good = fs::read_to_string(&pair.certificate).unwrap();
     fs::write(&pair.certificate, &good[..good.len() / 2]).unwrap();
     let fresh = cluster.add("stranger", |spec| {
@@ -205,7 +209,7 @@ async fn a_bad_new_file_changes_nothing_and_a_key_for_everybody_is_warned_of() {
         certificates.secure_peers(spec);
     });
     // The connection got as far as the cluster's handshake, so the old certificate is still in use.
-    fresh.logged(&["WARN", "refused by a peer", "WrongCluster"]).await;
-    cluster.agent("n1").logged(&["WARN", "cannot be used: the last good ones stay", "it is cut off"]).await;
-    calm.after(&cluster).await;
+    fresh.wait_for_log(&["WARN", "refused by a peer", "WrongCluster"]).await;
+    cluster.agent("n1").wait_for_log(&["WARN", "cannot be used: the last good ones stay", "it is cut off"]).await;
+    baseline.verify(&cluster).await;
 }

@@ -4,55 +4,55 @@
 use quorate::{Reason, v1};
 use quorate_tests::{
     Plan,
-    services::{PATIENT, Stage},
+    services::{LONG_TIMEOUTS, ServiceFixture},
     wait_until,
 };
 
 use crate::support::*;
 
-const WITHOUT: &str = "--disable-feature=access-rules,tickets";
+const DISABLE_FEATURES: &str = "--disable-feature=access-rules,tickets";
 
 #[tokio::test(flavor = "multi_thread")]
-async fn g2_g3_a_feature_waits_for_all_members_and_then_keeps_earlier_releases_out() {
-    let mut plan = Plan::new(5).flags(&PATIENT).flags(&["--bootstrap-expect=3"]);
+async fn g2_g3_feature_waits_for_all_members_then_refuses_old_releases() {
+    let mut plan = Plan::new(5).flags(&LONG_TIMEOUTS).flags(&["--bootstrap-expect=3"]);
     for spec in &mut plan.specs()[3..] {
-        spec.flags.extend(["--vote=never".to_owned(), WITHOUT.to_owned()]);
+        spec.flags.extend(["--vote=never".to_owned(), DISABLE_FEATURES.to_owned()]);
     }
     let mut cluster = plan.start_without(&["n5"]);
     cluster.quorum_all().await;
-    let (client, stage) = (cluster.agent("n1").client().clone(), Stage::default());
+    let (client, fixture) = (cluster.agent("n1").client().clone(), ServiceFixture::default());
     let guard = async || client.set_access_mode(v1::AccessMode::Guarded, None).await;
-    let services = vec![v1::Service { ticket: "shop".into(), ..stage.single("db") }];
+    let services = vec![v1::Service { ticket: "shop".into(), ..fixture.single("db") }];
     let ticket = client.apply_services(v1::ApplyServicesRequest { services, ..<_>::default() }).await.unwrap_err();
-    for (why, feature) in [(guard().await.unwrap_err(), "access-rules"), (ticket, "tickets")] {
-        assert_eq!(why.reason(), Some(&Reason::ClusterState));
-        assert!(why.to_string().contains(&format!("'n4' does not support {feature}")), "{why}");
+    for (error, feature) in [(guard().await.unwrap_err(), "access-rules"), (ticket, "tickets")] {
+        assert_eq!(error.reason(), Some(&Reason::ClusterState));
+        assert!(error.to_string().contains(&format!("'n4' does not support {feature}")), "{error}");
     }
     assert!(cluster.cli(&["n1"]).stdout(&["upgrade"]).await.contains("not supported by n4"));
 
-    cluster.agent_mut("n4").kill_dash_nine();
+    cluster.agent_mut("n4").sigkill();
     cluster.agent_mut("n4").spec_mut().flags.pop();
     cluster.agent_mut("n4").restart();
     cluster.quorum_all().await;
     guard().await.unwrap();
     wait_until("the non-voter knows that the feature is in use", async || {
         let features = cluster.agent("n4").client().programs(Some("n4")).await.unwrap().features;
-        features.iter().filter(|one| one.in_use).map(|one| one.name.as_str()).eq(["access-rules"])
+        features.iter().filter(|entry| entry.in_use).map(|entry| entry.name.as_str()).eq(["access-rules"])
     })
     .await;
 
     // A new node is refused.
     cluster.agent_mut("n5").restart();
-    cluster.agent("n5").logged(&["the cluster uses access-rules, which n5 does not support"]).await;
-    cluster.agent_mut("n5").kill_dash_nine();
+    cluster.agent("n5").wait_for_log(&["the cluster uses access-rules, which n5 does not support"]).await;
+    cluster.agent_mut("n5").sigkill();
     // A voter and a non-voter do not start on their data, which stays usable.
     for node in ["n2", "n4"] {
         cluster.agent(node).sigterm();
         cluster.agent_mut(node).exit().await;
-        cluster.agent_mut(node).spec_mut().flags.push(WITHOUT.into());
+        cluster.agent_mut(node).spec_mut().flags.push(DISABLE_FEATURES.into());
         cluster.agent_mut(node).restart();
         assert_eq!(cluster.agent_mut(node).exit().await.code(), Some(2));
-        cluster.agent(node).logged(&["the cluster uses access-rules, which this agent does not support"]).await;
+        cluster.agent(node).wait_for_log(&["the cluster uses access-rules, which this agent does not support"]).await;
         // A feature that is not in use keeps nobody out.
         *cluster.agent_mut(node).spec_mut().flags.last_mut().unwrap() = "--disable-feature=tickets".into();
         cluster.agent_mut(node).restart();
@@ -61,13 +61,13 @@ async fn g2_g3_a_feature_waits_for_all_members_and_then_keeps_earlier_releases_o
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn g2_a_backup_with_a_feature_is_not_restored_into_a_cluster_that_lacks_it() {
+async fn g2_restore_refuses_backup_with_unsupported_feature() {
     let source = Plan::new(1).form_quorate().await;
     client(&source).set_access_mode(v1::AccessMode::Guarded, None).await.unwrap();
     let (backup, uid) = (client(&source).backup().await.unwrap(), source.quorum("n1").await.cluster_uid);
-    let mut plan = Plan::new(1).flags(&[WITHOUT]);
+    let mut plan = Plan::new(1).flags(&[DISABLE_FEATURES]);
     plan.specs()[0].cluster.clone_from(&source.agent("n1").spec().cluster);
     let target = plan.form_quorate().await;
-    let why = client(&target).restore(&backup, Some(&uid), false).await.unwrap_err();
-    assert!(why.to_string().contains("does not support access-rules"), "{why}");
+    let error = client(&target).restore(&backup, Some(&uid), false).await.unwrap_err();
+    assert!(error.to_string().contains("does not support access-rules"), "{error}");
 }

@@ -7,14 +7,14 @@ use std::sync::{
 
 use futures_util::StreamExt;
 use quorate::{Client, SessionOptions, ValueWatchOptions, v1};
-use quorate_tests::{LIMIT, wait_until};
+use quorate_tests::{MAX_WAIT, wait_until};
 use tokio::task::JoinSet;
 
 /// Two writers that count in turns, each under a lock, and a reader that watches the count. No call of theirs may fail.
 pub struct Load {
     tasks: JoinSet<()>,
     /// The last count that the reader saw.
-    seen: Arc<AtomicU64>,
+    last_count: Arc<AtomicU64>,
 }
 
 fn number(bytes: &[u8]) -> u64 {
@@ -23,7 +23,7 @@ fn number(bytes: &[u8]) -> u64 {
 
 /// S1: nobody else holds the lock meanwhile, and its tokens rise.
 async fn write(client: Client, holders: Arc<AtomicU64>, last_token: Arc<std::sync::Mutex<(u64, u64)>>) {
-    let session = client.open_session(SessionOptions::new().ttl(LIMIT)).await.unwrap();
+    let session = client.open_session(SessionOptions::new().ttl(MAX_WAIT)).await.unwrap();
     loop {
         let token =
             session.acquire(v1::LockClaim { path: "turn".into(), ..<_>::default() }).await.unwrap().token.unwrap();
@@ -38,14 +38,14 @@ async fn write(client: Client, holders: Arc<AtomicU64>, last_token: Arc<std::syn
 }
 
 /// E1: each count comes once, in order.
-async fn read(client: Client, seen: Arc<AtomicU64>, begun: tokio::sync::oneshot::Sender<()>) {
+async fn read(client: Client, last_count: Arc<AtomicU64>, started: tokio::sync::oneshot::Sender<()>) {
     let mut watch = client.watch_values(ValueWatchOptions::new("count")).unwrap();
     watch.next().await.unwrap().unwrap();
-    begun.send(()).unwrap();
+    started.send(()).unwrap();
     loop {
         match watch.next().await.unwrap().unwrap().message.unwrap() {
             v1::watch_values_response::Message::Put(value) => {
-                assert_eq!(number(&value.value), seen.fetch_add(1, SeqCst) + 1);
+                assert_eq!(number(&value.value), last_count.fetch_add(1, SeqCst) + 1);
             }
             v1::watch_values_response::Message::Bookmark(_) => {}
             other => panic!("the watch did not resume: {other:?}"),
@@ -56,23 +56,23 @@ async fn read(client: Client, seen: Arc<AtomicU64>, begun: tokio::sync::oneshot:
 impl Load {
     pub async fn start(client: &Client) -> Self {
         client.put_value("count", "0").await.unwrap();
-        let (mut tasks, seen) = (JoinSet::new(), Arc::<AtomicU64>::default());
-        let (begun, has_begun) = tokio::sync::oneshot::channel();
-        tasks.spawn(read(client.clone(), seen.clone(), begun));
-        has_begun.await.unwrap();
+        let (mut tasks, last_count) = (JoinSet::new(), Arc::<AtomicU64>::default());
+        let (started, has_started) = tokio::sync::oneshot::channel();
+        tasks.spawn(read(client.clone(), last_count.clone(), started));
+        has_started.await.unwrap();
         let (holders, token) = (Arc::default(), Arc::default());
         for _ in 0..2 {
             tasks.spawn(write(client.clone(), Arc::clone(&holders), Arc::clone(&token)));
         }
-        Self { tasks, seen }
+        Self { tasks, last_count }
     }
 
     /// Waits until the count has advanced. Fails if a client has failed.
-    pub async fn goes_on(&mut self) {
-        let before = self.seen.load(SeqCst);
+    pub async fn wait_for_progress(&mut self) {
+        let before = self.last_count.load(SeqCst);
         tokio::select! {
-            ended = self.tasks.join_next() => panic!("a client failed: {ended:?}"),
-            () = wait_until("the count goes on", async || self.seen.load(SeqCst) > before + 2) => {}
+            result = self.tasks.join_next() => panic!("a client failed: {result:?}"),
+            () = wait_until("the count goes on", async || self.last_count.load(SeqCst) > before + 2) => {}
         }
     }
 }

@@ -4,10 +4,10 @@ use std::path::Path;
 
 use quorate::{SessionOptions, v1};
 use quorate_tests::{
-    Cli, Cluster, LIMIT, Probe, StreamChecker, agent_program,
-    services::{Stage, ready},
-    shop::Shop,
+    Cli, Cluster, MAX_WAIT, Probe, StreamChecker, agent_program,
+    services::{ServiceFixture, ready},
     sites::Sites,
+    ticket_service::TicketService,
     tls::Certificates,
     wait_until,
 };
@@ -17,9 +17,9 @@ use crate::{load::Load, support::*};
 const NODES: [&str; 5] = ["n1", "n2", "n3", "n4", "n5"];
 
 /// Installs a program on one node, restarts its agent, and waits until all have quorum.
-async fn change(cluster: &mut Cluster, cli: &Cli, node: &str, program: &Path) {
+async fn switch_program(cluster: &mut Cluster, cli: &Cli, node: &str, program: &Path) {
     cluster.agent_mut(node).spec_mut().install(program);
-    cli.stdout(&[&RUN[..], &["--wait=40s", node]].concat()).await;
+    cli.stdout(&[&UPGRADE_ARGS[..], &["--wait=40s", node]].concat()).await;
     assert_eq!(running_program(cluster, node), program.canonicalize().unwrap());
     cluster.quorum_all().await;
 }
@@ -27,36 +27,38 @@ async fn change(cluster: &mut Cluster, cli: &Cli, node: &str, program: &Path) {
 /// Kills an agent that runs none of these services, and starts it again when the others have gone on without it.
 async fn crash(cluster: &mut Cluster, probe: &Probe) {
     let hosts = ready(&cluster.recovered(&NODES, |_| Ok(())).await);
-    let leader = cluster.holder().await;
+    let leader = cluster.primary().await;
     let is_free = |node: &&str| *node != "n1" && *node != "n2" && !hosts["db"].contains(&(*node).to_owned());
     let victim = std::iter::once(leader.as_str()).chain(NODES).find(is_free).unwrap();
-    cluster.agent_mut(victim).kill_dash_nine();
+    cluster.agent_mut(victim).sigkill();
     cluster.quorum_all().await;
     cluster.agent_mut(victim).restart();
     cluster.quorum_all().await;
     wait_until("the cluster is healthy", async || cli(cluster).run(&["status", "--check"]).await.code == 0).await;
-    probe.without_a_gap(&cluster.others(victim));
+    probe.assert_no_gap(&cluster.others(victim));
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn g1_five_nodes_go_to_this_release_and_back_while_everything_runs() {
-    let previous = Previous::latest();
+async fn g1_five_nodes_upgrade_and_downgrade_under_load() {
+    let previous = PreviousRelease::latest();
     let (old, new) = (previous.file("quorated"), agent_program());
     let sizes = [("berlin", 5), ("paris", 1), ("rome", 1)];
     let mut sites = Sites::form_with_program(&sizes, &old, &["--disable-feature=value-history"]).await;
-    let (stage, shop, client) = (Stage::default(), Shop::default(), client(sites.site("berlin")));
-    shop.open(&sites, &["berlin", "paris"]).await;
-    shop.allow(&cli(sites.site("paris")), "sites = [\"berlin\", \"paris\"]\n").await;
-    shop.runs_in("berlin").await;
-    let on = |name: &str, node: &str| {
+    let (fixture, shop, client) = (ServiceFixture::default(), TicketService::default(), client(sites.site("berlin")));
+    shop.define_in_all(&sites, &["berlin", "paris"]).await;
+    shop.define_ticket(&cli(sites.site("paris")), "sites = [\"berlin\", \"paris\"]\n").await;
+    shop.wait_for_run_in("berlin").await;
+    let service_on = |name: &str, node: &str| {
         let placement = v1::Placement { preferred: vec![node.into()], ..<_>::default() };
-        v1::Service { placement: Some(placement), ..stage.single(name) }
+        v1::Service { placement: Some(placement), ..fixture.single(name) }
     };
-    let services = vec![on("store", "n1"), v1::Service { requires: vec!["store".into()], ..on("web", "n2") }];
+    let services =
+        vec![service_on("store", "n1"), v1::Service { requires: vec!["store".into()], ..service_on("web", "n2") }];
     client.apply_services(v1::ApplyServicesRequest { services, ..<_>::default() }).await.unwrap();
-    let started = stage.wrote(2).await;
+    let started = fixture.wait_for_lines(2).await;
 
-    let session = async |client: &quorate::Client| client.open_session(SessionOptions::new().ttl(LIMIT)).await.unwrap();
+    let session =
+        async |client: &quorate::Client| client.open_session(SessionOptions::new().ttl(MAX_WAIT)).await.unwrap();
     let (holder, global, late) =
         (session(&client).await, session(&sites.client("paris")).await, session(&client).await);
     let claim = || v1::LockClaim { path: "held".into(), no_wait: true, ..<_>::default() };
@@ -74,13 +76,13 @@ async fn g1_five_nodes_go_to_this_release_and_back_while_everything_runs() {
         let berlin = sites.site_mut("berlin");
         for (program, cli) in [(new, cli(berlin)), (&old, cli(berlin).program(previous.file("quorate")))] {
             for node in NODES {
-                change(berlin, &cli, node, program).await;
+                switch_program(berlin, &cli, node, program).await;
                 // The other nodes keep quorum (Q4), and no responses contradict each other (Q1).
-                probe.without_a_gap(&berlin.others(node));
+                probe.assert_no_gap(&berlin.others(node));
                 if node == "n3" {
                     crash(berlin, &probe).await;
                 }
-                load.goes_on().await;
+                load.wait_for_progress().await;
             }
         }
         late.enter_barrier("gate", plan()).await.unwrap();
@@ -88,36 +90,36 @@ async fn g1_five_nodes_go_to_this_release_and_back_while_everything_runs() {
     early.unwrap();
     drop((load, probe));
 
-    assert_eq!(stage.lines(), started, "U1: no service without a ticket was stopped or started");
+    assert_eq!(fixture.lines(), started, "U1: no service without a ticket was stopped or started");
     assert_eq!(client.lock("held").await.unwrap().holders[0].token, token, "S1: the lock was held throughout");
     assert_eq!((holder.is_live(), global.is_live()), (true, true), "the sessions in the site and above it");
-    shop.runs_in("berlin").await;
+    shop.wait_for_run_in("berlin").await;
     assert_eq!(shop.sites(), ["berlin"], "the site kept its ticket");
     assert_eq!(sites.quorum().await, above, "the site stayed in the view");
-    shop.ran_one_at_a_time();
+    shop.assert_no_overlap();
     streams.verify(sites.site("berlin"), &[]).await;
 }
 
 /// Upgrades three nodes of each previous release one after the other, while clients work and one of them holds a lock.
 async fn upgrade_each_release(certificates: Option<&Certificates>) {
-    for previous in Previous::all() {
+    for previous in PreviousRelease::all() {
         let mut plan = previous.plan(3);
         if let Some(certificates) = certificates {
             plan.specs().iter_mut().for_each(|spec| certificates.secure_peers(spec));
         }
         let mut cluster = plan.form_quorate().await;
         let (cli, client) = (cli(&cluster), client(&cluster));
-        let holder = client.open_session(SessionOptions::new().ttl(LIMIT)).await.unwrap();
+        let holder = client.open_session(SessionOptions::new().ttl(MAX_WAIT)).await.unwrap();
         let token = holder.acquire(v1::LockClaim { path: "held".into(), ..<_>::default() }).await.unwrap().token;
         let mut load = Load::start(&client).await;
         for node in &NODES[..3] {
-            change(&mut cluster, &cli, node, agent_program()).await;
-            load.goes_on().await;
+            switch_program(&mut cluster, &cli, node, agent_program()).await;
+            load.wait_for_progress().await;
         }
         assert_eq!(client.lock("held").await.unwrap().holders[0].token, token, "S1: the lock was held throughout");
         assert!(holder.is_live());
         let before = client.value("count").await.unwrap().unwrap();
-        load.goes_on().await;
+        load.wait_for_progress().await;
         let old = cli.stdout(&["value", "get", "count", "--revision", &before.modified_revision.to_string()]).await;
         assert_eq!(old.trim().as_bytes(), before.value, "the history has started by itself");
     }
@@ -136,14 +138,14 @@ async fn g1_each_previous_release_upgrades_with_tls_and_keeps_a_lock() {
 /// The upgrade procedure for agents of 0.1.0. `make check-upgrade FROM_COMMITS=b8a8264` runs this test with those
 /// agents.
 #[tokio::test(flavor = "multi_thread")]
-async fn all_agents_stop_and_start_as_this_release_with_their_data() {
-    let (previous, stage) = (Previous::latest(), Stage::default());
+async fn full_restart_upgrade_keeps_data() {
+    let (previous, fixture) = (PreviousRelease::latest(), ServiceFixture::default());
     let mut cluster = previous.plan(3).form_quorate().await;
     let client = client(&cluster);
     client.set_setting("voter_grace", "2m").await.unwrap();
-    let services = vec![stage.single("db")];
+    let services = vec![fixture.single("db")];
     client.apply_services(v1::ApplyServicesRequest { services, ..<_>::default() }).await.unwrap();
-    stage.wrote(1).await;
+    fixture.wait_for_lines(1).await;
     let (epoch, uid) = (cluster.quorum_all().await, cluster.quorum("n1").await.cluster_uid);
 
     cluster.agents().iter().for_each(quorate_tests::Agent::sigterm);

@@ -3,15 +3,15 @@
 use std::path::{Path, PathBuf};
 
 use quorate::{Client, ClientOptions};
-use quorate_tests::{Cli, Cluster, LIMIT, Plan, previous_programs, services::PATIENT};
+use quorate_tests::{Cli, Cluster, MAX_WAIT, Plan, previous_programs, services::LONG_TIMEOUTS};
 
 /// Arguments that restart agents without a confirmation prompt.
-pub const RUN: [&str; 4] = ["upgrade", "--run", "--yes", "--timeout=30s"];
+pub const UPGRADE_ARGS: [&str; 4] = ["upgrade", "--run", "--yes", "--timeout=30s"];
 
 /// The programs of a previous release.
-pub struct Previous(PathBuf);
+pub struct PreviousRelease(PathBuf);
 
-impl Previous {
+impl PreviousRelease {
     /// Returns all releases from which clusters upgrade.
     pub fn all() -> Vec<Self> {
         previous_programs().into_iter().map(|folder| Self(folder.canonicalize().unwrap())).collect()
@@ -33,7 +33,7 @@ impl Previous {
 
 /// Plans a cluster that runs `program`.
 pub fn plan_with(program: &Path, size: usize) -> Plan {
-    let mut plan = Plan::new(size).flags(&PATIENT);
+    let mut plan = Plan::new(size).flags(&LONG_TIMEOUTS);
     plan.specs().iter_mut().for_each(|spec| spec.install(program));
     plan
 }
@@ -49,7 +49,7 @@ pub fn cli(cluster: &Cluster) -> Cli {
 
 /// Returns a client of all agents, with long timeouts and many retries.
 pub fn client(cluster: &Cluster) -> Client {
-    Client::new(ClientOptions::new(endpoints(cluster)).call_timeout(LIMIT).rounds(100)).unwrap()
+    Client::new(ClientOptions::new(endpoints(cluster)).call_timeout(MAX_WAIT).rounds(100)).unwrap()
 }
 
 /// The file that the process of an agent runs.

@@ -1,25 +1,25 @@
 //! Tests that backups are complete and current, and that numbers never go back (D3, D4).
 
 use quorate::{Client, ClientOptions, Reason, v1};
-use quorate_tests::{Plan, services::PATIENT, wait_until};
+use quorate_tests::{Plan, services::LONG_TIMEOUTS, wait_until};
 
 use crate::support::*;
 
 #[tokio::test]
-async fn d3_cut_backup_changes_nothing_and_backup_of_an_empty_store_empties_it() {
+async fn d3_truncated_backup_is_refused_and_empty_backup_clears_values() {
     let cluster = start(plan(1)).await;
     let client = client(&cluster);
     let empty = client.backup().await.unwrap();
     put_all(&client, ["a", "b"], &vec![1; MIB / 2]).await;
-    let whole = client.backup().await.unwrap();
+    let complete = client.backup().await.unwrap();
     put_all(&client, ["c"], b"1").await;
-    for end in [whole.windows(7).position(|bytes| bytes == b"QRTVALS").unwrap(), whole.len() - 8] {
-        assert_eq!(client.restore(&whole[..end], None, false).await.unwrap_err().reason(), Some(&Reason::BadBackup));
-        assert_eq!(all(&client).await.len(), 3);
+    for end in [complete.windows(7).position(|bytes| bytes == b"QRTVALS").unwrap(), complete.len() - 8] {
+        assert_eq!(client.restore(&complete[..end], None, false).await.unwrap_err().reason(), Some(&Reason::BadBackup));
+        assert_eq!(read_all(&client).await.len(), 3);
     }
-    for (backup, count) in [(empty, 0), (whole, 2)] {
+    for (backup, count) in [(empty, 0), (complete, 2)] {
         client.restore(&backup, None, false).await.unwrap();
-        assert_eq!(all(&client).await.len(), count);
+        assert_eq!(read_all(&client).await.len(), count);
     }
 }
 
@@ -55,17 +55,17 @@ async fn d4_revision_from_before_a_restore_matches_no_other_content() {
 }
 
 #[tokio::test]
-async fn d3_backup_of_a_cut_off_voter_is_marked_and_d4_its_forced_cluster_skips_revisions() {
+async fn d3_d4_isolated_voter_marks_backup_stale_and_force_skips_revisions() {
     let mut cluster = start(plan(3)).await;
     let uid = cluster.quorum("n3").await.cluster_uid;
     put_all(&client(&cluster), ["a"], b"1").await;
     let early = cluster.agent("n3").client().backup().await.unwrap();
-    cluster.agent_mut("n3").kill_dash_nine();
+    cluster.agent_mut("n3").sigkill();
     cluster.quorum_all().await;
     let lost = put_all(&client(&cluster), ["a"], b"2").await;
-    ["n1", "n2"].iter().for_each(|name| cluster.agent_mut(name).kill_dash_nine());
+    ["n1", "n2"].iter().for_each(|name| cluster.agent_mut(name).sigkill());
     cluster.agent_mut("n3").restart();
-    cluster.minority("n3").await;
+    cluster.wait_for_minority("n3").await;
 
     let mut admin = v1::admin_service_client::AdminServiceClient::new(cluster.agent("n3").channel());
     assert_reason(admin.backup(v1::BackupRequest { require_quorum: true }).await, "STALE");
@@ -81,19 +81,19 @@ async fn d3_backup_of_a_cut_off_voter_is_marked_and_d4_its_forced_cluster_skips_
     cluster.quorum_all().await;
     let forced = put_all(survivor, ["a"], b"3").await;
     survivor.restore(&early, Some(&uid), false).await.unwrap();
-    assert_eq!(all(survivor).await["a"], b"1");
+    assert_eq!(read_all(survivor).await["a"], b"1");
     assert!(lost < forced && forced < put_all(survivor, ["a"], b"4").await);
 
     // A lost voter that has met the new cluster stays down, even when that cluster is gone, until an operator asks for
     // its data.
     cluster.agent_mut("n1").restart();
     assert_eq!(cluster.agent_mut("n1").exit().await.code(), Some(2));
-    cluster.agent_mut("n3").kill_dash_nine();
+    cluster.agent_mut("n3").sigkill();
     cluster.agent_mut("n1").restart();
     assert_eq!(cluster.agent_mut("n1").exit().await.code(), Some(2));
     std::fs::remove_file(cluster.agent("n1").spec().data.join("superseded")).unwrap();
     ["n1", "n2"].iter().for_each(|name| cluster.agent_mut(name).restart());
-    assert_eq!(all(&client(&cluster)).await["a"], b"2");
+    assert_eq!(read_all(&client(&cluster)).await["a"], b"2");
 }
 
 #[tokio::test]
@@ -111,8 +111,8 @@ async fn forced_minority_does_not_stop_agents_that_are_older_than_a_minute() {
         .await;
     majority.iter().for_each(|agent| agent.sigcont());
     for agent in majority {
-        agent.logged(&["has replaced"]).await;
-        assert_eq!(all(agent.client()).await["a"], b"1");
+        agent.wait_for_log(&["has replaced"]).await;
+        assert_eq!(read_all(agent.client()).await["a"], b"1");
         assert!(!agent.spec().data.join("superseded").exists());
     }
 }
@@ -122,7 +122,7 @@ async fn backup_and_forced_cluster_keep_the_changes_of_every_remaining_voter() {
     let mut cluster = start(plan(5)).await;
     let uid = cluster.quorum("n4").await.cluster_uid;
     wait_until("five voters", async || cluster.voters("n4").await.len() == 5).await;
-    cluster.agent_mut("n4").kill_dash_nine();
+    cluster.agent_mut("n4").sigkill();
     cluster.quorum_all().await;
     // A voter catches up before it makes a backup, and stores the commit of one change with the next.
     for path in ["early", "a"] {
@@ -130,12 +130,12 @@ async fn backup_and_forced_cluster_keep_the_changes_of_every_remaining_voter() {
         cluster.agent("n5").client().backup().await.unwrap();
     }
     // After its restart, n5 is no leader that could update n4.
-    ["n1", "n2", "n3", "n5"].iter().for_each(|name| cluster.agent_mut(name).kill_dash_nine());
+    ["n1", "n2", "n3", "n5"].iter().for_each(|name| cluster.agent_mut(name).sigkill());
     ["n4", "n5"].iter().for_each(|name| cluster.agent_mut(name).restart());
     let force = async |name, dry_run| cluster.agent(name).client().force_new_cluster(&uid, dry_run).await;
     for dry_run in [true, false] {
         let is_refused =
-            async || force("n4", dry_run).await.is_err_and(|why| why.to_string().contains("n5 has later changes"));
+            async || force("n4", dry_run).await.is_err_and(|error| error.to_string().contains("n5 has later changes"));
         wait_until("a refusal", is_refused).await;
     }
     for names in [["n4", "n5"], ["n5", "n4"]] {
@@ -145,13 +145,13 @@ async fn backup_and_forced_cluster_keep_the_changes_of_every_remaining_voter() {
     }
     wait_until("a forced cluster", async || force("n5", false).await.is_ok()).await;
     cluster.quorum_all().await;
-    assert_eq!(all(cluster.agent("n4").client()).await["a"], b"1");
+    assert_eq!(read_all(cluster.agent("n4").client()).await["a"], b"1");
 }
 
 #[tokio::test]
-async fn backup_and_values_are_current_while_only_the_sessions_wait_for_a_lost_voter() {
+async fn backup_and_values_are_current_while_sessions_wait_for_voter() {
     let mut cluster = start(plan(3).flags(&["--voter-grace=1h"])).await;
-    ["n1", "n2"].iter().for_each(|name| cluster.agent_mut(name).kill_dash_nine());
+    ["n1", "n2"].iter().for_each(|name| cluster.agent_mut(name).sigkill());
     cluster.agent_mut("n2").restart();
     let client = cluster.agent("n3").client();
     let is_current = |file: Vec<u8>| !quorate_backup::verify(file.as_slice()).unwrap().stale;
@@ -160,7 +160,10 @@ async fn backup_and_values_are_current_while_only_the_sessions_wait_for_a_lost_v
     let list = async || {
         stub(&cluster, "n2").list_values(v1::ListValuesRequest { require_quorum: true, ..<_>::default() }).await
     };
-    wait_until("current values", async || list().await.is_ok_and(|it| !it.into_inner().header.unwrap().stale)).await;
+    wait_until("current values", async || {
+        list().await.is_ok_and(|response| !response.into_inner().header.unwrap().stale)
+    })
+    .await;
 }
 
 #[tokio::test]
@@ -168,7 +171,7 @@ async fn q1_two_forces_at_once_give_one_cluster() {
     let mut cluster = start(plan(5)).await;
     let old = cluster.quorum("n4").await.cluster_uid;
     wait_until("five voters", async || cluster.voters("n4").await.len() == 5).await;
-    ["n1", "n2", "n3"].iter().for_each(|name| cluster.agent_mut(name).kill_dash_nine());
+    ["n1", "n2", "n3"].iter().for_each(|name| cluster.agent_mut(name).sigkill());
     cluster.agree(&["n4", "n5"]).await;
     wait_until("one new cluster", async || {
         let forces = ["n4", "n5"].map(|name| cluster.agent(name).client().force_new_cluster(&old, false));
@@ -181,8 +184,8 @@ async fn q1_two_forces_at_once_give_one_cluster() {
 }
 
 #[tokio::test]
-async fn backup_passes_over_an_endpoint_that_does_not_vote() {
-    let mut plan = Plan::new(2).flags(&["--bootstrap-expect=1"]).flags(&PATIENT);
+async fn backup_skips_non_voter_endpoint() {
+    let mut plan = Plan::new(2).flags(&["--bootstrap-expect=1"]).flags(&LONG_TIMEOUTS);
     plan.specs()[1].flags.push("--vote=never".into());
     let cluster = start(plan).await;
     put_all(&client(&cluster), ["a"], b"1").await;
@@ -204,42 +207,42 @@ async fn failed_job_stays_due_when_a_restore_renumbers_its_claim() {
 }
 
 #[tokio::test]
-async fn forced_cluster_that_a_disk_delays_takes_no_data_from_returned_voters() {
+async fn delayed_forced_cluster_takes_no_data_from_returned_voters() {
     let mut plan = plan(3);
-    let disk = quorate_tests::BrokenDisk::under(&mut plan.specs()[2]);
+    let disk = quorate_tests::BrokenDisk::attach(&mut plan.specs()[2]);
     let mut cluster = start(plan).await;
     let uid = cluster.quorum("n3").await.cluster_uid;
-    ["n1", "n2"].iter().for_each(|name| cluster.agent_mut(name).kill_dash_nine());
-    cluster.minority("n3").await;
+    ["n1", "n2"].iter().for_each(|name| cluster.agent_mut(name).sigkill());
+    cluster.wait_for_minority("n3").await;
     wait_until("a dry run", async || cluster.agent("n3").client().force_new_cluster("", true).await.is_ok()).await;
-    disk.break_down();
+    disk.fail_syncs();
     let mut quorum = v1::quorum_service_client::QuorumServiceClient::new(cluster.agent("n3").channel());
     let forced =
         quorum.force_new_cluster(v1::ForceNewClusterRequest { cluster_uid: uid.clone(), dry_run: false }).await;
     // A write of the log may find the disk broken first. The call is then refused.
-    let is_pending = !forced.as_ref().is_err_and(|why| why.code() == tonic::Code::FailedPrecondition);
+    let is_pending = !forced.as_ref().is_err_and(|error| error.code() == tonic::Code::FailedPrecondition);
     ["n1", "n2"].iter().for_each(|name| cluster.agent_mut(name).restart());
     let returned = cluster.agent("n1").client();
     wait_until("a write", async || returned.put_value("later", "1").await.is_ok()).await;
-    disk.mend();
+    disk.repair();
     wait_until("the late cluster", async || !is_pending || cluster.quorum("n3").await.cluster_uid != uid).await;
-    cluster.agent_mut("n3").kill_dash_nine();
+    cluster.agent_mut("n3").sigkill();
     for name in ["n1", "n2"] {
-        cluster.agent_mut(name).kill_dash_nine();
+        cluster.agent_mut(name).sigkill();
         let _ = std::fs::remove_file(cluster.agent(name).spec().data.join("superseded"));
         cluster.agent_mut(name).restart();
     }
-    assert_eq!(all(&client(&cluster)).await["later"], b"1");
+    assert_eq!(read_all(&client(&cluster)).await["later"], b"1");
     assert!(forced.unwrap_err().message().contains("disk"));
 }
 
 #[tokio::test]
-async fn d4_epoch_stays_near_the_clock_when_restores_and_a_force_follow_each_other() {
+async fn d4_epoch_stays_near_clock_after_restores_and_force() {
     let mut cluster = start(plan(3)).await;
     let (client, uid) = (cluster.agent("n1").client().clone(), cluster.quorum("n1").await.cluster_uid);
     let backup = client.backup().await.unwrap();
     client.restore(&backup, None, false).await.unwrap();
-    ["n2", "n3"].iter().for_each(|name| cluster.agent_mut(name).kill_dash_nine());
+    ["n2", "n3"].iter().for_each(|name| cluster.agent_mut(name).sigkill());
     wait_until("a forced cluster", async || client.force_new_cluster(&uid, false).await.is_ok()).await;
     cluster.quorum_of(&["n1"]).await;
     client.restore(&backup, Some(&uid), false).await.unwrap();
@@ -251,22 +254,22 @@ async fn d4_epoch_stays_near_the_clock_when_restores_and_a_force_follow_each_oth
 async fn status_is_clean_only_when_a_forced_cluster_has_copied_its_data() {
     let mut cluster = start(plan(3)).await;
     let uid = cluster.quorum("n3").await.cluster_uid;
-    ["n1", "n2"].iter().for_each(|name| cluster.agent_mut(name).kill_dash_nine());
+    ["n1", "n2"].iter().for_each(|name| cluster.agent_mut(name).sigkill());
     let survivor = cluster.agent("n3").client().clone();
     wait_until("a forced cluster", async || survivor.force_new_cluster(&uid, false).await.is_ok()).await;
     put_all(&survivor, ["a"], b"1").await;
     let seed = survivor.agent().await.unwrap().agent.unwrap().peer_advertise_addresses[0].address.clone();
     for name in ["n1", "n2"] {
         std::fs::remove_dir_all(&cluster.agent(name).spec().data).unwrap();
-        cluster.agent_mut(name).seek(&seed);
+        cluster.agent_mut(name).add_seed(&seed);
         cluster.agent_mut(name).restart();
     }
     cluster.quorum_all().await;
     let cli = cluster.cli(&["n1", "n2", "n3"]);
     wait_until("a clean status", async || cli.run(&["status", "--check"]).await.code == 0).await;
-    cluster.agent_mut("n3").kill_dash_nine();
+    cluster.agent_mut("n3").sigkill();
     cluster.quorum_all().await;
-    assert_eq!(all(&client(&cluster)).await["a"], b"1");
+    assert_eq!(read_all(&client(&cluster)).await["a"], b"1");
 }
 
 #[tokio::test]

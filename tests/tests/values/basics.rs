@@ -11,7 +11,7 @@ use quorate::{
         value_edit::Edit, watch_values_response::Message,
     },
 };
-use quorate_tests::{Cluster, LIMIT, wait_for, wait_until};
+use quorate_tests::{Cluster, MAX_WAIT, wait_for, wait_until};
 
 use crate::support::{MIB, plan, start};
 
@@ -19,7 +19,7 @@ const ALL: [&str; 3] = ["n1", "n2", "n3"];
 
 /// Returns a client whose timeout lets busy disks write large values.
 async fn client(cluster: &Cluster, first: &str) -> Client {
-    Client::new(ClientOptions::new(cluster.endpoints(first)).call_timeout(LIMIT)).unwrap()
+    Client::new(ClientOptions::new(cluster.endpoints(first)).call_timeout(MAX_WAIT)).unwrap()
 }
 
 fn unchanged(path: &str, revision: u64) -> ValueCondition {
@@ -39,26 +39,29 @@ fn reason<T>(result: Result<T, Error>) -> Option<Reason> {
 }
 
 #[tokio::test]
-async fn values_survive_the_death_of_all_agents() {
+async fn values_survive_crash_of_all_agents() {
     let mut cluster = start(plan(3)).await;
-    let one = client(&cluster, "n1").await;
+    let n1 = client(&cluster, "n1").await;
     let large = vec![7; MIB];
-    let set = one.put_value("a/large", large.clone()).await.unwrap().modified_revision;
-    one.put_value("a/small", "1").await.unwrap();
-    let second = one.put_value("a/small", "2").await.unwrap().modified_revision;
-    assert_eq!(second, set + 2);
-    assert_eq!(reason(one.put_value("a/huge", vec![7; MIB + 1]).await), Some(Reason::BadRequest));
-    ALL.iter().for_each(|name| cluster.agent_mut(name).kill_dash_nine());
+    let first = n1.put_value("a/large", large.clone()).await.unwrap().modified_revision;
+    n1.put_value("a/small", "1").await.unwrap();
+    let second = n1.put_value("a/small", "2").await.unwrap().modified_revision;
+    assert_eq!(second, first + 2);
+    assert_eq!(reason(n1.put_value("a/huge", vec![7; MIB + 1]).await), Some(Reason::BadRequest));
+    ALL.iter().for_each(|name| cluster.agent_mut(name).sigkill());
     ALL.iter().for_each(|name| cluster.agent_mut(name).restart());
     cluster.quorum_all().await;
-    let two = client(&cluster, "n2").await;
-    assert_eq!(read(&two, "a/large").await, Some(large));
-    let small = two.value("a/small").await.unwrap().unwrap();
-    assert_eq!((small.value.as_slice(), small.created_revision, small.modified_revision), (&b"2"[..], set + 1, second));
-    assert_eq!(two.value_paths("a/").await.unwrap().values.len(), 2);
-    assert!(two.delete_value("a/small").await.unwrap().deleted);
-    assert!(!two.delete_value("a/small").await.unwrap().deleted);
-    assert_eq!(read(&two, "a/small").await, None);
+    let n2 = client(&cluster, "n2").await;
+    assert_eq!(read(&n2, "a/large").await, Some(large));
+    let small = n2.value("a/small").await.unwrap().unwrap();
+    assert_eq!(
+        (small.value.as_slice(), small.created_revision, small.modified_revision),
+        (&b"2"[..], first + 1, second)
+    );
+    assert_eq!(n2.value_paths("a/").await.unwrap().values.len(), 2);
+    assert!(n2.delete_value("a/small").await.unwrap().deleted);
+    assert!(!n2.delete_value("a/small").await.unwrap().deleted);
+    assert_eq!(read(&n2, "a/small").await, None);
 }
 
 #[tokio::test]
@@ -68,20 +71,20 @@ async fn several_values_change_together_or_not_at_all() {
     let change = async |conditions, edits| {
         client.change_values(ChangeValuesRequest { conditions, edits, ..<_>::default() }).await
     };
-    let made = change(vec![unchanged("a", 0)], vec![put("a", b"1"), put("b", b"1")]).await.unwrap();
-    assert_eq!(made.changed, 2);
+    let response = change(vec![unchanged("a", 0)], vec![put("a", b"1"), put("b", b"1")]).await.unwrap();
+    assert_eq!(response.changed, 2);
     let late = change(vec![unchanged("a", 0)], vec![put("b", b"2")]).await;
     assert_eq!(reason(late), Some(Reason::ValueChanged));
     assert_eq!(read(&client, "b").await.unwrap(), b"1");
     let both = vec![ValueEdit { path: "a".into(), edit: Some(Edit::Delete(true)) }, put("b", b"3")];
-    change(vec![unchanged("a", made.revision), unchanged("b", made.revision)], both).await.unwrap();
+    change(vec![unchanged("a", response.revision), unchanged("b", response.revision)], both).await.unwrap();
     assert_eq!((read(&client, "a").await, read(&client, "b").await), (None, Some(b"3".to_vec())));
     let twice = change(vec![], vec![put("a", b"1"), put("a", b"2")]).await;
     assert_eq!(reason(twice), Some(Reason::BadRequest));
 }
 
 #[tokio::test]
-async fn s1_a_writer_that_was_paused_and_lost_its_lock_changes_nothing() {
+async fn s1_paused_writer_that_lost_its_lock_changes_nothing() {
     let cluster = start(plan(3)).await;
     let cli = cluster.cli(&ALL);
     // The writer is a separate process, which is suspended while it holds the lock.
@@ -100,48 +103,48 @@ async fn s1_a_writer_that_was_paused_and_lost_its_lock_changes_nothing() {
 }
 
 #[tokio::test]
-async fn e1_a_watch_of_values_goes_on_at_another_agent_without_a_gap() {
+async fn e1_value_watch_resumes_at_another_agent_without_gap() {
     let mut cluster = start(plan(3)).await;
     let writer = client(&cluster, "n1").await;
     writer.put_value("w/0", "0").await.unwrap();
     writer.put_value("other", "0").await.unwrap();
     let mut watch = client(&cluster, "n3").await.watch_values(ValueWatchOptions::new("w/")).unwrap();
-    let (mut seen, mut numbers) = (vec![], 1..=60_u32);
-    while seen.len() <= 60 {
+    let (mut received, mut numbers) = (vec![], 1..=60_u32);
+    while received.len() <= 60 {
         if let Some(number) = numbers.next() {
             writer.put_value(&format!("w/{}", number % 7), number.to_string()).await.unwrap();
             if number == 20 {
-                cluster.agent_mut("n3").kill_dash_nine();
+                cluster.agent_mut("n3").sigkill();
             }
         }
         match watch.next().await.unwrap().unwrap().message.unwrap() {
             Message::Snapshot(snapshot) => {
                 assert_eq!(snapshot.reason(), SnapshotReason::Start);
-                seen.extend(snapshot.values.into_iter().map(|value| value.value));
+                received.extend(snapshot.values.into_iter().map(|value| value.value));
             }
-            Message::Put(value) => seen.push(value.value),
+            Message::Put(value) => received.push(value.value),
             Message::Deleted(deleted) => panic!("{deleted:?}"),
             Message::Bookmark(_) => {}
         }
     }
     let all: Vec<_> = (0..=60_u32).map(|number| number.to_string().into_bytes()).collect();
-    assert_eq!(seen, all);
+    assert_eq!(received, all);
 }
 
 /// The log no longer reaches back far enough, so the node gets a copy of the values themselves.
 #[tokio::test]
 async fn a_node_with_an_empty_disk_gets_all_values() {
     let mut cluster = start(plan(3)).await;
-    let one = client(&cluster, "n1").await;
+    let n1 = client(&cluster, "n1").await;
     for number in 0..100_u8 {
-        one.put_value(&format!("large/{number}"), vec![number; MIB]).await.unwrap();
+        n1.put_value(&format!("large/{number}"), vec![number; MIB]).await.unwrap();
     }
-    cluster.agent_mut("n3").kill_dash_nine();
+    cluster.agent_mut("n3").sigkill();
     std::fs::remove_dir_all(cluster.agent("n3").spec().data.clone()).unwrap();
     cluster.agent_mut("n3").restart();
     cluster.quorum_all().await;
     let file = cluster.agent("n3").spec().data.clone().join("values.redb");
-    wait_for("the node to have a copy", 2 * LIMIT, async || match file.metadata() {
+    wait_for("the node to have a copy", 2 * MAX_WAIT, async || match file.metadata() {
         Ok(file) if file.len() > 100 * MIB as u64 => Ok(()),
         other => Err(format!("{:?}", other.map(|file| file.len()))),
     })
@@ -151,16 +154,16 @@ async fn a_node_with_an_empty_disk_gets_all_values() {
     })
     .await;
     // Without n1, the new n3 is needed for quorum, and must have all values.
-    cluster.agent_mut("n1").kill_dash_nine();
-    let three = client(&cluster, "n3").await;
-    wait_until("the two go on", async || three.put_value("after", "1").await.is_ok()).await;
+    cluster.agent_mut("n1").sigkill();
+    let n3 = client(&cluster, "n3").await;
+    wait_until("the two go on", async || n3.put_value("after", "1").await.is_ok()).await;
     for number in [0, 50, 99_u8] {
-        assert_eq!(read(&three, &format!("large/{number}")).await, Some(vec![number; MIB]));
+        assert_eq!(read(&n3, &format!("large/{number}")).await, Some(vec![number; MIB]));
     }
 }
 
 #[tokio::test]
-async fn a_job_of_three_machines_runs_once_in_a_period() {
+async fn once_job_runs_once_per_period() {
     let cluster = start(plan(3)).await;
     let cli = cluster.cli(&ALL);
     let folder = tempfile::tempdir().unwrap();
@@ -186,29 +189,29 @@ async fn a_job_of_three_machines_runs_once_in_a_period() {
 }
 
 #[tokio::test]
-async fn a_backup_has_all_values_and_brings_them_back() {
+async fn backup_contains_and_restores_all_values() {
     let cluster = start(plan(3)).await;
-    let one = client(&cluster, "n1").await;
+    let n1 = client(&cluster, "n1").await;
     for number in 0..5_u8 {
-        one.put_value(&format!("v/{number}"), vec![number; MIB / 2]).await.unwrap();
+        n1.put_value(&format!("v/{number}"), vec![number; MIB / 2]).await.unwrap();
     }
     let (cli, folder) = (cluster.cli(&["n2"]), tempfile::tempdir().unwrap());
     let file = folder.path().join("q.backup");
     let file = file.to_str().unwrap();
     wait_until("n2 has them, too", async || {
         cli.run(&["backup", file, "--force"]).await;
-        std::fs::metadata(file).is_ok_and(|found| found.len() > 5 * MIB as u64 / 2)
+        std::fs::metadata(file).is_ok_and(|metadata| metadata.len() > 5 * MIB as u64 / 2)
     })
     .await;
-    one.delete_value("v/1").await.unwrap();
-    one.put_value("v/2", "other").await.unwrap();
-    one.put_value("new", "new").await.unwrap();
-    let seen = cli.json(&["restore", file, "--dry-run"]).await;
-    assert_eq!((&seen["value_count"], &seen["restored"]), (&5.into(), &false.into()));
-    assert_eq!(read(&one, "new").await.unwrap(), b"new");
+    n1.delete_value("v/1").await.unwrap();
+    n1.put_value("v/2", "other").await.unwrap();
+    n1.put_value("new", "new").await.unwrap();
+    let dry_run = cli.json(&["restore", file, "--dry-run"]).await;
+    assert_eq!((&dry_run["value_count"], &dry_run["restored"]), (&5.into(), &false.into()));
+    assert_eq!(read(&n1, "new").await.unwrap(), b"new");
     cli.stdout(&["restore", file, "--yes"]).await;
-    assert_eq!(read(&one, "new").await, None);
-    let all = one.values("").await.unwrap().values;
+    assert_eq!(read(&n1, "new").await, None);
+    let all = n1.values("").await.unwrap().values;
     let numbers: Vec<_> = all.iter().map(|value| (value.value[0], value.value.len())).collect();
     assert_eq!(numbers, (0..5).map(|number| (number, MIB / 2)).collect::<Vec<_>>());
 
@@ -218,16 +221,16 @@ async fn a_backup_has_all_values_and_brings_them_back() {
     std::fs::write(file, &damaged).unwrap();
     let refused = cli.run(&["restore", file, "--yes"]).await;
     assert!(refused.code == 2 && refused.stderr.contains("BAD_BACKUP"), "{refused:?}");
-    assert_eq!(one.values("").await.unwrap().values.len(), 5);
+    assert_eq!(n1.values("").await.unwrap().values.len(), 5);
 }
 
 /// A value of empty lines resembles very many fields of a protobuf message.
 #[tokio::test]
-async fn what_values_look_like_does_not_matter_to_the_links() {
+async fn values_that_resemble_protobuf_do_not_break_links() {
     let cluster = start(plan(3)).await;
-    let (lines, two) = (vec![b'\n'; MIB], client(&cluster, "n2").await);
-    two.put_value("lines", lines.clone()).await.unwrap();
-    let session = two.open_session(SessionOptions::new()).await.unwrap();
+    let (lines, n2) = (vec![b'\n'; MIB], client(&cluster, "n2").await);
+    n2.put_value("lines", lines.clone()).await.unwrap();
+    let session = n2.open_session(SessionOptions::new()).await.unwrap();
     let bind = |number: usize| session.bind(Box::leak(format!("lines/{number}").into_boxed_str()), vec![b'\n'; 65_536]);
     let bound = join_all((0..12).map(bind)).await;
     assert!(bound.into_iter().all(|bound| bound.is_ok()));

@@ -4,7 +4,7 @@
 use std::{collections::BTreeMap, fs, os::unix::fs::FileExt, path::Path};
 
 use quorate::v1;
-use quorate_tests::{Cluster, LIMIT, seeded, wait_for, wait_until};
+use quorate_tests::{Cluster, MAX_WAIT, seeded, wait_for, wait_until};
 
 use crate::support::*;
 
@@ -12,8 +12,8 @@ const FILES: [&str; 5] = ["values.redb", "database.redb", "database.journal", "d
 
 #[derive(Clone, Copy, Debug)]
 enum Damage {
-    Change,
-    Cut,
+    FlipBits,
+    Truncate,
     OldCopy,
 }
 
@@ -23,11 +23,11 @@ fn content(round: usize) -> Vec<u8> {
 }
 
 fn change_bits(file: &Path, needle: &[u8], rng: &mut fastrand::Rng) {
-    let (bytes, open) = (fs::read(file).unwrap(), fs::File::options().write(true).open(file).unwrap());
-    let found: Vec<_> =
-        (0..bytes.len()).filter(|at| bytes[*at] == needle[0] && bytes[*at..].starts_with(needle)).collect();
-    for at in if found.is_empty() { vec![rng.usize(..bytes.len().min(320))] } else { found } {
-        open.write_all_at(&[bytes[at] ^ (1 << rng.u8(..8))], at as u64).unwrap();
+    let (bytes, handle) = (fs::read(file).unwrap(), fs::File::options().write(true).open(file).unwrap());
+    let offsets: Vec<_> =
+        (0..bytes.len()).filter(|offset| bytes[*offset] == needle[0] && bytes[*offset..].starts_with(needle)).collect();
+    for offset in if offsets.is_empty() { vec![rng.usize(..bytes.len().min(320))] } else { offsets } {
+        handle.write_all_at(&[bytes[offset] ^ (1 << rng.u8(..8))], offset as u64).unwrap();
     }
 }
 
@@ -39,24 +39,26 @@ async fn damage_each(damage: Damage) {
         let node = ["n1", "n2", "n3"][round % 3];
         let file = cluster.agent(node).spec().data.join(name);
         let old = fs::read(&file).unwrap();
-        let paths: Vec<_> = (0..100).map(|at| format!("key/{at}/{}", rng.u8(..3))).collect();
+        let paths: Vec<_> = (0..100).map(|index| format!("key/{index}/{}", rng.u8(..3))).collect();
         state.extend(paths.iter().map(|path| (path.clone(), content(round))));
         states.insert(put_all(&client(&cluster), paths, &content(round)).await, state.clone());
-        catches_up(&cluster, node, &states).await;
+        wait_for_catch_up(&cluster, node, &states).await;
         // An orderly stop moves everything from the journal to the other files.
         if name.ends_with("redb") {
             stop(&mut cluster, node).await;
         } else {
-            cluster.agent_mut(node).kill_dash_nine();
+            cluster.agent_mut(node).sigkill();
         }
         let earlier_log = cluster.agent(node).log();
         match damage {
-            Damage::Change => change_bits(&file, &content(round), &mut rng),
-            Damage::Cut => fs::write(&file, &fs::read(&file).unwrap()[..rng.usize(..old.len().min(4096) / 2)]).unwrap(),
+            Damage::FlipBits => change_bits(&file, &content(round), &mut rng),
+            Damage::Truncate => {
+                fs::write(&file, &fs::read(&file).unwrap()[..rng.usize(..old.len().min(4096) / 2)]).unwrap()
+            }
             Damage::OldCopy => fs::write(&file, old).unwrap(),
         }
         cluster.agent_mut(node).restart();
-        catches_up(&cluster, node, &states).await;
+        wait_for_catch_up(&cluster, node, &states).await;
         let log = cluster.agent(node).log().replacen(&earlier_log, "", 1);
         // The log repairs old values, and nothing depends on the watermark alone.
         let is_harmless =
@@ -66,17 +68,17 @@ async fn damage_each(damage: Damage) {
     }
 }
 
-async fn catches_up(cluster: &Cluster, node: &str, states: &BTreeMap<u64, BTreeMap<String, Vec<u8>>>) {
-    wait_for(format!("{node} to vote and to have all values"), LIMIT, async || {
+async fn wait_for_catch_up(cluster: &Cluster, node: &str, states: &BTreeMap<u64, BTreeMap<String, Vec<u8>>>) {
+    wait_for(format!("{node} to vote and to have all values"), MAX_WAIT, async || {
         let status = cluster.cli(&[node]).run(&["status", "--check"]).await;
         let has_rejoined = status.stdout.contains("joined again");
-        if let Some(folder) = set_aside(&cluster.agent(node).spec().data).filter(|_| has_rejoined) {
+        if let Some(folder) = set_aside_folder(&cluster.agent(node).spec().data).filter(|_| has_rejoined) {
             fs::remove_dir_all(folder).unwrap();
         }
         let is_healthy = status.code == 0;
         let request =
             v1::ListValuesRequest { page_size: 1000, consistency: v1::Consistency::Local.into(), ..<_>::default() };
-        let list = stub(cluster, node).list_values(request).await.map_err(|why| why.to_string())?.into_inner();
+        let list = stub(cluster, node).list_values(request).await.map_err(|error| error.to_string())?.into_inner();
         let revision = list.header.unwrap().revision;
         let values = list.values.into_iter().map(|value| (value.path, value.value));
         assert!(values.eq(states[&revision].clone()), "at {revision}");
@@ -88,17 +90,17 @@ async fn catches_up(cluster: &Cluster, node: &str, states: &BTreeMap<u64, BTreeM
 }
 
 #[tokio::test]
-async fn d2_changed_files_are_named_and_repaired() {
-    damage_each(Damage::Change).await;
+async fn d2_changed_files_are_reported_and_repaired() {
+    damage_each(Damage::FlipBits).await;
 }
 
 #[tokio::test]
-async fn d2_cut_files_are_named_and_repaired() {
-    damage_each(Damage::Cut).await;
+async fn d2_truncated_files_are_reported_and_repaired() {
+    damage_each(Damage::Truncate).await;
 }
 
 #[tokio::test]
-async fn d2_old_files_are_named_and_repaired() {
+async fn d2_old_files_are_reported_and_repaired() {
     damage_each(Damage::OldCopy).await;
 }
 
@@ -107,7 +109,7 @@ async fn d2_damage_under_a_running_agent_is_repaired_without_an_operator() {
     let cluster = start(plan(3).flags(&["--cache-mib=1"])).await;
     let (client, value) = (client(&cluster), [content(0), vec![0; MIB / 2]].concat());
     put_each(&client, 0..6, &value).await;
-    let expected = all(&client).await;
+    let expected = read_all(&client).await;
     let read = async || {
         for path in expected.keys() {
             let request = v1::GetValueRequest { path: path.clone(), revision: 6, ..<_>::default() };
@@ -117,11 +119,11 @@ async fn d2_damage_under_a_running_agent_is_repaired_without_an_operator() {
     };
     cluster.agent("n2").client().backup().await.unwrap();
     change_bits(&cluster.agent("n2").spec().data.join(FILES[0]), &content(0), &mut seeded("damage").1);
-    wait_for("correct values", LIMIT, read).await;
+    wait_for("correct values", MAX_WAIT, read).await;
     // The log repairs pages that were not synced yet. For older pages, the node joins as a new one.
-    cluster.agent("n2").logged(&["resolved", "values.redb is damaged"]).await;
+    cluster.agent("n2").wait_for_log(&["resolved", "values.redb is damaged"]).await;
     cluster.quorum_all().await;
-    wait_for("correct values", LIMIT, read).await;
+    wait_for("correct values", MAX_WAIT, read).await;
 }
 
 #[tokio::test]
@@ -134,33 +136,33 @@ async fn d2_only_voter_whose_log_is_behind_its_values_confirms_no_write() {
     stop(&mut cluster, "n1").await;
     old.into_iter().for_each(|(bytes, file)| fs::write(file, bytes).unwrap());
     cluster.agent_mut("n1").restart();
-    cluster.agent("n1").logged(&["database.redb is damaged", "which this node has applied"]).await;
+    cluster.agent("n1").wait_for_log(&["database.redb is damaged", "which this node has applied"]).await;
     assert!(stub(&cluster, "n1").put_value(put("a", "3")).await.is_err());
 }
 
 #[tokio::test]
-async fn d2_file_deleted_or_replaced_under_a_running_agent_is_reported_and_can_be_backed_up() {
+async fn d2_deleted_or_replaced_file_is_reported_and_backup_works() {
     let cluster = start(plan(1)).await;
     put_all(&client(&cluster), ["a"], b"1").await;
     fs::remove_file(cluster.agent("n1").spec().data.join("values.redb")).unwrap();
     let [journal, copy] = ["database.journal", "copy"].map(|name| cluster.agent("n1").spec().data.join(name));
     fs::copy(&journal, &copy).unwrap();
     fs::rename(copy, journal).unwrap();
-    cluster.agent("n1").logged(&["values.redb was deleted"]).await;
-    cluster.agent("n1").logged(&["database.journal was replaced"]).await;
+    cluster.agent("n1").wait_for_log(&["values.redb was deleted"]).await;
+    cluster.agent("n1").wait_for_log(&["database.journal was replaced"]).await;
     let backup = client(&cluster).backup().await.unwrap();
     assert_eq!(quorate_backup::verify(backup.as_slice()).unwrap().value_count, Some(1));
 }
 
 #[tokio::test]
-async fn d2_journal_that_cannot_be_verified_is_named() {
+async fn d2_unverifiable_journal_is_reported() {
     let mut cluster = start(plan(1)).await;
     put_all(&client(&cluster), ["a"], b"1").await;
-    cluster.agent_mut("n1").kill_dash_nine();
+    cluster.agent_mut("n1").sigkill();
     fs::remove_file(cluster.agent("n1").spec().data.join("database.watermark")).unwrap();
     cluster.agent_mut("n1").restart();
-    cluster.agent("n1").logged(&["database.watermark is missing", "database.journal"]).await;
-    assert_eq!(all(&client(&cluster)).await["a"], b"1");
+    cluster.agent("n1").wait_for_log(&["database.watermark is missing", "database.journal"]).await;
+    assert_eq!(read_all(&client(&cluster)).await["a"], b"1");
 }
 
 #[tokio::test]
@@ -182,42 +184,42 @@ async fn d2_old_file_under_a_running_agent_is_repaired_without_an_operator() {
 async fn d2_only_voter_reports_its_damage_again_after_a_restart() {
     let mut cluster = start(plan(1)).await;
     put_all(&client(&cluster), ["a"], b"1").await;
-    cluster.agent_mut("n1").kill_dash_nine();
+    cluster.agent_mut("n1").sigkill();
     fs::write(cluster.agent("n1").spec().data.join("values.redb"), "").unwrap();
     for _ in 0..2 {
         cluster.agent_mut("n1").restart();
         let is_reported = async || cluster.cli(&["n1"]).run(&["status"]).await.stdout.contains("set-aside-");
         wait_until("a report", is_reported).await;
-        cluster.agent_mut("n1").kill_dash_nine();
+        cluster.agent_mut("n1").sigkill();
     }
 }
 
 #[tokio::test]
-async fn d2_values_cut_short_under_a_running_agent_are_reported_without_a_read() {
+async fn d2_truncated_values_are_reported_without_a_read() {
     let cluster = start(plan(3)).await;
     put_all(&client(&cluster), ["a"], &vec![7; MIB]).await;
     let file = fs::File::options().write(true).open(cluster.agent("n3").spec().data.join("values.redb")).unwrap();
     file.set_len(5000).unwrap();
-    cluster.agent("n3").logged(&["values.redb is damaged"]).await;
+    cluster.agent("n3").wait_for_log(&["values.redb is damaged"]).await;
 }
 
 #[tokio::test]
-async fn d2_missing_identity_is_named() {
+async fn d2_missing_identity_is_reported() {
     let mut cluster = start(plan(1)).await;
-    cluster.agent_mut("n1").kill_dash_nine();
+    cluster.agent_mut("n1").sigkill();
     fs::remove_file(cluster.agent("n1").spec().data.join("identity.quorate")).unwrap();
     cluster.agent_mut("n1").restart();
-    cluster.agent("n1").logged(&["identity.quorate was missing"]).await;
+    cluster.agent("n1").wait_for_log(&["identity.quorate was missing"]).await;
 }
 
 /// Returns the folder that an agent has set aside.
-fn set_aside(data: &Path) -> Option<std::path::PathBuf> {
+fn set_aside_folder(data: &Path) -> Option<std::path::PathBuf> {
     let mut paths = fs::read_dir(data).unwrap().map(|entry| entry.unwrap().path());
     paths.find(|path| path.to_string_lossy().contains("set-aside-"))
 }
 
 #[tokio::test]
-async fn d2_values_without_the_other_files_of_their_cluster_are_kept() {
+async fn d2_values_without_other_cluster_files_are_preserved() {
     for has_new_cluster in [false, true] {
         let mut cluster = start(plan(1)).await;
         put_all(&client(&cluster), ["a"], b"precious").await;
@@ -233,9 +235,9 @@ async fn d2_values_without_the_other_files_of_their_cluster_are_kept() {
         }
         fs::write(data.join("values.redb"), values).unwrap();
         cluster.agent_mut("n1").restart();
-        cluster.agent("n1").logged(&["WARN", "set-aside-"]).await;
-        let kept = fs::read(set_aside(&data).unwrap().join("values.redb")).unwrap();
-        assert!(kept.windows(8).any(|bytes| bytes == b"precious"));
+        cluster.agent("n1").wait_for_log(&["WARN", "set-aside-"]).await;
+        let preserved = fs::read(set_aside_folder(&data).unwrap().join("values.redb")).unwrap();
+        assert!(preserved.windows(8).any(|bytes| bytes == b"precious"));
         cluster.agree(&["n1"]).await;
         assert!(has_new_cluster || cluster.quorum("n1").await.cluster_uid == uid, "an empty cluster has formed");
     }
@@ -244,38 +246,38 @@ async fn d2_values_without_the_other_files_of_their_cluster_are_kept() {
 #[tokio::test]
 async fn d2_repaired_damage_is_reported_until_the_old_files_are_deleted() {
     let mut cluster = start(plan(3)).await;
-    cluster.agent_mut("n3").kill_dash_nine();
+    cluster.agent_mut("n3").sigkill();
     let data = cluster.agent("n3").spec().data.clone();
     fs::write(data.join("database.redb"), "damage").unwrap();
     cluster.agent_mut("n3").restart();
     let status = async || cluster.cli(&["n3"]).run(&["status"]).await.stdout;
     wait_until("a report", async || status().await.contains("joined again")).await;
-    fs::remove_dir_all(set_aside(&data).unwrap()).unwrap();
+    fs::remove_dir_all(set_aside_folder(&data).unwrap()).unwrap();
     wait_until("its end", async || !status().await.contains("set-aside")).await;
 }
 
 /// Damages n2 while only n1 and n2 have a write. n2 and n3 must not go on without it. `damage` gets the data folder and a copy of it from
 /// before the last start, and n2 must log `report`.
-async fn write_of_a_bare_majority_survives(report: &str, damage: impl FnOnce(&Path, &Path)) {
+async fn check_majority_write_survives(report: &str, damage: impl FnOnce(&Path, &Path)) {
     let mut cluster = start(plan(3)).await;
     put_all(&client(&cluster), ["a"], b"old").await;
     let (data, old) = (cluster.agent("n2").spec().data.clone(), tempfile::tempdir().unwrap());
-    cluster.agent_mut("n2").kill_dash_nine();
+    cluster.agent_mut("n2").sigkill();
     copy_files(&FILES, &data, old.path());
     cluster.agent_mut("n2").restart();
     cluster.quorum_all().await;
     stop(&mut cluster, "n3").await;
     cluster.quorum_of(&["n1", "n2"]).await;
     put_all(cluster.agent("n1").client(), ["a"], b"new").await;
-    cluster.agent_mut("n1").kill_dash_nine();
-    cluster.agent_mut("n2").kill_dash_nine();
+    cluster.agent_mut("n1").sigkill();
+    cluster.agent_mut("n2").sigkill();
     damage(&data, old.path());
     cluster.agent_mut("n2").restart();
     cluster.agent_mut("n3").restart();
-    cluster.agent("n2").logged(&[report]).await;
+    cluster.agent("n2").wait_for_log(&[report]).await;
     cluster.agent_mut("n1").restart();
     cluster.quorum_all().await;
-    assert_eq!(all(&client(&cluster)).await["a"], b"new");
+    assert_eq!(read_all(&client(&cluster)).await["a"], b"new");
 }
 
 fn copy_files(names: &[&str], from: &Path, to: &Path) {
@@ -287,17 +289,17 @@ fn copy_files(names: &[&str], from: &Path, to: &Path) {
 #[tokio::test]
 async fn d2_empty_journal_and_watermark_lose_no_write() {
     let empty = |data: &Path, _: &Path| FILES[2..4].iter().for_each(|name| fs::write(data.join(name), "").unwrap());
-    write_of_a_bare_majority_survives("its journal was cut short", empty).await;
+    check_majority_write_survives("its journal was cut short", empty).await;
 }
 
 #[tokio::test]
 async fn d2_old_copy_of_all_database_files_loses_no_write() {
-    write_of_a_bare_majority_survives("older than the identity", |data, old| copy_files(&FILES[..4], old, data)).await;
+    check_majority_write_survives("older than the identity", |data, old| copy_files(&FILES[..4], old, data)).await;
 }
 
 #[tokio::test]
 async fn d2_old_folder_is_refused_by_a_peer_that_has_restarted() {
-    write_of_a_bare_majority_survives("is an old copy", |data, old| copy_files(&FILES, old, data)).await;
+    check_majority_write_survives("is an old copy", |data, old| copy_files(&FILES, old, data)).await;
 }
 
 #[tokio::test]
@@ -305,10 +307,10 @@ async fn d2_journal_cut_under_a_running_agent_is_reported_and_loses_no_write() {
     let mut cluster = start(plan(1)).await;
     put_all(&client(&cluster), ["a"], b"1").await;
     fs::write(cluster.agent("n1").spec().data.join("database.journal"), "").unwrap();
-    cluster.agent("n1").logged(&["database.journal was cut short"]).await;
+    cluster.agent("n1").wait_for_log(&["database.journal was cut short"]).await;
     put_all(&client(&cluster), ["b"], b"2").await;
-    cluster.agent_mut("n1").kill_dash_nine();
+    cluster.agent_mut("n1").sigkill();
     cluster.agent_mut("n1").restart();
     cluster.quorum_all().await;
-    assert_eq!(all(&client(&cluster)).await.len(), 2);
+    assert_eq!(read_all(&client(&cluster)).await.len(), 2);
 }

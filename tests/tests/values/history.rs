@@ -1,7 +1,7 @@
 //! Tests of lists at one revision, ranges, and watches that feed a cache, with plain stubs (C4, D7).
 
 use quorate::v1::{self, watch_values_response::Message};
-use quorate_tests::{Plan, services::PATIENT};
+use quorate_tests::{Plan, services::LONG_TIMEOUTS};
 
 use crate::support::*;
 
@@ -10,15 +10,15 @@ fn watch(prefix: &str) -> v1::WatchValuesRequest {
 }
 
 #[tokio::test]
-async fn d7_list_and_watch_survive_a_bulk_deletion_at_a_voter_and_at_another_node() {
-    let mut plan = Plan::new(2).flags(&PATIENT);
+async fn d7_list_and_watch_survive_bulk_deletion_at_any_node() {
+    let mut plan = Plan::new(2).flags(&LONG_TIMEOUTS);
     plan.specs()[0].flags.push("--bootstrap-expect=1".into());
     plan.specs()[1].flags.push("--vote=never".into());
     let cluster = start(plan).await;
     for node in ["n1", "n2"] {
         let (mut stub, mut revision) = (stub(&cluster, node), 0);
         for block in 0..12 {
-            revision = put_all(&client(&cluster), (0..100).map(|at| format!("a/{block:02}{at:02}")), b"1").await;
+            revision = put_all(&client(&cluster), (0..100).map(|index| format!("a/{block:02}{index:02}")), b"1").await;
         }
         let mut stream = stub.watch_values(watch("a/")).await.unwrap().into_inner();
         let snapshot = next_batch(&mut stream).await;
@@ -74,16 +74,16 @@ async fn c4_filtered_watch_resumes_with_previous_values_after_all_agents_restart
 }
 
 #[tokio::test]
-async fn c4_agent_with_a_new_disk_sends_watches_and_local_reads_elsewhere() {
+async fn c4_agent_with_new_disk_refuses_watches_and_local_reads() {
     let mut cluster = start(plan(3)).await;
     let mut stream = stub(&cluster, "n1").watch_values(watch("")).await.unwrap().into_inner();
     let cursor = next_batch(&mut stream).await.pop().unwrap().cursor;
-    ["n1", "n2", "n3"].into_iter().for_each(|name| cluster.agent_mut(name).kill_dash_nine());
+    ["n1", "n2", "n3"].into_iter().for_each(|name| cluster.agent_mut(name).sigkill());
     std::fs::remove_dir_all(&cluster.agent("n3").spec().data).unwrap();
     cluster.agent_mut("n3").restart();
     let is_unformed = async || {
-        let counted = stub(&cluster, "n3").count_values(v1::CountValuesRequest::default()).await;
-        counted.is_err_and(|status| status.message().contains("never formed"))
+        let result = stub(&cluster, "n3").count_values(v1::CountValuesRequest::default()).await;
+        result.is_err_and(|status| status.message().contains("never formed"))
     };
     quorate_tests::wait_until("the end of the search for a cluster", is_unformed).await;
     let local = v1::GetValueRequest { path: "a".into(), consistency: v1::Consistency::Local.into(), ..<_>::default() };

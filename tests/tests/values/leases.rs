@@ -13,12 +13,12 @@ async fn d6_leases_survive_a_restart_and_a_restore_and_never_end_early() {
     let grant = v1::GrantLeaseRequest { ttl: seconds(3660), ..<_>::default() };
     let lease_id = stub(&cluster, "n1").grant_lease(grant).await.unwrap().into_inner().lease.unwrap().id;
     stub(&cluster, "n2").put_value(v1::PutValueRequest { lease_id, ..put("long", "1") }).await.unwrap();
-    let (backup, begun) = (client(&cluster).backup().await.unwrap(), Instant::now());
+    let (backup, started) = (client(&cluster).backup().await.unwrap(), Instant::now());
     stub(&cluster, "n3").put_value(v1::PutValueRequest { ttl: seconds(4), ..put("short", "1") }).await.unwrap();
     restart_all(&mut cluster, true).await;
     let (client, mut stub) = (client(&cluster), stub(&cluster, "n2"));
-    wait_until("the short lease to expire", async || all(&client).await.keys().eq(["long"])).await;
-    assert!(begun.elapsed() >= Duration::from_secs(4));
+    wait_until("the short lease to expire", async || read_all(&client).await.keys().eq(["long"])).await;
+    assert!(started.elapsed() >= Duration::from_secs(4));
 
     client.restore(&backup, None, false).await.unwrap();
     let renewed = stub.renew_lease(v1::RenewLeaseRequest { lease_id }).await.unwrap().into_inner();
@@ -30,10 +30,10 @@ async fn d6_leases_survive_a_restart_and_a_restore_and_never_end_early() {
 }
 
 #[tokio::test]
-async fn d6_time_in_which_the_leader_serves_nothing_does_not_count() {
+async fn d6_leader_pause_does_not_use_up_lease() {
     let cluster = start(plan(1)).await;
     let (mut stub, agent, pause) = (stub(&cluster, "n1"), cluster.agent("n1"), Duration::from_secs(3));
-    let (grant, begun) = (v1::GrantLeaseRequest { ttl: seconds(3600), ..<_>::default() }, Instant::now());
+    let (grant, started) = (v1::GrantLeaseRequest { ttl: seconds(3600), ..<_>::default() }, Instant::now());
     let lease_id = stub.grant_lease(grant).await.unwrap().into_inner().lease.unwrap().id;
     stub.renew_lease(v1::RenewLeaseRequest { lease_id }).await.unwrap();
     agent.sigstop();
@@ -42,5 +42,5 @@ async fn d6_time_in_which_the_leader_serves_nothing_does_not_count() {
     agent.sigcont();
     let remaining = client(&cluster).lease(lease_id).await.unwrap().lease.unwrap().remaining.unwrap();
     let used = Duration::from_secs(3600) - Duration::try_from(remaining).unwrap();
-    assert!(used + pause < begun.elapsed() + Duration::from_secs(1), "{used:?} of {:?}", begun.elapsed());
+    assert!(used + pause < started.elapsed() + Duration::from_secs(1), "{used:?} of {:?}", started.elapsed());
 }

@@ -1,15 +1,15 @@
 //! Tests that a retry gets the response of the first attempt (C2).
 
 use quorate::{SessionOptions, v1};
-use quorate_tests::LIMIT;
+use quorate_tests::MAX_WAIT;
 
 use crate::support::*;
 
 #[tokio::test]
-async fn c2_retry_after_its_lock_is_gone_gets_the_first_response_in_both_formats() {
+async fn c2_retry_after_lock_release_gets_first_response_in_both_formats() {
     for flags in [&[][..], &["--disable-feature=value-history"]] {
         let cluster = start(plan(3).flags(flags)).await;
-        let session = client(&cluster).open_session(SessionOptions::new().ttl(LIMIT)).await.unwrap();
+        let session = client(&cluster).open_session(SessionOptions::new().ttl(MAX_WAIT)).await.unwrap();
         let token = session.acquire(v1::LockClaim { path: "lock".into(), ..<_>::default() }).await.unwrap().token;
         let condition = token.map(v1::value_condition::Condition::HeldUnder);
         let conditions = vec![v1::ValueCondition { path: "lock".into(), condition }];
@@ -22,7 +22,7 @@ async fn c2_retry_after_its_lock_is_gone_gets_the_first_response_in_both_formats
         }
         let late = v1::PutValueRequest { request_id: "two".into(), request_age: seconds(61), ..put("b", "1") };
         assert_reason(stub(&cluster, "n2").put_value(late).await, "REQUEST_FORGOTTEN");
-        assert_eq!(all(&client(&cluster)).await.len(), 1);
+        assert_eq!(read_all(&client(&cluster)).await.len(), 1);
     }
 }
 
@@ -39,18 +39,18 @@ async fn c1_duplicate_of_a_failed_request_fails_after_a_restart_too() {
 }
 
 #[tokio::test]
-async fn c1_first_read_after_the_loss_of_a_majority_shows_the_outcome_of_a_write() {
+async fn c1_first_read_after_majority_loss_shows_write_outcome() {
     let mut cluster = start(quorate_tests::Plan::new(3).quorate()).await;
     put_all(&client(&cluster), ["other"], b"1").await;
-    let leader = cluster.holder().await;
+    let leader = cluster.primary().await;
     let others: Vec<_> = cluster.others(&leader).into_iter().map(str::to_owned).collect();
     others.iter().for_each(|name| cluster.agent(name).sigstop());
     let result = cluster.agent(&leader).client().put_value("paid", "1").await;
-    others.iter().for_each(|name| cluster.agent_mut(name).kill_dash_nine());
+    others.iter().for_each(|name| cluster.agent_mut(name).sigkill());
     cluster.agent_mut(&others[0]).restart();
     let client = cluster.agent(&leader).client();
-    let was_made = all(client).await.contains_key("paid");
-    quorate_tests::wait_for("a write", LIMIT, async || client.put_value("other", "2").await).await;
-    assert_eq!(all(client).await.contains_key("paid"), was_made);
-    assert!(!was_made || result.as_ref().err().is_none_or(quorate::Error::outcome_unknown), "{result:?}");
+    let was_applied = read_all(client).await.contains_key("paid");
+    quorate_tests::wait_for("a write", MAX_WAIT, async || client.put_value("other", "2").await).await;
+    assert_eq!(read_all(client).await.contains_key("paid"), was_applied);
+    assert!(!was_applied || result.as_ref().err().is_none_or(quorate::Error::outcome_unknown), "{result:?}");
 }

@@ -3,7 +3,7 @@
 use std::{fs, os::unix::fs::MetadataExt};
 
 use quorate::v1;
-use quorate_tests::{Agent, LIMIT, wait_for, wait_until};
+use quorate_tests::{Agent, MAX_WAIT, wait_for, wait_until};
 
 use crate::support::*;
 
@@ -18,7 +18,7 @@ fn memory_mib(agent: &Agent) -> u64 {
     status.split("RssAnon:").nth(1).unwrap().split_whitespace().next().unwrap().parse::<u64>().unwrap() / 1024
 }
 
-fn under(prefix: &str) -> v1::DeleteValuesRequest {
+fn delete_prefix(prefix: &str) -> v1::DeleteValuesRequest {
     v1::DeleteValuesRequest { prefix: prefix.into(), ..<_>::default() }
 }
 
@@ -35,9 +35,11 @@ async fn d5_values_fit_their_bounds_and_their_space_returns() {
     }
     assert!(disk_mib(agent) <= 2 * 100 + 64, "{} MiB", disk_mib(agent));
     let mut stub = stub(&cluster, "n1");
-    stub.delete_values(under("big/")).await.unwrap();
-    wait_for("the space to return", LIMIT, async || Some(disk_mib(agent)).filter(|mib| *mib > 64).map_or(Ok(()), Err))
-        .await;
+    stub.delete_values(delete_prefix("big/")).await.unwrap();
+    wait_for("the space to return", MAX_WAIT, async || {
+        Some(disk_mib(agent)).filter(|mib| *mib > 64).map_or(Ok(()), Err)
+    })
+    .await;
     let read = v1::GetValueRequest { path: "big/1".into(), revision: 200, ..<_>::default() };
     assert_reason(stub.get_value(read).await, "REVISION_COMPACTED");
 }
@@ -56,11 +58,11 @@ async fn d5_space_of_a_restore_returns_after_its_agent_has_died() {
     let file = cluster.agent("n1").spec().data.join("values.redb");
     let mib = || fs::metadata(&file).unwrap().blocks() / 2048;
     tokio::select! {
-        ended = &mut restore => panic!("{ended:?}"),
+        result = &mut restore => panic!("{result:?}"),
         () = wait_until("staged values", async || mib() > 60) => {}
     }
     restart_all(&mut cluster, true).await;
-    let limit = LIMIT + std::time::Duration::from_secs(90);
+    let limit = MAX_WAIT + std::time::Duration::from_secs(90);
     wait_for("the space", limit, async || if mib() < 20 { Ok(()) } else { Err(mib()) }).await;
 }
 
@@ -72,7 +74,7 @@ mod as_root {
     /// Starts `size` voters, the last of them on a small disk. Bound in this order, the disk outlives the cluster.
     async fn start_with_disk(size: usize, capacity: &str) -> (SmallDisk, Cluster) {
         let mut plan = plan(size);
-        let disk = SmallDisk::under(&mut plan.specs()[size - 1], capacity);
+        let disk = SmallDisk::attach(&mut plan.specs()[size - 1], capacity);
         (disk, start(plan).await)
     }
 
@@ -89,31 +91,32 @@ mod as_root {
                 break;
             }
         }
-        cluster.agent("n1").logged(&["nearly full"]).await;
+        cluster.agent("n1").wait_for_log(&["nearly full"]).await;
         assert!(!is_first().await.unwrap(), "a condition that fails needs no space");
         // That failure is final (C2).
         let absent = Some(v1::value_condition::Condition::ModifiedRevision(0));
         let conditions = vec![v1::ValueCondition { path: "job".into(), condition: absent }];
         let create = v1::PutValueRequest { conditions, request_id: "create".into(), ..put("job", "") };
         assert_reason(stub(&cluster, "n1").put_value(create.clone()).await, "VALUE_CHANGED");
-        stub(&cluster, "n1").delete_values(under("job")).await.unwrap();
+        stub(&cluster, "n1").delete_values(delete_prefix("job")).await.unwrap();
         assert_reason(stub(&cluster, "n1").put_value(create).await, "VALUE_CHANGED");
         // Another program takes the rest.
         disk.fill();
-        assert_eq!(wait_for("a read", LIMIT, async || client.value("big/1").await).await.unwrap().value, value);
-        wait_for("a deletion", LIMIT, async || stub(&cluster, "n1").delete_values(under("big/")).await).await;
-        wait_for("a write", LIMIT, async || client.put_value("small", "1").await).await;
+        assert_eq!(wait_for("a read", MAX_WAIT, async || client.value("big/1").await).await.unwrap().value, value);
+        wait_for("a deletion", MAX_WAIT, async || stub(&cluster, "n1").delete_values(delete_prefix("big/")).await)
+            .await;
+        wait_for("a write", MAX_WAIT, async || client.put_value("small", "1").await).await;
     }
 
     #[tokio::test]
     async fn d5_disk_that_fills_while_no_value_changes_is_reported() {
         let (disk, cluster) = start_with_disk(1, "100m").await;
         disk.fill();
-        cluster.agent("n1").logged(&["nearly full"]).await;
+        cluster.agent("n1").wait_for_log(&["nearly full"]).await;
     }
 
     #[tokio::test]
-    async fn d2_start_on_a_full_disk_waits_and_sets_nothing_aside() {
+    async fn d2_start_on_full_disk_waits_and_moves_no_file_aside() {
         let (disk, mut cluster) = start_with_disk(1, "100m").await;
         put_each(&client(&cluster), ["a", "b", "c"], &vec![7; MIB]).await;
         stop(&mut cluster, "n1").await;
@@ -126,9 +129,9 @@ mod as_root {
         fs::remove_file(disk.folder().join("room")).unwrap();
         cluster.agent_mut("n1").spec_mut().flags.push("--cache-mib=1".into());
         cluster.agent_mut("n1").restart();
-        cluster.agent("n1").logged(&["cannot apply", "starts as soon as it can"]).await;
+        cluster.agent("n1").wait_for_log(&["cannot apply", "starts as soon as it can"]).await;
         disk.free();
-        assert_eq!(all(&client(&cluster)).await.len(), 3);
+        assert_eq!(read_all(&client(&cluster)).await.len(), 3);
     }
 
     #[tokio::test]
@@ -148,7 +151,7 @@ mod as_root {
     #[tokio::test]
     async fn d2_voter_without_room_for_its_copy_is_reported() {
         let (_disk, mut cluster) = start_with_disk(3, "50m").await;
-        cluster.agent_mut("n3").kill_dash_nine();
+        cluster.agent_mut("n3").sigkill();
         cluster.quorum_all().await;
         put_each(&client(&cluster), 0..50, &vec![7; MIB]).await;
         cluster.agent_mut("n3").restart();
@@ -161,7 +164,7 @@ mod as_root {
     #[tokio::test]
     async fn d5_voter_does_not_fill_its_disk_with_the_changes_that_it_missed() {
         let (disk, mut cluster) = start_with_disk(3, "140m").await;
-        cluster.agent_mut("n3").kill_dash_nine();
+        cluster.agent_mut("n3").sigkill();
         cluster.quorum_all().await;
         // The log keeps these, so the voter gets no snapshot.
         put_each(&client(&cluster), ["a", "b", "c"], &vec![7; MIB]).await;
@@ -170,7 +173,7 @@ mod as_root {
         disk.fill();
         fs::remove_file(&room).unwrap();
         cluster.agent_mut("n3").restart();
-        cluster.agent("n3").logged(&["no room for the missed changes"]).await;
+        cluster.agent("n3").wait_for_log(&["no room for the missed changes"]).await;
         fs::write(&room, vec![1; 10 * MIB]).unwrap();
         disk.free();
         wait_for_copy(&cluster, "n3", 3).await;
@@ -179,19 +182,19 @@ mod as_root {
     #[tokio::test]
     async fn d5_log_stays_small_while_a_voter_is_away() {
         let mut cluster = start(plan(3)).await;
-        cluster.agent_mut("n3").kill_dash_nine();
+        cluster.agent_mut("n3").sigkill();
         cluster.quorum_all().await;
         put_each(&client(&cluster), ["a"; 50], &vec![7; MIB]).await;
-        let file = cluster.agent(&cluster.holder().await).spec().data.join("database.redb");
+        let file = cluster.agent(&cluster.primary().await).spec().data.join("database.redb");
         let mib = || fs::metadata(&file).unwrap().blocks() / 2048;
-        wait_for("a small log", LIMIT, async || if mib() < 45 { Ok(()) } else { Err(mib()) }).await;
+        wait_for("a small log", MAX_WAIT, async || if mib() < 45 { Ok(()) } else { Err(mib()) }).await;
     }
 
     #[tokio::test]
     async fn d5_values_do_not_overrun_the_smallest_disk() {
         let (_disk, mut cluster) = start_with_disk(3, "130m").await;
         // After a restart, this voter does not lead.
-        cluster.agent_mut("n3").kill_dash_nine();
+        cluster.agent_mut("n3").sigkill();
         cluster.quorum_all().await;
         cluster.agent_mut("n3").restart();
         cluster.quorum_all().await;
@@ -203,13 +206,16 @@ mod as_root {
                 break;
             }
             let read = v1::GetValueRequest { path, consistency: v1::Consistency::Local.into(), ..<_>::default() };
-            let has_it = async || {
-                stub(&cluster, "n3").get_value(read.clone()).await.is_ok_and(|it| it.get_ref().value.is_some())
+            let has_value = async || {
+                stub(&cluster, "n3")
+                    .get_value(read.clone())
+                    .await
+                    .is_ok_and(|response| response.get_ref().value.is_some())
             };
-            wait_until("the value at the small voter", has_it).await;
+            wait_until("the value at the small voter", has_value).await;
         }
-        stub(&cluster, "n1").delete_values(under("big/")).await.unwrap();
-        wait_for("a write", LIMIT, async || client.put_value("a", "1").await).await;
+        stub(&cluster, "n1").delete_values(delete_prefix("big/")).await.unwrap();
+        wait_for("a write", MAX_WAIT, async || client.put_value("a", "1").await).await;
         let is_healthy = async || cluster.cli(&["n3"]).run(&["status", "--check"]).await.code == 0;
         wait_until("the space to return", is_healthy).await;
     }
@@ -217,28 +223,28 @@ mod as_root {
     #[tokio::test]
     async fn d5_last_voter_on_a_full_disk_forces_no_cluster() {
         let (disk, mut cluster) = start_with_disk(3, "100m").await;
-        ["n1", "n2"].iter().for_each(|name| cluster.agent_mut(name).kill_dash_nine());
-        cluster.minority("n3").await;
+        ["n1", "n2"].iter().for_each(|name| cluster.agent_mut(name).sigkill());
+        cluster.wait_for_minority("n3").await;
         let _ = fs::remove_file(disk.folder().join("reserve"));
         let dry_run = async || cluster.agent("n3").client().force_new_cluster("", true).await;
         disk.fill();
         wait_until("a refusal", async || dry_run().await.is_err_and(|error| error.to_string().contains("disk"))).await;
         disk.free();
-        wait_for("a dry run", LIMIT, dry_run).await;
+        wait_for("a dry run", MAX_WAIT, dry_run).await;
     }
 
     #[tokio::test]
     async fn d5_leader_with_space_refuses_values_while_the_other_voters_have_none() {
         let mut plan = plan(3);
         let disks: Vec<_> =
-            plan.specs().iter_mut().map(|spec| (spec.name.clone(), SmallDisk::under(spec, "100m"))).collect();
+            plan.specs().iter_mut().map(|spec| (spec.name.clone(), SmallDisk::attach(spec, "100m"))).collect();
         let cluster = start(plan).await;
-        let (client, leader) = (client(&cluster), cluster.holder().await);
+        let (client, leader) = (client(&cluster), cluster.primary().await);
         disks.iter().filter(|(name, _)| *name != leader).for_each(|(_, disk)| disk.fill());
         let is_refused =
-            async || client.put_value("a", "1").await.is_err_and(|why| why.to_string().contains("free disk space"));
+            async || client.put_value("a", "1").await.is_err_and(|error| error.to_string().contains("free disk space"));
         wait_until("a refusal", is_refused).await;
         disks.iter().filter(|(name, _)| *name != leader).for_each(|(_, disk)| disk.free());
-        wait_for("a write", LIMIT, async || client.put_value("a", "2").await).await;
+        wait_for("a write", MAX_WAIT, async || client.put_value("a", "2").await).await;
     }
 }

@@ -6,13 +6,13 @@ use quorate::{
     Client, ClientOptions,
     v1::{self, value_service_client::ValueServiceClient},
 };
-use quorate_tests::{Cluster, LIMIT, Plan, services::PATIENT, wait_for, wait_until};
+use quorate_tests::{Cluster, MAX_WAIT, Plan, services::LONG_TIMEOUTS, wait_for, wait_until};
 use tonic::{Status, Streaming, transport::Channel};
 
 pub const MIB: usize = 1024 * 1024;
 
 pub fn plan(size: usize) -> Plan {
-    Plan::new(size).quorate().flags(&PATIENT)
+    Plan::new(size).quorate().flags(&LONG_TIMEOUTS)
 }
 
 pub async fn start(plan: Plan) -> Cluster {
@@ -23,7 +23,7 @@ pub async fn start(plan: Plan) -> Cluster {
 
 /// Returns a client whose timeout lets busy disks write large values.
 pub fn client(cluster: &Cluster) -> Client {
-    Client::new(ClientOptions::new(cluster.endpoints("n1")).call_timeout(LIMIT)).unwrap()
+    Client::new(ClientOptions::new(cluster.endpoints("n1")).call_timeout(MAX_WAIT)).unwrap()
 }
 
 pub fn stub(cluster: &Cluster, node: &str) -> ValueServiceClient<Channel> {
@@ -59,8 +59,8 @@ pub async fn wait_for_copy(cluster: &Cluster, node: &str, count: u64) {
     wait_until(format!("{count} values at {node}"), has_all).await;
 }
 
-pub async fn all(client: &Client) -> BTreeMap<String, Vec<u8>> {
-    let list = wait_for("the values", LIMIT, async || client.values("").await).await;
+pub async fn read_all(client: &Client) -> BTreeMap<String, Vec<u8>> {
+    let list = wait_for("the values", MAX_WAIT, async || client.values("").await).await;
     list.values.into_iter().map(|value| (value.path, value.value)).collect()
 }
 
@@ -79,7 +79,7 @@ pub async fn stop(cluster: &mut Cluster, name: &str) {
 /// Kills all agents, and starts them again: with their data, or as a new cluster.
 pub async fn restart_all(cluster: &mut Cluster, keeps_data: bool) {
     let names: Vec<_> = cluster.agents().iter().map(|agent| agent.name().to_owned()).collect();
-    names.iter().for_each(|name| cluster.agent_mut(name).kill_dash_nine());
+    names.iter().for_each(|name| cluster.agent_mut(name).sigkill());
     for name in &names {
         if !keeps_data {
             std::fs::remove_dir_all(&cluster.agent(name).spec().data).unwrap();
@@ -87,7 +87,7 @@ pub async fn restart_all(cluster: &mut Cluster, keeps_data: bool) {
         cluster.agent_mut(name).restart();
     }
     cluster.quorum_all().await;
-    all(&client(cluster)).await;
+    read_all(&client(cluster)).await;
 }
 
 /// Reads messages up to the next cursor, after any idle bookmarks.
@@ -101,6 +101,6 @@ pub async fn next_batch(stream: &mut Streaming<v1::WatchValuesResponse>) -> Vec<
             }
         }
     };
-    tokio::time::timeout(LIMIT, read).await.unwrap();
+    tokio::time::timeout(MAX_WAIT, read).await.unwrap();
     batch
 }

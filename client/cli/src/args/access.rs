@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand};
 
-use crate::rules::Others;
+use crate::rules::OthersAccess;
 
 pub(super) const ACCESS_EXAMPLES: &str = "\
 Without a command, shows the mode, the accounts, the spaces and the keys.
@@ -159,7 +159,7 @@ pub enum SpaceAction {
         group: Option<String>,
         /// Access of other accounts
         #[arg(long, value_enum, default_value_t)]
-        others: Others,
+        others: OthersAccess,
     },
     /// Remove a space; its paths then belong to the space around it
     Remove {

@@ -297,7 +297,7 @@ pub struct EnterArgs {
     /// Wait for one participant at each member of the view, or at each member with all of these labels
     #[arg(
         long, value_name = "LABEL=VALUE", group = "parties", num_args = 0..=1, default_missing_value = "",
-        value_delimiter = ',', value_parser = label
+        value_delimiter = ',', value_parser = parse_label
     )]
     pub members: Option<Vec<Label>>,
     /// Join this group of sessions, and wait for all of them
@@ -335,7 +335,7 @@ pub struct EnterArgs {
 /// A label and its value; none for a flag without a value.
 pub type Label = Option<(String, String)>;
 
-fn label(text: &str) -> Result<Label, String> {
+fn parse_label(text: &str) -> Result<Label, String> {
     if text.is_empty() {
         return Ok(None);
     }

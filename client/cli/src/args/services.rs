@@ -151,26 +151,26 @@ pub enum ServiceAction {
     },
     /// Start services that were stopped
     #[command(after_help = "Examples:\n  quorate service start web\n  quorate service start web --wait")]
-    Start(NamedArgs),
+    Start(ServiceNamesArgs),
     /// Stop services until they are started again
     #[command(after_help = "Examples:\n  quorate service stop web\n  quorate service stop web db --wait")]
-    Stop(NamedArgs),
+    Stop(ServiceNamesArgs),
     /// Restart services, or single instances such as web/1, and forget their failures
     #[command(after_help = RESTART_EXAMPLES)]
     Restart {
         /// The services.
         #[command(flatten)]
-        args: NamedArgs,
+        args: ServiceNamesArgs,
         /// Restart only the instance on this node
         #[arg(long)]
         node: Option<String>,
     },
     /// Return a service to its previous definition; instances that still have it keep running
     #[command(after_help = "A second rollback undoes the first.\n\nExamples:\n  quorate service rollback web --wait")]
-    Rollback(NamedArgs),
+    Rollback(ServiceNamesArgs),
     /// Allow disabled services to run again
     #[command(after_help = "Examples:\n  quorate service enable web")]
-    Enable(NamedArgs),
+    Enable(ServiceNamesArgs),
     /// Keep a service from running until it is enabled
     #[command(after_help = "Examples:\n  quorate service disable web --reason 'eats all memory'")]
     Disable(DisableArgs),
@@ -184,7 +184,7 @@ pub enum ServiceAction {
 
 /// Whether to wait until all is recovered.
 #[derive(Debug, Clone, Copy, Default, Args)]
-pub struct FollowArgs {
+pub struct RecoveryWaitArgs {
     /// Wait until recovery is complete; with a value, for at most that time, as in --wait=30s
     #[arg(long, value_name = "DURATION", num_args = 0..=1, require_equals = true, value_parser = humantime::parse_duration)]
     pub wait: Option<Option<Duration>>,
@@ -207,7 +207,7 @@ pub struct ApplyArgs {
     pub yes: bool,
     /// Whether to wait.
     #[command(flatten)]
-    pub follow: FollowArgs,
+    pub follow: RecoveryWaitArgs,
 }
 
 /// Flags of `service show`.
@@ -239,13 +239,13 @@ pub struct LogsArgs {
 
 /// Flags of what is done to services by name.
 #[derive(Debug, Args)]
-pub struct NamedArgs {
+pub struct ServiceNamesArgs {
     /// Names of the services
     #[arg(required = true, value_name = "NAME")]
     pub names: Vec<String>,
     /// Whether to wait.
     #[command(flatten)]
-    pub follow: FollowArgs,
+    pub follow: RecoveryWaitArgs,
 }
 
 /// Flags of `service disable`.
@@ -258,7 +258,7 @@ pub struct DisableArgs {
     pub reason: String,
     /// Whether to wait.
     #[command(flatten)]
-    pub follow: FollowArgs,
+    pub follow: RecoveryWaitArgs,
 }
 
 /// Flags of `service move`.
@@ -271,7 +271,7 @@ pub struct MoveArgs {
     pub node: String,
     /// Whether to wait.
     #[command(flatten)]
-    pub follow: FollowArgs,
+    pub follow: RecoveryWaitArgs,
 }
 
 /// An instance of a service, as in "web/1".
@@ -309,7 +309,7 @@ pub struct RemoveArgs {
     pub yes: bool,
     /// Whether to wait.
     #[command(flatten)]
-    pub follow: FollowArgs,
+    pub follow: RecoveryWaitArgs,
 }
 
 /// Flags of `recovery`.
@@ -318,18 +318,18 @@ pub struct RemoveArgs {
 pub struct RecoveryArgs {
     /// Shows how it stands when nothing else is asked for.
     #[command(subcommand)]
-    pub question: Option<RecoveryQuestion>,
+    pub question: Option<RecoveryAction>,
     /// Show the status after each change, until Ctrl-C
     #[arg(short, long, conflicts_with = "wait")]
     pub watch: bool,
     /// Whether to wait.
     #[command(flatten)]
-    pub follow: FollowArgs,
+    pub follow: RecoveryWaitArgs,
 }
 
 /// A question about recovery.
 #[derive(Debug, Subcommand)]
-pub enum RecoveryQuestion {
+pub enum RecoveryAction {
     /// Predict which services would move or stop if nodes failed or were drained; changes nothing
     #[command(
         after_help = "Examples:\n  quorate recovery what-if --fail n1\n  quorate recovery what-if --fail n1,n2 --drain n3 -o json | jq .shifts"
@@ -359,7 +359,7 @@ pub struct DrainArgs {
     pub reason: String,
     /// Whether to wait.
     #[command(flatten)]
-    pub follow: FollowArgs,
+    pub follow: RecoveryWaitArgs,
 }
 
 /// The subcommands of `quorate maintenance`.
@@ -381,7 +381,7 @@ pub enum MaintenanceAction {
         scope: ScopeArgs,
         /// Whether to wait.
         #[command(flatten)]
-        follow: FollowArgs,
+        follow: RecoveryWaitArgs,
         /// Do not ask before a command with fencing starts, which may run already if you have started it by hand
         #[arg(short, long)]
         yes: bool,
@@ -409,9 +409,9 @@ pub struct ScopeArgs {
 
 impl ScopeArgs {
     /// Whether the scope includes an instance.
-    pub fn has(&self, instance: &ServiceInstance) -> bool {
-        let is_meant = |name: &str, of: &str| name.is_empty() || name == of;
-        is_meant(&self.node, &instance.node_name) && is_meant(&self.service, &instance.service)
+    pub fn includes(&self, instance: &ServiceInstance) -> bool {
+        let is_match = |filter: &str, actual: &str| filter.is_empty() || filter == actual;
+        is_match(&self.node, &instance.node_name) && is_match(&self.service, &instance.service)
     }
 }
 
@@ -422,7 +422,7 @@ pub struct UndrainArgs {
     pub node: String,
     /// Whether to wait.
     #[command(flatten)]
-    pub follow: FollowArgs,
+    pub follow: RecoveryWaitArgs,
 }
 
 #[cfg(test)]
@@ -439,7 +439,7 @@ mod tests {
     }
 
     #[test]
-    fn waiting_may_be_limited() {
+    fn wait_flag_takes_optional_timeout() {
         for (flags, expected) in
             [("", None), ("--wait", Some(None)), ("--wait=30s", Some(Some(Duration::from_secs(30))))]
         {
@@ -455,10 +455,10 @@ mod tests {
     }
 
     #[test]
-    fn an_instance_is_a_service_and_a_number() {
-        let named = |index| InstanceName { service: "web".to_owned(), index };
-        assert_eq!("web".parse(), Ok(named(None)));
-        assert_eq!("web/12".parse(), Ok(named(Some(12))));
+    fn instance_name_parses_service_and_index() {
+        let instance = |index| InstanceName { service: "web".to_owned(), index };
+        assert_eq!("web".parse(), Ok(instance(None)));
+        assert_eq!("web/12".parse(), Ok(instance(Some(12))));
         assert_eq!("web/one".parse::<InstanceName>().unwrap_err(), "\"one\" is not an instance number, as in web/1");
     }
 }

@@ -9,7 +9,7 @@ fn parse(line: &str) -> Result<Cli, clap::Error> {
 }
 
 #[test]
-fn the_definition_is_sound() {
+fn clap_definition_is_valid() {
     Cli::command().debug_assert();
 }
 
@@ -22,14 +22,14 @@ fn endpoints_may_be_repeated_or_listed_anywhere() {
 }
 
 #[test]
-fn values_are_checked() {
+fn flag_values_are_validated() {
     assert!(parse("quorate status --timeout 5parsecs").is_err());
     assert!(parse("quorate status -o xml").is_err());
     assert!(parse("quorate evict n3").is_err(), "a reason must be given");
     let cli = parse("quorate events --kind view,view_stable --timeout 250ms").unwrap();
     assert_eq!(cli.global.timeout, Some(Duration::from_millis(250)));
     let Command::Events(args) = cli.command else { panic!() };
-    assert_eq!(args.kinds, [Kind::View, Kind::ViewStable]);
+    assert_eq!(args.kinds, [EventKindArg::View, EventKindArg::ViewStable]);
 }
 
 #[test]

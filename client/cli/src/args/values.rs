@@ -133,7 +133,7 @@ pub enum LeaseAction {
     /// Grant a lease, and print its id
     Grant {
         /// Time to live: 1s to 365days
-        #[arg(value_parser = time_to_live)]
+        #[arg(value_parser = parse_ttl)]
         ttl: Duration,
     },
     /// Start the time to live of a lease again
@@ -290,7 +290,7 @@ pub struct PutArgs {
     #[arg(long)]
     pub if_absent: bool,
     /// Delete the value after this time: 1s to 365days
-    #[arg(long, value_name = "DURATION", value_parser = time_to_live, conflicts_with = "lease")]
+    #[arg(long, value_name = "DURATION", value_parser = parse_ttl, conflicts_with = "lease")]
     pub ttl: Option<Duration>,
     /// Delete the value when this lease ends
     #[arg(long, value_name = "ID", value_parser = value_parser!(u64).range(1..))]
@@ -307,7 +307,7 @@ pub struct ConditionArgs {
     #[arg(long)]
     pub fenced: bool,
     /// Only while this lock, election or name is held under this token; may be repeated
-    #[arg(long = "held", value_name = "NAME=EPOCH.COUNTER", value_parser = held)]
+    #[arg(long = "held", value_name = "NAME=EPOCH.COUNTER", value_parser = parse_held_condition)]
     pub held: Vec<v1::ValueCondition>,
 }
 
@@ -316,16 +316,16 @@ pub struct ConditionArgs {
 #[command(group(clap::ArgGroup::new("edits").required(true).multiple(true)))]
 pub struct TxnArgs {
     /// Set a value; may be repeated
-    #[arg(long, value_name = "PATH=VALUE", group = "edits", value_parser = pair)]
+    #[arg(long, value_name = "PATH=VALUE", group = "edits", value_parser = parse_pair)]
     pub put: Vec<(String, String)>,
     /// Set a value to the content of a file; may be repeated
-    #[arg(long, value_name = "PATH=FILE", group = "edits", value_parser = pair)]
+    #[arg(long, value_name = "PATH=FILE", group = "edits", value_parser = parse_pair)]
     pub put_file: Vec<(String, String)>,
     /// Delete a value; may be repeated
     #[arg(long, value_name = "PATH", group = "edits")]
     pub delete: Vec<String>,
     /// Only when this value was last changed at this revision; may be repeated
-    #[arg(long = "if", value_name = "PATH=REVISION", value_parser = unchanged)]
+    #[arg(long = "if", value_name = "PATH=REVISION", value_parser = parse_revision_condition)]
     pub unchanged: Vec<v1::ValueCondition>,
     /// Only when the value does not exist; may be repeated
     #[arg(long, value_name = "PATH")]
@@ -359,24 +359,24 @@ pub struct OnceArgs {
 }
 
 /// Splits `PATH=VALUE` at the first `=`: the value may contain others.
-fn pair(text: &str) -> Result<(String, String), String> {
+fn parse_pair(text: &str) -> Result<(String, String), String> {
     let (path, value) = text.split_once('=').ok_or_else(|| format!("{text:?} is not PATH=VALUE"))?;
     Ok((path.to_owned(), value.to_owned()))
 }
 
-fn unchanged(text: &str) -> Result<v1::ValueCondition, String> {
+fn parse_revision_condition(text: &str) -> Result<v1::ValueCondition, String> {
     let (path, revision) = text.rsplit_once('=').ok_or_else(|| format!("{text:?} is not PATH=REVISION"))?;
     let revision = revision.parse().map_err(|_| format!("{revision:?} is not a revision"))?;
     Ok(changed_at(path, revision))
 }
 
-fn held(text: &str) -> Result<v1::ValueCondition, String> {
+fn parse_held_condition(text: &str) -> Result<v1::ValueCondition, String> {
     let (path, token) = text.rsplit_once('=').ok_or_else(|| format!("{text:?} is not NAME=EPOCH.COUNTER"))?;
     held_under(path, token)
 }
 
-fn time_to_live(text: &str) -> Result<Duration, String> {
-    let ttl = humantime::parse_duration(text).map_err(|why| why.to_string())?;
+fn parse_ttl(text: &str) -> Result<Duration, String> {
+    let ttl = humantime::parse_duration(text).map_err(|error| error.to_string())?;
     let allowed = Duration::from_secs(1)..=Duration::from_secs(365 * 24 * 3600);
     if allowed.contains(&ttl) { Ok(ttl) } else { Err("allowed is 1s to 365days".to_owned()) }
 }

@@ -3,16 +3,16 @@
 use crate::app::App;
 use crate::args::NodeAction;
 use crate::failure::Failure;
-use crate::words::clean;
+use crate::formatting::escape;
 use crate::{json, text};
 
 pub async fn run(mut app: App, action: NodeAction) -> Result<(), Failure> {
     match action {
         NodeAction::Invite { node, ttl } => {
             crate::files::private_stdout()?;
-            let answer = app.client.invite_node(&node, ttl).await?;
+            let response = app.client.invite_node(&node, ttl).await?;
             // Standard output has only the invitation, so that it can be piped.
-            app.report(&json::Invited::new(&node, &answer), &clean(&answer.invitation))?;
+            app.report(&json::InviteOutput::new(&node, &response), &escape(&response.invitation))?;
             if !app.out.is_json() {
                 let ttl = humantime::format_duration(ttl);
                 eprintln!("This secret admits one machine within {ttl}. On {node}, run: quorated join INVITATION");
@@ -20,13 +20,13 @@ pub async fn run(mut app: App, action: NodeAction) -> Result<(), Failure> {
             Ok(())
         }
         NodeAction::Uninvite { node } => {
-            let answer = app.client.cancel_invitation(&node).await?;
-            let text = if answer.cancelled {
+            let response = app.client.cancel_invitation(&node).await?;
+            let text = if response.cancelled {
                 format!("the invitation of {node} is cancelled")
             } else {
                 format!("{node} has no open invitation")
             };
-            app.report(&json::Uninvited::new(&node, &answer), &text)
+            app.report(&json::UninviteOutput::new(&node, &response), &text)
         }
         NodeAction::Ca => {
             let certificate = app.client.admission().await?.authority_certificate;
@@ -37,8 +37,8 @@ pub async fn run(mut app: App, action: NodeAction) -> Result<(), Failure> {
             Ok(app.out.show(&serde_json::json!({ "certificate": certificate }), |_| certificate.clone())?)
         }
         NodeAction::Keys => {
-            let answer = app.client.admission().await?;
-            Ok(app.out.show(&json::NodeKeys::from(&answer), |paint| text::admission::keys(&answer, paint))?)
+            let response = app.client.admission().await?;
+            Ok(app.out.show(&json::NodeKeys::from(&response), |paint| text::admission::keys(&response, paint))?)
         }
     }
 }

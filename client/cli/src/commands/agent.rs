@@ -6,10 +6,10 @@ use crate::failure::Failure;
 use crate::{json, text};
 
 pub async fn run(mut app: App, args: AgentArgs) -> Result<(), Failure> {
-    let answer = app.client.agent().await?;
-    let agent = answer.agent.unwrap_or_default();
+    let response = app.client.agent().await?;
+    let agent = response.agent.unwrap_or_default();
     if args.config {
         return Ok(app.out.text(&text::agent::config(&agent))?);
     }
-    Ok(app.out.show(&json::Agent::new(answer.header.as_ref(), &agent), |paint| text::agent::agent(&agent, paint))?)
+    Ok(app.out.show(&json::Agent::new(response.header.as_ref(), &agent), |paint| text::agent::agent(&agent, paint))?)
 }

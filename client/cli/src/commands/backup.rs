@@ -17,31 +17,28 @@ use crate::output::Output;
 use crate::text::backup as text;
 
 /// Maximum number of attempts at a backup when the connection is lost.
-const MAX_STARTS: usize = 3;
+const MAX_ATTEMPTS: usize = 3;
 
 /// A backup that was written.
-struct Written {
+struct WrittenBackup {
     bytes: u64,
     /// The summary, if the backup is stale.
     stale: Option<Summary>,
 }
 
 pub async fn run(mut app: App, args: BackupArgs) -> Result<(), Failure> {
-    if files::is_standard(&args.file) {
-        return copy(app.client.read_backup().await?, &files::private_stdout()?, &app.out).await.map(drop);
+    if files::is_stdio(&args.file) {
+        return copy_chunks(app.client.read_backup().await?, &files::private_stdout()?, &app.out).await.map(drop);
     }
     let fill = async |file: &File| {
-        let written = fetch(&app.client, file, &app.out).await?;
-        written.stale.iter().try_for_each(|stale| check_replacement(&args.file, stale))?;
-        Ok(written)
+        let backup = download(&app.client, file, &app.out).await?;
+        backup.stale.iter().try_for_each(|stale| check_replacement(&args.file, stale))?;
+        Ok(backup)
     };
-    let written = files::create(&args.file, args.force, fill).await?;
-    let done = json::BackupFile {
-        file: args.file.display().to_string(),
-        bytes: written.bytes,
-        stale: written.stale.is_some(),
-    };
-    app.report(&done, &format!("{} bytes written to {}", done.bytes, done.file))
+    let backup = files::create(&args.file, args.force, fill).await?;
+    let report =
+        json::BackupFile { file: args.file.display().to_string(), bytes: backup.bytes, stale: backup.stale.is_some() };
+    app.report(&report, &format!("{} bytes written to {}", report.bytes, report.file))
 }
 
 /// Prevents a stale backup from replacing a backup that may have later changes.
@@ -59,58 +56,58 @@ fn check_replacement(path: &Path, stale: &Summary) -> Result<(), Failure> {
 
 /// Checks a file without an agent.
 pub fn verify(mut out: Output, path: &Path) -> Result<(), Failure> {
-    let file = files::open(path).map_err(|why| unusable(path, why))?;
-    let summary = quorate_backup::verify(file).map_err(|why| unusable(path, why))?;
+    let file = files::open(path).map_err(|error| unusable(path, error))?;
+    let summary = quorate_backup::verify(file).map_err(|error| unusable(path, error))?;
     if summary.stale {
-        out.warn("stale_backup", text::STALE);
+        out.warn("stale_backup", text::STALE_WARNING);
     }
     if summary.value_count.is_none() {
         out.warn("values_kept", text::NO_VALUES_WARNING);
     }
     let verified = json::VerifiedBackup::from(summary);
-    Ok(out.show(&verified, |_| text::verified(&verified))?)
+    Ok(out.show(&verified, |_| text::verify_result(&verified))?)
 }
 
-async fn fetch(client: &Client, mut file: &File, out: &Output) -> Result<Written, Failure> {
-    let mut starts = 1;
+async fn download(client: &Client, mut file: &File, out: &Output) -> Result<WrittenBackup, Failure> {
+    let mut attempts = 1;
     loop {
-        match copy(client.read_backup().await?, file, out).await {
-            Err(Failure::Call(Error::Unavailable { .. })) if starts < MAX_STARTS => {
-                starts += 1;
+        match copy_chunks(client.read_backup().await?, file, out).await {
+            Err(Failure::Call(Error::Unavailable { .. })) if attempts < MAX_ATTEMPTS => {
+                attempts += 1;
                 file.set_len(0)?;
                 file.rewind()?;
             }
-            written => return written,
+            result => return result,
         }
     }
 }
 
 /// Writes and checks chunks as they arrive.
-async fn copy(mut from: BackupReader, to: &File, out: &Output) -> Result<Written, Failure> {
+async fn copy_chunks(mut reader: BackupReader, file: &File, out: &Output) -> Result<WrittenBackup, Failure> {
     // A slow pipe must not keep the connection from answering the agent's pings.
-    let mut to = tokio::fs::File::from_std(to.try_clone()?);
+    let mut file = tokio::fs::File::from_std(file.try_clone()?);
     let mut decoder = Ok(Decoder::default());
-    while let Some(piece) = from.next().await? {
-        to.write_all(&piece).await?;
-        decoder = decoder.and_then(|decoder| check(decoder, &piece));
-        to.flush().await?;
+    while let Some(chunk) = reader.next().await? {
+        file.write_all(&chunk).await?;
+        decoder = decoder.and_then(|decoder| check_chunk(decoder, &chunk));
+        file.flush().await?;
     }
     let stale = match decoder.and_then(Decoder::finish) {
         Ok(summary) => summary.stale.then_some(summary),
-        Err(why @ FormatError::Newer { .. }) => {
-            out.warn("unverified", &format!("the backup was not verified: {why}"));
+        Err(error @ FormatError::Newer { .. }) => {
+            out.warn("unverified", &format!("the backup was not verified: {error}"));
             None
         }
-        Err(why) => return Err(Failure::BadBackup(why)),
+        Err(error) => return Err(Failure::BadBackup(error)),
     };
     if stale.is_some() {
-        out.warn("stale_backup", text::STALE);
+        out.warn("stale_backup", text::STALE_WARNING);
     }
-    Ok(Written { bytes: from.total_bytes(), stale })
+    Ok(WrittenBackup { bytes: reader.total_bytes(), stale })
 }
 
-fn check(mut decoder: Decoder, piece: &[u8]) -> Result<Decoder, FormatError> {
-    decoder.push(piece);
+fn check_chunk(mut decoder: Decoder, chunk: &[u8]) -> Result<Decoder, FormatError> {
+    decoder.push(chunk);
     while decoder.next_part()?.is_some() {}
     Ok(decoder)
 }

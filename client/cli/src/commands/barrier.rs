@@ -5,26 +5,26 @@ use quorate::{
     v1::{self, barrier_plan::Parties},
 };
 
-use super::held::{HeldSession, SESSION, with_session};
+use super::held_session::{HeldSession, SESSION_ID_VARIABLE, with_session};
 use crate::app::App;
 use crate::args::{BarrierAction, EnterArgs};
 use crate::failure::Failure;
-use crate::job::become_command;
-use crate::words::clean;
+use crate::formatting::escape;
+use crate::job::exec_command;
 use crate::{json, text};
 
 pub async fn run(mut app: App, action: BarrierAction) -> Result<(), Failure> {
     match action {
         BarrierAction::Enter(args) => enter(app, args).await,
         BarrierAction::List(args) => {
-            let answer = app.client.barriers(&args.prefix).await?;
-            app.note_filtered(answer.header.as_ref());
-            show(&mut app, answer.header.as_ref(), &answer.barriers)
+            let response = app.client.barriers(&args.prefix).await?;
+            app.note_filtered(response.header.as_ref());
+            show(&mut app, response.header.as_ref(), &response.barriers)
         }
         BarrierAction::Close { name } => close(app, &name).await,
         BarrierAction::Show { name } => {
-            let answer = app.client.barrier(&name).await?;
-            show(&mut app, answer.header.as_ref(), answer.barrier.as_slice())
+            let response = app.client.barrier(&name).await?;
+            show(&mut app, response.header.as_ref(), response.barrier.as_slice())
         }
     }
 }
@@ -35,14 +35,14 @@ fn show(app: &mut App, header: Option<&v1::ResponseHeader>, barriers: &[v1::Barr
 
 /// Closes an open barrier, so that later participants wait again.
 async fn close(mut app: App, path: &str) -> Result<(), Failure> {
-    let answer = app.client.barrier(path).await?;
-    if answer.barrier.is_some_and(|barrier| barrier.open) {
+    let response = app.client.barrier(path).await?;
+    if response.barrier.is_some_and(|barrier| barrier.open) {
         let session = app.client.open_session(SessionOptions::new().label("quorate barrier close")).await?;
         let closed = session.abort_barrier(path, "closed").await;
         session.close().await?;
         closed?;
     }
-    app.report(&json::Closed { path, open: false }, &format!("barrier '{}' is closed", clean(path)))
+    app.report(&json::ClosedBarrier { path, open: false }, &format!("barrier '{}' is closed", escape(path)))
 }
 
 /// Enters a barrier. With a double barrier, the session lasts while the command runs. Otherwise it ends before the
@@ -51,16 +51,20 @@ async fn enter(mut app: App, args: EnterArgs) -> Result<(), Failure> {
     let group = args.group.clone().unwrap_or_default();
     let mut env = Vec::new();
     with_session(app.client.clone(), &args.session, &group, args.wait.wait, async |held| {
-        env = pass(&mut app, held, &args).await?;
-        if args.double { stay(&app.client, held, &args, &env).await } else { Ok(()) }
+        env = await_participants(&mut app, held, &args).await?;
+        if args.double { run_and_leave(&app.client, held, &args, &env).await } else { Ok(()) }
     })
     .await?;
-    if args.double || args.command.is_empty() { Ok(()) } else { Err(become_command(&args.command, &env)) }
+    if args.double || args.command.is_empty() { Ok(()) } else { Err(exec_command(&args.command, &env)) }
 }
 
 /// Waits until all participants have arrived. Returns the environment variables for the command.
-async fn pass(app: &mut App, held: &mut HeldSession, args: &EnterArgs) -> Result<Vec<(&'static str, String)>, Failure> {
-    let what = what(args);
+async fn await_participants(
+    app: &mut App,
+    held: &mut HeldSession,
+    args: &EnterArgs,
+) -> Result<Vec<(&'static str, String)>, Failure> {
+    let subject = subject(args);
     let (session, client) = (held.session.clone(), app.client.clone());
     let request = v1::EnterBarrierRequest {
         path: args.name.clone(),
@@ -69,44 +73,45 @@ async fn pass(app: &mut App, held: &mut HeldSession, args: &EnterArgs) -> Result
         ..<_>::default()
     };
     let enter = session.enter_barrier_with(request);
-    let passed = held.wait_for(&what, missing(&client, &args.name), enter).await?;
+    let response = held.wait_for(&subject, describe_missing(&client, &args.name), enter).await?;
     if args.command.is_empty() {
-        let generation = Some(passed.generation);
-        let told = json::Held { generation, ..json::Held::new("passed", &args.name, &session) };
-        app.report_line(&told, &format!("{what} was passed, generation {}", passed.generation))?;
+        let generation = Some(response.generation);
+        let report = json::GrantOutput { generation, ..json::GrantOutput::new("passed", &args.name, &session) };
+        app.report_line(&report, &format!("{subject} was passed, generation {}", response.generation))?;
     }
     Ok(vec![
         ("QUORATE_BARRIER", args.name.clone()),
-        ("QUORATE_GENERATION", passed.generation.to_string()),
-        (SESSION, session.id().to_owned()),
+        ("QUORATE_GENERATION", response.generation.to_string()),
+        (SESSION_ID_VARIABLE, session.id().to_owned()),
     ])
 }
 
 /// Runs the command inside the barrier, then leaves together with the other participants, even if the command failed.
-async fn stay(
+async fn run_and_leave(
     client: &Client,
     held: &mut HeldSession,
     args: &EnterArgs,
     env: &[(&'static str, String)],
 ) -> Result<(), Failure> {
-    let ended = held.hold(&what(args), &args.command, env).await;
-    if matches!(ended, Err(Failure::Lost(_))) {
-        return ended;
+    let result = held.hold(&subject(args), &args.command, env).await;
+    if matches!(result, Err(Failure::Lost(_))) {
+        return result;
     }
     let session = held.session.clone();
     let leave = session.leave_barrier(&args.name);
-    held.wait_for(&format!("all participants to leave {}", what(args)), missing(client, &args.name), leave).await?;
-    ended
+    held.wait_for(&format!("all participants to leave {}", subject(args)), describe_missing(client, &args.name), leave)
+        .await?;
+    result
 }
 
 /// Describes the participants that have not arrived, or not left.
-async fn missing(client: &Client, path: &str) -> Option<String> {
+async fn describe_missing(client: &Client, path: &str) -> Option<String> {
     let barrier = client.barrier(path).await.ok()?.barrier?;
-    Some(format!("missing {}", text::coordination::missing(&barrier)))
+    Some(format!("missing {}", text::coordination::missing_participants(&barrier)))
 }
 
-fn what(args: &EnterArgs) -> String {
-    format!("barrier '{}'", clean(&args.name))
+fn subject(args: &EnterArgs) -> String {
+    format!("barrier '{}'", escape(&args.name))
 }
 
 fn plan(args: &EnterArgs) -> v1::BarrierPlan {

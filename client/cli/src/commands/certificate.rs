@@ -13,55 +13,56 @@ use crate::app::App;
 use crate::args::CertificateAction;
 use crate::failure::Failure;
 use crate::files::{self, unusable};
+use crate::formatting::{escape, rfc3339};
 use crate::json::access as json;
-use crate::words::{clean, time};
 
 const KEY_BEGIN: &str = "-----BEGIN PRIVATE KEY-----";
 
 pub async fn run(app: App, action: CertificateAction) -> Result<(), Failure> {
     match action {
         CertificateAction::Create { account, file, ttl, force } => {
-            let pair = KeyPair::generate().map_err(|why| unusable(&file, why))?;
-            let request = signing_request(&pair, &file)?;
+            let key_pair = KeyPair::generate().map_err(|error| unusable(&file, error))?;
+            let request = signing_request(&key_pair, &file)?;
             let issue = async |mut output: &std::fs::File| {
-                let answer = app.client.create_certificate(&account, &request, ttl).await?;
-                output.write_all((pair.serialize_pem() + &answer.certificate).as_bytes())?;
-                Ok(answer.key)
+                let response = app.client.create_certificate(&account, &request, ttl).await?;
+                output.write_all((key_pair.serialize_pem() + &response.certificate).as_bytes())?;
+                Ok(response.key)
             };
             let key = files::create(&file, force, issue).await?;
             report(app, &file, key.unwrap_or_default())
         }
-        CertificateAction::Renew { file: given } => {
-            let file = given.canonicalize().map_err(|why| unusable(&given, why))?;
-            let (pair, before) = (read_key(&file)?, file.metadata()?);
-            let answer = app.client.renew_certificate(&signing_request(&pair, &file)?).await?;
+        CertificateAction::Renew { file: given_path } => {
+            let file = given_path.canonicalize().map_err(|error| unusable(&given_path, error))?;
+            let (key_pair, metadata) = (read_key(&file)?, file.metadata()?);
+            let response = app.client.renew_certificate(&signing_request(&key_pair, &file)?).await?;
             let write = async |mut output: &std::fs::File| {
                 // Root may renew the file of another user.
-                fchown(output, Some(before.uid()), Some(before.gid()))?;
-                output.set_permissions(before.permissions())?;
-                Ok(output.write_all((pair.serialize_pem() + &answer.certificate).as_bytes())?)
+                fchown(output, Some(metadata.uid()), Some(metadata.gid()))?;
+                output.set_permissions(metadata.permissions())?;
+                Ok(output.write_all((key_pair.serialize_pem() + &response.certificate).as_bytes())?)
             };
             files::create(&file, true, write).await?;
-            report(app, &given, answer.key.unwrap_or_default())
+            report(app, &given_path, response.key.unwrap_or_default())
         }
     }
 }
 
 fn read_key(file: &Path) -> Result<KeyPair, Failure> {
-    let text = crate::definition::text(file).map_err(|why| unusable(file, why))?;
-    let pair = text.find(KEY_BEGIN).and_then(|at| KeyPair::from_pem(&text[at..]).ok());
-    pair.ok_or_else(|| unusable(file, "it has no private key: give the file that was written with the certificate"))
+    let text = crate::definition::read_text(file).map_err(|error| unusable(file, error))?;
+    let key_pair = text.find(KEY_BEGIN).and_then(|start| KeyPair::from_pem(&text[start..]).ok());
+    key_pair.ok_or_else(|| unusable(file, "it has no private key: give the file that was written with the certificate"))
 }
 
-fn signing_request(pair: &KeyPair, file: &Path) -> Result<String, Failure> {
+fn signing_request(key_pair: &KeyPair, file: &Path) -> Result<String, Failure> {
     CertificateParams::default()
-        .serialize_request(pair)
+        .serialize_request(key_pair)
         .and_then(|request| request.pem())
-        .map_err(|why| unusable(file, why))
+        .map_err(|error| unusable(file, error))
 }
 
 fn report(mut app: App, file: &Path, key: v1::AccessKey) -> Result<(), Failure> {
-    let end = key.expire_time.as_ref().and_then(time).unwrap_or_default();
-    let text = format!("{}: certificate {} of account {}, valid until {end}", file.display(), key.key_id, key.account);
-    app.report(&json!({ "key": json::key(&key), "file": file }), &clean(&text))
+    let expiry = key.expire_time.as_ref().and_then(rfc3339).unwrap_or_default();
+    let text =
+        format!("{}: certificate {} of account {}, valid until {expiry}", file.display(), key.key_id, key.account);
+    app.report(&json!({ "key": json::key(&key), "file": file }), &escape(&text))
 }

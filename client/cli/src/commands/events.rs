@@ -6,24 +6,24 @@ use std::time::{Duration, SystemTime};
 use quorate::v1::{self, history_record::Kind};
 use tokio::time::timeout;
 
-use super::follow::{self, End, show};
-use super::selection::Selection;
+use super::event_filter::EventFilter;
+use super::follow_events::{self, HistoryEnd, show};
 use crate::app::App;
 use crate::args::EventsArgs;
 use crate::failure::Failure;
+use crate::formatting::system_time;
 use crate::signals::until_interrupted;
-use crate::words::system_time;
 use crate::{json, text};
 
 /// Timeout for the cluster database. The command must also work without the database.
 const HISTORY_TIMEOUT: Duration = Duration::from_secs(1);
 
 pub async fn run(mut app: App, args: EventsArgs) -> Result<(), Failure> {
-    let selection = Selection::new(&args, SystemTime::now());
-    let mut end = End { cursor: selection.filter.cursor.clone(), newest: None };
+    let selection = EventFilter::new(&args, SystemTime::now());
+    let mut history_end = HistoryEnd { cursor: selection.history_request.cursor.clone(), newest: None };
     let mut incidents = incidents(&app, &selection).await.unwrap_or_default();
     if selection.has_views() {
-        let history = app.client.list_events(selection.filter.clone()).await?;
+        let history = app.client.list_events(selection.history_request.clone()).await?;
         if history.history_dropped {
             show_dropped(&mut app)?;
         }
@@ -33,7 +33,7 @@ pub async fn run(mut app: App, args: EventsArgs) -> Result<(), Failure> {
                 incidents.iter().take_while(|record| record.time.as_ref().and_then(system_time) < time).count();
             show_records(&mut app, incidents.drain(..earlier))?;
             show(&mut app, event)?;
-            end.shown(event);
+            history_end.record(event);
         }
     }
     let has_incidents = !incidents.is_empty();
@@ -42,14 +42,17 @@ pub async fn run(mut app: App, args: EventsArgs) -> Result<(), Failure> {
         eprintln!("only views are kept as history; use --follow to see the other kinds as they happen");
     }
     if args.follow {
-        return until_interrupted(follow::run(app, selection, end)).await;
+        return until_interrupted(follow_events::run(app, selection, history_end)).await;
     }
     Ok(())
 }
 
 /// Returns the service failures and fencing steps since `--since`. JSON output has only events, which have cursors.
-async fn incidents(app: &App, selection: &Selection) -> Option<VecDeque<v1::HistoryRecord>> {
-    let since = selection.filter.since_time.filter(|_| selection.has(v1::EventKind::Recovery) && !app.out.is_json())?;
+async fn incidents(app: &App, selection: &EventFilter) -> Option<VecDeque<v1::HistoryRecord>> {
+    let since = selection
+        .history_request
+        .since_time
+        .filter(|_| selection.has(v1::EventKind::Recovery) && !app.out.is_json())?;
     let request = v1::ListHistoryRequest {
         since_time: Some(since),
         kinds: vec![v1::HistoryKind::Action.into()],

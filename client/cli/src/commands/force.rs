@@ -7,8 +7,10 @@ use crate::{json, text};
 
 /// Forms a new cluster when the uid of the old one was given; otherwise shows the consequences.
 pub async fn run(mut app: App, args: ForceArgs) -> Result<(), Failure> {
-    app.one_endpoint("this")?;
+    app.require_one_endpoint("this")?;
     let forced = args.cluster_uid.is_some();
-    let answer = app.client.force_new_cluster(args.cluster_uid.as_deref().unwrap_or_default(), !forced).await?;
-    app.report_with(&json::Forced::new(&answer, forced), |paint| text::history::forced(&answer, forced, paint))
+    let response = app.client.force_new_cluster(args.cluster_uid.as_deref().unwrap_or_default(), !forced).await?;
+    app.report_with(&json::ForceOutput::new(&response, forced), |paint| {
+        text::history::force_result(&response, forced, paint)
+    })
 }

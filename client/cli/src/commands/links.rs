@@ -11,35 +11,35 @@ use super::disconnected_note;
 use crate::app::App;
 use crate::args::LinksArgs;
 use crate::failure::Failure;
+use crate::formatting::{escape, view_id};
 use crate::output::Output;
 use crate::signals::until_interrupted;
-use crate::words::{clean, view_id};
 use crate::{json, text};
 
 pub async fn run(mut app: App, args: LinksArgs) -> Result<(), Failure> {
-    let answer = app.client.nodes().await?;
+    let response = app.client.nodes().await?;
     if args.watch {
         return until_interrupted(watch(app, args)).await;
     }
-    Ok(app.out.show(&json::Links::new(answer.header.as_ref(), &answer.nodes), |paint| {
-        text::links::links(&answer.nodes, paint)
+    Ok(app.out.show(&json::Links::new(response.header.as_ref(), &response.nodes), |paint| {
+        text::links::links(&response.nodes, paint)
     })?)
 }
 
 /// The nodes as the answering agent sees them now.
 #[derive(Default)]
-struct Picture {
+struct NodeTable {
     header: Option<v1::ResponseHeader>,
     nodes: BTreeMap<String, v1::Node>,
 }
 
-impl Picture {
+impl NodeTable {
     fn apply(&mut self, message: v1::WatchMembershipResponse) {
         self.header = message.header.or(self.header.take());
         match message.message {
             Some(Message::Snapshot(snapshot)) => {
-                let named = |node: v1::Node| (node.node_name.clone(), node);
-                self.nodes = snapshot.nodes.into_iter().map(named).collect();
+                let by_name = |node: v1::Node| (node.node_name.clone(), node);
+                self.nodes = snapshot.nodes.into_iter().map(by_name).collect();
             }
             Some(Message::Node(node)) => {
                 self.nodes.insert(node.node_name.clone(), node);
@@ -55,38 +55,38 @@ impl Picture {
 async fn watch(mut app: App, args: LinksArgs) -> Result<(), Failure> {
     let options = MembershipWatchOptions::new().figures_interval(args.interval);
     let mut watch = app.client.watch_membership(options)?;
-    let mut picture = Picture::default();
+    let mut state = NodeTable::default();
     let mut ticks = tokio::time::interval(args.interval);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let mut first = true;
+    let mut is_first = true;
     loop {
         tokio::select! {
             message = watch.next() => match message {
-                Some(message) => picture.apply(message?),
+                Some(message) => state.apply(message?),
                 None => return Ok(()),
             },
-            _ = ticks.tick() => if picture.header.is_some() {
-                show(&mut app.out, &picture, &watch.status(), first)?;
-                first = false;
+            _ = ticks.tick() => if state.header.is_some() {
+                show(&mut app.out, &state, &watch.status(), is_first)?;
+                is_first = false;
             },
         }
     }
 }
 
 /// Shows the links. JSON is written only while the data is up to date; text output marks outdated data.
-fn show(out: &mut Output, picture: &Picture, status: &WatchStatus, first: bool) -> Result<(), Failure> {
-    let connected = matches!(status, WatchStatus::Connected { .. });
+fn show(out: &mut Output, state: &NodeTable, status: &WatchStatus, is_first: bool) -> Result<(), Failure> {
+    let is_connected = matches!(status, WatchStatus::Connected { .. });
     if out.is_json() {
-        if connected {
-            out.json_line(&json::Links::new(picture.header.as_ref(), picture.nodes.values()))?;
+        if is_connected {
+            out.json_line(&json::Links::new(state.header.as_ref(), state.nodes.values()))?;
         }
         return Ok(());
     }
-    let table = text::links::links(picture.nodes.values(), out.paint());
+    let table = text::links::links(state.nodes.values(), out.paint());
     let now = humantime::format_rfc3339_seconds(std::time::SystemTime::now());
-    let (node, id) = picture.header.as_ref().map_or(("", None), |h| (h.node_name.as_str(), h.view_id.as_ref()));
+    let (node, id) = state.header.as_ref().map_or(("", None), |h| (h.node_name.as_str(), h.view_id.as_ref()));
     let note = disconnected_note(status, out.paint());
-    Ok(out.screen(&format!("{now}  links of {} in view {}\n{note}{table}", clean(node), view_id(id)), first)?)
+    Ok(out.redraw(&format!("{now}  links of {} in view {}\n{note}{table}", escape(node), view_id(id)), is_first)?)
 }
 
 #[cfg(test)]
@@ -102,15 +102,15 @@ mod tests {
     }
 
     #[test]
-    fn the_picture_follows_the_stream() {
-        let mut picture = Picture::default();
+    fn node_table_applies_watch_messages() {
+        let mut state = NodeTable::default();
         let snapshot =
             v1::MembershipSnapshot { nodes: vec![node("n1"), node("n2")], ..v1::MembershipSnapshot::default() };
-        picture.apply(message(Message::Snapshot(snapshot)));
-        picture.apply(message(Message::Node(node("n3"))));
-        picture.apply(message(Message::NodeForgotten(v1::NodeForgotten { node_name: "n1".to_owned() })));
-        assert_eq!(picture.nodes.keys().collect::<Vec<_>>(), ["n2", "n3"]);
-        picture.apply(message(Message::Snapshot(v1::MembershipSnapshot::default())));
-        assert!(picture.nodes.is_empty());
+        state.apply(message(Message::Snapshot(snapshot)));
+        state.apply(message(Message::Node(node("n3"))));
+        state.apply(message(Message::NodeForgotten(v1::NodeForgotten { node_name: "n1".to_owned() })));
+        assert_eq!(state.nodes.keys().collect::<Vec<_>>(), ["n2", "n3"]);
+        state.apply(message(Message::Snapshot(v1::MembershipSnapshot::default())));
+        assert!(state.nodes.is_empty());
     }
 }

@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use quorate::v1;
 
-use super::held::{Grant, HeldSession, is_taken, with_session};
+use super::held_session::{HeldSession, NameGrant, is_taken, with_session};
 use crate::app::App;
 use crate::args::LockArgs;
 use crate::failure::Failure;
-use crate::words::clean;
+use crate::formatting::escape;
 use crate::{json, text};
 
 pub async fn run(mut app: App, args: LockArgs) -> Result<(), Failure> {
@@ -20,21 +20,22 @@ pub async fn run(mut app: App, args: LockArgs) -> Result<(), Failure> {
 }
 
 async fn show(app: &mut App, path: &str) -> Result<(), Failure> {
-    let answer = app.client.lock(path).await?;
-    Ok(app.out.show(&json::Lock::from(&answer), |paint| text::coordination::lock(&answer, paint))?)
+    let response = app.client.lock(path).await?;
+    Ok(app.out.show(&json::Lock::from(&response), |paint| text::coordination::lock(&response, paint))?)
 }
 
 async fn hold(app: &mut App, held: &mut HeldSession, args: &LockArgs) -> Result<(), Failure> {
-    let what = format!("lock '{}'", clean(&args.name));
+    let subject = format!("lock '{}'", escape(&args.name));
     let (session, client) = (held.session.clone(), app.client.clone());
-    let why = async { client.lock(&args.name).await.ok().map(|lock| text::coordination::why_locked(&lock)) };
+    let wait_reason =
+        async { client.lock(&args.name).await.ok().map(|lock| text::coordination::lock_wait_reason(&lock)) };
     let v1::AcquireLockResponse { token, header, .. } =
-        held.wait_for(&what, why, session.acquire(claim(args))).await.map_err(refused)?;
-    let grant = Grant { event: "held", variable: "QUORATE_LOCK", path: &args.name, token, header };
-    held.keep(app, &what, grant, &args.command).await
+        held.wait_for(&subject, wait_reason, session.acquire(lock_claim(args))).await.map_err(map_taken)?;
+    let grant = NameGrant { event: "held", variable: "QUORATE_LOCK", path: &args.name, token, header };
+    held.hold_grant(app, &subject, grant, &args.command).await
 }
 
-fn claim(args: &LockArgs) -> v1::LockClaim {
+fn lock_claim(args: &LockArgs) -> v1::LockClaim {
     let mode = match (args.shared, args.limit) {
         (true, _) => v1::NameMode::Shared,
         (false, Some(_)) => v1::NameMode::Counted,
@@ -50,10 +51,10 @@ fn claim(args: &LockArgs) -> v1::LockClaim {
     }
 }
 
-/// Turns the error for a held lock into `Failure::Taken`, which is an expected result of `--no-wait`.
-fn refused(failure: Failure) -> Failure {
+/// Turns the error for a held lock into `Failure::NameHeld`, which is an expected result of `--no-wait`.
+fn map_taken(failure: Failure) -> Failure {
     match failure {
-        Failure::Call(error) if is_taken(&error) => Failure::Taken(error),
+        Failure::Call(error) if is_taken(&error) => Failure::NameHeld(error),
         other => other,
     }
 }

@@ -7,14 +7,14 @@ use quorate::v1;
 use crate::app::App;
 use crate::args::{InstanceName, LogsArgs};
 use crate::failure::Failure;
+use crate::formatting::escape;
 use crate::signals::until_interrupted;
-use crate::words::clean;
 use crate::{json, text::services as text};
 
 /// Time for which one call waits for more output.
-const WAIT: Duration = Duration::from_secs(10);
+const LONG_POLL_TIMEOUT: Duration = Duration::from_secs(10);
 /// Number of lines shown with the reasons why a service does not run.
-const FEW: u32 = 5;
+const TAIL_LINES: u32 = 5;
 
 pub async fn run(app: App, args: LogsArgs) -> Result<(), Failure> {
     if args.follow { until_interrupted(show(app, args)).await } else { show(app, args).await }
@@ -25,33 +25,34 @@ async fn show(mut app: App, args: LogsArgs) -> Result<(), Failure> {
     let lines = Some(args.lines);
     let mut request =
         v1::ReadServiceOutputRequest { service, instance: index, node_name: args.node, lines, ..Default::default() };
-    let mut silent = Vec::new();
+    let mut silent_nodes = Vec::new();
     loop {
-        let answer = app.client.service_output(request.clone()).await?;
-        for line in &answer.lines {
-            app.out.show_line(&json::OutputLine::from(line), |_| text::line(line))?;
+        let response = app.client.service_output(request.clone()).await?;
+        for line in &response.lines {
+            app.out.show_line(&json::OutputLine::from(line), |_| text::output_line(line))?;
         }
-        if answer.silent_nodes != silent {
-            silent = answer.silent_nodes;
-            warn(&silent);
+        if response.silent_nodes != silent_nodes {
+            silent_nodes = response.silent_nodes;
+            warn_of_silent_nodes(&silent_nodes);
         }
         if !args.follow {
             return Ok(());
         }
-        request.after = answer.next;
-        request.wait = WAIT.try_into().ok();
+        request.after = response.next;
+        request.wait = LONG_POLL_TIMEOUT.try_into().ok();
     }
 }
 
-fn warn(silent: &[String]) {
-    if !silent.is_empty() {
-        let names: Vec<String> = silent.iter().map(|name| clean(name)).collect();
+fn warn_of_silent_nodes(silent_nodes: &[String]) {
+    if !silent_nodes.is_empty() {
+        let names: Vec<String> = silent_nodes.iter().map(|name| escape(name)).collect();
         eprintln!("quorate: no answer from {}: the output from there is missing", names.join(", "));
     }
 }
 
 /// Returns the last few lines of output; empty if the call fails.
-pub async fn last(app: &App, service: &str) -> Vec<v1::OutputLine> {
-    let request = v1::ReadServiceOutputRequest { service: service.to_owned(), lines: Some(FEW), ..Default::default() };
-    app.client.service_output(request).await.map(|answer| answer.lines).unwrap_or_default()
+pub async fn last_lines(app: &App, service: &str) -> Vec<v1::OutputLine> {
+    let request =
+        v1::ReadServiceOutputRequest { service: service.to_owned(), lines: Some(TAIL_LINES), ..Default::default() };
+    app.client.service_output(request).await.map(|response| response.lines).unwrap_or_default()
 }

@@ -6,17 +6,17 @@ use std::time::Duration;
 
 use quorate::v1::{self, FenceStage, Fencing, Maintenance, service::Kind};
 
-use super::recovered::{Goal, Up, check, covered_group, follow, returning_nodes};
+use super::recovery_wait::{RecoveryGoal, ServiceSet, await_recovery, check_running, covered_group, returning_nodes};
 use crate::app::App;
-use crate::args::{FollowArgs, MaintenanceAction, ScopeArgs};
+use crate::args::{MaintenanceAction, RecoveryWaitArgs, ScopeArgs};
 use crate::confirm::confirm;
 use crate::failure::Failure;
+use crate::formatting::escape;
 use crate::json::Decision;
 use crate::text::services as text;
-use crate::words::clean;
 
 /// Timeout until services run on without their agents. Only then can the agents be stopped.
-const LONGEST: Duration = Duration::from_secs(30);
+const BEGIN_TIMEOUT: Duration = Duration::from_secs(30);
 
 pub async fn run(app: App, action: MaintenanceAction) -> Result<(), Failure> {
     match action {
@@ -27,81 +27,84 @@ pub async fn run(app: App, action: MaintenanceAction) -> Result<(), Failure> {
 }
 
 async fn begin(mut app: App, scope: ScopeArgs, reason: String) -> Result<(), Failure> {
-    let answer = app.client.maintain(Maintenance { reason, ..message(&scope) }).await?;
-    let wait = FollowArgs { wait: Some(Some(LONGEST)) };
-    let recovery = follow(&app, wait, Goal::unattended(answer.revision, &scope)).await?;
-    let runs = |one: &v1::ServiceInstance| {
-        one.service == scope.service && (one.unattended || one.state() == v1::InstanceState::Ready)
+    let response = app.client.maintain(Maintenance { reason, ..to_message(&scope) }).await?;
+    let wait = RecoveryWaitArgs { wait: Some(Some(BEGIN_TIMEOUT)) };
+    let recovery = await_recovery(&app, wait, RecoveryGoal::unattended(response.revision, &scope)).await?;
+    let is_running = |instance: &v1::ServiceInstance| {
+        instance.service == scope.service && (instance.unattended || instance.state() == v1::InstanceState::Ready)
     };
-    if !scope.service.is_empty() && recovery.as_ref().is_some_and(|now| !now.instances.iter().any(runs)) {
+    if !scope.service.is_empty() && recovery.as_ref().is_some_and(|state| !state.instances.iter().any(is_running)) {
         let text = format!("{} runs nowhere, and will not start before `quorate maintenance off`", scope.service);
-        app.out.warn("not_running", &clean(&text));
+        app.out.warn("not_running", &escape(&text));
     }
-    let effect = if app.is_above().await {
+    let effect = if app.is_cluster_of_clusters().await {
         "no ticket starts, stops or moves; a site still checks and restarts the services of its tickets"
     } else {
         "nothing is started, stopped or checked"
     };
-    let said = format!("{} is in maintenance: {effect}", text::scope(&scope.node, &scope.service));
-    app.report(&decision("maintenance-on", scope).answered(&answer, recovery.as_ref()), &said)
+    let summary = format!("{} is in maintenance: {effect}", text::scope(&scope.node, &scope.service));
+    app.report(&decision("maintenance-on", scope).with_response(&response, recovery.as_ref()), &summary)
 }
 
-async fn end(mut app: App, scope: ScopeArgs, wait: FollowArgs, yes: bool) -> Result<(), Failure> {
+async fn end(mut app: App, scope: ScopeArgs, wait: RecoveryWaitArgs, yes: bool) -> Result<(), Failure> {
     if !yes {
         confirm_starts(&app, &scope).await?;
     }
-    let answer = app.client.end_maintenance(message(&scope)).await?;
+    let response = app.client.end_maintenance(to_message(&scope)).await?;
     // The maintenance has ended, so a failure to ask about its effects is no error.
     let status = app.recovery().await.unwrap_or_default();
     warn_of_absent_nodes(&app, &status).await;
-    let recovery = follow(&app, wait, Goal::after(answer.revision, Up::All).up(Up::All)).await?;
+    let recovery =
+        await_recovery(&app, wait, RecoveryGoal::after(response.revision, ServiceSet::All).up(ServiceSet::All)).await?;
     if let Some(recovery) = &recovery {
-        check(&app, &Up::All, recovery).await?;
+        check_running(&app, &ServiceSet::All, recovery).await?;
     }
-    let said = outcome(&scope, app.client.services().await.unwrap_or_default(), &status);
-    app.report(&decision("maintenance-off", scope).answered(&answer, recovery.as_ref()), &said)
+    let summary = describe_outcome(&scope, app.client.services().await.unwrap_or_default(), &status);
+    app.report(&decision("maintenance-off", scope).with_response(&response, recovery.as_ref()), &summary)
 }
 
 /// Describes the end of a maintenance, and the maintenances that remain.
-fn outcome(scope: &ScopeArgs, listed: v1::ListServicesResponse, recovery: &v1::Recovery) -> String {
+fn describe_outcome(scope: &ScopeArgs, list: v1::ListServicesResponse, recovery: &v1::Recovery) -> String {
     let name = text::scope(&scope.node, &scope.service);
-    let services: Vec<_> = listed.services.into_iter().filter_map(|one| one.service).collect();
-    let covers = |one: &&Maintenance| match (one.node_name.as_str(), one.service.as_str()) {
+    let services: Vec<_> = list.services.into_iter().filter_map(|entry| entry.service).collect();
+    let covers = |entry: &&Maintenance| match (entry.node_name.as_str(), entry.service.as_str()) {
         ("", "") => true,
         (_, other) => other != scope.service && covered_group(other, &services, recovery).contains(&scope.service),
     };
-    let describe = |one: &Maintenance| text::scope(&one.node_name, &one.service);
-    if let Some(other) = listed.maintenance.iter().find(covers) {
+    let describe = |entry: &Maintenance| text::scope(&entry.node_name, &entry.service);
+    if let Some(other) = list.maintenance.iter().find(covers) {
         return format!("{name} stays in maintenance until that of {} ends", describe(other));
     }
-    let left: Vec<String> = listed.maintenance.iter().map(describe).collect();
-    let more = if left.is_empty() { String::new() } else { format!("; still in maintenance: {}", left.join(", ")) };
-    format!("maintenance of {name} has ended{more}")
+    let remaining: Vec<String> = list.maintenance.iter().map(describe).collect();
+    let suffix =
+        if remaining.is_empty() { String::new() } else { format!("; still in maintenance: {}", remaining.join(", ")) };
+    format!("maintenance of {name} has ended{suffix}")
 }
 
 /// Asks before commands with fencing start. No probe finds a copy that an operator has started by hand (F1).
 async fn confirm_starts(app: &App, scope: &ScopeArgs) -> Result<(), Failure> {
     // An account may end a maintenance without the right to list services.
-    let listed = app.client.services().await.unwrap_or_default();
-    let is_scope = |one: &Maintenance| one.node_name == message(scope).node_name && one.service == scope.service;
-    let services: Vec<_> = listed.services.iter().filter_map(|one| one.service.as_ref()).collect();
-    if fenced_commands(&services, true).is_empty() || !listed.maintenance.iter().any(is_scope) {
+    let list = app.client.services().await.unwrap_or_default();
+    let is_scope =
+        |entry: &Maintenance| entry.node_name == to_message(scope).node_name && entry.service == scope.service;
+    let services: Vec<_> = list.services.iter().filter_map(|entry| entry.service.as_ref()).collect();
+    if fenced_commands(&services, true).is_empty() || !list.maintenance.iter().any(is_scope) {
         return Ok(());
     }
     let recovery = app.recovery().await?;
     let has_device = recovery.fencing.iter().any(|node| !node.levels.is_empty() || node.watchdog.is_some());
-    let is_held = |at: &v1::PlacementObstacle| {
-        at.reason.starts_with("in maintenance") && (scope.node.is_empty() || at.node_name == scope.node)
+    let is_maintenance = |obstacle: &v1::PlacementObstacle| {
+        obstacle.reason.starts_with("in maintenance") && (scope.node.is_empty() || obstacle.node_name == scope.node)
     };
-    let waits = |name: &&str| {
-        recovery.unplaced.iter().any(|one| one.service == *name && one.obstacles.iter().any(is_held))
-            || recovery.blocked.iter().any(|one| one.service == *name)
+    let is_waiting = |name: &&str| {
+        recovery.unplaced.iter().any(|entry| entry.service == *name && entry.obstacles.iter().any(is_maintenance))
+            || recovery.blocked.iter().any(|entry| entry.service == *name)
     };
-    let names = Vec::from_iter(fenced_commands(&services, has_device).into_iter().filter(waits));
+    let names = Vec::from_iter(fenced_commands(&services, has_device).into_iter().filter(is_waiting));
     if names.is_empty() {
         return Ok(());
     }
-    let text = clean(&format!(
+    let text = escape(&format!(
         "{} may start now. Quorate cannot find a copy that was started by hand: stop that first, or it runs twice.",
         names.join(", ")
     ));
@@ -114,19 +117,20 @@ async fn confirm_starts(app: &App, scope: &ScopeArgs) -> Result<(), Failure> {
 /// Returns the commands in groups that may require fencing. With a fence device, any resource may be storage that
 /// requires it by default.
 fn fenced_commands<'a>(services: &[&'a v1::Service], has_device: bool) -> Vec<&'a str> {
-    let earlier: BTreeMap<_, _> =
-        services.iter().filter_map(|one| Some((&one.name, &one.placement.as_ref()?.with))).collect();
-    let first = |one: &'a v1::Service| {
-        successors(Some(&one.name), |name| earlier.get(name).copied().filter(|with| !with.is_empty())).last()
+    let predecessors: BTreeMap<_, _> =
+        services.iter().filter_map(|service| Some((&service.name, &service.placement.as_ref()?.with))).collect();
+    let group_head = |service: &'a v1::Service| {
+        successors(Some(&service.name), |name| predecessors.get(name).copied().filter(|with| !with.is_empty())).last()
     };
-    let may_require = |one: &v1::Service| match one.fencing() {
+    let may_require = |service: &v1::Service| match service.fencing() {
         Fencing::Required => true,
         Fencing::None => false,
-        Fencing::Unspecified => has_device && matches!(one.kind, Some(Kind::Ocf(_) | Kind::Systemd(_))),
+        Fencing::Unspecified => has_device && matches!(service.kind, Some(Kind::Ocf(_) | Kind::Systemd(_))),
     };
-    let groups: BTreeSet<_> = services.iter().filter(|one| may_require(one)).map(|one| first(one)).collect();
-    let commands = services.iter().filter(|one| matches!(one.kind, Some(Kind::Program(_))));
-    commands.filter(|one| groups.contains(&first(one))).map(|one| one.name.as_str()).collect()
+    let groups: BTreeSet<_> =
+        services.iter().filter(|service| may_require(service)).map(|service| group_head(service)).collect();
+    let commands = services.iter().filter(|service| matches!(service.kind, Some(Kind::Program(_))));
+    commands.filter(|service| groups.contains(&group_head(service))).map(|service| service.name.as_str()).collect()
 }
 
 /// Names the instances that wait for absent nodes.
@@ -138,31 +142,31 @@ async fn warn_of_absent_nodes(app: &App, recovery: &v1::Recovery) {
         let text = format!(
             "{instances} may run on {name}, and cannot start or fail over: bring {name} back, or switch it off and run `quorate fence confirm {name}`"
         );
-        app.out.warn("unfenced_node", &clean(&text));
+        app.out.warn("unfenced_node", &escape(&text));
     }
 }
 
 async fn confirm_stopped(mut app: App, node: String, yes: bool) -> Result<(), Failure> {
-    let name = clean(&node);
+    let name = escape(&node);
     confirm(
         &format!(
             "Services that ran on {name} during maintenance will start on other nodes. Any that still run there will run twice."
         ),
         yes,
     )?;
-    let answer = app.client.confirm_stopped(&node).await?;
+    let response = app.client.confirm_stopped(&node).await?;
     let decision = Decision { action: "confirm-stopped", node_name: Some(node), ..Decision::default() };
     app.report(
-        &decision.answered(&answer, None),
+        &decision.with_response(&response, None),
         &format!("{name} is confirmed as stopped; what it ran in maintenance may start on other nodes"),
     )
 }
 
-fn message(scope: &ScopeArgs) -> Maintenance {
+fn to_message(scope: &ScopeArgs) -> Maintenance {
     Maintenance { node_name: scope.node.clone(), service: scope.service.clone(), reason: String::new() }
 }
 
 fn decision(action: &'static str, scope: ScopeArgs) -> Decision {
-    let given = |text: String| (!text.is_empty()).then_some(text);
-    Decision { action, node_name: given(scope.node), service: given(scope.service), ..Decision::default() }
+    let non_empty = |text: String| (!text.is_empty()).then_some(text);
+    Decision { action, node_name: non_empty(scope.node), service: non_empty(scope.service), ..Decision::default() }
 }

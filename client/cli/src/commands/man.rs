@@ -13,7 +13,7 @@ use crate::failure::Failure;
 pub fn run(folder: Option<&Path>) -> Result<(), Failure> {
     if let Some(folder) = folder {
         let write = || fs::create_dir_all(folder).and_then(|()| clap_mangen::generate_to(Cli::command(), folder));
-        return write().map_err(|why| crate::files::unusable(folder, why));
+        return write().map_err(|error| crate::files::unusable(folder, error));
     }
     let mut page = Vec::new();
     clap_mangen::Man::new(Cli::command()).render(&mut page)?;

@@ -5,6 +5,6 @@ use crate::failure::Failure;
 use crate::{json, text};
 
 pub async fn run(mut app: App) -> Result<(), Failure> {
-    let answer = app.client.view().await?;
-    Ok(app.out.show(&json::Members::from(&answer), |paint| text::members::members(&answer, paint))?)
+    let response = app.client.view().await?;
+    Ok(app.out.show(&json::Members::from(&response), |paint| text::members::members(&response, paint))?)
 }

@@ -13,17 +13,17 @@ use crate::app::App;
 use crate::args::values::OnceArgs;
 use crate::edits::{changed_at, put};
 use crate::failure::Failure;
+use crate::formatting::escape;
 use crate::job::Job;
 use crate::signals::Signals;
 use crate::text::values as text;
-use crate::words::clean;
 
 /// Environment variable that passes the job's name to the command.
-const VARIABLE: &str = "QUORATE_ONCE";
+const JOB_NAME_VARIABLE: &str = "QUORATE_ONCE";
 /// Prefix of the values that record jobs.
-pub const PREFIX: &str = "once/";
+pub const RECORD_PREFIX: &str = "once/";
 /// Suffix of the value that marks a job as unfinished.
-pub const MARKER: &str = "/.pending";
+pub const MARKER_SUFFIX: &str = "/.pending";
 /// Maximum number of writes of one claim, so that the job also runs in a cluster whose responses are always late.
 const MAX_CLAIMS: usize = 3;
 /// The lengths of `1month` and `1year` on the command line.
@@ -35,40 +35,42 @@ pub async fn run(mut app: App, args: OnceArgs) -> Result<(), Failure> {
     if let Some(warning) = period_warning(args.every) {
         app.out.warn("period", warning);
     }
-    let path = format!("{PREFIX}{}", args.name);
-    let who = format!("{}, process {}", uname().nodename().to_string_lossy(), std::process::id());
+    let path = format!("{RECORD_PREFIX}{}", args.name);
+    let owner = format!("{}, process {}", uname().nodename().to_string_lossy(), std::process::id());
     if args.retry {
-        if retry::run(&app.client, &args, &path, &who).await? {
+        if retry::run(&app.client, &args, &path, &owner).await? {
             return Ok(());
         }
     } else {
-        let mut signals = Signals::take()?;
+        let mut signals = Signals::install()?;
         let is_claimed = tokio::select! {
-            claimed = claim(&app.client, &path, &who, args.every) => claimed?,
+            result = claim(&app.client, &path, &owner, args.every) => result?,
             signal = signals.next() => {
-                app.out.warn("interrupted", &format!("the job has not run here, but may count as done: see the value '{}'", clean(&path)));
+                app.out.warn("interrupted", &format!("the job has not run here, but may count as done: see the value '{}'", escape(&path)));
                 return Err(Failure::Interrupted(signal));
             }
         };
         if is_claimed {
-            return carry_out(&args, signals).await;
+            return run_job(&args, signals).await;
         }
     }
     if app.out.is_terminal() {
-        let before = app.client.value(&path).await?;
-        app.out.text(&text::ran_before(&clean(&args.name), before.as_ref()))?;
+        let record = app.client.value(&path).await?;
+        app.out.text(&text::skip_reason(&escape(&args.name), record.as_ref()))?;
     }
     Ok(())
 }
 
 /// Returns whether this machine runs the job now. A claim with a late response is renewed, since the next period may have begun.
-async fn claim(client: &Client, path: &str, who: &str, period: Duration) -> Result<bool, Error> {
-    let late = (period / 20).clamp(Duration::from_secs(1), Duration::from_secs(30));
+async fn claim(client: &Client, path: &str, owner: &str, period: Duration) -> Result<bool, Error> {
+    let max_latency = (period / 20).clamp(Duration::from_secs(1), Duration::from_secs(30));
     let mut request = new_period(path, period);
     for _ in 0..MAX_CLAIMS {
-        let sent = Instant::now();
-        let Some(revision) = record::change(client, request, vec![put(path, who)]).await? else { return Ok(false) };
-        if sent.elapsed() < late || period.is_zero() {
+        let sent_at = Instant::now();
+        let Some(revision) = record::apply_change(client, request, vec![put(path, owner)]).await? else {
+            return Ok(false);
+        };
+        if sent_at.elapsed() < max_latency || period.is_zero() {
             break;
         }
         request = v1::ChangeValuesRequest { conditions: vec![changed_at(path, revision)], ..<_>::default() };
@@ -88,13 +90,13 @@ fn period_warning(period: Duration) -> Option<&'static str> {
     }
 }
 
-async fn carry_out(args: &OnceArgs, mut signals: Signals) -> Result<(), Failure> {
-    let mut job = Job::start(&args.command, &[(VARIABLE, args.name.clone())], None)?;
+async fn run_job(args: &OnceArgs, mut signals: Signals) -> Result<(), Failure> {
+    let mut job = Job::start(&args.command, &[(JOB_NAME_VARIABLE, args.name.clone())], None)?;
     loop {
         let signal: Signal = tokio::select! {
-            ended = job.ended() => return ended,
+            result = job.wait() => return result,
             signal = signals.next() => signal,
         };
-        job.pass_on(signal);
+        job.forward_signal(signal);
     }
 }

@@ -8,69 +8,74 @@ use quorate::v1::{self, watch_recovery_response::Message};
 use tokio::time::{Instant, MissedTickBehavior};
 
 use super::disconnected_note;
-use super::recovered::{Goal, NOBODY, Up, check, check_still_running, follow, running, timed};
+use super::recovery_wait::{
+    NO_LEADER, RecoveryGoal, ServiceSet, await_recovery, check_running, check_still_running, ready_before_change,
+    timestamped,
+};
 use crate::app::App;
-use crate::args::{DrainArgs, RecoveryArgs, RecoveryQuestion, UndrainArgs, WhatIfArgs};
+use crate::args::{DrainArgs, RecoveryAction, RecoveryArgs, UndrainArgs, WhatIfArgs};
 use crate::failure::Failure;
+use crate::formatting::escape;
 use crate::json::{self, Decision};
 use crate::output::Tone;
 use crate::signals::until_interrupted;
 use crate::text::recovery as text;
-use crate::words::clean;
 
 /// Interval at which the screen is redrawn while nothing changes.
-const REFRESH: Duration = Duration::from_secs(1);
+const REDRAW_INTERVAL: Duration = Duration::from_secs(1);
 
 pub async fn run(mut app: App, args: RecoveryArgs) -> Result<(), Failure> {
-    if let Some(RecoveryQuestion::WhatIf(question)) = args.question {
+    if let Some(RecoveryAction::WhatIf(question)) = args.question {
         return what_if(app, question).await;
     }
     if args.watch {
         return until_interrupted(watch(app)).await;
     }
-    let recovered = follow(&app, args.follow, Goal::default().up(Up::All)).await?;
-    let answer = app.client.recovery().await?;
-    app.out.show(&json::RecoveryAnswer::new(answer.header.as_ref(), answer.recovery.as_ref()), |paint| {
-        text::recovery(&answer.recovery.unwrap_or_default(), paint)
+    let recovered = await_recovery(&app, args.follow, RecoveryGoal::default().up(ServiceSet::All)).await?;
+    let response = app.client.recovery().await?;
+    app.out.show(&json::RecoveryOutput::new(response.header.as_ref(), response.recovery.as_ref()), |paint| {
+        text::recovery(&response.recovery.unwrap_or_default(), paint)
     })?;
     match recovered {
-        Some(recovered) => check(&app, &Up::All, &recovered).await,
+        Some(recovered) => check_running(&app, &ServiceSet::All, &recovered).await,
         None => Ok(()),
     }
 }
 
 async fn what_if(mut app: App, args: WhatIfArgs) -> Result<(), Failure> {
     let request = v1::ExplainRecoveryRequest { failed_nodes: args.fail, drained_nodes: args.drain.clone() };
-    let answer = app.client.explain_recovery(request).await?;
+    let response = app.client.explain_recovery(request).await?;
     if !args.drain.is_empty() {
         let instances = app.recovery().await?.instances;
-        for one in instances.iter().filter(|one| one.unattended && args.drain.contains(&one.node_name)) {
-            let (service, node) = (&one.service, &one.node_name);
+        for instance in
+            instances.iter().filter(|instance| instance.unattended && args.drain.contains(&instance.node_name))
+        {
+            let (service, node) = (&instance.service, &instance.node_name);
             let text = format!("{service} and its group would stay on {node} until `quorate maintenance off`");
-            app.out.warn("maintenance", &clean(&text));
+            app.out.warn("maintenance", &escape(&text));
         }
     }
-    let all = [answer.shifts.as_slice(), &answer.restarts].concat();
-    Ok(app.out.show(&json::Shifts::from(&answer), |paint| text::shifts(&all, paint))?)
+    let shifts = [response.shifts.as_slice(), &response.restarts].concat();
+    Ok(app.out.show(&json::Shifts::from(&response), |paint| text::shifts(&shifts, paint))?)
 }
 
 /// Shows each change of recovery. JSON output has the full state, a terminal is redrawn, and other text output lists
 /// the differences.
 async fn watch(mut app: App) -> Result<(), Failure> {
     let mut watch = app.client.watch_recovery();
-    let mut ticks = tokio::time::interval(REFRESH);
+    let mut ticks = tokio::time::interval(REDRAW_INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let mut seen = Seen::default();
+    let mut state = WatchState::default();
     loop {
         tokio::select! {
-            told = watch.next() => match told {
-                Some(told) => if seen.take(told?) {
-                    seen.show(&mut app, &watch.status())?;
+            response = watch.next() => match response {
+                Some(response) => if state.apply(response?) {
+                    state.show(&mut app, &watch.status())?;
                 },
                 None => return Ok(()),
             },
             _ = ticks.tick() => if app.out.is_terminal() && !app.out.is_json() {
-                seen.draw(&mut app, &watch.status())?;
+                state.draw(&mut app, &watch.status())?;
             },
         }
     }
@@ -78,28 +83,28 @@ async fn watch(mut app: App) -> Result<(), Failure> {
 
 /// The latest state that the watch has reported.
 #[derive(Default)]
-struct Seen {
+struct WatchState {
     header: Option<v1::ResponseHeader>,
     /// The current state; none while recovery has no leader.
-    now: Option<v1::Recovery>,
+    current: Option<v1::Recovery>,
     /// The previous state.
-    before: Option<v1::Recovery>,
+    previous: Option<v1::Recovery>,
     /// Time at which the current state arrived.
-    at: Option<Instant>,
+    received_at: Option<Instant>,
 }
 
-impl Seen {
+impl WatchState {
     /// Records a message. Returns whether there is something to show.
-    fn take(&mut self, told: v1::WatchRecoveryResponse) -> bool {
-        self.header = told.header;
-        match told.message {
+    fn apply(&mut self, response: v1::WatchRecoveryResponse) -> bool {
+        self.header = response.header;
+        match response.message {
             Some(Message::Recovery(recovery)) => {
-                self.before = self.now.replace(recovery);
-                self.at = Some(Instant::now());
+                self.previous = self.current.replace(recovery);
+                self.received_at = Some(Instant::now());
                 true
             }
             Some(Message::NoRecovery(_)) => {
-                (self.now, self.before) = (None, None);
+                (self.current, self.previous) = (None, None);
                 true
             }
             Some(Message::Bookmark(_)) | None => false,
@@ -108,14 +113,17 @@ impl Seen {
 
     fn show(&self, app: &mut App, status: &WatchStatus) -> Result<(), Failure> {
         if app.out.is_json() {
-            app.out.json_line(&json::RecoveryAnswer::new(self.header.as_ref(), self.now.as_ref()))?;
+            app.out.json_line(&json::RecoveryOutput::new(self.header.as_ref(), self.current.as_ref()))?;
         } else if app.out.is_terminal() {
             self.draw(app, status)?;
         } else {
-            let nobody = || vec![NOBODY.to_owned()];
-            let lines = self.now.as_ref().map_or_else(nobody, |now| text::changes(self.before.as_ref(), now));
+            let no_leader = || vec![NO_LEADER.to_owned()];
+            let lines = self
+                .current
+                .as_ref()
+                .map_or_else(no_leader, |recovery| text::changes(self.previous.as_ref(), recovery));
             for line in lines {
-                app.out.text(&format!("{}\n", timed(&line)))?;
+                app.out.text(&format!("{}\n", timestamped(&line)))?;
             }
         }
         Ok(())
@@ -124,53 +132,56 @@ impl Seen {
     fn draw(&self, app: &mut App, status: &WatchStatus) -> Result<(), Failure> {
         let paint = app.out.paint();
         let mut screen = disconnected_note(status, paint);
-        screen += &match &self.now {
-            Some(now) => text::recovery(&aged(now, self.at.map(|at| at.elapsed()).unwrap_or_default()), paint),
-            None => format!("{}\n", paint.text(NOBODY, Tone::Middling)),
+        screen += &match &self.current {
+            Some(recovery) => text::recovery(
+                &add_age(recovery, self.received_at.map(|received_at| received_at.elapsed()).unwrap_or_default()),
+                paint,
+            ),
+            None => format!("{}\n", paint.text(NO_LEADER, Tone::Warning)),
         };
-        app.out.screen(&screen, true)?;
+        app.out.redraw(&screen, true)?;
         Ok(())
     }
 }
 
-/// Returns the same state with its age increased by `by`.
-fn aged(recovery: &v1::Recovery, by: Duration) -> v1::Recovery {
+/// Returns the same state with its age increased by `elapsed`.
+fn add_age(recovery: &v1::Recovery, elapsed: Duration) -> v1::Recovery {
     let since = recovery.since.and_then(|since| Duration::try_from(since).ok());
-    let since = since.and_then(|since| (since + by).try_into().ok());
+    let since = since.and_then(|since| (since + elapsed).try_into().ok());
     v1::Recovery { since: since.or(recovery.since), ..recovery.clone() }
 }
 
 /// Drains a node, so that no service runs on it.
 pub async fn drain(mut app: App, args: DrainArgs) -> Result<(), Failure> {
-    let before = running(&app, args.follow).await?;
-    let answer = app.client.drain_node(&args.node, &args.reason).await?;
-    let goal = Goal::after(answer.revision, Up::Nothing).empty(&args.node).restarted(&before);
-    let recovery = follow(&app, args.follow, goal).await?;
-    let name = clean(&args.node);
-    let outcome = check_still_running(&before, recovery.as_ref());
+    let ready_before = ready_before_change(&app, args.follow).await?;
+    let response = app.client.drain_node(&args.node, &args.reason).await?;
+    let goal = RecoveryGoal::after(response.revision, ServiceSet::Empty).drained(&args.node).restarted(&ready_before);
+    let recovery = await_recovery(&app, args.follow, goal).await?;
+    let name = escape(&args.node);
+    let outcome = check_still_running(&ready_before, recovery.as_ref());
     let text = match &recovery {
         Some(_) if outcome.is_err() => format!("{name} is drained"),
-        Some(v1::Recovery { unplaced, .. }) if let Some(one) = unplaced.first() => {
-            format!("{name} is drained, but {}/{} can run nowhere", clean(&one.service), one.instance)
+        Some(v1::Recovery { unplaced, .. }) if let Some(instance) = unplaced.first() => {
+            format!("{name} is drained, but {}/{} can run nowhere", escape(&instance.service), instance.instance)
         }
         Some(_) => format!("{name} is drained, and everything is recovered"),
         None => format!("{name} is drained; its services move to other nodes, see `quorate recovery`"),
     };
     let decision = Decision { action: "drain", node_name: Some(args.node), ..Decision::default() };
-    app.report(&decision.answered(&answer, recovery.as_ref()), &text).and(outcome)
+    app.report(&decision.with_response(&response, recovery.as_ref()), &text).and(outcome)
 }
 
 /// Lets services run on a node again.
 pub async fn undrain(mut app: App, args: UndrainArgs) -> Result<(), Failure> {
-    let answer = app.client.undrain_node(&args.node).await?;
-    let goal = Goal::after(answer.revision, Up::Nothing);
-    let recovery = follow(&app, args.follow, goal).await?;
+    let response = app.client.undrain_node(&args.node).await?;
+    let goal = RecoveryGoal::after(response.revision, ServiceSet::Empty);
+    let recovery = await_recovery(&app, args.follow, goal).await?;
     let text = format!(
         "services may run on {} again; services that prefer this node, and groups that need it, move there",
-        clean(&args.node)
+        escape(&args.node)
     );
     let decision = Decision { action: "undrain", node_name: Some(args.node), ..Decision::default() };
-    app.report(&decision.answered(&answer, recovery.as_ref()), &text)
+    app.report(&decision.with_response(&response, recovery.as_ref()), &text)
 }
 
 #[cfg(test)]
@@ -178,23 +189,23 @@ mod tests {
     use super::*;
 
     #[test]
-    fn time_goes_on_while_nothing_changes() {
+    fn age_increases_by_elapsed_time() {
         let since = prost_types::Duration { seconds: 2, nanos: 0 };
         let recovery = v1::Recovery { since: Some(since), ..v1::Recovery::default() };
-        assert_eq!(aged(&recovery, Duration::from_secs(3)).since.map(|since| since.seconds), Some(5));
-        assert_eq!(aged(&v1::Recovery::default(), Duration::from_secs(3)).since, None);
+        assert_eq!(add_age(&recovery, Duration::from_secs(3)).since.map(|since| since.seconds), Some(5));
+        assert_eq!(add_age(&v1::Recovery::default(), Duration::from_secs(3)).since, None);
     }
 
     #[test]
-    fn what_was_seen_is_kept_for_the_next_change() {
-        let told = |message| v1::WatchRecoveryResponse { header: None, message: Some(message) };
+    fn watch_state_keeps_previous_recovery() {
+        let response = |message| v1::WatchRecoveryResponse { header: None, message: Some(message) };
         let recovery = |epoch| v1::Recovery { epoch, ..v1::Recovery::default() };
-        let mut seen = Seen::default();
-        assert!(seen.take(told(Message::Recovery(recovery(1)))));
-        assert!(!seen.take(told(Message::Bookmark(v1::Bookmark {}))));
-        assert!(seen.take(told(Message::Recovery(recovery(2)))));
-        assert_eq!((seen.before.clone(), seen.now.clone()), (Some(recovery(1)), Some(recovery(2))));
-        assert!(seen.take(told(Message::NoRecovery(v1::NoRecovery {}))));
-        assert_eq!((seen.before, seen.now), (None, None));
+        let mut state = WatchState::default();
+        assert!(state.apply(response(Message::Recovery(recovery(1)))));
+        assert!(!state.apply(response(Message::Bookmark(v1::Bookmark {}))));
+        assert!(state.apply(response(Message::Recovery(recovery(2)))));
+        assert_eq!((state.previous.clone(), state.current.clone()), (Some(recovery(1)), Some(recovery(2))));
+        assert!(state.apply(response(Message::NoRecovery(v1::NoRecovery {}))));
+        assert_eq!((state.previous, state.current), (None, None));
     }
 }

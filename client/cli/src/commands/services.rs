@@ -5,51 +5,54 @@ use std::collections::BTreeMap;
 use quorate::v1::{self, ChangeKind, placement::Count};
 use quorate::{Error, Reason};
 
-use super::recovered::{Goal, Up, check, check_still_running, follow, running};
+use super::recovery_wait::{
+    RecoveryGoal, ServiceSet, await_recovery, check_running, check_still_running, ready_before_change,
+};
 use super::{fence, logs};
 use crate::app::App;
 use crate::args::{
-    ApplyArgs, DisableArgs, FollowArgs, InstanceName, MoveArgs, NamedArgs, RemoveArgs, ServiceAction, ShowArgs,
+    ApplyArgs, DisableArgs, InstanceName, MoveArgs, RecoveryWaitArgs, RemoveArgs, ServiceAction, ServiceNamesArgs,
+    ShowArgs,
 };
 use crate::confirm::confirm;
-use crate::definition::{self, Definitions, nearest};
+use crate::definition::{self, Definitions, most_similar};
 use crate::failure::Failure;
+use crate::formatting::{escape, escape_lines, plural};
 use crate::hints::{qualified, qualify};
 use crate::json::{self, Decision};
 use crate::output::Paint;
-use crate::standing::{Services, Standing, why as explain};
+use crate::service_status::{ServiceStatus, Services, diagnose as explain};
 use crate::text::services::{self as text, Fields};
-use crate::words::{clean, clean_lines, count};
 
 pub async fn run(app: App, action: ServiceAction) -> Result<(), Failure> {
     match action {
         ServiceAction::Apply(args) => apply(app, args).await,
         ServiceAction::List => list(app).await,
         ServiceAction::Show(args) => show(app, args).await,
-        ServiceAction::Why { name } => why(app, &name).await,
+        ServiceAction::Why { name } => explain_service(app, &name).await,
         ServiceAction::Logs(args) => logs::run(app, args).await,
         ServiceAction::Agents { name } => agents(app, &name).await,
-        ServiceAction::Start(args) => decide(app, Wish::Start, args).await,
-        ServiceAction::Stop(args) => decide(app, Wish::Stop, args).await,
-        ServiceAction::Restart { args, node } => decide(app, Wish::Restart(node.as_deref()), args).await,
-        ServiceAction::Rollback(args) => decide(app, Wish::RollBack, args).await,
-        ServiceAction::Enable(args) => decide(app, Wish::Enable, args).await,
+        ServiceAction::Start(args) => control(app, ControlAction::Start, args).await,
+        ServiceAction::Stop(args) => control(app, ControlAction::Stop, args).await,
+        ServiceAction::Restart { args, node } => control(app, ControlAction::Restart(node.as_deref()), args).await,
+        ServiceAction::Rollback(args) => control(app, ControlAction::RollBack, args).await,
+        ServiceAction::Enable(args) => control(app, ControlAction::Enable, args).await,
         ServiceAction::Disable(args) => disable(app, args).await,
-        ServiceAction::Move(args) => relocate(app, args).await,
+        ServiceAction::Move(args) => move_instance(app, args).await,
         ServiceAction::Remove(args) => remove(app, args).await,
     }
 }
 
 /// Maximum number of plans while other clients keep changing the definitions.
-const TRIES: usize = 5;
+const MAX_PLAN_ATTEMPTS: usize = 5;
 
 /// Options for applying a plan.
-struct Manner {
+struct ApplyOptions {
     dry_run: bool,
     yes: bool,
-    follow: FollowArgs,
+    follow: RecoveryWaitArgs,
     /// Whether all applied services must stay up.
-    up: bool,
+    must_stay_up: bool,
 }
 
 async fn apply(mut app: App, args: ApplyArgs) -> Result<(), Failure> {
@@ -61,73 +64,79 @@ async fn apply(mut app: App, args: ApplyArgs) -> Result<(), Failure> {
         return Err(Failure::Usage("the files define no service: there is no table [services.NAME]".to_owned()));
     }
     let request = v1::ApplyServicesRequest { services, prune: args.prune, ..v1::ApplyServicesRequest::default() };
-    let manner = Manner { dry_run: args.dry_run, yes: args.yes, follow: args.follow, up: true };
-    for _ in 1..TRIES {
-        match carry_out(&mut app, request.clone(), &manner).await {
+    let options = ApplyOptions { dry_run: args.dry_run, yes: args.yes, follow: args.follow, must_stay_up: true };
+    for _ in 1..MAX_PLAN_ATTEMPTS {
+        match plan_and_apply(&mut app, request.clone(), &options).await {
             // `--yes` also accepts the new plan after another client's change, unless `--prune` could remove that
             // change.
-            Err(Failure::Outdated(_)) if args.yes && !args.prune => {}
-            done => return done,
+            Err(Failure::PlanOutdated(_)) if args.yes && !args.prune => {}
+            result => return result,
         }
     }
-    carry_out(&mut app, request, &manner).await
+    plan_and_apply(&mut app, request, &options).await
 }
 
 /// Removes services by applying all others unchanged.
 async fn remove(mut app: App, args: RemoveArgs) -> Result<(), Failure> {
-    let answer = app.client.services().await?;
+    let response = app.client.services().await?;
     for name in &args.names {
-        find(&answer.services, name)?;
+        find_service(&response.services, name)?;
     }
-    let left = answer.services.iter().filter_map(|one| one.service.clone());
-    let services = left.filter(|service| !args.names.contains(&service.name)).collect();
+    let existing = response.services.iter().filter_map(|defined| defined.service.clone());
+    let services = existing.filter(|service| !args.names.contains(&service.name)).collect();
     let request =
-        v1::ApplyServicesRequest { services, prune: true, dry_run: false, expected_revision: answer.revision };
-    let manner = Manner { dry_run: args.dry_run, yes: args.yes, follow: args.follow, up: false };
-    carry_out(&mut app, request, &manner).await
+        v1::ApplyServicesRequest { services, prune: true, dry_run: false, expected_revision: response.revision };
+    let options = ApplyOptions { dry_run: args.dry_run, yes: args.yes, follow: args.follow, must_stay_up: false };
+    plan_and_apply(&mut app, request, &options).await
 }
 
 /// Shows the plan, asks for confirmation, and applies exactly that plan.
-async fn carry_out(app: &mut App, request: v1::ApplyServicesRequest, manner: &Manner) -> Result<(), Failure> {
-    let look = v1::ApplyServicesRequest { dry_run: true, ..request.clone() };
-    let plan = app.client.apply_services(look).await.map_err(outdated)?;
+async fn plan_and_apply(
+    app: &mut App,
+    request: v1::ApplyServicesRequest,
+    options: &ApplyOptions,
+) -> Result<(), Failure> {
+    let dry_run = v1::ApplyServicesRequest { dry_run: true, ..request.clone() };
+    let plan = app.client.apply_services(dry_run).await.map_err(map_conflict)?;
     // If the definitions read here are newer than the plan, the agent refuses the plan.
-    let has_change = plan.changes.iter().any(|one| one.kind() == ChangeKind::Changed);
-    let known = if has_change { app.client.services().await?.services } else { Vec::new() };
-    show_plan(app, &plan, &request.services, &known, manner)?;
-    let mut answer = plan;
-    let applied = !manner.dry_run && !answer.changes.is_empty();
+    let has_change = plan.changes.iter().any(|entry| entry.kind() == ChangeKind::Changed);
+    let existing = if has_change { app.client.services().await?.services } else { Vec::new() };
+    show_plan(app, &plan, &request.services, &existing, options)?;
+    let mut response = plan;
+    let applied = !options.dry_run && !response.changes.is_empty();
     if applied {
-        let changes = count(answer.changes.len(), "service");
-        confirm(&format!("{changes} will be changed according to this plan."), manner.yes)?;
-        let request = v1::ApplyServicesRequest { expected_revision: answer.revision, ..request.clone() };
-        let planned = std::mem::take(&mut answer.changes);
-        answer = app.client.apply_services(request).await.map_err(outdated)?;
-        if answer.changes.is_empty() {
+        let changes = plural(response.changes.len(), "service");
+        confirm(&format!("{changes} will be changed according to this plan."), options.yes)?;
+        let request = v1::ApplyServicesRequest { expected_revision: response.revision, ..request.clone() };
+        let planned = std::mem::take(&mut response.changes);
+        response = app.client.apply_services(request).await.map_err(map_conflict)?;
+        if response.changes.is_empty() {
             // An earlier attempt applied the plan, but its response was lost.
-            answer.changes = planned;
+            response.changes = planned;
         }
     }
     let names = request.services.iter().map(|service| service.name.as_str());
-    let up = if manner.up { Up::These(names.collect()) } else { Up::Nothing };
-    let changed = Up::These(answer.changes.iter().map(|change| change.name.as_str()).collect());
-    let recovery = follow(app, manner.follow, Goal::after(answer.revision, changed).up(up.clone())).await?;
-    let done = || format!("applied; the definitions are at revision {}\n", answer.revision);
-    let plan = json::Plan::new(&answer, applied, recovery.as_ref());
-    app.report_with(&plan, |_| if applied { done() } else { String::new() })?;
+    let up = if options.must_stay_up { ServiceSet::Named(names.collect()) } else { ServiceSet::Empty };
+    let changed = ServiceSet::Named(response.changes.iter().map(|change| change.name.as_str()).collect());
+    let recovery =
+        await_recovery(app, options.follow, RecoveryGoal::after(response.revision, changed).up(up.clone())).await?;
+    let summary = || format!("applied; the definitions are at revision {}\n", response.revision);
+    let plan = json::Plan::new(&response, applied, recovery.as_ref());
+    app.report_with(&plan, |_| if applied { summary() } else { String::new() })?;
     let Some(recovery) = recovery else { return Ok(()) };
-    if manner.up && recovery.revision > answer.revision {
+    if options.must_stay_up && recovery.revision > response.revision {
         check_unchanged(app, &request.services).await?;
     }
-    check(app, &up, &recovery).await
+    check_running(app, &up, &recovery).await
 }
 
 /// Fails if another client has replaced one of the applied definitions.
 async fn check_unchanged(app: &App, applied: &[v1::Service]) -> Result<(), Failure> {
-    let present = app.client.services().await?.services;
-    let replaced = applied.iter().find(|service| present.iter().all(|one| one.service.as_ref() != Some(service)));
+    let current = app.client.services().await?.services;
+    let replaced =
+        applied.iter().find(|service| current.iter().all(|defined| defined.service.as_ref() != Some(service)));
     replaced.map_or(Ok(()), |v1::Service { name, .. }| {
-        Err(Failure::Unsound(format!("{name} was changed again during the wait; see `quorate history`")))
+        Err(Failure::ServiceDown(format!("{name} was changed again during the wait; see `quorate history`")))
     })
 }
 
@@ -137,18 +146,19 @@ fn show_plan(
     app: &mut App,
     plan: &v1::ApplyServicesResponse,
     services: &[v1::Service],
-    known: &[v1::DefinedService],
-    manner: &Manner,
+    existing: &[v1::DefinedService],
+    options: &ApplyOptions,
 ) -> Result<(), Failure> {
-    let changed = |name: &str| plan.changes.iter().any(|one| one.name == name && one.kind() == ChangeKind::Changed);
+    let is_changed =
+        |name: &str| plan.changes.iter().any(|entry| entry.name == name && entry.kind() == ChangeKind::Changed);
     let fields = |services: &mut dyn Iterator<Item = &v1::Service>| -> BTreeMap<String, Fields> {
-        let of = |service: &v1::Service| {
-            let definition = definition::of_message(service).ok()?;
+        let to_fields = |service: &v1::Service| {
+            let definition = definition::from_message(service).ok()?;
             Some((service.name.clone(), definition::fields(&definition)))
         };
-        services.filter(|service| changed(&service.name)).filter_map(of).collect()
+        services.filter(|service| is_changed(&service.name)).filter_map(to_fields).collect()
     };
-    let before = fields(&mut known.iter().filter_map(|one| one.service.as_ref()));
+    let before = fields(&mut existing.iter().filter_map(|entry| entry.service.as_ref()));
     let after = fields(&mut services.iter());
     if !app.out.is_json() {
         let mut plan = plan.clone();
@@ -156,92 +166,95 @@ fn show_plan(
         reasons.chain(&mut plan.warnings).for_each(qualify);
         let text = text::plan(&plan, &before, &after, app.out.paint());
         app.out.verbatim(|out| out.text(&text))?;
-    } else if !manner.yes && !manner.dry_run {
+    } else if !options.yes && !options.dry_run {
         let paint = Paint::new(crate::args::Color::Never, false, true);
         eprint!("{}", text::plan(plan, &before, &after, paint));
     }
     Ok(())
 }
 
-fn outdated(error: Error) -> Failure {
-    if error.reason() == Some(&Reason::Conflict) { Failure::Outdated(error) } else { error.into() }
+fn map_conflict(error: Error) -> Failure {
+    if error.reason() == Some(&Reason::Conflict) { Failure::PlanOutdated(error) } else { error.into() }
 }
 
 async fn list(mut app: App) -> Result<(), Failure> {
-    let all = read(&app).await?;
-    Ok(app.out.show(&json::Services::new(&all), |paint| text::list(&all, paint))?)
+    let services = read_services(&app).await?;
+    Ok(app.out.show(&json::Services::new(&services), |paint| text::list(&services, paint))?)
 }
 
 async fn agents(mut app: App, name: &str) -> Result<(), Failure> {
-    let answer = app.client.service_agents(name).await?;
+    let response = app.client.service_agents(name).await?;
     let text = |paint| match name {
-        "" => text::agents(&answer.agents),
-        _ => answer.agents.iter().map(|agent| text::agent(agent, paint)).collect(),
+        "" => text::agents(&response.agents),
+        _ => response.agents.iter().map(|agent| text::agent(agent, paint)).collect(),
     };
-    Ok(app.out.show(&json::ServiceAgents::from(&answer), text)?)
+    Ok(app.out.show(&json::ServiceAgents::from(&response), text)?)
 }
 
-async fn read(app: &App) -> Result<Services, Error> {
+async fn read_services(app: &App) -> Result<Services, Error> {
     Ok(Services { defined: app.client.services().await?, recovery: app.recovery().await? })
 }
 
 async fn show(mut app: App, args: ShowArgs) -> Result<(), Failure> {
     if args.toml {
-        let answer = app.client.services().await?;
-        let toml = toml_of(find(&answer.services, &args.name)?)?;
-        let text = if app.out.is_terminal() { clean_lines(&toml) } else { toml };
+        let response = app.client.services().await?;
+        let toml = to_toml(find_service(&response.services, &args.name)?)?;
+        let text = if app.out.is_terminal() { escape_lines(&toml) } else { toml };
         return Ok(app.out.verbatim(|out| out.text(&text))?);
     }
-    let Services { defined: answer, recovery } = read(&app).await?;
-    let defined = find(&answer.services, &args.name)?;
-    let standing = Standing::new(defined, &recovery);
-    let mut why =
-        explain(&args.name, &answer.services, &recovery).ok_or_else(|| unknown(&answer.services, &args.name))?;
-    why.causes.iter_mut().map(|cause| &mut cause.text).chain(&mut why.advice).for_each(qualify);
-    let toml = toml_of(defined)?;
-    let definition = definition::of_message(&defined.service.clone().unwrap_or_default()).map_err(Failure::Usage)?;
-    let shown = json::ServiceShown::new(answer.header.as_ref(), &standing, definition, &why);
-    let text = |paint| format!("{}\n{}", qualified(&text::one(&standing, &why, paint)), clean_lines(&toml));
-    Ok(app.out.verbatim(|out| out.show(&shown, text))?)
+    let Services { defined: response, recovery } = read_services(&app).await?;
+    let defined = find_service(&response.services, &args.name)?;
+    let status = ServiceStatus::new(defined, &recovery);
+    let mut explanation =
+        explain(&args.name, &response.services, &recovery).ok_or_else(|| not_found(&response.services, &args.name))?;
+    explanation.causes.iter_mut().map(|cause| &mut cause.text).chain(&mut explanation.advice).for_each(qualify);
+    let toml = to_toml(defined)?;
+    let definition = definition::from_message(&defined.service.clone().unwrap_or_default()).map_err(Failure::Usage)?;
+    let report = json::ServiceDetails::new(response.header.as_ref(), &status, definition, &explanation);
+    let text = |paint| format!("{}\n{}", qualified(&text::details(&status, &explanation, paint)), escape_lines(&toml));
+    Ok(app.out.verbatim(|out| out.show(&report, text))?)
 }
 
-fn toml_of(defined: &v1::DefinedService) -> Result<String, Failure> {
+fn to_toml(defined: &v1::DefinedService) -> Result<String, Failure> {
     let service = defined.service.clone().unwrap_or_default();
-    let definition = definition::of_message(&service).map_err(Failure::Usage)?;
+    let definition = definition::from_message(&service).map_err(Failure::Usage)?;
     definition::to_toml([(service.name, definition)]).map_err(Failure::Usage)
 }
 
-async fn why(mut app: App, name: &str) -> Result<(), Failure> {
-    let Services { defined: answer, recovery } = match read(&app).await {
+async fn explain_service(mut app: App, name: &str) -> Result<(), Failure> {
+    let Services { defined: response, recovery } = match read_services(&app).await {
         Err(error) if error.reason() == Some(&Reason::QuorumLost) => {
-            let what = "the state of services is unknown without quorum: no service is started, and most are stopped";
-            return Err(Failure::Unsound(format!("{what}; see `quorate quorum` ({error})")));
+            let text = "the state of services is unknown without quorum: no service is started, and most are stopped";
+            return Err(Failure::ServiceDown(format!("{text}; see `quorate quorum` ({error})")));
         }
         read => read?,
     };
-    let standing = Standing::new(find(&answer.services, name)?, &recovery);
-    let why = explain(name, &answer.services, &recovery).ok_or_else(|| unknown(&answer.services, name))?;
-    let printed = if why.runs { Vec::new() } else { logs::last(&app, name).await };
-    app.out.show(&json::WhyAnswer::new(answer.header.as_ref(), &standing, &why, &printed), |paint| {
-        text::why(&standing, &why, paint) + &text::printed(&printed)
-    })?;
-    if why.runs { Ok(()) } else { Err(Failure::NotRunning) }
+    let status = ServiceStatus::new(find_service(&response.services, name)?, &recovery);
+    let explanation =
+        explain(name, &response.services, &recovery).ok_or_else(|| not_found(&response.services, name))?;
+    let log_lines = if explanation.is_running { Vec::new() } else { logs::last_lines(&app, name).await };
+    app.out
+        .show(&json::DiagnosisOutput::new(response.header.as_ref(), &status, &explanation, &log_lines), |paint| {
+            text::diagnosis_text(&status, &explanation, paint) + &text::last_output(&log_lines)
+        })?;
+    if explanation.is_running { Ok(()) } else { Err(Failure::NotRunning) }
 }
 
-fn find<'a>(services: &'a [v1::DefinedService], name: &str) -> Result<&'a v1::DefinedService, Failure> {
-    let named = |one: &&v1::DefinedService| one.service.as_ref().is_some_and(|service| service.name == name);
-    services.iter().find(named).ok_or_else(|| unknown(services, name))
+fn find_service<'a>(services: &'a [v1::DefinedService], name: &str) -> Result<&'a v1::DefinedService, Failure> {
+    let has_name = |defined: &&v1::DefinedService| defined.service.as_ref().is_some_and(|service| service.name == name);
+    services.iter().find(has_name).ok_or_else(|| not_found(services, name))
 }
 
-fn unknown(services: &[v1::DefinedService], name: &str) -> Failure {
-    let names = services.iter().filter_map(|one| one.service.as_ref()).map(|service| service.name.as_str());
-    let meant = nearest(name, names).map(|meant| format!(": did you mean {meant:?}?")).unwrap_or_default();
-    Failure::NotFound(format!("there is no service {name:?}{meant}"))
+fn not_found(services: &[v1::DefinedService], name: &str) -> Failure {
+    let names = services.iter().filter_map(|defined| defined.service.as_ref()).map(|service| service.name.as_str());
+    let suggestion =
+        most_similar(name, names).map(|suggestion| format!(": did you mean {suggestion:?}?")).unwrap_or_default();
+    Failure::NotFound(format!("there is no service {name:?}{suggestion}"))
 }
 
 /// Action to apply to services.
 #[derive(Debug, Clone, Copy)]
-enum Wish<'a> {
+enum ControlAction<'a> {
     Start,
     Stop,
     /// Restarts on the given node only, if a node is named.
@@ -252,28 +265,33 @@ enum Wish<'a> {
 
 /// Applies the action to one service after another. A failure ends the loop, and is reported after the completed
 /// actions.
-async fn decide(mut app: App, wish: Wish<'_>, args: NamedArgs) -> Result<(), Failure> {
-    let about = Up::These(args.names.iter().filter_map(|name| name.split('/').next()).collect());
-    let rollback = if matches!(wish, Wish::RollBack) { roll_back(&app, &args.names).await? } else { <_>::default() };
+async fn control(mut app: App, control: ControlAction<'_>, args: ServiceNamesArgs) -> Result<(), Failure> {
+    let affected = ServiceSet::Named(args.names.iter().filter_map(|name| name.split('/').next()).collect());
+    let rollback =
+        if matches!(control, ControlAction::RollBack) { roll_back(&app, &args.names).await? } else { <_>::default() };
     for (index, name) in args.names.iter().enumerate() {
         let client = &app.client;
-        let (action, done, answer) = match wish {
-            Wish::Start => ("start", "will start", client.start_service(name).await?),
-            Wish::Stop => ("stop", "will stop", client.stop_service(name).await?),
-            Wish::Restart(node) => ("restart", "will restart", restart(&app, name, node).await?),
-            Wish::RollBack => ("rollback", "has its previous definition", rollback.clone()),
-            Wish::Enable => ("enable", "is enabled", client.enable_service(name).await?),
+        let (action, effect, response) = match control {
+            ControlAction::Start => ("start", "will start", client.start_service(name).await?),
+            ControlAction::Stop => ("stop", "will stop", client.stop_service(name).await?),
+            ControlAction::Restart(node) => ("restart", "will restart", restart(&app, name, node).await?),
+            ControlAction::RollBack => ("rollback", "has its previous definition", rollback.clone()),
+            ControlAction::Enable => ("enable", "is enabled", client.enable_service(name).await?),
         };
-        let last = index + 1 == args.names.len();
-        let flags = if last { args.follow } else { FollowArgs::default() };
-        let stays = last && !matches!(wish, Wish::Stop);
-        let up = if stays { about.clone() } else { Up::Nothing };
-        let stops = args.names.iter().map(String::as_str).filter(|_| matches!(wish, Wish::Stop | Wish::Restart(None)));
-        let goal = Goal::after(answer.revision, about.clone()).stops(stops.collect()).up(up.clone());
-        let recovery = follow(&app, flags, goal).await?;
-        let text = format!("{} {done}{}", clean(name), hint(recovery.as_ref()));
+        let is_last = index + 1 == args.names.len();
+        let flags = if is_last { args.follow } else { RecoveryWaitArgs::default() };
+        let must_stay_up = is_last && !matches!(control, ControlAction::Stop);
+        let up = if must_stay_up { affected.clone() } else { ServiceSet::Empty };
+        let stops = args
+            .names
+            .iter()
+            .map(String::as_str)
+            .filter(|_| matches!(control, ControlAction::Stop | ControlAction::Restart(None)));
+        let goal = RecoveryGoal::after(response.revision, affected.clone()).stops(stops.collect()).up(up.clone());
+        let recovery = await_recovery(&app, flags, goal).await?;
+        let text = format!("{} {effect}{}", escape(name), recovery_hint(recovery.as_ref()));
         let decision = Decision { action, service: Some(name.clone()), ..Decision::default() };
-        let decision = decision.answered(&answer, recovery.as_ref());
+        let decision = decision.with_response(&response, recovery.as_ref());
         // Several documents have one line each.
         if args.names.len() > 1 {
             app.report_line(&decision, &text)?;
@@ -281,7 +299,7 @@ async fn decide(mut app: App, wish: Wish<'_>, args: NamedArgs) -> Result<(), Fai
             app.report(&decision, &text)?;
         }
         if let Some(recovery) = recovery {
-            check(&app, &up, &recovery).await?;
+            check_running(&app, &up, &recovery).await?;
         }
     }
     Ok(())
@@ -295,11 +313,11 @@ async fn restart(app: &App, name: &str, node: Option<&str>) -> Result<v1::Contro
         (Some(index), _) => index,
         (None, Some(node)) => {
             let instances = app.recovery().await?.instances;
-            let there = instances
+            let instance = instances
                 .iter()
-                .filter(|one| one.service == service && one.node_name == node)
-                .max_by_key(|one| one.wanted);
-            there.ok_or_else(|| Failure::NotFound(format!("{service:?} has no instance on {node:?}")))?.instance
+                .filter(|candidate| candidate.service == service && candidate.node_name == node)
+                .max_by_key(|candidate| candidate.wanted);
+            instance.ok_or_else(|| Failure::NotFound(format!("{service:?} has no instance on {node:?}")))?.instance
         }
     };
     Ok(app.client.restart_instance(&service, index, node.unwrap_or_default()).await?)
@@ -307,26 +325,32 @@ async fn restart(app: &App, name: &str, node: Option<&str>) -> Result<v1::Contro
 
 /// Returns services to their previous definitions in one step, and warns of those that lose their fencing or their group.
 async fn roll_back(app: &App, names: &[String]) -> Result<v1::ControlServiceResponse, Failure> {
-    let find = |all: &v1::ListServicesResponse, name: &str| {
-        all.services.iter().filter_map(|one| one.service.clone()).find(|one| one.name == name).unwrap_or_default()
+    let find = |services: &v1::ListServicesResponse, name: &str| {
+        services
+            .services
+            .iter()
+            .filter_map(|service| service.service.clone())
+            .find(|service| service.name == name)
+            .unwrap_or_default()
     };
     let (names, before) = (Vec::from_iter(names.iter().map(String::as_str)), app.client.services().await?);
-    let answer = app.client.roll_back_services(&names, before.revision).await?;
-    let Ok(after) = app.client.services().await else { return Ok(answer) };
+    let response = app.client.roll_back_services(&names, before.revision).await?;
+    let Ok(after) = app.client.services().await else { return Ok(response) };
     for name in names {
         let (old, new) = (find(&before, name), find(&after, name));
         if old.fencing() == v1::Fencing::Required && new.fencing() != v1::Fencing::Required {
-            app.out.warn("fencing", &clean(&format!("the previous definition of {name} lacks fencing = \"required\"")));
+            app.out
+                .warn("fencing", &escape(&format!("the previous definition of {name} lacks fencing = \"required\"")));
         }
-        let [old, new] = [old, new].map(|one| one.placement.unwrap_or_default().with);
+        let [old, new] = [old, new].map(|service| service.placement.unwrap_or_default().with);
         if !old.is_empty() && new.is_empty() {
-            app.out.warn("group", &clean(&format!("{name} leaves the group of {old}, and may run without it")));
+            app.out.warn("group", &escape(&format!("{name} leaves the group of {old}, and may run without it")));
         }
     }
-    Ok(answer)
+    Ok(response)
 }
 
-fn hint(recovery: Option<&v1::Recovery>) -> &'static str {
+fn recovery_hint(recovery: Option<&v1::Recovery>) -> &'static str {
     if recovery.is_some_and(|recovery| recovery.unplaced.is_empty()) {
         "; recovery is complete"
     } else {
@@ -335,36 +359,38 @@ fn hint(recovery: Option<&v1::Recovery>) -> &'static str {
 }
 
 async fn disable(mut app: App, args: DisableArgs) -> Result<(), Failure> {
-    let answer = app.client.disable_service(&args.name, &args.reason).await?;
-    let goal = Goal::after(answer.revision, Up::These(vec![&args.name])).stops(vec![&args.name]);
-    let recovery = follow(&app, args.follow, goal).await?;
-    let text = format!("{} is disabled{}", clean(&args.name), hint(recovery.as_ref()));
+    let response = app.client.disable_service(&args.name, &args.reason).await?;
+    let goal = RecoveryGoal::after(response.revision, ServiceSet::Named(vec![&args.name])).stops(vec![&args.name]);
+    let recovery = await_recovery(&app, args.follow, goal).await?;
+    let text = format!("{} is disabled{}", escape(&args.name), recovery_hint(recovery.as_ref()));
     let decision = Decision { action: "disable", service: Some(args.name), ..Decision::default() };
-    app.report(&decision.answered(&answer, recovery.as_ref()), &text)
+    app.report(&decision.with_response(&response, recovery.as_ref()), &text)
 }
 
-async fn relocate(mut app: App, args: MoveArgs) -> Result<(), Failure> {
+async fn move_instance(mut app: App, args: MoveArgs) -> Result<(), Failure> {
     let InstanceName { service, index } = args.instance;
     let index = match index {
         Some(index) => index,
         None => only_instance(&app, &service).await?,
     };
-    let before = running(&app, args.follow).await?;
-    let answer = app.client.move_service(&service, index, &args.node).await?;
-    let goal =
-        Goal::after(answer.revision, Up::These(vec![&service])).there(&service, index, &args.node).restarted(&before);
-    let recovery = follow(&app, args.follow, goal).await?;
-    let text = format!("{}/{index} moves to {}{}", clean(&service), clean(&args.node), hint(recovery.as_ref()));
+    let ready_before = ready_before_change(&app, args.follow).await?;
+    let response = app.client.move_service(&service, index, &args.node).await?;
+    let goal = RecoveryGoal::after(response.revision, ServiceSet::Named(vec![&service]))
+        .target(&service, index, &args.node)
+        .restarted(&ready_before);
+    let recovery = await_recovery(&app, args.follow, goal).await?;
+    let text =
+        format!("{}/{index} moves to {}{}", escape(&service), escape(&args.node), recovery_hint(recovery.as_ref()));
     let (service, instance, node_name) = (Some(service), Some(index), Some(args.node));
     let decision = Decision { action: "move", service, instance, node_name, ..Decision::default() };
-    app.report(&decision.answered(&answer, recovery.as_ref()), &text)?;
-    check_still_running(&before, recovery.as_ref())
+    app.report(&decision.with_response(&response, recovery.as_ref()), &text)?;
+    check_still_running(&ready_before, recovery.as_ref())
 }
 
 /// Returns the index of a service's only instance. Fails if the service has several.
 async fn only_instance(app: &App, name: &str) -> Result<u32, Failure> {
-    let answer = app.client.services().await?;
-    let service = find(&answer.services, name)?.service.as_ref();
+    let response = app.client.services().await?;
+    let service = find_service(&response.services, name)?.service.as_ref();
     match service.and_then(|service| service.placement.as_ref()?.count.as_ref()) {
         None | Some(Count::Instances(0 | 1)) => Ok(0),
         Some(Count::Instances(count)) => {

@@ -10,7 +10,7 @@ pub async fn run(mut app: App, args: SessionsArgs) -> Result<(), Failure> {
     if let Some(change) = args.change {
         return end_session(app, change).await;
     }
-    let answer = app.client.sessions().await?;
-    app.note_filtered(answer.header.as_ref());
-    Ok(app.out.show(&json::Sessions::from(&answer), |paint| text::coordination::sessions(&answer, paint))?)
+    let response = app.client.sessions().await?;
+    app.note_filtered(response.header.as_ref());
+    Ok(app.out.show(&json::Sessions::from(&response), |paint| text::coordination::sessions(&response, paint))?)
 }

@@ -15,6 +15,6 @@ pub async fn run(mut app: App, args: SettingsArgs) -> Result<(), Failure> {
         Some(SettingsChange::Unset { name }) => drop(app.client.set_setting(&name, "").await?),
         None => {}
     }
-    let answer = app.client.settings().await?;
-    app.report_with(&json::Settings::from(&answer), |paint| text::history::settings(&answer, paint))
+    let response = app.client.settings().await?;
+    app.report_with(&json::Settings::from(&response), |paint| text::history::settings(&response, paint))
 }

@@ -1,15 +1,15 @@
 //! `quorate sites`: lists the sites of a cluster of clusters.
 
 use crate::app::App;
-use crate::args::Global;
+use crate::args::GlobalArgs;
 use crate::failure::Failure;
 use crate::{json, text};
 
 /// Queries the cluster of clusters that `--at` names, or the next level above the agents' cluster.
-pub async fn run(mut app: App, global: Global) -> Result<(), Failure> {
+pub async fn run(mut app: App, global: GlobalArgs) -> Result<(), Failure> {
     if global.at.is_none() {
-        (_, app) = app.above(global, App::new).await?;
+        (_, app) = app.connect_above(global, App::new).await?;
     }
-    let answer = app.client.sites().await?;
-    Ok(app.out.show(&json::Sites::from(&answer), |paint| text::sites::sites(&answer, paint))?)
+    let response = app.client.sites().await?;
+    Ok(app.out.show(&json::Sites::from(&response), |paint| text::sites::sites(&response, paint))?)
 }

@@ -6,16 +6,16 @@ use futures_util::future::join_all;
 use quorate::{Client, Error, Reason, v1};
 
 use crate::app::App;
-use crate::args::{Global, StatusArgs};
+use crate::args::{GlobalArgs, StatusArgs};
 use crate::failure::Failure;
-use crate::health::{AgentView, Health, LevelView, Report, short_error};
-use crate::standing::Services;
+use crate::health::{AgentView, EndpointReport, Health, LevelView, short_error};
+use crate::service_status::Services;
 use crate::{json, text};
 
-pub async fn run(mut app: App, args: StatusArgs, global: &Global) -> Result<(), Failure> {
-    let health = look_at_all_levels(&app, global).await?;
+pub async fn run(mut app: App, args: StatusArgs, global: &GlobalArgs) -> Result<(), Failure> {
+    let health = query_all_levels(&app, global).await?;
     app.out.show(&json::Status::from(&health), |paint| text::status::status(&health, paint))?;
-    for warning in health.services.iter().flat_map(|all| &all.recovery.warnings) {
+    for warning in health.services.iter().flat_map(|state| &state.recovery.warnings) {
         app.out.warn("fencing", warning);
     }
     match args.check {
@@ -26,43 +26,49 @@ pub async fn run(mut app: App, args: StatusArgs, global: &Global) -> Result<(), 
 }
 
 /// Queries every endpoint.
-pub(super) async fn look(app: &App) -> Result<Health, Failure> {
-    let mut health = Health::new(join_all(app.client.each().map(ask)).await)?;
+pub(super) async fn query_health(app: &App) -> Result<Health, Failure> {
+    let mut health = Health::new(join_all(app.client.each().map(query_endpoint)).await)?;
     // The status of services is unavailable without quorum.
     if health.best().has_quorum()
-        && let Some(services) = services(&app.client).await
+        && let Some(services) = query_services(&app.client).await
     {
-        health.look_at_services(services);
+        health.add_services(services);
     }
     Ok(health)
 }
 
 /// Queries every endpoint, and the clusters of clusters above.
-pub(super) async fn look_at_all_levels(app: &App, global: &Global) -> Result<Health, Failure> {
-    let mut health = look(app).await?;
+pub(super) async fn query_all_levels(app: &App, global: &GlobalArgs) -> Result<Health, Failure> {
+    let mut health = query_health(app).await?;
     // Silent endpoints must not delay each further call.
-    let answered = health.reports.iter().filter(|report| report.result.is_ok());
-    let clients: Vec<_> =
-        app.client.each().filter(|client| answered.clone().any(|one| client.endpoints().eq([&one.endpoint]))).collect();
-    let answers = join_all(clients.iter().map(|client| async { tokio::join!(client.levels(), client.caller()) })).await;
-    health.trial_end = answers.iter().find_map(|(_, caller)| caller.as_ref().ok()?.trial_end_time);
+    let reachable = health.reports.iter().filter(|report| report.result.is_ok());
+    let clients: Vec<_> = app
+        .client
+        .each()
+        .filter(|client| reachable.clone().any(|agent| client.endpoints().eq([&agent.endpoint])))
+        .collect();
+    let responses =
+        join_all(clients.iter().map(|client| async { tokio::join!(client.levels(), client.caller()) })).await;
+    health.trial_end = responses.iter().find_map(|(_, caller)| caller.as_ref().ok()?.trial_end_time);
     // An agent without [above] knows no further level.
-    let levels: Vec<_> = answers.into_iter().map(|(levels, _)| levels.unwrap_or_default()).collect();
+    let levels: Vec<_> = responses.into_iter().map(|(levels, _)| levels.unwrap_or_default()).collect();
     let Some(names) = levels.iter().max_by_key(|names| names.len()) else { return Ok(health) };
     let has_quorum = health.best().has_quorum();
     let cluster = health.best().cluster_id().to_owned();
     for name in names.iter().skip_while(|name| **name != cluster).skip(1).filter(|_| has_quorum) {
-        let knowing = clients.iter().zip(&levels).filter(|(_, levels)| levels.contains(name));
-        let knowing: Vec<_> = knowing.flat_map(|(client, _)| client.endpoints()).collect();
-        let is_asked = |endpoint: &&String| {
-            knowing.iter().any(|known| endpoint.trim_end_matches('/').ends_with(known.trim_start_matches("unix:")))
+        let level_endpoints = clients.iter().zip(&levels).filter(|(_, levels)| levels.contains(name));
+        let level_endpoints: Vec<_> = level_endpoints.flat_map(|(client, _)| client.endpoints()).collect();
+        let serves_level = |endpoint: &&String| {
+            level_endpoints
+                .iter()
+                .any(|known| endpoint.trim_end_matches('/').ends_with(known.trim_start_matches("unix:")))
         };
-        let endpoints = global.endpoints.iter().filter(is_asked).cloned().collect();
-        let above = App::without_warnings(&Global { at: Some(name.clone()), endpoints, ..global.clone() })?;
+        let endpoints = global.endpoints.iter().filter(serves_level).cloned().collect();
+        let above = App::without_warnings(&GlobalArgs { at: Some(name.clone()), endpoints, ..global.clone() })?;
         match level_view(&above.client).await {
-            Ok(view) => health.look_above(name, Ok(&view)),
-            Err(why) if why.reason() == Some(&Reason::AccessDenied) => health.add_hidden_level(name),
-            Err(why) => health.look_above(name, Err(&short_error(&why))),
+            Ok(view) => health.add_level(name, Ok(&view)),
+            Err(error) if error.reason() == Some(&Reason::AccessDenied) => health.add_hidden_level(name),
+            Err(error) => health.add_level(name, Err(&short_error(&error))),
         }
     }
     Ok(health)
@@ -71,26 +77,27 @@ pub(super) async fn look_at_all_levels(app: &App, global: &Global) -> Result<Hea
 async fn level_view(client: &Client) -> Result<LevelView, Error> {
     let (quorum, sites, voters) = tokio::try_join!(client.quorum(), client.sites(), client.voters())?;
     let quorum = quorum.quorum.unwrap_or_default();
-    let tickets = if quorum.granted { services(client).await } else { None };
+    let tickets = if quorum.granted { query_services(client).await } else { None };
     let holders: BTreeSet<_> =
-        tickets.iter().flat_map(|all| &all.recovery.instances).map(|one| &one.node_name).collect();
-    let ask = |site: &String| {
+        tickets.iter().flat_map(|state| &state.recovery.instances).map(|instance| &instance.node_name).collect();
+    let explain_drain = |site: &String| {
         client.explain_recovery(v1::ExplainRecoveryRequest { drained_nodes: vec![site.clone()], ..<_>::default() })
     };
-    let answers = join_all(holders.into_iter().map(ask)).await.into_iter().flatten();
-    let takeovers = answers.flat_map(|answer| answer.shifts).filter(|shift| !shift.from_node.is_empty()).collect();
+    let responses = join_all(holders.into_iter().map(explain_drain)).await.into_iter().flatten();
+    let takeovers =
+        responses.flat_map(|response| response.shifts).filter(|shift| !shift.from_node.is_empty()).collect();
     Ok(LevelView { quorum, sites: sites.sites, voters: voters.voters, tickets, takeovers })
 }
 
-async fn services(client: &Client) -> Option<Services> {
+async fn query_services(client: &Client) -> Option<Services> {
     let (defined, recovery) = tokio::try_join!(client.services(), client.recovery()).ok()?;
     Some(Services { defined, recovery: recovery.recovery.unwrap_or_default() })
 }
 
 /// Queries one endpoint.
-async fn ask(client: Client) -> Report {
+async fn query_endpoint(client: Client) -> EndpointReport {
     let endpoint = client.endpoints().next().unwrap_or_default().to_owned();
-    Report { endpoint, result: agent_view(&client).await }
+    EndpointReport { endpoint, result: agent_view(&client).await }
 }
 
 async fn agent_view(client: &Client) -> Result<AgentView, Error> {
@@ -102,8 +109,8 @@ async fn agent_view(client: &Client) -> Result<AgentView, Error> {
     };
     // The status is useful even if these calls fail.
     let (quorum, voters, agent) = tokio::join!(client.quorum(), client.voters(), client.agent());
-    let quorum = quorum.ok().and_then(|answer| answer.quorum);
-    let problems = agent.ok().and_then(|answer| answer.agent).unwrap_or_default().problems;
-    let voters = voters.map(|answer| answer.voters).unwrap_or_default();
+    let quorum = quorum.ok().and_then(|response| response.quorum);
+    let problems = agent.ok().and_then(|response| response.agent).unwrap_or_default().problems;
+    let voters = voters.map(|response| response.voters).unwrap_or_default();
     Ok(AgentView { view, nodes, quorum, voters, problems })
 }

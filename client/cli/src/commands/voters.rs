@@ -12,8 +12,8 @@ pub async fn run(mut app: App, args: VotersArgs) -> Result<(), Failure> {
     if let Some(change) = args.change {
         app.client.set_voters(request(change)).await?;
     }
-    let answer = app.client.voters().await?;
-    Ok(app.out.show(&json::Voters::from(&answer), |paint| text::quorum::voters(&answer, paint))?)
+    let response = app.client.voters().await?;
+    Ok(app.out.show(&json::Voters::from(&response), |paint| text::quorum::voters(&response, paint))?)
 }
 
 fn request(change: VotersChange) -> v1::SetVotersRequest {

@@ -2,14 +2,14 @@
 
 use quorate::v1;
 
-use super::fault::describe;
 use super::form::{Device, FencingOptions, File};
+use super::parse_error::describe;
 use super::table::{Convert, span};
 
 /// Adds the tables of a file to a configuration.
 pub(super) fn add(config: &mut Option<v1::FencingConfig>, source: &str, text: &str) -> Result<(), String> {
     let File { fencing, fencing_levels, fencing_options, .. } =
-        toml::from_str(text).map_err(|why| describe(source, text, &why))?;
+        toml::from_str(text).map_err(|error| describe(source, text, &error))?;
     if fencing.is_none() && fencing_levels.is_empty() && fencing_options.is_none() {
         return Ok(());
     }
@@ -36,7 +36,7 @@ pub(super) fn add(config: &mut Option<v1::FencingConfig>, source: &str, text: &s
 pub fn to_file(config: v1::FencingConfig) -> Result<impl serde::Serialize, String> {
     let device = |device: v1::FenceDevice| Device::from_message(&device).map(|table| (device.name, table));
     let levels =
-        |one: v1::NodeFenceLevels| (one.node_name, one.levels.into_iter().map(|level| level.devices).collect());
+        |node: v1::NodeFenceLevels| (node.node_name, node.levels.into_iter().map(|level| level.devices).collect());
     Ok(File {
         fencing: Some(config.devices.into_iter().map(device).collect::<Result<_, String>>()?),
         fencing_levels: config.levels.into_iter().map(levels).collect(),

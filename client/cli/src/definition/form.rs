@@ -8,7 +8,7 @@ use quorate::v1;
 use serde::{Deserialize, Serialize};
 
 use super::table::{Convert, choices, table};
-use super::value::{Bytes, FlagOr, FlagOrSpan, Short, Span, TextOr};
+use super::value::{Bytes, FlagOr, FlagOrSpan, ShortForm, Span, TextOr};
 
 /// A whole file.
 #[derive(Debug, Default, Deserialize, Serialize)]
@@ -158,10 +158,10 @@ pub struct Systemd {
     pub unit: String,
 }
 
-impl Short for Systemd {
+impl ShortForm for Systemd {
     const EXPECTED: &'static str = "the name of a unit, as in \"nginx.service\",";
 
-    fn of_text(text: &str) -> Option<Self> {
+    fn from_text(text: &str) -> Option<Self> {
         Some(Self { unit: text.to_owned() })
     }
 
@@ -249,10 +249,10 @@ table! {
     }
 }
 
-impl Short for Readiness {
+impl ShortForm for Readiness {
     const EXPECTED: &'static str = "\"notify\"";
 
-    fn of_text(text: &str) -> Option<Self> {
+    fn from_text(text: &str) -> Option<Self> {
         (text == "notify").then(|| Self { notify: true, ..Self::default() })
     }
 
@@ -270,10 +270,10 @@ pub struct Grpc {
     pub service: String,
 }
 
-impl Short for Grpc {
+impl ShortForm for Grpc {
     const EXPECTED: &'static str = "an address, as in \"127.0.0.1:50051\",";
 
-    fn of_text(text: &str) -> Option<Self> {
+    fn from_text(text: &str) -> Option<Self> {
         Some(Self { address: text.to_owned(), service: String::new() })
     }
 

@@ -25,9 +25,9 @@ pub(super) fn link(members: &[String], services: &mut BTreeMap<String, Definitio
             return Err(format!("service {name:?} cannot follow {previous:?}, since it already runs with {with:?}"));
         }
         with.clone_from(previous);
-        for on in daemon.into_iter().chain([previous]) {
-            if !service.requires.contains(on) {
-                service.requires.push(on.clone());
+        for required in daemon.into_iter().chain([previous]) {
+            if !service.requires.contains(required) {
+                service.requires.push(required.clone());
             }
         }
     }
@@ -36,7 +36,7 @@ pub(super) fn link(members: &[String], services: &mut BTreeMap<String, Definitio
 
 #[cfg(test)]
 mod tests {
-    use crate::definition::of_toml;
+    use crate::definition::from_toml;
 
     const SERVICES: &str = "services = { a = {}, b = {}, c = { requires = ['x'] } }";
 
@@ -45,7 +45,7 @@ mod tests {
         let chain = "services.a = {}
             services.b = { requires = ['a'], placement.with = 'a' }
             services.c = { requires = ['x', 'b'], placement.with = 'b' }";
-        assert_eq!(of_toml("", &format!("{SERVICES}\ngroups.g = ['a', 'b', 'c']"))?, of_toml("", chain)?);
+        assert_eq!(from_toml("", &format!("{SERVICES}\ngroups.g = ['a', 'b', 'c']"))?, from_toml("", chain)?);
         Ok(())
     }
 
@@ -54,7 +54,7 @@ mod tests {
         let file = |keys: &str| {
             format!("groups.g = ['a', 'b', 'c']\nservices = {{ a = {{}}, b.task = true, c = {{ {keys} }} }}")
         };
-        assert_eq!(of_toml("", &file(""))?, of_toml("", &file("requires = ['a', 'b']"))?);
+        assert_eq!(from_toml("", &file(""))?, from_toml("", &file("requires = ['a', 'b']"))?);
         Ok(())
     }
 
@@ -65,7 +65,7 @@ mod tests {
             ("g = ['a', 'b', 'a']", "\"a\" is listed twice"),
             ("f = ['a', 'c'], g = ['b', 'c']", "already runs with \"a\""),
         ] {
-            let error = of_toml("f", &format!("{SERVICES}\ngroups = {{ {groups} }}")).expect_err(cause);
+            let error = from_toml("f", &format!("{SERVICES}\ngroups = {{ {groups} }}")).expect_err(cause);
             assert!(error.starts_with("f: group \"g\": ") && error.contains(cause), "{error}");
         }
     }

@@ -7,9 +7,9 @@ use super::table::{Convert, span, unknown_value};
 use super::value::{Bytes, FlagOr, FlagOrSpan, Span, TextOr};
 
 /// Error text for an inconsistent definition, without the name of the service.
-type Misfit = String;
+type ConversionError = String;
 
-pub(super) fn service(name: &str, mut from: Definition) -> Result<v1::Service, Misfit> {
+pub(super) fn service(name: &str, mut from: Definition) -> Result<v1::Service, ConversionError> {
     let kind = kind(&mut from)?;
     // Without another check, `health.timeout` of a resource agent is short for `monitor_timeout`.
     if let (Kind::Ocf(_), Some(Health { tcp: None, http: None, grpc: None, command: None, timeout, .. })) =
@@ -34,7 +34,7 @@ pub(super) fn service(name: &str, mut from: Definition) -> Result<v1::Service, M
 }
 
 /// Returns the kind of a service. The definition must give exactly one kind.
-fn kind(from: &mut Definition) -> Result<Kind, Misfit> {
+fn kind(from: &mut Definition) -> Result<Kind, ConversionError> {
     let short = from.command.take().map(|command| Program {
         command,
         user: std::mem::take(&mut from.user),
@@ -44,12 +44,15 @@ fn kind(from: &mut Definition) -> Result<Kind, Misfit> {
     });
     let task = from.task.take();
     let is_task = task == Some(FlagOr::Flag(true));
-    let mut ways: Vec<(&str, Kind)> = Vec::new();
+    let mut kinds: Vec<(&str, Kind)> = Vec::new();
     if is_task && short.is_none() {
         return Err("task = true needs a command".to_owned());
     }
     if let Some(program) = short {
-        ways.push(("command", if is_task { Kind::Task(run(program)) } else { Kind::Program(run(program)) }));
+        kinds.push((
+            "command",
+            if is_task { Kind::Task(program_message(program)) } else { Kind::Program(program_message(program)) },
+        ));
     } else if !(from.user.is_empty() && from.group.is_empty() && from.folder.is_empty() && from.environment.is_empty())
     {
         return Err(
@@ -57,35 +60,35 @@ fn kind(from: &mut Definition) -> Result<Kind, Misfit> {
         );
     }
     if let Some(FlagOr::Table(program)) = task {
-        ways.push(("task", Kind::Task(run(program))));
+        kinds.push(("task", Kind::Task(program_message(program))));
     }
-    ways.extend(from.program.take().map(|program| ("program", Kind::Program(run(program)))));
-    ways.extend(
+    kinds.extend(from.program.take().map(|program| ("program", Kind::Program(program_message(program)))));
+    kinds.extend(
         from.systemd.take().map(|TextOr(Systemd { unit })| ("systemd", Kind::Systemd(v1::SystemdUnit { unit }))),
     );
-    ways.extend(from.ocf.take().map(|Ocf { agent, parameters }| {
+    kinds.extend(from.ocf.take().map(|Ocf { agent, parameters }| {
         ("ocf", Kind::Ocf(v1::OcfAgent { agent, parameters: parameters.into_iter().collect() }))
     }));
-    ways.extend(
+    kinds.extend(
         from.site_group.take().map(|SiteGroup { needs }| ("site_group", Kind::SiteGroup(v1::ServiceGroup { needs }))),
     );
-    match ways.len() {
+    match kinds.len() {
         0 => Err("nothing to run: set command, systemd or ocf".to_owned()),
-        1 => Ok(ways.remove(0).1),
-        _ => Err(format!("only one of {} may be given", names(&ways))),
+        1 => Ok(kinds.remove(0).1),
+        _ => Err(format!("only one of {} may be given", join_keys(&kinds))),
     }
 }
 
-fn names<T>(ways: &[(&str, T)]) -> String {
-    ways.iter().map(|(name, _)| *name).collect::<Vec<_>>().join(" and ")
+fn join_keys<T>(kinds: &[(&str, T)]) -> String {
+    kinds.iter().map(|(name, _)| *name).collect::<Vec<_>>().join(" and ")
 }
 
-fn run(from: Program) -> v1::Program {
+fn program_message(from: Program) -> v1::Program {
     let Program { command, user, group, folder, environment } = from;
     v1::Program { command, user, group, folder, environment: environment.into_iter().collect() }
 }
 
-fn placement(from: Placement) -> Result<v1::Placement, Misfit> {
+fn placement(from: Placement) -> Result<v1::Placement, ConversionError> {
     let count = match (from.instances, from.every_member) {
         (Some(_), true) => return Err("placement: only one of instances and every_member may be given".to_owned()),
         (Some(instances), false) => Some(placement::Count::Instances(instances)),
@@ -95,7 +98,7 @@ fn placement(from: Placement) -> Result<v1::Placement, Misfit> {
     from.into_message(v1::Placement { count, ..<_>::default() })
 }
 
-fn readiness(from: Readiness) -> Result<v1::Readiness, Misfit> {
+fn readiness(from: Readiness) -> Result<v1::Readiness, ConversionError> {
     let Readiness { notify, tcp, http, command, timeout, interval, grpc } = from;
     let check = check("readiness", tcp, http, grpc, command, timeout)?;
     let kind = match (notify, check) {
@@ -108,7 +111,7 @@ fn readiness(from: Readiness) -> Result<v1::Readiness, Misfit> {
 }
 
 /// Converts `health`. Resource agents and systemd units have a check of their own.
-fn health(from: Health, kind: &Kind) -> Result<v1::HealthCheck, Misfit> {
+fn health(from: Health, kind: &Kind) -> Result<v1::HealthCheck, ConversionError> {
     let Health { watchdog, tcp, http, command, timeout, interval, failures, grpc } = from;
     let check = check("health", tcp, http, grpc, command, timeout)?;
     let interval = match (watchdog, interval, &check) {
@@ -129,13 +132,13 @@ fn health(from: Health, kind: &Kind) -> Result<v1::HealthCheck, Misfit> {
 
 /// Returns the check that these keys define, if any.
 fn check(
-    of: &str,
+    table: &str,
     tcp: Option<String>,
     http: Option<String>,
     grpc: Option<TextOr<Grpc>>,
     command: Option<Vec<String>>,
     timeout: Option<Span>,
-) -> Result<Option<v1::Check>, Misfit> {
+) -> Result<Option<v1::Check>, ConversionError> {
     let grpc = grpc.map(|TextOr(Grpc { address, service })| v1::GrpcCheck { address, service });
     let mut kinds = [
         ("tcp", tcp.map(check::Kind::Tcp)),
@@ -147,26 +150,26 @@ fn check(
     .filter_map(|(name, kind)| Some((name, kind?)))
     .collect::<Vec<_>>();
     match kinds.len() {
-        0 if timeout.is_some() => Err(format!("{of}: timeout needs a check: set tcp, http, grpc or command")),
+        0 if timeout.is_some() => Err(format!("{table}: timeout needs a check: set tcp, http, grpc or command")),
         0 => Ok(None),
         1 => Ok(Some(v1::Check { kind: Some(kinds.remove(0).1), timeout: timeout.into_field()? })),
-        _ => Err(format!("{of}: only one of {} may be given", names(&kinds))),
+        _ => Err(format!("{table}: only one of {} may be given", join_keys(&kinds))),
     }
 }
 
-pub(super) fn definition(from: &v1::Service) -> Result<Definition, Misfit> {
+pub(super) fn definition(from: &v1::Service) -> Result<Definition, ConversionError> {
     let mut to = Definition {
-        placement: from.placement.as_ref().map(placement_back).transpose()?,
-        readiness: from.readiness.as_ref().map(|from| readiness_back(from).map(TextOr)).transpose()?,
-        health: from.health.as_ref().map(health_back).transpose()?,
+        placement: from.placement.as_ref().map(placement_table).transpose()?,
+        readiness: from.readiness.as_ref().map(|from| readiness_table(from).map(TextOr)).transpose()?,
+        health: from.health.as_ref().map(health_table).transpose()?,
         restart: from.restart.as_ref().map(Restart::from_message).transpose()?,
         log: from.log.map(|from| Log { bytes: (from.bytes != 0).then_some(Bytes(from.bytes)), files: from.files }),
         ..Definition::from_message(from)?
     };
     match from.kind.clone().ok_or_else(|| unknown_value("kind"))? {
-        Kind::Program(program) => put_program(&mut to, program),
+        Kind::Program(program) => set_program(&mut to, program),
         Kind::Task(program) => {
-            put_program(&mut to, program);
+            set_program(&mut to, program);
             to.task = Some(FlagOr::Flag(true));
         }
         Kind::Systemd(v1::SystemdUnit { unit }) => to.systemd = Some(TextOr(Systemd { unit })),
@@ -178,13 +181,13 @@ pub(super) fn definition(from: &v1::Service) -> Result<Definition, Misfit> {
     Ok(to)
 }
 
-fn put_program(to: &mut Definition, from: v1::Program) {
+fn set_program(to: &mut Definition, from: v1::Program) {
     to.command = Some(from.command);
     to.environment = from.environment.into_iter().collect();
     (to.user, to.group, to.folder) = (from.user, from.group, from.folder);
 }
 
-fn placement_back(from: &v1::Placement) -> Result<Placement, Misfit> {
+fn placement_table(from: &v1::Placement) -> Result<Placement, ConversionError> {
     let (instances, every_member) = match from.count {
         None => (None, false),
         Some(placement::Count::Instances(instances)) => (Some(instances), false),
@@ -193,28 +196,28 @@ fn placement_back(from: &v1::Placement) -> Result<Placement, Misfit> {
     Ok(Placement { instances, every_member, ..Placement::from_message(from)? })
 }
 
-fn readiness_back(from: &v1::Readiness) -> Result<Readiness, Misfit> {
+fn readiness_table(from: &v1::Readiness) -> Result<Readiness, ConversionError> {
     let interval = span(from.interval)?;
     match from.kind.as_ref().ok_or_else(|| unknown_value("readiness"))? {
         readiness::Kind::Notify(v1::NotifyReadiness {}) => Ok(Readiness { notify: true, interval, ..<_>::default() }),
         readiness::Kind::Check(check) => {
-            let Health { tcp, http, grpc, command, timeout, .. } = check_back("readiness", check)?;
+            let Health { tcp, http, grpc, command, timeout, .. } = check_keys("readiness", check)?;
             Ok(Readiness { notify: false, tcp, http, command, timeout, interval, grpc })
         }
     }
 }
 
-fn health_back(from: &v1::HealthCheck) -> Result<Health, Misfit> {
+fn health_table(from: &v1::HealthCheck) -> Result<Health, ConversionError> {
     let (interval, failures) = (span(from.interval)?, from.failures);
     let Some(check) = &from.check else {
         let watchdog = Some(interval.map_or(FlagOrSpan::Flag(true), FlagOrSpan::Span));
         return Ok(Health { watchdog, failures, ..Health::default() });
     };
-    Ok(Health { interval, failures, ..check_back("health", check)? })
+    Ok(Health { interval, failures, ..check_keys("health", check)? })
 }
 
 /// Returns the keys of a check, which `health` and `readiness` have in common.
-fn check_back(table: &str, from: &v1::Check) -> Result<Health, Misfit> {
+fn check_keys(table: &str, from: &v1::Check) -> Result<Health, ConversionError> {
     let mut to = Health { timeout: span(from.timeout)?, ..Health::default() };
     match from.kind.clone().ok_or_else(|| unknown_value(table))? {
         check::Kind::Tcp(address) => to.tcp = Some(address),

@@ -7,11 +7,11 @@ use std::path::{Path, PathBuf};
 
 use quorate::v1;
 
-use super::{Fault, devices, of_toml, to_message};
-use crate::files::{is_standard, open};
+use super::{DefinitionError, devices, from_toml, to_message};
+use crate::files::{is_stdio, open};
 
 /// Maximum size of a file in bytes: far more than all definitions of a cluster may have.
-const MOST: u64 = 16 * 1024 * 1024;
+const MAX_FILE_BYTES: u64 = 16 * 1024 * 1024;
 
 /// The contents of all files.
 #[derive(Debug)]
@@ -23,66 +23,66 @@ pub struct Definitions {
 
 /// Reads all services from files, folders with `*.toml`, and standard input (`-`), sorted by name. Reports all errors
 /// at once.
-pub fn read(paths: &[PathBuf]) -> Result<Definitions, Fault> {
+pub fn read(paths: &[PathBuf]) -> Result<Definitions, DefinitionError> {
     let mut fencing = None;
-    let (mut services, mut faults) = (BTreeMap::<String, (String, v1::Service)>::new(), Vec::new());
-    for path in files(paths)? {
-        let source = if is_standard(&path) { "standard input".to_owned() } else { path.display().to_string() };
-        let text = text(&path).map_err(|why| format!("{source}: {why}"));
+    let (mut services, mut errors) = (BTreeMap::<String, (String, v1::Service)>::new(), Vec::new());
+    for path in list_files(paths)? {
+        let source = if is_stdio(&path) { "standard input".to_owned() } else { path.display().to_string() };
+        let text = read_text(&path).map_err(|cause| format!("{source}: {cause}"));
         let definitions = match text
-            .and_then(|text| devices::add(&mut fencing, &source, &text).and_then(|()| of_toml(&source, &text)))
+            .and_then(|text| devices::add(&mut fencing, &source, &text).and_then(|()| from_toml(&source, &text)))
         {
             Ok(definitions) => definitions,
-            Err(fault) => {
-                faults.push(fault);
+            Err(error) => {
+                errors.push(error);
                 continue;
             }
         };
         for (name, definition) in definitions {
             if let Some((other, _)) = services.get(&name) {
-                faults.push(format!("{source}: service {name:?} is already defined in {other}"));
+                errors.push(format!("{source}: service {name:?} is already defined in {other}"));
                 continue;
             }
             match to_message(&name, definition) {
                 Ok(service) => drop(services.insert(name, (source.clone(), service))),
-                Err(fault) => faults.push(format!("{source}: {fault}")),
+                Err(error) => errors.push(format!("{source}: {error}")),
             }
         }
     }
-    if faults.is_empty() {
+    if errors.is_empty() {
         Ok(Definitions { services: services.into_values().map(|(_, service)| service).collect(), fencing })
     } else {
-        Err(faults.join("; "))
+        Err(errors.join("; "))
     }
 }
 
 /// Lists the files to read. The files of a folder are sorted by name.
-fn files(paths: &[PathBuf]) -> Result<Vec<PathBuf>, Fault> {
+fn list_files(paths: &[PathBuf]) -> Result<Vec<PathBuf>, DefinitionError> {
     let mut files = Vec::new();
     for path in paths {
-        if is_standard(path) || !path.is_dir() {
+        if is_stdio(path) || !path.is_dir() {
             files.push(path.clone());
             continue;
         }
         let entries = fs::read_dir(path).and_then(|entries| entries.collect::<Result<Vec<_>, _>>());
-        let entries = entries.map_err(|why| format!("{}: {why}", path.display()))?;
-        let mut found: Vec<PathBuf> = entries.into_iter().map(|entry| entry.path()).collect();
-        found.retain(|file| file.extension().is_some_and(|ending| ending == "toml") && file.is_file());
-        if found.is_empty() {
+        let entries = entries.map_err(|error| format!("{}: {error}", path.display()))?;
+        let mut toml_files: Vec<PathBuf> = entries.into_iter().map(|entry| entry.path()).collect();
+        toml_files.retain(|file| file.extension().is_some_and(|extension| extension == "toml") && file.is_file());
+        if toml_files.is_empty() {
             return Err(format!("{}: there is no *.toml in this folder", path.display()));
         }
-        found.sort();
-        files.extend(found);
+        toml_files.sort();
+        files.extend(toml_files);
     }
     Ok(files)
 }
 
 /// Reads a file, or standard input (`-`).
-pub fn text(path: &Path) -> io::Result<String> {
+pub fn read_text(path: &Path) -> io::Result<String> {
     let mut bytes = Vec::new();
-    open(path)?.take(MOST + 1).read_to_end(&mut bytes)?;
+    open(path)?.take(MAX_FILE_BYTES + 1).read_to_end(&mut bytes)?;
     match bytes[..] {
-        _ if bytes.len() as u64 > MOST => Err(io::Error::other(format!("more than {MOST} bytes"))),
+        _ if bytes.len() as u64 > MAX_FILE_BYTES => Err(io::Error::other(format!("more than {MAX_FILE_BYTES} bytes"))),
         [0xff, 0xfe, ..] | [0xfe, 0xff, ..] | [_, 0, ..] => Err(io::Error::other("it is UTF-16: save it as UTF-8")),
         _ => String::from_utf8(bytes).map_err(|_| io::Error::other("it is not valid UTF-8")),
     }
@@ -99,7 +99,7 @@ mod tests {
     }
 
     #[test]
-    fn files_and_folders_are_taken_together() {
+    fn files_and_folders_are_merged() {
         let folder = tempfile::tempdir().unwrap();
         let put = |name: &str, text: &str| {
             let path = folder.path().join(name);
@@ -117,13 +117,13 @@ mod tests {
         // All errors are reported at once.
         put("b.toml", "[services.web]\ncommand = [\"/bin/db\"]\n[services.db]\n");
         put("c.toml", "[services.x]\ncomand = []\n");
-        let faults = read(&[folder_path]).unwrap_err();
+        let errors = read(&[folder_path]).unwrap_err();
         for part in [
             "b.toml: service \"db\": nothing to run",
             "b.toml: service \"web\" is already defined in",
             "c.toml:2: unknown key `comand`",
         ] {
-            assert!(faults.contains(part), "{part} is missing in {faults}");
+            assert!(errors.contains(part), "{part} is missing in {errors}");
         }
         assert!(read(&[folder.path().join("none.toml")]).unwrap_err().contains("none.toml: "));
     }

@@ -57,9 +57,9 @@ impl Serialize for Bytes {
 
 impl<'de> Deserialize<'de> for Bytes {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        struct V;
+        struct BytesVisitor;
 
-        impl Visitor<'_> for V {
+        impl Visitor<'_> for BytesVisitor {
             type Value = Bytes;
 
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -80,7 +80,7 @@ impl<'de> Deserialize<'de> for Bytes {
             }
         }
 
-        deserializer.deserialize_any(V)
+        deserializer.deserialize_any(BytesVisitor)
     }
 }
 
@@ -96,9 +96,9 @@ pub enum FlagOr<T> {
 
 impl<'de, T: Deserialize<'de>> Deserialize<'de> for FlagOr<T> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        struct V<T>(PhantomData<T>);
+        struct FlagOrVisitor<T>(PhantomData<T>);
 
-        impl<'de, T: Deserialize<'de>> Visitor<'de> for V<T> {
+        impl<'de, T: Deserialize<'de>> Visitor<'de> for FlagOrVisitor<T> {
             type Value = FlagOr<T>;
 
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -114,7 +114,7 @@ impl<'de, T: Deserialize<'de>> Deserialize<'de> for FlagOr<T> {
             }
         }
 
-        deserializer.deserialize_any(V(PhantomData))
+        deserializer.deserialize_any(FlagOrVisitor(PhantomData))
     }
 }
 
@@ -130,9 +130,9 @@ pub enum FlagOrSpan {
 
 impl<'de> Deserialize<'de> for FlagOrSpan {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        struct V;
+        struct FlagOrSpanVisitor;
 
-        impl Visitor<'_> for V {
+        impl Visitor<'_> for FlagOrSpanVisitor {
             type Value = FlagOrSpan;
 
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -148,17 +148,17 @@ impl<'de> Deserialize<'de> for FlagOrSpan {
             }
         }
 
-        deserializer.deserialize_any(V)
+        deserializer.deserialize_any(FlagOrSpanVisitor)
     }
 }
 
 /// A table that has a short form as a single string.
-pub trait Short: Sized {
+pub trait ShortForm: Sized {
     /// Description of the expected string, for error messages.
     const EXPECTED: &'static str;
 
     /// Returns the table for a string; none if the string is invalid.
-    fn of_text(text: &str) -> Option<Self>;
+    fn from_text(text: &str) -> Option<Self>;
 
     /// Returns the string, if it expresses the whole table.
     fn as_text(&self) -> Option<&str>;
@@ -168,7 +168,7 @@ pub trait Short: Sized {
 #[derive(Debug, Clone, PartialEq)]
 pub struct TextOr<T>(pub T);
 
-impl<T: Serialize + Short> Serialize for TextOr<T> {
+impl<T: Serialize + ShortForm> Serialize for TextOr<T> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         match self.0.as_text() {
             Some(text) => serializer.serialize_str(text),
@@ -177,11 +177,11 @@ impl<T: Serialize + Short> Serialize for TextOr<T> {
     }
 }
 
-impl<'de, T: Deserialize<'de> + Short> Deserialize<'de> for TextOr<T> {
+impl<'de, T: Deserialize<'de> + ShortForm> Deserialize<'de> for TextOr<T> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        struct V<T>(PhantomData<T>);
+        struct TextOrVisitor<T>(PhantomData<T>);
 
-        impl<'de, T: Deserialize<'de> + Short> Visitor<'de> for V<T> {
+        impl<'de, T: Deserialize<'de> + ShortForm> Visitor<'de> for TextOrVisitor<T> {
             type Value = TextOr<T>;
 
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -189,8 +189,8 @@ impl<'de, T: Deserialize<'de> + Short> Deserialize<'de> for TextOr<T> {
             }
 
             fn visit_str<E: Error>(self, text: &str) -> Result<Self::Value, E> {
-                let read = T::of_text(text).map(TextOr);
-                read.ok_or_else(|| E::custom(format!("{text:?} is not allowed here: use {} or a table", T::EXPECTED)))
+                let parsed = T::from_text(text).map(TextOr);
+                parsed.ok_or_else(|| E::custom(format!("{text:?} is not allowed here: use {} or a table", T::EXPECTED)))
             }
 
             fn visit_map<A: MapAccess<'de>>(self, map: A) -> Result<Self::Value, A::Error> {
@@ -198,6 +198,6 @@ impl<'de, T: Deserialize<'de> + Short> Deserialize<'de> for TextOr<T> {
             }
         }
 
-        deserializer.deserialize_any(V(PhantomData))
+        deserializer.deserialize_any(TextOrVisitor(PhantomData))
     }
 }

@@ -9,7 +9,7 @@ use quorate::v1;
 use serde_json::de::IoRead;
 use serde_json::{Deserializer, StreamDeserializer};
 
-use super::{MAX_VALUE_BYTES, Record, VERSION};
+use super::{FORMAT_VERSION, MAX_VALUE_BYTES, Record};
 
 /// A reader of an export in UTF-8. Its errors are texts for the user.
 pub struct Reader<R: Read> {
@@ -21,43 +21,43 @@ impl<R: Read> Reader<R> {
     pub fn new(source: R) -> Result<Self, String> {
         let mut reader =
             Self { records: Deserializer::from_reader(BufReader::new(source)).into_iter(), paths: HashSet::new() };
-        let foreign = |why: &str| format!("this is not a file of `quorate value export`: {why}");
-        match reader.record().map_err(|why| foreign(&why))?.ok_or("the file is empty")? {
-            Record { quorate_values: Some(VERSION), path: None, .. } => Ok(reader),
+        let not_an_export = |reason: &str| format!("this is not a file of `quorate value export`: {reason}");
+        match reader.next_record().map_err(|reason| not_an_export(&reason))?.ok_or("the file is empty")? {
+            Record { quorate_values: Some(FORMAT_VERSION), path: None, .. } => Ok(reader),
             Record { quorate_values: Some(other), path: None, .. } => {
-                Err(format!("the file has format {other}, and this program reads format {VERSION}"))
+                Err(format!("the file has format {other}, and this program reads format {FORMAT_VERSION}"))
             }
-            _ => Err(foreign(r#"the first line must be {"quorate_values":1}"#)),
+            _ => Err(not_an_export(r#"the first line must be {"quorate_values":1}"#)),
         }
     }
 
     /// Returns the next value; none at the end of a complete file.
     pub fn next(&mut self) -> Result<Option<v1::Value>, String> {
         let number = self.paths.len() + 1;
-        match self.record()?.ok_or(r#"the file is cut short: its last line, {"end":true}, is missing"#)? {
+        match self.next_record()?.ok_or(r#"the file is cut short: its last line, {"end":true}, is missing"#)? {
             Record { end: Some(true), count, path: None, .. } => self.finish(count).map(|()| None),
             Record { path: Some(path), value, value_base64, lease_id, .. } => {
-                let checked = self.check_path(&path).and_then(|()| content(value, value_base64));
-                let value = checked.map_err(|why| format!("value {number}, \"{path:.80}\": {why}"))?;
+                let checked = self.check_path(&path).and_then(|()| decode_value(value, value_base64));
+                let value = checked.map_err(|reason| format!("value {number}, \"{path:.80}\": {reason}"))?;
                 Ok(Some(v1::Value { path, value, lease_id: lease_id.unwrap_or_default(), ..<_>::default() }))
             }
             _ => Err(format!("value {number} has no path")),
         }
     }
 
-    fn record(&mut self) -> Result<Option<Record>, String> {
-        self.records.next().transpose().map_err(|why| match why {
-            _ if why.is_eof() => format!("the file is cut short at line {}", why.line()),
-            _ if why.is_syntax() => format!("invalid JSON or UTF-8: {why}"),
-            _ => why.to_string(),
+    fn next_record(&mut self) -> Result<Option<Record>, String> {
+        self.records.next().transpose().map_err(|error| match error {
+            _ if error.is_eof() => format!("the file is cut short at line {}", error.line()),
+            _ if error.is_syntax() => format!("invalid JSON or UTF-8: {error}"),
+            _ => error.to_string(),
         })
     }
 
     fn finish(&mut self, count: Option<usize>) -> Result<(), String> {
-        let found = self.paths.len();
-        if let Some(count) = count.filter(|count| *count != found) {
+        let actual = self.paths.len();
+        if let Some(count) = count.filter(|count| *count != actual) {
             return Err(format!(
-                "the last line counts {count} values, but the file has {found}; if you edited it, correct or remove \"count\""
+                "the last line counts {count} values, but the file has {actual}; if you edited it, correct or remove \"count\""
             ));
         }
         match self.records.next() {
@@ -82,10 +82,10 @@ impl<R: Read> Reader<R> {
     }
 }
 
-fn content(text: Option<String>, base64: Option<String>) -> Result<Vec<u8>, String> {
+fn decode_value(text: Option<String>, base64: Option<String>) -> Result<Vec<u8>, String> {
     let bytes = match (text, base64) {
         (Some(text), None) => text.into_bytes(),
-        (None, Some(base64)) => STANDARD.decode(base64).map_err(|why| format!("invalid base64: {why}"))?,
+        (None, Some(base64)) => STANDARD.decode(base64).map_err(|error| format!("invalid base64: {error}"))?,
         _ => return Err(r#"give either "value" or "value_base64""#.to_owned()),
     };
     if bytes.len() > MAX_VALUE_BYTES {

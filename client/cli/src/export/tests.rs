@@ -12,27 +12,27 @@ fn values() -> Vec<v1::Value> {
 
 fn exported() -> String {
     let mut file = Vec::new();
-    let records = [Record::first(7)].into_iter().chain(values().into_iter().map(Record::value));
-    records.chain([Record::last(3)]).for_each(|record| record.write(&mut file).unwrap());
+    let records = [Record::header(7)].into_iter().chain(values().into_iter().map(Record::value));
+    records.chain([Record::trailer(3)]).for_each(|record| record.write(&mut file).unwrap());
     String::from_utf8(file).unwrap()
 }
 
 fn read(file: &[u8]) -> Result<Vec<v1::Value>, String> {
     let mut text = Vec::new();
-    copy_as_utf8(file, &mut text).map_err(|why| why.to_string())?;
+    copy_as_utf8(file, &mut text).map_err(|error| error.to_string())?;
     let mut reader = Reader::new(text.as_slice())?;
     std::iter::from_fn(|| reader.next().transpose()).collect()
 }
 
 #[test]
-fn file_saved_in_another_form_has_same_values() {
-    let marked = format!("\u{feff}{}", exported().replace('\n', "\r\n\r\n"));
+fn reencoded_or_reformatted_file_has_same_values() {
+    let with_bom = format!("\u{feff}{}", exported().replace('\n', "\r\n\r\n"));
     for file in [
         exported().trim_end().into(),
         exported().replace(',', ",\n  ").into_bytes(),
-        marked.encode_utf16().flat_map(u16::to_le_bytes).collect(),
-        marked.encode_utf16().flat_map(u16::to_be_bytes).collect(),
-        marked.into_bytes(),
+        with_bom.encode_utf16().flat_map(u16::to_le_bytes).collect(),
+        with_bom.encode_utf16().flat_map(u16::to_be_bytes).collect(),
+        with_bom.into_bytes(),
     ] {
         assert_eq!(read(&file), Ok(values()));
     }
@@ -61,7 +61,7 @@ fn invalid_file_is_rejected_with_cause() {
         (":3}", ":4}", "counts 4 values"),
         (":3}", ":3}{}", "goes on"),
     ] {
-        let why = read(exported().replace(old, new).as_bytes()).unwrap_err();
-        assert!(why.contains(cause), "{why}");
+        let error = read(exported().replace(old, new).as_bytes()).unwrap_err();
+        assert!(error.contains(cause), "{error}");
     }
 }

@@ -5,9 +5,9 @@ use serde::Serialize;
 
 use super::problem::{Problem, ProblemKind, problem};
 use super::services;
+use crate::formatting::{join_names, plural};
 use crate::hints::at_level;
-use crate::standing::Services;
-use crate::words::{count, names};
+use crate::service_status::Services;
 
 /// The responses of a cluster of clusters.
 #[derive(Debug)]
@@ -23,17 +23,17 @@ pub struct LevelView {
 
 /// The summary of a cluster of clusters. It is also part of the JSON output.
 #[derive(Debug, Clone, Serialize)]
-pub struct Level {
+pub struct LevelSummary {
     pub cluster_id: String,
     /// None if the cluster does not answer.
     pub quorum: Option<bool>,
     pub member_count: usize,
-    pub tickets: Vec<Ticket>,
+    pub tickets: Vec<TicketSummary>,
 }
 
 /// The summary of a ticket.
 #[derive(Debug, Clone, Serialize)]
-pub struct Ticket {
+pub struct TicketSummary {
     pub name: String,
     pub state: &'static str,
     pub site_name: Option<String>,
@@ -45,17 +45,18 @@ fn is_member(site: &v1::Site) -> bool {
     site.state() == NodeState::Member
 }
 
-impl Level {
+impl LevelSummary {
     pub fn new(name: &str, view: Option<&LevelView>) -> Self {
         let Some(view) = view else {
             return Self { cluster_id: name.to_owned(), quorum: None, member_count: 0, tickets: Vec::new() };
         };
-        let tickets = view.tickets.iter().flat_map(Services::standings).map(|one| {
-            let takeover = view.takeovers.iter().find(|shift| shift.service == one.name() && !shift.to_node.is_empty());
-            let site_name = one.nodes().first().map(|site| (*site).to_owned());
-            Ticket {
-                name: one.name().to_owned(),
-                state: one.state(),
+        let tickets = view.tickets.iter().flat_map(Services::statuses).map(|status| {
+            let takeover =
+                view.takeovers.iter().find(|shift| shift.service == status.name() && !shift.to_node.is_empty());
+            let site_name = status.nodes().first().map(|site| (*site).to_owned());
+            TicketSummary {
+                name: status.name().to_owned(),
+                state: status.state(),
                 standby: takeover.map(|shift| shift.to_node.clone()).filter(|site| Some(site) != site_name.as_ref()),
                 site_name,
             }
@@ -72,14 +73,14 @@ impl Level {
     pub fn text(&self) -> String {
         match self.quorum {
             None => format!("{}: unknown", self.cluster_id),
-            Some(true) => format!("{}: quorum, {}", self.cluster_id, count(self.member_count, "site")),
-            Some(false) => format!("{}: no quorum, {}", self.cluster_id, count(self.member_count, "site")),
+            Some(true) => format!("{}: quorum, {}", self.cluster_id, plural(self.member_count, "site")),
+            Some(false) => format!("{}: no quorum, {}", self.cluster_id, plural(self.member_count, "site")),
         }
     }
 }
 
 /// Returns the problem of a cluster of clusters that the caller may not see.
-pub(super) fn hidden(name: &str, endpoint: &str) -> Problem {
+pub(super) fn hidden_level_problem(name: &str, endpoint: &str) -> Problem {
     let text = format!("{name}: its state is unknown, because this account lacks the right see there");
     let problem = problem(ProblemKind::Above, text, [], "access whoami", endpoint);
     Problem { command: at_level(&problem.command, name), ..problem }
@@ -90,30 +91,32 @@ pub(super) fn problems(name: &str, view: Result<&LevelView, &str>, endpoint: &st
     let above = |text: String, command: &str| problem(ProblemKind::Above, text, [], command, endpoint);
     let view = match view {
         Ok(view) => view,
-        Err(why) => return vec![above(format!("{name}: no agent represents this site: {why}"), "agent")],
+        Err(reason) => return vec![above(format!("{name}: no agent represents this site: {reason}"), "agent")],
     };
-    let mut found = Vec::new();
+    let mut problems = Vec::new();
     if view.quorum.granted {
         let absent =
             view.sites.iter().filter(|site| site.state() == NodeState::Outsider).map(|site| site.site_name.as_str());
         let missing = view.voters.iter().filter(|voter| !voter.present).map(|voter| voter.node_name.as_str());
         let absent = Vec::from_iter(absent.chain(missing).collect::<std::collections::BTreeSet<_>>());
-        found
+        problems
             .extend(view.tickets.is_none().then(|| above("the tickets cannot be read now".to_owned(), "service list")));
-        found.extend((!absent.is_empty()).then(|| above(format!("missing sites: {}", names(&absent)), "sites")));
+        problems
+            .extend((!absent.is_empty()).then(|| above(format!("missing sites: {}", join_names(&absent)), "sites")));
     } else {
-        found.push(above(
+        problems.push(above(
             format!("no quorum, so tickets stop here unless they are in maintenance: {}", view.quorum.text),
             "explain",
         ));
     }
     if let Some(Services { defined, recovery }) = &view.tickets {
-        found.extend(services::fencing(endpoint, recovery));
-        found.extend(services::down(endpoint, &defined.services, recovery));
-        found.extend(services::waiting_tickets(endpoint, &defined.services, recovery));
+        problems.extend(services::fencing_problems(endpoint, recovery));
+        problems.extend(services::down_services(endpoint, &defined.services, recovery));
+        problems.extend(services::waiting_tickets(endpoint, &defined.services, recovery));
         let has_other_sites = |shift: &&v1::Shift| {
-            let mut tickets = defined.services.iter().filter_map(|one| one.service.as_ref());
-            let placement = tickets.find(|one| one.name == shift.service).and_then(|one| one.placement.as_ref());
+            let mut tickets = defined.services.iter().filter_map(|entry| entry.service.as_ref());
+            let placement =
+                tickets.find(|entry| entry.name == shift.service).and_then(|entry| entry.placement.as_ref());
             placement.is_none_or(|placement| !placement.only_preferred || placement.preferred.len() > 1)
         };
         for shift in view.takeovers.iter().filter(|shift| shift.to_node.is_empty()).filter(has_other_sites) {
@@ -121,17 +124,21 @@ pub(super) fn problems(name: &str, view: Result<&LevelView, &str>, endpoint: &st
             let reasons = Vec::from_iter(others).join("; ");
             let reasons = if reasons.is_empty() { "no other site is a member" } else { &reasons };
             let text = format!("no other site can take the ticket {} over: {reasons}", shift.service);
-            found.push(above(text, &format!("recovery what-if --drain {}", shift.from_node)));
+            problems.push(above(text, &format!("recovery what-if --drain {}", shift.from_node)));
         }
     }
-    for one in &mut found {
-        (one.text, one.command) = (format!("{name}: {}", at_level(&one.text, name)), at_level(&one.command, name));
+    for entry in &mut problems {
+        (entry.text, entry.command) =
+            (format!("{name}: {}", at_level(&entry.text, name)), at_level(&entry.command, name));
     }
     for site in view.sites.iter().filter(|site| view.quorum.granted && is_member(site)) {
         let reported = site.report.iter().flat_map(|report| &report.problems);
         // The voters and services of the local site are already known from its agents.
-        let is_news = |text: &&String| !site.is_self || !text.starts_with("voter ") && !text.starts_with("service ");
-        found.extend(reported.filter(is_news).map(|text| above(format!("site {}: {text}", site.site_name), "sites")));
+        let is_unreported =
+            |text: &&String| !site.is_self || !text.starts_with("voter ") && !text.starts_with("service ");
+        problems.extend(
+            reported.filter(is_unreported).map(|text| above(format!("site {}: {text}", site.site_name), "sites")),
+        );
     }
-    found
+    problems
 }

@@ -2,10 +2,10 @@
 
 use quorate::{Error, v1};
 
-use crate::words::word;
+use crate::formatting::enum_name;
 
 /// The response or error of one endpoint.
-pub struct Report {
+pub struct EndpointReport {
     pub endpoint: String,
     pub result: Result<AgentView, Error>,
 }
@@ -43,7 +43,7 @@ impl AgentView {
 
     pub fn state(&self) -> String {
         let forming = v1::ViewState::Forming.into();
-        word::<v1::ViewState>(self.view.as_ref().map_or(forming, |answer| answer.state))
+        enum_name::<v1::ViewState>(self.view.as_ref().map_or(forming, |response| response.state))
     }
 
     pub fn cluster_id(&self) -> &str {
@@ -82,28 +82,28 @@ impl AgentView {
 }
 
 /// Returns the endpoints that responded, each with its view.
-pub(super) fn answers(reports: &[Report]) -> impl Iterator<Item = (&str, &AgentView)> {
+pub(super) fn agent_views(reports: &[EndpointReport]) -> impl Iterator<Item = (&str, &AgentView)> {
     reports.iter().filter_map(|report| Some((report.endpoint.as_str(), report.result.as_ref().ok()?)))
 }
 
 /// Returns the error for the case that no endpoint answered: the fault of a single agent if there is one, otherwise all
 /// causes combined.
-pub(super) fn joined_error(reports: Vec<Report>) -> Error {
-    let mut all = Vec::new();
+pub(super) fn combined_error(reports: Vec<EndpointReport>) -> Error {
+    let mut all_tried = Vec::new();
     let mut deadline = None;
     for error in reports.into_iter().filter_map(|report| report.result.err()) {
         match error {
-            Error::Unavailable { tried } => all.extend(tried),
+            Error::Unavailable { tried } => all_tried.extend(tried),
             Error::Deadline { limit, tried } => {
                 deadline = Some(limit);
-                all.extend(tried);
+                all_tried.extend(tried);
             }
             other => return other,
         }
     }
     match deadline {
-        Some(limit) => Error::Deadline { limit, tried: all },
-        None => Error::Unavailable { tried: all },
+        Some(limit) => Error::Deadline { limit, tried: all_tried },
+        None => Error::Unavailable { tried: all_tried },
     }
 }
 

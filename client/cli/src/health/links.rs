@@ -8,13 +8,13 @@ use super::agent::AgentView;
 use super::problem::{Problem, ProblemKind, problem};
 
 /// Loss rate from which messages are noticeably delayed.
-const MUCH_LOSS: f64 = 0.05;
+const LOSS_THRESHOLD: f64 = 0.05;
 /// Maximum number of node pairs to name; `quorate links` shows all of them.
 const MAX_PAIRS: usize = 5;
 
 /// Fault of a link. One fault of a network is one problem, however many pairs of nodes it concerns.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
-enum Fault {
+enum LinkFault {
     /// No message gets through.
     Down,
     /// Another node relays the messages.
@@ -28,44 +28,44 @@ enum Fault {
 }
 
 /// Returns the bad links between members, as far as these agents see them.
-pub(super) fn bad(agents: &[(&str, &AgentView)]) -> Vec<Problem> {
-    let mut faults: BTreeMap<Fault, (&str, BTreeSet<[&str; 2]>)> = BTreeMap::new();
+pub(super) fn problems(agents: &[(&str, &AgentView)]) -> Vec<Problem> {
+    let mut faults: BTreeMap<LinkFault, (&str, BTreeSet<[&str; 2]>)> = BTreeMap::new();
     for (endpoint, agent) in agents {
         let members = agent.nodes.nodes.iter().filter(|node| !node.is_self && node.state() == NodeState::Member);
         for (peer, link) in members.filter_map(|node| Some((node.node_name.as_str(), node.link.as_ref()?))) {
             let mut pair = [agent.node(), peer];
             pair.sort_unstable();
-            for fault in of(link) {
+            for fault in link_faults(link) {
                 faults.entry(fault).or_insert_with(|| (endpoint, BTreeSet::new())).1.insert(pair);
             }
         }
     }
-    let describe = |(fault, (endpoint, pairs)): (Fault, (&str, BTreeSet<[&str; 2]>))| {
-        let text = fault.text(&between(&pairs));
+    let describe = |(fault, (endpoint, pairs)): (LinkFault, (&str, BTreeSet<[&str; 2]>))| {
+        let text = fault.text(&format_pairs(&pairs));
         problem(ProblemKind::BadLink, text, pairs.into_iter().flatten(), "links", endpoint)
     };
     faults.into_iter().map(describe).collect()
 }
 
-fn of(link: &Link) -> Vec<Fault> {
+fn link_faults(link: &Link) -> Vec<LinkFault> {
     if link.state() != LinkState::Up {
-        return vec![Fault::Down];
+        return vec![LinkFault::Down];
     }
     let direct = || link.channels.iter().filter(|channel| channel.relayed_by.is_empty());
     let is_up = |channel: &Channel| channel.state() == ChannelState::Up;
     if !direct().any(is_up) {
-        return vec![Fault::Relayed];
+        return vec![LinkFault::Relayed];
     }
     let fault = |channel: &Channel| match channel.network.clone() {
-        network if !is_up(channel) => Some(Fault::NetworkDown(network)),
-        network if !channel.trusted => Some(Fault::NetworkHeld(network)),
-        network if channel.loss >= MUCH_LOSS => Some(Fault::Lossy(network)),
+        network if !is_up(channel) => Some(LinkFault::NetworkDown(network)),
+        network if !channel.trusted => Some(LinkFault::NetworkHeld(network)),
+        network if channel.loss >= LOSS_THRESHOLD => Some(LinkFault::Lossy(network)),
         _ => None,
     };
     direct().filter_map(fault).collect()
 }
 
-impl Fault {
+impl LinkFault {
     fn text(&self, pairs: &str) -> String {
         match self {
             Self::Down => format!("no messages get through between {pairs}"),
@@ -80,9 +80,10 @@ impl Fault {
 }
 
 /// Formats pairs of nodes, as in "n1 and n2, n1 and n3".
-fn between(pairs: &BTreeSet<[&str; 2]>) -> String {
-    let named: Vec<String> = pairs.iter().take(MAX_PAIRS).map(|[one, two]| format!("{one} and {two}")).collect();
+fn format_pairs(pairs: &BTreeSet<[&str; 2]>) -> String {
+    let listed: Vec<String> =
+        pairs.iter().take(MAX_PAIRS).map(|[first, second]| format!("{first} and {second}")).collect();
     let more = pairs.len().saturating_sub(MAX_PAIRS);
     let rest = if more == 0 { String::new() } else { format!(", and {more} more pairs") };
-    named.join(", ") + &rest
+    listed.join(", ") + &rest
 }

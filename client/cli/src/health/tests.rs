@@ -56,7 +56,7 @@ fn peer(name: &str, is_self: bool) -> v1::Node {
 }
 
 fn health(agents: impl IntoIterator<Item = AgentView>) -> Health {
-    let report = |agent: AgentView| Report { endpoint: format!("{}:1", agent.node()), result: Ok(agent) };
+    let report = |agent: AgentView| EndpointReport { endpoint: format!("{}:1", agent.node()), result: Ok(agent) };
     Health::new(agents.into_iter().map(report).collect()).unwrap()
 }
 
@@ -64,41 +64,42 @@ fn kinds(health: &Health) -> Vec<ProblemKind> {
     health.problems.iter().map(|problem| problem.kind).collect()
 }
 
-fn silent(endpoint: &str) -> Report {
+fn unreachable_report(endpoint: &str) -> EndpointReport {
     let cause = Cause::Connect("connection refused".to_owned());
     let tried = vec![Tried { endpoint: endpoint.to_owned(), cause }];
-    Report { endpoint: endpoint.to_owned(), result: Err(Error::Unavailable { tried }) }
+    EndpointReport { endpoint: endpoint.to_owned(), result: Err(Error::Unavailable { tried }) }
 }
 
-const ALL: [&str; 3] = ["n1", "n2", "n3"];
+const ALL_NODES: [&str; 3] = ["n1", "n2", "n3"];
 
 #[test]
-fn a_good_cluster_has_no_problem() {
-    let health = health(ALL.map(|name| agent(name, 4, &ALL, Some(2))));
+fn healthy_cluster_has_no_problem() {
+    let health = health(ALL_NODES.map(|name| agent(name, 4, &ALL_NODES, Some(2))));
     assert!(health.problems.is_empty(), "{:?}", health.problems);
-    assert!(health.without_quorum().is_empty());
+    assert!(health.nodes_without_quorum().is_empty());
 }
 
 #[test]
-fn what_operators_keep_from_running_is_told_and_is_no_problem() {
-    let mut health = health(ALL.map(|name| agent(name, 4, &ALL, Some(2))));
+fn drain_and_maintenance_are_shown_but_are_no_problem() {
+    let mut health = health(ALL_NODES.map(|name| agent(name, 4, &ALL_NODES, Some(2))));
     let drained = v1::DrainedNode { node_name: "n3".to_owned(), reason: "new disk".to_owned() };
     let maintenance = v1::Maintenance { reason: "upgrade".to_owned(), ..<_>::default() };
-    let answer = v1::ListServicesResponse { drained: vec![drained], maintenance: vec![maintenance], ..<_>::default() };
-    health.look_at_services(Services { defined: answer, recovery: v1::Recovery::default() });
+    let response =
+        v1::ListServicesResponse { drained: vec![drained], maintenance: vec![maintenance], ..<_>::default() };
+    health.add_services(Services { defined: response, recovery: v1::Recovery::default() });
     let text = crate::text::status::status(&health, crate::output::Paint::NONE);
     assert!(text.contains("\nDrained      n3: new disk\nMaintenance  the cluster: upgrade\n"), "{text}");
     assert!(health.problems.is_empty());
 }
 
 #[test]
-fn the_side_with_quorum_speaks_for_the_cluster_whatever_its_view_id() {
+fn side_with_quorum_outranks_newer_view() {
     let health = health([
         agent("n3", 9, &["n3"], None),
         agent("n1", 5, &["n1", "n2"], Some(2)),
         agent("n2", 5, &["n1", "n2"], Some(2)),
     ]);
-    assert_eq!((health.best().node(), health.without_quorum()), ("n1", vec!["n3"]));
+    assert_eq!((health.best().node(), health.nodes_without_quorum()), ("n1", vec!["n3"]));
     assert_eq!(kinds(&health), [ProblemKind::Split, ProblemKind::MissingVoters]);
     let [split, missing] = &health.problems[..] else { panic!() };
     assert_eq!(split.text, "split: n3 is in view 9@n3 with 1 member, and not in view 5@n1 with n1");
@@ -115,7 +116,7 @@ fn a_missing_voter_is_named_as_a_cause_of_stale_data() {
 }
 
 #[test]
-fn without_quorum_the_newest_view_speaks() {
+fn newest_view_ranks_first_without_quorum() {
     let health = health([agent("n2", 7, &["n2"], None), agent("n3", 8, &["n3"], None)]);
     assert_eq!(health.best().node(), "n3");
     assert_eq!(kinds(&health), [ProblemKind::NoQuorum, ProblemKind::Split]);
@@ -123,20 +124,20 @@ fn without_quorum_the_newest_view_speaks() {
 }
 
 #[test]
-fn members_on_their_way_to_the_next_view_are_no_split() {
-    let health = health([agent("n1", 5, &ALL, Some(3)), agent("n2", 4, &ALL, Some(2))]);
+fn members_in_transition_are_no_split() {
+    let health = health([agent("n1", 5, &ALL_NODES, Some(3)), agent("n2", 4, &ALL_NODES, Some(2))]);
     assert!(health.problems.is_empty(), "{:?}", health.problems);
 }
 
 #[test]
-fn an_agent_without_a_view_looks_for_others() {
+fn agent_without_view_is_reported_as_forming() {
     let forming = AgentView { view: None, ..agent("n3", 1, &["n3"], None) };
     let health = health([agent("n1", 5, &["n1", "n2"], Some(2)), forming]);
     assert_eq!(health.problems[0].text, "n3 is not in view 5@n1, and is looking for others");
 }
 
 #[test]
-fn two_clusters_of_one_name_are_told_apart_by_their_uids() {
+fn clusters_of_same_name_are_distinguished_by_uid() {
     let mut old = ["n2", "n3"].map(|name| agent(name, 9, &["n2", "n3"], Some(2)));
     for agent in &mut old {
         agent.quorum.as_mut().unwrap().cluster_uid = "uid-0".to_owned();
@@ -150,8 +151,8 @@ fn two_clusters_of_one_name_are_told_apart_by_their_uids() {
 }
 
 #[test]
-fn what_an_agent_says_of_itself_is_told_with_its_name() {
-    let mut agents = ALL.map(|name| agent(name, 4, &ALL, Some(2)));
+fn agent_problem_is_reported_with_node_name() {
+    let mut agents = ALL_NODES.map(|name| agent(name, 4, &ALL_NODES, Some(2)));
     let text = "the cluster database fails: no space left".to_owned();
     agents[1].problems.push(v1::AgentProblem { subject: "database".to_owned(), text });
     let health = health(agents);
@@ -161,8 +162,8 @@ fn what_an_agent_says_of_itself_is_told_with_its_name() {
 }
 
 #[test]
-fn what_several_agents_say_alike_is_told_once() {
-    let mut agents = ALL.map(|name| agent(name, 4, &ALL, Some(2)));
+fn equal_agent_problems_are_merged() {
+    let mut agents = ALL_NODES.map(|name| agent(name, 4, &ALL_NODES, Some(2)));
     for agent in &mut agents[..2] {
         let text = "n4 at 10.0.0.4 is refused: it speaks protocol 7 to 8".to_owned();
         agent.problems.push(v1::AgentProblem { subject: "peer".to_owned(), text });
@@ -175,7 +176,7 @@ fn what_several_agents_say_alike_is_told_once() {
 
 #[test]
 fn a_fault_of_a_network_is_one_problem() {
-    let mut agents = ALL.map(|name| agent(name, 4, &ALL, Some(2)));
+    let mut agents = ALL_NODES.map(|name| agent(name, 4, &ALL_NODES, Some(2)));
     let links = agents.iter_mut().flat_map(|agent| &mut agent.nodes.nodes).filter_map(|node| node.link.as_mut());
     for link in links {
         link.channels[1].state = v1::ChannelState::Down.into();
@@ -186,29 +187,35 @@ fn a_fault_of_a_network_is_one_problem() {
 }
 
 #[test]
-fn links_are_bad_in_several_ways() {
-    let bad = |change: fn(&mut v1::Link)| {
-        let mut one = agent("n1", 4, &["n1", "n2"], Some(2));
-        one.voters.clear();
-        change(one.nodes.nodes[1].link.as_mut().unwrap());
-        health([one]).problems.into_iter().map(|problem| problem.text).collect::<Vec<_>>()
+fn each_link_fault_has_its_own_text() {
+    let problems_after = |change: fn(&mut v1::Link)| {
+        let mut view = agent("n1", 4, &["n1", "n2"], Some(2));
+        view.voters.clear();
+        change(view.nodes.nodes[1].link.as_mut().unwrap());
+        health([view]).problems.into_iter().map(|problem| problem.text).collect::<Vec<_>>()
     };
-    assert_eq!(bad(|link| link.state = v1::LinkState::Down.into()), ["no messages get through between n1 and n2"]);
-    let relayed = bad(|link| {
+    assert_eq!(
+        problems_after(|link| link.state = v1::LinkState::Down.into()),
+        ["no messages get through between n1 and n2"]
+    );
+    let relayed = problems_after(|link| {
         link.channels.truncate(1);
         link.channels[0].relayed_by = "n3".to_owned();
     });
     assert_eq!(relayed, ["no direct connection between n1 and n2: other nodes relay"]);
-    assert_eq!(bad(|link| link.channels[0].loss = 0.2), ["network 'front' loses many messages between n1 and n2"]);
-    let held = bad(|link| link.channels[0].trusted = false);
+    assert_eq!(
+        problems_after(|link| link.channels[0].loss = 0.2),
+        ["network 'front' loses many messages between n1 and n2"]
+    );
+    let held = problems_after(|link| link.channels[0].trusted = false);
     assert_eq!(held, ["network 'front' failed lately between n1 and n2, and is not relied on yet"]);
 }
 
 #[test]
-fn nothing_is_concluded_from_silence() {
-    let good = Report { endpoint: "n1:1".to_owned(), result: Ok(agent("n1", 4, &ALL, Some(2))) };
-    let health = Health::new(vec![silent("n2:1"), good]).unwrap();
+fn unreachable_endpoint_is_no_problem_unless_all_are() {
+    let good = EndpointReport { endpoint: "n1:1".to_owned(), result: Ok(agent("n1", 4, &ALL_NODES, Some(2))) };
+    let health = Health::new(vec![unreachable_report("n2:1"), good]).unwrap();
     assert!(health.problems.is_empty(), "{:?}", health.problems);
-    let error = Health::new(vec![silent("a:1"), silent("b:1")]).err().unwrap();
+    let error = Health::new(vec![unreachable_report("a:1"), unreachable_report("b:1")]).err().unwrap();
     assert_eq!(error.to_string(), "no endpoint could serve the call: a:1: connection refused; b:1: connection refused");
 }

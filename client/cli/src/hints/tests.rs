@@ -9,17 +9,17 @@ use clap::Parser;
 use super::{Cli, at_level};
 
 /// Files that name commands without suggesting them: help texts, labels, and texts of `quorated` itself.
-const OTHER_TEXTS: [&str; 11] =
+const SKIPPED_SOURCES: [&str; 11] =
     ["args", "hints", "tests", "dev", "join", "init.rs", "export", "fences.rs", "barrier.rs", "guard.rs", "cli.rs"];
 
-fn sources(folder: &Path, files: &mut Vec<PathBuf>) {
+fn collect_sources(folder: &Path, files: &mut Vec<PathBuf>) {
     for path in fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()) {
         let name = path.file_name().unwrap().to_str().unwrap();
-        if OTHER_TEXTS.iter().any(|other| name == *other || name.strip_suffix(".rs") == Some(other)) {
+        if SKIPPED_SOURCES.iter().any(|other| name == *other || name.strip_suffix(".rs") == Some(other)) {
             continue;
         }
         if path.is_dir() {
-            sources(&path, files);
+            collect_sources(&path, files);
         } else if path.extension().is_some_and(|extension| extension == "rs") {
             files.push(path);
         }
@@ -31,24 +31,24 @@ fn hints(source: &str) -> Vec<(String, String)> {
     let code = source.split("#[cfg(test)]\nmod tests").next().unwrap();
     let lines = code.lines().filter(|line| !line.trim_start().starts_with("//"));
     let code = lines.map(str::trim).collect::<Vec<_>>().join("\n").replace("\\\n", "");
-    let found = code.match_indices("quorate ").filter(|(at, _)| code[..*at].ends_with(['`', '"', ' ']));
-    let hint = |(at, _): (usize, &str)| {
-        let command = code[at..].split(['`', '"', ';', ',', '(', '\n']).next().unwrap();
-        (code[at - 2..at].to_owned(), command.trim().to_owned())
+    let matches = code.match_indices("quorate ").filter(|(offset, _)| code[..*offset].ends_with(['`', '"', ' ']));
+    let hint = |(offset, _): (usize, &str)| {
+        let command = code[offset..].split(['`', '"', ';', ',', '(', '\n']).next().unwrap();
+        (code[offset - 2..offset].to_owned(), command.trim().to_owned())
     };
     // These are parts of sentences, of other hints, or of a search for a hint.
-    let is_part = |command: &str| {
+    let is_fragment = |command: &str| {
         ["quorate {", "quorate does not"].iter().any(|start| command.starts_with(start))
             || ["quorate --at", "quorate free"].contains(&command)
     };
-    found.map(hint).filter(|(_, command)| !is_part(command)).collect()
+    matches.map(hint).filter(|(_, command)| !is_fragment(command)).collect()
 }
 
 #[test]
 fn every_hint_is_a_whole_command_and_gets_the_level() {
     let (root, mut files) = (Path::new(env!("CARGO_MANIFEST_DIR")).join("../.."), Vec::new());
     for folder in ["client/cli/src", "server/agent/src", "server/core/src"] {
-        sources(&root.join(folder), &mut files);
+        collect_sources(&root.join(folder), &mut files);
     }
     let all: Vec<_> = files.iter().flat_map(|file| hints(&fs::read_to_string(file).unwrap())).collect();
     assert!(all.len() > 60, "only {} hints were found", all.len());
@@ -56,15 +56,15 @@ fn every_hint_is_a_whole_command_and_gets_the_level() {
         // A hint in a site names the level above itself.
         let command = command.replace("--at {level}", "--at eu").replace("--at {above}", "--at eu");
         let printed = at_level(&format!("{before}{command}"), "eu");
-        let words = printed[before.len()..].split(' ').map(|word| if word.contains('{') { "1" } else { word });
-        !Cli::try_parse_from(words).is_ok_and(|cli| cli.global.at.as_deref() == Some("eu"))
+        let args = printed[before.len()..].split(' ').map(|word| if word.contains('{') { "1" } else { word });
+        !Cli::try_parse_from(args).is_ok_and(|cli| cli.global.at.as_deref() == Some("eu"))
     };
     let wrong: Vec<_> = all.iter().filter(is_wrong).collect();
     assert!(wrong.is_empty(), "{wrong:#?}");
 }
 
 #[test]
-fn other_mentions_of_the_program_stay() {
+fn other_mentions_of_program_name_are_unchanged() {
     for text in ["quorate has ended", "a quorate cluster", "`quorate --at world sites`", "/usr/bin/quorate status"] {
         assert_eq!(at_level(text, "eu"), text);
     }

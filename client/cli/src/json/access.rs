@@ -3,63 +3,63 @@
 use quorate::v1;
 use serde_json::{Value, json};
 
-use super::common::some_text;
+use super::common::non_empty;
+use crate::formatting::{enum_name, rfc3339};
 use crate::rules::Rules;
-use crate::words::{time, word};
 
 /// Returns the caller as JSON; null if there is no caller.
 pub fn caller(caller: Option<&v1::Caller>) -> Value {
     caller.map_or(Value::Null, |v1::Caller { account, credential, address, node_name }| {
-        json!({ "account": account, "credential": some_text(credential), "address": address, "node_name": node_name })
+        json!({ "account": account, "credential": non_empty(credential), "address": address, "node_name": node_name })
     })
 }
 
 /// `access whoami`.
-pub fn whoami(answer: &v1::GetCallerResponse) -> Value {
+pub fn whoami(response: &v1::GetCallerResponse) -> Value {
     json!({
-        "caller": caller(answer.caller.as_ref()),
-        "shows": answer.shows,
-        "groups": answer.groups,
-        "may": answer.may,
-        "expire_time": answer.expire_time.as_ref().and_then(time),
-        "mode": word::<v1::AccessMode>(answer.mode),
+        "caller": caller(response.caller.as_ref()),
+        "shows": response.shows,
+        "groups": response.groups,
+        "may": response.may,
+        "expire_time": response.expire_time.as_ref().and_then(rfc3339),
+        "mode": enum_name::<v1::AccessMode>(response.mode),
     })
 }
 
 /// Output of the commands that change the access mode.
 pub fn mode(revision: u64, mode: i32, trial_end: Option<&prost_types::Timestamp>) -> Value {
-    json!({ "revision": revision, "mode": word::<v1::AccessMode>(mode), "trial_end_time": trial_end.and_then(time) })
+    json!({ "revision": revision, "mode": enum_name::<v1::AccessMode>(mode), "trial_end_time": trial_end.and_then(rfc3339) })
 }
 
 /// `access`, `access rules` and `access key list`.
-pub fn state(answer: &v1::GetAccessResponse) -> Value {
-    let mut all = mode(answer.revision, answer.mode, answer.trial_end_time.as_ref());
-    all["rules"] = json!(answer.rules.clone().map(Rules::from));
-    all["keys"] = answer.keys.iter().map(key).collect();
-    all
+pub fn state(response: &v1::GetAccessResponse) -> Value {
+    let mut json = mode(response.revision, response.mode, response.trial_end_time.as_ref());
+    json["rules"] = json!(response.rules.clone().map(Rules::from));
+    json["keys"] = response.keys.iter().map(key).collect();
+    json
 }
 
 /// A key without its secret.
 pub fn key(key: &v1::AccessKey) -> Value {
-    json!({ "key_id": key.key_id, "account": key.account, "expire_time": key.expire_time.as_ref().and_then(time) })
+    json!({ "key_id": key.key_id, "account": key.account, "expire_time": key.expire_time.as_ref().and_then(rfc3339) })
 }
 
 /// `access report`.
-pub fn report(answer: &v1::GetAccessReportResponse) -> Value {
-    let refused = answer.refused.iter().map(|calls| {
+pub fn report(response: &v1::GetAccessReportResponse) -> Value {
+    let refusals = response.refused.iter().map(|calls| {
         json!({
             "caller": caller(calls.caller.as_ref()),
             "method": calls.method,
             "lacks": calls.lacks,
             "count": calls.count,
-            "last_time": calls.last_time.as_ref().and_then(time),
+            "last_time": calls.last_time.as_ref().and_then(rfc3339),
         })
     });
     json!({
-        "refused": refused.collect::<Value>(),
-        "draft": answer.draft.clone().map(Rules::from),
-        "since_time": answer.since_time.as_ref().and_then(time),
-        "silent_nodes": answer.silent_nodes,
-        "truncated": answer.truncated,
+        "refused": refusals.collect::<Value>(),
+        "draft": response.draft.clone().map(Rules::from),
+        "since_time": response.since_time.as_ref().and_then(rfc3339),
+        "silent_nodes": response.silent_nodes,
+        "truncated": response.truncated,
     })
 }

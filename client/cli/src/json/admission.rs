@@ -4,40 +4,40 @@ use quorate::v1;
 use serde::Serialize;
 
 use super::common::Header;
-use crate::words::time;
+use crate::formatting::rfc3339;
 
 /// `node invite`
 #[derive(Debug, Serialize)]
-pub struct Invited {
+pub struct InviteOutput {
     header: Option<Header>,
     node_name: String,
     invitation: String,
     expire_time: Option<String>,
 }
 
-impl Invited {
-    pub fn new(node: &str, answer: &v1::InviteNodeResponse) -> Self {
+impl InviteOutput {
+    pub fn new(node: &str, response: &v1::InviteNodeResponse) -> Self {
         Self {
-            header: answer.header.as_ref().map(Header::from),
+            header: response.header.as_ref().map(Header::from),
             node_name: node.to_owned(),
-            invitation: answer.invitation.clone(),
-            expire_time: answer.expire_time.as_ref().and_then(time),
+            invitation: response.invitation.clone(),
+            expire_time: response.expire_time.as_ref().and_then(rfc3339),
         }
     }
 }
 
 /// `node uninvite`
 #[derive(Debug, Serialize)]
-pub struct Uninvited {
+pub struct UninviteOutput {
     header: Option<Header>,
     node_name: String,
     cancelled: bool,
 }
 
-impl Uninvited {
-    pub fn new(node: &str, answer: &v1::CancelInvitationResponse) -> Self {
-        let header = answer.header.as_ref().map(Header::from);
-        Self { header, node_name: node.to_owned(), cancelled: answer.cancelled }
+impl UninviteOutput {
+    pub fn new(node: &str, response: &v1::CancelInvitationResponse) -> Self {
+        let header = response.header.as_ref().map(Header::from);
+        Self { header, node_name: node.to_owned(), cancelled: response.cancelled }
     }
 }
 
@@ -68,25 +68,25 @@ struct Invitation {
 }
 
 impl From<&v1::GetAdmissionResponse> for NodeKeys {
-    fn from(answer: &v1::GetAdmissionResponse) -> Self {
+    fn from(response: &v1::GetAdmissionResponse) -> Self {
         let key = |key: &v1::NodeKey| Key {
             node_name: key.node_name.clone(),
             fingerprint: key.fingerprint.clone(),
-            admit_time: key.admit_time.as_ref().and_then(time),
+            admit_time: key.admit_time.as_ref().and_then(rfc3339),
             invited: key.invited,
             had_authority_key: key.had_authority_key,
         };
         let invitation = |open: &v1::NodeInvitation| Invitation {
             node_name: open.node_name.clone(),
-            expire_time: open.expire_time.as_ref().and_then(time),
+            expire_time: open.expire_time.as_ref().and_then(rfc3339),
         };
         Self {
-            header: answer.header.as_ref().map(Header::from),
-            authority_fingerprint: answer.authority_fingerprint.clone(),
-            authority_generation: answer.authority_generation,
-            keys: answer.keys.iter().map(key).collect(),
-            invitations: answer.invitations.iter().map(invitation).collect(),
-            members_without_key: answer.members_without_key.clone(),
+            header: response.header.as_ref().map(Header::from),
+            authority_fingerprint: response.authority_fingerprint.clone(),
+            authority_generation: response.authority_generation,
+            keys: response.keys.iter().map(key).collect(),
+            invitations: response.invitations.iter().map(invitation).collect(),
+            members_without_key: response.members_without_key.clone(),
         }
     }
 }

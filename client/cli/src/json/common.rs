@@ -8,7 +8,7 @@ pub fn list<'a, T: 'a, U: From<&'a T>>(items: &'a [T]) -> Vec<U> {
 }
 
 /// Returns the text, or none if it is empty.
-pub fn some_text(text: &str) -> Option<String> {
+pub fn non_empty(text: &str) -> Option<String> {
     (!text.is_empty()).then(|| text.to_owned())
 }
 

@@ -3,13 +3,13 @@
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use quorate::{
-    Session as Own,
+    Session as OpenSession,
     v1::{self, name_change, session_change::Change},
 };
 use serde::Serialize;
 
-use super::common::{Header, list, some_text};
-use crate::words::{seconds, word};
+use super::common::{Header, list, non_empty};
+use crate::formatting::{enum_name, seconds};
 
 /// A fencing token.
 #[derive(Debug, Serialize)]
@@ -43,14 +43,14 @@ impl From<&v1::Binding> for Binding {
     fn from(binding: &v1::Binding) -> Self {
         Self {
             path: binding.path.clone(),
-            kind: word::<v1::NameKind>(binding.kind),
-            mode: word::<v1::NameMode>(binding.mode),
+            kind: enum_name::<v1::NameKind>(binding.kind),
+            mode: enum_name::<v1::NameMode>(binding.mode),
             session_id: binding.session_id.clone(),
             value: String::from_utf8(binding.value.clone()).ok(),
             value_base64: STANDARD.encode(&binding.value),
             token: binding.token.as_ref().map(Token::from),
             modified_revision: binding.modified_revision,
-            session_label: some_text(&binding.session_label),
+            session_label: non_empty(&binding.session_label),
         }
     }
 }
@@ -64,11 +64,11 @@ pub struct Names {
 }
 
 impl From<&v1::ListNamesResponse> for Names {
-    fn from(answer: &v1::ListNamesResponse) -> Self {
+    fn from(response: &v1::ListNamesResponse) -> Self {
         Self {
-            header: answer.header.as_ref().map(Header::from),
-            bindings: list(&answer.bindings),
-            all_reserved_seconds: answer.all_reserved_for.as_ref().and_then(seconds),
+            header: response.header.as_ref().map(Header::from),
+            bindings: list(&response.bindings),
+            all_reserved_seconds: response.all_reserved_for.as_ref().and_then(seconds),
         }
     }
 }
@@ -87,23 +87,23 @@ pub struct Lock {
 }
 
 impl From<&v1::GetLockResponse> for Lock {
-    fn from(answer: &v1::GetLockResponse) -> Self {
+    fn from(response: &v1::GetLockResponse) -> Self {
         Self {
-            header: answer.header.as_ref().map(Header::from),
-            holders: list(&answer.holders),
-            waiting: answer.waiting,
-            waiting_session_ids: answer.waiting_session_ids.clone(),
-            delayed: answer.delayed,
-            reserved_seconds: answer.reserved_for.as_ref().and_then(seconds),
-            holder_count: answer.holder_count,
-            limit: (answer.limit > 0).then_some(answer.limit),
+            header: response.header.as_ref().map(Header::from),
+            holders: list(&response.holders),
+            waiting: response.waiting,
+            waiting_session_ids: response.waiting_session_ids.clone(),
+            delayed: response.delayed,
+            reserved_seconds: response.reserved_for.as_ref().and_then(seconds),
+            holder_count: response.holder_count,
+            limit: (response.limit > 0).then_some(response.limit),
         }
     }
 }
 
 /// `free` and `sessions end`.
 #[derive(Debug, Default, Serialize)]
-pub struct Freed {
+pub struct FreeOutput {
     /// The name; none when a session was ended, or all reserved names were freed.
     pub path: Option<String>,
     /// The sessions that were ended.
@@ -112,7 +112,7 @@ pub struct Freed {
     pub reserved_seconds: Option<f64>,
 }
 
-impl Freed {
+impl FreeOutput {
     pub fn new(path: Option<&str>, ended_session_ids: Vec<String>, reserved: Option<&prost_types::Duration>) -> Self {
         Self { path: path.map(str::to_owned), ended_session_ids, reserved_seconds: reserved.and_then(seconds) }
     }
@@ -163,9 +163,9 @@ impl From<&v1::Session> for Session {
     fn from(session: &v1::Session) -> Self {
         Self {
             session_id: session.session_id.clone(),
-            account: some_text(&session.account),
-            label: some_text(&session.label),
-            group: some_text(&session.group),
+            account: non_empty(&session.account),
+            label: non_empty(&session.label),
+            group: non_empty(&session.group),
             ttl_seconds: session.ttl.as_ref().and_then(seconds),
             left_seconds: session.left.as_ref().and_then(seconds),
             node_name: session.node_name.clone(),
@@ -189,10 +189,10 @@ impl From<&v1::SessionChange> for SessionChange {
     fn from(event: &v1::SessionChange) -> Self {
         let (change, session_id, label) = match &event.change {
             Some(Change::Opened(session)) => ("opened".to_owned(), &session.session_id, &session.label),
-            Some(Change::Ended(ended)) => (word::<v1::EndReason>(ended.reason), &ended.session_id, &ended.label),
+            Some(Change::Ended(ended)) => (enum_name::<v1::EndReason>(ended.reason), &ended.session_id, &ended.label),
             None => ("unknown".to_owned(), &String::new(), &String::new()),
         };
-        Self { revision: event.revision, change, session_id: session_id.clone(), label: some_text(label) }
+        Self { revision: event.revision, change, session_id: session_id.clone(), label: non_empty(label) }
     }
 }
 
@@ -210,7 +210,7 @@ impl From<&v1::NameChange> for NameEvent {
         let (change, binding) = match &event.change {
             Some(name_change::Change::Bound(binding)) => ("bound".to_owned(), Some(binding)),
             Some(name_change::Change::Unbound(unbound)) => {
-                (word::<v1::EndReason>(unbound.reason), unbound.binding.as_ref())
+                (enum_name::<v1::EndReason>(unbound.reason), unbound.binding.as_ref())
             }
             None => ("unknown".to_owned(), None),
         };
@@ -235,9 +235,9 @@ impl From<&v1::BarrierStep> for BarrierStep {
             revision: step.revision,
             path: step.path.clone(),
             generation: step.generation,
-            step: word::<v1::BarrierStepKind>(step.kind),
-            session_id: some_text(&step.session_id),
-            broken: some_text(&step.broken),
+            step: enum_name::<v1::BarrierStepKind>(step.kind),
+            session_id: non_empty(&step.session_id),
+            broken: non_empty(&step.broken),
         }
     }
 }
@@ -250,8 +250,8 @@ pub struct Sessions {
 }
 
 impl From<&v1::ListSessionsResponse> for Sessions {
-    fn from(answer: &v1::ListSessionsResponse) -> Self {
-        Self { header: answer.header.as_ref().map(Header::from), sessions: list(&answer.sessions) }
+    fn from(response: &v1::ListSessionsResponse) -> Self {
+        Self { header: response.header.as_ref().map(Header::from), sessions: list(&response.sessions) }
     }
 }
 
@@ -282,7 +282,7 @@ struct PastGeneration {
 
 impl From<&v1::PastGeneration> for PastGeneration {
     fn from(past: &v1::PastGeneration) -> Self {
-        Self { generation: past.generation, released: past.released, broken: some_text(&past.broken) }
+        Self { generation: past.generation, released: past.released, broken: non_empty(&past.broken) }
     }
 }
 
@@ -320,14 +320,14 @@ impl Barriers {
 
 /// `barrier close`.
 #[derive(Debug, Serialize)]
-pub struct Closed<'a> {
+pub struct ClosedBarrier<'a> {
     pub path: &'a str,
     pub open: bool,
 }
 
 /// Output of `lock`, `elect`, `bind` and `barrier enter` without a command.
 #[derive(Debug, Serialize)]
-pub struct Held<'a> {
+pub struct GrantOutput<'a> {
     /// "held", "leading", "bound" or "passed".
     pub event: &'static str,
     pub path: &'a str,
@@ -338,8 +338,8 @@ pub struct Held<'a> {
     pub generation: Option<u64>,
 }
 
-impl<'a> Held<'a> {
-    pub fn new(event: &'static str, path: &'a str, session: &'a Own) -> Self {
+impl<'a> GrantOutput<'a> {
+    pub fn new(event: &'static str, path: &'a str, session: &'a OpenSession) -> Self {
         Self { event, path, session_id: session.id(), token: None, generation: None }
     }
 }

@@ -5,9 +5,9 @@ use std::time::{Duration, UNIX_EPOCH};
 use quorate::v1::{self, history_record::Kind};
 use serde::Serialize;
 
-use super::common::{Header, ViewId, some_text};
+use super::common::{Header, ViewId, non_empty};
 use super::quorum::Quorum;
-use crate::words::time;
+use crate::formatting::rfc3339;
 
 /// Each line of `history`.
 #[derive(Debug, Serialize)]
@@ -17,13 +17,13 @@ pub struct HistoryRecord {
     epoch: u64,
     caller: serde_json::Value,
     #[serde(flatten)]
-    what: What,
+    what: RecordKind,
 }
 
 /// The content of a history record.
 #[derive(Debug, Serialize)]
 #[serde(tag = "kind", rename_all = "snake_case")]
-enum What {
+enum RecordKind {
     View { view_id: Option<ViewId>, member_count: u32, came: Vec<String>, went: Vec<String>, causes: Vec<String> },
     Grant { view_id: Option<ViewId>, holder: String },
     Setting { name: String, value: Option<String> },
@@ -37,31 +37,33 @@ enum What {
 
 impl From<&v1::HistoryRecord> for HistoryRecord {
     fn from(record: &v1::HistoryRecord) -> Self {
-        let what = match record.kind.clone() {
+        let kind = match record.kind.clone() {
             Some(Kind::View(v1::HistoryView { view_id, member_count, came, went, causes })) => {
-                What::View { view_id: view_id.as_ref().map(ViewId::from), member_count, came, went, causes }
+                RecordKind::View { view_id: view_id.as_ref().map(ViewId::from), member_count, came, went, causes }
             }
             Some(Kind::Grant(v1::HistoryGrant { view_id, holder })) => {
-                What::Grant { view_id: view_id.as_ref().map(ViewId::from), holder }
+                RecordKind::Grant { view_id: view_id.as_ref().map(ViewId::from), holder }
             }
-            Some(Kind::Setting(v1::HistorySetting { name, value })) => What::Setting { name, value: some_text(&value) },
+            Some(Kind::Setting(v1::HistorySetting { name, value })) => {
+                RecordKind::Setting { name, value: non_empty(&value) }
+            }
             Some(Kind::Eviction(v1::HistoryEviction { node_name, evicted, reason })) => {
-                What::Eviction { node_name, evicted, reason: some_text(&reason) }
+                RecordKind::Eviction { node_name, evicted, reason: non_empty(&reason) }
             }
             Some(Kind::Restore(v1::HistoryRestore { made_time, backup_epoch })) => {
-                What::Restore { made_time: made_time.as_ref().and_then(time), backup_epoch }
+                RecordKind::Restore { made_time: made_time.as_ref().and_then(rfc3339), backup_epoch }
             }
-            Some(Kind::Forced(v1::HistoryForced { node_name })) => What::Forced { node_name },
-            Some(Kind::Action(v1::HistoryAction { text })) => What::Action { text: some_text(&text) },
-            Some(Kind::Refusal(v1::Refusal { text, count, .. })) => What::Refusal { text, count },
-            None => What::Unknown {},
+            Some(Kind::Forced(v1::HistoryForced { node_name })) => RecordKind::Forced { node_name },
+            Some(Kind::Action(v1::HistoryAction { text })) => RecordKind::Action { text: non_empty(&text) },
+            Some(Kind::Refusal(v1::Refusal { text, count, .. })) => RecordKind::Refusal { text, count },
+            None => RecordKind::Unknown {},
         };
         Self {
             number: record.number,
-            time: record.time.as_ref().and_then(time),
+            time: record.time.as_ref().and_then(rfc3339),
             epoch: record.epoch,
             caller: super::access::caller(record.caller.as_ref()),
-            what,
+            what: kind,
         }
     }
 }
@@ -83,16 +85,16 @@ struct Setting {
 }
 
 impl From<&v1::ListSettingsResponse> for Settings {
-    fn from(answer: &v1::ListSettingsResponse) -> Self {
+    fn from(response: &v1::ListSettingsResponse) -> Self {
         let setting = |setting: &v1::Setting| Setting {
             name: setting.name.clone(),
-            value: some_text(&setting.value),
+            value: non_empty(&setting.value),
             allowed: setting.allowed.clone(),
             description: setting.description.clone(),
         };
         Self {
-            header: answer.header.as_ref().map(Header::from),
-            settings: answer.settings.iter().map(setting).collect(),
+            header: response.header.as_ref().map(Header::from),
+            settings: response.settings.iter().map(setting).collect(),
         }
     }
 }
@@ -122,12 +124,12 @@ pub struct VerifiedBackup {
 
 impl From<quorate_backup::Summary> for VerifiedBackup {
     fn from(summary: quorate_backup::Summary) -> Self {
-        let made = UNIX_EPOCH + Duration::from_millis(summary.made_unix_millis);
+        let made_at = UNIX_EPOCH + Duration::from_millis(summary.created_unix_millis);
         Self {
             cluster_id: summary.cluster,
             cluster_uid: uuid::Uuid::from_bytes(summary.cluster_uid).to_string(),
-            made_time: time(&made.into()),
-            age_seconds: made.elapsed().unwrap_or_default().as_secs_f64(),
+            made_time: rfc3339(&made_at.into()),
+            age_seconds: made_at.elapsed().unwrap_or_default().as_secs_f64(),
             program_version: summary.program_version,
             epoch: summary.epoch,
             value_count: summary.value_count.unwrap_or_default(),
@@ -140,7 +142,7 @@ impl From<quorate_backup::Summary> for VerifiedBackup {
 
 /// `restore`.
 #[derive(Debug, Serialize)]
-pub struct Restored {
+pub struct RestoreOutput {
     header: Option<Header>,
     /// Whether the backup was restored; false for a dry run.
     restored: bool,
@@ -153,25 +155,25 @@ pub struct Restored {
     program_version: String,
 }
 
-impl Restored {
-    pub fn new(answer: &v1::RestoreResponse, restored: bool) -> Self {
+impl RestoreOutput {
+    pub fn new(response: &v1::RestoreResponse, restored: bool) -> Self {
         Self {
-            header: answer.header.as_ref().map(Header::from),
+            header: response.header.as_ref().map(Header::from),
             restored,
-            made_time: answer.made_time.as_ref().and_then(time),
-            cluster_uid: answer.cluster_uid.clone(),
-            epoch: answer.epoch,
-            record_count: answer.record_count,
-            value_count: answer.value_count,
-            values_kept: answer.values_kept,
-            program_version: answer.program_version.clone(),
+            made_time: response.made_time.as_ref().and_then(rfc3339),
+            cluster_uid: response.cluster_uid.clone(),
+            epoch: response.epoch,
+            record_count: response.record_count,
+            value_count: response.value_count,
+            values_kept: response.values_kept,
+            program_version: response.program_version.clone(),
         }
     }
 }
 
 /// `force-new-cluster`.
 #[derive(Debug, Serialize)]
-pub struct Forced {
+pub struct ForceOutput {
     header: Option<Header>,
     /// Whether the cluster was forced; false for a preview.
     forced: bool,
@@ -182,16 +184,16 @@ pub struct Forced {
     quorum: Option<Quorum>,
 }
 
-impl Forced {
-    pub fn new(answer: &v1::ForceNewClusterResponse, forced: bool) -> Self {
+impl ForceOutput {
+    pub fn new(response: &v1::ForceNewClusterResponse, forced: bool) -> Self {
         Self {
-            header: answer.header.as_ref().map(Header::from),
+            header: response.header.as_ref().map(Header::from),
             forced,
-            cluster_uid: answer.cluster_uid.clone(),
-            members: answer.members.clone(),
-            lost_voters: answer.lost_voters.clone(),
-            consequences: answer.consequences.clone(),
-            quorum: answer.quorum.as_ref().map(Quorum::from),
+            cluster_uid: response.cluster_uid.clone(),
+            members: response.members.clone(),
+            lost_voters: response.lost_voters.clone(),
+            consequences: response.consequences.clone(),
+            quorum: response.quorum.as_ref().map(Quorum::from),
         }
     }
 }

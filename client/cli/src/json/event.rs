@@ -3,18 +3,18 @@
 use quorate::v1;
 use serde::Serialize;
 
-use super::common::{ViewId, some_text};
+use super::common::{ViewId, non_empty};
 use super::coordination::{BarrierStep, NameEvent, SessionChange};
 use super::membership::View;
 use super::quorum::Quorum;
 use super::recovery::{Recovery, RecoveryChange};
-use crate::words::{seconds, time, word};
+use crate::formatting::{enum_name, rfc3339, seconds};
 
 /// Each line of `events`.
 #[derive(Debug, Serialize)]
 pub struct Event {
     #[serde(flatten)]
-    what: What,
+    what: EventKind,
     cursor: Option<String>,
     observed_time: Option<String>,
 }
@@ -22,7 +22,7 @@ pub struct Event {
 /// The content of an event.
 #[derive(Debug, Serialize)]
 #[serde(tag = "kind", rename_all = "snake_case")]
-enum What {
+enum EventKind {
     View { view: View },
     TransitionStarted { left_view_id: Option<ViewId>, controller: Option<String>, summary: String },
     ViewStable { view_id: Option<ViewId>, install_seconds: Option<f64> },
@@ -40,58 +40,62 @@ enum What {
 
 impl From<&v1::Event> for Event {
     fn from(event: &v1::Event) -> Self {
-        let what = match &event.kind {
-            Some(v1::event::Kind::View(view)) => What::View { view: view.into() },
-            Some(v1::event::Kind::TransitionStarted(started)) => What::TransitionStarted {
+        let kind = match &event.kind {
+            Some(v1::event::Kind::View(view)) => EventKind::View { view: view.into() },
+            Some(v1::event::Kind::TransitionStarted(started)) => EventKind::TransitionStarted {
                 left_view_id: started.left_view_id.as_ref().map(ViewId::from),
-                controller: some_text(&started.controller),
+                controller: non_empty(&started.controller),
                 summary: started.summary.clone(),
             },
-            Some(v1::event::Kind::ViewStable(stable)) => What::ViewStable {
+            Some(v1::event::Kind::ViewStable(stable)) => EventKind::ViewStable {
                 view_id: stable.view_id.as_ref().map(ViewId::from),
                 install_seconds: stable.install_duration.as_ref().and_then(seconds),
             },
-            Some(v1::event::Kind::Quorum(quorum)) => What::Quorum { quorum: quorum.into() },
-            Some(v1::event::Kind::Session(change)) => What::Session(change.into()),
-            Some(v1::event::Kind::Name(change)) => What::Name(change.into()),
-            Some(v1::event::Kind::Barrier(step)) => What::Barrier(step.into()),
-            Some(v1::event::Kind::Recovery(change)) => What::Recovery(change.into()),
+            Some(v1::event::Kind::Quorum(quorum)) => EventKind::Quorum { quorum: quorum.into() },
+            Some(v1::event::Kind::Session(change)) => EventKind::Session(change.into()),
+            Some(v1::event::Kind::Name(change)) => EventKind::Name(change.into()),
+            Some(v1::event::Kind::Barrier(step)) => EventKind::Barrier(step.into()),
+            Some(v1::event::Kind::Recovery(change)) => EventKind::Recovery(change.into()),
             Some(v1::event::Kind::Refusal(v1::Refusal { caller, text, count })) => {
-                What::Refusal { caller: super::access::caller(caller.as_ref()), text: text.clone(), count: *count }
+                EventKind::Refusal { caller: super::access::caller(caller.as_ref()), text: text.clone(), count: *count }
             }
-            None => What::Unknown {},
+            None => EventKind::Unknown {},
         };
-        Self { what, cursor: some_text(&event.cursor), observed_time: event.observed_time.as_ref().and_then(time) }
+        Self {
+            what: kind,
+            cursor: non_empty(&event.cursor),
+            observed_time: event.observed_time.as_ref().and_then(rfc3339),
+        }
     }
 }
 
 impl Event {
     /// Returns the gap marker for dropped history before the first listed event.
     pub fn history_dropped() -> Self {
-        let what = What::Gap { reason: "history_dropped".to_owned(), view: None, state: None };
-        Self { what, cursor: None, observed_time: None }
+        let kind = EventKind::Gap { reason: "history_dropped".to_owned(), view: None, state: None };
+        Self { what: kind, cursor: None, observed_time: None }
     }
 
     /// Returns the gap marker for changes of sessions, names and barriers that are missing before this snapshot.
     pub fn coordination_gap(cursor: &str, snapshot: &v1::CoordinationSnapshot) -> Self {
-        let reason = word::<v1::SnapshotReason>(snapshot.reason);
-        let what = What::CoordinationGap { reason, revision: snapshot.revision };
-        Self { what, cursor: some_text(cursor), observed_time: None }
+        let reason = enum_name::<v1::SnapshotReason>(snapshot.reason);
+        let kind = EventKind::CoordinationGap { reason, revision: snapshot.revision };
+        Self { what: kind, cursor: non_empty(cursor), observed_time: None }
     }
 
     /// Returns the gap marker for changes of services and their recovery that may be missing before this snapshot.
     pub fn recovery_gap(cursor: &str, snapshot: &v1::RecoverySnapshot) -> Self {
-        let what = What::RecoveryGap { recovery: snapshot.recovery.as_ref().map(Recovery::from) };
-        Self { what, cursor: some_text(cursor), observed_time: None }
+        let kind = EventKind::RecoveryGap { recovery: snapshot.recovery.as_ref().map(Recovery::from) };
+        Self { what: kind, cursor: non_empty(cursor), observed_time: None }
     }
 
     /// Returns the gap marker for events that are missing before this snapshot.
     pub fn gap(cursor: &str, snapshot: &v1::EventSnapshot) -> Self {
-        let what = What::Gap {
-            reason: word::<v1::SnapshotReason>(snapshot.reason),
+        let kind = EventKind::Gap {
+            reason: enum_name::<v1::SnapshotReason>(snapshot.reason),
             view: snapshot.view.as_ref().map(View::from),
-            state: Some(word::<v1::ViewState>(snapshot.state)),
+            state: Some(enum_name::<v1::ViewState>(snapshot.state)),
         };
-        Self { what, cursor: some_text(cursor), observed_time: None }
+        Self { what: kind, cursor: non_empty(cursor), observed_time: None }
     }
 }

@@ -4,8 +4,8 @@ use quorate::v1;
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use super::common::{list, some_text};
-use crate::words::{seconds, time, word};
+use super::common::{list, non_empty};
+use crate::formatting::{enum_name, rfc3339, seconds};
 
 /// The fencing of all nodes.
 #[derive(Debug, Serialize)]
@@ -16,8 +16,8 @@ pub struct Fencing {
 }
 
 impl From<&v1::Recovery> for Fencing {
-    fn from(from: &v1::Recovery) -> Self {
-        Self { epoch: from.epoch, nodes: list(&from.fencing), warnings: from.warnings.clone() }
+    fn from(recovery: &v1::Recovery) -> Self {
+        Self { epoch: recovery.epoch, nodes: list(&recovery.fencing), warnings: recovery.warnings.clone() }
     }
 }
 
@@ -26,31 +26,31 @@ impl From<&v1::Recovery> for Fencing {
 pub struct NodeFencing(Value);
 
 impl From<&v1::NodeFencing> for NodeFencing {
-    fn from(from: &v1::NodeFencing) -> Self {
-        let check = |one: &v1::FenceCheck| {
-            let (result, reason) = (word::<v1::FenceCheckResult>(one.result), some_text(&one.reason));
-            json!({ "device": one.device, "executor": one.executor, "result": result, "reason": reason })
+    fn from(node: &v1::NodeFencing) -> Self {
+        let check = |entry: &v1::FenceCheck| {
+            let (result, reason) = (enum_name::<v1::FenceCheckResult>(entry.result), non_empty(&entry.reason));
+            json!({ "device": entry.device, "executor": entry.executor, "result": result, "reason": reason })
         };
-        let watchdog = |one: &v1::WatchdogStatus| {
-            let timeout = one.timeout.as_ref().and_then(seconds);
-            json!({ "device": one.device, "timeout_seconds": timeout, "weak": one.weak })
+        let watchdog = |entry: &v1::WatchdogStatus| {
+            let timeout = entry.timeout.as_ref().and_then(seconds);
+            json!({ "device": entry.device, "timeout_seconds": timeout, "weak": entry.weak })
         };
-        let proof = |one: &v1::FenceProof| {
-            let (kind, time) = (word::<v1::FenceProofKind>(one.kind), one.time.as_ref().and_then(time));
-            json!({ "kind": kind, "text": one.text, "time": time, "powering_on": one.powering_on })
+        let proof = |entry: &v1::FenceProof| {
+            let (kind, time) = (enum_name::<v1::FenceProofKind>(entry.kind), entry.time.as_ref().and_then(rfc3339));
+            json!({ "kind": kind, "text": entry.text, "time": time, "powering_on": entry.powering_on })
         };
         Self(json!({
-            "node_name": from.node_name,
-            "stage": word::<v1::FenceStage>(from.stage),
-            "reason": some_text(&from.reason),
-            "instances": from.instances,
-            "levels": Vec::from_iter(from.levels.iter().map(|level| &level.devices)),
-            "executor": some_text(&from.executor),
-            "delay_seconds": from.delay.as_ref().and_then(seconds),
-            "checks": Vec::from_iter(from.checks.iter().map(check)),
-            "watchdog": from.watchdog.as_ref().map(watchdog),
-            "problems": from.problems,
-            "last_proof": from.last_proof.as_ref().map(proof),
+            "node_name": node.node_name,
+            "stage": enum_name::<v1::FenceStage>(node.stage),
+            "reason": non_empty(&node.reason),
+            "instances": node.instances,
+            "levels": Vec::from_iter(node.levels.iter().map(|level| &level.devices)),
+            "executor": non_empty(&node.executor),
+            "delay_seconds": node.delay.as_ref().and_then(seconds),
+            "checks": Vec::from_iter(node.checks.iter().map(check)),
+            "watchdog": node.watchdog.as_ref().map(watchdog),
+            "problems": node.problems,
+            "last_proof": node.last_proof.as_ref().map(proof),
         }))
     }
 }

@@ -3,8 +3,8 @@
 use quorate::v1;
 use serde::Serialize;
 
-use super::common::{Header, ViewId, list, some_text};
-use crate::words::{seconds, time, word};
+use super::common::{Header, ViewId, list, non_empty};
+use crate::formatting::{enum_name, rfc3339, seconds};
 
 /// A view.
 #[derive(Debug, Serialize)]
@@ -24,7 +24,7 @@ impl From<&v1::View> for View {
             members: list(&view.members),
             parents: list(&view.parents),
             transition: view.transition.as_ref().map(Transition::from),
-            commit_time: view.commit_time.as_ref().and_then(time),
+            commit_time: view.commit_time.as_ref().and_then(rfc3339),
             missed: view.missed,
         }
     }
@@ -84,7 +84,7 @@ pub struct Cause {
 impl From<&v1::Cause> for Cause {
     fn from(cause: &v1::Cause) -> Self {
         Self {
-            kind: word::<v1::CauseKind>(cause.kind),
+            kind: enum_name::<v1::CauseKind>(cause.kind),
             node_name: cause.node_name.clone(),
             observations: list(&cause.observations),
             text: cause.text.clone(),
@@ -104,7 +104,7 @@ impl From<&v1::Observation> for Observation {
     fn from(observation: &v1::Observation) -> Self {
         Self {
             observer: observation.observer.clone(),
-            network: some_text(&observation.network),
+            network: non_empty(&observation.network),
             text: observation.text.clone(),
         }
     }
@@ -129,9 +129,9 @@ impl From<&v1::Node> for Node {
     fn from(node: &v1::Node) -> Self {
         Self {
             node_name: node.node_name.clone(),
-            node_id: some_text(&node.node_id),
-            boot_id: some_text(&node.boot_id),
-            state: word::<v1::NodeState>(node.state),
+            node_id: non_empty(&node.node_id),
+            boot_id: non_empty(&node.boot_id),
+            state: enum_name::<v1::NodeState>(node.state),
             is_self: node.is_self,
             addresses: list(&node.addresses),
             since_incarnation: node.since_incarnation,
@@ -172,7 +172,7 @@ pub struct Link {
 impl From<&v1::Link> for Link {
     fn from(link: &v1::Link) -> Self {
         Self {
-            state: word::<v1::LinkState>(link.state),
+            state: enum_name::<v1::LinkState>(link.state),
             state_age_seconds: link.state_age.as_ref().and_then(seconds),
             trusted: link.trusted,
             unacknowledged: link.unacknowledged,
@@ -204,17 +204,17 @@ pub struct Channel {
 impl From<&v1::Channel> for Channel {
     fn from(channel: &v1::Channel) -> Self {
         Self {
-            network: some_text(&channel.network),
-            remote_address: some_text(&channel.remote_address),
-            relayed_by: some_text(&channel.relayed_by),
-            state: word::<v1::ChannelState>(channel.state),
+            network: non_empty(&channel.network),
+            remote_address: non_empty(&channel.remote_address),
+            relayed_by: non_empty(&channel.relayed_by),
+            state: enum_name::<v1::ChannelState>(channel.state),
             round_trip_time_seconds: channel.round_trip_time.as_ref().and_then(seconds),
             loss: channel.loss,
             active: channel.active,
             trusted: channel.trusted,
             hold_seconds: channel.hold.as_ref().and_then(seconds),
             failures: channel.failures,
-            last_failure: some_text(&channel.last_failure),
+            last_failure: non_empty(&channel.last_failure),
         }
     }
 }
@@ -228,11 +228,11 @@ pub struct Members {
 }
 
 impl From<&v1::GetViewResponse> for Members {
-    fn from(answer: &v1::GetViewResponse) -> Self {
+    fn from(response: &v1::GetViewResponse) -> Self {
         Self {
-            header: answer.header.as_ref().map(Header::from),
-            state: word::<v1::ViewState>(answer.state),
-            view: answer.view.as_ref().map(View::from),
+            header: response.header.as_ref().map(Header::from),
+            state: enum_name::<v1::ViewState>(response.state),
+            view: response.view.as_ref().map(View::from),
         }
     }
 }
@@ -247,9 +247,9 @@ pub struct Nodes {
 }
 
 impl Nodes {
-    pub fn new(answer: &v1::ListNodesResponse, problems: &[v1::AgentProblem]) -> Self {
-        let header = answer.header.as_ref().map(Header::from);
-        Self { header, nodes: list(&answer.nodes), problems: list(problems) }
+    pub fn new(response: &v1::ListNodesResponse, problems: &[v1::AgentProblem]) -> Self {
+        let header = response.header.as_ref().map(Header::from);
+        Self { header, nodes: list(&response.nodes), problems: list(problems) }
     }
 }
 
@@ -319,10 +319,10 @@ impl Agent {
             boot_count: agent.boot_count,
             pid: agent.pid,
             api_address: agent.api_address.clone(),
-            http_address: some_text(&agent.http_address),
+            http_address: non_empty(&agent.http_address),
             peer_listen_addresses: list(&agent.peer_listen_addresses),
             peer_advertise_addresses: list(&agent.peer_advertise_addresses),
-            start_time: agent.start_time.as_ref().and_then(time),
+            start_time: agent.start_time.as_ref().and_then(rfc3339),
             uptime_seconds: agent.uptime.as_ref().and_then(seconds),
             min_protocol_version: agent.min_protocol_version,
             max_protocol_version: agent.max_protocol_version,
@@ -341,7 +341,7 @@ impl From<&v1::AgentProblem> for AgentProblem {
 
 /// `leave`, `evict` and `readmit`.
 #[derive(Debug, Serialize)]
-pub struct Change {
+pub struct MembershipChange {
     /// The action: `leave`, `evict` or `readmit`.
     pub action: &'static str,
     pub node_name: String,

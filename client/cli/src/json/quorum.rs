@@ -3,8 +3,8 @@
 use quorate::v1;
 use serde::Serialize;
 
-use super::common::{Header, ViewId, list, some_text};
-use crate::words::{seconds, word};
+use super::common::{Header, ViewId, list, non_empty};
+use crate::formatting::{enum_name, seconds};
 
 /// The state of quorum.
 #[derive(Debug, Serialize)]
@@ -28,25 +28,25 @@ impl From<&v1::Quorum> for Quorum {
             epoch: quorum.epoch,
             view_id: quorum.view_id.as_ref().map(ViewId::from),
             valid_seconds: quorum.valid_duration.as_ref().and_then(seconds),
-            reason: (!quorum.granted).then(|| word::<v1::QuorumReason>(quorum.reason)),
-            text: some_text(&quorum.text),
+            reason: (!quorum.granted).then(|| enum_name::<v1::QuorumReason>(quorum.reason)),
+            text: non_empty(&quorum.text),
             missing_voters: quorum.missing_voters.clone(),
-            holder: some_text(&quorum.holder),
-            cluster_uid: some_text(&quorum.cluster_uid),
+            holder: non_empty(&quorum.holder),
+            cluster_uid: non_empty(&quorum.cluster_uid),
         }
     }
 }
 
 /// `quorum`.
 #[derive(Debug, Serialize)]
-pub struct QuorumAnswer {
+pub struct QuorumOutput {
     header: Option<Header>,
     quorum: Option<Quorum>,
 }
 
-impl From<&v1::GetQuorumResponse> for QuorumAnswer {
-    fn from(answer: &v1::GetQuorumResponse) -> Self {
-        Self { header: answer.header.as_ref().map(Header::from), quorum: answer.quorum.as_ref().map(Quorum::from) }
+impl From<&v1::GetQuorumResponse> for QuorumOutput {
+    fn from(response: &v1::GetQuorumResponse) -> Self {
+        Self { header: response.header.as_ref().map(Header::from), quorum: response.quorum.as_ref().map(Quorum::from) }
     }
 }
 
@@ -69,7 +69,7 @@ impl From<&v1::Voter> for Voter {
             present: voter.present,
             leader: voter.leader,
             witness: voter.witness,
-            zone: some_text(&voter.zone),
+            zone: non_empty(&voter.zone),
         }
     }
 }
@@ -87,14 +87,14 @@ pub struct Voters {
 }
 
 impl From<&v1::ListVotersResponse> for Voters {
-    fn from(answer: &v1::ListVotersResponse) -> Self {
+    fn from(response: &v1::ListVotersResponse) -> Self {
         Self {
-            header: answer.header.as_ref().map(Header::from),
-            voters: list(&answer.voters),
-            mode: word::<v1::VoterMode>(answer.mode),
-            most: answer.most,
-            pinned_names: answer.pinned_names.clone(),
-            copy_names: answer.copy_names.clone(),
+            header: response.header.as_ref().map(Header::from),
+            voters: list(&response.voters),
+            mode: enum_name::<v1::VoterMode>(response.mode),
+            most: response.most,
+            pinned_names: response.pinned_names.clone(),
+            copy_names: response.copy_names.clone(),
         }
     }
 }
@@ -112,15 +112,15 @@ pub struct Explanation {
 }
 
 impl From<&v1::ExplainQuorumResponse> for Explanation {
-    fn from(answer: &v1::ExplainQuorumResponse) -> Self {
+    fn from(response: &v1::ExplainQuorumResponse) -> Self {
         Self {
-            header: answer.header.as_ref().map(Header::from),
-            kept: answer.kept,
-            voters: answer.voters.clone(),
-            voters_left: answer.voters_left.clone(),
-            needed: answer.needed,
-            spare: answer.spare,
-            advice: answer.advice.clone(),
+            header: response.header.as_ref().map(Header::from),
+            kept: response.kept,
+            voters: response.voters.clone(),
+            voters_left: response.voters_left.clone(),
+            needed: response.needed,
+            spare: response.spare,
+            advice: response.advice.clone(),
         }
     }
 }

@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use quorate::v1;
 use serde::Serialize;
 
-use super::common::{Header, list, some_text};
+use super::common::{Header, list, non_empty};
 use super::coordination::Token;
 use super::fencing::NodeFencing;
-use crate::words::{seconds, word};
+use crate::formatting::{enum_name, seconds};
 
 /// The state of recovery.
 #[derive(Debug, Serialize)]
@@ -23,8 +23,8 @@ pub struct Recovery {
     revision: u64,
     nodes: Vec<RecoveryNode>,
     instances: Vec<Instance>,
-    unplaced: Vec<Unplaced>,
-    blocked: Vec<Blocked>,
+    unplaced: Vec<UnplacedInstance>,
+    blocked: Vec<BlockedService>,
     waits: Vec<Wait>,
     standby: Vec<String>,
     fencing: Vec<NodeFencing>,
@@ -43,32 +43,32 @@ struct Rollout {
 }
 
 impl From<&v1::Rollout> for Rollout {
-    fn from(from: &v1::Rollout) -> Self {
-        Self { service: from.service.clone(), queued_nodes: from.queued_nodes.clone(), halted: from.halted }
+    fn from(message: &v1::Rollout) -> Self {
+        Self { service: message.service.clone(), queued_nodes: message.queued_nodes.clone(), halted: message.halted }
     }
 }
 
 impl From<&v1::Recovery> for Recovery {
-    fn from(from: &v1::Recovery) -> Self {
+    fn from(message: &v1::Recovery) -> Self {
         Self {
-            epoch: from.epoch,
-            stage: word::<v1::RecoveryStage>(from.stage),
-            level: (from.stage() == v1::RecoveryStage::Level).then_some(from.level),
-            leader: some_text(&from.leader),
-            since_seconds: from.since.as_ref().and_then(seconds),
-            took_seconds: from.took.as_ref().and_then(seconds),
-            revision: from.revision,
-            nodes: list(&from.nodes),
-            instances: list(&from.instances),
-            unplaced: list(&from.unplaced),
-            blocked: list(&from.blocked),
-            waits: list(&from.waits),
-            standby: from.standby.clone(),
-            fencing: list(&from.fencing),
-            warnings: from.warnings.clone(),
-            rollouts: list(&from.rollouts),
-            failed_stops: list(&from.failed_stops),
-            shutting_down: from.shutting_down,
+            epoch: message.epoch,
+            stage: enum_name::<v1::RecoveryStage>(message.stage),
+            level: (message.stage() == v1::RecoveryStage::Level).then_some(message.level),
+            leader: non_empty(&message.leader),
+            since_seconds: message.since.as_ref().and_then(seconds),
+            took_seconds: message.took.as_ref().and_then(seconds),
+            revision: message.revision,
+            nodes: list(&message.nodes),
+            instances: list(&message.instances),
+            unplaced: list(&message.unplaced),
+            blocked: list(&message.blocked),
+            waits: list(&message.waits),
+            standby: message.standby.clone(),
+            fencing: list(&message.fencing),
+            warnings: message.warnings.clone(),
+            rollouts: list(&message.rollouts),
+            failed_stops: list(&message.failed_stops),
+            shutting_down: message.shutting_down,
         }
     }
 }
@@ -83,12 +83,12 @@ pub struct RecoveryNode {
 }
 
 impl From<&v1::RecoveryNode> for RecoveryNode {
-    fn from(from: &v1::RecoveryNode) -> Self {
+    fn from(message: &v1::RecoveryNode) -> Self {
         Self {
-            node_name: from.node_name.clone(),
-            drained: from.drained,
-            reason: some_text(&from.reason),
-            participants: list(&from.participants),
+            node_name: message.node_name.clone(),
+            drained: message.drained,
+            reason: non_empty(&message.reason),
+            participants: list(&message.participants),
         }
     }
 }
@@ -104,13 +104,13 @@ pub struct Participant {
 }
 
 impl From<&v1::ParticipantStatus> for Participant {
-    fn from(from: &v1::ParticipantStatus) -> Self {
+    fn from(message: &v1::ParticipantStatus) -> Self {
         Self {
-            name: from.name.clone(),
-            level: from.level,
-            phase: word::<v1::Phase>(from.phase),
-            done: from.done,
-            isolated: from.isolated,
+            name: message.name.clone(),
+            level: message.level,
+            phase: enum_name::<v1::Phase>(message.phase),
+            done: message.done,
+            isolated: message.isolated,
         }
     }
 }
@@ -132,34 +132,34 @@ pub struct Instance {
 }
 
 impl From<&v1::ServiceInstance> for Instance {
-    fn from(from: &v1::ServiceInstance) -> Self {
+    fn from(message: &v1::ServiceInstance) -> Self {
         Self {
-            service: from.service.clone(),
-            instance: from.instance,
-            node_name: from.node_name.clone(),
-            wanted: from.wanted,
-            state: word::<v1::InstanceState>(from.state),
-            version: from.version,
-            level: from.level,
-            tries: from.tries,
-            token: from.token.as_ref().map(Token::from),
-            reason: some_text(&from.reason),
-            unattended: from.unattended,
+            service: message.service.clone(),
+            instance: message.instance,
+            node_name: message.node_name.clone(),
+            wanted: message.wanted,
+            state: enum_name::<v1::InstanceState>(message.state),
+            version: message.version,
+            level: message.level,
+            tries: message.tries,
+            token: message.token.as_ref().map(Token::from),
+            reason: non_empty(&message.reason),
+            unattended: message.unattended,
         }
     }
 }
 
 /// An instance that can run nowhere.
 #[derive(Debug, Serialize)]
-pub struct Unplaced {
+pub struct UnplacedInstance {
     service: String,
     instance: u32,
     obstacles: Vec<Obstacle>,
 }
 
-impl From<&v1::UnplacedInstance> for Unplaced {
-    fn from(from: &v1::UnplacedInstance) -> Self {
-        Self { service: from.service.clone(), instance: from.instance, obstacles: list(&from.obstacles) }
+impl From<&v1::UnplacedInstance> for UnplacedInstance {
+    fn from(message: &v1::UnplacedInstance) -> Self {
+        Self { service: message.service.clone(), instance: message.instance, obstacles: list(&message.obstacles) }
     }
 }
 
@@ -171,21 +171,21 @@ pub struct Obstacle {
 }
 
 impl From<&v1::PlacementObstacle> for Obstacle {
-    fn from(from: &v1::PlacementObstacle) -> Self {
-        Self { node_name: from.node_name.clone(), reason: from.reason.clone() }
+    fn from(message: &v1::PlacementObstacle) -> Self {
+        Self { node_name: message.node_name.clone(), reason: message.reason.clone() }
     }
 }
 
 /// A service that cannot run.
 #[derive(Debug, Serialize)]
-pub struct Blocked {
+pub struct BlockedService {
     service: String,
     requires: String,
 }
 
-impl From<&v1::BlockedService> for Blocked {
-    fn from(from: &v1::BlockedService) -> Self {
-        Self { service: from.service.clone(), requires: from.requires.clone() }
+impl From<&v1::BlockedService> for BlockedService {
+    fn from(message: &v1::BlockedService) -> Self {
+        Self { service: message.service.clone(), requires: message.requires.clone() }
     }
 }
 
@@ -194,43 +194,43 @@ impl From<&v1::BlockedService> for Blocked {
 pub struct RecoveryChange {
     epoch: u64,
     #[serde(flatten)]
-    what: Changed,
+    what: ChangeSubject,
 }
 
 /// The subject of the change.
 #[derive(Debug, Serialize)]
 #[serde(tag = "change", rename_all = "snake_case")]
-enum Changed {
+enum ChangeSubject {
     Step { stage: String, level: Option<u32>, leader: Option<String>, since_seconds: Option<f64> },
     Instance(Instance),
     Gone(Instance),
-    Unplaced(Unplaced),
-    Blocked(Blocked),
+    Unplaced(UnplacedInstance),
+    Blocked(BlockedService),
     Fencing(NodeFencing),
     NoRecovery {},
     Unknown {},
 }
 
 impl From<&v1::RecoveryChange> for RecoveryChange {
-    fn from(from: &v1::RecoveryChange) -> Self {
+    fn from(message: &v1::RecoveryChange) -> Self {
         use v1::recovery_change::Change;
 
-        let what = match &from.change {
-            Some(Change::Step(step)) => Changed::Step {
-                stage: word::<v1::RecoveryStage>(step.stage),
+        let subject = match &message.change {
+            Some(Change::Step(step)) => ChangeSubject::Step {
+                stage: enum_name::<v1::RecoveryStage>(step.stage),
                 level: (step.stage() == v1::RecoveryStage::Level).then_some(step.level),
-                leader: some_text(&step.leader),
+                leader: non_empty(&step.leader),
                 since_seconds: step.since.as_ref().and_then(seconds),
             },
-            Some(Change::Instance(one)) => Changed::Instance(one.into()),
-            Some(Change::Gone(one)) => Changed::Gone(one.into()),
-            Some(Change::Unplaced(one)) => Changed::Unplaced(one.into()),
-            Some(Change::Blocked(one)) => Changed::Blocked(one.into()),
-            Some(Change::Fencing(one)) => Changed::Fencing(one.into()),
-            Some(Change::NoRecovery(_)) => Changed::NoRecovery {},
-            None => Changed::Unknown {},
+            Some(Change::Instance(entry)) => ChangeSubject::Instance(entry.into()),
+            Some(Change::Gone(entry)) => ChangeSubject::Gone(entry.into()),
+            Some(Change::Unplaced(entry)) => ChangeSubject::Unplaced(entry.into()),
+            Some(Change::Blocked(entry)) => ChangeSubject::Blocked(entry.into()),
+            Some(Change::Fencing(entry)) => ChangeSubject::Fencing(entry.into()),
+            Some(Change::NoRecovery(_)) => ChangeSubject::NoRecovery {},
+            None => ChangeSubject::Unknown {},
         };
-        Self { epoch: from.epoch, what }
+        Self { epoch: message.epoch, what: subject }
     }
 }
 
@@ -243,20 +243,20 @@ pub struct Wait {
 }
 
 impl From<&v1::RecoveryWait> for Wait {
-    fn from(from: &v1::RecoveryWait) -> Self {
-        Self { node_name: from.node_name.clone(), what: some_text(&from.what), reason: from.reason.clone() }
+    fn from(message: &v1::RecoveryWait) -> Self {
+        Self { node_name: message.node_name.clone(), what: non_empty(&message.what), reason: message.reason.clone() }
     }
 }
 
 /// `recovery`, also a line of `--watch`.
 #[derive(Debug, Serialize)]
-pub struct RecoveryAnswer {
+pub struct RecoveryOutput {
     header: Option<Header>,
     /// Null while recovery has no leader.
     recovery: Option<Recovery>,
 }
 
-impl RecoveryAnswer {
+impl RecoveryOutput {
     pub fn new(header: Option<&v1::ResponseHeader>, recovery: Option<&v1::Recovery>) -> Self {
         Self { header: header.map(Header::from), recovery: recovery.map(Recovery::from) }
     }
@@ -273,13 +273,13 @@ pub struct Shift {
 }
 
 impl From<&v1::Shift> for Shift {
-    fn from(from: &v1::Shift) -> Self {
+    fn from(message: &v1::Shift) -> Self {
         Self {
-            service: from.service.clone(),
-            instance: from.instance,
-            from_node: some_text(&from.from_node),
-            to_node: some_text(&from.to_node),
-            reason: some_text(&from.reason),
+            service: message.service.clone(),
+            instance: message.instance,
+            from_node: non_empty(&message.from_node),
+            to_node: non_empty(&message.to_node),
+            reason: non_empty(&message.reason),
         }
     }
 }
@@ -293,11 +293,11 @@ pub struct Shifts {
 }
 
 impl From<&v1::ExplainRecoveryResponse> for Shifts {
-    fn from(from: &v1::ExplainRecoveryResponse) -> Self {
+    fn from(message: &v1::ExplainRecoveryResponse) -> Self {
         Self {
-            header: from.header.as_ref().map(Header::from),
-            shifts: list(&from.shifts),
-            restarts: list(&from.restarts),
+            header: message.header.as_ref().map(Header::from),
+            shifts: list(&message.shifts),
+            restarts: list(&message.restarts),
         }
     }
 }
@@ -312,9 +312,9 @@ pub struct Change {
 }
 
 impl From<&v1::ServiceChange> for Change {
-    fn from(from: &v1::ServiceChange) -> Self {
-        let (name, fields) = (from.name.clone(), from.fields.clone());
-        Self { name, kind: word::<v1::ChangeKind>(from.kind), fields, goes_on: from.goes_on }
+    fn from(message: &v1::ServiceChange) -> Self {
+        let (name, fields) = (message.name.clone(), message.fields.clone());
+        Self { name, kind: enum_name::<v1::ChangeKind>(message.kind), fields, goes_on: message.goes_on }
     }
 }
 
@@ -333,19 +333,19 @@ pub struct Plan {
 }
 
 impl Plan {
-    pub fn new(answer: &v1::ApplyServicesResponse, applied: bool, recovery: Option<&v1::Recovery>) -> Self {
+    pub fn new(response: &v1::ApplyServicesResponse, applied: bool, recovery: Option<&v1::Recovery>) -> Self {
         Self {
-            header: answer.header.as_ref().map(Header::from),
+            header: response.header.as_ref().map(Header::from),
             applied,
-            revision: answer.revision,
-            changes: list(&answer.changes),
-            shifts: list(&answer.shifts),
-            restarts: list(&answer.restarts),
-            warnings: answer.warnings.clone(),
-            failover_seconds: answer
+            revision: response.revision,
+            changes: list(&response.changes),
+            shifts: list(&response.shifts),
+            restarts: list(&response.restarts),
+            warnings: response.warnings.clone(),
+            failover_seconds: response
                 .failover_times
                 .iter()
-                .map(|one| (one.service.clone(), one.time.as_ref().and_then(seconds)))
+                .map(|failover| (failover.service.clone(), failover.time.as_ref().and_then(seconds)))
                 .collect(),
             recovery: recovery.map(Recovery::from),
         }
@@ -366,8 +366,8 @@ pub struct Decision {
 
 impl Decision {
     /// Adds the response, and the state of recovery after a wait.
-    pub fn answered(self, answer: &v1::ControlServiceResponse, recovery: Option<&v1::Recovery>) -> Self {
-        let header = answer.header.as_ref().map(Header::from);
-        Self { header, revision: answer.revision, recovery: recovery.map(Recovery::from), ..self }
+    pub fn with_response(self, response: &v1::ControlServiceResponse, recovery: Option<&v1::Recovery>) -> Self {
+        let header = response.header.as_ref().map(Header::from);
+        Self { header, revision: response.revision, recovery: recovery.map(Recovery::from), ..self }
     }
 }

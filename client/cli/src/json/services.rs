@@ -3,11 +3,11 @@
 use quorate::v1;
 use serde::Serialize;
 
-use super::common::{Header, list, some_text};
+use super::common::{Header, list, non_empty};
 use super::recovery::Instance;
 use crate::definition::Definition;
-use crate::standing::{self, Cause, Standing, Why};
-use crate::words::{seconds, time, word};
+use crate::formatting::{enum_name, rfc3339, seconds};
+use crate::service_status::{self, Cause, Diagnosis, ServiceStatus};
 
 /// A service and its state.
 #[derive(Debug, Serialize)]
@@ -24,34 +24,34 @@ pub struct ServiceRow {
     node_names: Vec<String>,
 }
 
-impl From<&Standing<'_>> for ServiceRow {
-    fn from(from: &Standing<'_>) -> Self {
-        let description = from.defined.service.as_ref().and_then(|service| some_text(&service.description));
+impl From<&ServiceStatus<'_>> for ServiceRow {
+    fn from(status: &ServiceStatus<'_>) -> Self {
+        let description = status.defined.service.as_ref().and_then(|service| non_empty(&service.description));
         Self {
-            name: from.name().to_owned(),
+            name: status.name().to_owned(),
             description,
-            level: from.defined.level,
-            version: from.defined.version,
-            intent: word::<v1::ServiceIntent>(from.defined.intent),
-            intent_reason: some_text(&from.defined.reason),
-            state: from.state(),
-            ready: from.ready,
-            wanted: from.wanted,
-            node_names: from.nodes().into_iter().map(str::to_owned).collect(),
+            level: status.defined.level,
+            version: status.defined.version,
+            intent: enum_name::<v1::ServiceIntent>(status.defined.intent),
+            intent_reason: non_empty(&status.defined.reason),
+            state: status.state(),
+            ready: status.ready,
+            wanted: status.wanted,
+            node_names: status.nodes().into_iter().map(str::to_owned).collect(),
         }
     }
 }
 
 /// A drained node, on which no service may run.
 #[derive(Debug, Serialize)]
-pub struct Drained {
+pub struct DrainedNode {
     node_name: String,
     reason: String,
 }
 
-impl From<&v1::DrainedNode> for Drained {
-    fn from(from: &v1::DrainedNode) -> Self {
-        Self { node_name: from.node_name.clone(), reason: from.reason.clone() }
+impl From<&v1::DrainedNode> for DrainedNode {
+    fn from(node: &v1::DrainedNode) -> Self {
+        Self { node_name: node.node_name.clone(), reason: node.reason.clone() }
     }
 }
 
@@ -61,41 +61,41 @@ pub struct Services {
     header: Option<Header>,
     revision: u64,
     services: Vec<ServiceRow>,
-    drained: Vec<Drained>,
-    maintenance: Vec<Maintained>,
+    drained: Vec<DrainedNode>,
+    maintenance: Vec<MaintenanceScope>,
 }
 
 /// Scope of a maintenance: a node, a service, or the cluster if it names neither.
 #[derive(Debug, Serialize)]
-pub struct Maintained {
+pub struct MaintenanceScope {
     node_name: Option<String>,
     service: Option<String>,
     reason: String,
 }
 
-impl From<&v1::Maintenance> for Maintained {
-    fn from(from: &v1::Maintenance) -> Self {
-        let (node_name, service) = (some_text(&from.node_name), some_text(&from.service));
-        Self { node_name, service, reason: from.reason.clone() }
+impl From<&v1::Maintenance> for MaintenanceScope {
+    fn from(scope: &v1::Maintenance) -> Self {
+        let (node_name, service) = (non_empty(&scope.node_name), non_empty(&scope.service));
+        Self { node_name, service, reason: scope.reason.clone() }
     }
 }
 
 impl Services {
-    pub fn new(all: &standing::Services) -> Self {
-        let answer = &all.defined;
+    pub fn new(services: &service_status::Services) -> Self {
+        let response = &services.defined;
         Self {
-            header: answer.header.as_ref().map(Header::from),
-            revision: answer.revision,
-            services: list(&all.standings()),
-            drained: list(&answer.drained),
-            maintenance: list(&answer.maintenance),
+            header: response.header.as_ref().map(Header::from),
+            revision: response.revision,
+            services: list(&services.statuses()),
+            drained: list(&response.drained),
+            maintenance: list(&response.maintenance),
         }
     }
 }
 
 /// `service why`.
 #[derive(Debug, Serialize)]
-pub struct WhyAnswer {
+pub struct DiagnosisOutput {
     header: Option<Header>,
     service: String,
     runs: bool,
@@ -107,22 +107,22 @@ pub struct WhyAnswer {
     output: Vec<OutputLine>,
 }
 
-impl WhyAnswer {
+impl DiagnosisOutput {
     pub fn new(
         header: Option<&v1::ResponseHeader>,
-        standing: &Standing<'_>,
-        why: &Why,
-        printed: &[v1::OutputLine],
+        status: &ServiceStatus<'_>,
+        diagnosis: &Diagnosis,
+        output_lines: &[v1::OutputLine],
     ) -> Self {
         Self {
             header: header.map(Header::from),
-            service: standing.name().to_owned(),
-            runs: why.runs,
-            ready: standing.ready,
-            wanted: standing.wanted,
-            reasons: why.causes.clone(),
-            advice: why.advice.clone(),
-            output: list(printed),
+            service: status.name().to_owned(),
+            runs: diagnosis.is_running,
+            ready: status.ready,
+            wanted: status.wanted,
+            reasons: diagnosis.causes.clone(),
+            advice: diagnosis.advice.clone(),
+            output: list(output_lines),
         }
     }
 }
@@ -161,8 +161,8 @@ struct AgentAction {
 }
 
 impl From<&v1::ListServiceAgentsResponse> for ServiceAgents {
-    fn from(answer: &v1::ListServiceAgentsResponse) -> Self {
-        Self { header: answer.header.as_ref().map(Header::from), agents: list(&answer.agents) }
+    fn from(response: &v1::ListServiceAgentsResponse) -> Self {
+        Self { header: response.header.as_ref().map(Header::from), agents: list(&response.agents) }
     }
 }
 
@@ -208,10 +208,10 @@ pub struct OutputLine {
 impl From<&v1::OutputLine> for OutputLine {
     fn from(line: &v1::OutputLine) -> Self {
         Self {
-            time: line.time.as_ref().and_then(time),
+            time: line.time.as_ref().and_then(rfc3339),
             node_name: line.node_name.clone(),
             instance: line.instance,
-            stream: word::<v1::OutputStream>(line.stream),
+            stream: enum_name::<v1::OutputStream>(line.stream),
             text: line.text.clone(),
         }
     }
@@ -219,7 +219,7 @@ impl From<&v1::OutputLine> for OutputLine {
 
 /// `service show`.
 #[derive(Debug, Serialize)]
-pub struct ServiceShown {
+pub struct ServiceDetails {
     header: Option<Header>,
     service: ServiceRow,
     /// The TOML table that defines the service.
@@ -229,20 +229,20 @@ pub struct ServiceShown {
     advice: Vec<String>,
 }
 
-impl ServiceShown {
+impl ServiceDetails {
     pub fn new(
         header: Option<&v1::ResponseHeader>,
-        standing: &Standing<'_>,
+        status: &ServiceStatus<'_>,
         definition: Definition,
-        why: &Why,
+        diagnosis: &Diagnosis,
     ) -> Self {
         Self {
             header: header.map(Header::from),
-            service: standing.into(),
+            service: status.into(),
             definition,
-            instances: standing.instances.iter().copied().map(Instance::from).collect(),
-            reasons: why.causes.clone(),
-            advice: why.advice.clone(),
+            instances: status.instances.iter().copied().map(Instance::from).collect(),
+            reasons: diagnosis.causes.clone(),
+            advice: diagnosis.advice.clone(),
         }
     }
 }

@@ -3,8 +3,8 @@
 use quorate::v1;
 use serde::Serialize;
 
-use super::common::{Header, list, some_text};
-use crate::words::{time, word};
+use super::common::{Header, list, non_empty};
+use crate::formatting::{enum_name, rfc3339};
 
 /// `sites`.
 #[derive(Debug, Serialize)]
@@ -14,8 +14,8 @@ pub struct Sites {
 }
 
 impl From<&v1::ListSitesResponse> for Sites {
-    fn from(answer: &v1::ListSitesResponse) -> Self {
-        Self { header: answer.header.as_ref().map(Header::from), sites: list(&answer.sites) }
+    fn from(response: &v1::ListSitesResponse) -> Self {
+        Self { header: response.header.as_ref().map(Header::from), sites: list(&response.sites) }
     }
 }
 
@@ -31,7 +31,7 @@ impl From<&v1::Site> for Site {
     fn from(site: &v1::Site) -> Self {
         Self {
             site_name: site.site_name.clone(),
-            state: word::<v1::NodeState>(site.state),
+            state: enum_name::<v1::NodeState>(site.state),
             is_self: site.is_self,
             report: site.report.as_ref().map(Report::from),
         }
@@ -53,10 +53,10 @@ struct Report {
 impl From<&v1::SiteReport> for Report {
     fn from(report: &v1::SiteReport) -> Self {
         Self {
-            report_time: report.report_time.as_ref().and_then(time),
+            report_time: report.report_time.as_ref().and_then(rfc3339),
             agent_name: report.agent_name.clone(),
             api_address: report.api_address.clone(),
-            http_address: some_text(&report.http_address),
+            http_address: non_empty(&report.http_address),
             member_count: report.member_count,
             service_count: report.service_count,
             tickets: report.tickets.clone(),

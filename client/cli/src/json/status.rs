@@ -2,11 +2,11 @@
 
 use serde::Serialize;
 
-use super::common::{ViewId, list, some_text};
+use super::common::{ViewId, list, non_empty};
 use super::membership::View;
 use super::quorum::Quorum;
-use super::services::{Drained, Maintained};
-use crate::health::{Health, Level, Problem, Report, short_error};
+use super::services::{DrainedNode, MaintenanceScope};
+use crate::health::{EndpointReport, Health, LevelSummary, Problem, short_error};
 
 /// `status`.
 #[derive(Debug, Serialize)]
@@ -22,10 +22,10 @@ pub struct Status {
     agents: Vec<AgentStatus>,
     quorum: Option<Quorum>,
     problems: Vec<Problem>,
-    drained: Vec<Drained>,
-    maintenance: Vec<Maintained>,
+    drained: Vec<DrainedNode>,
+    maintenance: Vec<MaintenanceScope>,
     /// The clusters of clusters above, the nearest first.
-    above: Vec<Level>,
+    above: Vec<LevelSummary>,
     access_trial_end_time: Option<String>,
 }
 
@@ -46,8 +46,8 @@ impl From<&Health> for Status {
     fn from(health: &Health) -> Self {
         let best = health.best();
         Self {
-            cluster_id: some_text(best.cluster_id()),
-            answered_by: some_text(best.node()),
+            cluster_id: non_empty(best.cluster_id()),
+            answered_by: non_empty(best.node()),
             state: best.state(),
             view: best.view().map(View::from),
             member_count: best.members().len(),
@@ -58,13 +58,13 @@ impl From<&Health> for Status {
             drained: list(health.drained()),
             maintenance: list(health.maintenance()),
             above: health.levels.clone(),
-            access_trial_end_time: health.trial_end.as_ref().and_then(crate::words::time),
+            access_trial_end_time: health.trial_end.as_ref().and_then(crate::formatting::rfc3339),
         }
     }
 }
 
-impl From<&Report> for AgentStatus {
-    fn from(report: &Report) -> Self {
+impl From<&EndpointReport> for AgentStatus {
+    fn from(report: &EndpointReport) -> Self {
         let agent = report.result.as_ref().ok();
         let view = agent.and_then(|agent| agent.view());
         Self {

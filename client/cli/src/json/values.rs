@@ -6,7 +6,7 @@ use quorate::v1;
 use serde::Serialize;
 
 use super::common::{Header, list};
-use crate::words::{seconds, time};
+use crate::formatting::{rfc3339, seconds};
 
 /// A value.
 #[derive(Debug, Serialize)]
@@ -29,7 +29,7 @@ impl From<&v1::Value> for Value {
             value_base64: STANDARD.encode(&value.value),
             created_revision: value.created_revision,
             modified_revision: value.modified_revision,
-            modified_time: value.modified_time.as_ref().and_then(time),
+            modified_time: value.modified_time.as_ref().and_then(rfc3339),
             lease_id: (value.lease_id != 0).then_some(value.lease_id),
         }
     }
@@ -43,8 +43,8 @@ pub struct Values {
 }
 
 impl From<&v1::ListValuesResponse> for Values {
-    fn from(answer: &v1::ListValuesResponse) -> Self {
-        Self { header: answer.header.as_ref().map(Header::from), values: list(&answer.values) }
+    fn from(response: &v1::ListValuesResponse) -> Self {
+        Self { header: response.header.as_ref().map(Header::from), values: list(&response.values) }
     }
 }
 
@@ -56,9 +56,9 @@ pub struct ValuePaths<'a> {
 }
 
 impl<'a> From<&'a v1::ListValuesResponse> for ValuePaths<'a> {
-    fn from(answer: &'a v1::ListValuesResponse) -> Self {
-        let paths = answer.values.iter().map(|value| value.path.as_str()).collect();
-        Self { header: answer.header.as_ref().map(Header::from), paths }
+    fn from(response: &'a v1::ListValuesResponse) -> Self {
+        let paths = response.values.iter().map(|value| value.path.as_str()).collect();
+        Self { header: response.header.as_ref().map(Header::from), paths }
     }
 }
 
@@ -107,7 +107,7 @@ impl Lease {
 
 /// `value export --file` and `value import`.
 #[derive(Debug, Default, Serialize)]
-pub struct Transferred {
+pub struct TransferSummary {
     pub value_count: usize,
     /// Revision that was exported, or of the last transaction of an import.
     pub revision: Option<u64>,

@@ -3,10 +3,10 @@
 use prost_types::Timestamp;
 use quorate::v1;
 
+use crate::formatting::{enum_name, escape, or_dash, plural, time_or_dash};
 use crate::hints::qualified;
 use crate::output::{Paint, Tone};
 use crate::rules::Rules;
-use crate::words::{clean, count, or_dash, time_or_dash, word};
 
 fn table<const N: usize>(header: [&str; N], rows: impl Iterator<Item = [String; N]>, paint: Paint) -> String {
     paint.plain_table(header, rows.map(|row| row.map(|text| or_dash(&text))))
@@ -16,24 +16,29 @@ fn table<const N: usize>(header: [&str; N], rows: impl Iterator<Item = [String; 
 pub fn caller(v1::Caller { account, credential, address, node_name }: &v1::Caller) -> String {
     let credential = if credential.is_empty() { String::new() } else { format!(" ({credential})") };
     let address = if address.is_empty() { String::new() } else { format!(" from {address}") };
-    clean(&format!("by {account}{credential}{address} at {node_name}"))
+    escape(&format!("by {account}{credential}{address} at {node_name}"))
 }
 
 /// Refused calls, without their caller.
 pub fn refusal(refusal: &v1::Refusal, paint: Paint) -> String {
-    format!("{}  {}: {}", paint.text("refused", Tone::Bad), count(refusal.count as usize, "call"), clean(&refusal.text))
+    format!(
+        "{}  {}: {}",
+        paint.text("refused", Tone::Bad),
+        plural(refusal.count as usize, "call"),
+        escape(&refusal.text)
+    )
 }
 
-pub fn whoami(answer: &v1::GetCallerResponse) -> String {
+pub fn whoami(response: &v1::GetCallerResponse) -> String {
     let rows = [
-        ("Account", answer.caller.clone().unwrap_or_default().account),
-        ("Shows", answer.shows.join(", ")),
-        ("Groups", answer.groups.join(", ")),
-        ("May", answer.may.join(", ")),
-        ("Mode", mode(answer.mode, answer.trial_end_time.as_ref())),
+        ("Account", response.caller.clone().unwrap_or_default().account),
+        ("Shows", response.shows.join(", ")),
+        ("Groups", response.groups.join(", ")),
+        ("May", response.may.join(", ")),
+        ("Mode", mode(response.mode, response.trial_end_time.as_ref())),
     ];
-    let rows = rows.into_iter().chain(answer.expire_time.as_ref().map(|end| ("Expires", time_or_dash(Some(end)))));
-    rows.map(|(name, value)| format!("{name:<9}{}\n", clean(&or_dash(&value)))).collect()
+    let rows = rows.into_iter().chain(response.expire_time.as_ref().map(|end| ("Expires", time_or_dash(Some(end)))));
+    rows.map(|(name, value)| format!("{name:<9}{}\n", escape(&or_dash(&value)))).collect()
 }
 
 /// Formats an access mode with its meaning.
@@ -47,24 +52,27 @@ pub fn mode(mode: i32, trial_end: Option<&Timestamp>) -> String {
             let confirm = qualified("quorate access confirm");
             format!("enforced on trial until {}; to keep it, run: {confirm}", time_or_dash(trial_end))
         }
-        _ => word::<v1::AccessMode>(mode),
+        _ => enum_name::<v1::AccessMode>(mode),
     }
 }
 
-pub fn state(answer: &v1::GetAccessResponse, paint: Paint) -> String {
-    let v1::AccessRules { accounts, spaces } = answer.rules.clone().unwrap_or_default();
-    let mode = mode(answer.mode, answer.trial_end_time.as_ref());
-    let mut parts = vec![format!("Mode      {mode}\nRevision  {}\n", answer.revision)];
+pub fn state(response: &v1::GetAccessResponse, paint: Paint) -> String {
+    let v1::AccessRules { accounts, spaces } = response.rules.clone().unwrap_or_default();
+    let mode = mode(response.mode, response.trial_end_time.as_ref());
+    let mut parts = vec![format!("Mode      {mode}\nRevision  {}\n", response.revision)];
     if !accounts.is_empty() {
-        let rows =
-            accounts.into_iter().map(|one| [one.name, one.shows.join(", "), one.groups.join(", "), one.may.join(", ")]);
+        let rows = accounts
+            .into_iter()
+            .map(|entry| [entry.name, entry.shows.join(", "), entry.groups.join(", "), entry.may.join(", ")]);
         parts.push(table(["ACCOUNT", "SHOWS", "GROUPS", "MAY"], rows, paint));
     }
     if !spaces.is_empty() {
-        let rows = spaces.into_iter().map(|one| [one.path, one.owner, one.group, word::<v1::SpaceAccess>(one.others)]);
+        let rows = spaces
+            .into_iter()
+            .map(|entry| [entry.path, entry.owner, entry.group, enum_name::<v1::SpaceAccess>(entry.others)]);
         parts.push(table(["SPACE", "OWNER", "GROUP", "OTHERS"], rows, paint));
     }
-    parts.extend((!answer.keys.is_empty()).then(|| keys(&answer.keys, paint)));
+    parts.extend((!response.keys.is_empty()).then(|| keys(&response.keys, paint)));
     parts.join("\n")
 }
 
@@ -74,32 +82,35 @@ pub fn keys(keys: &[v1::AccessKey], paint: Paint) -> String {
 }
 
 /// Describes the calls that a report covers.
-fn coverage(answer: &v1::GetAccessReportResponse) -> Vec<String> {
-    let mut all = vec![format!("The report covers calls since {}.", time_or_dash(answer.since_time.as_ref()))];
-    all.extend(
-        answer.silent_nodes.iter().map(|name| format!("The calls at {} are missing: it did not answer.", clean(name))),
+fn coverage(response: &v1::GetAccessReportResponse) -> Vec<String> {
+    let mut notes = vec![format!("The report covers calls since {}.", time_or_dash(response.since_time.as_ref()))];
+    notes.extend(
+        response
+            .silent_nodes
+            .iter()
+            .map(|name| format!("The calls at {} are missing: it did not answer.", escape(name))),
     );
-    all.extend(answer.truncated.then(|| "Some calls are missing: there were too many kinds of them.".to_owned()));
-    all
+    notes.extend(response.truncated.then(|| "Some calls are missing: there were too many kinds of them.".to_owned()));
+    notes
 }
 
-pub fn report(answer: &v1::GetAccessReportResponse, paint: Paint) -> String {
-    let rows = answer.refused.iter().cloned().map(|calls| {
+pub fn report(response: &v1::GetAccessReportResponse, paint: Paint) -> String {
+    let rows = response.refused.iter().cloned().map(|calls| {
         let v1::Caller { account, credential, address, node_name } = calls.caller.unwrap_or_default();
         let method = calls.method.rsplit('/').next().unwrap_or_default().to_owned();
         [account, credential, address, node_name, method, calls.lacks, calls.count.to_string()]
     });
-    let calls = match answer.refused.is_empty() {
+    let calls = match response.refused.is_empty() {
         true => "The rules allow all calls.\n".to_owned(),
         false => table(["ACCOUNT", "CREDENTIAL", "FROM", "NODE", "METHOD", "LACKS", "CALLS"], rows, paint),
     };
-    format!("{calls}{}\n", coverage(answer).join("\n"))
+    format!("{calls}{}\n", coverage(response).join("\n"))
 }
 
-pub fn draft(answer: &v1::GetAccessReportResponse) -> String {
+pub fn draft(response: &v1::GetAccessReportResponse) -> String {
     format!(
         "# A draft: it grants every right that a caller has tried to use, except define:USER and access to spaces. Review it.\n# {}\n\n{}",
-        coverage(answer).join("\n# "),
-        Rules::from(answer.draft.clone().unwrap_or_default()).to_toml()
+        coverage(response).join("\n# "),
+        Rules::from(response.draft.clone().unwrap_or_default()).to_toml()
     )
 }

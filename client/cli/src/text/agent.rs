@@ -2,9 +2,9 @@
 
 use quorate::v1;
 
-use crate::output::{Paint, Tone, lines};
+use crate::formatting::{duration_or_dash, escape_lines, or_dash, time_or_dash};
+use crate::output::{Paint, Tone, render_table};
 use crate::text::nodes::addresses;
-use crate::words::{clean_lines, duration_or_dash, or_dash, time_or_dash};
 
 /// Formats one row per property, then the effective configuration.
 pub fn agent(agent: &v1::Agent, paint: Paint) -> String {
@@ -29,10 +29,10 @@ pub fn agent(agent: &v1::Agent, paint: Paint) -> String {
     for problem in &agent.problems {
         table.add_row([paint.cell("problem", Tone::Bad), paint.plain_cell(&problem.text)]);
     }
-    format!("{}\n{}\n{}", lines(&table), paint.bold("Configuration in force"), config(agent))
+    format!("{}\n{}\n{}", render_table(&table), paint.bold("Configuration in force"), config(agent))
 }
 
 /// Returns the agent's configuration, with a final line break.
 pub fn config(agent: &v1::Agent) -> String {
-    if agent.config_toml.is_empty() { "\n".to_owned() } else { clean_lines(&agent.config_toml) }
+    if agent.config_toml.is_empty() { "\n".to_owned() } else { escape_lines(&agent.config_toml) }
 }

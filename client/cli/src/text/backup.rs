@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
+use crate::formatting::{escape, plural};
 use crate::json::VerifiedBackup;
-use crate::words::{clean, count};
 
 /// Warning about a backup of an agent that was cut off.
-pub const STALE: &str = "the backup is stale: its agent could not confirm with a quorum that it had the latest changes. \
+pub const STALE_WARNING: &str = "the backup is stale: its agent could not confirm with a quorum that it had the latest changes. \
     If most voters are lost, force-new-cluster keeps more than a restore of this file";
 /// Warning about a restore that may change the voters.
 pub const VOTER_POLICY_WARNING: &str = "this backup chooses voters differently than the cluster does now, so a restore may leave \
@@ -17,12 +17,13 @@ pub const NO_VALUES_WARNING: &str = "this backup of a release before 0.4.0 has n
     a restore leaves the existing values alone";
 
 /// The result of `backup --verify`.
-pub fn verified(backup: &VerifiedBackup) -> String {
-    let made = backup.made_time.as_deref().unwrap_or("-");
+pub fn verify_result(backup: &VerifiedBackup) -> String {
+    let made_at = backup.made_time.as_deref().unwrap_or("-");
     let age = humantime::format_duration(Duration::from_secs(backup.age_seconds as u64));
-    let mut text = format!("Backup   made {made}, by quorated {}\nAge      {age}\n", clean(&backup.program_version));
-    text += &format!("Cluster  {} ({})\n", backup.cluster_uid, clean(&backup.cluster_id));
-    text += &format!("Content  {}, epochs up to {}\n", count(backup.value_count as usize, "value"), backup.epoch);
+    let mut text =
+        format!("Backup   made {made_at}, by quorated {}\nAge      {age}\n", escape(&backup.program_version));
+    text += &format!("Cluster  {} ({})\n", backup.cluster_uid, escape(&backup.cluster_id));
+    text += &format!("Content  {}, epochs up to {}\n", plural(backup.value_count as usize, "value"), backup.epoch);
     text.extend(backup.revision.map(|revision| format!("Revision {revision}\n")));
     text + "All checksums match\n"
 }

@@ -2,16 +2,16 @@
 
 use quorate::v1::{self, SnapshotReason, name_change, session_change::Change};
 
+use crate::formatting::{duration_or_dash, duration_text, enum_name, escape, or_dash, plural};
 use crate::output::{Paint, Tone};
-use crate::words::{clean, count, duration_or_dash, or_dash, short, word};
 
 /// Maximum number of characters of a value in a table.
-const VALUE: usize = 40;
+const MAX_VALUE_CHARS: usize = 40;
 /// Maximum number of a session's paths in a sentence.
-const PATHS: usize = 5;
+const MAX_PATHS: usize = 5;
 
 /// Explanation for a lock that has no holder but is unavailable.
-const RESERVED: &str = "reserved because its former holder may still be running";
+const RESERVED_TEXT: &str = "reserved because its former holder may still be running";
 
 /// A fencing token.
 pub fn token(token: Option<&v1::Token>) -> String {
@@ -21,11 +21,11 @@ pub fn token(token: Option<&v1::Token>) -> String {
 /// Formats a value on one line: as text if possible, and truncated if long.
 pub fn value(bytes: &[u8]) -> String {
     match std::str::from_utf8(bytes) {
-        Ok(text) if text.chars().count() > VALUE => {
-            format!("{}...", clean(&text.chars().take(VALUE).collect::<String>()))
+        Ok(text) if text.chars().count() > MAX_VALUE_CHARS => {
+            format!("{}...", escape(&text.chars().take(MAX_VALUE_CHARS).collect::<String>()))
         }
         Ok(text) => or_dash(text),
-        Err(_) => count(bytes.len(), "byte"),
+        Err(_) => plural(bytes.len(), "byte"),
     }
 }
 
@@ -34,8 +34,8 @@ pub fn bindings<'a>(bindings: impl IntoIterator<Item = &'a v1::Binding>, paint: 
     let rows = bindings.into_iter().map(|binding| {
         [
             binding.path.clone(),
-            word::<v1::NameKind>(binding.kind),
-            word::<v1::NameMode>(binding.mode),
+            enum_name::<v1::NameKind>(binding.kind),
+            enum_name::<v1::NameMode>(binding.mode),
             binding.session_id.clone(),
             or_dash(&binding.session_label),
             token(binding.token.as_ref()),
@@ -47,57 +47,60 @@ pub fn bindings<'a>(bindings: impl IntoIterator<Item = &'a v1::Binding>, paint: 
 
 /// Describes a session briefly: its id, its label, and what it holds.
 pub fn session(session: &v1::Session) -> String {
-    let label = if session.label.is_empty() { String::new() } else { format!(" ({})", clean(&session.label)) };
+    let label = if session.label.is_empty() { String::new() } else { format!(" ({})", escape(&session.label)) };
     let held = [session.paths.as_slice(), &session.barrier_paths].concat();
-    let more = held.len().saturating_sub(PATHS);
-    let first = clean(&held[..held.len() - more].join(", "));
+    let more = held.len().saturating_sub(MAX_PATHS);
+    let first = escape(&held[..held.len() - more].join(", "));
     let holds = match (held.is_empty(), more) {
         (true, _) => String::new(),
         (false, 0) => format!(", which holds {first}"),
         (false, more) => format!(", which holds {first} and {more} more"),
     };
-    format!("session {}{label}{holds}", clean(&session.session_id))
+    format!("session {}{label}{holds}", escape(&session.session_id))
 }
 
 /// Explains why a lock without a holder is unavailable.
-fn reserved(left: Option<&prost_types::Duration>) -> String {
-    left.map_or_else(|| RESERVED.to_owned(), |left| format!("{RESERVED}; free in {}", short(left)))
+fn reserved_text(remaining: Option<&prost_types::Duration>) -> String {
+    remaining.map_or_else(
+        || RESERVED_TEXT.to_owned(),
+        |remaining| format!("{RESERVED_TEXT}; free in {}", duration_text(remaining)),
+    )
 }
 
 /// Formats a lock with its holders and waiters.
-pub fn lock(answer: &v1::GetLockResponse, paint: Paint) -> String {
-    let mut text = match (answer.holders.is_empty(), answer.delayed) {
-        (true, true) => format!("not held; {}\n", reserved(answer.reserved_for.as_ref())),
+pub fn lock(response: &v1::GetLockResponse, paint: Paint) -> String {
+    let mut text = match (response.holders.is_empty(), response.delayed) {
+        (true, true) => format!("not held; {}\n", reserved_text(response.reserved_for.as_ref())),
         (true, false) => "not held\n".to_owned(),
-        (false, _) => bindings(&answer.holders, paint),
+        (false, _) => bindings(&response.holders, paint),
     };
-    if answer.limit > 0 {
-        text.push_str(&format!("{} of {} places are taken\n", answer.holder_count, answer.limit));
+    if response.limit > 0 {
+        text.push_str(&format!("{} of {} places are taken\n", response.holder_count, response.limit));
     }
-    if answer.waiting > 0 {
-        let more = if answer.waiting as usize > answer.waiting_session_ids.len() { ", ..." } else { "" };
-        let first = answer.waiting_session_ids.join(", ");
-        text.push_str(&format!("{} waiting: {}{more}\n", answer.waiting, clean(&first)));
+    if response.waiting > 0 {
+        let more = if response.waiting as usize > response.waiting_session_ids.len() { ", ..." } else { "" };
+        let first = response.waiting_session_ids.join(", ");
+        text.push_str(&format!("{} waiting: {}{more}\n", response.waiting, escape(&first)));
     }
     text
 }
 
 /// Explains why a lock cannot be granted yet.
-pub fn why_locked(answer: &v1::GetLockResponse) -> String {
-    let holder = |held: &v1::Binding| match held.session_label.as_str() {
-        "" => held.session_id.clone(),
-        label => format!("{} ({label})", held.session_id),
+pub fn lock_wait_reason(response: &v1::GetLockResponse) -> String {
+    let holder = |binding: &v1::Binding| match binding.session_label.as_str() {
+        "" => binding.session_id.clone(),
+        label => format!("{} ({label})", binding.session_id),
     };
-    let first: Vec<_> = answer.holders.iter().take(3).map(holder).collect();
-    let first = clean(&first.join(", "));
-    let mut text = match (answer.holders.len(), answer.delayed) {
-        (0, true) => reserved(answer.reserved_for.as_ref()),
+    let first: Vec<_> = response.holders.iter().take(3).map(holder).collect();
+    let first = escape(&first.join(", "));
+    let mut text = match (response.holders.len(), response.delayed) {
+        (0, true) => reserved_text(response.reserved_for.as_ref()),
         (0, false) => "not held at the moment".to_owned(),
         (1..=3, _) => format!("held by session {first}"),
-        _ => format!("held by session {first} and {} more", answer.holder_count.saturating_sub(3)),
+        _ => format!("held by session {first} and {} more", response.holder_count.saturating_sub(3)),
     };
-    if answer.waiting > 1 {
-        text.push_str(&format!(", {} in the queue", answer.waiting));
+    if response.waiting > 1 {
+        text.push_str(&format!(", {} in the queue", response.waiting));
     }
     text
 }
@@ -106,50 +109,51 @@ pub fn why_locked(answer: &v1::GetLockResponse) -> String {
 pub fn leader(leader: Option<&v1::Binding>) -> String {
     let Some(leader) = leader else { return "no leader\n".to_owned() };
     let (token, value) = (token(leader.token.as_ref()), value(&leader.value));
-    format!("session {} leads, token {token}, value {value}\n", clean(&leader.session_id))
+    format!("session {} leads, token {token}, value {value}\n", escape(&leader.session_id))
 }
 
 /// A change of a name.
-pub fn change(binding: &v1::Binding, unbound: Option<&str>, paint: Paint) -> String {
-    let (what, tone) = match unbound {
+pub fn binding_change(binding: &v1::Binding, unbound: Option<&str>, paint: Paint) -> String {
+    let (action, tone) = match unbound {
         None => ("bound  ", Tone::Good),
-        Some(_) => ("unbound", Tone::Middling),
+        Some(_) => ("unbound", Tone::Warning),
     };
-    let why = unbound.map(|why| format!(" ({why})")).unwrap_or_default();
+    let reason = unbound.map(|reason| format!(" ({reason})")).unwrap_or_default();
     format!(
-        "{}  {}  {} of session {}, token {}, value {}{why}",
-        paint.text(what, tone),
-        paint.bold(clean(&binding.path)),
-        word::<v1::NameKind>(binding.kind),
-        clean(&binding.session_id),
+        "{}  {}  {} of session {}, token {}, value {}{reason}",
+        paint.text(action, tone),
+        paint.bold(escape(&binding.path)),
+        enum_name::<v1::NameKind>(binding.kind),
+        escape(&binding.session_id),
         token(binding.token.as_ref()),
         value(&binding.value),
     )
 }
 
 /// Returns a line about changes that are missing before a snapshot; none if the snapshot has another reason.
-pub fn gap(reason: i32, of: &str) -> Option<String> {
+pub fn gap(reason: i32, subject: &str) -> Option<String> {
     let is_gap = matches!(
         SnapshotReason::try_from(reason),
         Ok(SnapshotReason::Lagged | SnapshotReason::HistoryDropped | SnapshotReason::AccessChanged)
     );
-    let reason = word::<SnapshotReason>(reason);
-    is_gap.then(|| format!("-- changes are missing here ({reason}); the current {of} are:\n"))
+    let reason = enum_name::<SnapshotReason>(reason);
+    is_gap.then(|| format!("-- changes are missing here ({reason}); the current {subject} are:\n"))
 }
 
 /// The bindings at the start of a watch, or after a gap in it.
 pub fn snapshot(snapshot: &v1::NameSnapshot, paint: Paint) -> String {
     let gap = gap(snapshot.reason, "bindings");
-    gap.into_iter().chain(snapshot.bindings.iter().map(|one| change(one, None, paint) + "\n")).collect()
+    gap.into_iter().chain(snapshot.bindings.iter().map(|bound| binding_change(bound, None, paint) + "\n")).collect()
 }
 
 /// An event of a name.
 pub fn name_change(event: &v1::NameChange, paint: Paint) -> String {
     match &event.change {
-        Some(name_change::Change::Bound(binding)) => change(binding, None, paint),
+        Some(name_change::Change::Bound(binding)) => binding_change(binding, None, paint),
         Some(name_change::Change::Unbound(unbound)) => {
-            let (binding, why) = (unbound.binding.clone().unwrap_or_default(), word::<v1::EndReason>(unbound.reason));
-            change(&binding, Some(&why), paint)
+            let (binding, reason) =
+                (unbound.binding.clone().unwrap_or_default(), enum_name::<v1::EndReason>(unbound.reason));
+            binding_change(&binding, Some(&reason), paint)
         }
         None => "a change of a name that this version does not know".to_owned(),
     }
@@ -161,16 +165,16 @@ pub fn session_change(event: &v1::SessionChange, paint: Paint) -> String {
         Some(Change::Opened(session)) => format!(
             "{}  session {}  label {}, through {}",
             paint.text("opened", Tone::Good),
-            clean(&session.session_id),
+            escape(&session.session_id),
             or_dash(&session.label),
-            clean(&session.node_name)
+            escape(&session.node_name)
         ),
         Some(Change::Ended(ended)) => format!(
             "{}  session {}  label {} ({})",
-            paint.text("ended", Tone::Middling),
-            clean(&ended.session_id),
+            paint.text("ended", Tone::Warning),
+            escape(&ended.session_id),
             or_dash(&ended.label),
-            word::<v1::EndReason>(ended.reason)
+            enum_name::<v1::EndReason>(ended.reason)
         ),
         None => "a change of a session that this version does not know".to_owned(),
     }
@@ -178,17 +182,18 @@ pub fn session_change(event: &v1::SessionChange, paint: Paint) -> String {
 
 /// An event of a barrier.
 pub fn barrier_step(step: &v1::BarrierStep, paint: Paint) -> String {
-    let what = word::<v1::BarrierStepKind>(step.kind);
+    let kind = enum_name::<v1::BarrierStepKind>(step.kind);
     let tone = if step.kind() == v1::BarrierStepKind::Broken { Tone::Bad } else { Tone::Plain };
-    let who = if step.session_id.is_empty() { String::new() } else { format!("  session {}", clean(&step.session_id)) };
-    let why = if step.broken.is_empty() { String::new() } else { format!(": {}", clean(&step.broken)) };
-    let path = paint.bold(clean(&step.path));
-    format!("barrier {}  {path}, generation {}{who}{why}", paint.text(what, tone), step.generation)
+    let session =
+        if step.session_id.is_empty() { String::new() } else { format!("  session {}", escape(&step.session_id)) };
+    let reason = if step.broken.is_empty() { String::new() } else { format!(": {}", escape(&step.broken)) };
+    let path = paint.bold(escape(&step.path));
+    format!("barrier {}  {path}, generation {}{session}{reason}", paint.text(kind, tone), step.generation)
 }
 
 /// Formats sessions, one per row.
-pub fn sessions(answer: &v1::ListSessionsResponse, paint: Paint) -> String {
-    let rows = answer.sessions.iter().map(|session| {
+pub fn sessions(response: &v1::ListSessionsResponse, paint: Paint) -> String {
+    let rows = response.sessions.iter().map(|session| {
         [
             session.session_id.clone(),
             or_dash(&session.account),
@@ -219,13 +224,20 @@ pub fn barriers<'a>(barriers: impl IntoIterator<Item = &'a v1::Barrier>, paint: 
         };
         // Agents may omit ids, and agents of earlier releases send no count.
         let arrived = barrier.arrived_session_ids.len().max(barrier.arrived_count as usize).to_string();
-        [barrier.path.clone(), barrier.generation.to_string(), phase.to_owned(), arrived, missing(barrier), last]
+        [
+            barrier.path.clone(),
+            barrier.generation.to_string(),
+            phase.to_owned(),
+            arrived,
+            missing_participants(barrier),
+            last,
+        ]
     });
     paint.plain_table(["PATH", "GENERATION", "PHASE", "ARRIVED", "MISSING", "LAST"], rows)
 }
 
 /// Formats the number of missing participants, and their names as far as they are known.
-pub fn missing(barrier: &v1::Barrier) -> String {
+pub fn missing_participants(barrier: &v1::Barrier) -> String {
     let known = [barrier.missing_nodes.as_slice(), &barrier.missing_session_ids].concat();
     match (barrier.missing, known.is_empty()) {
         (0, _) => "-".to_owned(),
@@ -260,25 +272,25 @@ mod tests {
     }
 
     #[test]
-    fn a_lock_shows_who_waits() {
-        let mut answer = v1::GetLockResponse { holders: vec![binding(b"me")], waiting: 3, ..<_>::default() };
-        answer.waiting_session_ids = vec!["3-2".to_owned(), "3-3".to_owned()];
-        let text = lock(&answer, Paint::NONE);
+    fn lock_shows_holders_and_waiters() {
+        let mut response = v1::GetLockResponse { holders: vec![binding(b"me")], waiting: 3, ..<_>::default() };
+        response.waiting_session_ids = vec!["3-2".to_owned(), "3-3".to_owned()];
+        let text = lock(&response, Paint::NONE);
         assert_eq!(
             text,
             "PATH  KIND  MODE       SESSION  LABEL  TOKEN  VALUE\na/b   lock  exclusive  3-1      job    3.7    me\n3 waiting: 3-2, 3-3, ...\n"
         );
         assert_eq!(lock(&v1::GetLockResponse::default(), Paint::NONE), "not held\n");
-        assert_eq!(why_locked(&answer), "held by session 3-1 (job), 3 in the queue");
+        assert_eq!(lock_wait_reason(&response), "held by session 3-1 (job), 3 in the queue");
         let many = v1::GetLockResponse { holders: vec![binding(b""); 4], holder_count: 9, ..<_>::default() };
-        assert_eq!(why_locked(&many), "held by session 3-1 (job), 3-1 (job), 3-1 (job) and 6 more");
+        assert_eq!(lock_wait_reason(&many), "held by session 3-1 (job), 3-1 (job), 3-1 (job) and 6 more");
         let free = v1::GetLockResponse { delayed: true, ..<_>::default() };
-        assert_eq!(why_locked(&free), RESERVED);
+        assert_eq!(lock_wait_reason(&free), RESERVED_TEXT);
     }
 
     #[test]
-    fn changes_of_names_say_why() {
-        let text = change(&binding(b"v"), Some("expired"), Paint::NONE);
+    fn unbinding_shows_reason() {
+        let text = binding_change(&binding(b"v"), Some("expired"), Paint::NONE);
         assert_eq!(text, "unbound  a/b  lock of session 3-1, token 3.7, value v (expired)");
     }
 }

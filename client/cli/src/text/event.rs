@@ -3,18 +3,18 @@
 use quorate::v1::{self, event::Kind};
 
 use super::coordination;
+use crate::formatting::{duration_text, enum_name, escape, plural, time_or_dash, view_id};
 use crate::output::{Paint, Tone};
-use crate::words::{clean, count, short, time_or_dash, view_id, word};
 
 const INDENT: &str = "    ";
 
 /// Formats an event on one or more lines.
 pub fn event(event: &v1::Event, paint: Paint) -> String {
-    let when = time_or_dash(event.observed_time.as_ref());
-    let (head, details) = match &event.kind {
-        Some(Kind::View(view)) => (view_head(view, paint), view_details(view)),
-        Some(Kind::TransitionStarted(started)) => (started_head(started, paint), Vec::new()),
-        Some(Kind::ViewStable(stable)) => (stable_head(stable, paint), Vec::new()),
+    let timestamp = time_or_dash(event.observed_time.as_ref());
+    let (headline, details) = match &event.kind {
+        Some(Kind::View(view)) => (view_headline(view, paint), view_details(view)),
+        Some(Kind::TransitionStarted(started)) => (started_headline(started, paint), Vec::new()),
+        Some(Kind::ViewStable(stable)) => (stable_headline(stable, paint), Vec::new()),
         Some(Kind::Quorum(quorum)) => (super::quorum::change(quorum, paint), Vec::new()),
         Some(Kind::Session(change)) => (coordination::session_change(change, paint), Vec::new()),
         Some(Kind::Name(change)) => (coordination::name_change(change, paint), Vec::new()),
@@ -26,46 +26,46 @@ pub fn event(event: &v1::Event, paint: Paint) -> String {
         None => ("an event of a kind this version does not know".to_owned(), Vec::new()),
     };
     let details: String = details.iter().map(|line| format!("{INDENT}{line}\n")).collect();
-    format!("{when}  {head}\n{details}")
+    format!("{timestamp}  {headline}\n{details}")
 }
 
 /// A line about missing events.
 pub fn gap(reason: &str, id: Option<&v1::ViewId>, paint: Paint) -> String {
-    let on = id.map_or_else(String::new, |id| format!("; continuing from view {}", view_id(Some(id))));
-    missing(reason, &on, paint)
+    let suffix = id.map_or_else(String::new, |id| format!("; continuing from view {}", view_id(Some(id))));
+    gap_line(reason, &suffix, paint)
 }
 
 /// A line about missing changes of sessions, names and barriers.
 pub fn coordination_gap(reason: &str, revision: u64, paint: Paint) -> String {
-    missing(reason, &format!("; sessions, names and barriers continue from revision {revision}"), paint)
+    gap_line(reason, &format!("; sessions, names and barriers continue from revision {revision}"), paint)
 }
 
 /// A line about missing changes of services and their recovery.
 pub fn recovery_gap(recovery: Option<&v1::Recovery>, paint: Paint) -> String {
-    let on = recovery.map_or_else(|| "recovery has no leader".to_owned(), crate::standing::stage);
-    let text = format!("-- gap: the stream started over; services and their recovery continue from: {on}");
+    let stage = recovery.map_or_else(|| "recovery has no leader".to_owned(), crate::service_status::describe_stage);
+    let text = format!("-- gap: the stream started over; services and their recovery continue from: {stage}");
     format!("{}\n", paint.text(text, Tone::Bad))
 }
 
-fn missing(reason: &str, on: &str, paint: Paint) -> String {
-    let why = match reason {
+fn gap_line(reason: &str, suffix: &str, paint: Paint) -> String {
+    let cause = match reason {
         "access_changed" => "the access rules have changed",
         "lagged" => "this client was too slow, and events were dropped",
         _ => "older events are no longer kept",
     };
-    format!("{}\n", paint.text(format!("-- gap: {why}{on}"), Tone::Bad))
+    format!("{}\n", paint.text(format!("-- gap: {cause}{suffix}"), Tone::Bad))
 }
 
-fn view_head(view: &v1::View, paint: Paint) -> String {
-    let names: Vec<String> = view.members.iter().map(|member| clean(&member.node_name)).collect();
-    let missed = if view.missed { paint.text(" (missed here)", Tone::Middling) } else { String::new() };
+fn view_headline(view: &v1::View, paint: Paint) -> String {
+    let names: Vec<String> = view.members.iter().map(|member| escape(&member.node_name)).collect();
+    let missed = if view.missed { paint.text(" (missed here)", Tone::Warning) } else { String::new() };
     let title = paint.bold(format!("view {}", view_id(view.id.as_ref())));
-    format!("{title}{missed}  {}: {}", count(names.len(), "member"), names.join(", "))
+    format!("{title}{missed}  {}: {}", plural(names.len(), "member"), names.join(", "))
 }
 
 fn view_details(view: &v1::View) -> Vec<String> {
     let Some(transition) = &view.transition else { return Vec::new() };
-    let mut details = Vec::from_iter((!transition.summary.is_empty()).then(|| clean(&transition.summary)));
+    let mut details = Vec::from_iter((!transition.summary.is_empty()).then(|| escape(&transition.summary)));
     details.extend(transition.causes.iter().map(cause));
     details.push(phases(transition, &view.parents));
     details
@@ -73,25 +73,27 @@ fn view_details(view: &v1::View) -> Vec<String> {
 
 /// Formats a cause, as in "- lost n3: n1 over default: connection reset; n2 over default: silent for 1.0 s".
 fn cause(cause: &v1::Cause) -> String {
-    let seen = |one: &v1::Observation| match one.network.is_empty() {
-        true => format!("{}: {}", clean(&one.observer), clean(&one.text)),
-        false => format!("{} over {}: {}", clean(&one.observer), clean(&one.network), clean(&one.text)),
+    let observed = |entry: &v1::Observation| match entry.network.is_empty() {
+        true => format!("{}: {}", escape(&entry.observer), escape(&entry.text)),
+        false => format!("{} over {}: {}", escape(&entry.observer), escape(&entry.network), escape(&entry.text)),
     };
-    let seen: Vec<String> = cause.observations.iter().map(seen).collect();
-    let seen = if seen.is_empty() { clean(&cause.text) } else { seen.join("; ") };
-    let kind = word::<v1::CauseKind>(cause.kind);
-    match seen.is_empty() {
-        true => format!("- {kind} {}", clean(&cause.node_name)),
-        false => format!("- {kind} {}: {seen}", clean(&cause.node_name)),
+    let observed: Vec<String> = cause.observations.iter().map(observed).collect();
+    let observed = if observed.is_empty() { escape(&cause.text) } else { observed.join("; ") };
+    let kind = enum_name::<v1::CauseKind>(cause.kind);
+    match observed.is_empty() {
+        true => format!("- {kind} {}", escape(&cause.node_name)),
+        false => format!("- {kind} {}: {observed}", escape(&cause.node_name)),
     }
 }
 
 /// Formats the phases of a transition, as in "settled in 52 ms, prepared in 3.0 ms, 1 attempt, after view 11@n1".
 pub(super) fn phases(transition: &v1::Transition, parents: &[v1::ViewId]) -> String {
     let mut parts = Vec::new();
-    parts.extend(transition.settle_duration.as_ref().map(|duration| format!("settled in {}", short(duration))));
-    parts.extend(transition.prepare_duration.as_ref().map(|duration| format!("prepared in {}", short(duration))));
-    parts.push(count(transition.attempts as usize, "attempt"));
+    parts.extend(transition.settle_duration.as_ref().map(|duration| format!("settled in {}", duration_text(duration))));
+    parts.extend(
+        transition.prepare_duration.as_ref().map(|duration| format!("prepared in {}", duration_text(duration))),
+    );
+    parts.push(plural(transition.attempts as usize, "attempt"));
     let parents: Vec<String> = parents.iter().map(|id| view_id(Some(id))).collect();
     if !parents.is_empty() {
         parts.push(format!("after view {}", parents.join(" and ")));
@@ -99,23 +101,24 @@ pub(super) fn phases(transition: &v1::Transition, parents: &[v1::ViewId]) -> Str
     parts.join(", ")
 }
 
-fn started_head(started: &v1::TransitionStarted, paint: Paint) -> String {
-    let title = paint.text("transition started", Tone::Middling);
+fn started_headline(started: &v1::TransitionStarted, paint: Paint) -> String {
+    let title = paint.text("transition started", Tone::Warning);
     let mut text = format!("{title}  left view {}", view_id(started.left_view_id.as_ref()));
     if !started.controller.is_empty() {
-        text += &format!(", controller {}", clean(&started.controller));
+        text += &format!(", controller {}", escape(&started.controller));
     }
     if !started.summary.is_empty() {
-        text += &format!(": {}", clean(&started.summary));
+        text += &format!(": {}", escape(&started.summary));
     }
     text
 }
 
-fn stable_head(stable: &v1::ViewStable, paint: Paint) -> String {
+fn stable_headline(stable: &v1::ViewStable, paint: Paint) -> String {
     let title = paint.text("view stable", Tone::Good);
-    let took = stable.install_duration.as_ref();
-    let took = took.map_or_else(String::new, |duration| format!(", installed everywhere in {}", short(duration)));
-    format!("{title}  view {}{took}", view_id(stable.view_id.as_ref()))
+    let elapsed = stable.install_duration.as_ref();
+    let elapsed =
+        elapsed.map_or_else(String::new, |duration| format!(", installed everywhere in {}", duration_text(duration)));
+    format!("{title}  view {}{elapsed}", view_id(stable.view_id.as_ref()))
 }
 
 #[cfg(test)]
@@ -139,7 +142,7 @@ mod tests {
 
     #[test]
     fn a_view_comes_with_its_causes_and_phases() {
-        let seen = v1::Observation {
+        let observation = v1::Observation {
             observer: "n1".to_owned(),
             network: "lan".to_owned(),
             text: "connection reset".to_owned(),
@@ -147,7 +150,7 @@ mod tests {
         let cause = v1::Cause {
             kind: v1::CauseKind::Lost.into(),
             node_name: "n3".to_owned(),
-            observations: vec![seen],
+            observations: vec![observation],
             text: String::new(),
         };
         let transition = v1::Transition {
@@ -194,7 +197,7 @@ mod tests {
     }
 
     #[test]
-    fn a_gap_says_where_it_goes_on() {
+    fn gap_shows_reason_and_next_view() {
         let text = gap("lagged", Some(&id(12)), Paint::NONE);
         assert_eq!(text, "-- gap: this client was too slow, and events were dropped; continuing from view 12@n1\n");
         assert_eq!(gap("history_dropped", None, Paint::NONE), "-- gap: older events are no longer kept\n");

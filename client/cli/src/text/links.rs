@@ -2,8 +2,8 @@
 
 use quorate::v1;
 
-use crate::output::{Paint, lines};
-use crate::words::{duration_or_dash, or_dash, short, word};
+use crate::formatting::{duration_or_dash, duration_text, enum_name, or_dash};
+use crate::output::{Paint, render_table};
 
 const COLUMNS: [&str; 11] = [
     "PEER",
@@ -24,20 +24,20 @@ pub fn links<'a>(nodes: impl IntoIterator<Item = &'a v1::Node>, paint: Paint) ->
     let mut table = paint.table(COLUMNS);
     for node in nodes {
         let Some(link) = &node.link else { continue };
-        let state = word::<v1::LinkState>(link.state);
+        let state = enum_name::<v1::LinkState>(link.state);
         let no_channel = link.channels.is_empty().then(|| std::array::from_fn(|_| "-".to_owned()));
-        for row in link.channels.iter().map(cells).chain(no_channel) {
+        for row in link.channels.iter().map(channel_cells).chain(no_channel) {
             let head = [paint.plain_cell(&node.node_name), paint.state_cell(&state)];
             table.add_row(head.into_iter().chain(row.map(|text| paint.state_cell(&text))));
         }
     }
-    if table.is_empty() { "no links\n".to_owned() } else { lines(&table) }
+    if table.is_empty() { "no links\n".to_owned() } else { render_table(&table) }
 }
 
-fn cells(channel: &v1::Channel) -> [String; 9] {
+fn channel_cells(channel: &v1::Channel) -> [String; 9] {
     // The hold time of a channel starts only when the channel is up again.
     let is_held = !channel.trusted && channel.state() == v1::ChannelState::Up;
-    let hold = channel.hold.as_ref().filter(|_| is_held).map(|hold| format!("in {}", short(hold)));
+    let hold = channel.hold.as_ref().filter(|_| is_held).map(|hold| format!("in {}", duration_text(hold)));
     let trusted = match hold {
         _ if channel.trusted => "yes".to_owned(),
         // A relayed channel is used only while there is no other channel.
@@ -47,7 +47,7 @@ fn cells(channel: &v1::Channel) -> [String; 9] {
     [
         or_dash(&channel.network),
         or_dash(&channel.relayed_by),
-        word::<v1::ChannelState>(channel.state),
+        enum_name::<v1::ChannelState>(channel.state),
         if channel.active { "active" } else { "-" }.to_owned(),
         duration_or_dash(channel.round_trip_time),
         format!("{:.1}%", channel.loss * 100.0),
@@ -62,7 +62,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_channel_has_a_row_and_every_link_too() {
+    fn each_channel_and_each_empty_link_has_a_row() {
         let channel = v1::Channel {
             network: "lan".to_owned(),
             state: v1::ChannelState::Up.into(),
@@ -73,7 +73,7 @@ mod tests {
         };
         let up = v1::Link { state: v1::LinkState::Up.into(), channels: vec![channel.clone()], ..v1::Link::default() };
         let held = v1::Channel { state: v1::ChannelState::Down.into(), hold: Some(<_>::default()), ..channel };
-        assert_eq!(cells(&held)[6], "no");
+        assert_eq!(channel_cells(&held)[6], "no");
         let down = v1::Link { state: v1::LinkState::Down.into(), ..v1::Link::default() };
         let node = |name: &str, link| v1::Node { node_name: name.to_owned(), link, ..v1::Node::default() };
         let nodes = [node("n1", None), node("n2", Some(up)), node("n3", Some(down))];

@@ -6,189 +6,197 @@ use quorate::v1::{self, InstanceState, RecoveryStage, recovery_change::Change};
 
 use super::coordination::token;
 use super::fencing;
-use crate::output::{Paint, Tone, lines};
-use crate::standing::{missing_proofs, obstacles, stage, stage_at, wait};
-use crate::words::{clean, count, or_dash, short, times, word};
+use crate::formatting::{duration_text, enum_name, escape, or_dash, plural, times};
+use crate::output::{Paint, Tone, render_table};
+use crate::service_status::{describe_obstacles, describe_stage, describe_wait, missing_proofs, stage_name};
 
 /// Maximum number of listed items that recovery waits for.
-const FEW: usize = 5;
+const MAX_WAITS: usize = 5;
 
 /// Formats the whole state: stage, levels with services and instances, services that cannot run, participants, drained
 /// nodes and waits.
 pub fn recovery(recovery: &v1::Recovery, paint: Paint) -> String {
-    let mut text = head(recovery, paint);
+    let mut text = summary(recovery, paint);
     if !recovery.instances.is_empty() || !recovery.unplaced.is_empty() {
         text += &format!("\n{}", tree(recovery, paint));
     }
-    for one in &recovery.blocked {
-        text += &format!("{}\n", paint.text(blocked(one), Tone::Bad));
+    for service in &recovery.blocked {
+        text += &format!("{}\n", paint.text(blocked_line(service), Tone::Bad));
     }
-    text + &nodes(recovery, paint)
+    text + &participants_and_drains(recovery, paint)
 }
 
-fn head(recovery: &v1::Recovery, paint: Paint) -> String {
-    let word = stage(recovery);
+fn summary(recovery: &v1::Recovery, paint: Paint) -> String {
+    let stage_text = describe_stage(recovery);
     let has_proofs = missing_proofs(recovery).next().is_none();
-    let tone = if has_proofs { tone(recovery.stage()) } else { Tone::Middling };
-    let mut text = format!("Recovery     {}\n", paint.text(&word, tone));
+    let tone = if has_proofs { stage_tone(recovery.stage()) } else { Tone::Warning };
+    let mut text = format!("Recovery     {}\n", paint.text(&stage_text, tone));
     // These times refer to the epoch. Services may have failed or moved since then, and recovered again.
-    let since = recovery.since.as_ref().map(|since| format!(", for {}", short(since))).unwrap_or_default();
-    let took = recovery.took.as_ref().map(|took| format!("; first recovered after {}", short(took)));
+    let since = recovery.since.as_ref().map(|since| format!(", for {}", duration_text(since))).unwrap_or_default();
+    let took = recovery.took.as_ref().map(|took| format!("; first recovered after {}", duration_text(took)));
     let took = took.filter(|_| has_proofs).unwrap_or_default();
     text += &format!("Epoch        {}, led by {}{since}{took}\n", recovery.epoch, or_dash(&recovery.leader));
     text += &format!("Definitions  revision {}\n", recovery.revision);
-    for (index, one) in waits(recovery).iter().enumerate() {
-        text += &format!("{}{one}\n", if index == 0 { "Waits for    " } else { "             " });
+    for (index, item) in waits(recovery).iter().enumerate() {
+        text += &format!("{}{item}\n", if index == 0 { "Waits for    " } else { "             " });
     }
     text
 }
 
 /// Lists the first few items that recovery waits for, and the number of the others.
 fn waits(recovery: &v1::Recovery) -> Vec<String> {
-    let more = recovery.waits.len().saturating_sub(FEW);
-    let first = recovery.waits.iter().take(FEW).map(wait);
-    let proofs = missing_proofs(recovery).take(FEW).map(|node| format!("a proof for {}", clean(&node.node_name)));
+    let more = recovery.waits.len().saturating_sub(MAX_WAITS);
+    let first = recovery.waits.iter().take(MAX_WAITS).map(describe_wait);
+    let proofs =
+        missing_proofs(recovery).take(MAX_WAITS).map(|node| format!("a proof for {}", escape(&node.node_name)));
     first.chain((more > 0).then(|| format!("{more} more"))).chain(proofs).collect()
 }
 
 /// Formats the tree of levels, services and instances.
 fn tree(recovery: &v1::Recovery, paint: Paint) -> String {
     let mut levels: BTreeMap<u32, BTreeMap<&str, Vec<&v1::ServiceInstance>>> = BTreeMap::new();
-    for one in &recovery.instances {
-        levels.entry(one.level).or_default().entry(&one.service).or_default().push(one);
+    for entry in &recovery.instances {
+        levels.entry(entry.level).or_default().entry(&entry.service).or_default().push(entry);
     }
     let mut table = paint.table(["SERVICES", "NODE", "STATE", "TOKEN", "NOTE"]);
     for (level, services) in levels {
         table.add_row([paint.plain_cell(format!("level {level}"))]);
         for (service, instances) in services {
-            let ready = instances.iter().filter(|one| one.wanted && one.state() == InstanceState::Ready).count();
-            let nowhere = recovery.unplaced.iter().filter(|one| one.service == service).count();
-            let all = instances.iter().filter(|one| one.wanted).count() + nowhere;
+            let ready = instances.iter().filter(|entry| entry.wanted && entry.state() == InstanceState::Ready).count();
+            let unplaced = recovery.unplaced.iter().filter(|entry| entry.service == service).count();
+            let total = instances.iter().filter(|entry| entry.wanted).count() + unplaced;
             let summary =
-                paint.cell(format!("{ready} of {all}"), if ready == all { Tone::Good } else { Tone::Middling });
+                paint.cell(format!("{ready} of {total}"), if ready == total { Tone::Good } else { Tone::Warning });
             table.add_row([paint.plain_cell(format!("  {service}")), paint.plain_cell(""), summary]);
-            for one in instances {
-                add_instance(&mut table, one, "    ", paint);
+            for entry in instances {
+                add_instance_row(&mut table, entry, "    ", paint);
             }
         }
     }
-    for one in &recovery.unplaced {
+    for entry in &recovery.unplaced {
         table.add_row([
-            paint.plain_cell(format!("{}/{}", one.service, one.instance)),
+            paint.plain_cell(format!("{}/{}", entry.service, entry.instance)),
             paint.plain_cell("-"),
             paint.cell("nowhere", Tone::Bad),
             paint.plain_cell("-"),
-            paint.plain_cell(obstacles(one)),
+            paint.plain_cell(describe_obstacles(entry)),
         ]);
     }
-    lines(&table)
+    render_table(&table)
 }
 
 /// Adds a row for an instance.
-pub fn add_instance(table: &mut comfy_table::Table, one: &v1::ServiceInstance, before: &str, paint: Paint) {
-    let state = word::<InstanceState>(one.state);
+pub fn add_instance_row(table: &mut comfy_table::Table, instance: &v1::ServiceInstance, indent: &str, paint: Paint) {
+    let state = enum_name::<InstanceState>(instance.state);
     let mut notes = Vec::new();
-    if !one.wanted && one.state() != InstanceState::Failed {
+    if !instance.wanted && instance.state() != InstanceState::Failed {
         notes.push("should not run here".to_owned());
     }
-    if one.tries > 0 {
-        notes.push(format!("failed {}", times(one.tries)));
+    if instance.tries > 0 {
+        notes.push(format!("failed {}", times(instance.tries)));
     }
-    if !one.reason.is_empty() {
-        notes.push(one.reason.clone());
+    if !instance.reason.is_empty() {
+        notes.push(instance.reason.clone());
     }
     table.add_row([
-        paint.plain_cell(format!("{before}{}/{}", one.service, one.instance)),
-        paint.plain_cell(&one.node_name),
+        paint.plain_cell(format!("{indent}{}/{}", instance.service, instance.instance)),
+        paint.plain_cell(&instance.node_name),
         paint.state_cell(&state),
-        paint.plain_cell(token(one.token.as_ref())),
+        paint.plain_cell(token(instance.token.as_ref())),
         paint.plain_cell(notes.join(", ")),
     ]);
 }
 
 /// Formats the participants and the drained nodes.
-fn nodes(recovery: &v1::Recovery, paint: Paint) -> String {
+fn participants_and_drains(recovery: &v1::Recovery, paint: Paint) -> String {
     let mut table = paint.table(["PROGRAM", "NODE", "LEVEL", "PHASE", "NOTE"]);
-    for (node, program) in recovery.nodes.iter().flat_map(|node| node.participants.iter().map(move |one| (node, one))) {
+    for (node, program) in
+        recovery.nodes.iter().flat_map(|node| node.participants.iter().map(move |entry| (node, entry)))
+    {
         let (note, tone) = match (program.isolated, program.done) {
             (true, _) => ("late: recovery goes on without it", Tone::Bad),
             (false, true) => ("done", Tone::Good),
-            (false, false) => ("not done", Tone::Middling),
+            (false, false) => ("not done", Tone::Warning),
         };
         table.add_row([
             paint.plain_cell(&program.name),
             paint.plain_cell(&node.node_name),
             paint.plain_cell(program.level),
-            paint.plain_cell(word::<v1::Phase>(program.phase)),
+            paint.plain_cell(enum_name::<v1::Phase>(program.phase)),
             paint.cell(note, tone),
         ]);
     }
-    let mut text = if table.is_empty() { String::new() } else { format!("\n{}", lines(&table)) };
+    let mut text = if table.is_empty() { String::new() } else { format!("\n{}", render_table(&table)) };
     for node in recovery.nodes.iter().filter(|node| node.drained) {
-        text += &format!("{} is drained: {}\n", clean(&node.node_name), clean(&node.reason));
+        text += &format!("{} is drained: {}\n", escape(&node.node_name), escape(&node.reason));
     }
     text
 }
 
 /// Identity of an instance: service, index and node.
-type Key<'a> = (&'a str, u32, &'a str);
+type InstanceKey<'a> = (&'a str, u32, &'a str);
 
 /// Returns one line per change. Without a previous state, returns the progress of recovery.
-pub fn changes(before: Option<&v1::Recovery>, now: &v1::Recovery) -> Vec<String> {
-    let mut told = Vec::new();
-    if before.is_none_or(|before| before.epoch != now.epoch) {
-        let nodes = count(now.nodes.len(), "member");
-        told.push(format!("epoch {}: {} leads the recovery of {nodes}", now.epoch, or_dash(&now.leader)));
+pub fn changes(previous: Option<&v1::Recovery>, current: &v1::Recovery) -> Vec<String> {
+    let mut output = Vec::new();
+    if previous.is_none_or(|previous| previous.epoch != current.epoch) {
+        let nodes = plural(current.nodes.len(), "member");
+        output.push(format!("epoch {}: {} leads the recovery of {nodes}", current.epoch, or_dash(&current.leader)));
     }
-    let states: BTreeMap<Key<'_>, i32> =
-        before.map(|before| before.instances.iter().map(state).collect()).unwrap_or_default();
-    let present: BTreeMap<Key<'_>, i32> = now.instances.iter().map(state).collect();
-    for one in now.instances.iter().filter(|_| before.is_some()) {
-        let (key, state) = state(one);
-        let was = states.get(&key);
-        if was != Some(&state) {
-            told.push(instance_line(one, was.copied()));
+    let old_states: BTreeMap<InstanceKey<'_>, i32> =
+        previous.map(|previous| previous.instances.iter().map(key_and_state).collect()).unwrap_or_default();
+    let new_states: BTreeMap<InstanceKey<'_>, i32> = current.instances.iter().map(key_and_state).collect();
+    for entry in current.instances.iter().filter(|_| previous.is_some()) {
+        let (key, state) = key_and_state(entry);
+        let old_state = old_states.get(&key);
+        if old_state != Some(&state) {
+            output.push(instance_line(entry, old_state.copied()));
         }
     }
     // A new primary knows no instances of a member until the member has reported.
-    let is_silent = |node: &str| now.waits.iter().any(|wait| wait.what.is_empty() && wait.node_name == node);
-    let gone = states.keys().filter(|key| !present.contains_key(*key) && !is_silent(key.2));
-    told.extend(gone.map(gone_line));
-    let nowhere = |recovery: &v1::Recovery| -> BTreeSet<(String, u32)> {
-        recovery.unplaced.iter().map(|one| (one.service.clone(), one.instance)).collect()
+    let is_silent = |node: &str| current.waits.iter().any(|wait| wait.what.is_empty() && wait.node_name == node);
+    let gone = old_states.keys().filter(|key| !new_states.contains_key(*key) && !is_silent(key.2));
+    output.extend(gone.map(gone_line));
+    let unplaced = |recovery: &v1::Recovery| -> BTreeSet<(String, u32)> {
+        recovery.unplaced.iter().map(|entry| (entry.service.clone(), entry.instance)).collect()
     };
-    for (service, index) in nowhere(now).difference(&before.map(nowhere).unwrap_or_default()) {
-        told.push(format!("{}/{index} can run nowhere", clean(service)));
+    for (service, index) in unplaced(current).difference(&previous.map(unplaced).unwrap_or_default()) {
+        output.push(format!("{}/{index} can run nowhere", escape(service)));
     }
     let lost = |recovery: &v1::Recovery| -> BTreeSet<String> {
-        recovery.fencing.iter().filter(|node| node.stage() != v1::FenceStage::Member).map(fencing::line).collect()
+        recovery
+            .fencing
+            .iter()
+            .filter(|node| node.stage() != v1::FenceStage::Member)
+            .map(fencing::status_line)
+            .collect()
     };
-    told.extend(lost(now).difference(&before.map(lost).unwrap_or_default()).cloned());
-    let far = |recovery: &v1::Recovery| {
+    output.extend(lost(current).difference(&previous.map(lost).unwrap_or_default()).cloned());
+    let progress = |recovery: &v1::Recovery| {
         (recovery.epoch, recovery.stage, recovery.level, recovery.waits.clone(), waits(recovery))
     };
-    if before.map(far) != Some(far(now)) {
-        let first = before.is_some_and(|before| before.epoch != now.epoch || before.took.is_none());
-        told.push(stage_line(now, first));
+    if previous.map(progress) != Some(progress(current)) {
+        let is_first = previous.is_some_and(|previous| previous.epoch != current.epoch || previous.took.is_none());
+        output.push(stage_line(current, is_first));
     }
-    told
+    output
 }
 
-fn state(one: &v1::ServiceInstance) -> (Key<'_>, i32) {
-    ((&one.service, one.instance, &one.node_name), one.state)
+fn key_and_state(instance: &v1::ServiceInstance) -> (InstanceKey<'_>, i32) {
+    ((&instance.service, instance.instance, &instance.node_name), instance.state)
 }
 
-fn gone_line((service, index, node): &Key<'_>) -> String {
-    format!("{}/{index} on {}: gone", clean(service), clean(node))
+fn gone_line((service, index, node): &InstanceKey<'_>) -> String {
+    format!("{}/{index} on {}: gone", escape(service), escape(node))
 }
 
-fn blocked(one: &v1::BlockedService) -> String {
-    let (service, requires) = (clean(&one.service), clean(&one.requires));
+fn blocked_line(blocked: &v1::BlockedService) -> String {
+    let (service, requires) = (escape(&blocked.service), escape(&blocked.requires));
     format!("{service} cannot run: it requires {requires}, which does not run")
 }
 
-fn tone(stage: RecoveryStage) -> Tone {
-    if stage == RecoveryStage::Recovered { Tone::Good } else { Tone::Middling }
+fn stage_tone(stage: RecoveryStage) -> Tone {
+    if stage == RecoveryStage::Recovered { Tone::Good } else { Tone::Warning }
 }
 
 /// Formats an event about a service, or about recovery.
@@ -196,43 +204,48 @@ pub fn change(change: &v1::RecoveryChange, paint: Paint) -> String {
     let titled = |title: &str, tone, text: String| format!("{}  {text}", paint.text(title, tone));
     match &change.change {
         Some(Change::Step(step)) => {
-            let far = stage_at(step.stage, step.level);
-            let since = step.since.as_ref().map(|since| format!(", after {}", short(since))).unwrap_or_default();
-            let text = format!("epoch {}, led by {}: {far}{since}", change.epoch, or_dash(&step.leader));
-            titled("recovery", tone(step.stage()), text)
+            let stage = stage_name(step.stage, step.level);
+            let since =
+                step.since.as_ref().map(|since| format!(", after {}", duration_text(since))).unwrap_or_default();
+            let text = format!("epoch {}, led by {}: {stage}{since}", change.epoch, or_dash(&step.leader));
+            titled("recovery", stage_tone(step.stage()), text)
         }
-        Some(Change::Instance(one)) => {
-            titled("service", Tone::of(&word::<InstanceState>(one.state)), instance_line(one, None))
+        Some(Change::Instance(entry)) => {
+            titled("service", Tone::of_state(&enum_name::<InstanceState>(entry.state)), instance_line(entry, None))
         }
-        Some(Change::Gone(one)) => titled("service", Tone::Plain, gone_line(&state(one).0)),
-        Some(Change::Unplaced(one)) => {
-            let (service, why) = (clean(&one.service), clean(&obstacles(one)));
-            titled("service", Tone::Bad, format!("{service}/{} can run nowhere ({why})", one.instance))
+        Some(Change::Gone(entry)) => titled("service", Tone::Plain, gone_line(&key_and_state(entry).0)),
+        Some(Change::Unplaced(entry)) => {
+            let (service, reason) = (escape(&entry.service), escape(&describe_obstacles(entry)));
+            titled("service", Tone::Bad, format!("{service}/{} can run nowhere ({reason})", entry.instance))
         }
-        Some(Change::Blocked(one)) => titled("service", Tone::Bad, blocked(one)),
-        Some(Change::Fencing(node)) => titled("fencing", fencing::tone(node), fencing::line(node)),
+        Some(Change::Blocked(entry)) => titled("service", Tone::Bad, blocked_line(entry)),
+        Some(Change::Fencing(node)) => titled("fencing", fencing::tone(node), fencing::status_line(node)),
         Some(Change::NoRecovery(_)) => titled("recovery", Tone::Bad, "no leader".to_owned()),
         None => "a change of recovery of a kind this version does not know".to_owned(),
     }
 }
 
 /// Formats the state of an instance, and its previous state.
-pub fn instance_line(one: &v1::ServiceInstance, was: Option<i32>) -> String {
-    let was = was.map(|was| format!("{} -> ", word::<InstanceState>(was))).unwrap_or_default();
-    let reason = if one.reason.is_empty() { String::new() } else { format!(" ({})", clean(&one.reason)) };
-    let (service, node) = (clean(&one.service), clean(&one.node_name));
-    format!("{service}/{} on {node}: {was}{}{reason}", one.instance, word::<InstanceState>(one.state))
+pub fn instance_line(instance: &v1::ServiceInstance, previous: Option<i32>) -> String {
+    let previous = previous.map(|previous| format!("{} -> ", enum_name::<InstanceState>(previous))).unwrap_or_default();
+    let reason = if instance.reason.is_empty() { String::new() } else { format!(" ({})", escape(&instance.reason)) };
+    let (service, node) = (escape(&instance.service), escape(&instance.node_name));
+    format!(
+        "{service}/{} on {node}: {previous}{}{reason}",
+        instance.instance,
+        enum_name::<InstanceState>(instance.state)
+    )
 }
 
 /// Formats the stage. The duration appears only when everything is recovered for the first time.
-fn stage_line(now: &v1::Recovery, first: bool) -> String {
-    let waits = waits(now);
-    match (now.stage(), &now.took) {
-        (RecoveryStage::Recovered, Some(took)) if first && waits.is_empty() => {
-            format!("recovered after {}", short(took))
+fn stage_line(recovery: &v1::Recovery, is_first: bool) -> String {
+    let waits = waits(recovery);
+    match (recovery.stage(), &recovery.took) {
+        (RecoveryStage::Recovered, Some(took)) if is_first && waits.is_empty() => {
+            format!("recovered after {}", duration_text(took))
         }
-        _ if waits.is_empty() => stage(now),
-        _ => format!("{}: waits for {}", stage(now), waits.join(", ")),
+        _ if waits.is_empty() => describe_stage(recovery),
+        _ => format!("{}: waits for {}", describe_stage(recovery), waits.join(", ")),
     }
 }
 
@@ -242,16 +255,17 @@ pub fn shifts(shifts: &[v1::Shift], paint: Paint) -> String {
         return "nothing would run elsewhere\n".to_owned();
     }
     let mut table = paint.table(["INSTANCE", "FROM", "TO", "NOTE"]);
-    for one in shifts {
-        let to = if one.to_node.is_empty() { paint.cell("nowhere", Tone::Bad) } else { paint.plain_cell(&one.to_node) };
+    for shift in shifts {
+        let to =
+            if shift.to_node.is_empty() { paint.cell("nowhere", Tone::Bad) } else { paint.plain_cell(&shift.to_node) };
         table.add_row([
-            paint.plain_cell(format!("{}/{}", one.service, one.instance)),
-            paint.plain_cell(or_dash(&one.from_node)),
+            paint.plain_cell(format!("{}/{}", shift.service, shift.instance)),
+            paint.plain_cell(or_dash(&shift.from_node)),
             to,
-            paint.plain_cell(&one.reason),
+            paint.plain_cell(&shift.reason),
         ]);
     }
-    lines(&table)
+    render_table(&table)
 }
 
 #[cfg(test)]
@@ -260,17 +274,17 @@ mod tests {
 
     #[test]
     fn each_change_of_an_event_takes_one_line() {
-        let told = |one| change(&v1::RecoveryChange { epoch: 9, change: Some(one) }, Paint::NONE);
+        let line = |kind| change(&v1::RecoveryChange { epoch: 9, change: Some(kind) }, Paint::NONE);
         let stage = RecoveryStage::Level.into();
         let step = v1::RecoveryStep { stage, level: 2, leader: "n1".to_owned(), since: None };
-        assert_eq!(told(Change::Step(step)), "recovery  epoch 9, led by n1: level 2");
+        assert_eq!(line(Change::Step(step)), "recovery  epoch 9, led by n1: level 2");
         let failed = v1::ServiceInstance { reason: "exit code 3".to_owned(), ..instance(0, InstanceState::Failed) };
-        assert_eq!(told(Change::Instance(failed.clone())), "service  web/0 on n1: failed (exit code 3)");
-        assert_eq!(told(Change::Gone(failed)), "service  web/0 on n1: gone");
-        let at = v1::PlacementObstacle { node_name: "n1".to_owned(), reason: "drained".to_owned() };
-        let unplaced = v1::UnplacedInstance { service: "web".to_owned(), instance: 0, obstacles: vec![at] };
-        assert_eq!(told(Change::Unplaced(unplaced)), "service  web/0 can run nowhere (n1: drained)");
-        assert_eq!(told(Change::NoRecovery(v1::NoRecovery {})), "recovery  no leader");
+        assert_eq!(line(Change::Instance(failed.clone())), "service  web/0 on n1: failed (exit code 3)");
+        assert_eq!(line(Change::Gone(failed)), "service  web/0 on n1: gone");
+        let obstacle = v1::PlacementObstacle { node_name: "n1".to_owned(), reason: "drained".to_owned() };
+        let unplaced = v1::UnplacedInstance { service: "web".to_owned(), instance: 0, obstacles: vec![obstacle] };
+        assert_eq!(line(Change::Unplaced(unplaced)), "service  web/0 can run nowhere (n1: drained)");
+        assert_eq!(line(Change::NoRecovery(v1::NoRecovery {})), "recovery  no leader");
     }
 
     fn instance(index: u32, state: InstanceState) -> v1::ServiceInstance {
@@ -300,14 +314,14 @@ mod tests {
 
     #[test]
     fn the_tree_has_levels_services_and_instances() {
-        let mut stands = at_level(vec![instance(0, InstanceState::Starting), instance(1, InstanceState::Ready)]);
+        let mut current = at_level(vec![instance(0, InstanceState::Starting), instance(1, InstanceState::Ready)]);
         let obstacles = vec![v1::PlacementObstacle { node_name: "n2".to_owned(), reason: "is drained".to_owned() }];
-        stands.unplaced = vec![v1::UnplacedInstance { service: "web".to_owned(), instance: 2, obstacles }];
-        stands.blocked = vec![v1::BlockedService { service: "api".to_owned(), requires: "web".to_owned() }];
+        current.unplaced = vec![v1::UnplacedInstance { service: "web".to_owned(), instance: 2, obstacles }];
+        current.blocked = vec![v1::BlockedService { service: "api".to_owned(), requires: "web".to_owned() }];
         let program = v1::ParticipantStatus { name: "store".to_owned(), isolated: true, ..<_>::default() };
         let node = v1::RecoveryNode { node_name: "n2".to_owned(), participants: vec![program], ..<_>::default() };
-        stands.nodes = vec![v1::RecoveryNode { drained: true, reason: "new disk".to_owned(), ..node }];
-        let text = recovery(&stands, Paint::NONE);
+        current.nodes = vec![v1::RecoveryNode { drained: true, reason: "new disk".to_owned(), ..node }];
+        let text = recovery(&current, Paint::NONE);
         let rows: Vec<&str> = text.lines().map(str::trim_end).collect();
         let expected = [
             "Recovery     level 1",
@@ -331,7 +345,7 @@ mod tests {
     }
 
     #[test]
-    fn times_are_told_of_the_epoch() {
+    fn epoch_line_shows_age_and_recovery_time() {
         let seconds = |seconds| Some(prost_types::Duration { seconds, nanos: 0 });
         let moving = v1::Recovery { since: seconds(300), took: seconds(2), ..at_level(vec![]) };
         let text = recovery(&moving, Paint::NONE);
@@ -357,10 +371,10 @@ mod tests {
     }
 
     #[test]
-    fn changes_are_lines() {
+    fn each_difference_between_states_is_one_line() {
         let first = at_level(vec![instance(0, InstanceState::Starting)]);
-        let begun = changes(None, &first);
-        assert_eq!(begun, ["epoch 9: n1 leads the recovery of 0 members", "level 1: waits for web/0 on n1 (starts)"]);
+        let initial = changes(None, &first);
+        assert_eq!(initial, ["epoch 9: n1 leads the recovery of 0 members", "level 1: waits for web/0 on n1 (starts)"]);
         assert!(changes(Some(&first), &first).is_empty());
         let many = v1::Recovery { waits: vec![first.waits[0].clone(); 1000], ..first.clone() };
         let line = changes(None, &many).pop().expect("a line");

@@ -4,18 +4,18 @@ use std::time::SystemTime;
 
 use quorate::v1;
 
-use crate::output::{Paint, Tone, lines};
-use crate::words::{clean, or_dash, short_duration, system_time, word};
+use crate::formatting::{enum_name, escape, or_dash, short_duration, system_time};
+use crate::output::{Paint, Tone, render_table};
 
 /// Formats one row per site, then the problems of each site.
-pub fn sites(answer: &v1::ListSitesResponse, paint: Paint) -> String {
+pub fn sites(response: &v1::ListSitesResponse, paint: Paint) -> String {
     let mut table = paint.table(["SITE", "STATE", "MEMBERS", "SERVICES", "TICKETS", "REPORTED", "AGENT", "API"]);
     let mut problems = String::new();
-    for site in &answer.sites {
-        let state = word::<v1::NodeState>(site.state);
+    for site in &response.sites {
+        let state = enum_name::<v1::NodeState>(site.state);
         let report = site.report.as_ref();
         let number =
-            |get: fn(&v1::SiteReport) -> u32| report.map_or_else(|| "-".to_owned(), |one| get(one).to_string());
+            |get: fn(&v1::SiteReport) -> u32| report.map_or_else(|| "-".to_owned(), |entry| get(entry).to_string());
         let text = |get: fn(&v1::SiteReport) -> &str| or_dash(report.map_or("", get));
         let tickets = report.map(|report| report.tickets.join(",")).unwrap_or_default();
         table.add_row([
@@ -29,15 +29,15 @@ pub fn sites(answer: &v1::ListSitesResponse, paint: Paint) -> String {
             paint.plain_cell(text(|report| &report.api_address)),
         ]);
         for problem in report.map(|report| report.problems.as_slice()).unwrap_or_default() {
-            problems += &format!("{} {}: {}\n", paint.text("!", Tone::Bad), site.site_name, clean(problem));
+            problems += &format!("{} {}: {}\n", paint.text("!", Tone::Bad), site.site_name, escape(problem));
         }
     }
-    lines(&table) + &problems
+    render_table(&table) + &problems
 }
 
 /// Formats the age of a site's report. The clocks of two sites may differ.
 fn age(report: Option<&v1::SiteReport>) -> String {
-    let at = report.and_then(|report| system_time(report.report_time.as_ref()?));
-    let Some(at) = at else { return "-".to_owned() };
-    format!("{} ago", short_duration(SystemTime::now().duration_since(at).unwrap_or_default()))
+    let reported = report.and_then(|report| system_time(report.report_time.as_ref()?));
+    let Some(reported) = reported else { return "-".to_owned() };
+    format!("{} ago", short_duration(SystemTime::now().duration_since(reported).unwrap_or_default()))
 }

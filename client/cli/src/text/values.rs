@@ -4,16 +4,16 @@ use std::time::SystemTime;
 
 use quorate::v1;
 
-use super::coordination::{gap, value as shown};
+use super::coordination::{gap, value as value_text};
+use crate::formatting::{duration_text, escape, plural, rfc3339, short_duration, system_time};
 use crate::output::{Paint, Tone};
-use crate::words::{clean, count, short, short_duration, system_time, time};
 
 /// Formats values, one per row.
 pub fn values<'a>(values: impl IntoIterator<Item = &'a v1::Value>, paint: Paint) -> String {
     let rows = values.into_iter().map(|value| {
-        let modified = value.modified_time.as_ref().and_then(time).unwrap_or_default();
+        let modified = value.modified_time.as_ref().and_then(rfc3339).unwrap_or_default();
         let size = value.value.len().to_string();
-        [value.path.clone(), value.modified_revision.to_string(), modified, size, shown(&value.value)]
+        [value.path.clone(), value.modified_revision.to_string(), modified, size, value_text(&value.value)]
     });
     paint.plain_table(["PATH", "REVISION", "CHANGED", "BYTES", "VALUE"], rows)
 }
@@ -26,48 +26,53 @@ pub fn snapshot(snapshot: &v1::ValueSnapshot, paint: Paint) -> String {
 
 /// Formats the event for a value that was set.
 pub fn put(value: &v1::Value, previous: Option<&v1::Value>, paint: Paint) -> String {
-    let what = paint.text("set    ", Tone::Good);
-    let (path, revision) = (paint.bold(clean(&value.path)), value.modified_revision);
-    format!("{what}  {path}  revision {revision}, value {}{}\n", shown(&value.value), replaced(previous))
+    let action = paint.text("set    ", Tone::Good);
+    let (path, revision) = (paint.bold(escape(&value.path)), value.modified_revision);
+    format!("{action}  {path}  revision {revision}, value {}{}\n", value_text(&value.value), previous_suffix(previous))
 }
 
 /// Formats the event for a value that was deleted.
 pub fn deleted(deleted: &v1::ValueDeleted, previous: Option<&v1::Value>, paint: Paint) -> String {
-    let what = paint.text("deleted", Tone::Middling);
-    format!("{what}  {}  revision {}{}\n", paint.bold(clean(&deleted.path)), deleted.revision, replaced(previous))
+    let action = paint.text("deleted", Tone::Warning);
+    format!(
+        "{action}  {}  revision {}{}\n",
+        paint.bold(escape(&deleted.path)),
+        deleted.revision,
+        previous_suffix(previous)
+    )
 }
 
-fn replaced(previous: Option<&v1::Value>) -> String {
-    previous.map(|value| format!(", was {}", shown(&value.value))).unwrap_or_default()
+fn previous_suffix(previous: Option<&v1::Value>) -> String {
+    previous.map(|value| format!(", was {}", value_text(&value.value))).unwrap_or_default()
 }
 
 /// Formats paths, one per line.
 pub fn paths(values: &[v1::Value]) -> String {
-    values.iter().map(|value| clean(&value.path) + "\n").collect()
+    values.iter().map(|value| escape(&value.path) + "\n").collect()
 }
 
 /// The result of a change.
-pub fn changed(values: u32, revision: u64, lease_id: Option<u64>) -> String {
+pub fn change_summary(values: u32, revision: u64, lease_id: Option<u64>) -> String {
     let lease = lease_id.map(|id| format!(", with lease {id}")).unwrap_or_default();
     match values {
         0 => "nothing had to be changed".to_owned(),
-        _ => format!("{} changed at revision {revision}{lease}", count(values as usize, "value")),
+        _ => format!("{} changed at revision {revision}{lease}", plural(values as usize, "value")),
     }
 }
 
 /// A lease with its times.
 pub fn lease(lease: &v1::ValueLease) -> String {
-    let [remaining, ttl] = [lease.remaining, lease.ttl].map(|time| short(&time.unwrap_or_default()));
+    let [remaining, ttl] = [lease.remaining, lease.ttl].map(|time| duration_text(&time.unwrap_or_default()));
     format!("lease {} expires in {remaining}; its time to live is {ttl}", lease.id)
 }
 
 /// Explains why a job is skipped.
-pub fn ran_before(name: &str, before: Option<&v1::Value>) -> String {
-    let when = before.and_then(|value| value.modified_time.as_ref()).and_then(system_time);
-    let ago = when.and_then(|when| SystemTime::now().duration_since(when).ok());
-    let who = before.map(|value| clean(&String::from_utf8_lossy(&value.value))).unwrap_or_default();
+pub fn skip_reason(name: &str, record: Option<&v1::Value>) -> String {
+    let last_run = record.and_then(|value| value.modified_time.as_ref()).and_then(system_time);
+    let ago = last_run.and_then(|last_run| SystemTime::now().duration_since(last_run).ok());
+    let owner = record.map(|value| escape(&String::from_utf8_lossy(&value.value))).unwrap_or_default();
     match ago {
-        Some(ago) => format!("'{name}' was run {} ago by {who}\n", short_duration(ago)),
-        None => format!("'{name}' was run in this period by {who}\n"),
+        Some(ago) => format!("'{name}' was run {} ago by {owner}\n", short_duration(ago)),
+        None => format!("'{name}' was run in this period by {owner}\n"),
     }
 }

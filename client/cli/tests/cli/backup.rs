@@ -10,11 +10,11 @@ use quorate_backup::{VALUES_MARKER, encode_block, encode_head};
 use quorate_proto::store::v1::{Backup, BackupValues};
 use tonic::Status;
 
-use crate::runner::{Following, command, failure, json, run, stdout};
+use crate::runner::{RunningCommand, command, failure, json, run, stdout};
 use crate::support::{MockAgent, Step};
 
 /// Returns a backup of this cluster, with no values. The backup is stale if the cluster is named "stale".
-fn file(cluster: &str) -> Vec<u8> {
+fn backup_bytes(cluster: &str) -> Vec<u8> {
     let head = Backup { values: Some(BackupValues::default()), stale: cluster == "stale", ..head(cluster) };
     [encode_head(&head), VALUES_MARKER.to_vec(), encode_block(&[])].concat()
 }
@@ -24,26 +24,26 @@ fn head(cluster: &str) -> Backup {
 }
 
 /// Splits a file into two chunks, as an agent sends it.
-fn pieces(file: &[u8]) -> Vec<Step<v1::BackupResponse>> {
+fn chunks(file: &[u8]) -> Vec<Step<v1::BackupResponse>> {
     let total_bytes = file.len() as u64;
-    let piece =
+    let send =
         |bytes: &[u8]| Step::Send(v1::BackupResponse { chunk: bytes.to_vec(), total_bytes, ..Default::default() });
-    let (one, other) = file.split_at(file.len() - 1);
-    vec![piece(one), piece(other), Step::End]
+    let (first, last) = file.split_at(file.len() - 1);
+    vec![send(first), send(last), Step::End]
 }
 
 /// Returns a transfer in which the agent stops after the first chunk.
-fn cut() -> Vec<Step<v1::BackupResponse>> {
-    let first_chunk = pieces(&file("longer than the others")).remove(0);
+fn broken_transfer() -> Vec<Step<v1::BackupResponse>> {
+    let first_chunk = chunks(&backup_bytes("longer than the others")).remove(0);
     vec![first_chunk, Step::Fail(Status::unavailable("the agent stops"))]
 }
 
-fn files(folder: &Path) -> Vec<String> {
+fn file_names(folder: &Path) -> Vec<String> {
     fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap()).collect()
 }
 
 #[tokio::test]
-async fn a_backup_is_whole_under_its_name_or_not_there() {
+async fn backup_file_is_replaced_atomically() {
     let agent = MockAgent::start("n1").await;
     let endpoints = [agent.address.as_str()];
     let folder = tempfile::tempdir().unwrap();
@@ -51,51 +51,54 @@ async fn a_backup_is_whole_under_its_name_or_not_there() {
     let backup = format!("backup {}", path.display());
 
     // The file must not contain the bytes of the first attempt.
-    agent.backup(cut());
-    agent.backup(pieces(&file("one")));
-    let done = json(&endpoints, &backup).await;
-    assert_eq!((&done["file"], &done["bytes"]), (&path.to_str().unwrap().into(), &file("one").len().into()));
-    assert_eq!(fs::read(&path).unwrap(), file("one"));
+    agent.backup(broken_transfer());
+    agent.backup(chunks(&backup_bytes("one")));
+    let summary = json(&endpoints, &backup).await;
+    assert_eq!(
+        (&summary["file"], &summary["bytes"]),
+        (&path.to_str().unwrap().into(), &backup_bytes("one").len().into())
+    );
+    assert_eq!(fs::read(&path).unwrap(), backup_bytes("one"));
 
     let (code, line) = failure(&endpoints, &backup).await;
     assert!(code == 2 && line.contains("--force"), "{line}");
-    (0..3).for_each(|_| agent.backup(cut()));
+    (0..3).for_each(|_| agent.backup(broken_transfer()));
     let (code, line) = failure(&endpoints, &format!("{backup} --force")).await;
     assert!(code == 3 && line.contains("the agent stops"), "{line}");
-    assert_eq!(fs::read(&path).unwrap(), file("one"));
-    agent.backup(pieces(&file("three")));
+    assert_eq!(fs::read(&path).unwrap(), backup_bytes("one"));
+    agent.backup(chunks(&backup_bytes("three")));
     assert_eq!(
         stdout(&endpoints, &format!("{backup} --force")).await,
-        format!("{} bytes written to {}\n", file("three").len(), path.display())
+        format!("{} bytes written to {}\n", backup_bytes("three").len(), path.display())
     );
-    assert_eq!(fs::read(&path).unwrap(), file("three"));
-    assert_eq!(files(folder.path()), ["q.backup"]);
+    assert_eq!(fs::read(&path).unwrap(), backup_bytes("three"));
+    assert_eq!(file_names(folder.path()), ["q.backup"]);
 }
 
 #[tokio::test]
 async fn an_interrupted_backup_leaves_no_file() {
     let agent = MockAgent::start("n1").await;
     let folder = tempfile::tempdir().unwrap();
-    let mut steps = cut();
+    let mut steps = broken_transfer();
     steps.pop();
     agent.backup(steps);
     let backup = format!("backup {}", folder.path().join("q.backup").display());
-    let running = Following::start(&[&agent.address], &backup);
-    agent.asked(1).await;
-    let unfinished = folder.path().join(&files(folder.path())[0]);
+    let running = RunningCommand::start(&[&agent.address], &backup);
+    agent.wait_for_calls(1).await;
+    let unfinished = folder.path().join(&file_names(folder.path())[0]);
     assert_eq!(unfinished.metadata().unwrap().mode() & 0o777, 0o600);
     assert_eq!(running.interrupt().await, Some(130));
-    assert_eq!(files(folder.path()), [""; 0]);
+    assert_eq!(file_names(folder.path()), [""; 0]);
 }
 
 #[tokio::test]
 async fn backups_go_through_pipes() {
     let agent = MockAgent::start("n1").await;
     let endpoints = [agent.address.as_str()];
-    agent.backup(pieces(&file("one")));
-    assert_eq!(run(&endpoints, "backup -").await.stdout, file("one"));
+    agent.backup(chunks(&backup_bytes("one")));
+    assert_eq!(run(&endpoints, "backup -").await.stdout, backup_bytes("one"));
     // Output to a pipe cannot be taken back, so the backup is not retried.
-    agent.backup(cut());
+    agent.backup(broken_transfer());
     let (code, line) = failure(&endpoints, "backup -").await;
     assert!(code == 3 && line.contains("the agent stops"), "{line}");
 
@@ -108,29 +111,29 @@ async fn backups_go_through_pipes() {
     let piped = piped.stdin(Stdio::from(fs::File::open(&path).unwrap())).output().await.unwrap();
     assert!(piped.status.success(), "{piped:?}");
     let restored = agent.restored();
-    let how: Vec<_> = restored.iter().map(|one| (one.dry_run, one.from_cluster_uid.as_str())).collect();
-    assert_eq!(how, [(true, "other"), (false, "other"), (true, ""), (false, "")]);
-    assert!(restored.iter().all(|one| one.chunk == long.as_bytes()));
+    let options: Vec<_> = restored.iter().map(|request| (request.dry_run, request.from_cluster_uid.as_str())).collect();
+    assert_eq!(options, [(true, "other"), (false, "other"), (true, ""), (false, "")]);
+    assert!(restored.iter().all(|request| request.chunk == long.as_bytes()));
 }
 
 #[tokio::test]
 async fn a_backup_needs_an_agent() {
-    let endpoint = crate::support::refusing().await;
+    let endpoint = crate::support::refusing_address().await;
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("q.backup");
     let (code, _) = failure(&[&endpoint], &format!("backup {}", path.display())).await;
-    assert_eq!((code, files(folder.path()).len()), (3, 0));
+    assert_eq!((code, file_names(folder.path()).len()), (3, 0));
 }
 
 #[tokio::test]
-async fn d3_damaged_backup_is_not_kept_and_stale_one_warns() {
+async fn d3_damaged_backup_is_discarded_and_stale_backup_warns() {
     let agent = MockAgent::start("n1").await;
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("q.backup").display().to_string();
-    agent.backup(pieces(file("one").split_last().unwrap().1));
+    agent.backup(chunks(backup_bytes("one").split_last().unwrap().1));
     let (code, line) = failure(&[&agent.address], &format!("backup {path}")).await;
-    assert!(code == 1 && line.contains("damaged") && files(folder.path()).is_empty(), "{line}");
-    agent.backup(pieces(&file("stale")));
+    assert!(code == 1 && line.contains("damaged") && file_names(folder.path()).is_empty(), "{line}");
+    agent.backup(chunks(&backup_bytes("stale")));
     for command in ["backup", "backup --verify", "restore --dry-run"] {
         let output = run(&[&agent.address], &format!("{command} {path}")).await;
         assert!(output.status.success() && output.stderr.starts_with(b"warning: the backup is stale"), "{output:?}");
@@ -139,14 +142,14 @@ async fn d3_damaged_backup_is_not_kept_and_stale_one_warns() {
 
 #[tokio::test]
 async fn d3_verify_needs_no_agent_and_rejects_cut_file() {
-    let endpoint = crate::support::refusing().await;
-    let saved = tempfile::NamedTempFile::new().unwrap();
-    let verify = format!("backup --verify {}", saved.path().display());
-    fs::write(&saved, file("shop")).unwrap();
-    let shown = json(&[&endpoint], &verify).await;
-    assert!(shown["cluster_id"] == "shop" && shown["made_time"] == "1970-01-01T00:00:01.000Z", "{shown}");
-    assert!(shown["values_kept"] == false && shown["age_seconds"].as_f64() > Some(1e9), "{shown}");
-    fs::write(&saved, file("shop").split_last_chunk::<16>().unwrap().0).unwrap();
+    let endpoint = crate::support::refusing_address().await;
+    let temp_file = tempfile::NamedTempFile::new().unwrap();
+    let verify = format!("backup --verify {}", temp_file.path().display());
+    fs::write(&temp_file, backup_bytes("shop")).unwrap();
+    let summary = json(&[&endpoint], &verify).await;
+    assert!(summary["cluster_id"] == "shop" && summary["made_time"] == "1970-01-01T00:00:01.000Z", "{summary}");
+    assert!(summary["values_kept"] == false && summary["age_seconds"].as_f64() > Some(1e9), "{summary}");
+    fs::write(&temp_file, backup_bytes("shop").split_last_chunk::<16>().unwrap().0).unwrap();
     let (code, line) = failure(&[&endpoint], &verify).await;
     assert!(code == 2 && line.contains("unexpected end"), "{line}");
 }
@@ -154,22 +157,22 @@ async fn d3_verify_needs_no_agent_and_rejects_cut_file() {
 #[tokio::test]
 async fn d3_released_backup_without_values_warns_before_confirmation() {
     let agent = MockAgent::start("n1").await;
-    let saved = tempfile::NamedTempFile::new().unwrap();
-    fs::write(&saved, encode_head(&head("shop"))).unwrap();
+    let temp_file = tempfile::NamedTempFile::new().unwrap();
+    fs::write(&temp_file, encode_head(&head("shop"))).unwrap();
     for command in ["backup --verify", "restore"] {
-        let output = run(&[&agent.address], &format!("{command} {}", saved.path().display())).await;
+        let output = run(&[&agent.address], &format!("{command} {}", temp_file.path().display())).await;
         assert!(String::from_utf8_lossy(&output.stderr).contains("cannot prove that it is whole"), "{output:?}");
     }
     assert!(agent.restored().iter().all(|request| request.dry_run));
 }
 
 #[tokio::test]
-async fn backup_that_breaks_off_begins_again_at_the_next_endpoint() {
+async fn broken_transfer_restarts_at_next_endpoint() {
     let (first, second) = (MockAgent::start("n1").await, MockAgent::start("n2").await);
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("q.backup");
-    (0..3).for_each(|_| first.backup(cut()));
-    second.backup(pieces(&file("two")));
+    (0..3).for_each(|_| first.backup(broken_transfer()));
+    second.backup(chunks(&backup_bytes("two")));
     stdout(&[first.address.as_str(), second.address.as_str()], &format!("backup {}", path.display())).await;
-    assert_eq!(fs::read(&path).unwrap(), file("two"));
+    assert_eq!(fs::read(&path).unwrap(), backup_bytes("two"));
 }

@@ -2,16 +2,16 @@
 
 use std::process::Stdio;
 
-use crate::runner::{Following, assert_contains_all, command, failure, json, stdout};
-use crate::support::{self, Answer, MockAgent, PATIENCE, Step, data, refusal};
+use crate::runner::{RunningCommand, assert_contains_all, command, failure, json, stdout};
+use crate::support::{self, MockAgent, MockReply, Step, TIMEOUT, data, refusal};
 use quorate::v1::{self, SnapshotReason, watch_events_response::Message};
 use serde_json::Value;
 use tokio::process::Command;
 use tonic::Code;
 
 #[tokio::test]
-async fn status_sums_up_what_every_endpoint_says() {
-    let (agent, dead) = (MockAgent::start("n1").await, support::refusing().await);
+async fn status_summarises_all_endpoints() {
+    let (agent, dead) = (MockAgent::start("n1").await, support::refusing_address().await);
     let text = stdout(&[&agent.address, &dead], "status").await;
     let parts = ["test", "stable", "12@n1", "2 members, 2 of them reached from n1", "n3 was lost", "2 of 2", "refused"];
     assert_contains_all(&text, &parts);
@@ -27,15 +27,15 @@ async fn status_sums_up_what_every_endpoint_says() {
 #[tokio::test]
 async fn status_works_while_the_first_view_is_being_formed() {
     let agent = MockAgent::start("n1").await;
-    let no_view = || Answer::Refuse(refusal(Code::Unavailable, "NO_VIEW", "no view yet"));
-    agent.answer([Answer::Usual, no_view(), no_view()]);
+    let no_view = || MockReply::Refuse(refusal(Code::Unavailable, "NO_VIEW", "no view yet"));
+    agent.script_replies([MockReply::Normal, no_view(), no_view()]);
     let json = json(&[&agent.address], "status").await;
     assert_eq!((&json["state"], &json["view"]), (&Value::from("forming"), &Value::Null));
 }
 
 /// A flag whose variable is set is not required.
 #[tokio::test]
-async fn usage_does_not_list_what_variables_have_set() {
+async fn usage_omits_flags_set_by_environment() {
     let usage = async |line: &str| {
         let mut command = Command::new(env!("CARGO_BIN_EXE_quorate"));
         let output = command.args(line.split(' ')).env("QUORATE_ENDPOINTS", "a:1").output().await.unwrap();
@@ -64,7 +64,7 @@ async fn members_nodes_links_and_agent_show_their_tables() {
 }
 
 #[tokio::test]
-async fn json_is_what_the_readme_says() {
+async fn json_output_matches_readme() {
     let agent = MockAgent::start("n1").await;
     let endpoints = [agent.address.as_str()];
     let members = json(&endpoints, "members").await;
@@ -82,7 +82,7 @@ async fn json_is_what_the_readme_says() {
 }
 
 #[tokio::test]
-async fn changes_ask_for_what_they_were_told() {
+async fn evict_readmit_and_leave_send_expected_requests() {
     let (agent, other) = (MockAgent::start("n1").await, MockAgent::start("n2").await);
     let endpoints = [agent.address.as_str()];
     let evict = json(&endpoints, "evict n3 --reason broken --yes").await;
@@ -103,7 +103,7 @@ async fn changes_ask_for_what_they_were_told() {
 }
 
 #[tokio::test]
-async fn exit_codes_tell_what_went_wrong() {
+async fn each_error_has_its_exit_code() {
     let agent = MockAgent::start("n1").await;
     let endpoints = [agent.address.as_str()];
     for (status, expected) in [
@@ -113,19 +113,19 @@ async fn exit_codes_tell_what_went_wrong() {
         (refusal(Code::FailedPrecondition, "EVICTION_STATE", "not evicted"), 5),
         (refusal(Code::Aborted, "VIEW_CHANGED", "the view changed"), 5),
     ] {
-        agent.answer([Answer::Refuse(status)]);
+        agent.script_replies([MockReply::Refuse(status)]);
         let (code, line) = failure(&endpoints, "readmit n3").await;
         assert_eq!(code, expected, "{line}");
         assert!(line.starts_with("error: "), "{line}");
     }
-    let dead = support::refusing().await;
+    let dead = support::refusing_address().await;
     assert_eq!(failure(&[&dead], "members").await.0, 3);
     assert_eq!(failure(&["nonsense"], "members").await.0, 2);
 }
 
 #[tokio::test]
-async fn a_silent_agent_is_a_timeout_and_json_errors_are_json() {
-    let (silent, _listener) = support::silent().await;
+async fn silent_agent_times_out_with_json_error() {
+    let (silent, _listener) = support::silent_address().await;
     let output = command(&[&silent], "members -o json --timeout 2s").output().await.unwrap();
     assert_eq!(output.status.code(), Some(6));
     let error: Value = serde_json::from_slice(&output.stderr).unwrap();
@@ -157,7 +157,7 @@ async fn history_is_listed_with_causes_and_phases() {
 }
 
 #[tokio::test]
-async fn following_goes_on_after_the_history_and_over_a_broken_stream() {
+async fn follow_continues_after_history_and_broken_stream() {
     let (first, second) = (MockAgent::start("n1").await, MockAgent::start("n2").await);
     first.pages(vec![page(&[11, 12], false)]);
     let event = |n| Step::Send(data::event_message(n, Message::Event(data::event(n))));
@@ -166,20 +166,20 @@ async fn following_goes_on_after_the_history_and_over_a_broken_stream() {
     let lagged = Step::Send(data::event_snapshot(16, SnapshotReason::Lagged));
     second.watch_events(vec![resumed(14), event(14), lagged, event(17), Step::Hang]);
 
-    let mut following = Following::start(&[&first.address, &second.address], "events --follow -o json");
+    let mut process = RunningCommand::start(&[&first.address, &second.address], "events --follow -o json");
     for expected in [11, 12, 13, 14] {
-        assert_eq!(following.json().await["view"]["id"]["incarnation"], expected);
+        assert_eq!(process.next_json().await["view"]["id"]["incarnation"], expected);
     }
-    let gap = following.json().await;
+    let gap = process.next_json().await;
     assert_eq!((&gap["kind"], &gap["reason"], &gap["cursor"]), (&"gap".into(), &"lagged".into(), &"c16".into()));
-    assert_eq!(following.json().await["cursor"], "c17");
-    assert_eq!(following.interrupt().await, Some(0));
+    assert_eq!(process.next_json().await["cursor"], "c17");
+    assert_eq!(process.interrupt().await, Some(0));
     assert_eq!(first.calls(), ["ListEvents ", "WatchEvents c12"]);
     assert_eq!(second.calls(), ["WatchEvents c13"]);
 }
 
 #[tokio::test]
-async fn following_shows_a_change_of_quorum_between_two_streams() {
+async fn follow_shows_quorum_change_between_streams() {
     let quorum = |granted, epoch| v1::Quorum { granted, epoch, ..v1::Quorum::default() };
     let snapshot = |reason: SnapshotReason, granted, epoch| {
         let quorum = Some(quorum(granted, epoch));
@@ -196,25 +196,25 @@ async fn following_shows_a_change_of_quorum_between_two_streams() {
     agent.watch_events(vec![snapshot(SnapshotReason::Resumed, true, 5), Step::End]);
     agent.watch_events(vec![snapshot(SnapshotReason::Resumed, false, 5), granted(6), Step::Hang]);
 
-    let mut following = Following::start(&[&agent.address], "events --follow --kind quorum -o json");
+    let mut process = RunningCommand::start(&[&agent.address], "events --follow --kind quorum -o json");
     for (granted, epoch) in [(true, 4), (true, 5), (false, 5), (true, 6)] {
-        let shown = &following.json().await["quorum"];
-        assert_eq!((&shown["granted"], &shown["epoch"]), (&granted.into(), &epoch.into()));
+        let actual = &process.next_json().await["quorum"];
+        assert_eq!((&actual["granted"], &actual["epoch"]), (&granted.into(), &epoch.into()));
     }
-    assert_eq!(following.interrupt().await, Some(0));
+    assert_eq!(process.interrupt().await, Some(0));
 }
 
 #[tokio::test]
-async fn following_an_empty_history_shows_the_view_it_starts_with() {
+async fn follow_with_empty_history_shows_initial_view() {
     let agent = MockAgent::start("n1").await;
     let start = Step::Send(data::event_snapshot(12, SnapshotReason::Start));
     let bookmark = Step::Send(data::event_message(12, Message::Bookmark(v1::Bookmark {})));
     agent.watch_events(vec![start, bookmark, Step::Hang]);
     agent.pages(vec![page(&[12], false)]);
-    agent.answer([Answer::Empty]);
-    let mut following = Following::start(&[&agent.address], "events --follow");
-    assert!(following.line().await.contains("view 12@n1"));
-    assert_eq!(following.interrupt().await, Some(0));
+    agent.script_replies([MockReply::Empty]);
+    let mut process = RunningCommand::start(&[&agent.address], "events --follow");
+    assert!(process.next_line().await.contains("view 12@n1"));
+    assert_eq!(process.interrupt().await, Some(0));
 }
 
 #[tokio::test]
@@ -222,21 +222,21 @@ async fn links_are_watched_until_interrupted() {
     let agent = MockAgent::start("n1").await;
     let start = data::membership_snapshot(12, SnapshotReason::Start);
     agent.watch_membership(vec![Step::Send(start), Step::Hang]);
-    let mut following = Following::start(&[&agent.address], "links --watch --interval 100ms -o json");
+    let mut process = RunningCommand::start(&[&agent.address], "links --watch --interval 100ms -o json");
     for _ in 0..2 {
-        assert_eq!(following.json().await["links"][0]["peer"], "n2");
+        assert_eq!(process.next_json().await["links"][0]["peer"], "n2");
     }
-    assert_eq!(following.interrupt().await, Some(0));
+    assert_eq!(process.interrupt().await, Some(0));
 }
 
 #[tokio::test]
-async fn a_reader_that_goes_away_is_no_failure() {
+async fn closed_stdout_pipe_is_no_failure() {
     let agent = MockAgent::start("n1").await;
     agent.pages(vec![page(&[12; 1000], false); 8]);
     let mut events = command(&[&agent.address], "events --timeout 60s");
     let mut child = events.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
     drop(child.stdout.take());
-    let output = tokio::time::timeout(PATIENCE, child.wait_with_output()).await.unwrap().unwrap();
+    let output = tokio::time::timeout(TIMEOUT, child.wait_with_output()).await.unwrap().unwrap();
     assert_eq!(String::from_utf8_lossy(&output.stderr), "");
     assert_eq!(output.status.code(), Some(0));
 }

@@ -4,10 +4,10 @@ use serde_json::Value;
 use tonic::{Code, Status};
 
 use crate::runner::{command, failure};
-use crate::support::{Answer, MockAgent, refusal};
+use crate::support::{MockAgent, MockReply, refusal};
 
-fn refuse(code: Code, reason: &str) -> Answer {
-    Answer::Refuse(refusal(code, reason, "no; nothing was changed"))
+fn refuse(code: Code, reason: &str) -> MockReply {
+    MockReply::Refuse(refusal(code, reason, "no; nothing was changed"))
 }
 
 #[tokio::test]
@@ -18,7 +18,7 @@ async fn c1_refused_retry_exits_with_3_and_unknown_outcome() {
         (Code::Aborted, "CONFLICT"),
         (Code::FailedPrecondition, "REQUEST_FORGOTTEN"),
     ] {
-        agent.answer([Answer::Refuse(Status::unavailable("cut")), refuse(code, reason)]);
+        agent.script_replies([MockReply::Refuse(Status::unavailable("cut")), refuse(code, reason)]);
         let (code, line) = failure(&[&agent.address], "value put a 1 -o json").await;
         let report: Value = serde_json::from_str(&line).unwrap();
         assert!(code == 3 && report["error"]["outcome_unknown"] == true && !line.contains("nothing"), "{line}");
@@ -26,12 +26,12 @@ async fn c1_refused_retry_exits_with_3_and_unknown_outcome() {
 }
 
 #[tokio::test]
-async fn c1_import_that_stops_says_how_far_it_came() {
+async fn c1_partial_import_reports_progress() {
     let agent = MockAgent::start("n1").await;
     let file = tempfile::NamedTempFile::new().unwrap();
     let values: String = (0..200).map(|path| format!(r#"{{"path":"{path}","value":""}}"#)).collect();
     std::fs::write(&file, format!(r#"{{"quorate_values":1}}{values}{{"end":true}}"#)).unwrap();
-    agent.answer([Answer::Usual, refuse(Code::PermissionDenied, "ACCESS_DENIED")]);
+    agent.script_replies([MockReply::Normal, refuse(Code::PermissionDenied, "ACCESS_DENIED")]);
     let (_, line) = failure(&[&agent.address], &format!("value import {}", file.path().display())).await;
     assert!(line.contains("after 128 of 200 values") && !line.contains("nothing"), "{line}");
 }
@@ -39,7 +39,7 @@ async fn c1_import_that_stops_says_how_far_it_came() {
 #[tokio::test]
 async fn job_learns_the_outcome_of_its_claim_after_an_outage() {
     let agent = MockAgent::start("n1").await;
-    agent.answer((0..5).map(|_| Answer::Refuse(Status::unavailable("cut"))).chain([Answer::Usual]));
+    agent.script_replies((0..5).map(|_| MockReply::Refuse(Status::unavailable("cut"))).chain([MockReply::Normal]));
     let mut once = command(&[&agent.address], "once job --every 1h --timeout 60s");
     let output = once.args(["--", "echo", "ran"]).output().await.unwrap();
     assert_eq!(output.stdout, b"ran\n", "{output:?}");

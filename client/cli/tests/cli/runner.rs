@@ -6,7 +6,7 @@ use serde_json::Value;
 use tokio::io::{AsyncBufReadExt, BufReader, Lines};
 use tokio::process::{Child, ChildStdout, Command};
 
-use crate::support::PATIENCE;
+use crate::support::TIMEOUT;
 
 pub fn command(endpoints: &[&str], args: &str) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_quorate"));
@@ -17,7 +17,7 @@ pub fn command(endpoints: &[&str], args: &str) -> Command {
 
 pub async fn run(endpoints: &[&str], args: &str) -> Output {
     let output = command(endpoints, args).args(["--timeout", "60s"]).output();
-    tokio::time::timeout(2 * PATIENCE, output).await.unwrap().unwrap()
+    tokio::time::timeout(2 * TIMEOUT, output).await.unwrap().unwrap()
 }
 
 /// Runs a command that must succeed, and returns what it printed.
@@ -52,31 +52,31 @@ pub fn assert_contains_all(text: &str, parts: &[&str]) {
 }
 
 /// A command that runs until it is interrupted.
-pub struct Following {
+pub struct RunningCommand {
     child: Child,
     lines: Lines<BufReader<ChildStdout>>,
 }
 
-impl Following {
+impl RunningCommand {
     pub fn start(endpoints: &[&str], args: &str) -> Self {
         let mut child = command(endpoints, args).args(["--timeout", "60s"]).stdout(Stdio::piped()).spawn().unwrap();
         let lines = BufReader::new(child.stdout.take().unwrap()).lines();
         Self { child, lines }
     }
 
-    pub async fn line(&mut self) -> String {
-        tokio::time::timeout(PATIENCE, self.lines.next_line()).await.unwrap().unwrap().unwrap()
+    pub async fn next_line(&mut self) -> String {
+        tokio::time::timeout(TIMEOUT, self.lines.next_line()).await.unwrap().unwrap().unwrap()
     }
 
-    pub async fn json(&mut self) -> Value {
-        serde_json::from_str(&self.line().await).unwrap()
+    pub async fn next_json(&mut self) -> Value {
+        serde_json::from_str(&self.next_line().await).unwrap()
     }
 
     /// Interrupts the command as Ctrl-C does, and returns its exit code.
     pub async fn interrupt(mut self) -> Option<i32> {
         let pid = self.child.id().unwrap().to_string();
-        let sent = Command::new("kill").args(["-INT", &pid]).status().await.unwrap();
-        assert!(sent.success());
-        tokio::time::timeout(PATIENCE, self.child.wait()).await.unwrap().unwrap().code()
+        let status = Command::new("kill").args(["-INT", &pid]).status().await.unwrap();
+        assert!(status.success());
+        tokio::time::timeout(TIMEOUT, self.child.wait()).await.unwrap().unwrap().code()
     }
 }

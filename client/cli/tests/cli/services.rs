@@ -3,8 +3,8 @@
 use std::fs;
 use std::process::Stdio;
 
-use crate::runner::{Following, assert_contains_all, command, failure, json, run, stderr, stdout};
-use crate::support::{Answer, MockAgent, Step, data, refusal};
+use crate::runner::{RunningCommand, assert_contains_all, command, failure, json, run, stderr, stdout};
+use crate::support::{MockAgent, MockReply, Step, data, refusal};
 use quorate::v1::{self, InstanceState, watch_recovery_response::Message};
 use serde_json::Value;
 use tokio::io::AsyncWriteExt;
@@ -22,7 +22,7 @@ stop_timeout = \"20s\"
 command = [\"/bin/api\"]
 ";
 
-fn file(text: &str) -> (tempfile::TempDir, String) {
+fn definitions_file(text: &str) -> (tempfile::TempDir, String) {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("services.toml");
     fs::write(&path, text).unwrap();
@@ -41,10 +41,10 @@ fn watch_steps(states: impl IntoIterator<Item = v1::Recovery>) -> Vec<Step<v1::W
 }
 
 #[tokio::test]
-async fn a_plan_is_shown_and_exactly_that_is_applied() {
+async fn apply_shows_plan_and_applies_at_its_revision() {
     let agent = MockAgent::start("n1").await;
     let endpoints = [agent.address.as_str()];
-    let (_folder, path) = file(SERVICES);
+    let (_folder, path) = definitions_file(SERVICES);
     let text = stdout(&endpoints, &format!("service apply {path} --yes")).await;
     let expected = "\
 + api is added
@@ -55,23 +55,24 @@ async fn a_plan_is_shown_and_exactly_that_is_applied() {
 applied; the definitions are at revision 8
 ";
     assert_eq!(text, expected);
-    let asked = ["ApplyServices api,web true 0", "ListServices", "ApplyServices api,web false 7"];
-    assert_eq!(agent.calls(), asked);
+    let calls = ["ApplyServices api,web true 0", "ListServices", "ApplyServices api,web false 7"];
+    assert_eq!(agent.calls(), calls);
     let applied = agent.applied();
     assert!(!applied[1].prune);
     assert_eq!(applied[1].services[1].stop_timeout.unwrap().seconds, 20);
 }
 
 #[tokio::test]
-async fn a_dry_run_changes_nothing_and_there_must_be_someone_to_ask() {
+async fn dry_run_and_unconfirmed_apply_change_nothing() {
     let agent = MockAgent::start("n1").await;
     let endpoints = [agent.address.as_str()];
-    let (_folder, path) = file(SERVICES);
+    let (_folder, path) = definitions_file(SERVICES);
     let plan = json(&endpoints, &format!("service apply {path} --prune --dry-run")).await;
     assert_eq!((&plan["applied"], &plan["revision"]), (&false.into(), &7.into()));
-    let kinds: Vec<_> = plan["changes"].as_array().unwrap().iter().map(|one| (&one["name"], &one["kind"])).collect();
-    let of = |name: &str, kind: &str| (Value::from(name), Value::from(kind));
-    let expected = [of("api", "added"), of("db", "removed"), of("old", "removed"), of("web", "changed")];
+    let kinds: Vec<_> =
+        plan["changes"].as_array().unwrap().iter().map(|change| (&change["name"], &change["kind"])).collect();
+    let pair = |name: &str, kind: &str| (Value::from(name), Value::from(kind));
+    let expected = [pair("api", "added"), pair("db", "removed"), pair("old", "removed"), pair("web", "changed")];
     assert_eq!(kinds, expected.iter().map(|(name, kind)| (name, kind)).collect::<Vec<_>>());
     assert_eq!(plan["shifts"][1]["to_node"], Value::Null);
     assert_eq!(plan["changes"][3]["fields"][0], "stop_timeout");
@@ -97,35 +98,38 @@ async fn standard_input_is_read_and_nothing_is_applied_twice() {
 }
 
 #[tokio::test]
-async fn faults_say_what_to_do() {
+async fn apply_errors_name_cause_and_remedy() {
     let agent = MockAgent::start("n1").await;
     let endpoints = [agent.address.as_str()];
-    let (_folder, path) = file("[services.web]\ncommand = [\"/bin/web\"]\nplacment = { instances = 2 }\n");
+    let (_folder, path) = definitions_file("[services.web]\ncommand = [\"/bin/web\"]\nplacment = { instances = 2 }\n");
     let (code, line) = failure(&endpoints, &format!("service apply {path} --yes")).await;
     assert_eq!(code, 2);
     assert!(line.contains(&format!("{path}:3: unknown key `placment`: did you mean `placement`?")), "{line}");
     assert!(agent.calls().is_empty());
 
-    let (_folder, path) = file(SERVICES);
+    let (_folder, path) = definitions_file(SERVICES);
     let apply = format!("service apply {path} --yes");
     let invalid = "service api requires x, which does not exist; service web: level is too high";
-    agent.answer([Answer::Usual, Answer::Refuse(refusal(Code::InvalidArgument, "SERVICE_INVALID", invalid))]);
+    agent.script_replies([
+        MockReply::Normal,
+        MockReply::Refuse(refusal(Code::InvalidArgument, "SERVICE_INVALID", invalid)),
+    ]);
     let (code, line) = failure(&endpoints, &apply).await;
     assert_eq!((code, line), (2, format!("error: {invalid} (SERVICE_INVALID)")));
 
     let conflict = refusal(Code::Aborted, "CONFLICT", "the service definitions have changed since that revision");
-    agent.answer([Answer::Usual, Answer::Usual, Answer::Refuse(conflict.clone())]);
+    agent.script_replies([MockReply::Normal, MockReply::Normal, MockReply::Refuse(conflict.clone())]);
     assert!(run(&endpoints, &apply).await.status.success(), "it is planned again");
-    agent.answer([Answer::Usual, Answer::Usual, Answer::Refuse(conflict)]);
+    agent.script_replies([MockReply::Normal, MockReply::Normal, MockReply::Refuse(conflict)]);
     let (code, line) = stderr(&endpoints, &format!("{apply} --prune")).await;
     assert!(code == 5 && line.contains("nothing was changed: run the command again"), "{code}: {line}");
 }
 
 #[tokio::test]
-async fn waiting_ends_when_all_is_recovered_and_what_does_not_run_is_a_failure() {
+async fn wait_ends_on_recovery_failed_service_or_timeout() {
     let agent = MockAgent::start("n1").await;
     let endpoints = [agent.address.as_str()];
-    let (_folder, path) = file("[services.web]\ncommand = [\"/bin/web\"]\n");
+    let (_folder, path) = definitions_file("[services.web]\ncommand = [\"/bin/web\"]\n");
     let apply = format!("service apply {path} --yes --wait");
     let steps = || watch_steps([data::recovery(), recovered()]);
     agent.watch_recovery(steps());
@@ -163,11 +167,11 @@ async fn services_are_listed_shown_and_explained() {
     assert_eq!(rows[4], ["n3", "is", "drained:", "new", "disk"], "{text}");
     assert_eq!(rows[5], ["db", "is", "in", "maintenance:", "index"], "{text}");
 
-    let shown = json(&endpoints, "service show web").await;
-    assert_eq!(shown["service"]["state"], "starting");
-    assert_eq!(shown["definition"]["placement"]["instances"], 2);
-    assert_eq!(shown["definition"]["stop_timeout"], "5s");
-    assert_eq!(shown["instances"][1]["token"], serde_json::json!({"epoch": 9, "counter": 4}));
+    let details = json(&endpoints, "service show web").await;
+    assert_eq!(details["service"]["state"], "starting");
+    assert_eq!(details["definition"]["placement"]["instances"], 2);
+    assert_eq!(details["definition"]["stop_timeout"], "5s");
+    assert_eq!(details["instances"][1]["token"], serde_json::json!({"epoch": 9, "counter": 4}));
     let text = stdout(&endpoints, "service show web").await;
     let parts = ["State    starting, 1 of 2 ready", "web/1", "- web/1 on n2 is starting", "[services.web]"];
     assert_contains_all(&text, &parts);
@@ -178,24 +182,24 @@ async fn services_are_listed_shown_and_explained() {
     assert_eq!(text, "web runs in part: 1 of 2 instances ready\n- web/1 on n2 is starting: is not ready\n");
     let output = run(&endpoints, "service why old -o json").await;
     assert_eq!((output.status.code(), output.stderr.len()), (Some(10), 0));
-    let why: Value = serde_json::from_slice(&output.stdout).unwrap();
-    assert_eq!((&why["runs"], &why["reasons"][0]["kind"]), (&false.into(), &"disabled".into()));
-    assert_eq!(why["advice"][0], "quorate service enable old");
+    let diagnosis: Value = serde_json::from_slice(&output.stdout).unwrap();
+    assert_eq!((&diagnosis["runs"], &diagnosis["reasons"][0]["kind"]), (&false.into(), &"disabled".into()));
+    assert_eq!(diagnosis["advice"][0], "quorate service enable old");
 
-    agent.recovery(|stands| *stands = data::recovered());
+    agent.recovery(|current| *current = data::recovered());
     let text = stdout(&endpoints, "service why web").await;
     assert_eq!(text, "web runs: 2 of 2 instances ready, on n1, n2\n");
     let (code, line) = failure(&endpoints, "service why wbe").await;
     assert_eq!((code, line.as_str()), (4, "error: there is no service \"wbe\": did you mean \"web\"?"));
-    agent.answer([Answer::Refuse(refusal(Code::Unavailable, "QUORUM_LOST", "no leader")); 1]);
-    agent.answer([Answer::Refuse(refusal(Code::Unavailable, "QUORUM_LOST", "no leader")); 1]);
+    agent.script_replies([MockReply::Refuse(refusal(Code::Unavailable, "QUORUM_LOST", "no leader")); 1]);
+    agent.script_replies([MockReply::Refuse(refusal(Code::Unavailable, "QUORUM_LOST", "no leader")); 1]);
     let (code, line) = failure(&endpoints, "service why web").await;
     assert_eq!(code, 10);
     assert!(line.contains("without quorum"), "{line}");
 }
 
 #[tokio::test]
-async fn decisions_are_what_was_asked_for() {
+async fn control_commands_send_expected_requests() {
     let agent = MockAgent::start("n1").await;
     let endpoints = [agent.address.as_str()];
     let started = json(&endpoints, "service start web").await;
@@ -243,16 +247,16 @@ async fn decisions_are_what_was_asked_for() {
 async fn maintenance_begins_when_services_run_on_without_their_agents() {
     let agent = MockAgent::start("n1").await;
     let endpoints = [agent.address.as_str()];
-    let mut kept = recovered();
-    kept.instances.iter_mut().filter(|one| one.node_name == "n2").for_each(|one| one.unattended = true);
-    let steps = || watch_steps([recovered(), kept.clone()]);
+    let mut unattended = recovered();
+    unattended.instances.iter_mut().filter(|entry| entry.node_name == "n2").for_each(|entry| entry.unattended = true);
+    let steps = || watch_steps([recovered(), unattended.clone()]);
     agent.watch_recovery(steps());
     let text = stdout(&endpoints, "maintenance on --node n2 --reason disk").await;
     assert_eq!(text, "n2 is in maintenance: nothing is started, stopped or checked\n");
     agent.watch_recovery(steps());
-    let begun = json(&endpoints, "maintenance on --node n2 --reason disk").await;
-    let instances = begun["recovery"]["instances"].as_array().unwrap();
-    assert!(instances.iter().any(|one| one["node_name"] == "n2" && one["unattended"] == true), "{begun}");
+    let output = json(&endpoints, "maintenance on --node n2 --reason disk").await;
+    let instances = output["recovery"]["instances"].as_array().unwrap();
+    assert!(instances.iter().any(|entry| entry["node_name"] == "n2" && entry["unattended"] == true), "{output}");
     assert_eq!(agent.calls(), ["Maintain n2/ disk", "ListServices", "WatchRecovery"].repeat(2));
 }
 
@@ -270,7 +274,7 @@ async fn draining_waits_until_the_node_is_empty() {
 }
 
 #[tokio::test]
-async fn services_are_removed_and_others_stay_as_they_are() {
+async fn remove_leaves_other_services_unchanged() {
     let agent = MockAgent::start("n1").await;
     let endpoints = [agent.address.as_str()];
     let text = stdout(&endpoints, "service remove old --yes").await;
@@ -283,36 +287,37 @@ async fn services_are_removed_and_others_stay_as_they_are() {
 }
 
 #[tokio::test]
-async fn recovery_is_shown_asked_about_and_watched() {
+async fn recovery_is_shown_forecast_and_watched() {
     let agent = MockAgent::start("n1").await;
     let endpoints = [agent.address.as_str()];
     let text = stdout(&endpoints, "recovery").await;
     assert_contains_all(&text, &["Recovery     level 1", "Waits for    web/1 on n2", "level 0"]);
     assert_contains_all(&text, &["    web/1  n2    starting", "store", "n3 is drained: new disk"]);
-    let stands = json(&endpoints, "recovery").await;
-    assert_eq!((&stands["recovery"]["stage"], &stands["recovery"]["level"]), (&"level".into(), &1.into()));
-    assert_eq!(stands["recovery"]["since_seconds"], 1.5);
-    assert_eq!(stands["recovery"]["nodes"][2]["participants"][0]["phase"], "prepare");
+    let current = json(&endpoints, "recovery").await;
+    assert_eq!((&current["recovery"]["stage"], &current["recovery"]["level"]), (&"level".into(), &1.into()));
+    assert_eq!(current["recovery"]["since_seconds"], 1.5);
+    assert_eq!(current["recovery"]["nodes"][2]["participants"][0]["phase"], "prepare");
 
     let shifts = stdout(&endpoints, "recovery what-if --fail n1,n2 --drain n3").await;
     assert!(shifts.contains("web/1     n2    nowhere  n1: is drained"), "{shifts}");
     assert!(agent.calls().contains(&"Explain n1,n2 n3".to_owned()));
 
-    let nobody = || v1::WatchRecoveryResponse { header: None, message: Some(Message::NoRecovery(v1::NoRecovery {})) };
+    let no_leader =
+        || v1::WatchRecoveryResponse { header: None, message: Some(Message::NoRecovery(v1::NoRecovery {})) };
     let send = |state| Step::Send(data::recovery_message(state));
-    let script = || vec![send(data::recovery()), send(recovered()), Step::Send(nobody()), Step::Hang];
+    let script = || vec![send(data::recovery()), send(recovered()), Step::Send(no_leader()), Step::Hang];
     agent.watch_recovery(script());
-    let mut following = Following::start(&endpoints, "recovery --watch -o json");
-    assert_eq!(following.json().await["recovery"]["stage"], "level");
-    assert_eq!(following.json().await["recovery"]["took_seconds"], 2.1);
-    assert_eq!(following.json().await["recovery"], Value::Null);
-    assert_eq!(following.interrupt().await, Some(0));
+    let mut process = RunningCommand::start(&endpoints, "recovery --watch -o json");
+    assert_eq!(process.next_json().await["recovery"]["stage"], "level");
+    assert_eq!(process.next_json().await["recovery"]["took_seconds"], 2.1);
+    assert_eq!(process.next_json().await["recovery"], Value::Null);
+    assert_eq!(process.interrupt().await, Some(0));
 
     agent.watch_recovery(script());
-    let mut following = Following::start(&endpoints, "recovery --watch");
+    let mut process = RunningCommand::start(&endpoints, "recovery --watch");
     for part in ["epoch 9: n1 leads", "level 1: waits for", "starting -> ready", "recovered after 2.1 s", "no leader"] {
-        let line = following.line().await;
+        let line = process.next_line().await;
         assert!(line.contains(part), "{part} is not in {line}");
     }
-    assert_eq!(following.interrupt().await, Some(0));
+    assert_eq!(process.interrupt().await, Some(0));
 }

@@ -36,8 +36,8 @@ pub fn view(incarnation: u64) -> v1::View {
         transition: Some(v1::Transition {
             summary: "n3 was lost".to_owned(),
             causes: vec![cause],
-            settle_duration: Some(proto(Duration::from_millis(52))),
-            prepare_duration: Some(proto(Duration::from_millis(3))),
+            settle_duration: Some(proto_duration(Duration::from_millis(52))),
+            prepare_duration: Some(proto_duration(Duration::from_millis(3))),
             attempts: 1,
         }),
         commit_time: Some(Timestamp { seconds: NOON + incarnation as i64, nanos: 250_000_000 }),
@@ -54,8 +54,8 @@ pub fn member(name: &str, since_incarnation: u64) -> v1::Member {
     }
 }
 
-pub fn nodes(own: &str) -> Vec<v1::Node> {
-    ["n1", "n2", "n3"].iter().map(|name| node(name, *name == own)).collect()
+pub fn nodes(own_name: &str) -> Vec<v1::Node> {
+    ["n1", "n2", "n3"].iter().map(|name| node(name, *name == own_name)).collect()
 }
 
 pub fn node(name: &str, is_self: bool) -> v1::Node {
@@ -80,7 +80,7 @@ pub fn link(up: bool) -> v1::Link {
         remote_address: "10.0.0.9:7501".to_owned(),
         relayed_by: String::new(),
         state: if up { v1::ChannelState::Up } else { v1::ChannelState::Down }.into(),
-        round_trip_time: up.then(|| proto(Duration::from_micros(420))),
+        round_trip_time: up.then(|| proto_duration(Duration::from_micros(420))),
         loss: if up { 0.0 } else { 1.0 },
         active: up,
         trusted: up,
@@ -97,7 +97,7 @@ pub fn link(up: bool) -> v1::Link {
         retransmitted: 1,
         failures: u64::from(!up),
         trusted: up,
-        state_age: Some(proto(Duration::from_secs(90))),
+        state_age: Some(proto_duration(Duration::from_secs(90))),
     }
 }
 
@@ -117,7 +117,7 @@ pub fn agent(name: &str) -> v1::Agent {
         }],
         peer_advertise_addresses: Vec::new(),
         start_time: Some(Timestamp { seconds: NOON, nanos: 0 }),
-        uptime: Some(proto(Duration::from_secs(3700))),
+        uptime: Some(proto_duration(Duration::from_secs(3700))),
         config_toml: "node_name = \"n1\"\n".to_owned(),
         min_protocol_version: 1,
         max_protocol_version: 2,
@@ -164,7 +164,7 @@ pub fn event_snapshot(n: u64, reason: v1::SnapshotReason) -> v1::WatchEventsResp
     event_message(n, watch_events_response::Message::Snapshot(snapshot))
 }
 
-pub fn proto(duration: Duration) -> prost_types::Duration {
+pub fn proto_duration(duration: Duration) -> prost_types::Duration {
     duration.try_into().unwrap()
 }
 
@@ -184,7 +184,7 @@ pub fn services() -> v1::ListServicesResponse {
     let count = Some(v1::placement::Count::Instances(2));
     let mut web = service("web", &["db"]);
     web.placement = Some(v1::Placement { count, ..v1::Placement::default() });
-    web.stop_timeout = Some(proto(Duration::from_secs(5)));
+    web.stop_timeout = Some(proto_duration(Duration::from_secs(5)));
     let defined = |service: v1::Service, version: u64, level: u32| v1::DefinedService {
         service: Some(service),
         version,
@@ -242,7 +242,7 @@ pub fn recovery() -> v1::Recovery {
         stage: v1::RecoveryStage::Level.into(),
         level: 1,
         leader: "n1".to_owned(),
-        since: Some(proto(Duration::from_millis(1500))),
+        since: Some(proto_duration(Duration::from_millis(1500))),
         revision: 7,
         nodes: vec![node("n1"), node("n2"), drained],
         instances: vec![
@@ -264,7 +264,7 @@ pub fn recovered() -> v1::Recovery {
     let mut recovery = recovery();
     recovery.stage = v1::RecoveryStage::Recovered.into();
     recovery.level = 0;
-    recovery.took = Some(proto(Duration::from_millis(2100)));
+    recovery.took = Some(proto_duration(Duration::from_millis(2100)));
     recovery.instances[2] = instance("web", 1, "n2", v1::InstanceState::Ready);
     recovery.waits.clear();
     recovery
@@ -288,7 +288,7 @@ pub fn shifts() -> Vec<v1::Shift> {
 }
 
 /// Returns the response to ApplyServices, in the same order as a real agent's.
-pub fn applied(
+pub fn apply_response(
     header: Option<v1::ResponseHeader>,
     known: &v1::ListServicesResponse,
     request: &v1::ApplyServicesRequest,
@@ -299,22 +299,24 @@ pub fn applied(
         fields: fields.iter().map(|&field| field.to_owned()).collect(),
         goes_on: false,
     };
-    let of = |name: &str| known.services.iter().filter_map(|one| one.service.as_ref()).find(|one| one.name == name);
+    let find_service = |name: &str| {
+        known.services.iter().filter_map(|defined| defined.service.as_ref()).find(|defined| defined.name == name)
+    };
     let mut changes: Vec<_> = request
         .services
         .iter()
-        .filter_map(|service| match of(&service.name) {
+        .filter_map(|service| match find_service(&service.name) {
             Some(known) if known == service => None,
             Some(_) => Some(change(&service.name, v1::ChangeKind::Changed, &["stop_timeout"])),
             None => Some(change(&service.name, v1::ChangeKind::Added, &[])),
         })
         .collect();
-    let gone = known
+    let pruned = known
         .services
         .iter()
-        .filter_map(|one| one.service.as_ref())
+        .filter_map(|defined| defined.service.as_ref())
         .filter(|known| request.prune && !request.services.iter().any(|service| service.name == known.name));
-    changes.extend(gone.map(|known| change(&known.name, v1::ChangeKind::Removed, &[])));
+    changes.extend(pruned.map(|known| change(&known.name, v1::ChangeKind::Removed, &[])));
     changes.sort_by(|a, b| a.name.cmp(&b.name));
     let shifts = if changes.is_empty() { Vec::new() } else { shifts() };
     let revision = known.revision + u64::from(!request.dry_run && !changes.is_empty());

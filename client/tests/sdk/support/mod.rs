@@ -1,6 +1,6 @@
 //! A mock of one agent, served by a real gRPC server in the test's own process.
 //!
-//! Its responses are scripted: each unary call takes the next [`Answer`], each watch the next list of [`Step`]s.
+//! Its responses are scripted: each unary call takes the next [`MockReply`], each watch the next list of [`Step`]s.
 //! Without a script, it responds with the content of [`data`]. It records every request.
 
 #![allow(dead_code, clippy::unwrap_used)]
@@ -21,12 +21,12 @@ use tonic::{Code, Status};
 use tonic_types::{ErrorDetails, StatusExt};
 
 /// Timeout that is longer than anything here takes on a busy machine.
-pub const PATIENCE: Duration = Duration::from_secs(60);
+pub const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The scripted response to a unary call.
-pub enum Answer {
+pub enum MockReply {
     /// The default response.
-    Usual,
+    Normal,
     /// An empty response.
     Empty,
     /// An error with this status.
@@ -44,7 +44,7 @@ pub enum Step<M> {
     /// Ends the stream without an error.
     End,
     /// Waits for one more message from the caller, on bidirectional streams.
-    Hear,
+    Receive,
     /// Stays open and silent.
     Hang,
 }
@@ -61,14 +61,14 @@ pub struct MockAgent {
 pub struct State {
     name: String,
     calls: watch::Sender<Vec<String>>,
-    answers: Mutex<VecDeque<Answer>>,
+    replies: Mutex<VecDeque<MockReply>>,
     pages: Mutex<Vec<v1::ListEventsResponse>>,
     membership: Mutex<VecDeque<Vec<Step<v1::WatchMembershipResponse>>>>,
     events: Mutex<VecDeque<Vec<Step<v1::WatchEventsResponse>>>>,
     recovery: Mutex<VecDeque<Vec<Step<v1::WatchRecoveryResponse>>>>,
     participate: Mutex<VecDeque<Vec<Step<v1::ParticipateResponse>>>>,
     services: Mutex<v1::ListServicesResponse>,
-    stands: Mutex<v1::Recovery>,
+    recovery_status: Mutex<v1::Recovery>,
     applied: Mutex<Vec<v1::ApplyServicesRequest>>,
     backups: Mutex<VecDeque<Vec<Step<v1::BackupResponse>>>>,
     restored: Mutex<Vec<v1::RestoreRequest>>,
@@ -85,7 +85,7 @@ impl MockAgent {
         let state = Arc::new(State {
             name: name.to_owned(),
             services: Mutex::new(data::services()),
-            stands: Mutex::new(data::recovery()),
+            recovery_status: Mutex::new(data::recovery()),
             ..State::default()
         });
         let router = services::router(&state);
@@ -99,8 +99,8 @@ impl MockAgent {
     }
 
     /// Scripts the next unary calls.
-    pub fn answer(&self, answers: impl IntoIterator<Item = Answer>) {
-        self.state.answers.lock().unwrap().extend(answers);
+    pub fn script_replies(&self, replies: impl IntoIterator<Item = MockReply>) {
+        self.state.replies.lock().unwrap().extend(replies);
     }
 
     /// Sets the pages of ListEvents; the page tokens are "1", "2" and so on.
@@ -145,7 +145,7 @@ impl MockAgent {
 
     /// Changes the state of recovery that the mock reports.
     pub fn recovery(&self, change: impl FnOnce(&mut v1::Recovery)) {
-        change(&mut self.state.stands.lock().unwrap());
+        change(&mut self.state.recovery_status.lock().unwrap());
     }
 
     /// Returns the requests of ApplyServices so far.
@@ -164,14 +164,14 @@ impl MockAgent {
     }
 
     /// Waits until the mock has received this many calls.
-    pub async fn asked(&self, times: usize) -> Vec<String> {
+    pub async fn wait_for_calls(&self, count: usize) -> Vec<String> {
         let mut calls = self.state.calls.subscribe();
-        tokio::time::timeout(PATIENCE, calls.wait_for(|calls| calls.len() >= times)).await.unwrap().unwrap().clone()
+        tokio::time::timeout(TIMEOUT, calls.wait_for(|calls| calls.len() >= count)).await.unwrap().unwrap().clone()
     }
 
     /// Waits until the server end of a watch is dropped.
     pub async fn watch_dropped(&self) {
-        tokio::time::timeout(PATIENCE, self.state.watch_dropped.notified()).await.unwrap();
+        tokio::time::timeout(TIMEOUT, self.state.watch_dropped.notified()).await.unwrap();
     }
 }
 
@@ -183,7 +183,7 @@ pub fn refusal(code: Code, reason: &str, message: &str) -> Status {
 
 /// Returns an address where nothing listens. The port stays bound for the life of the process, so that no other socket
 /// gets it.
-pub async fn refusing() -> String {
+pub async fn refusing_address() -> String {
     let socket = TcpSocket::new_v4().unwrap();
     socket.bind("127.0.0.1:0".parse().unwrap()).unwrap();
     let bound: &TcpSocket = Box::leak(Box::new(socket));
@@ -191,14 +191,14 @@ pub async fn refusing() -> String {
 }
 
 /// Returns an address that accepts connections and never responds, for as long as the listener lives.
-pub async fn silent() -> (String, TcpListener) {
+pub async fn silent_address() -> (String, TcpListener) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     (listener.local_addr().unwrap().to_string(), listener)
 }
 
 /// Returns an address that accepts connections, reads the first bytes of a request, and hangs up. Counts the
 /// connections.
-pub async fn hanging_up() -> (String, Arc<Mutex<usize>>) {
+pub async fn closing_address() -> (String, Arc<Mutex<usize>>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap().to_string();
     let count = Arc::new(Mutex::new(0));
@@ -206,9 +206,9 @@ pub async fn hanging_up() -> (String, Arc<Mutex<usize>>) {
     tokio::spawn(async move {
         while let Ok((stream, _)) = listener.accept().await {
             *counter.lock().unwrap() += 1;
-            let mut some = [0; 64];
+            let mut buffer = [0; 64];
             stream.readable().await.unwrap();
-            let _ = stream.try_read(&mut some);
+            let _ = stream.try_read(&mut buffer);
         }
     });
     (address, count)

@@ -9,7 +9,7 @@ use quorate::v1::admin_service_server::{AdminService, AdminServiceServer};
 use quorate::v1::control_service_request::Action;
 use quorate::v1::event_service_server::{EventService, EventServiceServer};
 use quorate::v1::membership_service_server::{MembershipService, MembershipServiceServer};
-use quorate::v1::participate_request::Message as Said;
+use quorate::v1::participate_request::Message as RequestMessage;
 use quorate::v1::quorum_service_server::{QuorumService, QuorumServiceServer};
 use quorate::v1::recovery_service_server::{RecoveryService, RecoveryServiceServer};
 use quorate::v1::value_service_server::ValueServiceServer;
@@ -17,7 +17,7 @@ use tokio_stream::Stream;
 use tonic::transport::server::Router;
 use tonic::{Request, Response, Status, Streaming};
 
-use super::{Answer, State, Step, data};
+use super::{MockReply, State, Step, data};
 
 pub type Reply<T> = Result<Response<T>, Status>;
 pub type Messages<M> = Pin<Box<dyn Stream<Item = Result<M, Status>> + Send>>;
@@ -41,14 +41,14 @@ pub fn router(state: &Arc<State>) -> Router {
 
 impl Mock {
     /// Records the call, and responds as the script says.
-    pub async fn unary<T: Default>(&self, call: impl Into<String>, usual: T) -> Reply<T> {
+    pub async fn unary<T: Default>(&self, call: impl Into<String>, response: T) -> Reply<T> {
         self.0.calls.send_modify(|calls| calls.push(call.into()));
-        let answer = self.0.answers.lock().unwrap().pop_front().unwrap_or(Answer::Usual);
-        match answer {
-            Answer::Usual => Ok(Response::new(usual)),
-            Answer::Empty => Ok(Response::new(T::default())),
-            Answer::Refuse(status) => Err(status),
-            Answer::Hang => std::future::pending().await,
+        let reply = self.0.replies.lock().unwrap().pop_front().unwrap_or(MockReply::Normal);
+        match reply {
+            MockReply::Normal => Ok(Response::new(response)),
+            MockReply::Empty => Ok(Response::new(T::default())),
+            MockReply::Refuse(status) => Err(status),
+            MockReply::Hang => std::future::pending().await,
         }
     }
 
@@ -59,7 +59,7 @@ impl Mock {
     pub fn watch<M: Send + 'static>(&self, call: String, script: &Mutex<VecDeque<Vec<Step<M>>>>) -> Reply<Messages<M>> {
         self.0.calls.send_modify(|calls| calls.push(call));
         let steps = script.lock().unwrap().pop_front().unwrap_or_default();
-        let dropped = Dropped(Arc::clone(&self.0));
+        let dropped = DropNotifier(Arc::clone(&self.0));
         Ok(Response::new(Box::pin(async_stream::stream! {
             let _dropped = dropped;
             for step in steps {
@@ -67,7 +67,7 @@ impl Mock {
                     Step::Send(message) => yield Ok(message),
                     Step::Fail(status) => { yield Err(status); return; }
                     Step::End => return,
-                    Step::Hear => {}
+                    Step::Receive => {}
                     Step::Hang => break,
                 }
             }
@@ -77,9 +77,9 @@ impl Mock {
 }
 
 /// Guard that notifies the test when the server end of a watch is dropped.
-struct Dropped(Arc<State>);
+struct DropNotifier(Arc<State>);
 
-impl Drop for Dropped {
+impl Drop for DropNotifier {
     fn drop(&mut self) {
         self.0.watch_dropped.notify_one();
     }
@@ -234,7 +234,7 @@ impl RecoveryService for Mock {
         let request = request.into_inner();
         let names: Vec<&str> = request.services.iter().map(|service| service.name.as_str()).collect();
         let call = format!("ApplyServices {} {} {}", names.join(","), request.dry_run, request.expected_revision);
-        let response = data::applied(self.header(), &self.0.services.lock().unwrap(), &request);
+        let response = data::apply_response(self.header(), &self.0.services.lock().unwrap(), &request);
         self.unary(call, response).await.inspect(|_| self.0.applied.lock().unwrap().push(request.clone()))
     }
 
@@ -253,11 +253,11 @@ impl RecoveryService for Mock {
             Action::Restart(name) => format!("Restart {name}"),
             Action::Enable(name) => format!("Enable {name}"),
             Action::Undrain(name) => format!("Undrain {name}"),
-            Action::Move(asked) => format!("Move {}/{} {}", asked.service, asked.instance, asked.node_name),
-            Action::Disable(asked) => format!("Disable {} {}", asked.service, asked.reason),
-            Action::Drain(asked) => format!("Drain {} {}", asked.node_name, asked.reason),
-            Action::Maintain(asked) => format!("Maintain {}/{} {}", asked.node_name, asked.service, asked.reason),
-            Action::EndMaintenance(asked) => format!("EndMaintenance {}/{}", asked.node_name, asked.service),
+            Action::Move(action) => format!("Move {}/{} {}", action.service, action.instance, action.node_name),
+            Action::Disable(action) => format!("Disable {} {}", action.service, action.reason),
+            Action::Drain(action) => format!("Drain {} {}", action.node_name, action.reason),
+            Action::Maintain(action) => format!("Maintain {}/{} {}", action.node_name, action.service, action.reason),
+            Action::EndMaintenance(action) => format!("EndMaintenance {}/{}", action.node_name, action.service),
             Action::ConfirmStopped(name) => format!("ConfirmStopped {name}"),
         };
         let revision = self.0.services.lock().unwrap().revision + 1;
@@ -265,7 +265,7 @@ impl RecoveryService for Mock {
     }
 
     async fn get_recovery(&self, _: Request<v1::GetRecoveryRequest>) -> Reply<v1::GetRecoveryResponse> {
-        let recovery = Some(self.0.stands.lock().unwrap().clone());
+        let recovery = Some(self.0.recovery_status.lock().unwrap().clone());
         self.unary("GetRecovery", v1::GetRecoveryResponse { header: self.header(), recovery }).await
     }
 
@@ -298,13 +298,13 @@ impl RecoveryService for Mock {
     }
 
     async fn participate(&self, request: Request<Streaming<v1::ParticipateRequest>>) -> Reply<Self::ParticipateStream> {
-        let mut said = request.into_inner();
-        let Some(Said::Participant(first)) = said.message().await?.and_then(|first| first.message) else {
+        let mut requests = request.into_inner();
+        let Some(RequestMessage::Participant(first)) = requests.message().await?.and_then(|first| first.message) else {
             return Err(Status::invalid_argument("the first message must say what it is"));
         };
         let state = Arc::clone(&self.0);
-        let note = move |call: String| state.calls.send_modify(|calls| calls.push(call));
-        note(format!("Participate {}", first.name));
+        let record = move |call: String| state.calls.send_modify(|calls| calls.push(call));
+        record(format!("Participate {}", first.name));
         let steps = self.0.participate.lock().unwrap().pop_front().unwrap_or_default();
         Ok(Response::new(Box::pin(async_stream::stream! {
             for step in steps {
@@ -313,9 +313,9 @@ impl RecoveryService for Mock {
                     Step::Fail(status) => { yield Err(status); return; }
                     Step::End => return,
                     Step::Hang => break,
-                    Step::Hear => match said.message().await {
-                        Ok(Some(v1::ParticipateRequest { message: Some(Said::Done(done)) })) => {
-                            note(format!("Done {} {:?}", done.epoch, done.phase()));
+                    Step::Receive => match requests.message().await {
+                        Ok(Some(v1::ParticipateRequest { message: Some(RequestMessage::Done(done)) })) => {
+                            record(format!("Done {} {:?}", done.epoch, done.phase()));
                         }
                         _ => return,
                     },

@@ -14,25 +14,25 @@ use tokio::{
 use tonic::body::Body;
 use tower::{ServiceExt, service_fn, util::BoxCloneSyncService};
 
-use super::Above;
+use super::ClusterAbove;
 use crate::{
     access,
-    api::{ApiError, Calls, Passed, client_of},
+    api::{ApiError, ApiService, ForwardedClient, client_of},
 };
 
 /// Header that identifies the client to the agent that has the seat.
-const CLIENT: &str = "quorate-client";
+const CLIENT_HEADER: &str = "quorate-client";
 /// Header with the caller's credentials, as this agent has verified them.
-const CREDENTIALS: &str = "quorate-credentials";
+const CREDENTIALS_HEADER: &str = "quorate-credentials";
 
 /// The connection over which calls go to the agent that has the seat.
 #[derive(Clone, Default)]
-pub(super) struct Way(Arc<Mutex<Option<http2::SendRequest<Body>>>>);
+pub(super) struct SeatConnection(Arc<Mutex<Option<http2::SendRequest<Body>>>>);
 
-impl Above {
+impl ClusterAbove {
     /// Returns the API of the seat as a service.
     #[must_use]
-    pub fn calls(&self) -> Calls {
+    pub fn calls(&self) -> ApiService {
         let above = self.clone();
         BoxCloneSyncService::new(service_fn(move |request| {
             let above = above.clone();
@@ -46,12 +46,13 @@ impl Above {
             return response;
         }
         let client = HeaderValue::from_str(&client_of(request.extensions()));
-        request.headers_mut().insert(CLIENT, client.unwrap_or_else(|_| HeaderValue::from_static("unknown")));
+        request.headers_mut().insert(CLIENT_HEADER, client.unwrap_or_else(|_| HeaderValue::from_static("unknown")));
         // This replaces a header of the same name that the client has sent.
-        let credentials = request.extensions().get::<access::Vouched>().cloned().unwrap_or_default().encode();
-        request.headers_mut().insert(CREDENTIALS, credentials.parse().unwrap_or(HeaderValue::from_static("")));
-        let sent = async { self.way().await?.send_request(request).await.map_err(io::Error::other) };
-        match sent.await {
+        let credentials =
+            request.extensions().get::<access::VerifiedCredentials>().cloned().unwrap_or_default().encode();
+        request.headers_mut().insert(CREDENTIALS_HEADER, credentials.parse().unwrap_or(HeaderValue::from_static("")));
+        let sending = async { self.connect_to_seat().await?.send_request(request).await.map_err(io::Error::other) };
+        match sending.await {
             Ok(response) => response.map(Body::new),
             Err(why) => {
                 tracing::debug!(%why, "the seat of this cluster cannot be reached");
@@ -60,31 +61,33 @@ impl Above {
         }
     }
 
-    async fn way(&self) -> io::Result<http2::SendRequest<Body>> {
-        let mut known = self.0.way.0.lock().await;
-        if let Some(way) = known.as_ref().filter(|way| !way.is_closed()) {
-            return Ok(way.clone());
+    async fn connect_to_seat(&self) -> io::Result<http2::SendRequest<Body>> {
+        let mut cached = self.0.connection.0.lock().await;
+        if let Some(sender) = cached.as_ref().filter(|sender| !sender.is_closed()) {
+            return Ok(sender.clone());
         }
-        let stream = self.tunnel(None).await?;
-        let opened = http2::handshake(TokioExecutor::new(), TokioIo::new(stream)).await;
-        let (way, connection) = opened.map_err(io::Error::other)?;
+        let stream = self.tunnel_to_leader(None).await?;
+        let handshake = http2::handshake(TokioExecutor::new(), TokioIo::new(stream)).await;
+        let (sender, connection) = handshake.map_err(io::Error::other)?;
         self.0.below.serving.spawn(connection);
-        Ok(known.insert(way).clone())
+        Ok(cached.insert(sender).clone())
     }
 }
 
 /// Serves the calls that another agent forwards.
 pub(super) async fn serve(
-    above: &Above,
+    above: &ClusterAbove,
     stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
 ) -> io::Result<()> {
     let Some(seat) = above.seat() else { return Ok(()) };
     let calls = seat.calls.clone().map_request(|mut request: Request<Incoming>| {
-        let client = request.headers_mut().remove(CLIENT);
+        let client = request.headers_mut().remove(CLIENT_HEADER);
         let client = client.and_then(|client| Some(client.to_str().ok()?.into()));
-        request.extensions_mut().insert(Passed(client.unwrap_or_else(|| "unknown".into())));
-        let credentials =
-            request.headers_mut().remove(CREDENTIALS).and_then(|header| access::Vouched::decode(header.as_bytes()));
+        request.extensions_mut().insert(ForwardedClient(client.unwrap_or_else(|| "unknown".into())));
+        let credentials = request
+            .headers_mut()
+            .remove(CREDENTIALS_HEADER)
+            .and_then(|header| access::VerifiedCredentials::decode(header.as_bytes()));
         request.extensions_mut().insert(credentials.unwrap_or_default());
         request.map(Body::new)
     });
@@ -93,7 +96,7 @@ pub(super) async fn serve(
     // The connection ends with the seat, so that waiting callers find the next seat.
     let mut seats = above.0.seat.subscribe();
     tokio::select! {
-        served = serving => served.map_err(io::Error::other),
-        _ = seats.wait_for(|now| now.as_ref().is_none_or(|now| !Arc::ptr_eq(now, &seat))) => Ok(()),
+        result = serving => result.map_err(io::Error::other),
+        _ = seats.wait_for(|current| current.as_ref().is_none_or(|current| !Arc::ptr_eq(current, &seat))) => Ok(()),
     }
 }

@@ -9,14 +9,14 @@
 //! new connection.
 
 mod calls;
-mod door;
-mod ground;
-mod kept;
+mod fenced_store;
+mod gateway;
 mod report;
+mod runtime;
 mod seat;
+mod seat_store;
 mod session;
 mod standby;
-mod threads;
 mod tickets;
 
 pub use report::http_address;
@@ -34,20 +34,20 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 
 use crate::{
-    api::Calls,
+    api::ApiService,
     config::Config,
-    driver::{Handle, Reign},
+    driver::{Handle, Leadership},
     metrics::Metrics,
     problems::{Problems, Subject},
-    transport::{ByteStream, Connector, Tunnel, open_tunnel},
+    transport::{ByteStream, Connector, TunnelCall, open_tunnel},
 };
 
 /// Pause before the seat is taken again after it failed.
-const PAUSE: Duration = Duration::from_secs(1);
+const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
 /// The parts of the agent's own cluster that the seat uses.
 #[derive(Clone, Debug)]
-pub struct Below {
+pub struct ClusterBelow {
     /// Name of this node in its own cluster.
     pub name: NodeName,
     /// Handle of the node's driver.
@@ -70,68 +70,70 @@ pub struct Below {
 
 /// An agent's part in the cluster above. Clones share their state.
 #[derive(Clone, Debug)]
-pub struct Above(Arc<Inner>);
+pub struct ClusterAbove(Arc<Inner>);
 
 struct Inner {
     config: Config,
     tls: SeatTls,
-    below: Below,
+    below: ClusterBelow,
     /// The seat, while this agent has it.
-    seat: watch::Sender<Option<Arc<Seat>>>,
+    seat: watch::Sender<Option<Arc<SeatEndpoints>>>,
     /// The connection to the agent that has the seat, opened for the first client call.
-    way: calls::Way,
+    connection: calls::SeatConnection,
 }
 
 /// The entry points of a running seat.
-struct Seat {
+struct SeatEndpoints {
     /// The API of the seat.
-    calls: Calls,
+    calls: ApiService,
     /// The seat's listening address on this machine, for each network.
-    doors: BTreeMap<Network, SocketAddr>,
+    addresses: BTreeMap<Network, SocketAddr>,
 }
 
-impl Above {
+impl ClusterAbove {
     /// Takes part in the cluster above until `cancel`. `tunnels` delivers the connections from other agents of this
     /// cluster.
     #[must_use]
     pub fn start(
         config: Config,
         tls: SeatTls,
-        below: Below,
-        tunnels: Option<mpsc::Receiver<Tunnel>>,
+        below: ClusterBelow,
+        tunnels: Option<mpsc::Receiver<TunnelCall>>,
         cancel: &CancellationToken,
     ) -> Self {
-        let (seat, way) = (watch::Sender::new(None), calls::Way::default());
+        let (seat, connection) = (watch::Sender::new(None), calls::SeatConnection::default());
         tokio::spawn(cancel.clone().run_until_cancelled_owned(tls.clone().watch(below.clone(), cancel.clone())));
-        let above = Self(Arc::new(Inner { config, tls, below, seat, way }));
+        let above = Self(Arc::new(Inner { config, tls, below, seat, connection }));
         for network in &above.0.config.networks {
-            let door = door::open(above.clone(), network.clone());
-            tokio::spawn(cancel.clone().run_until_cancelled_owned(door));
+            let gateway = gateway::listen(above.clone(), network.clone());
+            tokio::spawn(cancel.clone().run_until_cancelled_owned(gateway));
         }
         if let Some(tunnels) = tunnels {
-            tokio::spawn(door::receive(above.clone(), tunnels));
+            tokio::spawn(gateway::accept_tunnels(above.clone(), tunnels));
         }
-        let (taking, stop) = (above.clone(), cancel.clone());
-        tokio::spawn(async move { taking.take_seats(stop).await });
+        let (runner, stop) = (above.clone(), cancel.clone());
+        tokio::spawn(async move { runner.run_seats(stop).await });
         above
     }
 
     /// Runs the seat whenever this agent leads the cluster below.
-    async fn take_seats(&self, cancel: CancellationToken) {
+    async fn run_seats(&self, cancel: CancellationToken) {
         let Inner { config, below, .. } = &*self.0;
-        while let Some(Some(reign)) = cancel.run_until_cancelled(Reign::begin(below.handle.watch_leading())).await {
-            let taken = seat::take(self, reign.clone(), &cancel).await;
+        while let Some(Some(leadership)) =
+            cancel.run_until_cancelled(Leadership::begin(below.handle.watch_primary_lease())).await
+        {
+            let result = seat::run(self, leadership.clone(), &cancel).await;
             self.0.seat.send_replace(None);
             below.problems.set_seat(None);
-            if let Some(why) = taken.err().filter(|_| !reign.is_over()) {
-                let text = format!("this cluster cannot take part in the cluster '{}': {why}", config.cluster);
+            if let Some(error) = result.err().filter(|_| !leadership.is_over()) {
+                let text = format!("this cluster cannot take part in the cluster '{}': {error}", config.cluster);
                 below.problems.begin(Subject::Above, &config.cluster, text);
             }
             // The next leader takes the seat at once, and reports its own problems.
-            if timeout(PAUSE, reign.over()).await.is_ok() {
+            if timeout(RETRY_PAUSE, leadership.wait_until_over()).await.is_ok() {
                 below.problems.end(Subject::Above, &config.cluster);
             }
-            reign.end();
+            leadership.end();
         }
     }
 
@@ -141,33 +143,33 @@ impl Above {
         self.0.config.levels()
     }
 
-    fn seat(&self) -> Option<Arc<Seat>> {
+    fn seat(&self) -> Option<Arc<SeatEndpoints>> {
         self.0.seat.borrow().clone()
     }
 
     /// Opens a tunnel to the agent that leads the cluster below.
-    async fn tunnel(&self, network: Option<&Network>) -> io::Result<ByteStream> {
-        let Below { handle, connector, .. } = &self.0.below;
-        let gone = |_| io::Error::from(io::ErrorKind::NotConnected);
-        let leader = handle.quorum().await.map_err(gone)?.grant.map(|grant| grant.primary.name);
+    async fn tunnel_to_leader(&self, network: Option<&Network>) -> io::Result<ByteStream> {
+        let ClusterBelow { handle, connector, .. } = &self.0.below;
+        let not_connected = |_| io::Error::from(io::ErrorKind::NotConnected);
+        let leader = handle.quorum().await.map_err(not_connected)?.grant.map(|grant| grant.primary.name);
         let node = match leader {
-            Some(leader) => handle.node(leader).await.map_err(gone)?,
+            Some(leader) => handle.node(leader).await.map_err(not_connected)?,
             None => None,
         };
-        let asked = OpenTunnel {
+        let request = OpenTunnel {
             cluster_id: self.0.config.cluster.clone(),
             network: network.map(Network::to_string).unwrap_or_default(),
         };
         let addresses: Vec<Address> =
             node.into_iter().flat_map(|node| node.endpoints).map(|(_, address)| address).collect();
-        let mut failed = io::Error::new(io::ErrorKind::NotConnected, "the cluster has no quorum");
+        let mut last_error = io::Error::new(io::ErrorKind::NotConnected, "the cluster has no quorum");
         for address in addresses {
-            match open_tunnel(&address, connector, asked.clone()).await {
+            match open_tunnel(&address, connector, request.clone()).await {
                 Ok(stream) => return Ok(stream),
-                Err(why) => failed = why,
+                Err(error) => last_error = error,
             }
         }
-        Err(failed)
+        Err(last_error)
     }
 }
 

@@ -4,7 +4,7 @@ use std::{net::SocketAddr, time::Duration};
 
 use prost::Message;
 use quorate_core::{
-    recovery::TICKETS,
+    recovery::TICKETS_PREFIX,
     seat::{report_period, report_ttl},
     types::{NodeName, Path, Secret},
     wire::{Act, Opening},
@@ -13,30 +13,31 @@ use quorate_proto::v1::SiteReport;
 use tokio::time::{Instant, MissedTickBehavior, interval};
 
 use super::{
-    Below,
-    session::{SeatSession, left},
+    ClusterBelow,
+    session::{SeatSession, find_previous},
     standby,
 };
 use crate::{
-    api::{REPORTS, timestamp},
+    api::{SITE_REPORTS_PREFIX, timestamp},
     clock::wall,
     driver::Handle,
 };
 
 /// Interval between checks of the site's status.
-const LOOK: Duration = Duration::from_secs(1);
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// Maximum number of tickets in a report.
-const TICKET_COUNT: usize = 20;
+const MAX_TICKETS: usize = 20;
 /// Maximum number of problems in a report.
-const PROBLEM_COUNT: usize = 8;
+const MAX_PROBLEMS: usize = 8;
 /// Maximum number of characters of a problem.
-const PROBLEM_LENGTH: usize = 160;
+const MAX_PROBLEM_CHARS: usize = 160;
 
 /// Sends reports for as long as this agent has the seat.
-pub(super) async fn run(below: Below, above: Handle, site: NodeName, secret: Secret) {
-    let Ok(path) = Path::new(&format!("{REPORTS}{site}")) else { return };
-    let known = above.look(move |access| left(access.state()?, secret).map(|session| (session.id, session.ttl)));
-    let (known, ttl) = known.await.ok().flatten().unzip();
+pub(super) async fn run(below: ClusterBelow, above: Handle, site: NodeName, secret: Secret) {
+    let Ok(path) = Path::new(&format!("{SITE_REPORTS_PREFIX}{site}")) else { return };
+    let previous =
+        above.inspect(move |access| find_previous(access.state()?, secret).map(|session| (session.id, session.ttl)));
+    let (previous, ttl) = previous.await.ok().flatten().unzip();
     let opening = Opening {
         ttl: ttl.unwrap_or(report_ttl(1)),
         secret,
@@ -46,45 +47,48 @@ pub(super) async fn run(below: Below, above: Handle, site: NodeName, secret: Sec
         node: site,
         member: None,
     };
-    let mut session = SeatSession::new(above.clone(), opening, known);
-    let mut ticks = interval(LOOK);
+    let mut session = SeatSession::new(above.clone(), opening, previous);
+    let mut ticks = interval(CHECK_INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut last: Option<(Instant, SiteReport)> = None;
     loop {
         ticks.tick().await;
-        let Some(report) = look(&below).await else { continue };
+        let Some(report) = build_report(&below).await else { continue };
         let Some(sites) = above.view().view.map(|view| view.members.len()) else { continue };
         let (period, ttl) = (report_period(sites), report_ttl(sites));
-        if last.as_ref().is_some_and(|(at, last)| *last == report && at.elapsed() < period) && session.ttl() == ttl {
+        if last.as_ref().is_some_and(|(sent_at, last)| *last == report && sent_at.elapsed() < period)
+            && session.ttl() == ttl
+        {
             continue;
         }
         session.set_ttl(ttl).await;
-        let now = SiteReport { report_time: Some(timestamp(wall())), ..report.clone() };
+        let stamped = SiteReport { report_time: Some(timestamp(wall())), ..report.clone() };
         // The binding is shared, so that a report never waits for the report of an earlier session.
-        let bind = Act::Bind { path: path.clone(), value: now.encode_to_vec().into(), shared: true, expected: None };
-        if session.ask(Act::Renew).await && session.ask(bind).await {
+        let bind =
+            Act::Bind { path: path.clone(), value: stamped.encode_to_vec().into(), shared: true, expected: None };
+        if session.execute(Act::Renew).await && session.execute(bind).await {
             last = Some((Instant::now(), report));
         }
     }
 }
 
-async fn look(below: &Below) -> Option<SiteReport> {
+async fn build_report(below: &ClusterBelow) -> Option<SiteReport> {
     let quorum = below.handle.quorum().await.ok()?;
     let view = below.handle.view().view?;
-    let looked = below.handle.look(|access| {
-        let names = access.state().into_iter().flat_map(|state| state.names_from(TICKETS));
-        let tickets = names.map_while(|(path, _)| path.as_str().strip_prefix(TICKETS).map(str::to_owned));
-        let (recovery, tickets) = (access.recovery(), Vec::from_iter(tickets.take(TICKET_COUNT)));
+    let query = below.handle.inspect(|access| {
+        let names = access.state().into_iter().flat_map(|state| state.names_from(TICKETS_PREFIX));
+        let tickets = names.map_while(|(path, _)| path.as_str().strip_prefix(TICKETS_PREFIX).map(str::to_owned));
+        let (recovery, tickets) = (access.recovery(), Vec::from_iter(tickets.take(MAX_TICKETS)));
         (recovery.not_ready(), recovery.failed_stops(), tickets, access.member_seats())
     });
-    let (services, failed_stops, tickets, seats) = looked.await.ok()?;
+    let (services, failed_stops, tickets, seats) = query.await.ok()?;
     let is_present = |id| view.members.iter().any(|member| member.identity.id == id);
     let missing = quorum.voters.iter().filter(|voter| !is_present(voter.id));
     let missing = missing.map(|voter| format!("voter {} is missing", voter.name));
     let not_ready = services.iter().filter(|(_, count)| **count > 0);
     let not_ready = not_ready.map(|(name, _)| format!("service {name} is not ready"));
-    let own = below.problems.list().into_iter().map(|problem| problem.text);
-    let shorten = |text: String| text.chars().take(PROBLEM_LENGTH).collect();
+    let own_problems = below.problems.list().into_iter().map(|problem| problem.text);
+    let shorten = |text: String| text.chars().take(MAX_PROBLEM_CHARS).collect();
     Some(SiteReport {
         report_time: None,
         agent_name: below.name.to_string(),
@@ -97,8 +101,8 @@ async fn look(below: &Below) -> Option<SiteReport> {
             .chain(standby::problems(&below.name, &seats))
             .chain(failed_stops.iter().map(|name| format!("service {name} has failed to stop")))
             .chain(not_ready)
-            .chain(own)
-            .take(PROBLEM_COUNT)
+            .chain(own_problems)
+            .take(MAX_PROBLEMS)
             .map(shorten)
             .collect(),
     })

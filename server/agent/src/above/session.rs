@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use quorate_core::{
-    coordination::{Patience, Reply, State},
+    coordination::{Reply, State, WaitUntil},
     types::{Secret, SessionId},
     wire::{Act, Answer, Denial, Done, Opening, Request, snapshot::Session},
 };
@@ -11,7 +11,7 @@ use quorate_core::{
 use crate::driver::Handle;
 
 /// Timeout for a response.
-const PATIENCE: Duration = Duration::from_secs(2);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A session that is opened on demand.
 pub(super) struct SeatSession {
@@ -42,14 +42,14 @@ impl SeatSession {
 
     /// Closes the session if it has another TTL. The next request opens a new one.
     pub(super) async fn set_ttl(&mut self, ttl: Duration) {
-        if self.opening.ttl != ttl && (self.id.is_none() || self.ask(Act::Close).await) {
+        if self.opening.ttl != ttl && (self.id.is_none() || self.execute(Act::Close).await) {
             (self.opening.ttl, self.id) = (ttl, None);
         }
     }
 
     /// Sends a request to the cluster, and returns whether it succeeded. Opens a new session if the current one has
     /// ended.
-    pub(super) async fn ask(&mut self, act: Act) -> bool {
+    pub(super) async fn execute(&mut self, act: Act) -> bool {
         let session = match self.id {
             Some(session) => session,
             None => {
@@ -73,8 +73,8 @@ impl SeatSession {
     }
 
     async fn send(&self, request: Request) -> Option<Result<Done, Denial>> {
-        let mut call = self.cluster.coordinate(request, Patience::Answer).await.ok()?;
-        match tokio::time::timeout(PATIENCE, call.next()).await.ok()?? {
+        let mut call = self.cluster.coordinate(request, WaitUntil::Answer).await.ok()?;
+        match tokio::time::timeout(RESPONSE_TIMEOUT, call.next()).await.ok()?? {
             Reply::Answer(Answer { outcome, .. }) => Some(outcome),
             _ => None,
         }
@@ -82,6 +82,6 @@ impl SeatSession {
 }
 
 /// Returns the session that an earlier seat has left. Skips the seat's member session, which has the same secret.
-pub(super) fn left(state: &State, secret: Secret) -> Option<&Session> {
+pub(super) fn find_previous(state: &State, secret: Secret) -> Option<&Session> {
     state.sessions().find(|session| session.secret == secret && session.member.is_none())
 }

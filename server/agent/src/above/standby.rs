@@ -12,31 +12,31 @@ use rustls::ClientConfig;
 use tokio::{task::spawn_blocking, time::sleep};
 use tokio_util::sync::CancellationToken;
 
-use super::Below;
+use super::ClusterBelow;
 use crate::{
     access::keys::hash,
-    certificates::Caretaker,
+    certificates::CertificateMonitor,
     config::Config,
     lock,
     problems::Subject,
-    tls::{Known, PeerTls},
+    tls::{KnownCertificates, PeerTls},
     transport::handshake,
 };
 
 /// Pause before unusable files are read again.
-const RETRY: Duration = Duration::from_secs(5);
+const RETRY_PAUSE: Duration = Duration::from_secs(5);
 /// Time after which unchanged files are compared with those of the seat again.
-const RECHECK: Duration = Duration::from_secs(300);
+const RECHECK_INTERVAL: Duration = Duration::from_secs(300);
 /// Keys of the reported problems.
-const PROBLEM: &str = "(files)";
-const TRUST: &str = "(trust)";
+const FILES_PROBLEM: &str = "(files)";
+const TRUST_PROBLEM: &str = "(trust)";
 
 /// TLS between sites. After the first successful load, all seats of this agent keep the last valid files. Clones share
 /// them.
 #[derive(Clone, Debug)]
 pub struct SeatTls {
     config: Arc<Config>,
-    known: Known,
+    known: KnownCertificates,
     tls: Arc<Mutex<Option<PeerTls>>>,
 }
 
@@ -44,15 +44,15 @@ impl SeatTls {
     /// Returns TLS for a seat with this configuration. Reads no certificate yet.
     #[must_use]
     pub fn new(config: &Config) -> Self {
-        Self { config: Arc::new(config.clone()), known: Known::load(&config.data_dir), tls: Arc::default() }
+        Self { config: Arc::new(config.clone()), known: KnownCertificates::load(&config.data_dir), tls: Arc::default() }
     }
 
     /// Returns TLS for a seat, or none for plain text. Blocks.
     pub(super) fn load(&self) -> Result<Option<PeerTls>, String> {
         let (Config { tls, node_name, data_dir, .. }, mut loaded) = (&*self.config, lock(&self.tls));
         if loaded.is_none() {
-            *loaded =
-                PeerTls::configured(tls, node_name, data_dir, &self.known).map_err(|why| format!("above.{why}"))?;
+            *loaded = PeerTls::from_config(tls, node_name, data_dir, &self.known)
+                .map_err(|error| format!("above.{error}"))?;
         }
         Ok(loaded.clone())
     }
@@ -66,47 +66,51 @@ impl SeatTls {
     }
 
     /// Reports files that cannot be used, and certificates that expire.
-    pub(super) async fn watch(self, below: Below, cancel: CancellationToken) {
+    pub(super) async fn watch(self, below: ClusterBelow, cancel: CancellationToken) {
         let peer = loop {
             let files = self.clone();
             match spawn_blocking(move || files.load()).await {
                 Ok(Ok(peer)) => break peer,
-                Ok(Err(why)) => {
-                    let text = format!("this agent cannot represent its site: {why}");
-                    below.problems.begin(Subject::Above, PROBLEM, text);
+                Ok(Err(error)) => {
+                    let text = format!("this agent cannot represent its site: {error}");
+                    below.problems.begin(Subject::Above, FILES_PROBLEM, text);
                 }
                 Err(_) => return,
             }
-            sleep(RETRY).await;
+            sleep(RETRY_PAUSE).await;
         };
-        below.problems.end(Subject::Above, PROBLEM);
+        below.problems.end(Subject::Above, FILES_PROBLEM);
         let (known, metrics) = ((self.known.clone(), self.config.data_dir.clone()), below.metrics.clone());
-        let caretaker = Caretaker { peer: peer.clone(), api: None, known, metrics, problems: below.problems.clone() };
-        tokio::join!(caretaker.run(cancel), OptionFuture::from(peer.map(|peer| self.check_trust(peer, &below))));
+        let monitor =
+            CertificateMonitor { peer: peer.clone(), api: None, known, metrics, problems: below.problems.clone() };
+        tokio::join!(monitor.run(cancel), OptionFuture::from(peer.map(|peer| self.check_trust(peer, &below))));
     }
 
     /// Reports a problem if this agent's files have a different CA than the seat's. Connects to this agent's own port,
     /// which forwards to the seat. Never ends.
-    async fn check_trust(&self, tls: PeerTls, below: &Below) {
+    async fn check_trust(&self, tls: PeerTls, below: &ClusterBelow) {
         let Some(address) = self.config.networks.first().map(|network| network.listen.to_string()) else { return };
-        let mut passed: Option<(Arc<ClientConfig>, Instant)> = None;
+        let mut last_success: Option<(Arc<ClientConfig>, Instant)> = None;
         loop {
-            sleep(RETRY).await;
+            sleep(RETRY_PAUSE).await;
             let files = tls.clone();
-            let Ok(Some(config)) = spawn_blocking(move || files.dialling()).await else { return };
-            if passed.as_ref().is_some_and(|(known, time)| Arc::ptr_eq(known, &config) && time.elapsed() < RECHECK) {
+            let Ok(Some(config)) = spawn_blocking(move || files.client_config()).await else { return };
+            if last_success
+                .as_ref()
+                .is_some_and(|(checked, time)| Arc::ptr_eq(checked, &config) && time.elapsed() < RECHECK_INTERVAL)
+            {
                 continue;
             }
             match handshake(&below.connector.dns, &address, config.clone()).await {
                 Some(Ok(())) => {
-                    passed = Some((config, Instant::now()));
-                    below.problems.end(Subject::Above, TRUST);
+                    last_success = Some((config, Instant::now()));
+                    below.problems.end(Subject::Above, TRUST_PROBLEM);
                 }
                 Some(Err(fault)) => {
                     let text = format!(
                         "[above.tls] of this agent does not fit that of the agent that represents the site: {fault}"
                     );
-                    below.problems.begin(Subject::Above, TRUST, text);
+                    below.problems.begin(Subject::Above, TRUST_PROBLEM, text);
                 }
                 None => {}
             }

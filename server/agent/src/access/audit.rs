@@ -21,39 +21,39 @@ use super::{lock, records};
 use crate::{clock::wall, consensus::Proposal, driver::Handle};
 
 /// Minimum time between two reports of refusals.
-const PERIOD: Duration = Duration::from_secs(60);
+const REPORT_PERIOD: Duration = Duration::from_secs(60);
 /// Maximum number of kinds of refusals in one report. The rest go into one summary (A14).
-const KINDS: usize = 16;
+const MAX_REFUSAL_KINDS: usize = 16;
 /// Maximum number of actions of one account that an agent records individually in a period.
-const ACTIONS: u64 = 60;
+const MAX_ACTIONS: u64 = 60;
 /// Maximum number of notes that wait for quorum. Refusals may fill a quarter of the queue.
-const WAITING: usize = 1024;
+const MAX_PENDING: usize = 1024;
 /// Maximum number of notes in one log entry.
-const BATCH: usize = 64;
+const MAX_BATCH_NOTES: usize = 64;
 /// Pause while there is no quorum.
-const RETRY: Duration = Duration::from_millis(500);
+const RETRY_PAUSE: Duration = Duration::from_millis(500);
 
 /// For each account: the number of its actions in this period, and the last action that was only counted.
-type Actions = BTreeMap<Arc<str>, (u64, Option<(Author, String)>)>;
+type ActionCounts = BTreeMap<Arc<str>, (u64, Option<(Author, String)>)>;
 
 /// Actions and refusals that wait to be recorded.
 #[derive(Debug)]
 pub struct Audit {
-    waiting: watch::Sender<VecDeque<AuditNote>>,
+    pending: watch::Sender<VecDeque<AuditNote>>,
     /// Refusals since the last report, by caller and text.
-    refused: Mutex<BTreeMap<(Option<Author>, String), u64>>,
-    has_refused: Notify,
-    actions: Mutex<Actions>,
+    refusal_counts: Mutex<BTreeMap<(Option<Author>, String), u64>>,
+    new_refusal: Notify,
+    actions: Mutex<ActionCounts>,
     events: broadcast::Sender<Refusal>,
 }
 
 impl Audit {
     pub(super) fn new() -> Self {
-        let events = broadcast::Sender::new(4 * KINDS);
+        let events = broadcast::Sender::new(4 * MAX_REFUSAL_KINDS);
         Self {
-            waiting: watch::Sender::default(),
-            refused: Mutex::default(),
-            has_refused: Notify::new(),
+            pending: watch::Sender::default(),
+            refusal_counts: Mutex::default(),
+            new_refusal: Notify::new(),
             actions: Mutex::default(),
             events,
         }
@@ -65,12 +65,12 @@ impl Audit {
     }
 
     /// Waits until the history has all notes.
-    pub async fn recorded(&self) {
-        drop(self.waiting.subscribe().wait_for(VecDeque::is_empty).await);
+    pub async fn flush(&self) {
+        drop(self.pending.subscribe().wait_for(VecDeque::is_empty).await);
     }
 
-    /// Logs an action, and records it. An account's actions beyond [`ACTIONS`] in a period are only counted (A15).
-    pub(super) fn action(&self, author: Author, text: String) {
+    /// Logs an action, and records it. An account's actions beyond [`MAX_ACTIONS`] in a period are only counted (A15).
+    pub(super) fn record_action(&self, author: Author, text: String) {
         tracing::info!(
             account = &*author.account,
             credential = &*author.credential,
@@ -81,52 +81,54 @@ impl Audit {
         let mut actions = lock(&self.actions);
         let (count, last) = actions.entry(author.account.clone()).or_default();
         *count += 1;
-        if *count <= ACTIONS {
-            self.enqueue(Some(&author), AuditText { text, refused: 0 }, WAITING);
+        if *count <= MAX_ACTIONS {
+            self.enqueue(Some(&author), AuditText { text, refused: 0 }, MAX_PENDING);
         } else {
             *last = Some((author, text));
         }
     }
 
     /// Records the actions that were only counted, once in each period.
-    pub(super) async fn fold_actions(&self) {
+    pub(super) async fn summarize_actions(&self) {
         loop {
-            sleep(PERIOD).await;
+            sleep(REPORT_PERIOD).await;
             let actions = std::mem::take(&mut *lock(&self.actions));
             for (count, (author, text)) in actions.into_values().filter_map(|(count, last)| Some((count, last?))) {
-                let text =
-                    format!("{} further actions, which the agent's log lists; the last one: {text}", count - ACTIONS);
-                self.enqueue(Some(&author), AuditText { text, refused: 0 }, WAITING);
+                let text = format!(
+                    "{} further actions, which the agent's log lists; the last one: {text}",
+                    count - MAX_ACTIONS
+                );
+                self.enqueue(Some(&author), AuditText { text, refused: 0 }, MAX_PENDING);
             }
         }
     }
 
     /// Adds a history record that no caller has caused.
     pub fn note(&self, text: String) {
-        self.enqueue(None, AuditText { text, refused: 0 }, WAITING / 4);
+        self.enqueue(None, AuditText { text, refused: 0 }, MAX_PENDING / 4);
     }
 
-    pub(super) fn refusal(&self, author: Author, text: String) {
-        let (mut refused, kind) = (lock(&self.refused), (Some(author), text));
-        let has_room = refused.len() < KINDS || refused.contains_key(&kind);
+    pub(super) fn record_refusal(&self, author: Author, text: String) {
+        let (mut refused, kind) = (lock(&self.refusal_counts), (Some(author), text));
+        let has_room = refused.len() < MAX_REFUSAL_KINDS || refused.contains_key(&kind);
         *refused.entry(if has_room { kind } else { (None, "other calls".to_owned()) }).or_default() += 1;
-        self.has_refused.notify_one();
+        self.new_refusal.notify_one();
     }
 
-    fn enqueue(&self, author: Option<&Author>, text: AuditText, room: usize) {
-        self.waiting.send_modify(|waiting| {
-            if waiting.len() < room {
+    fn enqueue(&self, author: Option<&Author>, text: AuditText, capacity: usize) {
+        self.pending.send_modify(|pending| {
+            if pending.len() < capacity {
                 let author = author.map(records::author_out);
-                waiting.push_back(AuditNote { unix_millis: wall().0, author, text: Some(text) });
+                pending.push_back(AuditNote { unix_millis: wall().0, author, text: Some(text) });
             }
         });
     }
 
     /// Reports the first refusal at once, and later ones together.
-    pub(super) async fn fold(&self) {
+    pub(super) async fn summarize_refusals(&self) {
         loop {
-            self.has_refused.notified().await;
-            let refused = std::mem::take(&mut *lock(&self.refused));
+            self.new_refusal.notified().await;
+            let refused = std::mem::take(&mut *lock(&self.refusal_counts));
             for ((author, text), count) in refused {
                 let Author { account, credential, address, .. } = author.clone().unwrap_or_default();
                 tracing::warn!(
@@ -140,21 +142,23 @@ impl Audit {
                 let caller = author.as_ref().map(records::caller);
                 // There may be no watcher.
                 let _ = self.events.send(Refusal { caller, text: text.clone(), count });
-                self.enqueue(author.as_ref(), AuditText { text, refused: count }, WAITING / 4);
+                self.enqueue(author.as_ref(), AuditText { text, refused: count }, MAX_PENDING / 4);
             }
-            sleep(PERIOD).await;
+            sleep(REPORT_PERIOD).await;
         }
     }
 
     /// Writes the notes to the cluster database. A note may be written twice when the leader changes.
-    pub(super) async fn record(&self, handle: &Handle) {
-        let mut waiting = self.waiting.subscribe();
-        let batch = |all: watch::Ref<'_, VecDeque<AuditNote>>| all.iter().take(BATCH).cloned().collect::<Vec<_>>();
-        while let Ok(notes) = waiting.wait_for(|all| !all.is_empty()).await.map(batch) {
+    pub(super) async fn write_notes(&self, handle: &Handle) {
+        let mut pending = self.pending.subscribe();
+        let batch = |queue: watch::Ref<'_, VecDeque<AuditNote>>| {
+            queue.iter().take(MAX_BATCH_NOTES).cloned().collect::<Vec<_>>()
+        };
+        while let Ok(notes) = pending.wait_for(|queue| !queue.is_empty()).await.map(batch) {
             let count = notes.len();
             match handle.request(None, Proposal::from(Kind::Audit(AuditNotes { notes }))).await {
-                Ok(_) => self.waiting.send_modify(|all| drop(all.drain(..count))),
-                _ => sleep(RETRY).await,
+                Ok(_) => self.pending.send_modify(|queue| drop(queue.drain(..count))),
+                _ => sleep(RETRY_PAUSE).await,
             }
         }
     }
@@ -165,18 +169,18 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn a14_a_flood_is_counted_in_few_notes_and_leaves_room_for_actions() {
+    async fn a14_refusal_flood_is_summarized_and_actions_still_fit() {
         let audit = Audit::new();
         let flood = async {
             for _ in 0..100 {
-                (0..1000).for_each(|number| audit.refusal(Author::default(), number.to_string()));
-                sleep(PERIOD * 2).await;
+                (0..1000).for_each(|number| audit.record_refusal(Author::default(), number.to_string()));
+                sleep(REPORT_PERIOD * 2).await;
             }
         };
-        tokio::select! { () = flood => {}, () = audit.fold() => {} }
-        audit.action(Author::default(), "evicted".into());
-        let texts: Vec<_> = audit.waiting.borrow().iter().filter_map(|note| note.text.clone()).collect();
-        assert_eq!(texts[..=KINDS].iter().map(|text| text.refused).sum::<u64>(), 1000);
+        tokio::select! { () = flood => {}, () = audit.summarize_refusals() => {} }
+        audit.record_action(Author::default(), "evicted".into());
+        let texts: Vec<_> = audit.pending.borrow().iter().filter_map(|note| note.text.clone()).collect();
+        assert_eq!(texts[..=MAX_REFUSAL_KINDS].iter().map(|text| text.refused).sum::<u64>(), 1000);
         assert_eq!(texts.last().map(|last| last.text.as_str()), Some("evicted"));
     }
 }

@@ -11,7 +11,7 @@ use super::{error::AccessError, gate::Gate, identity};
 use crate::{clock::wall, transport::SocketInfo};
 
 /// Time for the response before a connection over the limit is closed.
-const LAST_RESPONSE: Duration = Duration::from_millis(500);
+const CLOSE_DELAY: Duration = Duration::from_millis(500);
 
 impl Gate {
     /// Counts a new connection. Under enforced rules, each account leaves a tenth of all connections to the others.
@@ -21,13 +21,13 @@ impl Gate {
         subject: &Subject,
         mode: AccessMode,
     ) -> Result<(), AccessError> {
-        let all = u32::try_from(self.options.max_connections).unwrap_or(u32::MAX);
-        let limit = if mode == AccessMode::Enforced && !subject.superuser { all - all.div_ceil(10) } else { 0 };
-        let place = self.usage.connection(&subject.account, limit).inspect_err(|_| {
-            let cut = socket.cut.clone();
-            tokio::spawn(sleep(LAST_RESPONSE).map(move |()| cut.cancel()));
+        let total = u32::try_from(self.options.max_connections).unwrap_or(u32::MAX);
+        let limit = if mode == AccessMode::Enforced && !subject.superuser { total - total.div_ceil(10) } else { 0 };
+        let slot = self.usage.count_connection(&subject.account, limit).inspect_err(|_| {
+            let cut = socket.cancel.clone();
+            tokio::spawn(sleep(CLOSE_DELAY).map(move |()| cut.cancel()));
         })?;
-        socket.place.get_or_init(|| place);
+        socket.account_slot.get_or_init(|| slot);
         Ok(())
     }
 
@@ -37,8 +37,8 @@ impl Gate {
     /// # Errors
     /// [`AccessError::Limit`].
     pub fn count_quorum_reader(&self, socket: &SocketInfo, headers: &HeaderMap) -> Result<(), AccessError> {
-        let (rules, credentials) = (self.rules.get(), identity::of_socket(self, socket));
-        if socket.place.get().is_some() || headers.contains_key(AUTHORIZATION) || socket.certificate.is_some() {
+        let (rules, credentials) = (self.rules.get(), identity::cached_credentials(self, socket));
+        if socket.account_slot.get().is_some() || headers.contains_key(AUTHORIZATION) || socket.certificate.is_some() {
             return Ok(());
         }
         let subject = rules.identify(&credentials, wall())?;

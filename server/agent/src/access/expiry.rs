@@ -22,17 +22,17 @@ use crate::{
 };
 
 /// Pause between two checks.
-const EVERY: Duration = Duration::from_secs(1);
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const DAY: Duration = Duration::from_secs(24 * 3600);
 /// Maximum number of announced keys. Those that expire first are chosen.
-const MOST: usize = 20;
+const MAX_ANNOUNCED_KEYS: usize = 20;
 
 /// The last use of each key at this agent.
 #[derive(Debug, Default)]
-pub(super) struct ExpiryWatch(Mutex<HashMap<String, WallTime>>);
+pub(super) struct ExpiryMonitor(Mutex<HashMap<String, WallTime>>);
 
-impl ExpiryWatch {
-    pub(super) fn note_key(&self, id: &str) {
+impl ExpiryMonitor {
+    pub(super) fn record_key_use(&self, id: &str) {
         lock(&self.0).insert(id.to_owned(), wall());
     }
 
@@ -44,15 +44,15 @@ impl ExpiryWatch {
             lock(&self.0).retain(|id, _| rules.keys.contains_key(id));
             let keys = due_keys(&rules, &lock(&self.0), wall());
             gate.metrics.access().expiry(keys.iter().map(|(id, key)| (id.as_str(), &*key.account, key.expires)));
-            let before = std::mem::replace(&mut announced, keys.iter().map(|(id, _)| (*id).clone()).collect());
-            before.difference(&announced).for_each(|id| problems.end(Subject::AccessKey, id));
+            let previous = std::mem::replace(&mut announced, keys.iter().map(|(id, _)| (*id).clone()).collect());
+            previous.difference(&announced).for_each(|id| problems.end(Subject::AccessKey, id));
             for (id, AccessKey { account, expires, .. }) in keys {
                 let end = humantime::format_rfc3339_seconds(UNIX_EPOCH + Duration::from_millis(expires.0));
                 let verb = if wall() < *expires { "expires" } else { "has expired" };
                 let text = format!("the access key {id} of account {account} {verb} at {end}: replace or revoke it");
                 problems.begin(Subject::AccessKey, id, text);
             }
-            sleep(EVERY).await;
+            sleep(CHECK_INTERVAL).await;
         }
     }
 }
@@ -70,28 +70,28 @@ fn due_keys<'a>(
     }
     let is_due = |(id, key): &(&String, &AccessKey)| {
         let lifetime = key.lifetime.unwrap_or(DEFAULT_LIFETIME);
-        let ahead = renewal_time(lifetime.as_secs().cast_signed()).cast_unsigned() * 1000;
+        let warning_millis = renewal_time(lifetime.as_secs().cast_signed()).cast_unsigned() * 1000;
         let is_in_use =
-            uses.get(*id).is_some_and(|time| now.0.saturating_sub(time.0) <= ahead.min(DAY.as_secs() * 1000));
+            uses.get(*id).is_some_and(|time| now.0.saturating_sub(time.0) <= warning_millis.min(DAY.as_secs() * 1000));
         let is_last = lifetime > DAY && latest.get(&key.account) == Some(&key.expires);
-        let is_near = key.expires.0.abs_diff(now.0) <= ahead;
+        let is_near = key.expires.0.abs_diff(now.0) <= warning_millis;
         is_near && is_last || is_in_use && (is_near || key.expires < now)
     };
     let mut keys: Vec<_> = rules.keys.iter().filter(is_due).collect();
     keys.sort_by_key(|(_, key)| key.expires);
-    keys.truncate(MOST);
+    keys.truncate(MAX_ANNOUNCED_KEYS);
     keys
 }
 
 /// Announces the expiry of a client's certificate from a file, until that client connects with a renewed one.
-pub(super) fn note_certificate(gate: &Gate, certificate: &CertificateDer<'_>) {
+pub(super) fn check_certificate(gate: &Gate, certificate: &CertificateDer<'_>) {
     let (Some(name), Some(valid)) = (identities(certificate).into_iter().next(), validity(certificate)) else { return };
-    let (which, valid) = (format!("client {name}"), valid.into_inner());
+    let (problem_key, valid) = (format!("client {name}"), valid.into_inner());
     // A certificate for a day or less is renewed by a program.
     let is_long = valid.1 - valid.0 > DAY.as_secs().cast_signed();
     match warning(&format!("the certificate of the client {name}"), valid, "agents refuse it").filter(|_| is_long) {
-        Some(text) => gate.options.problems.begin_for(DAY, Subject::Certificate, &which, text),
-        None => gate.options.problems.end(Subject::Certificate, &which),
+        Some(text) => gate.options.problems.begin_for(DAY, Subject::Certificate, &problem_key, text),
+        None => gate.options.problems.end(Subject::Certificate, &problem_key),
     }
 }
 

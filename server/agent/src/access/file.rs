@@ -4,7 +4,7 @@ use std::{fs, io, path::Path, sync::Arc, time::Duration};
 
 use prost::Message;
 use quorate_core::access::AccessState;
-use quorate_files::frame::Shell;
+use quorate_files::frame::FileFormat;
 use quorate_proto::store::v1 as pb;
 use tokio::{sync::watch, task::spawn_blocking, time::sleep};
 
@@ -12,33 +12,33 @@ use super::records;
 use crate::store::replace;
 
 const FILE: &str = "access.quorate";
-const SHELL: Shell = Shell { magic: b"QACCESS\n", version: 1 };
+const FORMAT: FileFormat = FileFormat { magic: b"QACCESS\n", version: 1 };
 /// Pause after a failed write.
-const RETRY: Duration = Duration::from_secs(5);
+const RETRY_PAUSE: Duration = Duration::from_secs(5);
 
 /// Reads the copy. A node without one has no rules. The error says why a copy cannot be read.
 pub(super) fn read(folder: &Path) -> Result<AccessState, String> {
     let path = folder.join(FILE);
     let read = || match fs::read(&path) {
-        Err(why) if why.kind() == io::ErrorKind::NotFound => Ok(AccessState::default()),
-        Err(why) => Err(why.to_string()),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(AccessState::default()),
+        Err(error) => Err(error.to_string()),
         Ok(bytes) => {
-            let body = SHELL.unpack(&bytes).map_err(|why| why.to_string())?;
-            records::state(pb::Access::decode(body).map_err(|why| why.to_string())?)
+            let body = FORMAT.unpack(&bytes).map_err(|error| error.to_string())?;
+            records::state(pb::Access::decode(body).map_err(|error| error.to_string())?)
         }
     };
-    read().map_err(|why| format!("{} cannot be read: {why}", path.display()))
+    read().map_err(|error| format!("{} cannot be read: {error}", path.display()))
 }
 
 /// Writes the rules whenever they change.
-pub(super) async fn keep(folder: Arc<Path>, mut rules: watch::Receiver<Arc<AccessState>>) {
+pub(super) async fn write_on_change(folder: Arc<Path>, mut rules: watch::Receiver<Arc<AccessState>>) {
     while rules.changed().await.is_ok() {
         let (folder, state) = (folder.clone(), rules.borrow_and_update().clone());
-        let write = move || replace(&folder, FILE, &SHELL.pack(&records::state_out(&state).encode_to_vec()));
-        if let Ok(Err(why)) = spawn_blocking(write).await {
-            tracing::warn!("the access rules apply, but are not on this node's disk yet: {why}");
+        let write = move || replace(&folder, FILE, &FORMAT.pack(&records::state_out(&state).encode_to_vec()));
+        if let Ok(Err(error)) = spawn_blocking(write).await {
+            tracing::warn!("the access rules apply, but are not on this node's disk yet: {error}");
             rules.mark_changed();
-            sleep(RETRY).await;
+            sleep(RETRY_PAUSE).await;
         }
     }
 }

@@ -6,11 +6,11 @@ use quorate_core::access::{AccessMode, AccessState, Author, Credentials, Subject
 use quorate_proto::store::v1::AccessRequest;
 
 use super::{
-    audit::Audit, expiry::ExpiryWatch, file, keys::ServiceKeys, limits::Usage, questions, report::Report,
-    rulebook::Rulebook, trial,
+    audit::Audit, expiry::ExpiryMonitor, file, keys::ServiceKeys, limits::AccountUsage, peer_requests,
+    policy::AccessPolicy, report::AccessReport, trial,
 };
 use crate::{
-    driver::{Handle, Questions},
+    driver::{Handle, RequestReceiver},
     metrics::Metrics,
     problems::Problems,
 };
@@ -21,7 +21,7 @@ pub struct GateOptions {
     /// The name of the node.
     pub node: Arc<str>,
     /// The least strict mode that this agent uses.
-    pub least_mode: AccessMode,
+    pub min_mode: AccessMode,
     /// Folder for the copy of the rules. The seat of a site has no folder.
     pub folder: Option<Arc<Path>>,
     /// The keys of the agent's services.
@@ -50,12 +50,12 @@ pub enum ApiTrust {
 #[derive(Debug)]
 pub struct Gate {
     /// The rules.
-    pub rules: Rulebook,
+    pub rules: AccessPolicy,
     /// Actions and refusals that wait to be written to the history.
     pub audit: Audit,
-    pub(super) report: Report,
-    pub(super) usage: Usage,
-    pub(super) expiry: ExpiryWatch,
+    pub(super) report: AccessReport,
+    pub(super) usage: AccountUsage,
+    pub(super) expiry: ExpiryMonitor,
     pub(super) options: GateOptions,
     pub(super) handle: Handle,
     pub(super) metrics: Metrics,
@@ -65,13 +65,13 @@ impl Gate {
     /// Creates a gate with the rules that this node has stored.
     #[must_use]
     pub fn new(handle: Handle, options: GateOptions, metrics: Metrics) -> Arc<Self> {
-        let rules = Rulebook::new(handle.clone(), options.folder.as_deref());
+        let rules = AccessPolicy::new(handle.clone(), options.folder.as_deref());
         Arc::new(Self {
             rules,
             audit: Audit::new(),
-            report: Report::new(),
-            usage: Usage::default(),
-            expiry: ExpiryWatch::default(),
+            report: AccessReport::new(),
+            usage: AccountUsage::default(),
+            expiry: ExpiryMonitor::default(),
             options,
             handle,
             metrics,
@@ -79,20 +79,20 @@ impl Gate {
     }
 
     /// Runs the background tasks of access control. Never ends.
-    pub fn run(self: Arc<Self>, asked: Questions<AccessRequest>) -> impl Future<Output = ()> + Send {
+    pub fn run(self: Arc<Self>, requests: RequestReceiver<AccessRequest>) -> impl Future<Output = ()> + Send {
         // Subscribe here, so that the writer also sees changes from before its first poll.
-        let keep = self.options.folder.clone().map(|folder| file::keep(folder, self.rules.watch()));
+        let writer = self.options.folder.clone().map(|folder| file::write_on_change(folder, self.rules.watch()));
         async move {
             tokio::join!(
                 self.rules.follow(),
-                futures_util::future::OptionFuture::from(keep),
-                questions::serve(self.clone(), asked),
+                futures_util::future::OptionFuture::from(writer),
+                peer_requests::serve(self.clone(), requests),
                 trial::run(&self),
                 self.expiry.run(&self),
-                self.audit.fold(),
-                self.audit.fold_actions(),
-                self.audit.record(&self.handle),
-                self.show_mode(),
+                self.audit.summarize_refusals(),
+                self.audit.summarize_actions(),
+                self.audit.write_notes(&self.handle),
+                self.update_mode_metric(),
             );
         }
     }
@@ -106,7 +106,7 @@ impl Gate {
     /// Returns the access mode in effect at this agent.
     #[must_use]
     pub fn mode(&self, rules: &AccessState) -> AccessMode {
-        rules.mode.max(self.options.least_mode)
+        rules.mode.max(self.options.min_mode)
     }
 
     pub(super) fn author(&self, credentials: &Credentials, subject: &Subject) -> Author {
@@ -114,7 +114,7 @@ impl Gate {
         Author { account, credential, address: credentials.address.clone(), node: self.options.node.clone() }
     }
 
-    async fn show_mode(&self) {
+    async fn update_mode_metric(&self) {
         let mut rules = self.rules.watch();
         rules.mark_changed();
         while rules.changed().await.is_ok() {

@@ -18,27 +18,28 @@ use super::{
     gate::{ApiTrust, Gate},
     keys, local_user,
 };
-use crate::transport::{Local, SocketInfo};
+use crate::transport::{LocalAddr, SocketInfo};
 
 /// Marks a call from the web page. The browser's OS user is ignored, since any page in that browser could act as this
 /// user.
 #[derive(Clone, Copy, Debug)]
-pub struct PageVisitor {
+pub struct BrowserCaller {
     /// IP address of the browser.
     pub address: IpAddr,
     /// Whether the call changes something. If so, the rules apply in every mode.
-    pub changes: bool,
+    pub is_change: bool,
 }
 
 /// The credentials of a caller, already checked by a lower level.
 #[derive(Clone, Debug, Default)]
-pub struct Vouched(pub Arc<Credentials>);
+pub struct VerifiedCredentials(pub Arc<Credentials>);
 
-impl Vouched {
+impl VerifiedCredentials {
     /// Encodes the credentials as a header for the agent that holds the seat.
     #[must_use]
     pub fn encode(&self) -> String {
-        let Credentials { shows, address, owner, socket, proven, weak, strict } = (*self.0).clone();
+        let Credentials { shows, address, is_owner: owner, is_unix_socket: socket, proven, weak, strict } =
+            (*self.0).clone();
         let (shows, address) = (shows.iter().map(ToString::to_string).collect(), address.to_string());
         BASE64_STANDARD.encode(pb::Credentials { shows, address, owner, socket, proven, weak, strict }.encode_to_vec())
     }
@@ -49,81 +50,92 @@ impl Vouched {
         let message = pb::Credentials::decode(BASE64_STANDARD.decode(header).ok()?.as_slice()).ok()?;
         let pb::Credentials { shows, address, owner, socket, proven, weak, strict } = message;
         let (shows, address) = (shows.into_iter().map(Arc::from).collect(), address.into());
-        Some(Self(Arc::new(Credentials { shows, address, owner, socket, proven, weak, strict })))
+        Some(Self(Arc::new(Credentials {
+            shows,
+            address,
+            is_owner: owner,
+            is_unix_socket: socket,
+            proven,
+            weak,
+            strict,
+        })))
     }
 }
 
 /// The credentials that a request presents, and their faults.
 #[derive(Debug, Default)]
-pub(super) struct Shown {
+pub(super) struct Authentication {
     pub credentials: Arc<Credentials>,
     /// Reason why the access key is not accepted.
     pub bad_key: Option<KeyError>,
     /// Whether the request has a bearer token that is not a key, such as a proxy's token.
-    pub other_token: bool,
+    pub has_other_token: bool,
     /// Whether the request came in plain text where only services may use it.
     pub lacks_tls: bool,
     /// Whether the key is the client certificate of the connection.
     pub key_is_certificate: bool,
 }
 
-pub(super) async fn shown(gate: &Gate, headers: &HeaderMap, from: &Extensions) -> Shown {
-    let only = |credentials| Shown { credentials, ..Shown::default() };
-    let (credentials, is_local, is_tls) =
-        match (from.get::<Vouched>(), from.get::<SocketInfo>(), from.get::<PageVisitor>()) {
-            (Some(Vouched(credentials)), ..) => return only(credentials.clone()),
-            (_, Some(socket), _) => (of_socket(gate, socket), socket.is_local(), socket.is_tls),
-            (_, _, Some(PageVisitor { address, changes })) => {
-                let credentials =
-                    Credentials { address: address.to_string().into(), strict: *changes, ..Credentials::default() };
-                (Arc::new(credentials), address.is_loopback(), false)
-            }
-            _ => (Arc::default(), false, false),
-        };
-    let (mut shown, mut key, mut is_service) = (only(credentials), None, false);
-    let socket = from.get::<SocketInfo>();
-    match bearer(headers) {
+pub(super) async fn authenticate(gate: &Gate, headers: &HeaderMap, extensions: &Extensions) -> Authentication {
+    let without_faults = |credentials| Authentication { credentials, ..Authentication::default() };
+    let (credentials, is_local, is_tls) = match (
+        extensions.get::<VerifiedCredentials>(),
+        extensions.get::<SocketInfo>(),
+        extensions.get::<BrowserCaller>(),
+    ) {
+        (Some(VerifiedCredentials(credentials)), ..) => return without_faults(credentials.clone()),
+        (_, Some(socket), _) => (cached_credentials(gate, socket), socket.is_local(), socket.is_tls),
+        (_, _, Some(BrowserCaller { address, is_change })) => {
+            let credentials =
+                Credentials { address: address.to_string().into(), strict: *is_change, ..Credentials::default() };
+            (Arc::new(credentials), address.is_loopback(), false)
+        }
+        _ => (Arc::default(), false, false),
+    };
+    let (mut auth, mut key, mut is_service) = (without_faults(credentials), None, false);
+    let socket = extensions.get::<SocketInfo>();
+    match bearer_token(headers) {
         None => {}
         // Only the agent on a service's node knows the service's key. Other agents use the caller's remaining
         // credentials.
-        Some(key) if key.starts_with(keys::SERVICE) => {
+        Some(key) if key.starts_with(keys::SERVICE_PREFIX) => {
             if let Some(service) = gate.options.service_keys.credential(key).filter(|_| is_local) {
-                let shows = &mut Arc::make_mut(&mut shown.credentials).shows;
-                shows.insert(shows.iter().take_while(|shown| !shown.starts_with("os:")).count(), service);
+                let shows = &mut Arc::make_mut(&mut auth.credentials).shows;
+                shows.insert(shows.iter().take_while(|auth| !auth.starts_with("os:")).count(), service);
                 is_service = true;
             }
         }
-        Some(key) if !key.starts_with(keys::ACCOUNT) => shown.other_token = true,
-        Some(_) if !is_local && !is_tls => shown.bad_key = Some(KeyError::PlainText),
+        Some(key) if !key.starts_with(keys::ACCOUNT_PREFIX) => auth.has_other_token = true,
+        Some(_) if !is_local && !is_tls => auth.bad_key = Some(KeyError::PlainText),
         Some(text) => key = Some((text.split('.').nth(1).unwrap_or_default().to_owned(), keys::hash(text))),
     }
     let certificate = socket.and_then(|socket| socket.certificate.as_deref());
     if let Some(certificate) = certificate.filter(|_| key.is_none() && gate.options.api_tls == ApiTrust::OwnAuthority) {
-        (key, shown.key_is_certificate) = (key_of(certificate), true);
-        shown.bad_key = key.is_none().then_some(KeyError::ForeignCertificate);
+        (key, auth.key_is_certificate) = (certificate_key(certificate), true);
+        auth.bad_key = key.is_none().then_some(KeyError::ForeignCertificate);
     }
     match key {
-        Some((id, hash)) if is_key(gate, &id, hash).await => {
-            let credentials = Arc::make_mut(&mut shown.credentials);
+        Some((id, hash)) if is_known_key(gate, &id, hash).await => {
+            let credentials = Arc::make_mut(&mut auth.credentials);
             credentials.shows.insert(0, format!("key:{id}").into());
             // A caller that shows a key gets the rights of that key, even if it is root.
-            (credentials.proven, credentials.owner) = (true, false);
+            (credentials.proven, credentials.is_owner) = (true, false);
         }
-        Some(_) => shown.bad_key = Some(KeyError::Unknown),
+        Some(_) => auth.bad_key = Some(KeyError::Unknown),
         None => {}
     }
-    let is_plain = socket.is_some_and(|socket| !socket.is_tls && matches!(socket.local, Local::Tcp(_)));
-    shown.lacks_tls = is_plain && gate.options.api_tls == ApiTrust::Files && !is_service;
-    shown
+    let is_plain = socket.is_some_and(|socket| !socket.is_tls && matches!(socket.local, LocalAddr::Tcp(_)));
+    auth.lacks_tls = is_plain && gate.options.api_tls == ApiTrust::Files && !is_service;
+    auth
 }
 
-fn bearer(headers: &HeaderMap) -> Option<&str> {
+fn bearer_token(headers: &HeaderMap) -> Option<&str> {
     let (scheme, token) = headers.get(AUTHORIZATION)?.to_str().ok()?.split_once(' ')?;
     scheme.eq_ignore_ascii_case("bearer").then(|| token.trim())
 }
 
 /// Returns whether the rules have a key with this id and this hash. The key may be newer than this agent's rules.
-async fn is_key(gate: &Gate, id: &str, hash: [u8; 32]) -> bool {
+async fn is_known_key(gate: &Gate, id: &str, hash: [u8; 32]) -> bool {
     let stored = || gate.rules.get().keys.get(id).map(|key| key.hash);
     if stored().is_none() {
         gate.rules.refresh().await;
@@ -132,35 +144,35 @@ async fn is_key(gate: &Gate, id: &str, hash: [u8; 32]) -> bool {
 }
 
 /// Returns the id and the hash of the access key that a certificate claims to be.
-fn key_of(certificate: &CertificateDer<'_>) -> Option<(String, [u8; 32])> {
+fn certificate_key(certificate: &CertificateDer<'_>) -> Option<(String, [u8; 32])> {
     let names = quorate_tls::identities(certificate);
     let id = names.iter().find_map(|name| name.strip_prefix("uri:")?.strip_prefix(keys::CERTIFICATE_URI))?;
     Some((id.to_owned(), quorate_tls::key_hash(certificate)?))
 }
 
 /// Returns the credentials that a connection proves. They are computed on the first call, and cached.
-pub(super) fn of_socket(gate: &Gate, socket: &SocketInfo) -> Arc<Credentials> {
-    socket.credentials.get_or_init(|| Arc::new(of_connection(gate, socket))).clone()
+pub(super) fn cached_credentials(gate: &Gate, socket: &SocketInfo) -> Arc<Credentials> {
+    socket.credentials.get_or_init(|| Arc::new(connection_credentials(gate, socket))).clone()
 }
 
 /// Returns the credentials of a connection: the names in the client's certificate, then the client's OS user.
-fn of_connection(gate: &Gate, socket: &SocketInfo) -> Credentials {
+fn connection_credentials(gate: &Gate, socket: &SocketInfo) -> Credentials {
     let (uid, address) = match socket.local {
-        Local::Unix { uid } => (Some(uid), "socket".to_owned()),
-        Local::Tcp(local) => {
+        LocalAddr::Unix { uid } => (Some(uid), "socket".to_owned()),
+        LocalAddr::Tcp(local) => {
             let uid = socket.is_local().then(|| local_user::uid(socket.remote, local)).flatten();
             (uid, socket.remote.ip().to_canonical().to_string())
         }
     };
     let certificate = socket.certificate.as_deref().filter(|_| gate.options.api_tls != ApiTrust::OwnAuthority);
-    certificate.inspect(|certificate| expiry::note_certificate(gate, certificate));
+    certificate.inspect(|certificate| expiry::check_certificate(gate, certificate));
     let names = certificate.into_iter().flat_map(quorate_tls::identities);
     let users = uid.and_then(local_user::name).into_iter().chain(uid.map(|uid| uid.to_string()));
     Credentials {
         shows: names.chain(users.map(|user| format!("os:{user}"))).map(Arc::from).collect(),
         address: address.into(),
-        owner: uid.is_some_and(|uid| uid == 0 || uid == geteuid().as_raw()),
-        socket: matches!(socket.local, Local::Unix { .. }),
+        is_owner: uid.is_some_and(|uid| uid == 0 || uid == geteuid().as_raw()),
+        is_unix_socket: matches!(socket.local, LocalAddr::Unix { .. }),
         proven: certificate.is_some(),
         ..Credentials::default()
     }
@@ -169,16 +181,16 @@ fn of_connection(gate: &Gate, socket: &SocketInfo) -> Credentials {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{access::GateOptions, driver::fake::Fake, metrics::Metrics};
+    use crate::{access::GateOptions, driver::fake::FakeDriver, metrics::Metrics};
 
     #[tokio::test]
-    async fn no_key_counts_that_comes_from_another_machine_in_plain_text() {
-        let gate = Gate::new(Fake::new(1).handle.clone(), GateOptions::default(), Metrics::new("", "", ""));
+    async fn remote_key_in_plain_text_is_not_accepted() {
+        let gate = Gate::new(FakeDriver::new(1).handle.clone(), GateOptions::default(), Metrics::new("", "", ""));
         let _valid = gate.options.service_keys.add("qs.1", "web");
         let from = async |address: [u8; 4], key: &str| {
             let (headers, mut from) = ([(AUTHORIZATION, format!("Bearer {key}").parse().unwrap())], Extensions::new());
-            from.insert(PageVisitor { address: address.into(), changes: false });
-            let shown = shown(&gate, &headers.into_iter().collect(), &from).await;
+            from.insert(BrowserCaller { address: address.into(), is_change: false });
+            let shown = authenticate(&gate, &headers.into_iter().collect(), &from).await;
             (shown.bad_key, shown.credentials.shows.len())
         };
         assert_eq!(from([192, 0, 2, 1], "qk.1.2").await, (Some(KeyError::PlainText), 0));

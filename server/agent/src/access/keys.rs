@@ -12,9 +12,9 @@ use uuid::Uuid;
 use super::lock;
 
 /// Prefix of an account's key.
-pub(super) const ACCOUNT: &str = "qk.";
+pub(super) const ACCOUNT_PREFIX: &str = "qk.";
 /// Prefix of a service's key.
-pub(super) const SERVICE: &str = "qs.";
+pub(super) const SERVICE_PREFIX: &str = "qs.";
 
 /// Prefix of the URI in a client certificate of the cluster's own CA. The id of the access key follows.
 pub const CERTIFICATE_URI: &str = "quorate:key:";
@@ -29,22 +29,22 @@ pub fn hash(text: &str) -> [u8; 32] {
     hash
 }
 
-fn secret() -> String {
+fn new_secret() -> String {
     format!("{}{}", Uuid::new_v4().simple(), Uuid::new_v4().simple())
 }
 
 /// Generates a key for an account, and returns its id and text.
 #[must_use]
-pub fn for_account() -> (String, String) {
-    let id = secret()[..12].to_owned();
-    let text = format!("{ACCOUNT}{id}.{}", secret());
+pub fn new_account_key() -> (String, String) {
+    let id = new_secret()[..12].to_owned();
+    let text = format!("{ACCOUNT_PREFIX}{id}.{}", new_secret());
     (id, text)
 }
 
 /// Generates a key for a service.
 #[must_use]
-pub fn for_service() -> String {
-    format!("{SERVICE}{}", secret())
+pub fn new_service_key() -> String {
+    format!("{SERVICE_PREFIX}{}", new_secret())
 }
 
 /// The keys of the services that run on this node. Clones share them.
@@ -53,15 +53,15 @@ pub struct ServiceKeys(Arc<Mutex<HashMap<[u8; 32], Arc<str>>>>);
 
 /// Guard that keeps a service's key valid until it is dropped.
 #[derive(Debug)]
-pub struct ValidKey(ServiceKeys, [u8; 32]);
+pub struct ServiceKeyGuard(ServiceKeys, [u8; 32]);
 
 impl ServiceKeys {
     /// Makes a key valid.
     #[must_use]
-    pub fn add(&self, text: &str, service: &str) -> ValidKey {
+    pub fn add(&self, text: &str, service: &str) -> ServiceKeyGuard {
         let hash = hash(text);
         lock(&self.0).insert(hash, format!("service:{service}").into());
-        ValidKey(self.clone(), hash)
+        ServiceKeyGuard(self.clone(), hash)
     }
 
     /// Returns whether no service runs here.
@@ -75,7 +75,7 @@ impl ServiceKeys {
     }
 }
 
-impl Drop for ValidKey {
+impl Drop for ServiceKeyGuard {
     fn drop(&mut self) {
         lock(&self.0.0).remove(&self.1);
     }

@@ -21,7 +21,7 @@ const ESTABLISHED: u8 = 1;
 /// Returns the uid of the client; none if the client is not on this machine, or has closed the connection.
 pub(super) fn uid(client: SocketAddr, server: SocketAddr) -> Option<u32> {
     let [client, server] = [client, server].map(|end| SocketAddr::new(end.ip().to_canonical(), end.port()));
-    ask_kernel(client, server).unwrap_or_else(|_| search_proc(client, server))
+    query_sock_diag(client, server).unwrap_or_else(|_| search_proc(client, server))
 }
 
 /// Looks up the name of a user in `/etc/passwd`.
@@ -38,10 +38,10 @@ fn octets(ip: IpAddr) -> Vec<u8> {
     }
 }
 
-fn ask_kernel(client: SocketAddr, server: SocketAddr) -> io::Result<Option<u32>> {
+fn query_sock_diag(client: SocketAddr, server: SocketAddr) -> io::Result<Option<u32>> {
     // struct nlmsghdr, then struct inet_diag_req_v2.
     let mut request = [0; 72];
-    let mut put = |at: usize, bytes: &[u8]| request[at..at + bytes.len()].copy_from_slice(bytes);
+    let mut put = |offset: usize, bytes: &[u8]| request[offset..offset + bytes.len()].copy_from_slice(bytes);
     put(0, &72_u32.to_ne_bytes());
     put(4, &SOCK_DIAG_BY_FAMILY.to_ne_bytes());
     put(6, &NLM_F_REQUEST.to_ne_bytes());
@@ -57,13 +57,14 @@ fn ask_kernel(client: SocketAddr, server: SocketAddr) -> io::Result<Option<u32>>
     // The kernel has answered when this returns.
     socket.send(&request)?;
     // struct nlmsghdr, then struct inet_diag_msg.
-    let mut answer = [0; 88];
-    if socket.read(&mut answer)? < answer.len() || answer[4..6] != SOCK_DIAG_BY_FAMILY.to_ne_bytes() {
+    let mut response = [0; 88];
+    if socket.read(&mut response)? < response.len() || response[4..6] != SOCK_DIAG_BY_FAMILY.to_ne_bytes() {
         return Err(io::ErrorKind::NotFound.into());
     }
-    let [uid, inode] =
-        [80, 84].map(|at| u32::from_ne_bytes([answer[at], answer[at + 1], answer[at + 2], answer[at + 3]]));
-    Ok((answer[17] == ESTABLISHED && inode != 0).then_some(uid))
+    let [uid, inode] = [80, 84].map(|offset| {
+        u32::from_ne_bytes([response[offset], response[offset + 1], response[offset + 2], response[offset + 3]])
+    });
+    Ok((response[17] == ESTABLISHED && inode != 0).then_some(uid))
 }
 
 fn search_proc(client: SocketAddr, server: SocketAddr) -> Option<u32> {
@@ -73,12 +74,12 @@ fn search_proc(client: SocketAddr, server: SocketAddr) -> Option<u32> {
                 IpAddr::V4(ip) if is_v6 => ip.to_ipv6_mapped().into(),
                 ip => ip,
             };
-            let words: Vec<_> =
+            let hex_groups: Vec<_> =
                 octets(ip).as_chunks().0.iter().map(|word| format!("{:08X}", u32::from_ne_bytes(*word))).collect();
-            format!("{}:{:04X}", words.concat(), end.port())
+            format!("{}:{:04X}", hex_groups.concat(), end.port())
         });
-        let (all, wanted) = (fs::read_to_string(file).ok()?, format!(": {client} {server} {ESTABLISHED:02X} "));
-        let fields: Vec<_> = all.lines().find(|line| line.contains(&wanted))?.split_whitespace().collect();
+        let (table, pattern) = (fs::read_to_string(file).ok()?, format!(": {client} {server} {ESTABLISHED:02X} "));
+        let fields: Vec<_> = table.lines().find(|line| line.contains(&pattern))?.split_whitespace().collect();
         fields.get(7).filter(|_| fields.get(9) != Some(&"0"))?.parse().ok()
     })
 }
@@ -90,7 +91,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_open_connection_has_a_user_and_a_closed_one_has_none() {
+    fn only_an_open_connection_has_a_user() {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let server = listener.local_addr().unwrap();
         let stream = TcpStream::connect(server).unwrap();

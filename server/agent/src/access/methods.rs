@@ -10,7 +10,7 @@ use quorate_proto::{FILE_DESCRIPTOR_SET, v1};
 const PACKAGE: &str = "/quorate.v1.";
 
 static METHODS: LazyLock<HashMap<String, Method>> = LazyLock::new(|| {
-    let declared = in_schema().filter(|method| method.right != v1::Right::Unspecified);
+    let declared = schema_methods().filter(|method| method.right != v1::Right::Unspecified);
     declared.map(|method| (method.name.clone(), method)).collect()
 });
 
@@ -22,7 +22,7 @@ pub struct Method {
     /// The right that the method requires.
     pub right: v1::Right,
     /// Whether its response is a stream.
-    pub streams: bool,
+    pub is_streaming: bool,
     /// Whether its request has the field `require_quorum`.
     pub may_require_quorum: bool,
 }
@@ -36,13 +36,13 @@ impl Method {
 
     /// Returns the method with this request path; none if it does not exist or declares no right.
     #[must_use]
-    pub fn at(path: &str) -> Option<&'static Self> {
+    pub fn by_path(path: &str) -> Option<&'static Self> {
         METHODS.get(path.strip_prefix(PACKAGE)?)
     }
 
     /// Returns the method with this name, given with or without its service.
     #[must_use]
-    pub fn named(name: &str) -> Option<&'static Self> {
+    pub fn by_name(name: &str) -> Option<&'static Self> {
         let short = |name: &str| name.rsplit('/').next().unwrap_or_default().to_ascii_lowercase();
         METHODS.values().find(|method| short(&method.name) == short(name))
     }
@@ -89,21 +89,21 @@ impl Method {
     }
 }
 
-fn in_schema() -> impl Iterator<Item = Method> {
+fn schema_methods() -> impl Iterator<Item = Method> {
     let files = FileSet::decode(FILE_DESCRIPTOR_SET).unwrap_or_default().files;
     let (services, messages): (Vec<_>, Vec<_>) = files
         .into_iter()
         .filter(|file| file.package == "quorate.v1")
         .map(|file| (file.services, file.messages))
         .unzip();
-    let has_field = |message: &Shape| message.fields.iter().any(|field| field.name == "require_quorum");
+    let has_field = |message: &MessageType| message.fields.iter().any(|field| field.name == "require_quorum");
     let with_field = messages.into_iter().flatten().filter(has_field);
     let with_field: Vec<String> = with_field.map(|message| format!(".quorate.v1.{}", message.name)).collect();
     services.into_iter().flatten().flat_map(move |Service { name, methods }| {
         let method = |rpc: Rpc| Method {
             name: format!("{name}/{}", rpc.name),
             right: rpc.options.unwrap_or_default().right(),
-            streams: rpc.streams,
+            is_streaming: rpc.streams,
             may_require_quorum: with_field.contains(&rpc.request),
         };
         methods.into_iter().map(method).collect::<Vec<_>>()
@@ -122,13 +122,13 @@ struct File {
     #[prost(string, tag = "2")]
     package: String,
     #[prost(message, repeated, tag = "4")]
-    messages: Vec<Shape>,
+    messages: Vec<MessageType>,
     #[prost(message, repeated, tag = "6")]
     services: Vec<Service>,
 }
 
 #[derive(Message)]
-struct Shape {
+struct MessageType {
     #[prost(string, tag = "1")]
     name: String,
     #[prost(message, repeated, tag = "2")]
@@ -173,10 +173,13 @@ mod tests {
 
     #[test]
     fn a1_every_method_declares_a_right() {
-        for method in in_schema() {
+        for method in schema_methods() {
             assert_ne!(method.right, v1::Right::Unspecified, "{} needs `option (required_right)`", method.name);
         }
-        assert_eq!(Method::at("/quorate.v1.AdminService/Backup").map(|method| method.right), Some(v1::Right::Root));
-        assert!(Method::at("/quorate.v1.AdminService/GetSecrets").is_none());
+        assert_eq!(
+            Method::by_path("/quorate.v1.AdminService/Backup").map(|method| method.right),
+            Some(v1::Right::Root)
+        );
+        assert!(Method::by_path("/quorate.v1.AdminService/GetSecrets").is_none());
     }
 }

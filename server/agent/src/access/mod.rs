@@ -20,18 +20,18 @@ pub mod keys;
 mod limits;
 mod local_user;
 mod methods;
+pub mod peer_requests;
 mod permit;
-pub mod questions;
+mod policy;
 pub mod records;
 mod report;
-mod rulebook;
 mod trial;
 
 pub use self::{
     error::AccessError,
     gate::{ApiTrust, Gate, GateOptions},
-    identity::{PageVisitor, Vouched},
-    limits::WatchPlace,
+    identity::{BrowserCaller, VerifiedCredentials},
+    limits::WatchGuard,
     methods::Method,
     permit::Permit,
     report::MAX_KINDS,

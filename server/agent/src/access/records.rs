@@ -4,7 +4,9 @@ use std::time::Duration;
 
 use prost::Message;
 use quorate_core::{
-    access::{AccessKey, AccessMode, AccessRules, AccessState, Account, AccountLimits, Author, Reach, Space, Trial},
+    access::{
+        AccessKey, AccessMode, AccessRules, AccessState, Account, AccountLimits, Author, PathAccess, Space, Trial,
+    },
     database::RecordKind,
     types::{Path, WallTime},
 };
@@ -23,16 +25,16 @@ pub fn rules(from: v1::AccessRules) -> Result<AccessRules, String> {
         let account = Account {
             shows: shows.into_iter().collect(),
             groups: groups.into_iter().collect(),
-            may: may.map_err(|why| format!("account {name:?}: {why}"))?,
+            may: may.map_err(|error| format!("account {name:?}: {error}"))?,
             limits: AccountLimits { sessions, names, values, value_bytes, watches, requests_per_second },
         };
         if !rules.add(&name, account) {
             return Err(format!("account {name:?} appears twice"));
         }
     }
-    for one in from.spaces {
-        let (path, one) = space(one)?;
-        if rules.spaces.insert(path.clone(), one).is_some() {
+    for entry in from.spaces {
+        let (path, entry) = space(entry)?;
+        if rules.spaces.insert(path.clone(), entry).is_some() {
             return Err(format!("space {:?} appears twice", path.as_str()));
         }
     }
@@ -45,11 +47,11 @@ pub fn rules(from: v1::AccessRules) -> Result<AccessRules, String> {
 /// A text that says what is wrong with its path.
 pub fn space(from: v1::Space) -> Result<(Path, Space), String> {
     let others = match from.others() {
-        v1::SpaceAccess::Unspecified | v1::SpaceAccess::Nothing => Reach::Nothing,
-        v1::SpaceAccess::See => Reach::See,
-        v1::SpaceAccess::Use => Reach::Use,
+        v1::SpaceAccess::Unspecified | v1::SpaceAccess::Nothing => PathAccess::Nothing,
+        v1::SpaceAccess::See => PathAccess::See,
+        v1::SpaceAccess::Use => PathAccess::Use,
     };
-    let path = Path::new(&from.path).map_err(|why| format!("space {why}"))?;
+    let path = Path::new(&from.path).map_err(|error| format!("space {error}"))?;
     Ok((path, Space { owner: from.owner, group: from.group, others }))
 }
 
@@ -68,9 +70,9 @@ pub fn rules_out(rules: &AccessRules) -> v1::AccessRules {
     });
     let spaces = rules.spaces.iter().map(|(path, Space { owner, group, others })| {
         let others = match others {
-            Reach::Nothing => v1::SpaceAccess::Nothing,
-            Reach::See => v1::SpaceAccess::See,
-            Reach::Use => v1::SpaceAccess::Use,
+            PathAccess::Nothing => v1::SpaceAccess::Nothing,
+            PathAccess::See => v1::SpaceAccess::See,
+            PathAccess::Use => v1::SpaceAccess::Use,
         };
         v1::Space { path: path.to_string(), owner: owner.clone(), group: group.clone(), others: others.into() }
     });
@@ -103,7 +105,7 @@ pub fn mode_out(mode: AccessMode) -> i32 {
 pub fn state(from: pb::Access) -> Result<AccessState, String> {
     let trial = from.trial.map(|pb::Trial { before, end_unix_millis, millis }| {
         let (end, length) = (WallTime(end_unix_millis), Duration::from_millis(millis));
-        mode(before).map(|before| Trial { before, end, length })
+        mode(before).map(|before| Trial { previous: before, end, length })
     });
     let key = |pb::StoredKey { id, account, hash, expire_unix_millis, lifetime_millis }| {
         let hash = hash.try_into().map_err(|_| format!("the hash of key {id} has the wrong length"))?;
@@ -114,7 +116,7 @@ pub fn state(from: pb::Access) -> Result<AccessState, String> {
         revision: from.revision,
         mode: mode(from.mode)?,
         trial: trial.transpose()?,
-        rules: rules(v1::AccessRules::decode(from.rules.as_slice()).map_err(|why| why.to_string())?)?,
+        rules: rules(v1::AccessRules::decode(from.rules.as_slice()).map_err(|error| error.to_string())?)?,
         keys: from.keys.into_iter().map(key).collect::<Result<_, String>>()?,
     })
 }
@@ -122,7 +124,7 @@ pub fn state(from: pb::Access) -> Result<AccessState, String> {
 /// Converts the whole state to protobuf.
 #[must_use]
 pub fn state_out(AccessState { revision, mode, trial, rules, keys }: &AccessState) -> pb::Access {
-    let trial = trial.map(|Trial { before, end, length }| pb::Trial {
+    let trial = trial.map(|Trial { previous: before, end, length }| pb::Trial {
         before: mode_out(before),
         end_unix_millis: end.0,
         millis: length.as_millis() as u64,
@@ -169,6 +171,6 @@ pub fn caller(Author { account, credential, address, node }: &Author) -> v1::Cal
 
 /// Reads an audit text as an action or a refusal.
 #[must_use]
-pub fn audited(pb::AuditText { text, refused }: pb::AuditText) -> RecordKind {
+pub fn audit_record(pb::AuditText { text, refused }: pb::AuditText) -> RecordKind {
     if refused == 0 { RecordKind::Action(text) } else { RecordKind::Refused { text, count: refused } }
 }

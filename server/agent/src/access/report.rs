@@ -20,63 +20,64 @@ pub const MAX_KINDS: usize = 1000;
 
 /// The calls recorded for the report.
 #[derive(Debug)]
-pub(super) struct Report {
+pub(super) struct AccessReport {
     since: WallTime,
-    noted: Mutex<Noted>,
+    recorded: Mutex<RecordedCalls>,
 }
 
 #[derive(Debug, Default)]
-struct Noted {
+struct RecordedCalls {
     /// Calls by caller, method and unmet need.
-    calls: HashMap<(Author, &'static str, String), Calls>,
+    calls: HashMap<(Author, &'static str, String), CallStats>,
     truncated: bool,
 }
 
 /// Calls of one kind, with the details of the last one.
 #[derive(Debug)]
-struct Calls {
+struct CallStats {
     credentials: Arc<Credentials>,
     need: Need,
     count: u64,
-    last: WallTime,
+    last_time: WallTime,
 }
 
-impl Report {
+impl AccessReport {
     pub(super) fn new() -> Self {
-        Self { since: wall(), noted: Mutex::default() }
+        Self { since: wall(), recorded: Mutex::default() }
     }
 
-    pub(super) fn note(&self, kind: (Author, &'static str, String), credentials: &Arc<Credentials>, need: &Need) {
-        let mut noted = lock(&self.noted);
-        let calls = |count| Calls { credentials: credentials.clone(), need: need.clone(), count, last: wall() };
-        if let Some(known) = noted.calls.get_mut(&kind) {
-            *known = calls(known.count + 1);
-        } else if noted.calls.len() < MAX_KINDS {
-            noted.calls.insert(kind, calls(1));
+    pub(super) fn record(&self, kind: (Author, &'static str, String), credentials: &Arc<Credentials>, need: &Need) {
+        let mut recorded = lock(&self.recorded);
+        let calls =
+            |count| CallStats { credentials: credentials.clone(), need: need.clone(), count, last_time: wall() };
+        if let Some(stats) = recorded.calls.get_mut(&kind) {
+            *stats = calls(stats.count + 1);
+        } else if recorded.calls.len() < MAX_KINDS {
+            recorded.calls.insert(kind, calls(1));
         } else {
-            noted.truncated = true;
+            recorded.truncated = true;
         }
     }
 
     /// Returns the recorded calls that these rules refuse. Removes the other calls, to free space.
-    pub(super) fn under(&self, rules: &AccessState) -> GetAccessReportResponse {
+    pub(super) fn refused_under(&self, rules: &AccessState) -> GetAccessReportResponse {
         let time = |time: WallTime| Some((UNIX_EPOCH + Duration::from_millis(time.0)).into());
-        let (mut noted, mut refused) = (lock(&self.noted), Vec::new());
-        noted.calls.retain(|(author, method, _), calls| {
-            let Ok(subject) = rules.identify(&calls.credentials, calls.last) else { return false };
-            let Some(lack) = rules.lacks(&subject, &calls.need) else { return false };
+        let (mut recorded, mut refused) = (lock(&self.recorded), Vec::new());
+        recorded.calls.retain(|(author, method, _), calls| {
+            let Ok(subject) = rules.identify(&calls.credentials, calls.last_time) else { return false };
+            let Some(lack) = rules.unmet_need(&subject, &calls.need) else { return false };
             let author = Author { account: subject.account, credential: subject.credential, ..author.clone() };
             refused.push(RefusedCalls {
                 caller: Some(records::caller(&author)),
                 method: (*method).to_owned(),
                 lacks: lack.to_string(),
                 count: calls.count,
-                last_time: time(calls.last),
+                last_time: time(calls.last_time),
             });
             true
         });
-        let truncated = noted.truncated;
-        noted.truncated &= noted.calls.len() == MAX_KINDS;
+        let truncated = recorded.truncated;
+        recorded.truncated &= recorded.calls.len() == MAX_KINDS;
         GetAccessReportResponse { refused, truncated, since_time: time(self.since), ..<_>::default() }
     }
 }

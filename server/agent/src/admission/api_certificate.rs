@@ -23,7 +23,7 @@ pub(super) fn hosts(config: &Config) -> Vec<String> {
 /// for renewal.
 pub(super) async fn renew(issuer: &Issuer, handle: &Handle, hosts: &[String]) -> Result<(), Refusal> {
     let credentials = &issuer.credentials;
-    let is_current = credentials.api_certified().is_some_and(|own| match own.cert.as_slice() {
+    let is_current = credentials.api_certified().is_some_and(|certified| match certified.cert.as_slice() {
         [certificate, authority, ..] => {
             credentials.registry().authorities.first().is_some_and(|current| **current == **authority)
                 && !x509::is_due(certificate, wall().0 / 1000)

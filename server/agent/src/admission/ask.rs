@@ -13,13 +13,13 @@ use crate::{
 };
 
 /// The result of a request.
-pub type Outcome = Result<AdmissionAnswer, Refusal>;
+pub type AdmissionResult = Result<AdmissionAnswer, Refusal>;
 
 /// Sends one request to the member `to`, or to the leader if `to` is none.
 ///
 /// # Errors
 /// The reason why the request was refused, or has no answer.
-pub async fn ask(handle: &Handle, to: Option<NodeName>, kind: Kind, author: Option<Author>) -> Outcome {
+pub async fn ask(handle: &Handle, to: Option<NodeName>, kind: Kind, author: Option<Author>) -> AdmissionResult {
     handle.request_as(author, to, kind).await.map_err(|failure| match failure {
         // An agent of an earlier release does not know the request.
         RequestError::NotDone(Obstacle::NotLeader) => Refusal::NotConfigured,
@@ -30,15 +30,15 @@ pub async fn ask(handle: &Handle, to: Option<NodeName>, kind: Kind, author: Opti
 }
 
 impl TypedRequest for Kind {
-    type Response = Outcome;
+    type Response = AdmissionResult;
 
     fn wrap(self, author: Option<Author>) -> Request {
         Request::Admission(Box::new(AdmissionRequest { kind: Some(self), author }))
     }
 
-    fn response(response: Response) -> Result<Outcome, RequestError> {
+    fn response(response: Response) -> Result<AdmissionResult, RequestError> {
         let Response::Admission(answer) = response else { return Err(unexpected()) };
-        match outcome_of(*answer) {
+        match to_result(*answer) {
             Err(Refusal::Unavailable) => Err(RequestError::NotDone(Obstacle::NoQuorum)),
             Err(Refusal::Uncertain) => Err(RequestError::OutcomeUnknown),
             // The answer does not name the revision.
@@ -57,12 +57,12 @@ impl TypedRequest for Kind {
 }
 
 /// Converts an answer to an outcome.
-pub(super) fn outcome_of(answer: AdmissionAnswer) -> Outcome {
+pub(super) fn to_result(answer: AdmissionAnswer) -> AdmissionResult {
     if answer.refusal == 0 { Ok(answer) } else { Err(answer.refusal()) }
 }
 
 /// Converts an outcome to an answer.
 #[must_use]
-pub fn answer_of(outcome: Outcome) -> AdmissionAnswer {
+pub fn to_answer(outcome: AdmissionResult) -> AdmissionAnswer {
     outcome.unwrap_or_else(|refusal| AdmissionAnswer { refusal: refusal.into(), ..AdmissionAnswer::default() })
 }

@@ -23,32 +23,32 @@ pub(super) struct AuthorityKeys {
 impl AuthorityKeys {
     /// Reads the file. A voter fetches the key again if the file is damaged.
     pub(super) fn load(folder: &Path) -> Self {
-        let read = file::read::<pb::AuthorityKeys>(folder, FILE).inspect_err(|why| tracing::warn!("{why}"));
-        Self { folder: folder.into(), keys: Mutex::new(read.unwrap_or_default().keys) }
+        let stored = file::read::<pb::AuthorityKeys>(folder, FILE).inspect_err(|error| tracing::warn!("{error}"));
+        Self { folder: folder.into(), keys: Mutex::new(stored.unwrap_or_default().keys) }
     }
 
     /// Returns the key of the registry's current CA.
     pub(super) fn current(&self, registry: &Registry) -> Option<Vec<u8>> {
         let certificate = registry.authorities.first()?;
-        lock(&self.keys).iter().find(|key| x509::fits(key, certificate)).cloned()
+        lock(&self.keys).iter().find(|key| x509::is_key_of(key, certificate)).cloned()
     }
 
     /// Stores exactly these keys. Without keys there is no file.
-    pub(super) async fn keep(&self, keys: Vec<Vec<u8>>) -> Result<(), String> {
+    pub(super) async fn store(&self, keys: Vec<Vec<u8>>) -> Result<(), String> {
         if *lock(&self.keys) == keys {
             return Ok(());
         }
         let (folder, message) = (self.folder.clone(), pb::AuthorityKeys { keys: keys.clone() });
         let write = move || {
             if !message.keys.is_empty() {
-                return file::write(&folder, FILE, &message).map_err(|why| why.to_string());
+                return file::write(&folder, FILE, &message).map_err(|error| error.to_string());
             }
             match fs::remove_file(folder.join(FILE)) {
-                Err(why) if why.kind() != io::ErrorKind::NotFound => Err(format!("cannot remove {FILE}: {why}")),
+                Err(error) if error.kind() != io::ErrorKind::NotFound => Err(format!("cannot remove {FILE}: {error}")),
                 _ => Ok(()),
             }
         };
-        spawn_blocking(write).await.map_err(|why| why.to_string())??;
+        spawn_blocking(write).await.map_err(|error| error.to_string())??;
         *lock(&self.keys) = keys;
         Ok(())
     }

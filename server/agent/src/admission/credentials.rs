@@ -39,7 +39,7 @@ struct State {
     /// The certificate of the API, and its hosts.
     api: (Option<Arc<CertifiedKey>>, Vec<String>),
     registry: Arc<Registry>,
-    unsaved: bool,
+    is_dirty: bool,
 }
 
 impl Credentials {
@@ -48,19 +48,19 @@ impl Credentials {
     /// # Errors
     /// [`StoreError`] when the file cannot be used.
     pub fn load(folder: &Path) -> Result<Self, StoreError> {
-        let stored = file::read(folder, FILE).map_err(|why| match why {
+        let stored = file::read(folder, FILE).map_err(|error| match error {
             StoreError::Damaged { path, what } => {
                 let what = format!("{what}; remove the file, and run `quorated join` with a new invitation");
                 StoreError::Damaged { path, what }
             }
-            why => why,
+            error => error,
         })?;
         let pb::NodeCredentials { key, chain, registry, joining_key, joining_secret_hash, api_chain, api_hosts } =
             stored;
-        let api = (certified(&key, api_chain).ok(), api_hosts);
+        let api = (certified_key(&key, api_chain).ok(), api_hosts);
         let joining = (joining_key, joining_secret_hash);
-        let (certified, registry) = (certified(&key, chain).ok(), Arc::new(registry.unwrap_or_default()));
-        let state = Arc::new(Mutex::new(State { key, joining, certified, api, registry, unsaved: false }));
+        let (certified, registry) = (certified_key(&key, chain).ok(), Arc::new(registry.unwrap_or_default()));
+        let state = Arc::new(Mutex::new(State { key, joining, certified, api, registry, is_dirty: false }));
         Ok(Self { folder: folder.into(), state, evicted: watch::Sender::default() })
     }
 
@@ -83,7 +83,7 @@ impl Credentials {
     /// Uses a new certificate for new connections of clients.
     pub(super) fn install_for_api(&self, chain: Vec<Vec<u8>>, hosts: Vec<String>) -> Result<(), rustls::Error> {
         let mut state = lock(&self.state);
-        (state.api, state.unsaved) = ((Some(certified(&state.key, chain)?), hosts), true);
+        (state.api, state.is_dirty) = ((Some(certified_key(&state.key, chain)?), hosts), true);
         Ok(())
     }
 
@@ -91,15 +91,19 @@ impl Credentials {
     ///
     /// # Errors
     /// The reason why the certificate is not trusted.
-    pub fn check(&self, certificate: &CertificateDer<'_>, between: &[CertificateDer<'_>]) -> Result<(), rustls::Error> {
-        trust::as_node(&self.registry(), &self.evicted(), certificate, between)
+    pub fn check(
+        &self,
+        certificate: &CertificateDer<'_>,
+        intermediates: &[CertificateDer<'_>],
+    ) -> Result<(), rustls::Error> {
+        trust::verify_with_registry(&self.registry(), &self.evicted(), certificate, intermediates)
     }
 
     /// Sets all evictions that the node knows. They apply at once, even without quorum (A11).
     pub fn set_evictions(&self, evictions: &[Eviction]) {
         let names = evictions.iter().filter(|entry| entry.evicted).map(|entry| entry.name.to_string());
         let names = Arc::new(names.collect::<BTreeSet<_>>());
-        self.evicted.send_if_modified(|known| std::mem::replace(known, Arc::clone(&names)) != names);
+        self.evicted.send_if_modified(|current| std::mem::replace(current, Arc::clone(&names)) != names);
     }
 
     pub(super) fn evicted(&self) -> Arc<BTreeSet<String>> {
@@ -131,36 +135,38 @@ impl Credentials {
     pub(super) fn ensure_key(&self) -> Result<(), AgentError> {
         let mut state = lock(&self.state);
         if state.key.is_empty() {
-            (state.key, state.unsaved) = (x509::new_key().map_err(AgentError::runtime)?, true);
+            (state.key, state.is_dirty) = (x509::new_key().map_err(AgentError::runtime)?, true);
         }
         drop(state);
         Ok(self.save()?)
     }
 
     /// Adopts a registry if it is newer than the local copy.
-    pub(super) fn learn(&self, registry: Arc<Registry>) {
+    pub(super) fn update_registry(&self, registry: Arc<Registry>) {
         let mut state = lock(&self.state);
         if registry.revision > state.registry.revision {
-            (state.registry, state.unsaved) = (registry, true);
+            (state.registry, state.is_dirty) = (registry, true);
         }
     }
 
     /// Uses a new certificate for new connections.
     pub(super) fn install(&self, chain: Vec<Vec<u8>>) -> Result<(), rustls::Error> {
         let mut state = lock(&self.state);
-        (state.certified, state.unsaved) = (Some(certified(&state.key, chain)?), true);
+        (state.certified, state.is_dirty) = (Some(certified_key(&state.key, chain)?), true);
         Ok(())
     }
 
     /// Writes the file if anything has changed. Blocks, but does not delay handshakes.
     pub(super) fn save(&self) -> Result<(), StoreError> {
         let mut state = lock(&self.state);
-        if !std::mem::take(&mut state.unsaved) {
+        if !std::mem::take(&mut state.is_dirty) {
             return Ok(());
         }
-        let bytes =
-            |own: &Option<Arc<CertifiedKey>>| own.iter().flat_map(|own| &own.cert).map(|one| one.to_vec()).collect();
-        let (chain, api_chain, api_hosts) = (bytes(&state.certified), bytes(&state.api.0), state.api.1.clone());
+        let chain_bytes = |certified: &Option<Arc<CertifiedKey>>| {
+            certified.iter().flat_map(|certified| &certified.cert).map(|certificate| certificate.to_vec()).collect()
+        };
+        let (chain, api_chain, api_hosts) =
+            (chain_bytes(&state.certified), chain_bytes(&state.api.0), state.api.1.clone());
         let (key, registry) = (state.key.clone(), Arc::clone(&state.registry));
         let (joining_key, joining_secret_hash) = state.joining.clone();
         drop(state);
@@ -173,12 +179,12 @@ impl Credentials {
             api_chain,
             api_hosts,
         };
-        file::write(&self.folder, FILE, &message).inspect_err(|_| lock(&self.state).unsaved = true)
+        file::write(&self.folder, FILE, &message).inspect_err(|_| lock(&self.state).is_dirty = true)
     }
 }
 
 /// Combines a certificate chain with its key. Fails if they do not match.
-pub(super) fn certified(key: &[u8], chain: Vec<Vec<u8>>) -> Result<Arc<CertifiedKey>, rustls::Error> {
+pub(super) fn certified_key(key: &[u8], chain: Vec<Vec<u8>>) -> Result<Arc<CertifiedKey>, rustls::Error> {
     let chain = chain.into_iter().map(CertificateDer::from).collect();
     CertifiedKey::from_der(chain, PrivatePkcs8KeyDer::from(key.to_vec()).into(), &provider()).map(Arc::new)
 }

@@ -13,8 +13,8 @@ use quorate_proto::store::v1::{
 use tokio::sync::watch;
 
 use super::{
-    Credentials, Outcome,
-    ask::outcome_of,
+    AdmissionResult, Credentials,
+    ask::to_result,
     authority_keys::AuthorityKeys,
     registry, trust,
     x509::{self, Claims, PublicKey, sha256},
@@ -22,7 +22,7 @@ use super::{
 use crate::{
     clock::wall,
     config::{Config, PeerMode},
-    consensus::Keeper,
+    consensus::StateMachine,
 };
 
 /// Answers admission requests while this node leads.
@@ -33,18 +33,18 @@ pub struct Issuer {
     pub(super) credentials: Credentials,
     pub(super) keys: AuthorityKeys,
     /// The registry from this node's log; old or empty unless the node votes.
-    pub(super) logged: watch::Receiver<Arc<Registry>>,
-    consensus: WeakConsensus<Keeper>,
+    pub(super) log_registry: watch::Receiver<Arc<Registry>>,
+    consensus: WeakConsensus<StateMachine>,
 }
 
 impl Issuer {
-    pub(super) fn new(config: &Config, consensus: &Consensus<Keeper>, credentials: Credentials) -> Self {
+    pub(super) fn new(config: &Config, consensus: &Consensus<StateMachine>, credentials: Credentials) -> Self {
         Self {
             me: config.node_name.clone(),
             mode: config.tls.peer_mode,
             credentials,
             keys: AuthorityKeys::load(&config.data_dir),
-            logged: consensus.read(Keeper::watch_registry),
+            log_registry: consensus.read(StateMachine::watch_registry),
             consensus: consensus.downgrade(),
         }
     }
@@ -53,28 +53,29 @@ impl Issuer {
     ///
     /// # Errors
     /// The reason for the refusal.
-    pub async fn serve(&self, request: AdmissionRequest) -> Outcome {
-        let with = |registry: &Registry| AdmissionAnswer { registry: Some(registry.clone()), ..Default::default() };
+    pub async fn serve(&self, request: AdmissionRequest) -> AdmissionResult {
+        let with_registry =
+            |registry: &Registry| AdmissionAnswer { registry: Some(registry.clone()), ..Default::default() };
         let AdmissionRequest { kind, author } = request;
         match kind {
             Some(Request::Probe(_)) => Ok(AdmissionAnswer::default()),
             Some(Request::Read(_)) => {
-                let (mut registry, now) = (Arc::unwrap_or_clone(self.latest().await?), wall().0);
-                registry.invitations.retain(|open| registry::is_valid(open, now));
+                let (mut registry, now) = (Arc::unwrap_or_clone(self.latest_registry().await?), wall().0);
+                registry.invitations.retain(|open_invitation| registry::is_valid(open_invitation, now));
                 let root =
                     self.signing_key(&registry).ok().and_then(|key| x509::authority_certificate(&key, None).ok());
-                Ok(AdmissionAnswer { root: root.unwrap_or_default(), ..with(&registry) })
+                Ok(AdmissionAnswer { root: root.unwrap_or_default(), ..with_registry(&registry) })
             }
             Some(Request::Certify(request)) => self.certify_for_api(request).await,
             Some(Request::Invite(invitation)) => {
-                self.signing_key(&*self.latest().await?)?;
+                self.signing_key(&*self.latest_registry().await?)?;
                 self.change(Kind::Invite(OpenInvitation { unix_millis: wall().0, ..invitation }), author).await?;
-                Ok(with(&self.registry()))
+                Ok(with_registry(&self.registry()))
             }
             // The registry from before the change shows whether there was an invitation.
             Some(Request::Cancel(node)) => {
-                let before = self.latest().await?;
-                self.change(Kind::Cancel(node), author).await.map(|()| with(&before))
+                let previous = self.latest_registry().await?;
+                self.change(Kind::Cancel(node), author).await.map(|()| with_registry(&previous))
             }
             Some(Request::Join(request)) => self.join(request, author).await,
             Some(Request::Renew(request)) => self.renew(request).await,
@@ -83,39 +84,39 @@ impl Issuer {
         }
     }
 
-    async fn join(&self, request: JoinRequest, author: Option<Author>) -> Outcome {
-        let key = PublicKey::of_request(&request.signing_request).ok_or(Refusal::BadRequest)?;
-        self.signing_key(&*self.latest().await?)?;
-        self.change(Kind::Join(record(&request.node, &key, sha256(&request.secret))), author).await?;
+    async fn join(&self, request: JoinRequest, author: Option<Author>) -> AdmissionResult {
+        let key = PublicKey::from_request(&request.signing_request).ok_or(Refusal::BadRequest)?;
+        self.signing_key(&*self.latest_registry().await?)?;
+        self.change(Kind::Join(recorded_key(&request.node, &key, sha256(&request.secret))), author).await?;
         self.certify(&request.node, &key, None, 0)
     }
 
     /// Renews a node's certificate. Any member may ask, since a certificate is useless without its private key.
-    async fn renew(&self, request: RenewRequest) -> Outcome {
+    async fn renew(&self, request: RenewRequest) -> AdmissionResult {
         let RenewRequest { node, signing_request, certificate, revision } = request;
-        let key = PublicKey::of_request(&signing_request).ok_or(Refusal::BadRequest)?;
-        let registry = self.latest().await?;
+        let key = PublicKey::from_request(&signing_request).ok_or(Refusal::BadRequest)?;
+        let registry = self.latest_registry().await?;
         // While plain text is accepted, membership itself is the proof. The leader needs no proof.
-        let is_open = self.mode != PeerMode::Require && registry::key_of(&registry, &node).is_none();
+        let is_open = self.mode != PeerMode::Require && registry::recorded_key(&registry, &node).is_none();
         if certificate.is_empty() && (is_open || node == self.me.as_str()) {
             self.signing_key(&registry)?;
-            self.change(Kind::Enrol(record(&node, &key, Vec::new())), None).await?;
+            self.change(Kind::Enrol(recorded_key(&node, &key, Vec::new())), None).await?;
         }
-        self.certify(&node, &key, Claims::of(&certificate), revision)
+        self.certify(&node, &key, Claims::parse(&certificate), revision)
     }
 
-    /// Issues a certificate if the node's present one (`has`) is missing or due. Adds the registry if it is newer than
+    /// Issues a certificate if the node's present one (`current`) is missing or due. Adds the registry if it is newer than
     /// `revision`. Only the leader's clock counts (A10).
-    fn certify(&self, node: &str, key: &PublicKey, has: Option<Claims>, revision: u64) -> Outcome {
+    fn certify(&self, node: &str, key: &PublicKey, current: Option<Claims>, revision: u64) -> AdmissionResult {
         let (registry, now) = (self.registry(), wall().0 / 1000);
-        registry::may_certify(&registry, node, &key.fingerprint(), self.credentials.evicted().contains(node))?;
-        let has = has.filter(|claims| claims.revision >= registry.least_revision);
-        let mut renew_after = has.map_or(0, |claims| claims.renew_after(now));
+        registry::check_certifiable(&registry, node, &key.fingerprint(), self.credentials.evicted().contains(node))?;
+        let current = current.filter(|claims| claims.revision >= registry.least_revision);
+        let mut renew_after = current.map_or(0, |claims| claims.renew_after(now));
         let mut chain = Vec::new();
         if renew_after == 0 {
-            let issued = x509::issue(&self.signing_key(&registry)?, node, key, registry.revision, now);
+            let issued = x509::issue_for_node(&self.signing_key(&registry)?, node, key, registry.revision, now);
             let issued = issued.map_err(|_| Refusal::BadRequest)?;
-            renew_after = Claims::of(&issued).ok_or(Refusal::BadRequest)?.renew_after(now);
+            renew_after = Claims::parse(&issued).ok_or(Refusal::BadRequest)?.renew_after(now);
             chain.push(issued);
             chain.extend_from_slice(&registry.authorities);
         }
@@ -124,10 +125,10 @@ impl Issuer {
     }
 
     /// Signs the certificate of an API or of a client. Only members can ask for one.
-    async fn certify_for_api(&self, request: CertifyRequest) -> Outcome {
+    async fn certify_for_api(&self, request: CertifyRequest) -> AdmissionResult {
         let CertifyRequest { signing_request, name, hosts, key_id, expire_unix_millis } = request;
-        let key = PublicKey::of_request(&signing_request).ok_or(Refusal::BadRequest)?;
-        let (registry, now) = (self.latest().await?, wall().0 / 1000);
+        let key = PublicKey::from_request(&signing_request).ok_or(Refusal::BadRequest)?;
+        let (registry, now) = (self.latest_registry().await?, wall().0 / 1000);
         let authority_key = self.signing_key(&registry)?;
         let issued = if key_id.is_empty() {
             x509::issue_for_api(&authority_key, &name, &hosts, &key, now)
@@ -140,18 +141,18 @@ impl Issuer {
     }
 
     fn signing_key(&self, registry: &Registry) -> Result<Vec<u8>, Refusal> {
-        let authority = trust::authority(registry, &self.credentials.evicted());
+        let authority = trust::trusted_authority(registry, &self.credentials.evicted());
         authority.and_then(|_| self.keys.current(registry)).ok_or(Refusal::NotReady)
     }
 
     pub(super) fn registry(&self) -> Arc<Registry> {
-        self.logged.borrow().clone()
+        self.log_registry.borrow().clone()
     }
 
     /// Returns the registry with all acknowledged changes. Fails unless this node leads.
-    pub(super) async fn latest(&self) -> Result<Arc<Registry>, Refusal> {
+    pub(super) async fn latest_registry(&self) -> Result<Arc<Registry>, Refusal> {
         let consensus = self.consensus.upgrade().ok_or(Refusal::Unavailable)?;
-        consensus.confirm().await.map_err(|_| Refusal::Unavailable)?;
+        consensus.confirm_leadership().await.map_err(|_| Refusal::Unavailable)?;
         Ok(self.registry())
     }
 
@@ -165,7 +166,7 @@ impl Issuer {
         let change = pb::Change { unix_millis: wall().0, kind, author };
         match self.consensus.upgrade().ok_or(Refusal::Unavailable)?.propose(change.encode_to_vec()).await {
             Ok(bytes) if is_outdated(&bytes) => Err(Refusal::Outdated),
-            Ok(bytes) => outcome_of(AdmissionAnswer::decode(&*bytes).map_err(|_| Refusal::Uncertain)?).map(drop),
+            Ok(bytes) => to_result(AdmissionAnswer::decode(&*bytes).map_err(|_| Refusal::Uncertain)?).map(drop),
             Err(ProposeError::Unknown) => Err(Refusal::Uncertain),
             Err(_) => Err(Refusal::Unavailable),
         }
@@ -177,6 +178,6 @@ fn is_outdated(result: &[u8]) -> bool {
     matches!(pb::Applied::decode(result), Ok(pb::Applied { kind: Some(pb::applied::Kind::Outdated(_)) }))
 }
 
-fn record(node: &str, key: &PublicKey, secret_hash: Vec<u8>) -> RecordedKey {
+fn recorded_key(node: &str, key: &PublicKey, secret_hash: Vec<u8>) -> RecordedKey {
     RecordedKey { node: node.to_owned(), fingerprint: key.fingerprint(), secret_hash, unix_millis: wall().0 }
 }

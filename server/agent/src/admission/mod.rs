@@ -13,11 +13,11 @@ mod api_certificate;
 mod ask;
 mod authority_keys;
 mod credentials;
-mod custody;
 mod file;
 pub mod invitation;
 mod issuer;
 pub mod join;
+mod key_distribution;
 mod port;
 mod refusal;
 pub mod registry;
@@ -30,25 +30,25 @@ mod x509;
 
 use std::sync::Arc;
 
-use quorate_core::Durable;
+use quorate_core::DurableState;
 use tokio::{runtime::Handle as Runtime, sync::mpsc};
 use tokio_util::sync::CancellationToken;
 
 pub use self::{
-    ask::{Outcome, answer_of, ask},
+    ask::{AdmissionResult, ask, to_answer},
     credentials::Credentials,
     issuer::Issuer,
-    replica::Replica,
+    replica::RegistryReplica,
     x509::{hex, pem, read_signing_request, sha256},
 };
 use crate::{
-    api::Context, config::Config, consensus::Council, dns::Dns, error::AgentError, tls::PeerTls,
+    api::Context, config::Config, consensus::ConsensusHandle, dns::Dns, error::AgentError, tls::PeerTls,
     transport::AdmissionCall,
 };
 
 /// Admission state of a node before its driver starts.
 #[derive(Debug)]
-pub struct Prepared {
+pub struct PreparedAdmission {
     issuer: Arc<Issuer>,
     tls: PeerTls,
     dns: Dns,
@@ -64,9 +64,9 @@ pub struct Prepared {
 pub fn prepare(
     config: &Config,
     tls: Option<&PeerTls>,
-    durable: &Durable,
-    council: &Council,
-) -> Result<Option<Prepared>, AgentError> {
+    durable: &DurableState,
+    consensus_handle: &ConsensusHandle,
+) -> Result<Option<PreparedAdmission>, AgentError> {
     let Some((tls, credentials)) = tls.zip(tls.and_then(PeerTls::credentials)) else { return Ok(None) };
     if rustls::pki_types::DnsName::try_from(config.node_name.as_str()).is_err() {
         let text =
@@ -75,12 +75,12 @@ pub fn prepare(
     }
     credentials.ensure_key()?;
     credentials.set_evictions(&durable.evictions);
-    let issuer = council.admit_with(|consensus| Issuer::new(config, consensus, credentials.clone()));
+    let issuer = consensus_handle.install_issuer(|consensus| Issuer::new(config, consensus, credentials.clone()));
     let api_hosts = config.tls.api_authority.then(|| api_certificate::hosts(config));
-    Ok(Some(Prepared { issuer, tls: tls.clone(), dns: Dns::new(&config.discovery.dns_servers), api_hosts }))
+    Ok(Some(PreparedAdmission { issuer, tls: tls.clone(), dns: Dns::new(&config.discovery.dns_servers), api_hosts }))
 }
 
-impl Prepared {
+impl PreparedAdmission {
     /// Starts the tasks, which end with `cancel`.
     pub fn start(
         self,
@@ -93,7 +93,7 @@ impl Prepared {
         runtime.spawn(cancel.clone().run_until_cancelled_owned(async move {
             tokio::join!(
                 renewal::run(&issuer, &context, api_hosts.as_deref()),
-                custody::run(&issuer, &context, &tls, &dns),
+                key_distribution::run(&issuer, &context, &tls, &dns),
                 port::serve(&issuer, &context.handle, calls),
             )
         }));

@@ -3,7 +3,7 @@
 use quorate_proto::store::v1::AdmissionRefusal as Refusal;
 
 /// Whether the same request may succeed in a moment, or at another leader.
-pub(super) fn may_pass(refusal: Refusal) -> bool {
+pub(super) fn is_transient(refusal: Refusal) -> bool {
     matches!(refusal, Refusal::Unavailable | Refusal::Uncertain | Refusal::NotReady | Refusal::NotConfigured)
 }
 

@@ -5,35 +5,35 @@ use quorate_proto::store::v1::{
 };
 
 /// Maximum number of keys and invitations together (L1).
-const MOST: usize = 10_000;
+const MAX_ENTRIES: usize = 10_000;
 /// Maximum number of stored CA certificates: webpki follows no longer chain.
-const AUTHORITIES: usize = 6;
+const MAX_AUTHORITIES: usize = 6;
 /// Maximum time by which a leader's clock may lag behind the clock of the leader that made an invitation.
-const SKEW_MILLIS: u64 = 5 * 60 * 1000;
+const MAX_SKEW_MILLIS: u64 = 5 * 60 * 1000;
 /// Number of revisions that a forced new cluster skips, so that its registry replaces every copy.
 const REVISIONS_SKIPPED: u64 = 1_000_000_000;
 
 /// Returns the recorded key of a node.
 #[must_use]
-pub fn key_of<'a>(registry: &'a Registry, node: &str) -> Option<&'a RecordedKey> {
-    registry.keys.binary_search_by(|key| key.node.as_str().cmp(node)).ok().map(|place| &registry.keys[place])
+pub fn recorded_key<'a>(registry: &'a Registry, node: &str) -> Option<&'a RecordedKey> {
+    registry.keys.binary_search_by(|key| key.node.as_str().cmp(node)).ok().map(|index| &registry.keys[index])
 }
 
 /// Whether this key is recorded for this node.
 #[must_use]
-pub fn records(registry: &Registry, node: &str, fingerprint: &[u8]) -> bool {
-    key_of(registry, node).is_some_and(|key| key.fingerprint == fingerprint)
+pub fn has_key(registry: &Registry, node: &str, fingerprint: &[u8]) -> bool {
+    recorded_key(registry, node).is_some_and(|key| key.fingerprint == fingerprint)
 }
 
 /// Checks that a node may get a certificate for this key.
 ///
 /// # Errors
 /// The reason for the refusal.
-pub fn may_certify(registry: &Registry, node: &str, fingerprint: &[u8], is_evicted: bool) -> Result<(), Refusal> {
+pub fn check_certifiable(registry: &Registry, node: &str, fingerprint: &[u8], is_evicted: bool) -> Result<(), Refusal> {
     if is_evicted {
         return Err(Refusal::Evicted);
     }
-    if records(registry, node, fingerprint) { Ok(()) } else { Err(Refusal::UnknownKey) }
+    if has_key(registry, node, fingerprint) { Ok(()) } else { Err(Refusal::UnknownKey) }
 }
 
 /// Returns the expiry time of an invitation, in milliseconds of Unix time.
@@ -45,7 +45,7 @@ pub fn expiry(invitation: &OpenInvitation) -> u64 {
 /// Whether an invitation can be used at this time. A clock that was set back does not prolong it.
 #[must_use]
 pub fn is_valid(invitation: &OpenInvitation, unix_millis: u64) -> bool {
-    (invitation.unix_millis.saturating_sub(SKEW_MILLIS)..expiry(invitation)).contains(&unix_millis)
+    (invitation.unix_millis.saturating_sub(MAX_SKEW_MILLIS)..expiry(invitation)).contains(&unix_millis)
 }
 
 /// Returns whether a change would alter the registry. A change that was already made does not, so changes are
@@ -54,40 +54,40 @@ pub fn is_valid(invitation: &OpenInvitation, unix_millis: u64) -> bool {
 /// # Errors
 /// The reason why the change is refused.
 pub fn check(registry: &Registry, change: &Kind, is_evicted: impl Fn(&str) -> bool) -> Result<bool, Refusal> {
-    let allowed = |node: &str| if is_evicted(node) { Err(Refusal::Evicted) } else { Ok(()) };
-    let room = |now| {
+    let check_not_evicted = |node: &str| if is_evicted(node) { Err(Refusal::Evicted) } else { Ok(()) };
+    let check_capacity = |now| {
         let open = registry.invitations.iter().filter(|open| is_valid(open, now)).count();
-        if registry.keys.len() + open < MOST { Ok(()) } else { Err(Refusal::Full) }
+        if registry.keys.len() + open < MAX_ENTRIES { Ok(()) } else { Err(Refusal::Full) }
     };
-    let unique = |new: &RecordedKey| {
-        let taken = registry.keys.iter().any(|key| key.fingerprint == new.fingerprint && key.node != new.node);
-        if taken { Err(Refusal::KeyInUse) } else { Ok(()) }
+    let check_unique = |new: &RecordedKey| {
+        let is_taken = registry.keys.iter().any(|key| key.fingerprint == new.fingerprint && key.node != new.node);
+        if is_taken { Err(Refusal::KeyInUse) } else { Ok(()) }
     };
-    let spent_on = |node, hash: &[u8]| key_of(registry, node).filter(|key| key.secret_hash == hash);
+    let spent_on = |node, hash: &[u8]| recorded_key(registry, node).filter(|key| key.secret_hash == hash);
     match change {
         Kind::Invite(new) => {
-            allowed(&new.node).and(room(new.unix_millis))?;
+            check_not_evicted(&new.node).and(check_capacity(new.unix_millis))?;
             Ok(spent_on(&new.node, &new.secret_hash).is_none())
         }
         Kind::Cancel(node) => Ok(registry.invitations.iter().any(|open| open.node == *node)),
         Kind::Join(new) => {
-            allowed(&new.node)?;
+            check_not_evicted(&new.node)?;
             if let Some(admitted) = spent_on(&new.node, &new.secret_hash) {
                 return if admitted.fingerprint == new.fingerprint { Ok(false) } else { Err(Refusal::Spent) };
             }
-            let fits = |open: &&OpenInvitation| open.node == new.node && open.secret_hash == new.secret_hash;
-            let open = registry.invitations.iter().find(fits).ok_or(Refusal::UnknownInvitation)?;
+            let is_match = |open: &&OpenInvitation| open.node == new.node && open.secret_hash == new.secret_hash;
+            let open = registry.invitations.iter().find(is_match).ok_or(Refusal::UnknownInvitation)?;
             if !is_valid(open, new.unix_millis) {
                 return Err(Refusal::Expired);
             }
-            unique(new).map(|()| true)
+            check_unique(new).map(|()| true)
         }
         Kind::Enrol(new) => {
-            allowed(&new.node).and(unique(new)).and(room(new.unix_millis))?;
-            Ok(!records(registry, &new.node, &new.fingerprint))
+            check_not_evicted(&new.node).and(check_unique(new)).and(check_capacity(new.unix_millis))?;
+            Ok(!has_key(registry, &new.node, &new.fingerprint))
         }
-        Kind::Rotate(new) => allowed(&new.holder).map(|()| new.generation == registry.generation + 1),
-        Kind::Share(node) => allowed(node).map(|()| !registry.holders.contains(node)),
+        Kind::Rotate(new) => check_not_evicted(&new.holder).map(|()| new.generation == registry.generation + 1),
+        Kind::Share(node) => check_not_evicted(node).map(|()| !registry.holders.contains(node)),
     }
 }
 
@@ -103,21 +103,21 @@ pub fn apply(registry: &mut Registry, change: Kind, is_evicted: impl Fn(&str) ->
     match change {
         Kind::Invite(new) => {
             registry.invitations.retain(|open| open.node != new.node && is_valid(open, new.unix_millis));
-            let place = registry.invitations.partition_point(|open| open.node < new.node);
-            registry.invitations.insert(place, new);
+            let index = registry.invitations.partition_point(|open| open.node < new.node);
+            registry.invitations.insert(index, new);
         }
         Kind::Cancel(node) => registry.invitations.retain(|open| open.node != node),
         Kind::Join(new) | Kind::Enrol(new) => {
-            if key_of(registry, &new.node).is_some() {
+            if recorded_key(registry, &new.node).is_some() {
                 remove(registry, |node| node == new.node);
             }
             registry.invitations.retain(|open| open.node != new.node);
-            let place = registry.keys.partition_point(|key| key.node < new.node);
-            registry.keys.insert(place, new);
+            let index = registry.keys.partition_point(|key| key.node < new.node);
+            registry.keys.insert(index, new);
         }
         Kind::Rotate(NewAuthority { generation, certificate, holder }) => {
             registry.authorities.insert(0, certificate);
-            registry.authorities.truncate(AUTHORITIES);
+            registry.authorities.truncate(MAX_AUTHORITIES);
             (registry.generation, registry.holders, registry.exposed) = (generation, vec![holder], false);
             registry.least_revision = registry.revision;
             // The invitations name a CA whose key may be compromised.
@@ -129,9 +129,9 @@ pub fn apply(registry: &mut Registry, change: Kind, is_evicted: impl Fn(&str) ->
 }
 
 /// Whether the registry still has a key, an invitation or a holder among these nodes.
-pub fn mentions(registry: &Registry, is_meant: impl Fn(&str) -> bool) -> bool {
+pub fn mentions(registry: &Registry, is_selected: impl Fn(&str) -> bool) -> bool {
     let (keys, invited) = (registry.keys.iter().map(|key| &key.node), registry.invitations.iter());
-    keys.chain(invited.map(|open| &open.node)).chain(&registry.holders).any(|node| is_meant(node))
+    keys.chain(invited.map(|open| &open.node)).chain(&registry.holders).any(|node| is_selected(node))
 }
 
 /// Revokes the keys and invitations of evicted nodes (A11).
@@ -151,10 +151,10 @@ pub fn skip_revisions(registry: &mut Registry) {
     }
 }
 
-fn remove(registry: &mut Registry, is_meant: impl Fn(&str) -> bool) {
-    registry.keys.retain(|key| !is_meant(&key.node));
-    registry.invitations.retain(|open| !is_meant(&open.node));
-    registry.exposed |= registry.holders.iter().any(|node| is_meant(node));
-    registry.holders.retain(|node| !is_meant(node));
+fn remove(registry: &mut Registry, is_selected: impl Fn(&str) -> bool) {
+    registry.keys.retain(|key| !is_selected(&key.node));
+    registry.invitations.retain(|open| !is_selected(&open.node));
+    registry.exposed |= registry.holders.iter().any(|node| is_selected(node));
+    registry.holders.retain(|node| !is_selected(node));
     registry.least_revision = registry.revision;
 }

@@ -11,52 +11,56 @@ use tokio::{
 
 use super::{
     Issuer, api_certificate, ask, refusal, registry, trust,
-    x509::{Claims, DAY},
+    x509::{Claims, DAY_SECS},
 };
 use crate::{api::Context, clock::wall, config::PeerMode, problems::Subject};
 
 /// Longest time between two requests to the leader.
-const EVERY: Duration = Duration::from_secs(300);
+const MAX_INTERVAL: Duration = Duration::from_secs(300);
 /// First and longest pause after a failure.
-const RETRY: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(2));
+const RETRY_PAUSES: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(2));
 /// Time for which requests must fail before a problem is reported. They also fail just after the start, and during an
 /// election.
-const QUIET: Duration = Duration::from_secs(3);
+const PROBLEM_DELAY: Duration = Duration::from_secs(3);
 /// Jitter per member. Requests are spread over this time multiplied by the number of members.
-const SPREAD: Duration = Duration::from_millis(5);
+const JITTER_PER_MEMBER: Duration = Duration::from_millis(5);
 /// Seconds before expiry from which a failed renewal is reported. By then, renewal has failed for a day.
-const WARN_AHEAD: u64 = 19 * DAY;
+const WARN_AHEAD_SECS: u64 = 19 * DAY_SECS;
 /// Keys of the reported problems.
-const RENEWAL: &str = "issued";
-const SAVING: &str = "issued file";
+const RENEWAL_PROBLEM: &str = "issued";
+const SAVE_PROBLEM: &str = "issued file";
 
 /// Asks the leader after each change of quorum, evictions or the registry, and when the certificate is due.
 pub(super) async fn run(issuer: &Issuer, context: &Context, api_hosts: Option<&[String]>) {
-    let (mut quorum, mut logged) = (context.handle.watch_quorum(), issuer.logged.clone());
+    let (mut quorum, mut log_registry) = (context.handle.watch_quorum(), issuer.log_registry.clone());
     let mut evicted = issuer.credentials.watch_evicted();
-    let (mut retry, mut failing) = (RETRY.0, None);
+    let (mut retry, mut failing_since) = (RETRY_PAUSES.0, None);
     loop {
-        issuer.credentials.learn(issuer.registry());
-        let renewed = match (renew(issuer, context).await, api_hosts) {
+        issuer.credentials.update_registry(issuer.registry());
+        let result = match (renew(issuer, context).await, api_hosts) {
             (Ok(due), Some(hosts)) => api_certificate::renew(issuer, &context.handle, hosts).await.map(|()| due),
-            (renewed, _) => renewed,
+            (result, _) => result,
         };
-        let saved = save(issuer, context).await;
-        failing = renewed.is_err().then(|| failing.unwrap_or_else(Instant::now));
-        report(issuer, context, renewed.err().filter(|_| failing.is_some_and(|since| since.elapsed() >= QUIET)));
+        let is_saved = save(issuer, context).await;
+        failing_since = result.is_err().then(|| failing_since.unwrap_or_else(Instant::now));
+        report(
+            issuer,
+            context,
+            result.err().filter(|_| failing_since.is_some_and(|since| since.elapsed() >= PROBLEM_DELAY)),
+        );
         let pause;
-        (pause, retry) = match renewed {
-            Ok(due) if saved => (due.min(EVERY), RETRY.0),
-            _ => (retry, RETRY.1.min(retry * 2)),
+        (pause, retry) = match result {
+            Ok(due) if is_saved => (due.min(MAX_INTERVAL), RETRY_PAUSES.0),
+            _ => (retry, RETRY_PAUSES.1.min(retry * 2)),
         };
         tokio::select! {
             () = sleep(pause) => {}
             Ok(()) = quorum.changed() => {}
-            Ok(()) = logged.changed() => issuer.credentials.learn(issuer.registry()),
+            Ok(()) = log_registry.changed() => issuer.credentials.update_registry(issuer.registry()),
             Ok(()) = evicted.changed() => {}
         }
         let members = context.handle.view().view.map_or(0, |view| view.members.len());
-        sleep(SPREAD.mul_f64(fastrand::f64() * members as f64)).await;
+        sleep(JITTER_PER_MEMBER.mul_f64(fastrand::f64() * members as f64)).await;
     }
 }
 
@@ -71,7 +75,7 @@ async fn renew(issuer: &Issuer, context: &Context) -> Result<Duration, Refusal> 
     };
     let answer = ask(&context.handle, None, Kind::Renew(request), None).await?;
     if let Some(registry) = answer.registry {
-        credentials.learn(Arc::new(registry));
+        credentials.update_registry(Arc::new(registry));
     }
     if !answer.chain.is_empty() {
         credentials.install(answer.chain).map_err(|_| Refusal::BadRequest)?;
@@ -79,7 +83,7 @@ async fn renew(issuer: &Issuer, context: &Context) -> Result<Duration, Refusal> 
     }
     // Evictions spread faster than the log records them.
     let (copy, evicted) = (credentials.registry(), credentials.evicted());
-    if registry::mentions(&copy, |node| evicted.contains(node)) || trust::authority(&copy, &evicted).is_none() {
+    if registry::mentions(&copy, |node| evicted.contains(node)) || trust::trusted_authority(&copy, &evicted).is_none() {
         return Err(Refusal::NotReady);
     }
     Ok(Duration::from_millis(answer.renew_after_millis))
@@ -87,33 +91,39 @@ async fn renew(issuer: &Issuer, context: &Context) -> Result<Duration, Refusal> 
 
 async fn save(issuer: &Issuer, context: &Context) -> bool {
     let credentials = issuer.credentials.clone();
-    if let Ok(Err(why)) = spawn_blocking(move || credentials.save()).await {
-        context.problems.begin(Subject::Certificate, SAVING, format!("the certificate cannot be saved: {why}"));
+    if let Ok(Err(error)) = spawn_blocking(move || credentials.save()).await {
+        context.problems.begin(Subject::Certificate, SAVE_PROBLEM, format!("the certificate cannot be saved: {error}"));
         return false;
     }
-    context.problems.end(Subject::Certificate, SAVING);
+    context.problems.end(Subject::Certificate, SAVE_PROBLEM);
     true
 }
 
 /// Sets the metric, and the problem if an operator has to act.
 fn report(issuer: &Issuer, context: &Context, failure: Option<Refusal>) {
-    let until = issuer.credentials.certificate().and_then(|own| Claims::of(&own)).map(|claims| claims.until);
-    let of_api = issuer.credentials.api_certified().and_then(|own| validity(own.cert.first()?));
-    let until = until.map(|until| of_api.map_or(until, |valid| until.min(valid.end().cast_unsigned())));
+    let until = issuer
+        .credentials
+        .certificate()
+        .and_then(|certificate| Claims::parse(&certificate))
+        .map(|claims| claims.not_after);
+    let api_validity = issuer.credentials.api_certified().and_then(|certificate| validity(certificate.cert.first()?));
+    let until = until.map(|until| api_validity.map_or(until, |valid| until.min(valid.end().cast_unsigned())));
     if let Some(until) = until {
-        context.metrics().expires(&issuer.credentials.path(), until.try_into().unwrap_or(i64::MAX));
+        context.metrics().set_certificate_expiry(&issuer.credentials.path(), until.try_into().unwrap_or(i64::MAX));
     }
-    let why = |refusal| refusal::text(refusal, issuer.me.as_str());
+    let describe = |refusal| refusal::text(refusal, issuer.me.as_str());
     let text = match (failure, until) {
         // The node reaches no leader because it has no certificate.
         (Some(Refusal::Unavailable), None) if issuer.mode == PeerMode::Require => {
-            format!("this node has no certificate: {}", why(Refusal::UnknownKey))
+            format!("this node has no certificate: {}", describe(Refusal::UnknownKey))
         }
-        (Some(failure), None) => format!("this node has no certificate: {}", why(failure)),
-        (Some(failure), Some(until)) if !refusal::may_pass(failure) || until < wall().0 / 1000 + WARN_AHEAD => {
-            format!("the certificate of this node cannot be renewed: {}", why(failure))
+        (Some(failure), None) => format!("this node has no certificate: {}", describe(failure)),
+        (Some(failure), Some(until))
+            if !refusal::is_transient(failure) || until < wall().0 / 1000 + WARN_AHEAD_SECS =>
+        {
+            format!("the certificate of this node cannot be renewed: {}", describe(failure))
         }
-        _ => return context.problems.end(Subject::Certificate, RENEWAL),
+        _ => return context.problems.end(Subject::Certificate, RENEWAL_PROBLEM),
     };
-    context.problems.begin(Subject::Certificate, RENEWAL, text);
+    context.problems.begin(Subject::Certificate, RENEWAL_PROBLEM, text);
 }

@@ -14,16 +14,16 @@ use quorate_proto::store::v1::{
 };
 use tokio::sync::watch;
 
-use super::{answer_of, hex, registry};
+use super::{hex, registry, to_answer};
 
 /// The registry on a node with a log. Readers get a published copy, and do not wait for the disk.
 #[derive(Clone, Debug, Default)]
-pub struct Replica {
+pub struct RegistryReplica {
     registry: Arc<Registry>,
     published: watch::Sender<Arc<Registry>>,
 }
 
-impl Replica {
+impl RegistryReplica {
     /// Subscribes to changes of the registry.
     #[must_use]
     pub fn watch(&self) -> watch::Receiver<Arc<Registry>> {
@@ -39,19 +39,20 @@ impl Replica {
         author: Option<Author>,
     ) -> Vec<u8> {
         let text = change.kind.as_ref().and_then(summary);
-        let apply = |kind| self.edit(|registry| registry::apply(registry, kind, among(&database.rules.evictions)));
+        let apply =
+            |kind| self.edit(|registry| registry::apply(registry, kind, is_evicted_in(&database.rules.evictions)));
         let applied = change.kind.ok_or(Refusal::BadRequest).and_then(apply);
         if let (Ok(true), Some(text)) = (applied, text) {
             database.revision += 1;
-            database.note_by(wall, RecordKind::Action(text), author);
+            database.append_record_by(wall, RecordKind::Action(text), author);
         }
-        answer_of(applied.map(|_| AdmissionAnswer::default())).encode_to_vec()
+        to_answer(applied.map(|_| AdmissionAnswer::default())).encode_to_vec()
     }
 
     /// Revokes evicted nodes, in the same entry of the log that records their eviction.
     pub fn revoke(&mut self, evictions: &Evictions) {
-        if !evictions.is_empty() && registry::mentions(&self.registry, among(evictions)) {
-            self.edit(|registry| registry::revoke(registry, among(evictions)));
+        if !evictions.is_empty() && registry::mentions(&self.registry, is_evicted_in(evictions)) {
+            self.edit(|registry| registry::revoke(registry, is_evicted_in(evictions)));
         }
     }
 
@@ -90,6 +91,6 @@ fn summary(change: &Kind) -> Option<String> {
     })
 }
 
-fn among(evictions: &Evictions) -> impl Fn(&str) -> bool {
+fn is_evicted_in(evictions: &Evictions) -> impl Fn(&str) -> bool {
     |node| NodeName::new(node).is_ok_and(|name| evictions.has(&name))
 }

@@ -26,13 +26,13 @@ use x509_parser::{certification_request::X509CertificationRequest, parse_x509_ce
 use crate::access::keys::CERTIFICATE_URI;
 
 /// Seconds of a day.
-pub(super) const DAY: u64 = 24 * 3600;
+pub(super) const DAY_SECS: u64 = 24 * 3600;
 /// Seconds for which a certificate is valid.
-const LIFETIME: u64 = 30 * DAY;
+const LIFETIME_SECS: u64 = 30 * DAY_SECS;
 /// Seconds after which a certificate is renewed.
-const RENEW_AFTER: u64 = 10 * DAY;
+const RENEW_AFTER_SECS: u64 = 10 * DAY_SECS;
 /// Seconds by which a certificate is backdated, to allow for clock skew.
-const BACKDATE: u64 = 3600;
+const BACKDATE_SECS: u64 = 3600;
 
 /// SHA-256.
 #[must_use]
@@ -63,7 +63,7 @@ pub(super) struct PublicKey(Vec<u8>);
 impl PublicKey {
     /// Returns the key of a signing request, if its signature is valid. The names and extensions in the request are
     /// ignored.
-    pub(super) fn of_request(request: &[u8]) -> Option<Self> {
+    pub(super) fn from_request(request: &[u8]) -> Option<Self> {
         let (_, request) = X509CertificationRequest::from_der(request).ok()?;
         let info = &request.certification_request_info;
         let key = info.subject_pki.subject_public_key.data.to_vec();
@@ -94,13 +94,13 @@ pub(super) struct Claims {
     /// The registry revision at which the certificate was issued; 0 if absent.
     pub(super) revision: u64,
     /// Validity period, in seconds of Unix time.
-    pub(super) from: u64,
-    pub(super) until: u64,
+    pub(super) not_before: u64,
+    pub(super) not_after: u64,
 }
 
 impl Claims {
     /// Reads a certificate with exactly one DNS name. Checks no signature.
-    pub(super) fn of(certificate: &[u8]) -> Option<Self> {
+    pub(super) fn parse(certificate: &[u8]) -> Option<Self> {
         let [node] = <[String; 1]>::try_from(dns_names(&certificate.into())).ok()?;
         let (_, parsed) = parse_x509_certificate(certificate).ok()?;
         let revision = parsed.raw_serial().get(1..).and_then(<[u8]>::first_chunk).copied();
@@ -108,28 +108,32 @@ impl Claims {
             node,
             fingerprint: sha256(parsed.public_key().raw),
             revision: revision.map_or(0, u64::from_be_bytes),
-            from: parsed.validity().not_before.timestamp().try_into().ok()?,
-            until: parsed.validity().not_after.timestamp().try_into().ok()?,
+            not_before: parsed.validity().not_before.timestamp().try_into().ok()?,
+            not_after: parsed.validity().not_after.timestamp().try_into().ok()?,
         })
     }
 
     /// Returns the seconds until the certificate is due for renewal. A certificate that is not valid yet is due, too.
     pub(super) fn renew_after(&self, now: u64) -> u64 {
-        if now < self.from { 0 } else { self.until.saturating_sub(LIFETIME - RENEW_AFTER).saturating_sub(now) }
+        if now < self.not_before {
+            0
+        } else {
+            self.not_after.saturating_sub(LIFETIME_SECS - RENEW_AFTER_SECS).saturating_sub(now)
+        }
     }
 }
 
 /// Returns the certificate parameters of the CA with this key. A CA does not expire (A10).
-fn authority(key: &KeyPair) -> CertificateParams {
+fn authority_params(key: &KeyPair) -> CertificateParams {
     let id = hex(&sha256(key.der_bytes())[..8]);
-    let mut params = named(&format!("Quorate CA {id}"));
+    let mut params = params_with_name(&format!("Quorate CA {id}"));
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign];
     (params.not_before, params.not_after) = (UNIX_EPOCH.into(), rcgen::date_time_ymd(9999, 12, 31));
     params
 }
 
-fn named(name: &str) -> CertificateParams {
+fn params_with_name(name: &str) -> CertificateParams {
     let mut params = CertificateParams::default();
     params.distinguished_name = DistinguishedName::new();
     params.distinguished_name.push(DnType::CommonName, name);
@@ -139,36 +143,36 @@ fn named(name: &str) -> CertificateParams {
 
 fn issuer(key: &[u8]) -> Result<Issuer<'static, KeyPair>, Error> {
     let key = KeyPair::try_from(key)?;
-    Ok(Issuer::new(authority(&key), key))
+    Ok(Issuer::new(authority_params(&key), key))
 }
 
 /// Creates the certificate of the CA with this key, signed by the previous CA or else by itself.
 pub(super) fn authority_certificate(key: &[u8], previous_key: Option<&[u8]>) -> Result<Vec<u8>, Error> {
     let (issuer, key) = (issuer(previous_key.unwrap_or(key))?, KeyPair::try_from(key)?);
-    Ok(authority(&key).signed_by(&key, &issuer)?.der().to_vec())
+    Ok(authority_params(&key).signed_by(&key, &issuer)?.der().to_vec())
 }
 
 /// Whether a private key belongs to a certificate.
-pub(super) fn fits(key: &[u8], certificate: &[u8]) -> bool {
+pub(super) fn is_key_of(key: &[u8], certificate: &[u8]) -> bool {
     let both = KeyPair::try_from(key).ok().zip(parse_x509_certificate(certificate).ok());
     both.is_some_and(|(key, (_, certificate))| key.subject_public_key_info() == certificate.public_key().raw)
 }
 
 /// Issues the certificate of a node at `now`, in seconds of Unix time. The serial number consists of 1, the revision,
 /// and random bytes.
-pub(super) fn issue(
+pub(super) fn issue_for_node(
     authority_key: &[u8],
     node: &str,
     key: &PublicKey,
     revision: u64,
     now: u64,
 ) -> Result<Vec<u8>, Error> {
-    let mut params = named(node);
+    let mut params = params_with_name(node);
     params.subject_alt_names = vec![SanType::DnsName(node.try_into()?)];
     let serial = [&[1][..], &revision.to_be_bytes(), &uuid::Uuid::new_v4().as_bytes()[8..]].concat();
     params.serial_number = Some(SerialNumber::from(serial));
     let usages = vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
-    sign(params, usages, (now, now + LIFETIME), key, authority_key)
+    sign(params, usages, (now, now + LIFETIME_SECS), key, authority_key)
 }
 
 /// Returns the certificate of an agent's API. It has at least two DNS names, so no node accepts it as a peer's.
@@ -180,9 +184,9 @@ pub(super) fn issue_for_api(
     now: u64,
 ) -> Result<Vec<u8>, Error> {
     let names: BTreeSet<_> = hosts.iter().cloned().chain([node.to_owned(), "localhost".to_owned()]).collect();
-    let mut params = named(node);
+    let mut params = params_with_name(node);
     params.subject_alt_names = CertificateParams::new(Vec::from_iter(names))?.subject_alt_names;
-    sign(params, vec![ExtendedKeyUsagePurpose::ServerAuth], (now, now + LIFETIME), key, authority_key)
+    sign(params, vec![ExtendedKeyUsagePurpose::ServerAuth], (now, now + LIFETIME_SECS), key, authority_key)
 }
 
 /// Returns the certificate of a client. It has no DNS name, so no node accepts it as a peer's.
@@ -193,7 +197,7 @@ pub(super) fn issue_for_client(
     key: &PublicKey,
     valid: (u64, u64),
 ) -> Result<Vec<u8>, Error> {
-    let mut params = named(account);
+    let mut params = params_with_name(account);
     params.subject_alt_names = vec![SanType::URI(format!("{CERTIFICATE_URI}{key_id}").try_into()?)];
     sign(params, vec![ExtendedKeyUsagePurpose::ClientAuth], valid, key, authority_key)
 }
@@ -208,7 +212,7 @@ fn sign(
 ) -> Result<Vec<u8>, Error> {
     (params.key_usages, params.extended_key_usages) = (vec![KeyUsagePurpose::DigitalSignature], usages);
     params.serial_number.get_or_insert_with(|| [&[2][..], uuid::Uuid::new_v4().as_bytes()].concat().into());
-    params.not_before = (UNIX_EPOCH + Duration::from_secs(now.saturating_sub(BACKDATE))).into();
+    params.not_before = (UNIX_EPOCH + Duration::from_secs(now.saturating_sub(BACKDATE_SECS))).into();
     params.not_after = (UNIX_EPOCH + Duration::from_secs(until)).into();
     Ok(params.signed_by(key, &issuer(authority_key)?)?.der().to_vec())
 }
@@ -216,8 +220,9 @@ fn sign(
 /// Returns whether the certificate of an API is due for renewal. A certificate that is not valid yet is due, too.
 pub(super) fn is_due(certificate: &CertificateDer<'_>, now: u64) -> bool {
     let now = i64::try_from(now).unwrap_or(i64::MAX);
-    validity(certificate)
-        .is_none_or(|valid| now < *valid.start() || now + (LIFETIME - RENEW_AFTER).cast_signed() >= *valid.end())
+    validity(certificate).is_none_or(|valid| {
+        now < *valid.start() || now + (LIFETIME_SECS - RENEW_AFTER_SECS).cast_signed() >= *valid.end()
+    })
 }
 
 /// Returns a certificate in PEM form.
@@ -231,20 +236,21 @@ pub fn pem(certificate: &[u8]) -> String {
 #[must_use]
 pub fn read_signing_request(pem: &str) -> Option<(Vec<u8>, [u8; 32])> {
     let request = CertificateSigningRequestDer::from_pem_slice(pem.as_bytes()).ok()?.to_vec();
-    let hash = PublicKey::of_request(&request)?.fingerprint().try_into().ok()?;
+    let hash = PublicKey::from_request(&request)?.fingerprint().try_into().ok()?;
     Some((request, hash))
 }
 
-/// Checks that this CA, or one of its successors in `between`, has signed a certificate that was valid at that time.
+/// Checks that this CA, or one of its successors in `intermediates`, has signed a certificate that was valid at that time.
 pub(super) fn verify(
     authority: &[u8],
     certificate: &CertificateDer<'_>,
-    between: &[CertificateDer<'_>],
-    at: u64,
+    intermediates: &[CertificateDer<'_>],
+    time: u64,
 ) -> Result<(), rustls::Error> {
     let mut roots = RootCertStore::empty();
     roots.add(authority.into())?;
-    let (parsed, at) = (ParsedCertificate::try_from(certificate)?, UnixTime::since_unix_epoch(Duration::from_secs(at)));
+    let (parsed, time) =
+        (ParsedCertificate::try_from(certificate)?, UnixTime::since_unix_epoch(Duration::from_secs(time)));
     let algorithms = provider().signature_verification_algorithms.all;
-    verify_server_cert_signed_by_trust_anchor(&parsed, &roots, between, at, algorithms)
+    verify_server_cert_signed_by_trust_anchor(&parsed, &roots, intermediates, time, algorithms)
 }

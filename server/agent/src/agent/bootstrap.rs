@@ -6,7 +6,7 @@
 use std::{net::IpAddr, time::Duration};
 
 use futures_util::{StreamExt, stream::FuturesUnordered};
-use quorate_core::{Durable, types::Network};
+use quorate_core::{DurableState, types::Network};
 use tokio::{io::AsyncReadExt, net::TcpListener, time::timeout};
 
 use crate::{
@@ -17,7 +17,7 @@ use crate::{
 };
 
 /// Time for a dial to arrive, beyond the longest pause between two.
-const DIAL_TIME: Duration = Duration::from_secs(1);
+const DIAL_MARGIN: Duration = Duration::from_secs(1);
 /// Longest wait for a dial.
 const MAX_WAIT: Duration = Duration::from_secs(30);
 
@@ -28,7 +28,7 @@ const MAX_WAIT: Duration = Duration::from_secs(30);
 pub(super) async fn may_form(
     config: &Config,
     tls: Option<&PeerTls>,
-    durable: &Durable,
+    durable: &DurableState,
     listeners: &[(Network, TcpListener)],
 ) -> Result<bool, AgentError> {
     let Some(credentials) = tls.and_then(PeerTls::credentials).filter(|_| durable.cluster.is_none()) else {
@@ -41,7 +41,7 @@ pub(super) async fn may_form(
     if config.quorum.bootstrap_expect != 1 || tls.is_none_or(|tls| tls.mode() != PeerMode::Require) {
         return Ok(true);
     }
-    let wait = (config.timing.redial_max + DIAL_TIME).min(MAX_WAIT);
+    let wait = (config.timing.redial_max + DIAL_MARGIN).min(MAX_WAIT);
     tracing::info!(?wait, "the node is new: it listens for an existing cluster before it forms one");
     let mut dials: FuturesUnordered<_> = listeners.iter().map(|(_, listener)| first_tls_dial(listener)).collect();
     match timeout(wait, dials.next()).await {
@@ -56,17 +56,17 @@ pub(super) async fn may_form(
 
 /// Returns the sender of the first connection that begins with a TLS handshake. Closes all connections.
 async fn first_tls_dial(listener: &TcpListener) -> IpAddr {
-    let mut openings = FuturesUnordered::new();
+    let mut first_reads = FuturesUnordered::new();
     loop {
         tokio::select! {
-            Ok((mut stream, remote)) = listener.accept() => openings.push(async move {
+            Ok((mut stream, remote)) = listener.accept() => first_reads.push(async move {
                 stream.read_u8().await.is_ok_and(|first| first == TLS_HANDSHAKE).then_some(remote.ip())
             }),
-            Some(opened) = openings.next() => if let Some(remote) = opened {
+            Some(tls_peer) = first_reads.next() => if let Some(remote) = tls_peer {
                 return remote;
             },
             // Accepting fails, as when the process has no free file descriptor.
-            else => tokio::time::sleep(DIAL_TIME).await,
+            else => tokio::time::sleep(DIAL_MARGIN).await,
         }
     }
 }

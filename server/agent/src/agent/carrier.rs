@@ -14,44 +14,44 @@ use tokio::{sync::watch, time::sleep};
 use crate::config::NetworkConfig;
 
 /// Time between two checks of the interfaces.
-const EVERY: Duration = Duration::from_millis(250);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The local address that identifies the interface of a network.
-struct Own {
+struct LocalAddress {
     network: Network,
     ip: IpAddr,
     /// Whether the address must belong to this machine. Behind address translation it does not.
-    bound: bool,
+    is_bound: bool,
 }
 
 /// Keeps `dead` up to date until it has no receivers.
 pub async fn run(networks: Vec<NetworkConfig>, dead: watch::Sender<BTreeSet<Network>>) {
-    let own: Vec<Own> = networks.into_iter().filter_map(local_address).collect();
-    while !own.is_empty() && !dead.is_closed() {
+    let addresses: Vec<LocalAddress> = networks.into_iter().filter_map(local_address).collect();
+    while !addresses.is_empty() && !dead.is_closed() {
         match get_if_addrs() {
             Ok(interfaces) => {
-                let found = without_carrier(&own, &interfaces);
-                dead.send_if_modified(|known| std::mem::replace(known, found.clone()) != found);
+                let current = without_carrier(&addresses, &interfaces);
+                dead.send_if_modified(|previous| std::mem::replace(previous, current.clone()) != current);
             }
-            Err(why) => tracing::debug!("cannot list the network interfaces of this machine: {why}"),
+            Err(error) => tracing::debug!("cannot list the network interfaces of this machine: {error}"),
         }
-        sleep(EVERY).await;
+        sleep(POLL_INTERVAL).await;
     }
 }
 
-fn local_address(config: NetworkConfig) -> Option<Own> {
-    let listens = config.listen.ip();
-    let bound = !listens.is_unspecified();
-    let advertises = || config.advertise.as_str().parse().ok().map(|address: SocketAddr| address.ip());
-    let ip = if bound { Some(listens) } else { advertises() };
+fn local_address(config: NetworkConfig) -> Option<LocalAddress> {
+    let listen_ip = config.listen.ip();
+    let is_bound = !listen_ip.is_unspecified();
+    let advertised_ip = || config.advertise.as_str().parse().ok().map(|address: SocketAddr| address.ip());
+    let ip = if is_bound { Some(listen_ip) } else { advertised_ip() };
     let ip = ip.filter(|ip| !ip.is_loopback())?;
-    Some(Own { network: config.name, ip, bound })
+    Some(LocalAddress { network: config.name, ip, is_bound })
 }
 
-fn without_carrier(networks: &[Own], interfaces: &[Interface]) -> BTreeSet<Network> {
-    let is_dead = |own: &&Own| match interfaces.iter().find(|interface| interface.ip() == own.ip) {
+fn without_carrier(networks: &[LocalAddress], interfaces: &[Interface]) -> BTreeSet<Network> {
+    let is_dead = |address: &&LocalAddress| match interfaces.iter().find(|interface| interface.ip() == address.ip) {
         Some(interface) => !interface.is_oper_up(),
-        None => own.bound,
+        None => address.is_bound,
     };
-    networks.iter().filter(is_dead).map(|own| own.network.clone()).collect()
+    networks.iter().filter(is_dead).map(|address| address.network.clone()).collect()
 }

@@ -5,8 +5,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-use quorate_consensus::DiskUse;
-use quorate_core::Durable;
+use quorate_consensus::DiskStats;
+use quorate_core::DurableState;
 
 use crate::{
     driver::Writer,
@@ -17,56 +17,57 @@ use crate::{
 };
 
 /// Duration from which a write counts as slow, since it delays other work.
-const SLOW: Duration = Duration::from_secs(2);
+const SLOW_WRITE: Duration = Duration::from_secs(2);
 
 /// Status of the disk, for the rest of the agent. Clones share it.
 #[derive(Clone, Debug)]
-pub(super) struct Disk {
+pub(super) struct DiskMonitor {
     metrics: Metrics,
     problems: Problems,
     /// Start time of the write in progress.
-    since: Arc<Mutex<Option<Instant>>>,
+    write_start: Arc<Mutex<Option<Instant>>>,
 }
 
-impl Disk {
+impl DiskMonitor {
     pub(super) fn new(metrics: Metrics, problems: Problems) -> Self {
-        Self { metrics, problems, since: Arc::default() }
+        Self { metrics, problems, write_start: Arc::default() }
     }
 
     /// Starts the writer for the data folder. Failed writes are reported as problems.
     pub(super) fn writer(&self, store: Arc<Store>) -> Writer {
         let (disk, metrics) = (self.clone(), self.metrics.clone());
-        let write = move |durable: &Durable| {
-            *lock(&disk.since) = Some(Instant::now());
-            let written = store.write(durable);
-            *lock(&disk.since) = None;
-            match &written {
+        let write = move |durable: &DurableState| {
+            *lock(&disk.write_start) = Some(Instant::now());
+            let result = store.write(durable);
+            *lock(&disk.write_start) = None;
+            match &result {
                 Ok(()) => disk.problems.end(Subject::DataFolder, "refused"),
-                Err(why) => {
+                Err(error) => {
                     disk.metrics.persist_failed();
-                    let text = format!("{why}; until the disk works, this node joins no new view");
+                    let text = format!("{error}; until the disk works, this node joins no new view");
                     disk.problems.begin(Subject::DataFolder, "refused", text);
                 }
             }
-            written
+            result
         };
-        Writer::start(write, move |took| metrics.persisted(took))
+        Writer::start(write, move |elapsed| metrics.record_persist(elapsed))
     }
 
     /// Reports writes that take too long.
-    pub(super) fn look(&self, database: DiskUse) {
-        let folder = *lock(&self.since);
+    pub(super) fn check_slow_writes(&self, database: DiskStats) {
+        let folder = *lock(&self.write_start);
         let slow = [
             (folder, Subject::DataFolder, "the data folder: until this write ends, the node joins no new view"),
             (
-                database.since,
+                database.pending_since,
                 Subject::Database,
                 "the cluster database: until this write ends, the node does not vote on changes",
             ),
         ];
-        for (since, subject, what) in slow {
-            if since.is_some_and(|since| since.elapsed() >= SLOW) {
-                let text = format!("the disk has taken more than {} s for a write to {what}", SLOW.as_secs());
+        for (since, subject, description) in slow {
+            if since.is_some_and(|since| since.elapsed() >= SLOW_WRITE) {
+                let text =
+                    format!("the disk has taken more than {} s for a write to {description}", SLOW_WRITE.as_secs());
                 self.problems.begin(subject, "slow", text);
             } else {
                 self.problems.end(subject, "slow");

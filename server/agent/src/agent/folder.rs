@@ -7,7 +7,7 @@ use std::{
 };
 
 use quorate_consensus::OpenError;
-use quorate_core::{Durable, types::Identity};
+use quorate_core::{DurableState, types::Identity};
 use quorate_volume::Files;
 use tokio::{
     runtime::Handle as Runtime,
@@ -17,42 +17,45 @@ use tokio::{
 use super::signals::Signals;
 use crate::{
     config::Config,
-    consensus::Council,
+    consensus::ConsensusHandle,
     error::AgentError,
     problems::{Problems, Subject},
     store::{self, Store, error::StoreError},
 };
 
 /// Retry interval for a disk that refuses all writes.
-const RETRY: Duration = Duration::from_secs(1);
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// Key of the problem that reports data set aside. The problem ends when the node has quorum.
-pub(super) const SET_ASIDE: &str = "set aside";
+pub(super) const SET_ASIDE_PROBLEM: &str = "set aside";
 
 /// Name of the file that marks the data as replaced by a forced cluster.
-const SUPERSEDED: &str = "superseded";
+const SUPERSEDED_FILE: &str = "superseded";
 
 /// The contents of an opened data folder.
-pub(super) struct Opened {
+pub(super) struct OpenedFolder {
     pub(super) store: Store,
     pub(super) identity: Identity,
-    pub(super) durable: Durable,
-    pub(super) council: Council,
+    pub(super) durable: DurableState,
+    pub(super) consensus: ConsensusHandle,
     pub(super) damage: Option<Damage>,
 }
 
 /// Damage that this start has found.
 #[derive(Clone, Debug)]
 pub(super) struct Damage {
-    why: String,
-    kept: PathBuf,
+    reason: String,
+    old_data: PathBuf,
 }
 
 impl Damage {
     /// Reports the damage of a repaired node until an operator has deleted the old files.
     pub(super) fn report(&self, problems: &Problems) {
-        if self.kept.exists() {
-            let text =
-                format!("{}. The node has joined again: check its disk, and delete {}", self.why, self.kept.display());
+        if self.old_data.exists() {
+            let text = format!(
+                "{}. The node has joined again: check its disk, and delete {}",
+                self.reason,
+                self.old_data.display()
+            );
             problems.begin(Subject::DataFolder, "repaired", text);
         } else {
             problems.end(Subject::DataFolder, "repaired");
@@ -62,81 +65,85 @@ impl Damage {
 
 /// Waits while the disk cannot be written for a possibly temporary reason. A missing folder is created later, after all
 /// other checks have passed.
-pub(super) async fn until_usable(folder: &Path) {
+pub(super) async fn wait_until_usable(folder: &Path) {
     if !folder.exists() {
         return;
     }
-    Files::from(folder).use_reserve();
-    let mut told = String::new();
-    while let Err(StoreError::Io { source, action, path }) = store::try_out(folder) {
-        if !may_pass(&source) {
+    Files::from(folder).release_reserve_if_full();
+    let mut last_logged = String::new();
+    while let Err(StoreError::Io { source, action, path }) = store::check_writable(folder) {
+        if !is_transient(&source) {
             return;
         }
         let text = format!("cannot {action} {}: {source}", path.display());
-        if text != told {
+        if text != last_logged {
             tracing::error!("{text}; the agent starts as soon as it can");
-            told = text;
+            last_logged = text;
         }
-        sleep(RETRY).await;
+        sleep(RETRY_INTERVAL).await;
     }
 }
 
-fn may_pass(why: &io::Error) -> bool {
+fn is_transient(error: &io::Error) -> bool {
     use io::ErrorKind::{QuotaExceeded, ReadOnlyFilesystem, StaleNetworkFileHandle, StorageFull};
     let kinds = [StorageFull, QuotaExceeded, ReadOnlyFilesystem, StaleNetworkFileHandle];
-    kinds.contains(&why.kind()) || why.raw_os_error() == Some(rustix::io::Errno::IO.raw_os_error())
+    kinds.contains(&error.kind()) || error.raw_os_error() == Some(rustix::io::Errno::IO.raw_os_error())
 }
 
 /// Opens the data folder. Damaged or incomplete data is set aside, and the node joins as a new node, as if the disk had
 /// been lost.
-pub(super) async fn open(config: &Config, runtime: &Runtime, problems: &Problems) -> Result<Opened, AgentError> {
-    if config.data_dir.join(SUPERSEDED).exists() {
+pub(super) async fn open(config: &Config, runtime: &Runtime, problems: &Problems) -> Result<OpenedFolder, AgentError> {
+    if config.data_dir.join(SUPERSEDED_FILE).exists() {
         return Err(AgentError::Superseded);
     }
-    let why = match try_open(config, runtime, problems).await {
+    let reason = match try_open(config, runtime, problems).await {
         // A disk may lose the beginning of a file as well as its end.
-        Err(AgentError::Store(why @ (StoreError::Damaged { .. } | StoreError::Foreign { .. }))) => why.to_string(),
+        Err(AgentError::Store(reason @ (StoreError::Damaged { .. } | StoreError::Foreign { .. }))) => {
+            reason.to_string()
+        }
         Err(AgentError::Database(OpenError::OtherNode { path, .. })) => {
             format!("{} was missing, or is that of another node than {}", store::FILE, path.display())
         }
-        Err(AgentError::Database(why @ (OpenError::Damaged { .. } | OpenError::Missing { .. }))) => why.to_string(),
-        opened => return opened,
+        Err(AgentError::Database(reason @ (OpenError::Damaged { .. } | OpenError::Missing { .. }))) => {
+            reason.to_string()
+        }
+        result => return result,
     };
-    let kept = store::renew(&config.data_dir, &config.cluster, &config.node_name, 0)?;
+    let old_data = store::renew_identity(&config.data_dir, &config.cluster, &config.node_name, 0)?;
     let text = format!(
-        "{why}. The old data is in {} now, and the node joins as a new one. If no other node has the cluster's data, \
+        "{reason}. The old data is in {} now, and the node joins as a new one. If no other node has the cluster's data, \
          restore a backup into a new cluster",
-        kept.display()
+        old_data.display()
     );
-    problems.begin(Subject::DataFolder, SET_ASIDE, text);
-    Ok(Opened { damage: Some(Damage { why, kept }), ..try_open(config, runtime, problems).await? })
+    problems.begin(Subject::DataFolder, SET_ASIDE_PROBLEM, text);
+    Ok(OpenedFolder { damage: Some(Damage { reason, old_data }), ..try_open(config, runtime, problems).await? })
 }
 
 /// Returns the report of the last folder that an earlier start has set aside.
 pub(super) fn set_aside_report(folder: &Path) -> Option<String> {
     let names = folder.read_dir().ok()?.flatten().filter_map(|entry| entry.file_name().into_string().ok());
-    let kept = folder.join(names.filter(|name| name.starts_with(store::SET_ASIDE_PREFIX)).max()?);
+    let old_data = folder.join(names.filter(|name| name.starts_with(store::SET_ASIDE_PREFIX)).max()?);
     Some(format!(
         "this node has moved damaged or outdated data to {}, and has no quorum. If no other node has the cluster's data, \
          restore a backup into a new cluster",
-        kept.display()
+        old_data.display()
     ))
 }
 
-async fn try_open(config: &Config, runtime: &Runtime, problems: &Problems) -> Result<Opened, AgentError> {
+async fn try_open(config: &Config, runtime: &Runtime, problems: &Problems) -> Result<OpenedFolder, AgentError> {
     let (store, identity, durable) = Store::open(&config.data_dir, &config.cluster, &config.node_name)?;
-    let lacking = durable.features_used.without(config.features());
-    if !lacking.is_empty() {
-        return Err(AgentError::Unsupported(lacking));
+    let missing = durable.features_used.without(config.features());
+    if !missing.is_empty() {
+        return Err(AgentError::Unsupported(missing));
     }
     // A new identity has not voted yet, whatever cluster it is to join.
-    let has_voted = durable.cluster.is_some() && store.starts() > 1;
+    let has_voted = durable.cluster.is_some() && store.start_count() > 1;
     let (folder, lease) = (&config.data_dir, config.quorum.lease);
     let mut signals = None;
     loop {
         let (watermark, cache_bytes) = (has_voted.then(|| store.watermark()), config.cache_bytes());
-        match Council::open(folder, &identity, watermark, lease, cache_bytes, runtime, problems.clone()).await {
-            Err(OpenError::Io { source, path, action }) if may_pass(&source) => {
+        match ConsensusHandle::open(folder, &identity, watermark, lease, cache_bytes, runtime, problems.clone()).await {
+            Err(OpenError::Io { source, path, action }) if is_transient(&source) => {
                 let signals = match &mut signals {
                     Some(signals) => signals,
                     None => {
@@ -148,17 +155,17 @@ async fn try_open(config: &Config, runtime: &Runtime, problems: &Problems) -> Re
                         signals
                     }
                 };
-                Files::from(folder).use_reserve();
-                if timeout(RETRY, signals.next()).await.is_ok() {
+                Files::from(folder).release_reserve_if_full();
+                if timeout(RETRY_INTERVAL, signals.next()).await.is_ok() {
                     return Err(OpenError::Io { source, path, action }.into());
                 }
             }
-            council => return Ok(Opened { council: council?, store, identity, durable, damage: None }),
+            consensus => return Ok(OpenedFolder { consensus: consensus?, store, identity, durable, damage: None }),
         }
     }
 }
 
 /// Keeps later agents from serving this data, also while they do not reach the new cluster.
 pub(super) fn mark_superseded(folder: &Path) -> Result<(), StoreError> {
-    store::replace(folder, SUPERSEDED, format!("{}\n", AgentError::Superseded).as_bytes())
+    store::replace(folder, SUPERSEDED_FILE, format!("{}\n", AgentError::Superseded).as_bytes())
 }

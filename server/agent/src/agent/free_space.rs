@@ -14,39 +14,39 @@ use crate::{
     values::read_blocking,
 };
 
-const INTERVAL: Duration = Duration::from_millis(250);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// Time between two checks of the local disk while no value changes. Other programs may fill it.
 const IDLE_INTERVAL: Duration = Duration::from_secs(5);
 /// Size of all values up to which deleting them would free no significant space.
-const FEW_BYTES: u64 = 4 * 1024 * 1024;
-const PROBLEM: &str = "nearly full";
-const TEXT: &str = "the disk of the data folder is nearly full, so the cluster may refuse new values, and this node may fail to start services: delete values, or free disk space";
+const NEGLIGIBLE_BYTES: u64 = 4 * 1024 * 1024;
+const PROBLEM_KEY: &str = "nearly full";
+const PROBLEM_TEXT: &str = "the disk of the data folder is nearly full, so the cluster may refuse new values, and this node may fail to start services: delete values, or free disk space";
 
 pub(super) async fn watch(handle: Handle, files: Files, problems: Problems) {
-    let Some(values) = handle.own_values() else { return };
-    let (mut usage, mut polls) = (values.store().watch(), false);
+    let Some(values) = handle.local_values() else { return };
+    let (mut usage, mut is_polling) = (values.store().watch(), false);
     loop {
-        while !polls {
-            polls = match timeout(IDLE_INTERVAL, usage.changed()).await {
+        while !is_polling {
+            is_polling = match timeout(IDLE_INTERVAL, usage.changed()).await {
                 Ok(Ok(())) => true,
                 Ok(Err(_)) => return,
-                Err(_) => read_blocking(values.store(), Store::spare_bytes).await == 0,
+                Err(_) => read_blocking(values.store(), Store::available_bytes).await == 0,
             };
         }
-        read_blocking(values.store(), Store::keep_reserve).await;
-        let is_full = read_blocking(values.store(), Store::spare_bytes).await == 0;
+        read_blocking(values.store(), Store::ensure_reserve).await;
+        let is_full = read_blocking(values.store(), Store::available_bytes).await == 0;
         if is_full {
-            problems.begin(Subject::DataFolder, PROBLEM, TEXT.to_owned());
+            problems.begin(Subject::DataFolder, PROBLEM_KEY, PROBLEM_TEXT.to_owned());
         } else {
-            problems.end(Subject::DataFolder, PROBLEM);
+            problems.end(Subject::DataFolder, PROBLEM_KEY);
         }
         // A voter that lags gets no deletions, so a refusal would not help it.
         let is_current = handle.readiness().stale.is_none();
         values.set_at_capacity(is_full && is_current && is_filled_by_values(values.store(), files.clone()).await);
-        let are_voters_full = values.leads() && are_voters_full(&handle).await;
+        let are_voters_full = values.is_leader() && are_voters_full(&handle).await;
         values.set_voters_full(are_voters_full);
-        polls = is_full || are_voters_full;
-        sleep(INTERVAL).await;
+        is_polling = is_full || are_voters_full;
+        sleep(POLL_INTERVAL).await;
     }
 }
 
@@ -54,8 +54,8 @@ pub(super) async fn watch(handle: Handle, files: Files, problems: Problems) {
 async fn is_filled_by_values(store: &Store, files: Files) -> bool {
     let names = [quorate_consensus::FILE, quorate_consensus::JOURNAL, quorate_values::FILE];
     let usage = store.usage();
-    usage.bytes + usage.history_bytes > FEW_BYTES
-        && read_blocking(store, move |_| files.take_most_of_disk(&names)).await
+    usage.bytes + usage.history_bytes > NEGLIGIBLE_BYTES
+        && read_blocking(store, move |_| files.fills_most_of_disk(&names)).await
 }
 
 async fn are_voters_full(handle: &Handle) -> bool {

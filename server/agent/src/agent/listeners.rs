@@ -20,32 +20,32 @@ use crate::{
 };
 
 /// Retry interval for an unavailable address.
-const RETRY: Duration = Duration::from_secs(2);
+const RETRY_INTERVAL: Duration = Duration::from_secs(2);
 /// Key of the problem with the HTTP address. No network can have this name.
-const HTTP: &str = "(http)";
+const HTTP_PROBLEM: &str = "(http)";
 /// Length of the accept queue, the same as for the other listeners.
 pub(super) const BACKLOG: i32 = 1024;
 
 /// A listener that may have to wait for its address.
 #[derive(Debug)]
-pub enum Door {
+pub enum DeferredListener {
     /// The listener is bound.
-    Open(TcpListener),
+    Bound(TcpListener),
     /// The address is in use.
-    Taken(SocketAddr, Problems),
+    InUse(SocketAddr, Problems),
 }
 
-impl Door {
+impl DeferredListener {
     /// Waits until the address can be bound, and returns the listener.
     pub async fn listener(self) -> TcpListener {
         let (address, problems) = match self {
-            Self::Open(listener) => return listener,
-            Self::Taken(address, problems) => (address, problems),
+            Self::Bound(listener) => return listener,
+            Self::InUse(address, problems) => (address, problems),
         };
         loop {
-            sleep(RETRY).await;
+            sleep(RETRY_INTERVAL).await;
             if let Ok(listener) = TcpListener::bind(address).await {
-                problems.end(Subject::Listener, HTTP);
+                problems.end(Subject::Listener, HTTP_PROBLEM);
                 return listener;
             }
         }
@@ -58,7 +58,7 @@ pub struct Listeners {
     /// The public API.
     pub api: TcpListener,
     /// Metrics and health.
-    pub http: Option<Door>,
+    pub http: Option<DeferredListener>,
     /// Peers, one listener for each network.
     pub peers: Vec<(Network, TcpListener)>,
 }
@@ -69,42 +69,45 @@ impl Listeners {
     /// # Errors
     /// [`AgentError::Listen`] for the first address that cannot be bound.
     pub async fn bind(config: &Config, serving: &Runtime, problems: &Problems) -> Result<Self, AgentError> {
-        let there = async |what: &str, address| {
-            serving.spawn(listen(what.into(), address)).await.map_err(|why| AgentError::Runtime(why.to_string()))?
+        let listen_on_serving = async |purpose: &str, address| {
+            serving
+                .spawn(listen(purpose.into(), address))
+                .await
+                .map_err(|error| AgentError::Runtime(error.to_string()))?
         };
-        let api = there("the API (api.listen)", config.api_listen).await?;
+        let api = listen_on_serving("the API (api.listen)", config.api_listen).await?;
         let http = match config.http_listen {
-            Some(address) => Some(match there("HTTP (http.listen)", address).await {
-                Ok(listener) => Door::Open(listener),
-                Err(why) => {
-                    let text = format!("{why}; metrics and health are served as soon as the address is free");
-                    problems.begin(Subject::Listener, HTTP, text);
-                    Door::Taken(address, problems.clone())
+            Some(address) => Some(match listen_on_serving("HTTP (http.listen)", address).await {
+                Ok(listener) => DeferredListener::Bound(listener),
+                Err(error) => {
+                    let text = format!("{error}; metrics and health are served as soon as the address is free");
+                    problems.begin(Subject::Listener, HTTP_PROBLEM, text);
+                    DeferredListener::InUse(address, problems.clone())
                 }
             }),
             None => None,
         };
         let mut bound = Vec::new();
         for network in &config.networks {
-            let what = format!("peers on network '{}' (network.listen)", network.name);
-            match listen(what, network.listen).await {
-                Err(why) if !is_missing(&why) => return Err(why),
+            let purpose = format!("peers on network '{}' (network.listen)", network.name);
+            match listen(purpose, network.listen).await {
+                Err(error) if !is_address_missing(&error) => return Err(error),
                 listener => bound.push((network, listener)),
             }
         }
-        let works = bound.iter().any(|(_, listener)| listener.is_ok());
+        let has_any_listener = bound.iter().any(|(_, listener)| listener.is_ok());
         let mut peers = Vec::new();
         for (network, listener) in bound {
             let listener = match listener {
-                Err(why) if works => {
+                Err(error) if has_any_listener => {
                     let (name, address) = (&network.name, network.listen);
-                    let listener = ahead(address).map_err(|_| why)?;
+                    let listener = listen_freebind(address).map_err(|_| error)?;
                     let text = format!(
                         "this machine has no address {} yet, which network '{name}' needs: until then, the node uses its other networks",
                         address.ip()
                     );
                     problems.begin(Subject::Listener, name.as_str(), text);
-                    tokio::spawn(until_there(address, name.to_string(), problems.clone()));
+                    tokio::spawn(wait_for_address(address, name.to_string(), problems.clone()));
                     listener
                 }
                 listener => listener?,
@@ -115,21 +118,21 @@ impl Listeners {
     }
 }
 
-fn is_missing(why: &AgentError) -> bool {
-    matches!(why, AgentError::Listen { source, .. } if source.kind() == io::ErrorKind::AddrNotAvailable)
+fn is_address_missing(error: &AgentError) -> bool {
+    matches!(error, AgentError::Listen { source, .. } if source.kind() == io::ErrorKind::AddrNotAvailable)
 }
 
 /// Waits until an interface has the address, then ends the network's problem.
-async fn until_there(address: SocketAddr, network: String, problems: Problems) {
+async fn wait_for_address(address: SocketAddr, network: String, problems: Problems) {
     let any_port = SocketAddr::new(address.ip(), 0);
     while StdListener::bind(any_port).is_err() {
-        sleep(RETRY).await;
+        sleep(RETRY_INTERVAL).await;
     }
     problems.end(Subject::Listener, &network);
 }
 
 /// Listens on an address that no interface has yet.
-fn ahead(address: SocketAddr) -> io::Result<TcpListener> {
+fn listen_freebind(address: SocketAddr) -> io::Result<TcpListener> {
     let socket = Socket::new(Domain::for_address(address), Type::STREAM, Some(Protocol::TCP))?;
     socket.set_reuse_address(true)?;
     match address {
@@ -142,6 +145,6 @@ fn ahead(address: SocketAddr) -> io::Result<TcpListener> {
     TcpListener::from_std(socket.into())
 }
 
-async fn listen(what: String, address: SocketAddr) -> Result<TcpListener, AgentError> {
-    TcpListener::bind(address).await.map_err(|source| AgentError::Listen { what, address, source })
+async fn listen(purpose: String, address: SocketAddr) -> Result<TcpListener, AgentError> {
+    TcpListener::bind(address).await.map_err(|source| AgentError::Listen { purpose, address, source })
 }

@@ -17,7 +17,7 @@ use crate::{
 };
 
 /// Time between two checks.
-const INTERVAL: Duration = Duration::from_secs(5);
+const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The device and the inode of a file.
 type FileId = (u64, u64);
@@ -33,12 +33,12 @@ pub(super) async fn watch(folder: PathBuf, values: Option<Store>, problems: Prob
             let path = folder.join(quorate_values::FILE);
             length = read_blocking(store, move |store| check_length(store, &path, length)).await;
         }
-        sleep(INTERVAL).await;
+        sleep(CHECK_INTERVAL).await;
         for (name, id) in &mut files {
-            let (path, known) = (folder.join(*name), *id);
-            match spawn_blocking(move || check(&path, known)).await.unwrap_or(Ok(known)) {
-                Ok(found) => {
-                    *id = found;
+            let (path, previous) = (folder.join(*name), *id);
+            match spawn_blocking(move || check(&path, previous)).await.unwrap_or(Ok(previous)) {
+                Ok(current) => {
+                    *id = current;
                     problems.end(Subject::DataFolder, name);
                 }
                 Err(loss) => {
@@ -54,22 +54,22 @@ pub(super) async fn watch(folder: PathBuf, values: Option<Store>, problems: Prob
 }
 
 /// Returns the length of the file of the values. The store verifies each new length, and reports damage itself.
-fn check_length(store: &Store, path: &Path, known: u64) -> u64 {
-    let length = path.metadata().map_or(known, |file| file.len());
-    if known != 0 && length != known {
+fn check_length(store: &Store, path: &Path, previous: u64) -> u64 {
+    let length = path.metadata().map_or(previous, |file| file.len());
+    if previous != 0 && length != previous {
         let _ = store.verify_length();
     }
     length
 }
 
-/// Returns the id of a file, or how the file was lost. `known` is the id that passed the last check.
+/// Returns the id of a file, or how the file was lost. `previous` is the id that passed the last check.
 /// When the agent replaces a file itself, it has the new one open.
-fn check(path: &Path, known: FileId) -> Result<FileId, &'static str> {
+fn check(path: &Path, previous: FileId) -> Result<FileId, &'static str> {
     match file_id(path) {
-        Ok(found) if found != known && !is_open(found) && is_open(known) => Err("replaced"),
-        Err(why) if why.kind() == io::ErrorKind::NotFound => Err("deleted"),
+        Ok(current) if current != previous && !is_open(current) && is_open(previous) => Err("replaced"),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Err("deleted"),
         _ if is_short_journal(path) => Err("cut short"),
-        found => Ok(found.unwrap_or(known)),
+        current => Ok(current.unwrap_or(previous)),
     }
 }
 
@@ -93,19 +93,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn d2_copy_in_the_place_of_an_open_file_is_a_loss() -> io::Result<()> {
+    fn d2_open_file_replaced_by_a_copy_is_reported() -> io::Result<()> {
         let folder = tempfile::tempdir()?;
         let [path, old] = ["file", "old"].map(|name| folder.path().join(name));
         let first = fs::File::create(&path)?;
-        let known = file_id(&path)?;
-        assert_eq!(check(&path, known), Ok(known));
+        let previous = file_id(&path)?;
+        assert_eq!(check(&path, previous), Ok(previous));
         fs::rename(&path, &old)?;
-        assert_eq!(check(&path, known), Err("deleted"));
+        assert_eq!(check(&path, previous), Err("deleted"));
         fs::copy(&old, &path)?;
-        assert_eq!(check(&path, known), Err("replaced"));
+        assert_eq!(check(&path, previous), Err("replaced"));
         // The agent replaces a file itself, while a backup reads the earlier one.
         let second = fs::File::open(&path)?;
-        assert_eq!(check(&path, known), Ok(file_id(&path)?));
+        assert_eq!(check(&path, previous), Ok(file_id(&path)?));
         drop((first, second));
         Ok(())
     }

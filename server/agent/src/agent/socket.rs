@@ -39,15 +39,15 @@ pub(super) fn listen(config: &Config, problems: &Problems) -> Option<(UnixListen
     if let Some(path) = &config.api_socket {
         match bind(path, 0o666) {
             Ok(bound) => return Some(bound),
-            Err(why) => {
-                let text = format!("cannot listen at {} (api.socket): {why}", path.display());
+            Err(error) => {
+                let text = format!("cannot listen at {} (api.socket): {error}", path.display());
                 problems.begin(Subject::Listener, "(socket)", text);
             }
         }
     }
     let path = config.data_dir.join(FILE);
     bind(&path, 0o600)
-        .inspect_err(|why| tracing::warn!("cannot listen at {}: {why}; set api.socket", path.display()))
+        .inspect_err(|error| tracing::warn!("cannot listen at {}: {error}; set api.socket", path.display()))
         .ok()
 }
 

@@ -24,91 +24,94 @@ use super::{
 };
 
 /// A boxed service that answers API calls.
-pub type Calls = BoxCloneSyncService<Request<Body>, Response<Body>, Infallible>;
+pub type ApiService = BoxCloneSyncService<Request<Body>, Response<Body>, Infallible>;
 
 /// The metadata that names the level.
-pub const AT: &str = "quorate-at";
+pub const LEVEL_HEADER: &str = "quorate-at";
 /// Path prefix of the calls that can go to another level. Health and reflection always refer to this agent.
-const OWN: &str = "/quorate.v1.";
+const ROUTED_PREFIX: &str = "/quorate.v1.";
 
 /// Tower layer that forwards calls for higher levels.
 #[derive(Clone, Debug)]
-pub struct AtLayer {
-    own: Arc<str>,
-    above: Option<(Arc<[String]>, Calls)>,
+pub struct LevelRouterLayer {
+    own_level: Arc<str>,
+    above: Option<(Arc<[String]>, ApiService)>,
 }
 
-impl AtLayer {
-    /// Creates the layer for the level `own`. `above` has the names of all higher levels, and the service that answers
+impl LevelRouterLayer {
+    /// Creates the layer for the level `own_level`. `above` has the names of all higher levels, and the service that answers
     /// for them.
     #[must_use]
-    pub fn new(own: &str, above: Option<(Vec<String>, Calls)>) -> Self {
-        Self { own: own.into(), above: above.map(|(names, calls)| (names.into(), calls)) }
+    pub fn new(own_level: &str, above: Option<(Vec<String>, ApiService)>) -> Self {
+        Self { own_level: own_level.into(), above: above.map(|(names, service)| (names.into(), service)) }
     }
 
     /// Returns the higher level's service for a call; none if this level answers the call.
-    fn way(&self, request: &Request<Body>) -> Result<Option<&Calls>, ApiError> {
-        let Some(wanted) = request.headers().get(AT).filter(|_| request.uri().path().starts_with(OWN)) else {
+    fn route(&self, request: &Request<Body>) -> Result<Option<&ApiService>, ApiError> {
+        let Some(level) =
+            request.headers().get(LEVEL_HEADER).filter(|_| request.uri().path().starts_with(ROUTED_PREFIX))
+        else {
             return Ok(None);
         };
-        let wanted = wanted.to_str().unwrap_or_default();
+        let level = level.to_str().unwrap_or_default();
         match &self.above {
-            _ if wanted == &*self.own => Ok(None),
-            Some((names, calls)) if names.iter().any(|name| name == wanted) => Ok(Some(calls)),
+            _ if level == &*self.own_level => Ok(None),
+            Some((names, service)) if names.iter().any(|name| name == level) => Ok(Some(service)),
             above => {
                 let names = above.iter().flat_map(|(names, _)| names.iter()).map(String::as_str);
-                let known: Vec<&str> = std::iter::once(&*self.own).chain(names).collect();
+                let known: Vec<&str> = std::iter::once(&*self.own_level).chain(names).collect();
                 let problem = format!("names no level that this agent knows: it is part of {}", known.join(", "));
-                Err(ApiError::bad_request(AT, problem))
+                Err(ApiError::bad_request(LEVEL_HEADER, problem))
             }
         }
     }
 }
 
-impl<S> Layer<S> for AtLayer {
-    type Service = At<S>;
+impl<S> Layer<S> for LevelRouterLayer {
+    type Service = LevelRouter<S>;
 
-    fn layer(&self, inner: S) -> At<S> {
-        At { inner, layer: self.clone() }
+    fn layer(&self, inner: S) -> LevelRouter<S> {
+        LevelRouter { inner, layer: self.clone() }
     }
 }
 
 /// The services of a level, wrapped by the layer that forwards calls for higher levels.
 #[derive(Clone, Debug)]
-pub struct At<S> {
+pub struct LevelRouter<S> {
     inner: S,
-    layer: AtLayer,
+    layer: LevelRouterLayer,
 }
 
-impl<S> Service<Request<Body>> for At<S>
+impl<S> Service<Request<Body>> for LevelRouter<S>
 where
     S: Service<Request<Body>, Response = Response<Body>, Error = Infallible>,
 {
     type Response = Response<Body>;
     type Error = Infallible;
-    type Future = Either<Either<Oneshot<Calls, Request<Body>>, Ready<Result<Response<Body>, Infallible>>>, S::Future>;
+    type Future =
+        Either<Either<Oneshot<ApiService, Request<Body>>, Ready<Result<Response<Body>, Infallible>>>, S::Future>;
 
     fn poll_ready(&mut self, cx: &mut TaskContext<'_>) -> Poll<Result<(), Infallible>> {
         self.inner.poll_ready(cx)
     }
 
     fn call(&mut self, request: Request<Body>) -> Self::Future {
-        match self.layer.way(&request) {
+        match self.layer.route(&request) {
             Ok(None) => Either::Right(self.inner.call(request)),
-            Ok(Some(calls)) => Either::Left(Either::Left(calls.clone().oneshot(request))),
-            Err(why) => Either::Left(Either::Right(ready(Ok(Status::from(why).into_http())))),
+            Ok(Some(service)) => Either::Left(Either::Left(service.clone().oneshot(request))),
+            Err(error) => Either::Left(Either::Right(ready(Ok(Status::from(error).into_http())))),
         }
     }
 }
 
 /// Builds the API of a higher level, including the levels above it.
-pub fn level_calls(context: &Arc<Context>, above: Option<(Vec<String>, Calls)>) -> Calls {
-    let at = AtLayer::new(&context.about.cluster, above);
+pub fn level_service(context: &Arc<Context>, above: Option<(Vec<String>, ApiService)>) -> ApiService {
+    let router = LevelRouterLayer::new(&context.info.cluster, above);
     BoxCloneSyncService::new(
         ServiceBuilder::new()
             .layer(StalenessLayer(Arc::clone(context)))
             .layer(PermitLayer(Arc::clone(context)))
-            .layer(at)
+            .layer(router)
             .layer(DeadlineLayer)
             .service(services(context)),
     )

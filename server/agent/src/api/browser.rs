@@ -9,24 +9,24 @@ use tonic_web::GrpcWebLayer;
 use tower::{ServiceBuilder, ServiceExt, service_fn, util::BoxCloneSyncService};
 
 use super::{
-    at::{AtLayer, Calls},
-    intake::IntakeLayer,
+    at::{ApiService, LevelRouterLayer},
+    intake::RequestLimitLayer,
     permits::PermitLayer,
     services::services,
     shared::context::Context,
     staleness::StalenessLayer,
 };
-use crate::access::{Method, PageVisitor};
+use crate::access::{BrowserCaller, Method};
 
 /// Builds the agent's own services, restricted to the calls that the page may make.
-pub fn page_calls(context: &Arc<Context>, intake: IntakeLayer, at: AtLayer) -> Calls {
+pub fn page_service(context: &Arc<Context>, intake: RequestLimitLayer, router: LevelRouterLayer) -> ApiService {
     let layers = ServiceBuilder::new().layer(GrpcWebLayer::new()).layer(intake).layer(StalenessLayer(context.clone()));
-    let all = layers.layer(PermitLayer(context.clone())).layer(at).service(services(context));
+    let service = layers.layer(PermitLayer(context.clone())).layer(router).service(services(context));
     BoxCloneSyncService::new(service_fn(move |mut request: Request<Body>| {
-        let all = all.clone();
+        let service = service.clone();
         async move {
             if admit(&mut request) {
-                return all.oneshot(request).await;
+                return service.oneshot(request).await;
             }
             let mut refusal =
                 Response::new(Body::new("only read-only calls are allowed here; use the API for changes\n".to_owned()));
@@ -38,13 +38,15 @@ pub fn page_calls(context: &Arc<Context>, intake: IntakeLayer, at: AtLayer) -> C
 
 /// Returns whether the page may make a call. Marks a call that changes something.
 fn admit<B>(request: &mut Request<B>) -> bool {
-    let (right, has_key) =
-        (Method::at(request.uri().path()).map(|method| method.right), request.headers().contains_key(AUTHORIZATION));
-    match (right, request.extensions_mut().get_mut::<PageVisitor>()) {
+    let (right, has_key) = (
+        Method::by_path(request.uri().path()).map(|method| method.right),
+        request.headers().contains_key(AUTHORIZATION),
+    );
+    match (right, request.extensions_mut().get_mut::<BrowserCaller>()) {
         // The output of services may have secrets, and in the mode `open` this port shows everything to everybody.
         (Some(Right::Anyone | Right::See), _) => !request.uri().path().ends_with("/ReadServiceOutput"),
-        (Some(Right::OperateService), Some(visitor)) if has_key => {
-            visitor.changes = true;
+        (Some(Right::OperateService), Some(browser)) if has_key => {
+            browser.is_change = true;
             true
         }
         _ => false,
@@ -56,7 +58,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_method_that_changes_something_is_kept_out() {
+    fn page_cannot_call_mutating_methods() {
         let admits = |path: &str| admit(&mut Request::post(path).body(()).unwrap());
         for reading in ["MembershipService/GetView", "NameService/WatchNames", "ElectionService/ObserveLeader"] {
             assert!(admits(&format!("/quorate.v1.{reading}")), "{reading}");

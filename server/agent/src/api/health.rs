@@ -28,10 +28,10 @@ use crate::{
 };
 
 /// The services that are useful without quorum.
-const LOCAL: [&str; 3] =
+const LOCAL_SERVICES: [&str; 3] =
     [admin_service_server::SERVICE_NAME, membership_service_server::SERVICE_NAME, quorum_service_server::SERVICE_NAME];
 /// Polling interval for the agent's problems, which send no change notifications.
-const POLL: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Checks that the node is ready.
 ///
@@ -44,16 +44,16 @@ pub fn readiness(handle: &Handle, problems: &Problems) -> Result<(), String> {
     let is_alone = handle.view().view.is_none_or(|view| view.members.len() < 2);
     match problems.first(Subject::Refused).filter(|_| is_alone).or_else(|| problems.first(Subject::Database)) {
         Some(problem) => Err(problem.text),
-        None => handle.readiness().not_ready.map_or(Ok(()), |why| Err(why.to_string())),
+        None => handle.readiness().not_ready.map_or(Ok(()), |reason| Err(reason.to_string())),
     }
 }
 
 /// Wraps the library's health service, so that watching an unknown name is no error. The protocol requires
 /// SERVICE_UNKNOWN, and a stream that stays open.
-pub(super) struct Checks(HealthService);
+pub(super) struct HealthHandler(HealthService);
 
 #[tonic::async_trait]
-impl Health for Checks {
+impl Health for HealthHandler {
     type WatchStream = BoxStream<'static, Result<HealthCheckResponse, Status>>;
 
     async fn check(&self, request: Request<HealthCheckRequest>) -> Result<Response<HealthCheckResponse>, Status> {
@@ -75,20 +75,20 @@ impl Health for Checks {
 }
 
 /// Returns the health service with all names registered, and the reporter that updates them.
-pub(super) async fn service() -> (HealthServer<Checks>, HealthReporter) {
+pub(super) async fn service() -> (HealthServer<HealthHandler>, HealthReporter) {
     let reporter = HealthReporter::new();
     reporter.set_service_status("", ServingStatus::NotServing).await;
     for service in SERVICES {
         reporter.set_service_status(service, ServingStatus::Serving).await;
     }
-    (HealthServer::new(Checks(HealthService::from_health_reporter(reporter.clone()))), reporter)
+    (HealthServer::new(HealthHandler(HealthService::from_health_reporter(reporter.clone()))), reporter)
 }
 
 /// Keeps the reported status up to date until the agent stops.
-pub(super) async fn report(reporter: HealthReporter, context: Arc<Context>) {
-    let set = async |name: &str, serves| {
+pub(super) async fn report_status(reporter: HealthReporter, context: Arc<Context>) {
+    let set = async |name: &str, is_serving| {
         reporter
-            .set_service_status(name, if serves { ServingStatus::Serving } else { ServingStatus::NotServing })
+            .set_service_status(name, if is_serving { ServingStatus::Serving } else { ServingStatus::NotServing })
             .await;
     };
     let (mut changes, mut departure) = (context.handle.watch_readiness(), context.handle.watch_departure());
@@ -103,11 +103,11 @@ pub(super) async fn report(reporter: HealthReporter, context: Arc<Context>) {
                 set("", is_ready).await;
             }
             if std::mem::replace(&mut had_data, has_data) != has_data {
-                for service in SERVICES.into_iter().filter(|service| !LOCAL.contains(service)) {
+                for service in SERVICES.into_iter().filter(|service| !LOCAL_SERVICES.contains(service)) {
                     set(service, has_data).await;
                 }
             }
-            if let Ok(Err(_)) = timeout(POLL, changes.changed()).await {
+            if let Ok(Err(_)) = timeout(POLL_INTERVAL, changes.changed()).await {
                 return;
             }
         }

@@ -41,16 +41,16 @@ use tonic::transport::Server;
 use tonic_web::GrpcWebLayer;
 
 pub use allowed_hosts::AllowedHosts;
-pub use at::{AtLayer, Calls, level_calls};
-pub use browser::page_calls;
+pub use at::{ApiService, LevelRouterLayer, level_service};
+pub use browser::page_service;
 pub use health::readiness;
-pub use hierarchy::REPORTS;
-pub use intake::IntakeLayer;
+pub use hierarchy::SITE_REPORTS_PREFIX;
+pub use intake::RequestLimitLayer;
 pub use shared::{
-    context::{About, Context},
+    context::{AgentInfo, Context},
     error::ApiError,
     map::timestamp,
-    request::{Passed, client_of},
+    request::{ForwardedClient, client_of},
 };
 
 use self::{
@@ -59,30 +59,30 @@ use self::{
 };
 use crate::{
     tls::ApiTls,
-    transport::{Entrance, Guard, Listening, Refusals, incoming},
+    transport::{ConnectionLimits, ListenSockets, ProtocolGuard, Refusals, incoming},
 };
 
 /// The standard health service.
-const HEALTH: &str = "grpc.health.v1.Health";
+const HEALTH_SERVICE: &str = "grpc.health.v1.Health";
 /// Maximum number of concurrent calls on one connection.
 const MAX_STREAMS: u32 = 10_000;
 /// Maximum bytes of a request's headers.
-const MAX_HEADERS: u32 = 32 * 1024;
+const MAX_HEADER_BYTES: u32 = 32 * 1024;
 /// Timeout for a client's answer to a keepalive ping, as in gRPC's default. An agent with thousands of clients on a
 /// busy machine may itself be slow to read the answer.
-const KEEPALIVE_ANSWER: Duration = Duration::from_secs(20);
+const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(20);
 /// Grace period for open calls when the agent stops.
-const GRACE: Duration = Duration::from_secs(3);
+const SHUTDOWN_GRACE: Duration = Duration::from_secs(3);
 
 /// The layers that each call passes before it reaches a service.
 #[derive(Clone, Debug)]
-pub struct Passage {
+pub struct ApiLayers {
     /// The host names that browsers may use.
-    pub allowed: AllowedHosts,
+    pub allowed_hosts: AllowedHosts,
     /// The limits for reading a request.
-    pub intake: IntakeLayer,
+    pub request_limit: RequestLimitLayer,
     /// The routing of calls for other levels.
-    pub at: AtLayer,
+    pub level_router: LevelRouterLayer,
 }
 
 /// Serves until `context.stopping`, then gives open calls a bounded time to end. A client that is silent for
@@ -91,16 +91,16 @@ pub struct Passage {
 /// # Errors
 /// A text for the log, when the services cannot be built.
 pub async fn serve(
-    listener: Listening,
+    listener: ListenSockets,
     context: Arc<Context>,
-    passage: Passage,
-    entrance: Entrance,
+    layers: ApiLayers,
+    limits: ConnectionLimits,
     tls: Option<ApiTls>,
     keepalive: Duration,
 ) -> Result<(), String> {
     let (health, reporter) = health::service().await;
     let reflection = || {
-        let services = SERVICES.into_iter().chain([HEALTH]);
+        let services = SERVICES.into_iter().chain([HEALTH_SERVICE]);
         let builder = tonic_reflection::server::Builder::configure()
             .register_encoded_file_descriptor_set(FILE_DESCRIPTOR_SET)
             // With the types of error details, generic clients print reasons as text.
@@ -113,38 +113,40 @@ pub async fn serve(
         .max_concurrent_streams(MAX_STREAMS)
         // A client may cancel all its calls at once, and keep its connection.
         .http2_max_pending_accept_reset_streams(Some(MAX_STREAMS as usize))
-        .http2_max_header_list_size(MAX_HEADERS)
+        .http2_max_header_list_size(MAX_HEADER_BYTES)
         .http2_keepalive_interval(Some(keepalive))
-        .http2_keepalive_timeout(Some(keepalive.min(KEEPALIVE_ANSWER)))
+        .http2_keepalive_timeout(Some(keepalive.min(KEEPALIVE_TIMEOUT)))
         // This layer comes first, because gRPC-Web looks like native gRPC after the next one.
-        .layer(passage.allowed)
+        .layer(layers.allowed_hosts)
         .layer(GrpcWebLayer::new())
-        .layer(passage.intake)
+        .layer(layers.request_limit)
         .layer(DeadlineLayer)
         .layer(staleness::StalenessLayer(Arc::clone(&context)))
         .layer(permits::PermitLayer(Arc::clone(&context)))
-        .layer(passage.at)
+        .layer(layers.level_router)
         .add_routes(services(&context))
         .add_service(health)
         .add_service(reflection().build_v1().map_err(|error| error.to_string())?)
         .add_service(reflection().build_v1alpha().map_err(|error| error.to_string())?);
 
-    let reporting = tokio::spawn(health::report(reporter, Arc::clone(&context)));
+    let reporting = tokio::spawn(health::report_status(reporter, Arc::clone(&context)));
     let stopping = context.stopping.clone();
-    let refusals = Refusals::new("client", entrance.turned_away.untrusted.clone());
+    let refusals = Refusals::new("client", limits.refused.untrusted.clone());
     let guard = match tls {
-        Some(tls) => Guard::tls(move || tls.accepting(), move || context.gate.accepts_plain_text(), refusals),
-        None => Guard::plain(refusals),
+        Some(tls) => {
+            ProtocolGuard::tls(move || tls.server_config(), move || context.gate.accepts_plain_text(), refusals)
+        }
+        None => ProtocolGuard::plain(refusals),
     };
-    let cut = CancellationToken::new();
-    let serving = incoming(listener, entrance, guard, cut.clone());
+    let disconnect = CancellationToken::new();
+    let serving = incoming(listener, limits, guard, disconnect.clone());
     let serving = routes.serve_with_incoming_shutdown(serving, stopping.cancelled());
     tokio::pin!(serving);
-    let served = tokio::select! {
-        served = &mut serving => served,
-        () = stopping.cancelled() => timeout(GRACE, &mut serving).await.unwrap_or(Ok(())),
+    let result = tokio::select! {
+        result = &mut serving => result,
+        () = stopping.cancelled() => timeout(SHUTDOWN_GRACE, &mut serving).await.unwrap_or(Ok(())),
     };
-    cut.cancel();
+    disconnect.cancel();
     reporting.abort();
-    served.map_err(|error| error.to_string())
+    result.map_err(|error| error.to_string())
 }

@@ -24,12 +24,12 @@ use quorate_proto::v1::{
 use tonic::service::Routes;
 
 use super::{
-    call::CallStreams,
+    call::CallHandler,
     shared::context::{Context, Handlers},
 };
 
 /// Maximum bytes of a request. This exceeds any cursor, which is the longest thing that a client sends.
-pub const MAX_REQUEST: usize = 1024 * 1024;
+pub const MAX_REQUEST_BYTES: usize = 1024 * 1024;
 /// The names of the services.
 pub const SERVICES: [&str; 16] = [
     MEMBERSHIP, QUORUM, SESSIONS, NAMES, VALUES, LOCKS, ELECTIONS, BARRIERS, EVENTS, RECOVERY, FENCING, HIERARCHY,
@@ -38,20 +38,22 @@ pub const SERVICES: [&str; 16] = [
 
 /// Builds the routes of all services.
 pub fn services(context: &Arc<Context>) -> Routes {
-    Routes::new(MembershipServiceServer::new(Handlers).max_decoding_message_size(MAX_REQUEST))
-        .add_service(QuorumServiceServer::new(Handlers).max_decoding_message_size(MAX_REQUEST))
-        .add_service(SessionServiceServer::new(Handlers).max_decoding_message_size(MAX_REQUEST))
-        .add_service(NameServiceServer::new(Handlers).max_decoding_message_size(MAX_REQUEST))
-        .add_service(ValueServiceServer::new(Handlers).max_decoding_message_size(MAX_CHANGE_BYTES + MAX_REQUEST))
-        .add_service(LockServiceServer::new(Handlers).max_decoding_message_size(MAX_REQUEST))
-        .add_service(ElectionServiceServer::new(Handlers).max_decoding_message_size(MAX_REQUEST))
-        .add_service(BarrierServiceServer::new(Handlers).max_decoding_message_size(MAX_REQUEST))
-        .add_service(CallServiceServer::new(CallStreams(Arc::clone(context))).max_decoding_message_size(MAX_REQUEST))
-        .add_service(EventServiceServer::new(Handlers).max_decoding_message_size(MAX_REQUEST))
-        .add_service(RecoveryServiceServer::new(Handlers).max_decoding_message_size(MAX_REQUEST))
-        .add_service(AdmissionServiceServer::new(Handlers).max_decoding_message_size(MAX_REQUEST))
-        .add_service(FencingServiceServer::new(Handlers).max_decoding_message_size(MAX_REQUEST))
-        .add_service(HierarchyServiceServer::new(Handlers).max_decoding_message_size(MAX_REQUEST))
-        .add_service(AccessServiceServer::new(Handlers).max_decoding_message_size(MAX_REQUEST))
-        .add_service(AdminServiceServer::new(Handlers).max_decoding_message_size(MAX_REQUEST))
+    Routes::new(MembershipServiceServer::new(Handlers).max_decoding_message_size(MAX_REQUEST_BYTES))
+        .add_service(QuorumServiceServer::new(Handlers).max_decoding_message_size(MAX_REQUEST_BYTES))
+        .add_service(SessionServiceServer::new(Handlers).max_decoding_message_size(MAX_REQUEST_BYTES))
+        .add_service(NameServiceServer::new(Handlers).max_decoding_message_size(MAX_REQUEST_BYTES))
+        .add_service(ValueServiceServer::new(Handlers).max_decoding_message_size(MAX_CHANGE_BYTES + MAX_REQUEST_BYTES))
+        .add_service(LockServiceServer::new(Handlers).max_decoding_message_size(MAX_REQUEST_BYTES))
+        .add_service(ElectionServiceServer::new(Handlers).max_decoding_message_size(MAX_REQUEST_BYTES))
+        .add_service(BarrierServiceServer::new(Handlers).max_decoding_message_size(MAX_REQUEST_BYTES))
+        .add_service(
+            CallServiceServer::new(CallHandler(Arc::clone(context))).max_decoding_message_size(MAX_REQUEST_BYTES),
+        )
+        .add_service(EventServiceServer::new(Handlers).max_decoding_message_size(MAX_REQUEST_BYTES))
+        .add_service(RecoveryServiceServer::new(Handlers).max_decoding_message_size(MAX_REQUEST_BYTES))
+        .add_service(AdmissionServiceServer::new(Handlers).max_decoding_message_size(MAX_REQUEST_BYTES))
+        .add_service(FencingServiceServer::new(Handlers).max_decoding_message_size(MAX_REQUEST_BYTES))
+        .add_service(HierarchyServiceServer::new(Handlers).max_decoding_message_size(MAX_REQUEST_BYTES))
+        .add_service(AccessServiceServer::new(Handlers).max_decoding_message_size(MAX_REQUEST_BYTES))
+        .add_service(AdminServiceServer::new(Handlers).max_decoding_message_size(MAX_REQUEST_BYTES))
 }

@@ -27,14 +27,14 @@ use super::shared::{context::Context, error::ApiError};
 use crate::access::Method;
 
 /// The metadata of a call that requires quorum.
-const REQUIRE_QUORUM: &str = "quorate-require-quorum";
+const REQUIRE_QUORUM_HEADER: &str = "quorate-require-quorum";
 /// The metadata of a response from stale data.
-const STALE: &str = "quorate-stale";
+const STALE_HEADER: &str = "quorate-stale";
 /// Bytes before a message.
-const PREFIX: usize = 5;
+const FRAME_HEADER_BYTES: usize = 5;
 
 /// Methods that are about the answering agent, or that report the loss of quorum themselves.
-const EXEMPT: [&str; 8] = [
+const EXEMPT_METHODS: [&str; 8] = [
     "AdminService/GetAgent",
     "MembershipService/Leave",
     "MembershipService/WatchMembership",
@@ -45,7 +45,7 @@ const EXEMPT: [&str; 8] = [
     "SessionService/KeepAlive",
 ];
 /// Methods that wait for other clients, and keep their place when the call ends.
-const WAITING: [&str; 5] = [
+const QUEUEING_METHODS: [&str; 5] = [
     "BarrierService/AwaitBarrier",
     "BarrierService/EnterBarrier",
     "BarrierService/LeaveBarrier",
@@ -55,7 +55,7 @@ const WAITING: [&str; 5] = [
 
 /// The field of a request by which it requires quorum.
 #[derive(Message)]
-struct Requirement {
+struct QuorumRequirement {
     #[prost(bool, tag = "15")]
     require_quorum: bool,
 }
@@ -102,14 +102,14 @@ where
     fn call(&mut self, request: Request<Body>) -> Self::Future {
         // The requests of StreamCalls are checked one by one.
         let is_checked =
-            |method: &&Method| !EXEMPT.contains(&&*method.name) && method.name != super::call::STREAM_CALLS;
-        let Some(method) = Method::at(request.uri().path()).filter(is_checked) else {
+            |method: &&Method| !EXEMPT_METHODS.contains(&&*method.name) && method.name != super::call::STREAM_CALLS;
+        let Some(method) = Method::by_path(request.uri().path()).filter(is_checked) else {
             return Either::Left(self.inner.call(request));
         };
-        let spare = self.inner.clone();
-        let (ready, context) = (std::mem::replace(&mut self.inner, spare), self.context.clone());
+        let replacement = self.inner.clone();
+        let (service, context) = (std::mem::replace(&mut self.inner, replacement), self.context.clone());
         Either::Right(Box::pin(async move {
-            Ok(check(&context, method, request, ready).await.unwrap_or_else(Status::into_http))
+            Ok(check(&context, method, request, service).await.unwrap_or_else(Status::into_http))
         }))
     }
 }
@@ -123,11 +123,11 @@ async fn check<S>(
 where
     S: Service<Request<Body>, Response = Response<Body>, Error = Infallible>,
 {
-    let (mut request, is_required) = requirement(method, request).await?;
+    let (mut request, is_required) = read_requirement(method, request).await?;
     if !is_required {
         let Ok(mut response) = service.call(request).await;
-        if !is_confirmed(method, &response) && criterion(method)(&context.handle.readiness()).is_some() {
-            response.headers_mut().insert(STALE, HeaderValue::from_static("true"));
+        if !is_confirmed(method, &response) && staleness_check(method)(&context.handle.readiness()).is_some() {
+            response.headers_mut().insert(STALE_HEADER, HeaderValue::from_static("true"));
         }
         return Ok(response);
     }
@@ -137,19 +137,19 @@ where
         Ok(response)
     };
     let response = context.requiring_quorum(method, call).await?;
-    if !method.streams || !may_interrupt(method) || response.body().is_end_stream() {
+    if !method.is_streaming || !may_interrupt(method) || response.body().is_end_stream() {
         return Ok(response);
     }
-    let stale = Some(Box::pin(context.until(criterion(method))) as BoxFuture<'static, ApiError>);
+    let stale = Some(Box::pin(context.until_stale_by(staleness_check(method))) as BoxFuture<'static, ApiError>);
     Ok(response.map(|body| Body::new(UntilStale { body, stale })))
 }
 
 /// Returns whether a request requires quorum. Reads its message if that may say so, and puts it back.
-async fn requirement(method: &Method, request: Request<Body>) -> Result<(Request<Body>, bool), Status> {
-    let by_metadata = match request.headers().get(REQUIRE_QUORUM).map(HeaderValue::as_bytes) {
+async fn read_requirement(method: &Method, request: Request<Body>) -> Result<(Request<Body>, bool), Status> {
+    let by_metadata = match request.headers().get(REQUIRE_QUORUM_HEADER).map(HeaderValue::as_bytes) {
         None | Some(b"false") => false,
         Some(b"true") => true,
-        Some(_) => return Err(ApiError::bad_request(REQUIRE_QUORUM, "must be true or false").into()),
+        Some(_) => return Err(ApiError::bad_request(REQUIRE_QUORUM_HEADER, "must be true or false").into()),
     };
     let watches_events = method.name == "EventService/WatchEvents";
     if !watches_events && (by_metadata || !method.may_require_quorum) {
@@ -158,9 +158,10 @@ async fn requirement(method: &Method, request: Request<Body>) -> Result<(Request
     let (head, body) = request.into_parts();
     let bytes = body.collect().await?.to_bytes();
     // The service reports a message that cannot be read.
-    let message = bytes.get(PREFIX..).unwrap_or_default();
-    let is_required = by_metadata || Requirement::decode(message).is_ok_and(|request| request.require_quorum);
-    let is_exempt = watches_events && WatchEventsRequest::decode(message).is_ok_and(|it| is_about_membership(&it));
+    let message = bytes.get(FRAME_HEADER_BYTES..).unwrap_or_default();
+    let is_required = by_metadata || QuorumRequirement::decode(message).is_ok_and(|request| request.require_quorum);
+    let is_exempt =
+        watches_events && WatchEventsRequest::decode(message).is_ok_and(|watch| is_about_membership(&watch));
     Ok((Request::from_parts(head, Body::new(Full::new(bytes))), is_required && !is_exempt))
 }
 
@@ -173,15 +174,15 @@ fn is_about_membership(request: &WatchEventsRequest) -> bool {
 /// Whether a quorum has confirmed a response. Values can have a leader before this agent has a grant.
 fn is_confirmed(method: &Method, response: &Response<Body>) -> bool {
     method.name.starts_with("ValueService/")
-        && !method.streams
+        && !method.is_streaming
         && !response.headers().contains_key(Status::GRPC_STATUS)
         && response.extensions().get::<LocalRead>().is_none()
 }
 
 /// A function that returns why the data of a method is stale.
-type Criterion = fn(&Readiness) -> Option<StaleReason>;
+type StalenessCheck = fn(&Readiness) -> Option<StaleReason>;
 
-fn criterion(method: &Method) -> Criterion {
+fn staleness_check(method: &Method) -> StalenessCheck {
     if method.name.starts_with("ValueService/") || method.name == "AdminService/Backup" {
         Readiness::stale_storage
     } else {
@@ -191,7 +192,7 @@ fn criterion(method: &Method) -> Criterion {
 
 /// Whether a call can end at any moment without leaving its outcome unknown: it reads, or it waits in a queue.
 fn may_interrupt(method: &Method) -> bool {
-    method.right == Right::See || WAITING.contains(&&*method.name)
+    method.right == Right::See || QUEUEING_METHODS.contains(&&*method.name)
 }
 
 impl Context {
@@ -204,22 +205,22 @@ impl Context {
         method: &Method,
         call: impl Future<Output = Result<T, Status>>,
     ) -> Result<T, Status> {
-        if let Some(reason) = criterion(method)(&self.handle.readiness()) {
+        if let Some(reason) = staleness_check(method)(&self.handle.readiness()) {
             return Err(ApiError::Stale(reason).into());
         }
         tokio::select! {
             biased;
             result = call => result,
-            stale = self.until(criterion(method)), if may_interrupt(method) => Err(stale.into()),
+            stale = self.until_stale_by(staleness_check(method)), if may_interrupt(method) => Err(stale.into()),
         }
     }
 
     /// Waits until the data of this agent is stale, and returns the error that says so.
     pub fn until_stale(&self) -> impl Future<Output = ApiError> + Send + use<> {
-        self.until(|now| now.stale)
+        self.until_stale_by(|now| now.stale)
     }
 
-    fn until(&self, stale: Criterion) -> impl Future<Output = ApiError> + Send + use<> {
+    fn until_stale_by(&self, stale: StalenessCheck) -> impl Future<Output = ApiError> + Send + use<> {
         let mut readiness = self.handle.watch_readiness();
         async move {
             let reason = readiness.wait_for(|now| stale(now).is_some()).await.ok().and_then(|now| stale(&now));

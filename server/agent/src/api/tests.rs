@@ -4,7 +4,7 @@
 
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
-use quorate_core::{Readiness, status::Standing};
+use quorate_core::{Readiness, status::MembershipState};
 use quorate_proto::v1::{
     self, EventKind, GetNodeRequest, GetViewRequest, ListEventsRequest, ListNodesRequest, SnapshotReason, ViewState,
     WatchEventsRequest, WatchEventsResponse, WatchMembershipRequest, WatchMembershipResponse,
@@ -28,69 +28,70 @@ use tonic_reflection::pb::v1::{
 use tonic_types::StatusExt;
 
 use super::{
-    About, AllowedHosts, AtLayer, Context, IntakeLayer, Passage,
+    AgentInfo, AllowedHosts, ApiLayers, Context, LevelRouterLayer, RequestLimitLayer,
     membership::changes,
     serve,
-    shared::{context::Handlers, watch::QUIET},
+    shared::{context::Handlers, watch::BOOKMARK_INTERVAL},
 };
 use crate::{
     clock::wall,
-    driver::fake::{Fake, identity},
+    driver::fake::{FakeDriver, identity},
     metrics::Metrics,
-    transport::Entrance,
+    transport::ConnectionLimits,
 };
 
-const LIMIT: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 const READY: Readiness = Readiness { stale: None, not_ready: None, is_cut_off: false };
 
 /// An API of node `n1`.
-struct Api {
-    fake: Fake,
+struct TestApi {
+    fake: FakeDriver,
     address: SocketAddr,
     channel: Channel,
     stopping: CancellationToken,
-    served: JoinHandle<Result<(), String>>,
+    server: JoinHandle<Result<(), String>>,
 }
 
 /// Starts an API that allows `watchers` watch streams, each of which may lag `buffer` events behind.
-async fn api_with(watchers: usize, buffer: usize) -> Api {
-    let fake = Fake::new(buffer);
+async fn api_with(watchers: usize, buffer: usize) -> TestApi {
+    let fake = FakeDriver::new(buffer);
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
-    let about = About {
+    let info = AgentInfo {
         version: "1.2.3",
         cluster: "test".into(),
         levels: vec!["test".into()],
         identity: identity("n1"),
-        starts: 1,
+        boot_count: 1,
         api_address: address.to_string(),
         level: 0,
         site: String::new(),
         http_address: None,
-        listens: vec![],
-        advertises: vec![],
+        listen_addresses: vec![],
+        advertise_addresses: vec![],
         config_toml: "x = 1".into(),
-        started: wall(),
-        began: Instant::now(),
+        start_time: wall(),
+        start_instant: Instant::now(),
     };
     let stopping = CancellationToken::new();
     let metrics = Metrics::new("1.2.3", "test", "n1");
     let gate = crate::access::Gate::new(fake.handle.clone(), <_>::default(), metrics.clone());
-    let context = Context::new(fake.handle.clone(), gate, about, metrics, watchers, stopping.clone());
-    let intake = IntakeLayer::new(context.metrics(), LIMIT);
+    let context = Context::new(fake.handle.clone(), gate, info, metrics, watchers, stopping.clone());
+    let intake = RequestLimitLayer::new(context.metrics(), TIMEOUT);
     let allowed = AllowedHosts::of(Vec::new(), "n1", None, context.metrics());
-    let passage = Passage { allowed, intake, at: AtLayer::new("test", None) };
-    let served =
-        tokio::spawn(serve(listener.into(), Arc::new(context), passage, Entrance::with_room_for(64), None, LIMIT));
+    let layers =
+        ApiLayers { allowed_hosts: allowed, request_limit: intake, level_router: LevelRouterLayer::new("test", None) };
+    let server =
+        tokio::spawn(serve(listener.into(), Arc::new(context), layers, ConnectionLimits::for_tests(64), None, TIMEOUT));
     let channel = Channel::from_shared(format!("http://{address}")).unwrap().connect().await.unwrap();
-    Api { fake, address, channel, stopping, served }
+    TestApi { fake, address, channel, stopping, server }
 }
 
-async fn api() -> Api {
+async fn api() -> TestApi {
     api_with(64, 1024).await
 }
 
-impl Api {
+impl TestApi {
     fn membership(&self) -> MembershipServiceClient<Channel> {
         MembershipServiceClient::new(self.channel.clone())
     }
@@ -110,7 +111,7 @@ impl Api {
 }
 
 async fn next<T>(stream: &mut Streaming<T>) -> T {
-    timeout(LIMIT, stream.message()).await.expect("a message in time").unwrap().expect("no end")
+    timeout(TIMEOUT, stream.message()).await.expect("a message in time").unwrap().expect("no end")
 }
 
 fn reason(status: &Status) -> (Code, String) {
@@ -118,7 +119,7 @@ fn reason(status: &Status) -> (Code, String) {
 }
 
 /// Summarises a message of an event stream as a short text.
-fn said(response: &WatchEventsResponse) -> String {
+fn summarize(response: &WatchEventsResponse) -> String {
     assert!(!response.cursor.is_empty() && response.header.is_some());
     match response.message.as_ref().unwrap() {
         events::Message::Snapshot(snapshot) => {
@@ -131,12 +132,12 @@ fn said(response: &WatchEventsResponse) -> String {
         events::Message::Recovery(_) => "services".into(),
         events::Message::Event(event) => {
             assert_eq!(event.cursor, response.cursor);
-            happened(event.kind.as_ref().unwrap())
+            summarize_event(event.kind.as_ref().unwrap())
         }
     }
 }
 
-fn happened(kind: &event::Kind) -> String {
+fn summarize_event(kind: &event::Kind) -> String {
     let number = |id: &Option<v1::ViewId>| id.as_ref().unwrap().incarnation;
     match kind {
         event::Kind::View(view) if view.missed => format!("missed {}", number(&view.id)),
@@ -153,20 +154,20 @@ fn happened(kind: &event::Kind) -> String {
 }
 
 /// Returns the next messages other than bookmarks, each with its cursor.
-async fn take(stream: &mut Streaming<WatchEventsResponse>, count: usize) -> Vec<(String, String)> {
+async fn next_with_cursors(stream: &mut Streaming<WatchEventsResponse>, count: usize) -> Vec<(String, String)> {
     let mut taken = Vec::new();
     while taken.len() < count {
         let response = next(stream).await;
-        let words = said(&response);
-        if words != "bookmark" {
-            taken.push((words, response.cursor));
+        let summary = summarize(&response);
+        if summary != "bookmark" {
+            taken.push((summary, response.cursor));
         }
     }
     taken
 }
 
-async fn told(stream: &mut Streaming<WatchEventsResponse>, count: usize) -> Vec<String> {
-    take(stream, count).await.into_iter().map(|(words, _)| words).collect()
+async fn next_summaries(stream: &mut Streaming<WatchEventsResponse>, count: usize) -> Vec<String> {
+    next_with_cursors(stream, count).await.into_iter().map(|(summary, _)| summary).collect()
 }
 
 #[tokio::test]
@@ -179,105 +180,105 @@ async fn a1_handler_refuses_request_without_permit() {
 }
 
 #[tokio::test]
-async fn get_view_has_no_view_until_there_is_one() {
+async fn get_view_fails_before_first_view() {
     let api = api().await;
     let status = api.membership().get_view(GetViewRequest {}).await.unwrap_err();
     assert_eq!(reason(&status), (Code::Unavailable, "NO_VIEW".into()));
     api.fake.install(1, &["n1", "n2"], &[]);
-    api.fake.stable(1);
-    let answer = api.membership().get_view(GetViewRequest {}).await.unwrap().into_inner();
-    assert_eq!(answer.state(), ViewState::Stable);
-    let view = answer.view.unwrap();
+    api.fake.stabilise(1);
+    let response = api.membership().get_view(GetViewRequest {}).await.unwrap().into_inner();
+    assert_eq!(response.state(), ViewState::Stable);
+    let view = response.view.unwrap();
     assert_eq!(view.members.len(), 2);
     assert!(!view.missed);
     assert_eq!(view.transition.unwrap().summary, "n2 joined");
-    let header = answer.header.unwrap();
+    let header = response.header.unwrap();
     assert_eq!((header.cluster_id.as_str(), header.node_name.as_str()), ("test", "n1"));
     assert_eq!(header.view_id, view.id);
 }
 
 #[tokio::test]
-async fn a_watch_begins_with_a_snapshot_and_goes_on_with_what_happens() {
+async fn watch_sends_snapshot_then_events() {
     let api = api().await;
     api.fake.install(1, &["n1"], &[]);
     let mut watch = api.watch("").await;
-    assert_eq!(told(&mut watch, 1).await, ["START 1 INSTALLED"]);
-    api.fake.stable(1);
+    assert_eq!(next_summaries(&mut watch, 1).await, ["START 1 INSTALLED"]);
+    api.fake.stabilise(1);
     api.fake.transition(1);
     api.fake.learn(2, &["n2"], &[]);
     api.fake.install(3, &["n1", "n2"], &[1, 2]);
-    api.fake.stable(3);
-    assert_eq!(told(&mut watch, 5).await, ["stable 1", "left 1", "missed 2", "view 3", "stable 3"]);
-    assert_eq!(told(&mut api.watch("").await, 1).await, ["START 3 STABLE"]);
+    api.fake.stabilise(3);
+    assert_eq!(next_summaries(&mut watch, 5).await, ["stable 1", "left 1", "missed 2", "view 3", "stable 3"]);
+    assert_eq!(next_summaries(&mut api.watch("").await, 1).await, ["START 3 STABLE"]);
 }
 
 /// A stream resumed from any cursor delivers exactly what the uncut stream would have. Only the current state (stable,
 /// or in transition) may be sent again, in place of the steps that led to it.
 #[tokio::test]
-async fn e1_a_stream_resumed_at_any_point_has_no_gap_and_no_duplicate() {
+async fn e1_resumed_stream_has_no_gap_or_duplicate() {
     let api = api().await;
     let mut watch = api.watch("").await;
-    assert_eq!(told(&mut watch, 1).await, ["START 0 FORMING"]);
+    assert_eq!(next_summaries(&mut watch, 1).await, ["START 0 FORMING"]);
     api.fake.install(1, &["n1"], &[]);
-    api.fake.stable(1);
+    api.fake.stabilise(1);
     api.fake.transition(1);
     api.fake.learn(2, &["n2"], &[]);
     // n1 was proposed for this view, but moved on before it committed to the view.
     api.fake.learn(3, &["n1", "n3"], &[]);
     api.fake.install(4, &["n1", "n2", "n3"], &[1, 2, 3]);
-    api.fake.stable(4);
-    let all = take(&mut watch, 7).await;
+    api.fake.stabilise(4);
+    let all = next_with_cursors(&mut watch, 7).await;
     let views = ["view 1", "missed 2", "missed 3", "view 4"];
-    for (n, (words, cursor)) in all.iter().enumerate() {
+    for (n, (summary, cursor)) in all.iter().enumerate() {
         let mut resumed = api.watch(cursor).await;
-        let first = told(&mut resumed, 1).await.remove(0);
+        let first = next_summaries(&mut resumed, 1).await.remove(0);
         assert!(first.starts_with("RESUMED"), "{first}");
-        let seen = all[..=n].iter().filter(|(words, _)| views.contains(&words.as_str())).count();
-        let mut rest: Vec<_> = views[seen..].to_vec();
-        if words != "stable 4" {
+        let delivered = all[..=n].iter().filter(|(summary, _)| views.contains(&summary.as_str())).count();
+        let mut rest: Vec<_> = views[delivered..].to_vec();
+        if summary != "stable 4" {
             rest.push("stable 4");
         }
-        assert_eq!(told(&mut resumed, rest.len()).await, rest, "after {words}");
+        assert_eq!(next_summaries(&mut resumed, rest.len()).await, rest, "after {summary}");
         // No past events remain: the next event is new.
         api.fake.transition(4);
-        assert_eq!(told(&mut resumed, 1).await, ["left 4"], "after {words}");
-        api.fake.stable(4);
+        assert_eq!(next_summaries(&mut resumed, 1).await, ["left 4"], "after {summary}");
+        api.fake.stabilise(4);
     }
 }
 
 #[tokio::test]
-async fn a_resumed_stream_tells_what_is_in_force() {
+async fn resumed_stream_reports_current_state() {
     let api = api().await;
     api.fake.install(1, &["n1"], &[]);
-    let cursor = take(&mut api.watch("").await, 1).await.remove(0).1;
-    assert_eq!(told(&mut api.watch(&cursor).await, 1).await, ["RESUMED 1 INSTALLED"]);
-    api.fake.stable(1);
-    let stable = take(&mut api.watch(&cursor).await, 2).await;
+    let cursor = next_with_cursors(&mut api.watch("").await, 1).await.remove(0).1;
+    assert_eq!(next_summaries(&mut api.watch(&cursor).await, 1).await, ["RESUMED 1 INSTALLED"]);
+    api.fake.stabilise(1);
+    let stable = next_with_cursors(&mut api.watch(&cursor).await, 2).await;
     assert_eq!(stable[1].0, "stable 1");
     api.fake.transition(1);
-    assert_eq!(told(&mut api.watch(&cursor).await, 2).await, ["RESUMED 1 INSTALLED", "left 1"]);
-    assert_eq!(told(&mut api.watch(&stable[1].1).await, 2).await, ["RESUMED 1 STABLE", "left 1"]);
+    assert_eq!(next_summaries(&mut api.watch(&cursor).await, 2).await, ["RESUMED 1 INSTALLED", "left 1"]);
+    assert_eq!(next_summaries(&mut api.watch(&stable[1].1).await, 2).await, ["RESUMED 1 STABLE", "left 1"]);
 }
 
 #[tokio::test]
-async fn e1_a_node_without_a_view_sends_a_cursor_elsewhere() {
+async fn e1_node_without_view_refuses_cursor() {
     let (old, new) = (api().await, api().await);
     old.fake.install(1, &["n1"], &[]);
-    let cursor = take(&mut old.watch("").await, 1).await.remove(0).1;
+    let cursor = next_with_cursors(&mut old.watch("").await, 1).await.remove(0).1;
     let request = WatchEventsRequest { cursor, ..<_>::default() };
     let status = new.events().watch_events(request).await.unwrap_err();
     assert_eq!(reason(&status), (Code::Unavailable, "NO_VIEW".into()));
 }
 
 #[tokio::test]
-async fn e1_a_cursor_that_is_ahead_waits_for_a_node_between_views() {
+async fn e1_cursor_ahead_waits_for_end_of_transition() {
     let (ahead, behind) = (api().await, api().await);
     for api in [&ahead, &behind] {
         api.fake.install(1, &["n1", "n2"], &[]);
         api.fake.transition(1);
     }
     ahead.fake.install(2, &["n1", "n2"], &[1]);
-    let cursor = take(&mut ahead.watch("").await, 1).await.remove(0).1;
+    let cursor = next_with_cursors(&mut ahead.watch("").await, 1).await.remove(0).1;
     let mut events = behind.events();
     let list = events.list_events(ListEventsRequest { cursor: cursor.clone(), ..ListEventsRequest::default() });
     let watch = behind.watch(&cursor);
@@ -285,90 +286,93 @@ async fn e1_a_cursor_that_is_ahead_waits_for_a_node_between_views() {
     assert!(timeout(Duration::from_millis(100), &mut watch).await.is_err(), "it begins before the view is here");
     assert!(timeout(Duration::from_millis(100), &mut list).await.is_err(), "it is listed before the view is here");
     behind.fake.install(2, &["n1", "n2"], &[1]);
-    behind.fake.stable(2);
-    assert_eq!(told(&mut timeout(LIMIT, watch).await.unwrap(), 2).await, ["RESUMED 2 INSTALLED", "stable 2"]);
-    let listed = timeout(LIMIT, list).await.unwrap().unwrap().into_inner();
+    behind.fake.stabilise(2);
+    assert_eq!(
+        next_summaries(&mut timeout(TIMEOUT, watch).await.unwrap(), 2).await,
+        ["RESUMED 2 INSTALLED", "stable 2"]
+    );
+    let listed = timeout(TIMEOUT, list).await.unwrap().unwrap().into_inner();
     assert!(listed.events.is_empty() && !listed.history_dropped, "{listed:?}");
 }
 
 #[tokio::test]
-async fn e1_a_cursor_older_than_the_history_begins_anew_and_says_so() {
+async fn e1_cursor_older_than_history_restarts_with_reason() {
     let api = api().await;
     api.fake.install(1, &["n1"], &[]);
-    let cursor = take(&mut api.watch("").await, 1).await.remove(0).1;
+    let cursor = next_with_cursors(&mut api.watch("").await, 1).await.remove(0).1;
     (2..40).for_each(|n| api.fake.install(n, &["n1"], &[n - 1]));
-    assert_eq!(told(&mut api.watch(&cursor).await, 1).await, ["HISTORY_DROPPED 39 INSTALLED"]);
+    assert_eq!(next_summaries(&mut api.watch(&cursor).await, 1).await, ["HISTORY_DROPPED 39 INSTALLED"]);
     let request = ListEventsRequest { cursor, ..ListEventsRequest::default() };
     assert!(api.events().list_events(request).await.unwrap().into_inner().history_dropped);
 }
 
 #[tokio::test]
-async fn a_reader_that_lags_is_told_so() {
+async fn lagging_reader_gets_lagged_snapshot() {
     let api = api_with(8, 4).await;
     api.fake.install(1, &["n1"], &[]);
     let mut watch = api.watch("").await;
-    assert_eq!(told(&mut watch, 1).await, ["START 1 INSTALLED"]);
+    assert_eq!(next_summaries(&mut watch, 1).await, ["START 1 INSTALLED"]);
     // The test runs on one thread, so the stream sees nothing of these before all are published.
     (2..20).for_each(|n| api.fake.install(n, &["n1"], &[n - 1]));
-    assert_eq!(told(&mut watch, 1).await, ["LAGGED 19 INSTALLED"]);
-    api.fake.stable(19);
-    assert_eq!(told(&mut watch, 1).await, ["stable 19"]);
+    assert_eq!(next_summaries(&mut watch, 1).await, ["LAGGED 19 INSTALLED"]);
+    api.fake.stabilise(19);
+    assert_eq!(next_summaries(&mut watch, 1).await, ["stable 19"]);
 }
 
 #[tokio::test]
-async fn a_filter_leaves_out_events_but_no_cursor() {
+async fn filtered_events_still_advance_cursor() {
     let api = api().await;
     let request = WatchEventsRequest { kinds: vec![EventKind::ViewStable.into()], ..<_>::default() };
     let mut watch = api.events().watch_events(request).await.unwrap().into_inner();
-    assert_eq!(said(&next(&mut watch).await), "START 0 FORMING");
+    assert_eq!(summarize(&next(&mut watch).await), "START 0 FORMING");
     api.fake.install(1, &["n1"], &[]);
     let bookmark = next(&mut watch).await;
-    assert_eq!(said(&bookmark), "bookmark");
-    assert_eq!(told(&mut api.watch(&bookmark.cursor).await, 1).await, ["RESUMED 1 INSTALLED"]);
-    api.fake.stable(1);
-    assert_eq!(said(&next(&mut watch).await), "stable 1");
+    assert_eq!(summarize(&bookmark), "bookmark");
+    assert_eq!(next_summaries(&mut api.watch(&bookmark.cursor).await, 1).await, ["RESUMED 1 INSTALLED"]);
+    api.fake.stabilise(1);
+    assert_eq!(summarize(&next(&mut watch).await), "stable 1");
 }
 
 #[tokio::test]
-async fn bookmarks_come_while_all_is_quiet() {
+async fn idle_stream_sends_bookmarks() {
     let api = api().await;
     let mut watch = api.watch_membership(WatchMembershipRequest::default()).await;
     assert!(matches!(next(&mut watch).await.message, Some(membership::Message::Snapshot(_))));
-    let begun = Instant::now();
+    let started = Instant::now();
     assert!(matches!(next(&mut watch).await.message, Some(membership::Message::Bookmark(_))));
-    assert!(begun.elapsed() > QUIET / 2, "{:?}", begun.elapsed());
+    assert!(started.elapsed() > BOOKMARK_INTERVAL / 2, "{:?}", started.elapsed());
 }
 
 #[tokio::test]
-async fn a_membership_stream_tells_of_nodes_as_they_change() {
+async fn membership_stream_reports_node_changes() {
     let api = api().await;
     let mut watch = api.watch_membership(WatchMembershipRequest::default()).await;
     let Some(membership::Message::Snapshot(snapshot)) = next(&mut watch).await.message else { panic!("no snapshot") };
     assert_eq!(snapshot.reason(), SnapshotReason::Start);
     assert_eq!(snapshot.nodes.len(), 1);
     assert!(snapshot.nodes[0].is_self);
-    api.fake.change("n2", Some(Standing::Outsider));
+    api.fake.set_node("n2", Some(MembershipState::Outsider));
     let Some(membership::Message::Node(node)) = next(&mut watch).await.message else { panic!("no node") };
     assert_eq!((node.node_name.as_str(), node.state()), ("n2", v1::NodeState::Outsider));
     api.fake.install(1, &["n1", "n2"], &[]);
     assert!(matches!(next(&mut watch).await.message, Some(membership::Message::View(_))));
-    api.fake.change("n2", None);
-    let Some(membership::Message::NodeForgotten(gone)) = next(&mut watch).await.message else {
+    api.fake.set_node("n2", None);
+    let Some(membership::Message::NodeForgotten(forgotten)) = next(&mut watch).await.message else {
         panic!("not forgotten")
     };
-    assert_eq!(gone.node_name, "n2");
+    assert_eq!(forgotten.node_name, "n2");
 }
 
 #[tokio::test]
-async fn l1_a_node_that_changes_quickly_is_fetched_seldom() {
+async fn l1_fetches_of_changing_node_are_rate_limited() {
     let api = api().await;
     let mut watch = api.watch_membership(WatchMembershipRequest::default()).await;
     next(&mut watch).await;
-    let begun = Instant::now();
-    let mut standing = Standing::Outsider;
+    let started = Instant::now();
+    let mut state = MembershipState::Outsider;
     for _ in 0..300 {
-        standing = if standing == Standing::Member { Standing::Outsider } else { Standing::Member };
-        api.fake.change("n2", Some(standing));
+        state = if state == MembershipState::Member { MembershipState::Outsider } else { MembershipState::Member };
+        api.fake.set_node("n2", Some(state));
         tokio::time::sleep(Duration::from_millis(1)).await;
     }
     loop {
@@ -376,14 +380,14 @@ async fn l1_a_node_that_changes_quickly_is_fetched_seldom() {
         if node.state() == v1::NodeState::Member && api.fake.fetches() > 1 {
             break;
         }
-        api.fake.change("n2", Some(Standing::Member));
+        api.fake.set_node("n2", Some(MembershipState::Member));
     }
-    let most = begun.elapsed().as_millis() / changes::PAUSE.as_millis() + 1;
-    assert!(api.fake.fetches() as u128 <= most, "{} fetches, at most {most}", api.fake.fetches());
+    let max_fetches = started.elapsed().as_millis() / changes::MIN_FETCH_INTERVAL.as_millis() + 1;
+    assert!(api.fake.fetches() as u128 <= max_fetches, "{} fetches, at most {max_fetches}", api.fake.fetches());
 }
 
 #[tokio::test]
-async fn figures_come_at_the_interval_asked_for() {
+async fn figures_arrive_at_requested_interval() {
     let api = api().await;
     for bad in [(0, 1), (0, 99_000_000), (3601, 0), (-1, 0), (1, -5)] {
         let figures_interval = Some(prost_types::Duration { seconds: bad.0, nanos: bad.1 });
@@ -402,8 +406,8 @@ async fn figures_come_at_the_interval_asked_for() {
 #[tokio::test]
 async fn bad_cursors_are_refused() {
     let api = api().await;
-    let foreign = super::shared::cursor::Cursors::of("other", tokio::sync::watch::channel(None).1)
-        .write(&crate::driver::Seen::default());
+    let foreign = super::shared::cursor::CursorCodec::of("other", tokio::sync::watch::channel(None).1)
+        .write(&crate::driver::ViewCursor::default());
     for cursor in ["x".to_owned(), "!!".to_owned(), foreign] {
         let status = api.events().watch_events(WatchEventsRequest { cursor, ..<_>::default() }).await.unwrap_err();
         assert_eq!(reason(&status), (Code::InvalidArgument, "BAD_CURSOR".into()));
@@ -416,29 +420,29 @@ async fn bad_cursors_are_refused() {
 async fn l1_watch_streams_are_limited() {
     let api = api_with(2, 16).await;
     let (mut a, mut b) = (api.watch("").await, api.watch("").await);
-    told(&mut a, 1).await;
-    told(&mut b, 1).await;
+    next_summaries(&mut a, 1).await;
+    next_summaries(&mut b, 1).await;
     let refused = api.events().watch_events(WatchEventsRequest::default()).await.unwrap_err();
     assert_eq!(reason(&refused), (Code::ResourceExhausted, "LIMIT_REACHED".into()));
     drop(a);
     let again = async { while api.events().watch_events(WatchEventsRequest::default()).await.is_err() {} };
-    timeout(LIMIT, again).await.expect("the place is free again");
+    timeout(TIMEOUT, again).await.expect("the place is free again");
 }
 
 #[tokio::test]
-async fn streams_end_with_stopping_and_calls_with_their_answer() {
+async fn shutdown_ends_streams_after_leave_returns() {
     let api = api().await;
     let mut watch = api.watch("").await;
-    told(&mut watch, 1).await;
+    next_summaries(&mut watch, 1).await;
     let mut client = api.membership();
     let refusal = client.leave(v1::LeaveRequest { end_quorum: true, boot_count: 7 }).await.unwrap_err();
     assert!(refusal.message().contains("has restarted"), "{refusal}");
-    let left = client.leave(v1::LeaveRequest { end_quorum: true, boot_count: 1 }).await.unwrap().into_inner();
-    assert!(left.confirmed);
+    let response = client.leave(v1::LeaveRequest { end_quorum: true, boot_count: 1 }).await.unwrap().into_inner();
+    assert!(response.confirmed);
     api.stopping.cancel();
-    let status = timeout(LIMIT, watch.message()).await.unwrap().unwrap_err();
+    let status = timeout(TIMEOUT, watch.message()).await.unwrap().unwrap_err();
     assert_eq!(reason(&status), (Code::Unavailable, "STOPPING".into()));
-    timeout(LIMIT, api.served).await.unwrap().unwrap().unwrap();
+    timeout(TIMEOUT, api.server).await.unwrap().unwrap().unwrap();
     assert!(TcpStream::connect(api.address).await.is_err());
 }
 
@@ -446,8 +450,8 @@ async fn streams_end_with_stopping_and_calls_with_their_answer() {
 async fn nodes_are_listed_in_pages() {
     let api = api().await;
     for n in 2..=5 {
-        let standing = if n % 2 == 0 { Standing::Outsider } else { Standing::Member };
-        api.fake.change(&format!("n{n}"), Some(standing));
+        let state = if n % 2 == 0 { MembershipState::Outsider } else { MembershipState::Member };
+        api.fake.set_node(&format!("n{n}"), Some(state));
     }
     let mut names = Vec::new();
     let mut page_token = String::new();
@@ -468,11 +472,11 @@ async fn nodes_are_listed_in_pages() {
 }
 
 #[tokio::test]
-async fn a_node_is_found_or_not() {
+async fn get_node_finds_known_nodes_only() {
     let api = api().await;
     let get = async |node_name: &str| {
         let request = GetNodeRequest { node_name: node_name.into() };
-        api.membership().get_node(request).await.map(|answer| answer.into_inner().node.unwrap().node_name)
+        api.membership().get_node(request).await.map(|response| response.into_inner().node.unwrap().node_name)
     };
     assert_eq!(get("").await.unwrap(), "n1");
     assert_eq!(reason(&get("n9").await.unwrap_err()), (Code::NotFound, "NODE_NOT_FOUND".into()));
@@ -480,14 +484,14 @@ async fn a_node_is_found_or_not() {
 }
 
 #[tokio::test]
-async fn evictions_are_checked_and_answered() {
+async fn eviction_errors_have_code_and_reason() {
     let api = api().await;
     let evict = async |node_name: &str, reason: &str| {
         let request = v1::EvictNodeRequest { node_name: node_name.into(), reason: reason.into(), end_quorum: true };
         api.membership().evict_node(request).await
     };
     assert!(evict("n2", "broken").await.is_ok());
-    for (name, why, code, expected) in [
+    for (name, text, code, expected) in [
         ("n1", "", Code::InvalidArgument, "BAD_REQUEST"),
         ("", "", Code::InvalidArgument, "BAD_REQUEST"),
         ("n2", &*"x".repeat(257), Code::InvalidArgument, "BAD_REQUEST"),
@@ -495,7 +499,7 @@ async fn evictions_are_checked_and_answered() {
         ("many", "", Code::ResourceExhausted, "LIMIT_REACHED"),
         ("busy", "", Code::ResourceExhausted, "LIMIT_REACHED"),
     ] {
-        assert_eq!(reason(&evict(name, why).await.unwrap_err()), (code, expected.into()), "{name}");
+        assert_eq!(reason(&evict(name, text).await.unwrap_err()), (code, expected.into()), "{name}");
     }
     let readmit = v1::ReadmitNodeRequest { node_name: "evicted".into() };
     let status = api.membership().readmit_node(readmit).await.unwrap_err();
@@ -509,22 +513,22 @@ async fn history_is_listed_in_pages_after_a_cursor_or_a_time() {
     api.fake.learn(2, &["n2"], &[]);
     (3..=6).for_each(|n| api.fake.install(n, &["n1"], if n == 3 { &[1, 2] } else { &[5, 4][..0] }));
     let list = async |request: ListEventsRequest| api.events().list_events(request).await.unwrap().into_inner();
-    let words = |page: &v1::ListEventsResponse| -> Vec<String> {
-        page.events.iter().map(|event| happened(event.kind.as_ref().unwrap())).collect()
+    let summaries = |page: &v1::ListEventsResponse| -> Vec<String> {
+        page.events.iter().map(|event| summarize_event(event.kind.as_ref().unwrap())).collect()
     };
     let first = list(ListEventsRequest { page_size: 2, ..Default::default() }).await;
-    assert_eq!(words(&first), ["view 1", "missed 2"]);
+    assert_eq!(summaries(&first), ["view 1", "missed 2"]);
     assert!(!first.history_dropped);
     let page_token = first.next_page_token.clone();
     let second = list(ListEventsRequest { page_size: 100, page_token: page_token.clone(), ..Default::default() }).await;
-    assert_eq!(words(&second), ["view 3", "view 4", "view 5", "view 6"]);
+    assert_eq!(summaries(&second), ["view 3", "view 4", "view 5", "view 6"]);
     assert!(second.next_page_token.is_empty());
 
     let since_time = Some(prost_types::Timestamp { seconds: 5, nanos: 0 });
-    assert_eq!(words(&list(ListEventsRequest { since_time, ..Default::default() }).await), ["view 5", "view 6"]);
+    assert_eq!(summaries(&list(ListEventsRequest { since_time, ..Default::default() }).await), ["view 5", "view 6"]);
     let cursor = first.events[1].cursor.clone();
     let after = list(ListEventsRequest { cursor, ..Default::default() }).await;
-    assert_eq!(words(&after), ["view 3", "view 4", "view 5", "view 6"]);
+    assert_eq!(summaries(&after), ["view 3", "view 4", "view 5", "view 6"]);
 
     let other = ListEventsRequest { page_token, since_time, ..Default::default() };
     let status = api.events().list_events(other).await.unwrap_err();
@@ -532,10 +536,10 @@ async fn history_is_listed_in_pages_after_a_cursor_or_a_time() {
 }
 
 #[tokio::test]
-async fn the_agent_describes_itself() {
+async fn get_agent_reports_identity() {
     let api = api().await;
-    let answer = AdminServiceClient::new(api.channel.clone()).get_agent(v1::GetAgentRequest {}).await.unwrap();
-    let agent = answer.into_inner().agent.unwrap();
+    let response = AdminServiceClient::new(api.channel.clone()).get_agent(v1::GetAgentRequest {}).await.unwrap();
+    let agent = response.into_inner().agent.unwrap();
     assert_eq!((agent.version.as_str(), agent.boot_count, agent.pid), ("1.2.3", 1, std::process::id()));
     assert_eq!(agent.node_id, "01010101-0101-0101-0101-010101010101");
     assert_eq!(agent.api_address, api.address.to_string());
@@ -548,8 +552,8 @@ async fn health_follows_readiness() {
         let request = HealthCheckRequest { service: service.into() };
         HealthClient::new(api.channel.clone()).check(request).await.unwrap().into_inner().status()
     };
-    let becomes = async |service: &str, wanted: ServingStatus| {
-        timeout(LIMIT, async { while check(service).await != wanted {} }).await.expect("the status in time");
+    let becomes = async |service: &str, expected: ServingStatus| {
+        timeout(TIMEOUT, async { while check(service).await != expected {} }).await.expect("the status in time");
     };
     becomes("quorate.v1.MembershipService", ServingStatus::Serving).await;
     assert_eq!(check("").await, ServingStatus::NotServing);
@@ -561,17 +565,17 @@ async fn health_follows_readiness() {
 }
 
 #[tokio::test]
-async fn watching_the_health_of_an_unknown_service_says_so_and_goes_on() {
+async fn health_watch_of_unknown_service_stays_open() {
     let api = api().await;
     let mut client = HealthClient::new(api.channel.clone());
     let request = |service: &str| HealthCheckRequest { service: service.into() };
     assert_eq!(client.check(request("no.such.Service")).await.unwrap_err().code(), Code::NotFound);
     let mut unknown = client.watch(request("no.such.Service")).await.unwrap().into_inner();
     assert_eq!(next(&mut unknown).await.status(), ServingStatus::ServiceUnknown);
-    let mut whole = client.watch(request("")).await.unwrap().into_inner();
-    assert_eq!(next(&mut whole).await.status(), ServingStatus::NotServing);
+    let mut overall = client.watch(request("")).await.unwrap().into_inner();
+    assert_eq!(next(&mut overall).await.status(), ServingStatus::NotServing);
     api.fake.readiness.send_replace(READY);
-    assert_eq!(next(&mut whole).await.status(), ServingStatus::Serving);
+    assert_eq!(next(&mut overall).await.status(), ServingStatus::Serving);
     assert!(futures_util::poll!(std::pin::pin!(unknown.message())).is_pending(), "the stream must go on");
 }
 
@@ -581,8 +585,8 @@ async fn reflection_names_the_public_services_only() {
     let message_request = Some(MessageRequest::ListServices(String::new()));
     let requests = tokio_stream::iter([ServerReflectionRequest { host: String::new(), message_request }]);
     let mut client = ServerReflectionClient::new(api.channel.clone());
-    let mut answers = client.server_reflection_info(requests).await.unwrap().into_inner();
-    let Some(MessageResponse::ListServicesResponse(list)) = next(&mut answers).await.message_response else {
+    let mut responses = client.server_reflection_info(requests).await.unwrap().into_inner();
+    let Some(MessageResponse::ListServicesResponse(list)) = next(&mut responses).await.message_response else {
         panic!("no list")
     };
     let names: Vec<_> = list.service.iter().map(|service| service.name.as_str()).collect();
@@ -600,8 +604,8 @@ async fn browsers_can_call_over_http_1() {
                 content-type: application/grpc-web+proto\r\nx-grpc-web: 1\r\ncontent-length: 5\r\n\r\n";
     tcp.write_all(head.as_bytes()).await.unwrap();
     tcp.write_all(&[0; 5]).await.unwrap();
-    let mut answer = Vec::new();
-    timeout(LIMIT, tcp.read_to_end(&mut answer)).await.unwrap().unwrap();
-    let answer = String::from_utf8_lossy(&answer);
-    assert!(answer.contains("200 OK") && answer.contains("grpc-status:0"), "{answer}");
+    let mut response = Vec::new();
+    timeout(TIMEOUT, tcp.read_to_end(&mut response)).await.unwrap().unwrap();
+    let response = String::from_utf8_lossy(&response);
+    assert!(response.contains("200 OK") && response.contains("grpc-status:0"), "{response}");
 }

@@ -71,12 +71,12 @@ pub(super) struct AboveLimitsDraft {
 
 /// Returns the core's defaults for a cluster of clusters: timeouts between sites are longer. On each further level,
 /// they must outlast the failover from a lost member to another on the level below.
-pub(super) fn slower(own: Settings, level: u32) -> Settings {
+pub(super) fn hierarchy_defaults(base: Settings, level: u32) -> Settings {
     let (ms, s) = (Duration::from_millis, Duration::from_secs);
-    let times = 3_u32.pow(level.saturating_sub(1).min(2));
+    let factor = 3_u32.pow(level.saturating_sub(1).min(2));
     Settings {
         heartbeat: ms(500),
-        detect_timeout: s(5) * times,
+        detect_timeout: s(5) * factor,
         settle_time: ms(250),
         settle_max: s(5),
         phase_timeout: s(10),
@@ -84,10 +84,10 @@ pub(super) fn slower(own: Settings, level: u32) -> Settings {
         leave_timeout: s(10),
         damping_min: s(10),
         redial_max: s(5),
-        lease: s(5) * times,
-        slack: ms(1500) * times,
+        lease: s(5) * factor,
+        slack: ms(1500) * factor,
         voter_grace: s(600),
-        ..own
+        ..base
     }
 }
 

@@ -123,7 +123,7 @@ fn apply_networks<T: Value>(
             }
             None => (None, text),
         };
-        let index = find(networks, name.as_ref()).map_err(|rule| {
+        let index = find_or_add_network(networks, name.as_ref()).map_err(|rule| {
             overrides.note(id, "network");
             overrides.origins.error("network", text, rule)
         })?;
@@ -135,10 +135,10 @@ fn apply_networks<T: Value>(
 }
 
 /// Index of the network of that name, which is added when new. Without a name it is the only one there is.
-fn find(networks: &mut Vec<NetworkDraft>, name: Option<&Network>) -> Result<usize, &'static str> {
-    let known = |draft: &NetworkDraft| draft.name.as_ref().map_or("default", |Text(name)| name.as_str()).to_owned();
+fn find_or_add_network(networks: &mut Vec<NetworkDraft>, name: Option<&Network>) -> Result<usize, &'static str> {
+    let name_of = |draft: &NetworkDraft| draft.name.as_ref().map_or("default", |Text(name)| name.as_str()).to_owned();
     let index = match name {
-        Some(name) => networks.iter().position(|network| known(network) == name.as_str()),
+        Some(name) => networks.iter().position(|network| name_of(network) == name.as_str()),
         None if networks.len() > 1 => return Err("say which network it is for: NET=ADDR"),
         None => (networks.len() == 1).then_some(0),
     };

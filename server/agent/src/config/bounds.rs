@@ -8,7 +8,7 @@ use quorate_core::{
 };
 
 use super::{
-    above::slower,
+    above::hierarchy_defaults,
     origin::{ConfigError, Origins},
     value::Value,
 };
@@ -17,7 +17,7 @@ use super::{
 pub(super) fn defaults(level: u32) -> Settings {
     let name = NodeName::new("n").expect("it is a name");
     let own = Settings::new("", Identity { name, id: NodeId::default(), boot: Boot::default() }, Vec::new());
-    if level == 0 { own } else { slower(own, level) }
+    if level == 0 { own } else { hierarchy_defaults(own, level) }
 }
 
 pub(super) fn within<T: Value + PartialOrd>(
@@ -32,10 +32,10 @@ pub(super) fn within<T: Value + PartialOrd>(
     Err(origins.error(key, value.show(), format!("allowed is {} to {}", range.start().show(), range.end().show())))
 }
 
-pub(super) fn at_most(key: &str, length: usize, most: usize, origins: &Origins) -> Result<(), ConfigError> {
-    if length <= most {
+pub(super) fn check_max_entries(key: &str, length: usize, max: usize, origins: &Origins) -> Result<(), ConfigError> {
+    if length <= max {
         Ok(())
     } else {
-        Err(origins.error(key, format!("{length} entries"), format!("allowed are at most {most}")))
+        Err(origins.error(key, format!("{length} entries"), format!("allowed are at most {max}")))
     }
 }

@@ -9,7 +9,7 @@ use std::{
 use quorate_core::types::{Address, Boot, Identity, Network, NodeId, NodeName};
 
 use super::{
-    bounds::{at_most, within},
+    bounds::{check_max_entries, within},
     draft::{DiscoveryDraft, Draft, LogDraft, MulticastDraft, NetworkDraft},
     hosts, labels,
     log_filter::filter,
@@ -22,35 +22,35 @@ use super::{
     value::{Slot, Text},
 };
 
-const CLUSTER: &str = "quorate";
-const DATA_DIR: &str = "/var/lib/quorate";
-const API_LISTEN: &str = "127.0.0.1:7401";
-const PEER_LISTEN: &str = "127.0.0.1:7501";
-const HTTP_LISTEN: &str = "127.0.0.1:7601";
-const SITE_LISTEN: &str = "127.0.0.1:7701";
-const NETWORK: &str = "default";
+const DEFAULT_CLUSTER: &str = "quorate";
+const DEFAULT_DATA_DIR: &str = "/var/lib/quorate";
+const DEFAULT_API_LISTEN: &str = "127.0.0.1:7401";
+const DEFAULT_PEER_LISTEN: &str = "127.0.0.1:7501";
+const DEFAULT_HTTP_LISTEN: &str = "127.0.0.1:7601";
+const DEFAULT_SITE_LISTEN: &str = "127.0.0.1:7701";
+const DEFAULT_NETWORK: &str = "default";
 /// Maximum number of seeds. Seeds are not meant to list every node.
 const MAX_SEEDS: usize = 64;
 
 /// Maximum bytes of the path of a Unix socket on Linux.
-const MAX_SOCKET: usize = 107;
+const MAX_SOCKET_PATH_BYTES: usize = 107;
 /// Maximum number of allowed hosts. Each request for an unknown name is compared with all of them.
 const MAX_ALLOWED_HOSTS: usize = 64;
 
 /// Turns a draft into a valid configuration.
 pub(super) fn resolve(draft: Draft, origins: &Origins) -> Result<Config, ConfigError> {
     let config = resolve_level(draft, 0, origins)?;
-    listeners_apart(&config, origins)?;
+    check_distinct_listeners(&config, origins)?;
     Ok(config)
 }
 
 fn resolve_level(draft: Draft, level: u32, origins: &Origins) -> Result<Config, ConfigError> {
-    let api_listen = listener(&draft.api.listen, API_LISTEN, "api.listen", origins)?;
+    let api_listen = listener(&draft.api.listen, DEFAULT_API_LISTEN, "api.listen", origins)?;
     let tls = tls::resolve(draft.tls, level, origins)?;
     let mut config = Config {
         cluster: cluster(draft.cluster, origins)?,
         node_name: node_name(draft.node_name, origins)?,
-        data_dir: draft.data_dir.map_or_else(|| DATA_DIR.into(), |Text(path)| path),
+        data_dir: draft.data_dir.map_or_else(|| DEFAULT_DATA_DIR.into(), |Text(path)| path),
         disabled_features: draft.disabled_features,
         api_listen,
         api_advertise: api_advertise(draft.api.advertise, api_listen, origins)?,
@@ -78,14 +78,16 @@ fn resolve_level(draft: Draft, level: u32, origins: &Origins) -> Result<Config, 
     if config.data_dir.as_os_str().is_empty() {
         return Err(origins.error("data_dir", "", "it must name a folder"));
     }
-    if let Some(path) = config.api_socket.as_ref().filter(|path| !(1..=MAX_SOCKET).contains(&path.as_os_str().len())) {
+    if let Some(path) =
+        config.api_socket.as_ref().filter(|path| !(1..=MAX_SOCKET_PATH_BYTES).contains(&path.as_os_str().len()))
+    {
         return Err(origins.error(
             "api.socket",
             path.display(),
-            format!("it must be a path of 1 to {MAX_SOCKET} bytes"),
+            format!("it must be a path of 1 to {MAX_SOCKET_PATH_BYTES} bytes"),
         ));
     }
-    settings_allowed(&config, origins)?;
+    check_core_settings(&config, origins)?;
     if let Some(above) = draft.above {
         let origins = origins.below("above");
         let above = resolve_level(above.complete(&config, &origins)?, level + 1, &origins)?;
@@ -100,41 +102,42 @@ fn resolve_level(draft: Draft, level: u32, origins: &Origins) -> Result<Config, 
 
 /// Returns warnings about settings that are allowed but look like mistakes.
 pub(super) fn warnings(config: &Config) -> Vec<String> {
-    let mut found = Vec::new();
+    let mut warnings = Vec::new();
     let DiscoveryConfig { seeds, srv, multicast, .. } = &config.discovery;
-    let local = |text: &str| {
+    let is_local = |text: &str| {
         hosts::split(text).is_ok_and(|(host, _)| {
             host == "localhost" || host.parse::<IpAddr>().is_ok_and(|ip: IpAddr| ip.is_loopback())
         })
     };
-    let wide = multicast.as_ref().is_some_and(|multicast| !multicast.interface.is_some_and(|ip| ip.is_loopback()));
-    let elsewhere = seeds.iter().any(|seed| !local(seed)) || !srv.is_empty() || wide;
-    for network in config.networks.iter().filter(|network| elsewhere && local(network.advertise.as_str())) {
-        found.push(format!(
+    let has_remote_multicast =
+        multicast.as_ref().is_some_and(|multicast| !multicast.interface.is_some_and(|ip| ip.is_loopback()));
+    let has_remote_peers = seeds.iter().any(|seed| !is_local(seed)) || !srv.is_empty() || has_remote_multicast;
+    for network in config.networks.iter().filter(|network| has_remote_peers && is_local(network.advertise.as_str())) {
+        warnings.push(format!(
             "network '{}' advertises {}, which only this machine can reach, but its peers are on other machines",
             network.name, network.advertise
         ));
     }
     if seeds.is_empty() && srv.is_empty() && multicast.is_none() {
-        found.push("no seeds, no SRV name and no multicast: this node finds no other node, and waits until another node finds it".into());
+        warnings.push("no seeds, no SRV name and no multicast: this node finds no other node, and waits until another node finds it".into());
     }
     let QuorumConfig { bootstrap_expect, lease, .. } = config.quorum;
     if bootstrap_expect > 0 && bootstrap_expect % 2 == 0 {
-        found.push(format!(
+        warnings.push(format!(
             "quorum.bootstrap_expect is {bootstrap_expect}: an even number of voters tolerates no more failures than one voter less"
         ));
     }
     if lease > config.timing.detect_timeout {
-        found.push(
+        warnings.push(
             "quorum.lease is longer than timing.detect_timeout: after a failure, the new view has to wait for quorum"
                 .into(),
         );
     }
-    found
+    warnings
 }
 
 fn cluster(slot: Slot<String>, origins: &Origins) -> Result<String, ConfigError> {
-    let name = slot.map_or_else(|| CLUSTER.into(), |Text(name)| name);
+    let name = slot.map_or_else(|| DEFAULT_CLUSTER.into(), |Text(name)| name);
     match NodeName::new(&name) {
         Ok(_) => Ok(name),
         Err(_) => Err(origins.error("cluster", name, "allowed are 1 to 63 characters of a-z, 0-9, '-' and '.'")),
@@ -150,7 +153,7 @@ fn node_name(slot: Slot<NodeName>, origins: &Origins) -> Result<NodeName, Config
     NodeName::new(&host).map_err(|_| origins.error("node_name", host, rule))
 }
 
-fn fixed(text: &'static str) -> SocketAddr {
+fn parse_default(text: &'static str) -> SocketAddr {
     text.parse().expect("the defaults are addresses")
 }
 
@@ -160,7 +163,7 @@ fn listener(
     key: &str,
     origins: &Origins,
 ) -> Result<SocketAddr, ConfigError> {
-    let address = slot.as_ref().map_or_else(|| fixed(default), |&Text(address)| address);
+    let address = slot.as_ref().map_or_else(|| parse_default(default), |&Text(address)| address);
     if address.port() == 0 {
         return Err(origins.error(key, address, "its port must be 1 to 65535"));
     }
@@ -173,21 +176,23 @@ fn listener(
 fn http_listen(slot: Slot<Option<SocketAddr>>, origins: &Origins) -> Result<Option<SocketAddr>, ConfigError> {
     match slot {
         Some(Text(None)) => Ok(None),
-        Some(Text(Some(address))) => listener(&Some(Text(address)), HTTP_LISTEN, "http.listen", origins).map(Some),
-        None => Ok(Some(fixed(HTTP_LISTEN))),
+        Some(Text(Some(address))) => {
+            listener(&Some(Text(address)), DEFAULT_HTTP_LISTEN, "http.listen", origins).map(Some)
+        }
+        None => Ok(Some(parse_default(DEFAULT_HTTP_LISTEN))),
     }
 }
 
 /// Resolves the address advertised to clients. A wildcard listener needs none: clients already have an address for it.
 fn api_advertise(slot: Slot<String>, listen: SocketAddr, origins: &Origins) -> Result<Option<String>, ConfigError> {
     let Some(Text(text)) = slot else { return Ok(None) };
-    hosts::advertised(&text, listen.port()).map(Some).map_err(|why| origins.error("api.advertise", text, why))
+    hosts::advertised(&text, listen.port()).map(Some).map_err(|error| origins.error("api.advertise", text, error))
 }
 
 fn allowed_hosts(names: &[String], origins: &Origins) -> Result<Vec<String>, ConfigError> {
     const KEY: &str = "api.allowed_hosts";
-    at_most(KEY, names.len(), MAX_ALLOWED_HOSTS, origins)?;
-    let allowed = |name: &String| hosts::pattern(name).map_err(|why| origins.error(KEY, name, why));
+    check_max_entries(KEY, names.len(), MAX_ALLOWED_HOSTS, origins)?;
+    let allowed = |name: &String| hosts::pattern(name).map_err(|error| origins.error(KEY, name, error));
     names.iter().map(allowed).collect()
 }
 
@@ -195,13 +200,13 @@ fn networks(mut drafts: Vec<NetworkDraft>, level: u32, origins: &Origins) -> Res
     if drafts.is_empty() {
         drafts.push(NetworkDraft::default());
     }
-    let alone = drafts.len() == 1;
+    let is_only = drafts.len() == 1;
     let mut names = BTreeSet::new();
     let mut advertised = BTreeSet::new();
-    let mut found = Vec::with_capacity(drafts.len());
+    let mut networks = Vec::with_capacity(drafts.len());
     for (index, draft) in drafts.into_iter().enumerate() {
         let key = |field: &str| format!("network.{index}.{field}");
-        let network = network(draft, index, (alone, level), origins)?;
+        let network = network(draft, index, (is_only, level), origins)?;
         if !names.insert(network.name.clone()) {
             return Err(origins.error(&key("name"), network.name, "each network needs a name of its own"));
         }
@@ -209,26 +214,31 @@ fn networks(mut drafts: Vec<NetworkDraft>, level: u32, origins: &Origins) -> Res
             let rule = "two networks cannot have the same address: peers could not tell them apart";
             return Err(origins.error(&key("advertise"), network.advertise, rule));
         }
-        found.push(network);
+        networks.push(network);
     }
-    Ok(found)
+    Ok(networks)
 }
 
 fn network(
     draft: NetworkDraft,
     index: usize,
-    (alone, level): (bool, u32),
+    (is_only, level): (bool, u32),
     origins: &Origins,
 ) -> Result<NetworkConfig, ConfigError> {
     let key = |field: &str| format!("network.{index}.{field}");
     let name = match draft.name {
         Some(Text(name)) => name,
-        None => Network::new(NETWORK).expect("the default is a name"),
+        None => Network::new(DEFAULT_NETWORK).expect("the default is a name"),
     };
-    if draft.listen.is_none() && !alone {
+    if draft.listen.is_none() && !is_only {
         return Err(origins.error(&key("listen"), "not set", "with several networks each needs its own"));
     }
-    let listen = listener(&draft.listen, if level == 0 { PEER_LISTEN } else { SITE_LISTEN }, &key("listen"), origins)?;
+    let listen = listener(
+        &draft.listen,
+        if level == 0 { DEFAULT_PEER_LISTEN } else { DEFAULT_SITE_LISTEN },
+        &key("listen"),
+        origins,
+    )?;
     if draft.advertise.is_none() && listen.ip().is_unspecified() {
         let rule = "a wildcard cannot tell peers where to reach this node: set `advertise` of this network \
                     (--peer-advertise) to an address of this machine";
@@ -236,20 +246,20 @@ fn network(
     }
     let text = draft.advertise.map_or_else(|| listen.to_string(), |Text(text)| text);
     let advertise =
-        hosts::advertised(&text, listen.port()).map_err(|why| origins.error(&key("advertise"), &text, why))?;
+        hosts::advertised(&text, listen.port()).map_err(|error| origins.error(&key("advertise"), &text, error))?;
     Ok(NetworkConfig { name, listen, advertise: Address::new(&advertise) })
 }
 
 fn discovery(draft: DiscoveryDraft, origins: &Origins) -> Result<DiscoveryConfig, ConfigError> {
-    let listed = |key: &str, list: &[String], check: &dyn Fn(&str) -> Result<(), String>| {
+    let check_list = |key: &str, list: &[String], check: &dyn Fn(&str) -> Result<(), String>| {
         for text in list {
-            check(text).map_err(|why| origins.error(key, text, why))?;
+            check(text).map_err(|error| origins.error(key, text, error))?;
         }
-        at_most(key, list.len(), MAX_SEEDS, origins)
+        check_max_entries(key, list.len(), MAX_SEEDS, origins)
     };
-    listed("discovery.seeds", &draft.seeds, &|seed| hosts::split(seed).map(drop))?;
-    listed("discovery.srv", &draft.srv, &|name| hosts::host_allowed(name))?;
-    at_most("discovery.dns_servers", draft.dns_servers.len(), 8, origins)?;
+    check_list("discovery.seeds", &draft.seeds, &|seed| hosts::split(seed).map(drop))?;
+    check_list("discovery.srv", &draft.srv, &|name| hosts::check_host(name))?;
+    check_max_entries("discovery.dns_servers", draft.dns_servers.len(), 8, origins)?;
     let interval = draft.interval.map_or(Duration::from_secs(5), |Text(span)| span);
     within("discovery.interval", &interval, Duration::from_millis(100)..=Duration::from_secs(3600), origins)?;
     Ok(DiscoveryConfig {
@@ -262,7 +272,7 @@ fn discovery(draft: DiscoveryDraft, origins: &Origins) -> Result<DiscoveryConfig
 }
 
 fn multicast(draft: &MulticastDraft, origins: &Origins) -> Result<MulticastConfig, ConfigError> {
-    let group = draft.group.as_ref().map_or_else(|| fixed(MULTICAST_GROUP), |&Text(group)| group);
+    let group = draft.group.as_ref().map_or_else(|| parse_default(MULTICAST_GROUP), |&Text(group)| group);
     if !group.ip().is_multicast() || group.port() == 0 {
         let rule = "allowed is a multicast address (224.0.0.0 to 239.255.255.255 or ff00::/8) with a port";
         return Err(origins.error("discovery.multicast.group", group, rule));
@@ -281,9 +291,9 @@ fn multicast(draft: &MulticastDraft, origins: &Origins) -> Result<MulticastConfi
 
 fn log(draft: LogDraft, origins: &Origins) -> Result<LogConfig, ConfigError> {
     let level = draft.level.map_or_else(|| "info".into(), |Text(level)| level);
-    if let Err(why) = filter(&level) {
+    if let Err(error) = filter(&level) {
         let rule = format!(
-            "it must be error, warn, info, debug, trace or off, or a filter such as info,quorate_agent=debug: {why}"
+            "it must be error, warn, info, debug, trace or off, or a filter such as info,quorate_agent=debug: {error}"
         );
         return Err(origins.error("log.level", level, rule));
     }
@@ -291,35 +301,37 @@ fn log(draft: LogDraft, origins: &Origins) -> Result<LogConfig, ConfigError> {
 }
 
 /// Lets the core check its times and limits, so that the ranges are defined in one place only.
-fn settings_allowed(config: &Config, origins: &Origins) -> Result<(), ConfigError> {
+fn check_core_settings(config: &Config, origins: &Origins) -> Result<(), ConfigError> {
     let identity = Identity { name: config.node_name.clone(), id: NodeId::default(), boot: Boot::default() };
-    config.settings(identity).check().map_err(|why| {
+    config.settings(identity).check().map_err(|error| {
         let keys = [QuorumDraft::KEYS, TimingDraft::KEYS, LimitsDraft::KEYS, CoordinationDraft::KEYS].concat();
-        let names = [format!(".{}", why.name), format!(".max_{}", why.name)];
+        let names = [format!(".{}", error.name), format!(".max_{}", error.name)];
         let key = keys.into_iter().find(|key| names.iter().any(|name| key.ends_with(name)));
-        let key = key.unwrap_or(if why.name == "networks" { "network" } else { why.name });
-        origins.error(key, why.value, format!("allowed is {}", why.allowed))
+        let key = key.unwrap_or(if error.name == "networks" { "network" } else { error.name });
+        origins.error(key, error.value, format!("allowed is {}", error.allowed))
     })
 }
 
 /// Refuses two listeners on one address, before one of them fails with a bare "address in use".
-fn listeners_apart(config: &Config, origins: &Origins) -> Result<(), ConfigError> {
-    let mut all = vec![("api.listen".to_owned(), config.api_listen)];
-    all.extend(config.http_listen.map(|address| ("http.listen".to_owned(), address)));
+fn check_distinct_listeners(config: &Config, origins: &Origins) -> Result<(), ConfigError> {
+    let mut listeners = vec![("api.listen".to_owned(), config.api_listen)];
+    listeners.extend(config.http_listen.map(|address| ("http.listen".to_owned(), address)));
     let mut prefix = String::new();
     for config in std::iter::successors(Some(config), |config| config.above.as_deref()) {
         let peers = config.networks.iter().enumerate();
-        all.extend(peers.map(|(index, network)| (format!("{prefix}network.{index}.listen"), network.listen)));
+        listeners.extend(peers.map(|(index, network)| (format!("{prefix}network.{index}.listen"), network.listen)));
         prefix += "above.";
     }
-    for (index, (key, address)) in all.iter().enumerate() {
-        if let Some((other, at)) = all[..index].iter().find(|(_, earlier)| clash(earlier, address)) {
-            return Err(origins.error(key, address, format!("{other} has that address already ({at})")));
+    for (index, (key, address)) in listeners.iter().enumerate() {
+        if let Some((other, other_address)) =
+            listeners[..index].iter().find(|(_, earlier)| is_conflict(earlier, address))
+        {
+            return Err(origins.error(key, address, format!("{other} has that address already ({other_address})")));
         }
     }
     Ok(())
 }
 
-fn clash(a: &SocketAddr, b: &SocketAddr) -> bool {
+fn is_conflict(a: &SocketAddr, b: &SocketAddr) -> bool {
     a.port() == b.port() && (a.ip() == b.ip() || a.ip().is_unspecified() || b.ip().is_unspecified())
 }

@@ -27,7 +27,7 @@ use super::{
 };
 
 /// Maximum bytes of a file.
-const MAX_FILE: usize = 1024 * 1024;
+const MAX_FILE_BYTES: usize = 1024 * 1024;
 
 draft! {
     /// The whole file.
@@ -192,14 +192,14 @@ pub(super) fn is_default<T: Default + PartialEq>(value: &T) -> bool {
 /// Reads a file.
 pub(super) fn read(path: &Path) -> Result<(Draft, Origins), ConfigError> {
     let mut bytes = Vec::new();
-    let opened = File::open(path).and_then(|file| file.take(MAX_FILE as u64 + 1).read_to_end(&mut bytes));
+    let opened = File::open(path).and_then(|file| file.take(MAX_FILE_BYTES as u64 + 1).read_to_end(&mut bytes));
     opened.map_err(|source| ConfigError::Read { path: path.into(), source })?;
-    if bytes.len() > MAX_FILE {
-        return Err(ConfigError::TooLong { path: path.into(), limit: MAX_FILE });
+    if bytes.len() > MAX_FILE_BYTES {
+        return Err(ConfigError::TooLong { path: path.into(), limit: MAX_FILE_BYTES });
     }
-    let text = String::from_utf8(bytes).map_err(|why| {
-        let good = &why.as_bytes()[..why.utf8_error().valid_up_to()];
-        ConfigError::NotText { path: path.into(), line: good.iter().filter(|&&byte| byte == b'\n').count() + 1 }
+    let text = String::from_utf8(bytes).map_err(|error| {
+        let valid = &error.as_bytes()[..error.utf8_error().valid_up_to()];
+        ConfigError::NotText { path: path.into(), line: valid.iter().filter(|&&byte| byte == b'\n').count() + 1 }
     })?;
     parse(&path.display().to_string(), &text)
 }
@@ -208,7 +208,7 @@ pub(super) fn read(path: &Path) -> Result<(Draft, Origins), ConfigError> {
 pub(super) fn parse(name: &str, text: &str) -> Result<(Draft, Origins), ConfigError> {
     match toml::from_str(text) {
         Ok(draft) => Ok((draft, Origins::file(name, text))),
-        Err(why) => Err(ConfigError::Syntax { file: name.into(), message: why.to_string().trim_end().into() }),
+        Err(error) => Err(ConfigError::Syntax { file: name.into(), message: error.to_string().trim_end().into() }),
     }
 }
 

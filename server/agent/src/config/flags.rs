@@ -77,7 +77,7 @@ impl<'a> Overrides<'a> {
     /// Records `id` as the origin of `key`, for error messages.
     pub(super) fn note(&mut self, id: &str, key: &str) {
         let is_variable = self.matches.value_source(id) == Some(ValueSource::EnvVariable);
-        self.origins.note(key, &if is_variable { variable(id) } else { format!("--{}", long(id)) });
+        self.origins.record(key, &if is_variable { variable(id) } else { format!("--{}", long(id)) });
     }
 
     /// Overwrites `target` if the flag or variable `id` is set.

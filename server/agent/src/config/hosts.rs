@@ -5,19 +5,19 @@ use std::net::{IpAddr, SocketAddr};
 /// Splits `host:port`; an IPv6 address is in brackets, which the returned host lacks.
 pub(super) fn split(text: &str) -> Result<(String, u16), String> {
     if let Ok(address) = text.parse::<SocketAddr>() {
-        return port_allowed(address.port()).map(|port| (address.ip().to_string(), port));
+        return check_port(address.port()).map(|port| (address.ip().to_string(), port));
     }
     let (host, port) = text.rsplit_once(':').ok_or("it must be host:port")?;
     let port = port.parse().map_err(|_| "its port must be 1 to 65535")?;
-    host_allowed(host)?;
-    port_allowed(port).map(|port| (host.into(), port))
+    check_host(host)?;
+    check_port(port).map(|port| (host.into(), port))
 }
 
 /// Reads an advertised address: one that others can dial. Without a port it takes `port`.
 pub(super) fn advertised(text: &str, port: u16) -> Result<String, String> {
     let (host, port) = match text.parse::<IpAddr>() {
         Ok(ip) => (ip.to_string(), port),
-        Err(_) if host_allowed(text).is_ok() => (text.into(), port),
+        Err(_) if check_host(text).is_ok() => (text.into(), port),
         Err(_) => split(text)?,
     };
     match host.parse::<IpAddr>() {
@@ -30,17 +30,18 @@ pub(super) fn advertised(text: &str, port: u16) -> Result<String, String> {
     }
 }
 
-fn port_allowed(port: u16) -> Result<u16, String> {
+fn check_port(port: u16) -> Result<u16, String> {
     if port == 0 { Err("its port must be 1 to 65535".into()) } else { Ok(port) }
 }
 
 /// Checks a DNS name. Allows underscores, which are common inside clusters.
-pub(super) fn host_allowed(host: &str) -> Result<(), String> {
-    let label = |label: &str| {
-        (1..=63).contains(&label.len()) && label.bytes().all(|c| c.is_ascii_alphanumeric() || c == b'-' || c == b'_')
+pub(super) fn check_host(host: &str) -> Result<(), String> {
+    let is_label = |is_label: &str| {
+        (1..=63).contains(&is_label.len())
+            && is_label.bytes().all(|c| c.is_ascii_alphanumeric() || c == b'-' || c == b'_')
     };
     let name = host.strip_suffix('.').unwrap_or(host);
-    if name.len() <= 253 && name.split('.').all(label) {
+    if name.len() <= 253 && name.split('.').all(is_label) {
         return Ok(());
     }
     Err("its host must be a DNS name or an IP address (IPv6 in brackets)".into())
@@ -49,7 +50,7 @@ pub(super) fn host_allowed(host: &str) -> Result<(), String> {
 /// Reads a host name without a port, or `*.` and a domain for all names below it. Returns it in lower case.
 pub(super) fn pattern(text: &str) -> Result<String, String> {
     let name = text.strip_prefix("*.").unwrap_or(text);
-    host_allowed(name).map_err(|_| "it must be a host name without a port, or \"*.\" and a domain")?;
+    check_host(name).map_err(|_| "it must be a host name without a port, or \"*.\" and a domain")?;
     Ok(text.trim_end_matches('.').to_ascii_lowercase())
 }
 
@@ -78,7 +79,7 @@ mod tests {
     }
 
     #[test]
-    fn what_nobody_can_dial_is_not_advertised() {
+    fn undialable_address_is_not_advertised() {
         assert_eq!(advertised("10.0.0.1", 7501).as_deref(), Ok("10.0.0.1:7501"));
         assert_eq!(advertised("10.0.0.1:1", 7501).as_deref(), Ok("10.0.0.1:1"));
         assert_eq!(advertised("fd00::1", 7501).as_deref(), Ok("[fd00::1]:7501"));

@@ -3,7 +3,7 @@
 use tracing_subscriber::filter::{LevelFilter, Targets};
 
 /// The consensus library, which logs every vote and every lost message. Its log is off unless the filter names it.
-const CONSENSUS: &str = "openraft";
+const CONSENSUS_TARGET: &str = "openraft";
 
 /// Parses a log filter: a level, levels of modules, or both, separated by commas, as in `info,quorate_agent=debug`.
 ///
@@ -17,8 +17,8 @@ pub fn filter(text: &str) -> Result<Targets, String> {
             return Err(format!("'{part}' is no level"));
         }
     }
-    let asked: Targets = parts.join(",").parse().map_err(|why| format!("{why}"))?;
-    let named = parts.iter().any(|part| part.starts_with(CONSENSUS));
+    let targets: Targets = parts.join(",").parse().map_err(|error| format!("{error}"))?;
+    let names_consensus = parts.iter().any(|part| part.starts_with(CONSENSUS_TARGET));
     // The agent logs the results of consensus itself.
-    Ok(if named { asked } else { asked.with_target(CONSENSUS, LevelFilter::OFF) })
+    Ok(if names_consensus { targets } else { targets.with_target(CONSENSUS_TARGET, LevelFilter::OFF) })
 }

@@ -51,28 +51,28 @@ impl Config {
     /// Returns the names of the cluster and of the clusters above it, nearest first.
     #[must_use]
     pub fn levels(&self) -> Vec<String> {
-        let all = std::iter::successors(Some(self), |config| config.above.as_deref());
-        all.map(|config| config.cluster.clone()).collect()
+        let levels = std::iter::successors(Some(self), |config| config.above.as_deref());
+        levels.map(|config| config.cluster.clone()).collect()
     }
 
-    /// Puts together flags, environment, file and defaults. `given` is what clap parsed for [`SettingsArgs`].
+    /// Puts together flags, environment, file and defaults. `matches` is what clap parsed for [`SettingsArgs`].
     ///
     /// # Errors
     /// [`ConfigError`] for the first value that is wrong.
-    pub fn load(given: &ArgMatches) -> Result<Self, ConfigError> {
-        Self::load_over(given.get_one::<PathBuf>("config").map(PathBuf::as_path), given)
+    pub fn load(matches: &ArgMatches) -> Result<Self, ConfigError> {
+        Self::load_with_file(matches.get_one::<PathBuf>("config").map(PathBuf::as_path), matches)
     }
 
-    /// Loads the configuration with this file, in place of any file named in `given`.
+    /// Loads the configuration with this file, in place of any file named in `matches`.
     ///
     /// # Errors
     /// [`ConfigError`] for the first value that is wrong.
-    pub fn load_over(file: Option<&Path>, given: &ArgMatches) -> Result<Self, ConfigError> {
+    pub fn load_with_file(file: Option<&Path>, matches: &ArgMatches) -> Result<Self, ConfigError> {
         let (mut draft, mut origins) = match file {
             Some(path) => draft::read(path)?,
             None => (Draft::default(), Origins::default()),
         };
-        args::apply(given, &mut draft, &mut origins)?;
+        args::apply(matches, &mut draft, &mut origins)?;
         check::resolve(draft, &origins)
     }
 
@@ -105,7 +105,7 @@ impl Config {
     #[must_use]
     pub fn warnings(&self) -> Vec<String> {
         // No error: the name may be that of a later release, from which this agent was downgraded.
-        let unknown = self.disabled_features.iter().filter(|name| Features::named(name).is_none());
+        let unknown = self.disabled_features.iter().filter(|name| Features::from_name(name).is_none());
         let known = Features::known();
         let unknown = unknown.map(|name| format!("disabled_features has {name:?}, but this release has only {known}"));
         check::warnings(self).into_iter().chain(unknown).collect()

@@ -74,30 +74,31 @@ impl Origins {
     }
 
     /// Notes that a flag or variable set `key`.
-    pub(super) fn note(&mut self, key: &str, place: &str) {
-        self.overrides.insert(key.into(), place.into());
+    pub(super) fn record(&mut self, key: &str, origin: &str) {
+        self.overrides.insert(key.into(), origin.into());
     }
 
     /// Makes the error for a value that breaks a rule. An empty value is shown as "empty".
     pub(super) fn error(&self, key: &str, value: impl ToString, rule: impl Into<String>) -> ConfigError {
         let value = value.to_string();
         let value = if value.is_empty() { "empty".into() } else { value };
-        ConfigError::Value { place: self.place(key), key: format!("{}{key}", self.prefix), value, rule: rule.into() }
+        ConfigError::Value { place: self.origin(key), key: format!("{}{key}", self.prefix), value, rule: rule.into() }
     }
 
     /// Returns the flag, the variable, or the line of the file that sets `key`.
-    pub(super) fn place(&self, key: &str) -> String {
+    pub(super) fn origin(&self, key: &str) -> String {
         let key = &format!("{}{key}", self.prefix);
-        let in_file = || self.file.as_ref().and_then(|(name, text)| Some(format!("{name}:{}", line(text, key)?)));
+        let in_file =
+            || self.file.as_ref().and_then(|(name, text)| Some(format!("{name}:{}", line_of_key(text, key)?)));
         self.overrides.get(key).cloned().or_else(in_file).unwrap_or_else(|| "default".into())
     }
 }
 
 /// The line that has `key` (such as `network.1.listen`), counted from 1. For a key that a list entry lacks, this is the line
 /// of the entry. A key that a section lacks is a default, and has no line.
-fn line(text: &str, key: &str) -> Option<usize> {
+fn line_of_key(text: &str, key: &str) -> Option<usize> {
     let table = DeTable::parse(text).ok()?;
-    let mut at = None;
+    let mut offset = None;
     let mut value = &DeValue::Table(table.into_inner());
     for part in key.split('.') {
         let next = match (part.parse::<usize>(), value) {
@@ -106,38 +107,38 @@ fn line(text: &str, key: &str) -> Option<usize> {
             _ => None,
         };
         let Some(next) = next else {
-            at = at.filter(|_| key.split('.').any(|part| part == "network"));
+            offset = offset.filter(|_| key.split('.').any(|part| part == "network"));
             break;
         };
-        at = Some(next.span().start);
+        offset = Some(next.span().start);
         value = next.get_ref();
     }
-    at.map(|at| text[..at].bytes().filter(|&byte| byte == b'\n').count() + 1)
+    offset.map(|offset| text[..offset].bytes().filter(|&byte| byte == b'\n').count() + 1)
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{Origins, line};
+    use super::{Origins, line_of_key};
 
     const TEXT: &str =
         "cluster = \"c\"\n\n[timing]\nheartbeat = \"1s\"\n\n[[network]]\nlisten = \"a\"\n[[network]]\nlisten = \"b\"\n";
 
     #[test]
     fn a_key_is_found_in_its_line() {
-        assert_eq!(line(TEXT, "cluster"), Some(1));
-        assert_eq!(line(TEXT, "timing.heartbeat"), Some(4));
-        assert_eq!(line(TEXT, "network.1.listen"), Some(9));
-        assert_eq!(line(TEXT, "network.1.name"), Some(8));
-        assert_eq!(line(TEXT, "data_dir"), None);
-        assert_eq!(line(TEXT, "timing.settle_time"), None);
+        assert_eq!(line_of_key(TEXT, "cluster"), Some(1));
+        assert_eq!(line_of_key(TEXT, "timing.heartbeat"), Some(4));
+        assert_eq!(line_of_key(TEXT, "network.1.listen"), Some(9));
+        assert_eq!(line_of_key(TEXT, "network.1.name"), Some(8));
+        assert_eq!(line_of_key(TEXT, "data_dir"), None);
+        assert_eq!(line_of_key(TEXT, "timing.settle_time"), None);
     }
 
     #[test]
-    fn a_flag_comes_before_the_file() {
+    fn flag_overrides_file_as_origin() {
         let mut origins = Origins::file("q.toml", TEXT);
-        assert_eq!(origins.place("timing.heartbeat"), "q.toml:4");
-        origins.note("timing.heartbeat", "--heartbeat");
-        assert_eq!(origins.place("timing.heartbeat"), "--heartbeat");
-        assert_eq!(origins.place("limits.history"), "default");
+        assert_eq!(origins.origin("timing.heartbeat"), "q.toml:4");
+        origins.record("timing.heartbeat", "--heartbeat");
+        assert_eq!(origins.origin("timing.heartbeat"), "--heartbeat");
+        assert_eq!(origins.origin("limits.history"), "default");
     }
 }

@@ -116,14 +116,14 @@ impl Config {
     pub fn features(&self) -> Features {
         self.disabled_features
             .iter()
-            .filter_map(|name| Features::named(name))
+            .filter_map(|name| Features::from_name(name))
             .fold(Features::known(), Features::without)
     }
 
     /// Returns the settings of the core.
     #[must_use]
     pub fn settings(&self, identity: Identity) -> Settings {
-        let endpoints = self.networks.iter().map(|one| (one.name.clone(), one.advertise.clone())).collect();
+        let endpoints = self.networks.iter().map(|network| (network.name.clone(), network.advertise.clone())).collect();
         let Self { timing, limits, coordination, .. } = self;
         Settings {
             heartbeat: timing.heartbeat,

@@ -12,30 +12,30 @@ use super::{
 };
 
 /// Loads a configuration from these flags, as the agent would.
-fn flags(flags: &[&str]) -> Result<Config, ConfigError> {
+fn load_flags(flags: &[&str]) -> Result<Config, ConfigError> {
     let command = SettingsArgs::augment_args(Command::new("quorated"));
     Config::load(&command.get_matches_from([&["quorated", "--node-name", "n1"], flags].concat()))
 }
 
-fn text(text: &str) -> Result<Config, ConfigError> {
+fn load_text(text: &str) -> Result<Config, ConfigError> {
     Config::parse(&format!("node_name = \"n1\"\n{text}"))
 }
 
 /// Returns the error text for an invalid configuration.
-fn refusal(config: &str) -> String {
-    text(config).expect_err(config).to_string()
+fn error_text(config: &str) -> String {
+    load_text(config).expect_err(config).to_string()
 }
 
 /// Checks that the error for each configuration contains the text beside it.
 #[track_caller]
 fn assert_refused(cases: &[(&str, &str)]) {
     for &(config, expected) in cases {
-        let said = refusal(config);
-        assert!(said.contains(expected), "{config}: {said}");
+        let error = error_text(config);
+        assert!(error.contains(expected), "{config}: {error}");
     }
 }
 
-fn file(dir: &Path, text: &str) -> String {
+fn write_file(dir: &Path, text: &str) -> String {
     let path = dir.join("q.toml");
     fs::write(&path, text).unwrap();
     path.display().to_string()
@@ -43,7 +43,7 @@ fn file(dir: &Path, text: &str) -> String {
 
 #[test]
 fn the_defaults_are_usable() {
-    let config = text("").unwrap();
+    let config = load_text("").unwrap();
     assert_eq!(config.cluster, "quorate");
     assert_eq!(config.api_listen.to_string(), "127.0.0.1:7401");
     assert_eq!(config.http_listen.unwrap().to_string(), "127.0.0.1:7601");
@@ -62,7 +62,7 @@ fn the_host_name_in_lower_case_names_the_node() {
     let host = rustix::system::uname().nodename().to_string_lossy().to_lowercase();
     match Config::parse("") {
         Ok(config) => assert_eq!(config.node_name.as_str(), host),
-        Err(why) => assert!(why.to_string().contains("node_name"), "{why}"),
+        Err(reason) => assert!(reason.to_string().contains("node_name"), "{reason}"),
     }
 }
 
@@ -115,29 +115,29 @@ listen = "10.0.0.1:7801"
 "#;
 
 #[test]
-fn the_configuration_in_force_reads_back_the_same() {
-    for config in [text("").unwrap(), text(FULL).unwrap()] {
+fn effective_configuration_round_trips() {
+    for config in [load_text("").unwrap(), load_text(FULL).unwrap()] {
         let written = config.to_toml();
         assert_eq!(Config::parse(&written).unwrap(), config, "{written}");
     }
-    let written = text("").unwrap().to_toml();
+    let written = load_text("").unwrap().to_toml();
     for line in ["heartbeat = \"100ms\"", "max_nodes = 2048", "level = \"info\"", "cluster = \"quorate\""] {
         assert!(written.contains(line), "{line} is missing in\n{written}");
     }
 }
 
 #[test]
-fn the_page_is_off_where_the_api_speaks_tls_unless_it_is_asked_for() {
+fn page_is_off_by_default_with_api_tls() {
     let tls = "[tls.api]\ncertificate = \"/a.pem\"\nkey = \"/a.key\"\n";
-    assert!(text("").unwrap().http_page && !text(tls).unwrap().http_page);
-    assert!(text(&format!("[http]\npage = \"on\"\n{tls}")).unwrap().http_page);
-    assert!(!text("[http]\npage = \"off\"").unwrap().http_page);
-    assert!(refusal("[http]\npage = true").contains("\"on\" or \"off\""));
+    assert!(load_text("").unwrap().http_page && !load_text(tls).unwrap().http_page);
+    assert!(load_text(&format!("[http]\npage = \"on\"\n{tls}")).unwrap().http_page);
+    assert!(!load_text("[http]\npage = \"off\"").unwrap().http_page);
+    assert!(error_text("[http]\npage = true").contains("\"on\" or \"off\""));
 }
 
 #[test]
-fn a_full_file_is_understood() {
-    let config = text(FULL).unwrap();
+fn full_file_is_parsed() {
+    let config = load_text(FULL).unwrap();
     assert_eq!(config.api_advertise.as_deref(), Some("api.example.org:7401"));
     assert_eq!(config.http_listen, None);
     assert_eq!(config.networks[1].advertise.as_str(), "n1.back.example.org:7502");
@@ -154,16 +154,19 @@ fn a_full_file_is_understood() {
 #[test]
 fn an_unknown_key_is_refused_with_file_and_line() {
     let dir = tempfile::tempdir().unwrap();
-    let path = file(dir.path(), "cluster = \"c\"\n[timing]\nheart_beat = \"1s\"\n");
-    let said = flags(&["--config", &path]).unwrap_err().to_string();
+    let path = write_file(dir.path(), "cluster = \"c\"\n[timing]\nheart_beat = \"1s\"\n");
+    let error = load_flags(&["--config", &path]).unwrap_err().to_string();
     assert!(
-        said.contains(&path) && said.contains("line 3") && said.contains("heart_beat") && said.contains("heartbeat"),
-        "{said}"
+        error.contains(&path)
+            && error.contains("line 3")
+            && error.contains("heart_beat")
+            && error.contains("heartbeat"),
+        "{error}"
     );
 }
 
 #[test]
-fn a_value_of_the_wrong_form_is_named_with_what_is_expected() {
+fn malformed_value_error_names_the_expected_form() {
     for (config, expected) in [
         ("[timing]\nheartbeat = 100", "a duration such as"),
         ("[timing]\nheartbeat = \"100\"", "a duration such as"),
@@ -174,13 +177,13 @@ fn a_value_of_the_wrong_form_is_named_with_what_is_expected() {
         ("[log]\nformat = \"xml\"", "\"text\" or \"json\""),
         ("[discovery]\nseeds = \"n1:7501\"", "expected a sequence"),
     ] {
-        let said = refusal(config);
-        assert!(said.contains(expected) && said.contains("line"), "{config}: {said}");
+        let error = error_text(config);
+        assert!(error.contains(expected) && error.contains("line"), "{config}: {error}");
     }
 }
 
 #[test]
-fn a_value_out_of_range_is_named_with_line_and_range() {
+fn out_of_range_error_names_line_and_range() {
     assert_refused(&[
         ("[timing]\nheartbeat = \"1ms\"", "configuration:3: timing.heartbeat is 1ms; allowed is 10ms to 10s"),
         (
@@ -211,7 +214,7 @@ fn a_value_out_of_range_is_named_with_line_and_range() {
 }
 
 #[test]
-fn addresses_that_do_not_fit_together_are_named() {
+fn conflicting_addresses_are_refused() {
     assert_refused(&[
         ("[api]\nlisten = \"127.0.0.1:0\"", "its port must be 1 to 65535"),
         ("[api]\nlisten = \"127.0.0.1:7601\"", "http.listen is 127.0.0.1:7601; api.listen has that address already"),
@@ -237,26 +240,26 @@ fn addresses_that_do_not_fit_together_are_named() {
         ),
     ]);
     let nine: String = (1..=9).map(|n| format!("[[network]]\nname = \"n{n}\"\nlisten = \"127.0.0.1:{n}\"\n")).collect();
-    assert!(refusal(&nine).contains("network is 9; allowed is 1 to 8"), "{}", refusal(&nine));
+    assert!(error_text(&nine).contains("network is 9; allowed is 1 to 8"), "{}", error_text(&nine));
 }
 
 #[test]
-fn a_flag_comes_before_the_file_and_is_named_when_wrong() {
+fn flag_overrides_file_and_is_named_in_errors() {
     let dir = tempfile::tempdir().unwrap();
-    let path = file(dir.path(), "cluster = \"c\"\n[timing]\nheartbeat = \"50ms\"\n");
-    assert_eq!(flags(&["--config", &path]).unwrap().timing.heartbeat.as_millis(), 50);
-    assert_eq!(flags(&["--config", &path, "--heartbeat", "20ms"]).unwrap().timing.heartbeat.as_millis(), 20);
-    let said = flags(&["--config", &path, "--heartbeat", "1h"]).unwrap_err().to_string();
-    assert_eq!(said, "--heartbeat: timing.heartbeat is 3600s; allowed is 10ms to 10s");
-    let said = flags(&["--heartbeat", "soon"]).unwrap_err().to_string();
-    assert!(said.starts_with("--heartbeat: timing.heartbeat is soon; it must be a duration"), "{said}");
-    let said = flags(&["--config", "/nowhere/q.toml"]).unwrap_err().to_string();
-    assert!(said.starts_with("cannot read the configuration file /nowhere/q.toml"), "{said}");
+    let path = write_file(dir.path(), "cluster = \"c\"\n[timing]\nheartbeat = \"50ms\"\n");
+    assert_eq!(load_flags(&["--config", &path]).unwrap().timing.heartbeat.as_millis(), 50);
+    assert_eq!(load_flags(&["--config", &path, "--heartbeat", "20ms"]).unwrap().timing.heartbeat.as_millis(), 20);
+    let error = load_flags(&["--config", &path, "--heartbeat", "1h"]).unwrap_err().to_string();
+    assert_eq!(error, "--heartbeat: timing.heartbeat is 3600s; allowed is 10ms to 10s");
+    let error = load_flags(&["--heartbeat", "soon"]).unwrap_err().to_string();
+    assert!(error.starts_with("--heartbeat: timing.heartbeat is soon; it must be a duration"), "{error}");
+    let error = load_flags(&["--config", "/nowhere/q.toml"]).unwrap_err().to_string();
+    assert!(error.starts_with("cannot read the configuration file /nowhere/q.toml"), "{error}");
 }
 
 #[test]
 fn every_flag_reaches_its_key() {
-    let given = [
+    let args = [
         "--cluster=c2",
         "--data-dir=/d",
         "--api-listen=10.0.0.1:1",
@@ -322,7 +325,7 @@ fn every_flag_reaches_its_key() {
         "--log-format=json",
         "--disable-feature=tickets",
     ];
-    let written = flags(&given).unwrap().to_toml();
+    let written = load_flags(&args).unwrap().to_toml();
     let expected = r#"cluster = "c2"
 node_name = "n1"
 data_dir = "/d"
@@ -426,30 +429,33 @@ format = "json"
 }
 
 #[test]
-fn a_flag_without_a_network_is_for_the_only_one() {
+fn flag_without_network_name_applies_to_the_only_network() {
     let dir = tempfile::tempdir().unwrap();
-    let one = file(dir.path(), "[[network]]\nname = \"lan\"\nlisten = \"10.0.0.1:7501\"\n");
-    let config = flags(&["--config", &one, "--peer-listen", "10.0.0.2:7501"]).unwrap();
+    let path = write_file(dir.path(), "[[network]]\nname = \"lan\"\nlisten = \"10.0.0.1:7501\"\n");
+    let config = load_flags(&["--config", &path, "--peer-listen", "10.0.0.2:7501"]).unwrap();
     assert_eq!((config.networks.len(), config.networks[0].name.as_str()), (1, "lan"));
     assert_eq!(config.networks[0].advertise.as_str(), "10.0.0.2:7501");
     let two = ["--peer-listen", "a=10.0.0.1:1", "--peer-listen", "b=10.0.0.1:2", "--peer-advertise", "10.0.0.1"];
-    let said = flags(&two).unwrap_err().to_string();
-    assert!(said.contains("--peer-advertise") && said.contains("NET=ADDR"), "{said}");
+    let error = load_flags(&two).unwrap_err().to_string();
+    assert!(error.contains("--peer-advertise") && error.contains("NET=ADDR"), "{error}");
 }
 
 #[test]
 fn multicast_can_be_switched_on_and_off_by_flag() {
-    assert_eq!(flags(&["--multicast"]).unwrap().discovery.multicast.unwrap().group.to_string(), "239.255.74.1:7400");
+    assert_eq!(
+        load_flags(&["--multicast"]).unwrap().discovery.multicast.unwrap().group.to_string(),
+        "239.255.74.1:7400"
+    );
     let dir = tempfile::tempdir().unwrap();
-    let on = file(dir.path(), "[discovery.multicast]\n");
-    assert!(flags(&["--config", &on]).unwrap().discovery.multicast.is_some());
-    assert!(flags(&["--config", &on, "--multicast=off"]).unwrap().discovery.multicast.is_none());
-    let said = flags(&["--multicast", "--multicast-interface", "eth0"]).unwrap_err().to_string();
-    assert!(said.contains("an IP address"), "{said}");
+    let on = write_file(dir.path(), "[discovery.multicast]\n");
+    assert!(load_flags(&["--config", &on]).unwrap().discovery.multicast.is_some());
+    assert!(load_flags(&["--config", &on, "--multicast=off"]).unwrap().discovery.multicast.is_none());
+    let error = load_flags(&["--multicast", "--multicast-interface", "eth0"]).unwrap_err().to_string();
+    assert!(error.contains("an IP address"), "{error}");
 }
 
 #[test]
-fn files_for_tls_come_together() {
+fn incomplete_tls_files_are_refused() {
     assert_refused(&[
         (
             "[tls.peer]\ncertificate = \"/p.pem\"",
@@ -463,18 +469,18 @@ fn files_for_tls_come_together() {
         ("[tls.api]\ncertificate = \"/a\"\nkey = \"\"", "configuration:4: tls.api.key is empty; it must name a file"),
         ("[tls]\ncertificate = \"/a\"", "unknown field `certificate`"),
     ]);
-    let config = text("[tls.api]\ncertificate = \"/a\"\nkey = \"/k\"").unwrap();
+    let config = load_text("[tls.api]\ncertificate = \"/a\"\nkey = \"/k\"").unwrap();
     assert!(config.tls.peer.is_none() && config.tls.api.unwrap().client_ca.is_none());
-    let said = flags(&["--peer-tls-key", "/k"]).unwrap_err().to_string();
+    let error = load_flags(&["--peer-tls-key", "/k"]).unwrap_err().to_string();
     assert!(
-        said.starts_with("--peer-tls-key: tls.peer.key is /k; tls.peer.certificate and tls.peer.ca must"),
-        "{said}"
+        error.starts_with("--peer-tls-key: tls.peer.key is /k; tls.peer.certificate and tls.peer.ca must"),
+        "{error}"
     );
 }
 
 #[test]
-fn the_node_above_has_the_name_of_the_cluster_and_slower_times() {
-    let config = text(FULL).unwrap();
+fn seat_defaults_to_cluster_name_and_longer_timeouts() {
+    let config = load_text(FULL).unwrap();
     let above = config.above.as_ref().unwrap();
     assert_eq!((above.cluster.as_str(), above.node_name.as_str(), above.level), ("eu", "prod", 1));
     assert_eq!(above.timing.detect_timeout, Duration::from_secs(5));
@@ -485,24 +491,24 @@ fn the_node_above_has_the_name_of_the_cluster_and_slower_times() {
 }
 
 #[test]
-fn what_is_wrong_above_is_named_with_its_whole_key() {
+fn error_in_above_section_names_the_full_key() {
     assert_refused(&[
         ("[above]\nsite_name = \"berlin\"", "above.cluster is not set"),
         ("rejoin = 1", "rejoin"),
         ("[above]\ncluster = \"quorate\"", "above.cluster is quorate"),
         ("[above]\ncluster = \"eu\"\ndata_dir = \"/x\"", "data_dir"),
     ]);
-    let short = refusal("[above]\ncluster = \"eu\"\n[above.timing]\ndetect_timeout = \"10ms\"");
+    let short = error_text("[above]\ncluster = \"eu\"\n[above.timing]\ndetect_timeout = \"10ms\"");
     assert!(short.starts_with("configuration:5: above.timing.detect_timeout is 10ms"), "{short}");
-    let twice = refusal("[above]\ncluster = \"eu\"\n[[above.network]]\nlisten = \"127.0.0.1:7501\"");
+    let twice = error_text("[above]\ncluster = \"eu\"\n[[above.network]]\nlisten = \"127.0.0.1:7501\"");
     assert!(twice.starts_with("configuration:5: above.network.0.listen"), "{twice}");
 }
 
 #[test]
 fn a_node_that_advertises_loopback_to_others_is_warned() {
-    let config = text("[discovery]\nseeds = [\"10.0.0.2:7501\"]").unwrap();
+    let config = load_text("[discovery]\nseeds = [\"10.0.0.2:7501\"]").unwrap();
     assert!(config.warnings()[0].contains("only this machine can reach"), "{:?}", config.warnings());
-    let config = text("[discovery]\nseeds = [\"127.0.0.1:7502\", \"localhost:7503\"]").unwrap();
+    let config = load_text("[discovery]\nseeds = [\"127.0.0.1:7502\", \"localhost:7503\"]").unwrap();
     assert!(config.warnings().is_empty(), "{:?}", config.warnings());
 }
 
@@ -517,29 +523,29 @@ fn the_example_file_shows_the_defaults() {
 }
 
 #[test]
-fn a_file_that_is_no_text_is_named_with_its_line() {
+fn invalid_utf8_error_names_the_line() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("q.toml");
     fs::write(&path, b"cluster = \"c\"\nnode_name = \"\xff\"\n").unwrap();
-    let said = Config::from_file(&path).unwrap_err().to_string();
-    assert!(said.contains("q.toml:2") && said.contains("UTF-8"), "{said}");
+    let error = Config::from_file(&path).unwrap_err().to_string();
+    assert!(error.contains("q.toml:2") && error.contains("UTF-8"), "{error}");
 }
 
 #[test]
-fn l1_a_file_without_end_is_not_read() {
-    let said = Config::from_file(Path::new("/dev/zero")).unwrap_err().to_string();
-    assert!(said.contains("/dev/zero") && said.contains("1048576 bytes"), "{said}");
+fn l1_endless_file_is_refused() {
+    let error = Config::from_file(Path::new("/dev/zero")).unwrap_err().to_string();
+    assert!(error.contains("/dev/zero") && error.contains("1048576 bytes"), "{error}");
 }
 
 #[test]
 fn an_empty_file_is_all_defaults() {
     let dir = tempfile::tempdir().unwrap();
-    assert_eq!(flags(&["--config", &file(dir.path(), "")]).unwrap().limits, text("").unwrap().limits);
+    assert_eq!(load_flags(&["--config", &write_file(dir.path(), "")]).unwrap().limits, load_text("").unwrap().limits);
 }
 
 #[test]
 fn nodes_have_one_source_of_certificates_and_a_mode_needs_one() {
-    let config = flags(&["--peer-tls-authority", "cluster", "--peer-tls-mode", "prefer"]).unwrap();
+    let config = load_flags(&["--peer-tls-authority", "cluster", "--peer-tls-mode", "prefer"]).unwrap();
     assert_eq!((config.tls.own_authority, config.tls.peer_mode), (true, super::PeerMode::Prefer));
     assert_eq!(Config::parse(&config.to_toml()).unwrap(), config);
     assert_refused(&[

@@ -10,23 +10,23 @@ use super::{
 };
 
 /// The path that a configuration key gives, if it is set.
-type Given = Option<PathBuf>;
+type OptionalPath = Option<PathBuf>;
 
 /// Turns the draft into a valid TLS configuration.
 pub(super) fn resolve(draft: TlsDraft, level: u32, origins: &Origins) -> Result<TlsConfig, ConfigError> {
     let PeerTlsDraft { certificate, key, ca, authority, mode } = draft.peer.clone();
     let has_files = certificate.is_some() || key.is_some() || ca.is_some();
-    let wrong =
+    let refuse =
         |Text(value): &Text<Authority>, rule: &str| Err(origins.error("tls.peer.authority", value.show(), rule));
     match (&authority, &mode) {
         (Some(own @ Text(Authority::Cluster)), _) if level > 0 => {
-            return wrong(own, "a cluster of clusters needs certificates from files");
+            return refuse(own, "a cluster of clusters needs certificates from files");
         }
         (Some(own @ Text(Authority::Cluster)), _) if has_files => {
-            return wrong(own, "tls.peer.certificate, tls.peer.key and tls.peer.ca must not be set then");
+            return refuse(own, "tls.peer.certificate, tls.peer.key and tls.peer.ca must not be set then");
         }
         (Some(files @ Text(Authority::Files)), _) if !has_files => {
-            return wrong(files, "tls.peer.certificate, tls.peer.key and tls.peer.ca must be set too");
+            return refuse(files, "tls.peer.certificate, tls.peer.key and tls.peer.ca must be set too");
         }
         (None, Some(Text(mode))) if !has_files => {
             let rule = "set tls.peer.authority to \"cluster\" too, or name certificate files";
@@ -53,7 +53,7 @@ fn peer(draft: PeerTlsDraft, origins: &Origins) -> Result<Option<PeerTlsConfig>,
         (Some(certificate), Some(key), Some(ca)) => Ok(Some(PeerTlsConfig { certificate, key, ca })),
         (certificate, key, ca) => {
             let all = [("tls.peer.certificate", certificate), ("tls.peer.key", key), ("tls.peer.ca", ca)];
-            Err(incomplete(&all, origins))
+            Err(incomplete_error(&all, origins))
         }
     }
 }
@@ -89,13 +89,13 @@ fn api(draft: ApiTlsDraft, origins: &Origins) -> Result<Option<ApiTlsConfig>, Co
         }
         (certificate, key, client_ca) => {
             let needed = [("tls.api.certificate", certificate), ("tls.api.key", key)];
-            let beside = client_ca.map(|ca| ("tls.api.client_ca", Some(ca)));
-            Err(incomplete(&needed.into_iter().chain(beside).collect::<Vec<_>>(), origins))
+            let client_ca_key = client_ca.map(|ca| ("tls.api.client_ca", Some(ca)));
+            Err(incomplete_error(&needed.into_iter().chain(client_ca_key).collect::<Vec<_>>(), origins))
         }
     }
 }
 
-fn file(key: &str, slot: Slot<PathBuf>, origins: &Origins) -> Result<Given, ConfigError> {
+fn file(key: &str, slot: Slot<PathBuf>, origins: &Origins) -> Result<OptionalPath, ConfigError> {
     match slot {
         Some(Text(path)) if path.as_os_str().is_empty() => Err(origins.error(key, "", "it must name a file")),
         slot => Ok(slot.map(|Text(path)| path)),
@@ -103,9 +103,10 @@ fn file(key: &str, slot: Slot<PathBuf>, origins: &Origins) -> Result<Given, Conf
 }
 
 /// Returns an error at the first key that is set, which names the missing keys.
-fn incomplete(keys: &[(&str, Given)], origins: &Origins) -> ConfigError {
-    let missing: Vec<_> = keys.iter().filter(|(_, given)| given.is_none()).map(|&(key, _)| key).collect();
-    let present = keys.iter().find_map(|(key, given)| given.as_ref().map(|path| (*key, path.display().to_string())));
+fn incomplete_error(keys: &[(&str, OptionalPath)], origins: &Origins) -> ConfigError {
+    let missing: Vec<_> = keys.iter().filter(|(_, value_path)| value_path.is_none()).map(|&(key, _)| key).collect();
+    let present =
+        keys.iter().find_map(|(key, value_path)| value_path.as_ref().map(|path| (*key, path.display().to_string())));
     let (key, value) = present.unwrap_or_default();
     origins.error(key, value, format!("{} must be set too", missing.join(" and ")))
 }

@@ -40,24 +40,24 @@ pub(super) struct Text<T>(pub(super) T);
 pub(super) type Slot<T> = Option<Text<T>>;
 
 impl<T: Value> Serialize for Text<T> {
-    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let text = self.0.show();
         match text.parse::<u64>() {
-            Ok(number) if T::NUMBER => to.serialize_u64(number),
-            _ => to.serialize_str(&text),
+            Ok(number) if T::NUMBER => serializer.serialize_u64(number),
+            _ => serializer.serialize_str(&text),
         }
     }
 }
 
 impl<'de, T: Value> Deserialize<'de> for Text<T> {
-    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
-        from.deserialize_any(Reader(PhantomData)).map(Text)
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_any(TextVisitor(PhantomData)).map(Text)
     }
 }
 
-struct Reader<T>(PhantomData<T>);
+struct TextVisitor<T>(PhantomData<T>);
 
-impl<T: Value> de::Visitor<'_> for Reader<T> {
+impl<T: Value> de::Visitor<'_> for TextVisitor<T> {
     type Value = T;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -68,7 +68,7 @@ impl<T: Value> de::Visitor<'_> for Reader<T> {
         if T::NUMBER {
             return Err(E::invalid_type(de::Unexpected::Str(text), &self));
         }
-        T::read(text).map_err(|why| E::custom(format!("{text:?} is not {}: {why}", T::WHAT)))
+        T::read(text).map_err(|error| E::custom(format!("{text:?} is not {}: {error}", T::WHAT)))
     }
 
     fn visit_i64<E: de::Error>(self, number: i64) -> Result<T, E> {
@@ -108,7 +108,7 @@ impl Value for Duration {
     const PLACEHOLDER: &'static str = "DURATION";
 
     fn read(text: &str) -> Result<Self, String> {
-        humantime::parse_duration(text).map_err(|why| why.to_string())
+        humantime::parse_duration(text).map_err(|error| error.to_string())
     }
 
     fn show(&self) -> String {

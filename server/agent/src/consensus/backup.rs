@@ -16,7 +16,7 @@ use super::{Proposal, records};
 /// The number of a piece that discards the staged values.
 pub const DISCARD: u64 = u64::MAX;
 /// Bytes of a backup in one log entry.
-const PIECE: usize = 128 * 1024;
+const PIECE_BYTES: usize = 128 * 1024;
 
 /// A backup.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -26,7 +26,7 @@ pub struct Backup {
     /// Uid of the cluster, which distinguishes clusters of the same name.
     pub uid: ClusterUid,
     /// Time of its creation.
-    pub made: WallTime,
+    pub created: WallTime,
     /// The program that made it.
     pub program: String,
     /// The saved database.
@@ -36,11 +36,11 @@ pub struct Backup {
 /// Encodes the head of a backup file.
 #[must_use]
 pub fn write(backup: &Backup, values: pb::BackupValues, stale: bool) -> Vec<u8> {
-    let Backup { cluster, uid, made, program, database } = backup;
+    let Backup { cluster, uid, created, program, database } = backup;
     let message = pb::Backup {
         cluster_id: cluster.clone(),
         cluster_uid: uid.0.to_vec(),
-        made_unix_millis: made.0,
+        made_unix_millis: created.0,
         program_version: program.clone(),
         database: Some(records::database_out(database)),
         values: Some(values),
@@ -60,9 +60,9 @@ pub fn read(bytes: &[u8]) -> Result<Backup, BackupError> {
     Ok(Backup {
         cluster: message.cluster_id,
         uid: ClusterUid(uid.map_err(|_| BackupError::Damaged("the uid of its cluster is missing".into()))?),
-        made: WallTime(message.made_unix_millis),
+        created: WallTime(message.made_unix_millis),
         program: message.program_version,
-        database: database.map_err(|why| BackupError::Damaged(why.to_string()))?,
+        database: database.map_err(|error| BackupError::Damaged(error.to_string()))?,
     })
 }
 
@@ -72,18 +72,18 @@ pub fn read(bytes: &[u8]) -> Result<Backup, BackupError> {
 /// [`BackupError`], as for [`read`].
 pub fn without_accounts(head: &[u8]) -> Result<Vec<u8>, BackupError> {
     let (message, mut backup) = (quorate_backup::decode_head(head)?, read(head)?);
-    let present = &backup.database.rules.access;
-    let mut access = AccessState { revision: present.revision, ..AccessState::default() };
-    access.rules.spaces = present.rules.spaces.clone();
+    let current = &backup.database.rules.access;
+    let mut access = AccessState { revision: current.revision, ..AccessState::default() };
+    access.rules.spaces = current.rules.spaces.clone();
     backup.database.rules.access = access.into();
     Ok(quorate_backup::encode_head(&pb::Backup { database: Some(records::database_out(&backup.database)), ..message }))
 }
 
 /// Returns the log entries that restore a backup file, to be proposed in order. `own`: the backup is of this same
 /// cluster; `values`: values were staged for it.
-pub fn restoring(file: &[u8], id: u64, (own, values): (bool, bool)) -> impl Iterator<Item = Proposal> {
-    let count = file.len().div_ceil(PIECE);
-    file.chunks(PIECE).zip(0_u32..).map(move |(bytes, number)| {
+pub fn restore_proposals(file: &[u8], id: u64, (own, values): (bool, bool)) -> impl Iterator<Item = Proposal> {
+    let count = file.len().div_ceil(PIECE_BYTES);
+    file.chunks(PIECE_BYTES).zip(0_u32..).map(move |(bytes, number)| {
         let last = number as usize + 1 == count;
         let piece = pb::RestorePiece { restore_id: id, number, last, bytes: bytes.to_vec(), own, values };
         Kind::Restore(piece).into()
@@ -100,8 +100,8 @@ mod tests {
         types::{ClusterUid, Epoch, NodeName, VoterPolicy, WallTime},
     };
 
-    use super::{Backup, PIECE, Proposal, read, restoring};
-    use crate::consensus::machine::Keeper;
+    use super::{Backup, PIECE_BYTES, Proposal, read, restore_proposals};
+    use crate::consensus::machine::StateMachine;
 
     fn backup(records: usize) -> Backup {
         let mut database = Database::default();
@@ -110,15 +110,15 @@ mod tests {
             database.apply(Change { wall: WallTime(n as u64), kind: ChangeKind::Policy(policy.clone()) });
         }
         let (uid, program) = (ClusterUid([7; 16]), "0.1.0".to_owned());
-        Backup { cluster: "prod".into(), uid, made: WallTime(5), program, database }
+        Backup { cluster: "prod".into(), uid, created: WallTime(5), program, database }
     }
 
     fn write(backup: &Backup) -> Vec<u8> {
         super::write(backup, <_>::default(), false)
     }
 
-    fn propose(keeper: &mut Keeper, proposal: &Proposal) -> Applied {
-        super::records::applied(&keeper.apply(1, &proposal.entry).unwrap()).unwrap()
+    fn propose(machine: &mut StateMachine, proposal: &Proposal) -> Applied {
+        super::records::applied(&machine.apply(1, &proposal.entry).unwrap()).unwrap()
     }
 
     #[test]
@@ -127,40 +127,40 @@ mod tests {
     }
 
     #[test]
-    fn a_restore_is_whole_or_not_at_all() {
+    fn restore_is_atomic() {
         let backup = backup(4000);
-        let entries: Vec<_> = restoring(&write(&backup), 1, (false, false)).collect();
-        assert!(entries.len() > 2, "{} pieces of {PIECE}", entries.len());
-        let mut keeper = Keeper::default();
+        let entries: Vec<_> = restore_proposals(&write(&backup), 1, (false, false)).collect();
+        assert!(entries.len() > 2, "{} pieces of {PIECE_BYTES}", entries.len());
+        let mut machine = StateMachine::default();
         for entry in &entries[..entries.len() - 1] {
-            assert_eq!(propose(&mut keeper, entry), Applied::Done);
+            assert_eq!(propose(&mut machine, entry), Applied::Done);
             // Repeat the entry, as after a lost response.
-            assert_eq!(propose(&mut keeper, entry), Applied::Done);
+            assert_eq!(propose(&mut machine, entry), Applied::Done);
         }
-        assert_eq!(keeper.database(), &Database::default());
+        assert_eq!(machine.database(), &Database::default());
         // The state also survives a snapshot.
-        let mut other = Keeper::default();
-        other.restore(&keeper.snapshot()).unwrap();
-        for keeper in [&mut keeper, &mut other] {
+        let mut other = StateMachine::default();
+        other.restore(&machine.snapshot()).unwrap();
+        for machine in [&mut machine, &mut other] {
             let last = entries.last().unwrap();
-            assert_eq!(propose(keeper, last), Applied::Done);
-            assert_eq!(keeper.database().rules.policy, backup.database.rules.policy);
-            assert!(keeper.database().epoch > Epoch(999_999_999));
-            let revision = keeper.database().revision;
-            assert_eq!(propose(keeper, last), Applied::Done);
-            assert_eq!(keeper.database().revision, revision, "restored twice");
+            assert_eq!(propose(machine, last), Applied::Done);
+            assert_eq!(machine.database().rules.policy, backup.database.rules.policy);
+            assert!(machine.database().epoch > Epoch(999_999_999));
+            let revision = machine.database().revision;
+            assert_eq!(propose(machine, last), Applied::Done);
+            assert_eq!(machine.database().revision, revision, "restored twice");
         }
-        assert_eq!(keeper.snapshot(), other.snapshot());
+        assert_eq!(machine.snapshot(), other.snapshot());
     }
 
     #[test]
     fn pieces_of_two_restores_do_not_mix() {
-        let mut keeper = Keeper::default();
-        let [a, b] = [1, 2].map(|id| restoring(&write(&backup(4000)), id, (false, false)).collect::<Vec<_>>());
-        assert_eq!(propose(&mut keeper, &a[0]), Applied::Done);
-        assert_eq!(propose(&mut keeper, &b[0]), Applied::Done);
-        assert_eq!(propose(&mut keeper, &a[1]), Applied::Unknown);
-        assert_eq!(propose(&mut keeper, &b[2]), Applied::Unknown, "a piece is missing");
-        assert_eq!(keeper.database(), &Database::default());
+        let mut machine = StateMachine::default();
+        let [a, b] = [1, 2].map(|id| restore_proposals(&write(&backup(4000)), id, (false, false)).collect::<Vec<_>>());
+        assert_eq!(propose(&mut machine, &a[0]), Applied::Done);
+        assert_eq!(propose(&mut machine, &b[0]), Applied::Done);
+        assert_eq!(propose(&mut machine, &a[1]), Applied::Unknown);
+        assert_eq!(propose(&mut machine, &b[2]), Applied::Unknown, "a piece is missing");
+        assert_eq!(machine.database(), &Database::default());
     }
 }

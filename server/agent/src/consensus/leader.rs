@@ -8,48 +8,48 @@ use quorate_core::database::Database;
 use quorate_proto::store::v1 as pb;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
-use super::{machine::Keeper, records};
+use super::{machine::StateMachine, records};
 use crate::{
     admission::{self, Issuer},
     requests::{Obstacle, Reply, RequestError, Response, log_error},
 };
 
 /// Maximum number of concurrent requests. Further requests are refused.
-const LIMIT: usize = 256;
+const MAX_CONCURRENT_REQUESTS: usize = 256;
 /// Bytes of the database in one response.
-const PIECE: usize = 128 * 1024;
+const PIECE_BYTES: usize = 128 * 1024;
 
 /// Serves requests, a bounded number at once.
 #[derive(Clone, Debug)]
-pub struct Leader {
-    consensus: Consensus<Keeper>,
-    places: Arc<Semaphore>,
+pub struct LeaderHandler {
+    consensus: Consensus<StateMachine>,
+    permits: Arc<Semaphore>,
     /// Set if certificates come from the cluster's own CA.
     pub(super) issuer: Arc<OnceLock<Arc<Issuer>>>,
 }
 
-impl Leader {
-    pub(super) fn new(consensus: Consensus<Keeper>) -> Self {
-        Self { consensus, places: Arc::new(Semaphore::new(LIMIT)), issuer: Arc::default() }
+impl LeaderHandler {
+    pub(super) fn new(consensus: Consensus<StateMachine>) -> Self {
+        Self { consensus, permits: Arc::new(Semaphore::new(MAX_CONCURRENT_REQUESTS)), issuer: Arc::default() }
     }
 
     /// Returns this node's copy of the database.
     pub(super) fn database(&self) -> Database {
-        self.consensus.read(|keeper| keeper.database().clone())
+        self.consensus.read(|machine| machine.database().clone())
     }
 
-    fn enter(&self) -> Result<SemaphorePermit<'_>, RequestError> {
-        self.places.try_acquire().map_err(|_| RequestError::NotDone(Obstacle::Busy))
+    fn acquire(&self) -> Result<SemaphorePermit<'_>, RequestError> {
+        self.permits.try_acquire().map_err(|_| RequestError::NotDone(Obstacle::Busy))
     }
 
     pub(crate) async fn propose(self, entry: Vec<u8>) -> Reply {
-        let _place = self.enter()?;
+        let _permit = self.acquire()?;
         self.consensus.propose(entry).await.map(Response::Applied).map_err(log_error)
     }
 
     pub(crate) async fn admit(self, request: pb::AdmissionRequest) -> Reply {
-        let _place = self.enter()?;
-        Ok(Response::Admission(Box::new(admission::answer_of(match self.issuer.get() {
+        let _permit = self.acquire()?;
+        Ok(Response::Admission(Box::new(admission::to_answer(match self.issuer.get() {
             Some(issuer) => issuer.serve(request).await,
             None => Err(pb::AdmissionRefusal::NotConfigured),
         }))))
@@ -65,7 +65,7 @@ impl Leader {
             let bytes = records::database_out(&database).encode_to_vec();
             let from = usize::try_from(offset).unwrap_or(usize::MAX).min(bytes.len());
             piece.total = bytes.len() as u64;
-            piece.bytes = bytes[from..(from + PIECE).min(bytes.len())].to_vec();
+            piece.bytes = bytes[from..(from + PIECE_BYTES).min(bytes.len())].to_vec();
         }
         Ok(Response::Piece(piece))
     }

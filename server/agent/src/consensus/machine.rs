@@ -19,11 +19,11 @@ use tokio::{
 };
 
 use super::{backup, records};
-use crate::{access::records as access, admission::Replica, values, wire};
+use crate::{access::records as access, admission::RegistryReplica, values, wire};
 
 /// State machine of the log: holds the database, the values and the registry.
 #[derive(Clone, Debug, Default)]
-pub struct Keeper {
+pub struct StateMachine {
     database: Database,
     /// The current or most recent restore.
     restore: pb::PartialRestore,
@@ -36,15 +36,15 @@ pub struct Keeper {
     /// The log index and the revision that this file must have reached.
     values_position: (u64, u64),
     /// Node keys and invitations. Snapshots have them, backups do not.
-    registry: Replica,
+    registry: RegistryReplica,
     /// Whether the log is being replayed: the database is in an earlier state than its readers have seen.
     is_replay: bool,
 }
 
-impl Keeper {
+impl StateMachine {
     /// Creates a state machine with this store of values.
     #[must_use]
-    pub fn with(values: Store) -> Self {
+    pub fn with_values(values: Store) -> Self {
         Self { values: Some(values), ..Self::default() }
     }
 
@@ -78,7 +78,7 @@ impl Keeper {
         self.registry.watch()
     }
 
-    fn tell_rules(&mut self) {
+    fn publish_rules(&mut self) {
         self.registry.revoke(&self.database.rules.evictions);
         if !self.is_replay {
             self.rules.send_replace(self.database.rules.clone());
@@ -87,35 +87,35 @@ impl Keeper {
     }
 
     /// Forms the cluster anew from this copy, which may lack changes that other nodes had (Q2).
-    pub fn begin_anew(&mut self, by: &NodeName, voters: Vec<NodeName>, wall: WallTime) {
+    pub fn force_new_cluster(&mut self, by: &NodeName, voters: Vec<NodeName>, wall: WallTime) {
         self.database.await_former_nodes(voters);
-        let known = self.database.epoch;
-        self.database.skip_epochs(known, wall);
+        let epoch = self.database.epoch;
+        self.database.skip_epochs(epoch, wall);
         // Members may have newer access rules than this copy, and take only higher revisions.
         Arc::make_mut(&mut self.database.rules.access).revision += EPOCHS_SKIPPED;
         self.registry.skip_revisions();
-        self.database.note(wall, RecordKind::Forced { by: by.clone() });
-        self.tell_rules();
+        self.database.append_record(wall, RecordKind::Forced { by: by.clone() });
+        self.publish_rules();
     }
 
     /// Applies a change. An unknown change, which a later version may propose, has no effect and returns an error.
-    fn take(&mut self, mut message: pb::Change) -> Result<Applied, records::RecordError> {
+    fn apply_change(&mut self, mut message: pb::Change) -> Result<Applied, records::RecordError> {
         let is_grant = matches!(message.kind, Some(Kind::Grant(_)));
         let author = message.author.take().map(access::author);
         let applied = self.database.apply_by(records::change(message)?, author);
         if is_grant && !self.is_replay {
             self.epoch.send_replace(self.database.epoch);
         } else {
-            self.tell_rules();
+            self.publish_rules();
         }
         Ok(applied)
     }
 
-    fn audit(&mut self, notes: Vec<pb::AuditNote>) -> Applied {
+    fn apply_audit(&mut self, notes: Vec<pb::AuditNote>) -> Applied {
         self.database.revision += 1;
         for pb::AuditNote { unix_millis, author, text } in notes {
-            let kind = access::audited(text.unwrap_or_default());
-            self.database.note_by(WallTime(unix_millis), kind, author.map(access::author));
+            let kind = access::audit_record(text.unwrap_or_default());
+            self.database.append_record_by(WallTime(unix_millis), kind, author.map(access::author));
         }
         Applied::Done
     }
@@ -141,18 +141,18 @@ impl Keeper {
 
     /// Stages a piece of a backup's values. The order is checked here, since the file of values may be ahead during a
     /// replay of the log.
-    fn stage(&mut self, index: u64, wall: WallTime, piece: &pb::StagedValues) -> io::Result<Applied> {
+    fn stage_values(&mut self, index: u64, wall: WallTime, piece: &pb::StagedValues) -> io::Result<Applied> {
         if piece.number == backup::DISCARD && self.restore.values_id == piece.restore_id && self.has_history() {
-            return self.stage(index, wall, &pb::StagedValues::default());
+            return self.stage_values(index, wall, &pb::StagedValues::default());
         }
-        let known = &mut self.restore;
-        if piece.number == 0 && known.values_id != piece.restore_id {
-            (known.values_id, known.values_next_number) = (piece.restore_id, 0);
+        let restore = &mut self.restore;
+        if piece.number == 0 && restore.values_id != piece.restore_id {
+            (restore.values_id, restore.values_next_number) = (piece.restore_id, 0);
         }
-        if known.values_id != piece.restore_id || known.values_next_number < piece.number {
+        if restore.values_id != piece.restore_id || restore.values_next_number < piece.number {
             return Ok(Applied::Unknown);
         }
-        if known.values_next_number == piece.number {
+        if restore.values_next_number == piece.number {
             let stage = Command::Stage { id: piece.restore_id, number: piece.number, piece: &piece.bytes };
             self.apply_values(index, wall, stage)?;
             self.restore.values_next_number += 1;
@@ -161,35 +161,35 @@ impl Keeper {
     }
 
     /// Collects a piece of a backup. The last piece restores the backup. A repeated piece changes nothing.
-    fn take_piece(&mut self, index: u64, wall: WallTime, piece: &pb::RestorePiece) -> io::Result<Applied> {
-        let gathered = &mut self.restore;
-        if piece.number == 0 && gathered.restore_id != piece.restore_id {
-            gathered.bytes.clear();
-            (gathered.restore_id, gathered.next_number) = (piece.restore_id, 0);
+    fn apply_restore_piece(&mut self, index: u64, wall: WallTime, piece: &pb::RestorePiece) -> io::Result<Applied> {
+        let restore = &mut self.restore;
+        if piece.number == 0 && restore.restore_id != piece.restore_id {
+            restore.bytes.clear();
+            (restore.restore_id, restore.next_number) = (piece.restore_id, 0);
         }
-        if gathered.restore_id != piece.restore_id || gathered.next_number < piece.number {
+        if restore.restore_id != piece.restore_id || restore.next_number < piece.number {
             return Ok(Applied::Unknown);
         }
-        if gathered.next_number > piece.number {
+        if restore.next_number > piece.number {
             return Ok(Applied::Done);
         }
-        if gathered.bytes.len() + piece.bytes.len() > quorate_backup::MAX_HEAD_BYTES {
+        if restore.bytes.len() + piece.bytes.len() > quorate_backup::MAX_HEAD_BYTES {
             return Ok(Applied::Unknown);
         }
         if !piece.last {
-            gathered.bytes.extend(&piece.bytes);
-            gathered.next_number += 1;
+            restore.bytes.extend(&piece.bytes);
+            restore.next_number += 1;
             return Ok(Applied::Done);
         }
-        let read = backup::read(&[&gathered.bytes[..], &piece.bytes].concat());
-        let backup = match read {
-            Ok(backup) if !piece.values || gathered.values_id == piece.restore_id => backup,
+        let decoded = backup::read(&[&restore.bytes[..], &piece.bytes].concat());
+        let backup = match decoded {
+            Ok(backup) if !piece.values || restore.values_id == piece.restore_id => backup,
             Ok(_) => {
                 tracing::error!("a backup cannot be restored: its values were replaced by those of another one");
                 return Ok(Applied::Unknown);
             }
-            Err(why) => {
-                tracing::error!("a backup in the log cannot be restored: {why}");
+            Err(error) => {
+                tracing::error!("a backup in the log cannot be restored: {error}");
                 return Ok(Applied::Unknown);
             }
         };
@@ -199,16 +199,16 @@ impl Keeper {
         }
         self.restore.bytes.clear();
         self.restore.next_number += 1;
-        self.database.restore(wall, backup.database, backup.made, piece.own);
-        self.tell_rules();
+        self.database.restore(wall, backup.database, backup.created, piece.own);
+        self.publish_rules();
         Ok(Applied::Done)
     }
 }
 
-impl Machine for Keeper {
+impl Machine for StateMachine {
     fn set_replay(&mut self, is_replay: bool) {
         self.is_replay = is_replay;
-        self.tell_rules();
+        self.publish_rules();
     }
 
     fn bulk(&self) -> Option<Arc<dyn quorate_consensus::Bulk>> {
@@ -217,17 +217,17 @@ impl Machine for Keeper {
 
     fn apply(&mut self, index: u64, change: &[u8]) -> io::Result<Vec<u8>> {
         // Later entries may mean more than this release can read. The agent stops, and leaves them to a later release.
-        let lacking = self.database.rules.features.without(Features::known());
-        if !lacking.is_empty() {
-            return Err(io::Error::new(io::ErrorKind::Unsupported, format!("the cluster uses {lacking}")));
+        let missing = self.database.rules.features.without(Features::known());
+        if !missing.is_empty() {
+            return Err(io::Error::new(io::ErrorKind::Unsupported, format!("the cluster uses {missing}")));
         }
-        let unknown = |why: records::RecordError| {
-            tracing::error!("the log has a change that this version does not know, so upgrade the agent: {why}");
+        let unknown = |error: records::RecordError| {
+            tracing::error!("the log has a change that this version does not know, so upgrade the agent: {error}");
             records::applied_out(Applied::Unknown)
         };
         let message = match pb::Change::decode(change) {
             Ok(message) => message,
-            Err(why) => return Ok(unknown(why.into())),
+            Err(error) => return Ok(unknown(error.into())),
         };
         let rules = &self.database.rules.access;
         // The order of the log decides which access rules apply to a change (A6).
@@ -238,9 +238,9 @@ impl Machine for Keeper {
         let writer = writer.map(|author| (author.account.as_str().into(), rules.limits(&author.account)));
         let wall = WallTime(message.unix_millis);
         Ok(match message.kind {
-            Some(Kind::Audit(audit)) => records::applied_out(self.audit(audit.notes)),
-            Some(Kind::StagedValues(piece)) => records::applied_out(self.stage(index, wall, &piece)?),
-            Some(Kind::Restore(piece)) => records::applied_out(self.take_piece(index, wall, &piece)?),
+            Some(Kind::Audit(audit)) => records::applied_out(self.apply_audit(audit.notes)),
+            Some(Kind::StagedValues(piece)) => records::applied_out(self.stage_values(index, wall, &piece)?),
+            Some(Kind::Restore(piece)) => records::applied_out(self.apply_restore_piece(index, wall, &piece)?),
             Some(Kind::Registry(change)) => {
                 self.registry.apply(change, &mut self.database, wall, message.author.map(access::author))
             }
@@ -253,9 +253,9 @@ impl Machine for Keeper {
                     change.writer = writer;
                     records::values_out(&self.apply_values(index, wall, Command::Change(&change))?)
                 }
-                Err(why) => unknown(why.into()),
+                Err(error) => unknown(error.into()),
             },
-            _ => self.take(message).map_or_else(unknown, records::applied_out),
+            _ => self.apply_change(message).map_or_else(unknown, records::applied_out),
         })
     }
 
@@ -268,22 +268,22 @@ impl Machine for Keeper {
     }
 
     fn restore(&mut self, snapshot: &[u8]) -> Result<(), String> {
-        let mut message = pb::Database::decode(snapshot).map_err(|why| why.to_string())?;
+        let mut message = pb::Database::decode(snapshot).map_err(|error| error.to_string())?;
         let restore = message.restore.take().unwrap_or_default();
         let (index, revision) = (message.values_index, message.values_revision);
-        if let Some(found) =
-            self.values.as_ref().map(Store::usage).filter(|found| found.applied < index || found.revision < revision)
+        if let Some(usage) =
+            self.values.as_ref().map(Store::usage).filter(|usage| usage.applied < index || usage.revision < revision)
         {
-            let (ends, at) = (found.revision, found.applied);
+            let (last_revision, last_index) = (usage.revision, usage.applied);
             return Err(format!(
-                "{FILE} ends at revision {ends} and entry {at}, but revision {revision} and entry {index} are needed"
+                "{FILE} ends at revision {last_revision} and entry {last_index}, but revision {revision} and entry {index} are needed"
             ));
         }
         let registry = message.registry.take();
-        let database = records::database(message).map_err(|why| why.to_string())?;
+        let database = records::database(message).map_err(|error| error.to_string())?;
         (self.database, self.restore, self.values_position) = (database, restore, (index, revision));
         self.registry.restore(registry);
-        self.tell_rules();
+        self.publish_rules();
         Ok(())
     }
 }
@@ -296,36 +296,36 @@ mod tests {
 
     #[test]
     fn g3_no_entry_is_applied_after_a_feature_of_a_later_release() {
-        let mut keeper = Keeper::default();
+        let mut machine = StateMachine::default();
         let change = |kind| pb::Change { unix_millis: 1, author: None, kind: Some(kind) }.encode_to_vec();
         let setting = change(Kind::VoterGrace(pb::VoterGrace { millis: 5000 }));
-        keeper.apply(1, &change(Kind::Features(Features::known().0))).unwrap();
-        keeper.apply(2, &setting).unwrap();
-        keeper.apply(3, &change(Kind::Features(1 << 63))).unwrap();
-        assert!(keeper.apply(4, &setting).unwrap_err().to_string().contains("feature-63"));
+        machine.apply(1, &change(Kind::Features(Features::known().0))).unwrap();
+        machine.apply(2, &setting).unwrap();
+        machine.apply(3, &change(Kind::Features(1 << 63))).unwrap();
+        assert!(machine.apply(4, &setting).unwrap_err().to_string().contains("feature-63"));
     }
 
     #[test]
     fn replay_publishes_no_earlier_rules() {
-        let mut keeper = Keeper::default();
-        let (snapshot, rules) = (keeper.snapshot(), keeper.watch_rules());
+        let mut machine = StateMachine::default();
+        let (snapshot, rules) = (machine.snapshot(), machine.watch_rules());
         let kind = Some(Kind::VoterGrace(pb::VoterGrace { millis: 5000 }));
-        keeper.apply(1, &pb::Change { kind, ..<_>::default() }.encode_to_vec()).unwrap();
+        machine.apply(1, &pb::Change { kind, ..<_>::default() }.encode_to_vec()).unwrap();
         let latest = rules.borrow().clone();
-        keeper.set_replay(true);
-        keeper.restore(&snapshot).unwrap();
+        machine.set_replay(true);
+        machine.restore(&snapshot).unwrap();
         assert_eq!(*rules.borrow(), latest);
-        keeper.set_replay(false);
+        machine.set_replay(false);
         assert_ne!(*rules.borrow(), latest);
     }
 
     #[test]
-    fn a6_a_change_that_older_rules_allowed_has_no_effect() {
-        let mut keeper = Keeper::with(Store::in_memory().unwrap());
+    fn a6_change_under_outdated_rules_has_no_effect() {
+        let mut machine = StateMachine::with_values(Store::in_memory().unwrap());
         let mut apply = |index, rules_revision, kind| {
             let author = Some(pb::Author { rules_revision, ..<_>::default() });
             let change = pb::Change { unix_millis: 1, author, kind: Some(kind) };
-            records::applied(&keeper.apply(index, &change.encode_to_vec()).unwrap())
+            records::applied(&machine.apply(index, &change.encode_to_vec()).unwrap())
         };
         let rules = Kind::Access(access::state_out(&AccessState { revision: 1, ..AccessState::default() }));
         let edits = vec![pb::ValueEdit { path: "a".into(), value: Some(Vec::new()), lease: 0 }];
@@ -333,6 +333,6 @@ mod tests {
         assert_eq!(apply(1, 0, rules), Ok(Applied::Done));
         assert_eq!(apply(2, 0, Kind::Values(pb::ValuesChange { edits, ..<_>::default() })), Ok(Applied::Outdated(1)));
         assert_eq!([apply(3, 0, setting.clone()), apply(4, 1, setting)], [Ok(Applied::Outdated(1)), Ok(Applied::Done)]);
-        assert_eq!(keeper.values().unwrap().usage().count, 0);
+        assert_eq!(machine.values().unwrap().usage().count, 0);
     }
 }

@@ -19,7 +19,7 @@ use std::{io, sync::Arc, time::Duration};
 
 use futures_util::{FutureExt, future::BoxFuture};
 use quorate_consensus::{
-    Consensus, DiskUse, Error, Event, NodeId, OpenError, Options, Position, State, Voter as Member,
+    Consensus, DiskStats, Error, Event, NodeId, OpenError, Options, Position, State, Voter as Member,
 };
 use quorate_core::{
     database::{Database, Rules},
@@ -36,9 +36,9 @@ use tokio::{
 };
 use tokio_util::task::AbortOnDropHandle;
 
-use self::leader::Leader;
+use self::leader::LeaderHandler;
 pub use self::{
-    machine::Keeper,
+    machine::StateMachine,
     records::{RecordError, edit, edit_out},
     request::{Proposal, fetch},
 };
@@ -47,27 +47,27 @@ use crate::{
     clock::wall,
     problems::{Problems, Subject},
     requests::{Reply, encode_reply},
-    values::Local,
+    values::LocalValues,
 };
 
 /// Capacity of the queue of orders. The core gives few orders, and none before the last order of the same kind is done.
-const ORDERS: usize = 64;
+const ORDER_CAPACITY: usize = 64;
 /// Capacity of the queue of outcomes for the core.
-const OUTCOMES: usize = 64;
+const OUTCOME_CAPACITY: usize = 64;
 
 /// The durable values of this node.
-pub type Values = Arc<Local<Keeper>>;
+pub type Values = Arc<LocalValues<StateMachine>>;
 
 /// The driver's interface to consensus.
 #[derive(Debug)]
-pub struct Council {
-    consensus: Consensus<Keeper>,
+pub struct ConsensusHandle {
+    consensus: Consensus<StateMachine>,
     events: mpsc::Receiver<Event>,
     orders: mpsc::Sender<Order>,
     outcomes: mpsc::Receiver<Fact>,
-    leader: Leader,
+    leader: LeaderHandler,
     runtime: Runtime,
-    served: (mpsc::Sender<Served>, mpsc::Receiver<Served>),
+    responses: (mpsc::Sender<PeerResponse>, mpsc::Receiver<PeerResponse>),
     /// The operators' decisions, as they change.
     rules: watch::Receiver<Rules>,
     epoch: watch::Receiver<Epoch>,
@@ -84,7 +84,7 @@ pub struct Council {
 
 /// The response to another node's request.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Served {
+pub struct PeerResponse {
     /// The node that sent the request.
     pub to: NodeName,
     /// Number of the request.
@@ -95,9 +95,9 @@ pub struct Served {
 
 /// An event of consensus, for the driver.
 #[derive(Debug)]
-pub enum Happened {
+pub enum ConsensusOutput {
     /// Another node's request was served.
-    Served(Served),
+    Response(PeerResponse),
     /// A fact for the core.
     Fact(Fact),
     /// A file is damaged, so the node must start again and set it aside.
@@ -106,7 +106,7 @@ pub enum Happened {
     Nothing,
 }
 
-impl Council {
+impl ConsensusHandle {
     /// Opens the database and the values among these files. A node that was part of a cluster gives a `watermark`: its
     /// database must exist and reach that position. Work runs on `runtime`.
     ///
@@ -123,37 +123,38 @@ impl Council {
     ) -> Result<Self, OpenError> {
         let member = Member { id: me.id, name: me.name.to_string() };
         let files = files.into();
-        let (was_part, watermark) = (watermark.is_some(), watermark.unwrap_or_default());
-        let options = Options { must_exist: was_part, watermark, cache_bytes: cache_bytes / 4, ..options(lease) };
+        let (was_member, watermark) = (watermark.is_some(), watermark.unwrap_or_default());
+        let options = Options { must_exist: was_member, watermark, cache_bytes: cache_bytes / 4, ..options(lease) };
         let opened = runtime.spawn(async move {
-            let place = files.clone();
-            let values = spawn_blocking(move || open_values(&place, was_part, cache_bytes / 4 * 3))
+            let task_files = files.clone();
+            let values = spawn_blocking(move || open_values(&task_files, was_member, cache_bytes / 4 * 3))
                 .await
-                .map_err(|died| misfit(&files, died.into()))??;
-            Consensus::open(files, member, Keeper::with(values), options).await
+                .map_err(|join_error| values_error(&files, join_error.into()))??;
+            Consensus::open(files, member, StateMachine::with_values(values), options).await
         });
-        let opened = opened.await.unwrap_or_else(|died| std::panic::resume_unwind(died.into_panic()))?;
-        let council = Self::new(me, opened, runtime, problems);
-        let maintenance = council.values.clone().map(|values| runtime.spawn(values.maintain(council.role.subscribe())));
-        Ok(Self { _maintenance: maintenance.map(AbortOnDropHandle::new), ..council })
+        let opened = opened.await.unwrap_or_else(|join_error| std::panic::resume_unwind(join_error.into_panic()))?;
+        let handle = Self::new(me, opened, runtime, problems);
+        let maintenance = handle.values.clone().map(|values| runtime.spawn(values.maintain(handle.role.subscribe())));
+        Ok(Self { _maintenance: maintenance.map(AbortOnDropHandle::new), ..handle })
     }
 
     /// Creates the adapter for a consensus that is already open.
     #[must_use]
     pub fn new(
         me: &Identity,
-        (consensus, events): (Consensus<Keeper>, mpsc::Receiver<Event>),
+        (consensus, events): (Consensus<StateMachine>, mpsc::Receiver<Event>),
         runtime: &Runtime,
         problems: Problems,
     ) -> Self {
-        let (orders, waiting) = mpsc::channel(ORDERS);
-        let (tell, outcomes) = mpsc::channel(OUTCOMES);
-        runtime.spawn(carry_out(consensus.clone(), me.name.clone(), waiting, tell));
-        let (leader, runtime, served) = (Leader::new(consensus.clone()), runtime.clone(), mpsc::channel(OUTCOMES));
-        let (values, mut rules) = consensus.read(|keeper| (keeper.values().cloned(), keeper.watch_rules()));
+        let (orders, order_receiver) = mpsc::channel(ORDER_CAPACITY);
+        let (facts, outcomes) = mpsc::channel(OUTCOME_CAPACITY);
+        runtime.spawn(run_orders(consensus.clone(), me.name.clone(), order_receiver, facts));
+        let (leader, runtime, responses) =
+            (LeaderHandler::new(consensus.clone()), runtime.clone(), mpsc::channel(OUTCOME_CAPACITY));
+        let (values, mut rules) = consensus.read(|machine| (machine.values().cloned(), machine.watch_rules()));
         rules.mark_changed();
-        let epoch = consensus.read(Keeper::watch_epoch);
-        let values = values.map(|store| Arc::new(Local::new(&consensus, store, rules.clone())));
+        let epoch = consensus.read(StateMachine::watch_epoch);
+        let values = values.map(|store| Arc::new(LocalValues::new(&consensus, store, rules.clone())));
         Self {
             consensus,
             events,
@@ -161,7 +162,7 @@ impl Council {
             outcomes,
             leader,
             runtime,
-            served,
+            responses,
             rules,
             epoch,
             is_failing: false,
@@ -198,18 +199,18 @@ impl Council {
     }
 
     /// Installs the issuer that answers admission requests.
-    pub fn admit_with(&self, make: impl FnOnce(&Consensus<Keeper>) -> Issuer) -> Arc<Issuer> {
+    pub fn install_issuer(&self, make: impl FnOnce(&Consensus<StateMachine>) -> Issuer) -> Arc<Issuer> {
         Arc::clone(self.leader.issuer.get_or_init(|| Arc::new(make(&self.consensus))))
     }
 
     /// Returns the usage of this node's durable values.
     #[must_use]
-    pub fn values_use(&self) -> Usage {
+    pub fn values_usage(&self) -> Usage {
         self.values.as_ref().map(|values| values.store().usage()).unwrap_or_default()
     }
 
     /// Sends a copy of this node's database to `reply`.
-    pub fn copy(&self, reply: oneshot::Sender<Option<Database>>) {
+    pub fn copy_database(&self, reply: oneshot::Sender<Option<Database>>) {
         let leader = self.leader.clone();
         self.runtime.spawn(async move {
             // The caller may have given up.
@@ -219,90 +220,91 @@ impl Council {
 
     /// Returns how long writes to the database take.
     #[must_use]
-    pub fn disk_use(&self) -> DiskUse {
-        self.consensus.disk_use()
+    pub fn disk_stats(&self) -> DiskStats {
+        self.consensus.disk_stats()
     }
 
     /// Executes an order, or queues it for a task.
-    pub fn order(&mut self, order: Order) {
+    pub fn execute(&mut self, order: Order) {
         match order {
             Order::Deliver { from, message } => self.consensus.deliver(from, message),
             Order::Unreachable { peer } => self.consensus.unreachable(peer),
             Order::Campaign => self.consensus.campaign(),
             Order::Transfer { to } => self.consensus.transfer(to),
             order => {
-                if let Err(why) = self.orders.try_send(order) {
-                    tracing::warn!("consensus is overloaded: {why}");
+                if let Err(error) = self.orders.try_send(order) {
+                    tracing::warn!("consensus is overloaded: {error}");
                 }
             }
         }
     }
 
     /// Returns the handler of requests about the database.
-    pub(crate) fn leader(&self) -> Leader {
+    pub(crate) fn leader(&self) -> LeaderHandler {
         self.leader.clone()
     }
 
-    /// Computes the reply to another node, which comes as [`Happened::Served`].
-    pub fn answer(&self, to: NodeName, number: u64, reply: BoxFuture<'static, Reply>) {
-        let sender = self.served.0.clone();
-        self.runtime.spawn(async move { sender.send(Served { to, number, body: encode_reply(reply.await) }).await });
+    /// Computes the reply to another node, which comes as [`ConsensusOutput::Served`].
+    pub fn reply_to_peer(&self, to: NodeName, number: u64, reply: BoxFuture<'static, Reply>) {
+        let sender = self.responses.0.clone();
+        self.runtime
+            .spawn(async move { sender.send(PeerResponse { to, number, body: encode_reply(reply.await) }).await });
     }
 
     /// Computes the reply to this node, also if nobody waits for it any more.
-    pub fn answer_here(&self, sender: oneshot::Sender<Reply>, reply: BoxFuture<'static, Reply>) {
+    pub fn reply_locally(&self, sender: oneshot::Sender<Reply>, reply: BoxFuture<'static, Reply>) {
         self.runtime.spawn(reply.map(|reply| drop(sender.send(reply))));
     }
 
     /// Waits for the next event.
-    pub async fn next(&mut self) -> Happened {
+    pub async fn next(&mut self) -> ConsensusOutput {
         if let Some(fact) = self.held_back.take() {
-            return Happened::Fact(fact);
+            return ConsensusOutput::Fact(fact);
         }
         tokio::select! {
             Some(event) = self.events.recv() => match event {
                 Event::State(state) => { self.role.send_replace(()); self.after_rules(Fact::State(core_state(&state))) }
-                Event::Send { to, message } => Happened::Fact(Fact::Send { to, message }),
-                Event::Failed { why } => {
+                Event::Send { to, message } => ConsensusOutput::Fact(Fact::Send { to, message }),
+                Event::Failed { reason } => {
                     let text = format!(
-                        "the cluster database fails: {why}; until the database can be written, this node does not vote on changes"
+                        "the cluster database fails: {reason}; until the database can be written, this node does not vote on changes"
                     );
                     self.problems.begin(Subject::Database, "", text);
                     self.is_failing = true;
-                    Happened::Nothing
+                    ConsensusOutput::Nothing
                 }
-                Event::Damaged { why } => {
-                    tracing::error!("{why}; the agent starts again to repair it");
-                    Happened::Damaged
+                Event::Damaged { reason } => {
+                    tracing::error!("{reason}; the agent starts again to repair it");
+                    ConsensusOutput::Damaged
                 }
-                Event::Mended => {
+                Event::Recovered => {
                     self.problems.end(Subject::Database, "");
                     self.is_failing = false;
-                    Happened::Nothing
+                    ConsensusOutput::Nothing
                 }
             },
-            Ok(()) = self.rules.changed() => Happened::Fact(self.new_rules()),
+            Ok(()) = self.rules.changed() => ConsensusOutput::Fact(self.take_rules()),
             Some(fact) = self.outcomes.recv() => self.after_rules(fact),
-            Some(served) = self.served.1.recv() => Happened::Served(served),
+            Some(response) = self.responses.1.recv() => ConsensusOutput::Response(response),
             else => std::future::pending().await,
         }
     }
 
     /// Delivers changed rules before a fact, so that a new primary knows all duties and decisions before its grant.
-    fn after_rules(&mut self, fact: Fact) -> Happened {
-        let Some(rules) = self.changed_rules() else { return Happened::Fact(fact) };
+    fn after_rules(&mut self, fact: Fact) -> ConsensusOutput {
+        let Some(rules) = self.changed_rules() else { return ConsensusOutput::Fact(fact) };
         self.held_back = Some(fact);
-        Happened::Fact(rules)
+        ConsensusOutput::Fact(rules)
     }
 
     /// Returns the rules if they have changed since the core got them.
     pub fn changed_rules(&mut self) -> Option<Fact> {
-        self.rules.has_changed().unwrap_or(false).then(|| self.new_rules())
+        self.rules.has_changed().unwrap_or(false).then(|| self.take_rules())
     }
 
     /// Returns the published rules. The database itself may be waiting for the disk, and the driver must not wait for
     /// it.
-    fn new_rules(&mut self) -> Fact {
+    fn take_rules(&mut self) -> Fact {
         Fact::Rules(self.rules.borrow_and_update().clone())
     }
 
@@ -313,31 +315,31 @@ impl Council {
 }
 
 /// Opens the values. Refuses values without the database of their cluster, because another cluster would erase them.
-fn open_values(files: &Files, was_part: bool, cache_bytes: usize) -> Result<Store, OpenError> {
-    let values = Store::open(files.clone(), cache_bytes).map_err(|why| misfit(files, why))?;
+fn open_values(files: &Files, was_member: bool, cache_bytes: usize) -> Result<Store, OpenError> {
+    let values = Store::open(files.clone(), cache_bytes).map_err(|error| values_error(files, error))?;
     if values.usage().count == 0 {
         return Ok(values);
     }
-    let owners = values.clusters().map_err(|why| misfit(files, why))?;
+    let owners = values.clusters().map_err(|error| values_error(files, error))?;
     match quorate_consensus::cluster_in(files.clone()) {
-        None if !was_part => Err(OpenError::Missing { path: files.path(quorate_consensus::FILE) }),
+        None if !was_member => Err(OpenError::Missing { path: files.path(quorate_consensus::FILE) }),
         Some(cluster)
             if !owners.into_iter().any(|owner| cluster.has_origin_of(quorate_core::types::ClusterUid(owner))) =>
         {
-            let what = "it has the values of another cluster".to_owned();
-            Err(OpenError::Damaged { path: files.path(quorate_values::FILE), what })
+            let reason = "it has the values of another cluster".to_owned();
+            Err(OpenError::Damaged { path: files.path(quorate_values::FILE), reason })
         }
         _ => Ok(values),
     }
 }
 
 /// Returns the error for values that cannot be opened.
-fn misfit(files: &Files, source: io::Error) -> OpenError {
+fn values_error(files: &Files, source: io::Error) -> OpenError {
     let path = files.path(quorate_values::FILE);
     match source.kind() {
         io::ErrorKind::InvalidData | io::ErrorKind::UnexpectedEof => {
-            let what = std::error::Error::source(&source).map_or_else(|| source.to_string(), ToString::to_string);
-            OpenError::Damaged { path, what }
+            let reason = std::error::Error::source(&source).map_or_else(|| source.to_string(), ToString::to_string);
+            OpenError::Damaged { path, reason }
         }
         _ => OpenError::Io { action: "open", path, source },
     }
@@ -352,62 +354,62 @@ pub fn options(lease: Duration) -> Options {
 
 /// Executes the orders that wait for the disk or for other nodes. Orders that found, join or forget a cluster run one
 /// after the other.
-async fn carry_out(
-    consensus: Consensus<Keeper>,
+async fn run_orders(
+    consensus: Consensus<StateMachine>,
     me: NodeName,
     mut orders: mpsc::Receiver<Order>,
-    tell: mpsc::Sender<Fact>,
+    facts: mpsc::Sender<Fact>,
 ) {
     while let Some(order) = orders.recv().await {
         // An order that fails because of the disk is retried when the disk works again.
-        while let Err(error) = carry(&consensus, &me, &order, &tell).await {
+        while let Err(error) = run_order(&consensus, &me, &order, &facts).await {
             let Error::Failed(why) = error else {
                 tracing::warn!("consensus: {error}");
                 break;
             };
             tracing::debug!(why, "consensus waits for the disk");
-            consensus.mended().await;
+            consensus.recovered().await;
         }
     }
 }
 
-async fn carry(
-    consensus: &Consensus<Keeper>,
+async fn run_order(
+    consensus: &Consensus<StateMachine>,
     me: &NodeName,
     order: &Order,
-    tell: &mpsc::Sender<Fact>,
+    facts: &mpsc::Sender<Fact>,
 ) -> Result<(), Error> {
     match order.clone() {
-        Order::Found { cluster, voters } => consensus.found(cluster, members(voters)).await,
+        Order::Bootstrap { cluster, voters } => consensus.found(cluster, members(voters)).await,
         Order::Join { cluster } => consensus.join(cluster).await,
-        Order::Forget => consensus.forget().await,
+        Order::DeleteLog => consensus.forget().await,
         Order::Refound { cluster } => {
             let voters =
                 consensus.state().voters.iter().flatten().filter_map(|(_, name)| NodeName::new(name).ok()).collect();
-            consensus.refound(cluster, |keeper| keeper.begin_anew(me, voters, wall())).await
+            consensus.refound(cluster, |machine| machine.force_new_cluster(me, voters, wall())).await
         }
         Order::Propose { number, change } => {
-            let (consensus, tell) = (consensus.clone(), tell.clone());
+            let (consensus, facts) = (consensus.clone(), facts.clone());
             tokio::spawn(async move {
-                let answer = consensus.propose(records::change_out(&change)).await;
-                let applied = answer.ok().and_then(|bytes| records::applied(&bytes).ok());
-                let _ = tell.send(Fact::Done { number, applied }).await;
+                let response = consensus.propose(records::change_out(&change)).await;
+                let applied = response.ok().and_then(|bytes| records::applied(&bytes).ok());
+                let _ = facts.send(Fact::Done { number, applied }).await;
             });
             Ok(())
         }
         Order::SetVoters { number, voters } => {
-            let (consensus, tell) = (consensus.clone(), tell.clone());
+            let (consensus, facts) = (consensus.clone(), facts.clone());
             tokio::spawn(async move {
-                let done = consensus.set_voters(members(voters)).await;
-                end_change(number, "voters", done, &tell).await;
+                let result = consensus.set_voters(members(voters)).await;
+                report_member_change(number, "voters", result, &facts).await;
             });
             Ok(())
         }
         Order::SetLearners { number, learners } => {
-            let (consensus, tell) = (consensus.clone(), tell.clone());
+            let (consensus, facts) = (consensus.clone(), facts.clone());
             tokio::spawn(async move {
-                let done = consensus.set_learners(members(learners)).await;
-                end_change(number, "copies of the database", done, &tell).await;
+                let result = consensus.set_learners(members(learners)).await;
+                report_member_change(number, "copies of the database", result, &facts).await;
             });
             Ok(())
         }
@@ -416,12 +418,17 @@ async fn carry(
 }
 
 /// Reports the outcome of a change of the log's members.
-async fn end_change(number: u64, what: &str, done: Result<(), impl std::fmt::Display>, tell: &mpsc::Sender<Fact>) {
-    if let Err(why) = &done {
-        tracing::info!("the {what} were not changed: {why}");
+async fn report_member_change(
+    number: u64,
+    subject: &str,
+    result: Result<(), impl std::fmt::Display>,
+    facts: &mpsc::Sender<Fact>,
+) {
+    if let Err(error) = &result {
+        tracing::info!("the {subject} were not changed: {error}");
     }
-    let applied = done.ok().map(|()| quorate_core::database::Applied::Done);
-    let _ = tell.send(Fact::Done { number, applied }).await;
+    let applied = result.ok().map(|()| quorate_core::database::Applied::Done);
+    let _ = facts.send(Fact::Done { number, applied }).await;
 }
 
 fn members(voters: Vec<Voter>) -> Vec<Member> {
@@ -430,7 +437,7 @@ fn members(voters: Vec<Voter>) -> Vec<Member> {
 
 fn core_state(state: &State) -> CoreState {
     // Names were checked when they were put into the log.
-    let named = |set: &std::collections::BTreeMap<NodeId, String>| {
+    let with_names = |set: &std::collections::BTreeMap<NodeId, String>| {
         set.iter().filter_map(|(id, name)| Some((*id, NodeName::new(name).ok()?))).collect()
     };
     CoreState {
@@ -439,8 +446,8 @@ fn core_state(state: &State) -> CoreState {
         term: state.term,
         leader: state.leader,
         leading: state.leading,
-        voters: state.voters.iter().map(named).collect(),
+        voters: state.voters.iter().map(with_names).collect(),
         voters_index: state.voters_index,
-        learners: named(&state.learners),
+        learners: with_names(&state.learners),
     }
 }

@@ -6,14 +6,15 @@ use prost::Message;
 use quorate_core::{
     database::{
         Applied, Change, ChangeKind, Database, History, Record, RecordKind, Rules,
-        catalog::{Catalog, Edit, Finished, Intent, Origin, Scope},
+        catalog::{Catalog, Edit, FinishedInstance, Intent, Scope, TicketOrigin},
     },
     integration::Evictions,
     types::{Duration, Epoch, Features, NodeId, NodeName, ServiceName, Slot, VoterPolicy, WallTime, service::Service},
     values::Outcome,
 };
 use quorate_proto::store::v1::{
-    self as pb, applied::Kind as AppliedKind, catalog_edit::Kind as Edited, change::Kind, record::Kind as Recorded,
+    self as pb, applied::Kind as AppliedKind, catalog_edit::Kind as EditKind, change::Kind,
+    record::Kind as StoredRecordKind,
 };
 
 use crate::{
@@ -61,7 +62,9 @@ pub fn change_out(change: &Change) -> Vec<u8> {
             edits: edits.iter().map(edit_out).collect(),
         }),
         ChangeKind::Finished { finished, version } => Kind::Finished(finished_out(finished, *version)),
-        ChangeKind::Kept { unit, kept, origin } => Kind::Kept(kept_out(unit, *kept, origin.as_ref())),
+        ChangeKind::Unsupervised { unit, unsupervised: kept, origin } => {
+            Kind::Kept(kept_out(unit, *kept, origin.as_ref()))
+        }
         ChangeKind::Fencing { epoch, changes } => Kind::Fencing(pb::FenceChanges {
             epoch: epoch.0,
             changes: changes.iter().map(fencing::change_out).collect(),
@@ -96,7 +99,9 @@ pub fn change(message: pb::Change) -> Result<Change, RecordError> {
             let (finished, version) = finished(from)?;
             ChangeKind::Finished { finished, version }
         }
-        Kind::Kept(from) => ChangeKind::Kept { unit: kept_unit(&from)?, kept: from.kept, origin: origin(&from) },
+        Kind::Kept(from) => {
+            ChangeKind::Unsupervised { unit: kept_unit(&from)?, unsupervised: from.kept, origin: origin(&from) }
+        }
         Kind::Fencing(from) => ChangeKind::Fencing {
             epoch: Epoch(from.epoch),
             changes: from.changes.into_iter().map(fencing::change).collect::<Result<_, _>>()?,
@@ -206,29 +211,32 @@ pub fn database(from: pb::Database) -> Result<Database, RecordError> {
 
 fn record_out(record: &Record) -> pb::Record {
     let kind = match &record.kind {
-        RecordKind::View { id, members, came, went, causes } => Recorded::View(pb::ViewSummary {
+        RecordKind::View { id, members, came, went, causes } => StoredRecordKind::View(pb::ViewSummary {
             id: Some(parts::view_id_out(id)),
             members: *members,
             came: came.iter().map(NodeName::to_string).collect(),
             went: went.iter().map(NodeName::to_string).collect(),
             causes: causes.clone(),
         }),
-        RecordKind::Granted { view, primary } => {
-            Recorded::Granted(pb::GrantSummary { view: Some(parts::view_id_out(view)), holder: primary.to_string() })
-        }
-        RecordKind::Policy(policy) => Recorded::Policy(policy_out(policy)),
-        RecordKind::VoterGrace(grace) => Recorded::VoterGrace(grace_out(*grace)),
+        RecordKind::Granted { view, primary } => StoredRecordKind::Granted(pb::GrantSummary {
+            view: Some(parts::view_id_out(view)),
+            holder: primary.to_string(),
+        }),
+        RecordKind::Policy(policy) => StoredRecordKind::Policy(policy_out(policy)),
+        RecordKind::VoterGrace(grace) => StoredRecordKind::VoterGrace(grace_out(*grace)),
         RecordKind::Evicted { name, reason } => {
-            Recorded::Evicted(pb::EvictedNode { name: name.to_string(), reason: reason.clone() })
+            StoredRecordKind::Evicted(pb::EvictedNode { name: name.to_string(), reason: reason.clone() })
         }
-        RecordKind::Readmitted { name } => Recorded::Readmitted(name.to_string()),
-        RecordKind::Catalog(changes) => Recorded::Catalog(pb::CatalogSummary { changes: changes.clone() }),
+        RecordKind::Readmitted { name } => StoredRecordKind::Readmitted(name.to_string()),
+        RecordKind::Catalog(changes) => StoredRecordKind::Catalog(pb::CatalogSummary { changes: changes.clone() }),
         RecordKind::Restored { made, epoch } => {
-            Recorded::Restored(pb::RestoredBackup { made_unix_millis: made.0, epoch: epoch.0 })
+            StoredRecordKind::Restored(pb::RestoredBackup { made_unix_millis: made.0, epoch: epoch.0 })
         }
-        RecordKind::Action(text) => Recorded::Audit(pb::AuditText { text: text.clone(), refused: 0 }),
-        RecordKind::Refused { text, count } => Recorded::Audit(pb::AuditText { text: text.clone(), refused: *count }),
-        RecordKind::Forced { by } => Recorded::Forced(by.to_string()),
+        RecordKind::Action(text) => StoredRecordKind::Audit(pb::AuditText { text: text.clone(), refused: 0 }),
+        RecordKind::Refused { text, count } => {
+            StoredRecordKind::Audit(pb::AuditText { text: text.clone(), refused: *count })
+        }
+        RecordKind::Forced { by } => StoredRecordKind::Forced(by.to_string()),
     };
     pb::Record {
         number: record.number,
@@ -241,29 +249,29 @@ fn record_out(record: &Record) -> pb::Record {
 
 fn record(from: pb::Record) -> Result<Record, RecordError> {
     let kind = match from.kind.ok_or(RecordError::Kind)? {
-        Recorded::View(from) => RecordKind::View {
+        StoredRecordKind::View(from) => RecordKind::View {
             id: parts::view_id("record.view.id", from.id)?,
             members: from.members,
             came: parts::names("record.view.came", from.came)?,
             went: parts::names("record.view.went", from.went)?,
             causes: from.causes,
         },
-        Recorded::Granted(from) => RecordKind::Granted {
+        StoredRecordKind::Granted(from) => RecordKind::Granted {
             view: parts::view_id("record.granted.view", from.view)?,
             primary: parts::name("record.granted.holder", &from.holder)?,
         },
-        Recorded::Policy(from) => RecordKind::Policy(policy(from)?),
-        Recorded::VoterGrace(from) => RecordKind::VoterGrace(grace(from)),
-        Recorded::Evicted(from) => {
+        StoredRecordKind::Policy(from) => RecordKind::Policy(policy(from)?),
+        StoredRecordKind::VoterGrace(from) => RecordKind::VoterGrace(grace(from)),
+        StoredRecordKind::Evicted(from) => {
             RecordKind::Evicted { name: parts::name("record.evicted", &from.name)?, reason: from.reason }
         }
-        Recorded::Readmitted(name) => RecordKind::Readmitted { name: parts::name("record.readmitted", &name)? },
-        Recorded::Catalog(from) => RecordKind::Catalog(from.changes),
-        Recorded::Restored(from) => {
+        StoredRecordKind::Readmitted(name) => RecordKind::Readmitted { name: parts::name("record.readmitted", &name)? },
+        StoredRecordKind::Catalog(from) => RecordKind::Catalog(from.changes),
+        StoredRecordKind::Restored(from) => {
             RecordKind::Restored { made: WallTime(from.made_unix_millis), epoch: Epoch(from.epoch) }
         }
-        Recorded::Audit(from) => access::audited(from),
-        Recorded::Forced(by) => RecordKind::Forced { by: parts::name("record.forced", &by)? },
+        StoredRecordKind::Audit(from) => access::audit_record(from),
+        StoredRecordKind::Forced(by) => RecordKind::Forced { by: parts::name("record.forced", &by)? },
     };
     Ok(Record {
         number: from.number,
@@ -302,18 +310,18 @@ fn policy(from: pb::Policy) -> Result<VoterPolicy, WireError> {
 #[must_use]
 pub fn edit_out(edit: &Edit) -> pb::CatalogEdit {
     let kind = match edit {
-        Edit::Put(service) => Edited::Put(service.body.to_vec()),
-        Edit::Refine(service) => Edited::Refine(service.body.to_vec()),
-        Edit::Retain(service) => Edited::Retain(parts::service_out(service)),
-        Edit::Revert(service) => Edited::Revert(parts::service_out(service)),
-        Edit::Fencing(config) => Edited::Fencing(fencing::config_out(config)),
-        Edit::Remove(name) => Edited::Remove(name.to_string()),
-        Edit::Intend(name, intent) => Edited::Intend(intent_out(name, intent.as_ref())),
-        Edit::Drain(node, Some(reason)) => Edited::Drain(drained_out(node, reason)),
-        Edit::Drain(node, None) => Edited::Undrain(node.to_string()),
-        Edit::Maintain(scope, Some(reason)) => Edited::Maintain(maintenance_out(scope, reason)),
-        Edit::Maintain(scope, None) => Edited::EndMaintenance(maintenance_out(scope, "")),
-        Edit::Confirm(node) => Edited::Confirm(node.to_string()),
+        Edit::Put(service) => EditKind::Put(service.body.to_vec()),
+        Edit::UpdateInPlace(service) => EditKind::Refine(service.body.to_vec()),
+        Edit::KeepPrevious(service) => EditKind::Retain(parts::service_out(service)),
+        Edit::Revert(service) => EditKind::Revert(parts::service_out(service)),
+        Edit::Fencing(config) => EditKind::Fencing(fencing::config_out(config)),
+        Edit::Remove(name) => EditKind::Remove(name.to_string()),
+        Edit::SetIntent(name, intent) => EditKind::Intend(intent_out(name, intent.as_ref())),
+        Edit::Drain(node, Some(reason)) => EditKind::Drain(drained_out(node, reason)),
+        Edit::Drain(node, None) => EditKind::Undrain(node.to_string()),
+        Edit::Maintain(scope, Some(reason)) => EditKind::Maintain(maintenance_out(scope, reason)),
+        Edit::Maintain(scope, None) => EditKind::EndMaintenance(maintenance_out(scope, "")),
+        Edit::ConfirmStopped(node) => EditKind::Confirm(node.to_string()),
     };
     pb::CatalogEdit { kind: Some(kind) }
 }
@@ -324,41 +332,41 @@ pub fn edit_out(edit: &Edit) -> pb::CatalogEdit {
 /// [`RecordError`] when it cannot be read.
 pub fn edit(from: pb::CatalogEdit) -> Result<Edit, RecordError> {
     Ok(match from.kind.ok_or(RecordError::Kind)? {
-        Edited::Put(bytes) => Edit::Put(edited(&bytes)?),
-        Edited::Refine(bytes) => Edit::Refine(edited(&bytes)?),
-        Edited::Retain(from) => Edit::Retain(parts::service(from)?),
-        Edited::Revert(from) => Edit::Revert(parts::service(from)?),
-        Edited::Fencing(from) => Edit::Fencing(fencing::config(from)?),
-        Edited::Remove(name) => Edit::Remove(parts::service_name("edit.remove", &name)?),
-        Edited::Intend(from) => {
+        EditKind::Put(bytes) => Edit::Put(edited_service(&bytes)?),
+        EditKind::Refine(bytes) => Edit::UpdateInPlace(edited_service(&bytes)?),
+        EditKind::Retain(from) => Edit::KeepPrevious(parts::service(from)?),
+        EditKind::Revert(from) => Edit::Revert(parts::service(from)?),
+        EditKind::Fencing(from) => Edit::Fencing(fencing::config(from)?),
+        EditKind::Remove(name) => Edit::Remove(parts::service_name("edit.remove", &name)?),
+        EditKind::Intend(from) => {
             let (name, intent) = intent(from)?;
-            Edit::Intend(name, intent)
+            Edit::SetIntent(name, intent)
         }
-        Edited::Drain(from) => Edit::Drain(parts::name("edit.drain", &from.name)?, Some(from.reason)),
-        Edited::Undrain(name) => Edit::Drain(parts::name("edit.undrain", &name)?, None),
-        Edited::Maintain(from) => Edit::Maintain(scope(&from)?, Some(from.reason)),
-        Edited::EndMaintenance(from) => Edit::Maintain(scope(&from)?, None),
-        Edited::Confirm(name) => Edit::Confirm(parts::name("edit.confirm", &name)?),
+        EditKind::Drain(from) => Edit::Drain(parts::name("edit.drain", &from.name)?, Some(from.reason)),
+        EditKind::Undrain(name) => Edit::Drain(parts::name("edit.undrain", &name)?, None),
+        EditKind::Maintain(from) => Edit::Maintain(scope(&from)?, Some(from.reason)),
+        EditKind::EndMaintenance(from) => Edit::Maintain(scope(&from)?, None),
+        EditKind::Confirm(name) => Edit::ConfirmStopped(parts::name("edit.confirm", &name)?),
     })
 }
 
-fn edited(bytes: &[u8]) -> Result<Arc<Service>, WireError> {
-    definition::stored(0, bytes).map(Arc::new).map_err(|why| WireError::Service(why.to_string()))
+fn edited_service(bytes: &[u8]) -> Result<Arc<Service>, WireError> {
+    definition::decode(0, bytes).map(Arc::new).map_err(|error| WireError::Service(error.to_string()))
 }
 
-fn finished_out((slot, node): &Finished, version: u64) -> pb::FinishedTask {
+fn finished_out((slot, node): &FinishedInstance, version: u64) -> pb::FinishedTask {
     let node = node.as_ref().map(NodeName::to_string).unwrap_or_default();
     pb::FinishedTask { service: slot.service.to_string(), index: slot.index, node, version }
 }
 
-fn finished(from: pb::FinishedTask) -> Result<(Finished, u64), WireError> {
+fn finished(from: pb::FinishedTask) -> Result<(FinishedInstance, u64), WireError> {
     let slot = Slot { service: parts::service_name("finished.service", &from.service)?, index: from.index };
     let node = if from.node.is_empty() { None } else { Some(parts::name("finished.node", &from.node)?) };
     Ok(((slot, node), from.version))
 }
 
-fn kept_out((slot, node): &(Slot, NodeName), kept: bool, origin: Option<&Origin>) -> pb::KeptInstance {
-    let (site_id, revision) = origin.map(|one| (one.site_id.0.to_vec(), one.revision)).unwrap_or_default();
+fn kept_out((slot, node): &(Slot, NodeName), kept: bool, origin: Option<&TicketOrigin>) -> pb::KeptInstance {
+    let (site_id, revision) = origin.map(|entry| (entry.site_id.0.to_vec(), entry.revision)).unwrap_or_default();
     let (service, node) = (slot.service.to_string(), node.to_string());
     pb::KeptInstance { service, index: slot.index, node, kept, site_id, revision }
 }
@@ -368,8 +376,8 @@ fn kept_unit(from: &pb::KeptInstance) -> Result<(Slot, NodeName), WireError> {
     Ok((slot, parts::name("kept.node", &from.node)?))
 }
 
-fn origin(from: &pb::KeptInstance) -> Option<Origin> {
-    Some(Origin { site_id: NodeId(from.site_id[..].try_into().ok()?), revision: from.revision })
+fn origin(from: &pb::KeptInstance) -> Option<TicketOrigin> {
+    Some(TicketOrigin { site_id: NodeId(from.site_id[..].try_into().ok()?), revision: from.revision })
 }
 
 fn drained_out(node: &NodeName, reason: &str) -> pb::DrainedNode {
@@ -416,7 +424,7 @@ fn catalog_out(catalog: &Catalog) -> pb::Catalog {
         drained: catalog.drained.iter().map(|(node, reason)| drained_out(node, reason)).collect(),
         finished: catalog.finished.iter().map(|(finished, version)| finished_out(finished, *version)).collect(),
         maintained: catalog.maintained.iter().map(|(scope, reason)| maintenance_out(scope, reason)).collect(),
-        kept: catalog.kept.iter().map(|unit| kept_out(unit, true, catalog.origins.get(unit))).collect(),
+        kept: catalog.unsupervised.iter().map(|unit| kept_out(unit, true, catalog.origins.get(unit))).collect(),
         previous: catalog.previous.values().map(|service| parts::service_out(service)).collect(),
         fencing: (catalog.fencing != <_>::default()).then(|| fencing::state_out(&catalog.fencing)),
     }
@@ -434,19 +442,19 @@ fn catalog(from: pb::Catalog) -> Result<Catalog, WireError> {
     }
     catalog.fencing = fencing::state(from.fencing.unwrap_or_default())?;
     catalog.index_groups();
-    for known in from.intents {
-        let (name, intent) = intent(known)?;
+    for stored_intent in from.intents {
+        let (name, intent) = intent(stored_intent)?;
         catalog.intents.extend(intent.map(|intent| (name, intent)));
     }
     for node in from.drained {
         catalog.drained.insert(parts::name("catalog.drained", &node.name)?, node.reason);
     }
     catalog.finished = from.finished.into_iter().map(finished).collect::<Result<_, _>>()?;
-    for one in from.maintained {
-        catalog.maintained.insert(scope(&one)?, one.reason);
+    for entry in from.maintained {
+        catalog.maintained.insert(scope(&entry)?, entry.reason);
     }
-    for one in from.kept {
-        catalog.keep(kept_unit(&one)?, true, origin(&one));
+    for entry in from.kept {
+        catalog.set_unsupervised(kept_unit(&entry)?, true, origin(&entry));
     }
     Ok(catalog)
 }

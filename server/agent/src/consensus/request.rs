@@ -11,7 +11,7 @@ use crate::{
 };
 
 /// Maximum number of attempts to read a database that changes during the read.
-const READS: usize = 20;
+const MAX_READ_ATTEMPTS: usize = 20;
 
 /// An entry for the log that may be appended twice.
 #[derive(Clone, Debug)]
@@ -60,7 +60,7 @@ impl TypedRequest for Proposal {
         !self.is_preparation
     }
 
-    fn was_made(applied: &Applied) -> bool {
+    fn was_applied(applied: &Applied) -> bool {
         *applied == Applied::Done
     }
 }
@@ -68,16 +68,16 @@ impl TypedRequest for Proposal {
 /// Reads the whole database from the leader, piece by piece.
 ///
 /// # Errors
-/// Those of `ask`, and [`Obstacle::Busy`] if the database keeps changing.
-pub async fn fetch<E, F>(mut ask: impl FnMut(pb::ReadPiece) -> F) -> Result<Database, E>
+/// Those of `read_piece`, and [`Obstacle::Busy`] if the database keeps changing.
+pub async fn fetch<E, F>(mut read_piece: impl FnMut(pb::ReadPiece) -> F) -> Result<Database, E>
 where
     E: From<RequestError>,
     F: Future<Output = Result<pb::DatabasePiece, E>>,
 {
-    for _ in 0..READS {
+    for _ in 0..MAX_READ_ATTEMPTS {
         let (mut revision, mut bytes) = (0, Vec::new());
         loop {
-            let piece = ask(pb::ReadPiece { revision, offset: bytes.len() as u64 }).await?;
+            let piece = read_piece(pb::ReadPiece { revision, offset: bytes.len() as u64 }).await?;
             if !bytes.is_empty() && piece.revision != revision || piece.bytes.is_empty() {
                 break;
             }

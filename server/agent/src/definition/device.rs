@@ -14,43 +14,45 @@ use quorate_core::types::{
 use quorate_proto::v1;
 
 use super::{
-    fault::{Fault, span},
+    field_error::{FieldError, duration_or},
     ocf::is_parameter_name,
 };
 
 const MAX_DEVICES: usize = 1000;
 /// Maximum number of entries in `nodes` of all devices together.
 const MAX_NODES: usize = 2000;
-const MAX_BYTES: usize = 32 * 1024;
+const MAX_DEVICE_BYTES: usize = 32 * 1024;
 /// Parameters that would change the action, or make a device say "off" without knowing it.
-const RESERVED: [&str; 5] = ["action", "option", "nodename", "missing_as_off", "missing-as-off"];
+const RESERVED_PARAMETERS: [&str; 5] = ["action", "option", "nodename", "missing_as_off", "missing-as-off"];
 
-/// Reads a configuration. Devices that differ from those in `known` get this revision.
-pub(crate) fn config(from: &v1::FencingConfig, known: &FenceConfig, revision: u64) -> Result<FenceConfig, String> {
+/// Reads a configuration. Devices that differ from those in `previous` get this revision.
+pub(crate) fn config(from: &v1::FencingConfig, previous: &FenceConfig, revision: u64) -> Result<FenceConfig, String> {
     let nodes: usize = from.devices.iter().map(|device| device.nodes.len()).sum();
     if from.devices.len() > MAX_DEVICES || nodes.max(from.levels.len()) > MAX_NODES {
         return Err(format!("at most {MAX_DEVICES} devices are allowed, with {MAX_NODES} nodes together"));
     }
-    let delay = span("delay", from.delay.as_ref(), Duration::from_secs(3))
+    let delay = duration_or("delay", from.delay.as_ref(), Duration::from_secs(3))
         .ok()
         .filter(|delay| *delay <= Duration::from_secs(3600));
     let mut config = FenceConfig { delay: delay.ok_or("delay: 0 to 1 h are allowed")?, ..FenceConfig::default() };
-    for one in &from.devices {
-        check(one).map_err(|(field, why)| format!("device {:?}: {field}: {why}", one.name))?;
-        let same = known.devices.get(one.name.as_str()).filter(|known| message(known) == *one);
-        let device = same.cloned().map_or_else(|| stored(revision, &one.encode_to_vec()), Ok)?;
+    for definition in &from.devices {
+        check(definition).map_err(|(field, error)| format!("device {:?}: {field}: {error}", definition.name))?;
+        let unchanged =
+            previous.devices.get(definition.name.as_str()).filter(|previous| message(previous) == *definition);
+        let device = unchanged.cloned().map_or_else(|| stored(revision, &definition.encode_to_vec()), Ok)?;
         if config.devices.insert(device.name.clone(), device).is_some() {
-            return Err(format!("device {} is defined twice", one.name));
+            return Err(format!("device {} is defined twice", definition.name));
         }
     }
     for v1::NodeFenceLevels { node_name, levels } in &from.levels {
         let level = |level: &v1::FenceLevel| level.devices.iter().map(|name| DeviceName::new(name)).collect();
-        let levels = levels.iter().map(level).collect::<Result<_, _>>().map_err(|why| format!("levels: {why}"))?;
-        if config.levels.insert(NodeName::new(node_name).map_err(|why| format!("levels: {why}"))?, levels).is_some() {
+        let levels = levels.iter().map(level).collect::<Result<_, _>>().map_err(|error| format!("levels: {error}"))?;
+        if config.levels.insert(NodeName::new(node_name).map_err(|error| format!("levels: {error}"))?, levels).is_some()
+        {
             return Err(format!("the levels of {node_name} are defined twice"));
         }
     }
-    let faults: Vec<_> = config.faults().into_iter().chain(shared_outlet(&from.devices)).take(10).collect();
+    let faults: Vec<_> = config.faults().into_iter().chain(find_shared_plug(&from.devices)).take(10).collect();
     if faults.is_empty() { Ok(config) } else { Err(faults.join("; ")) }
 }
 
@@ -73,20 +75,20 @@ pub(crate) fn level_messages(levels: &[Level]) -> Vec<v1::FenceLevel> {
 
 /// Reads a device from its stored and transmitted form.
 pub(crate) fn stored(revision: u64, body: &[u8]) -> Result<Arc<Device>, String> {
-    let from = v1::FenceDevice::decode(body).map_err(|why| why.to_string())?;
-    let fail = |why: String| format!("device {:?}: {why}", from.name);
+    let from = v1::FenceDevice::decode(body).map_err(|error| error.to_string())?;
+    let fail = |error: String| format!("device {:?}: {error}", from.name);
     Ok(Arc::new(Device {
-        name: DeviceName::new(&from.name).map_err(|why| fail(why.to_string()))?,
+        name: DeviceName::new(&from.name).map_err(|error| fail(error.to_string()))?,
         revision,
         nodes: from
             .nodes
             .iter()
             .map(|node| NodeName::new(node))
             .collect::<Result<_, _>>()
-            .map_err(|why| fail(why.to_string()))?,
+            .map_err(|error| fail(error.to_string()))?,
         is_watchdog: !from.watchdog.is_empty(),
         power_on: from.power_on.unwrap_or(true),
-        timeout: timeout(&from).map_err(|(_, why)| fail(why))?,
+        timeout: timeout(&from).map_err(|(_, error)| fail(error))?,
         body: body.into(),
     }))
 }
@@ -106,13 +108,13 @@ pub(crate) fn is_one_line(text: &str) -> bool {
     !text.contains(['\n', '\r', '\0'])
 }
 
-fn timeout(from: &v1::FenceDevice) -> Result<Duration, Fault> {
-    let timeout = span("timeout", from.timeout.as_ref(), Duration::from_secs(60))?;
+fn timeout(from: &v1::FenceDevice) -> Result<Duration, FieldError> {
+    let timeout = duration_or("timeout", from.timeout.as_ref(), Duration::from_secs(60))?;
     let is_allowed = (Duration::from_secs(1)..=Duration::from_secs(600)).contains(&timeout);
     if is_allowed { Ok(timeout) } else { Err(("timeout", "1 s to 10 min are allowed".into())) }
 }
 
-fn check(from: &v1::FenceDevice) -> Result<(), Fault> {
+fn check(from: &v1::FenceDevice) -> Result<(), FieldError> {
     let v1::FenceDevice { name, nodes, agent, parameters, secrets, plugs, watchdog, .. } = from;
     let bare =
         v1::FenceDevice { name: name.clone(), nodes: nodes.clone(), watchdog: watchdog.clone(), ..<_>::default() };
@@ -122,7 +124,7 @@ fn check(from: &v1::FenceDevice) -> Result<(), Fault> {
     let (limit, delay) = (timeout(from)?, parameters.get("delay").and_then(|seconds| seconds.trim().parse().ok()));
     let rules = [
         (delay.map(Duration::from_secs) >= Some(limit), "timeout", "it must be longer than the parameter delay"),
-        (from.encoded_len() > MAX_BYTES, "definition", "at most 32 KiB are allowed"),
+        (from.encoded_len() > MAX_DEVICE_BYTES, "definition", "at most 32 KiB are allowed"),
         (nodes.is_empty(), "nodes", "name at least one node"),
         (
             watchdog.is_empty() && !is_agent,
@@ -149,17 +151,17 @@ fn check(from: &v1::FenceDevice) -> Result<(), Fault> {
         (!secrets.values().all(|path| path.starts_with('/')), "secrets", "each needs the absolute path of a file"),
         (secrets.keys().any(|key| parameters.contains_key(key)), "secrets", "a secret also has a plain value"),
     ];
-    if let Some((_, field, why)) = rules.into_iter().find(|(is_broken, ..)| *is_broken) {
-        return Err((field, why.into()));
+    if let Some((_, field, error)) = rules.into_iter().find(|(is_broken, ..)| *is_broken) {
+        return Err((field, error.into()));
     }
-    match keys().find(|key| !is_parameter_name(key) || RESERVED.contains(&key.as_str())) {
+    match keys().find(|key| !is_parameter_name(key) || RESERVED_PARAMETERS.contains(&key.as_str())) {
         Some(key) => Err(("parameters", format!("{key:?} is not allowed"))),
         None => Ok(()),
     }
 }
 
 /// Finds two nodes with the same fencing call. That call would switch one node off, and count as proof about the other.
-fn shared_outlet(devices: &[v1::FenceDevice]) -> Option<String> {
+fn find_shared_plug(devices: &[v1::FenceDevice]) -> Option<String> {
     let mut calls = BTreeMap::new();
     for device in devices.iter().filter(|device| device.watchdog.is_empty()) {
         let parameters = BTreeMap::from_iter(device.parameters.iter().chain(&device.secrets));

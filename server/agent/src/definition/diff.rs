@@ -13,15 +13,15 @@ use prost_types::{DescriptorProto, FieldDescriptorProto, FileDescriptorSet};
 use quorate_core::types::service::Service;
 
 /// The names of the fields of `Service` and of `Placement`, by number. A field of a `oneof` has the name of the `oneof`.
-static NAMES: LazyLock<[BTreeMap<u32, String>; 2]> = LazyLock::new(|| {
+static FIELD_NAMES: LazyLock<[BTreeMap<u32, String>; 2]> = LazyLock::new(|| {
     let schema = FileDescriptorSet::decode(quorate_proto::FILE_DESCRIPTOR_SET).expect("the schema is generated");
     let files = schema.file.iter().filter(|file| file.package() == "quorate.v1");
     let messages = files.flat_map(|file| &file.message_type);
     ["Service", "Placement"]
-        .map(|name| names(messages.clone().find(|message| message.name() == name).expect("it is public")))
+        .map(|name| field_names(messages.clone().find(|message| message.name() == name).expect("it is public")))
 });
 
-fn names(message: &DescriptorProto) -> BTreeMap<u32, String> {
+fn field_names(message: &DescriptorProto) -> BTreeMap<u32, String> {
     let name = |field: &FieldDescriptorProto| match field.oneof_index.filter(|_| !field.proto3_optional()) {
         Some(index) => message.oneof_decl[index as usize].name().to_owned(),
         None => field.name().to_owned(),
@@ -33,24 +33,26 @@ fn names(message: &DescriptorProto) -> BTreeMap<u32, String> {
 #[must_use]
 pub fn changed_fields(old: &Service, new: &Service) -> Vec<String> {
     let [old, new] = [old, new].map(|service| {
-        let mut all = BTreeSet::new();
-        for (name, mut bytes) in split(&service.body, &NAMES[0]) {
+        let mut fields = BTreeSet::new();
+        for (name, mut bytes) in split_fields(&service.body, &FIELD_NAMES[0]) {
             if name == "placement" {
                 // The key and the length come before the fields of the inner message.
                 let _ = (decode_key(&mut bytes), decode_varint(&mut bytes));
-                all.extend(split(bytes, &NAMES[1]).map(|(name, bytes)| (format!("placement.{name}"), bytes)));
+                fields.extend(
+                    split_fields(bytes, &FIELD_NAMES[1]).map(|(name, bytes)| (format!("placement.{name}"), bytes)),
+                );
             } else {
-                all.insert((name.to_owned(), bytes));
+                fields.insert((name.to_owned(), bytes));
             }
         }
-        all
+        fields
     });
     let names: BTreeSet<_> = old.symmetric_difference(&new).map(|(name, _)| name.clone()).collect();
     names.into_iter().collect()
 }
 
 /// Splits an encoded message into its fields. The encoding is deterministic, and the entries of a list or a map are adjacent.
-fn split<'a>(
+fn split_fields<'a>(
     mut rest: &'a [u8],
     names: &'static BTreeMap<u32, String>,
 ) -> impl Iterator<Item = (&'static str, &'a [u8])> {
@@ -82,7 +84,7 @@ mod tests {
             ..<_>::default()
         };
         let changed = |new: v1::Service| {
-            changed_fields(&super::super::service(1, &old).unwrap(), &super::super::service(2, &new).unwrap())
+            changed_fields(&super::super::parse(1, &old).unwrap(), &super::super::parse(2, &new).unwrap())
         };
         assert!(changed(v1::Service { placement: Some(<_>::default()), ..old.clone() }).is_empty());
         assert_eq!(changed(v1::Service { after: vec!["y".into(), "x".into()], ..old.clone() }), ["after"]);

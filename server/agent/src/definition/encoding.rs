@@ -13,21 +13,24 @@ pub(super) fn encode(service: &v1::Service) -> Vec<u8> {
     let mut rest = service.clone();
     let placement = rest.placement.take().map(|placement| {
         let empty = v1::Service { placement: Some(<_>::default()), ..<_>::default() };
-        field(&empty, &sorted(placement, |placement| &mut placement.selector))
+        encode_field(&empty, &encode_sorted(placement, |placement| &mut placement.selector))
     });
-    let with = |kind: Kind| v1::Service { kind: Some(kind), ..<_>::default() };
-    let program = |program: v1::Program| sorted(program, |program| &mut program.environment);
+    let with_kind = |kind: Kind| v1::Service { kind: Some(kind), ..<_>::default() };
+    let program = |program: v1::Program| encode_sorted(program, |program| &mut program.environment);
     let kind = rest.kind.take().map(|kind| match kind {
-        Kind::Program(one) => field(&with(Kind::Program(<_>::default())), &program(one)),
-        Kind::Task(one) => field(&with(Kind::Task(<_>::default())), &program(one)),
-        Kind::Ocf(agent) => field(&with(Kind::Ocf(<_>::default())), &sorted(agent, |agent| &mut agent.parameters)),
-        kind @ (Kind::Systemd(_) | Kind::SiteGroup(_)) => with(kind).encode_to_vec(),
+        Kind::Program(command) => encode_field(&with_kind(Kind::Program(<_>::default())), &program(command)),
+        Kind::Task(command) => encode_field(&with_kind(Kind::Task(<_>::default())), &program(command)),
+        Kind::Ocf(agent) => {
+            encode_field(&with_kind(Kind::Ocf(<_>::default())), &encode_sorted(agent, |agent| &mut agent.parameters))
+        }
+        kind @ (Kind::Systemd(_) | Kind::SiteGroup(_)) => with_kind(kind).encode_to_vec(),
     });
-    [sorted(rest, |service| &mut service.secrets), placement.unwrap_or_default(), kind.unwrap_or_default()].concat()
+    [encode_sorted(rest, |service| &mut service.secrets), placement.unwrap_or_default(), kind.unwrap_or_default()]
+        .concat()
 }
 
 /// Encodes a message with one map. The entries come last, in the order of their keys.
-fn sorted<M: Message + Default>(mut message: M, map: fn(&mut M) -> &mut HashMap<String, String>) -> Vec<u8> {
+fn encode_sorted<M: Message + Default>(mut message: M, map: fn(&mut M) -> &mut HashMap<String, String>) -> Vec<u8> {
     let entries = BTreeMap::from_iter(map(&mut message).drain());
     let mut bytes = message.encode_to_vec();
     for (key, value) in entries {
@@ -39,7 +42,7 @@ fn sorted<M: Message + Default>(mut message: M, map: fn(&mut M) -> &mut HashMap<
 }
 
 /// Encodes a field with this content. `empty` has only that field, with an empty message.
-fn field(empty: &v1::Service, content: &[u8]) -> Vec<u8> {
+fn encode_field(empty: &v1::Service, content: &[u8]) -> Vec<u8> {
     let mut bytes = empty.encode_to_vec();
     // The last byte is the length 0.
     bytes.pop();
@@ -66,10 +69,10 @@ mod tests {
             placement: Some(v1::Placement { selector: map(), with: "fs".into(), ..<_>::default() }),
             ..<_>::default()
         };
-        for (one, other) in kinds().map(service).into_iter().zip(kinds().map(service)) {
-            let bytes = encode(&one);
-            assert_eq!((&bytes, bytes.len()), (&encode(&other), one.encoded_len()));
-            assert_eq!(v1::Service::decode(&*bytes), Ok(one));
+        for (first, second) in kinds().map(service).into_iter().zip(kinds().map(service)) {
+            let bytes = encode(&first);
+            assert_eq!((&bytes, bytes.len()), (&encode(&second), first.encoded_len()));
+            assert_eq!(v1::Service::decode(&*bytes), Ok(first));
         }
     }
 }

@@ -1,10 +1,10 @@
 //! Parses and validates service definitions: converts the API message to the type that recovery uses.
 
-pub(crate) mod circumstances;
+pub(crate) mod context;
 pub(crate) mod device;
 mod diff;
 mod encoding;
-mod fault;
+mod field_error;
 pub(crate) mod ocf;
 pub(crate) mod program;
 pub(crate) mod secrets;
@@ -20,70 +20,77 @@ use quorate_core::types::{
         Count, DEFAULT_GRACE, Failover, Fencing, InTransition, Placement, Restart, Safeguards, Service, WithoutQuorum,
     },
 };
-use quorate_processes::check::url_fault;
+use quorate_processes::check::url_error;
 use quorate_proto::{
     store::v1::{StorageList, StorageUse},
     v1::{self, check, placement, readiness, service::Kind},
 };
 
-use self::fault::{Fault, span};
+use self::field_error::{FieldError, duration_or};
 pub use self::{
     diff::changed_fields,
     ocf::{UNMOUNT, name as agent_name},
-    program::{BUS, UNIT},
+    program::{BUS_VARIABLE, UNIT_COMMAND},
     storage::{device_path, resolve_links},
     warnings::warnings,
 };
 
 /// Error for an invalid service definition.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
-#[error("service {service:?}: {field}: {why}")]
+#[error("service {service:?}: {field}: {reason}")]
 pub struct DefinitionError {
     /// The service.
     pub service: String,
     /// The field that is at fault.
     pub field: &'static str,
     /// The reason why the field is invalid.
-    pub why: String,
+    pub reason: String,
 }
 
 /// Maximum bytes of a description.
-const MAX_DESCRIPTION: usize = 256;
+const MAX_DESCRIPTION_BYTES: usize = 256;
 
 /// Reads a definition.
 ///
 /// # Errors
 /// [`DefinitionError`] for the first invalid field.
-pub fn service(version: u64, from: &v1::Service) -> Result<Service, DefinitionError> {
-    let fail = |(field, why): Fault| DefinitionError { service: from.name.clone(), field, why };
-    read(version, from).map_err(fail)
+pub fn parse(version: u64, from: &v1::Service) -> Result<Service, DefinitionError> {
+    let fail = |(field, reason): FieldError| DefinitionError { service: from.name.clone(), field, reason };
+    convert(version, from).map_err(fail)
 }
 
 /// Reads a definition from its stored and transmitted form.
 ///
 /// # Errors
 /// [`DefinitionError`], also when the bytes are not a definition.
-pub fn stored(version: u64, definition: &[u8]) -> Result<Service, DefinitionError> {
-    let no_message =
-        |why: prost::DecodeError| DefinitionError { service: String::new(), field: "definition", why: why.to_string() };
-    service(version, &v1::Service::decode(definition).map_err(no_message)?)
+pub fn decode(version: u64, definition: &[u8]) -> Result<Service, DefinitionError> {
+    let decode_error = |error: prost::DecodeError| DefinitionError {
+        service: String::new(),
+        field: "definition",
+        reason: error.to_string(),
+    };
+    parse(version, &v1::Service::decode(definition).map_err(decode_error)?)
 }
 
 /// Whether instances can keep running under a new definition, because it runs them in the same way.
 #[must_use]
-pub fn goes_on(known: &Service, new: &Service) -> bool {
-    let run = |service: &Service| {
+pub fn can_keep_running(old: &Service, new: &Service) -> bool {
+    let run_settings = |service: &Service| {
         let mut message = message(service);
         // A wrong health check would end all instances at once (U8).
-        let rolls = known.rolls() && new.rolls();
-        let health = program::looks(&message).ok().and_then(|looks| looks.health).filter(|_| rolls);
+        let rolls = old.has_rolling_changes() && new.has_rolling_changes();
+        let health = program::checks(&message).ok().and_then(|checks| checks.health).filter(|_| rolls);
         if service.safeguards.is_resource && !rolls {
             (message.health, message.monitor_timeout) = (None, None);
             (message.start_timeout, message.stop_timeout) = (None, None);
         }
-        (program::as_run(&message, ocf::Times::default()).ok(), message.secrets, health.map(|(check, ..)| check))
+        (
+            program::template(&message, ocf::ActionTimes::default()).ok(),
+            message.secrets,
+            health.map(|(check, ..)| check),
+        )
     };
-    known.may_become(new) && run(known) == run(new)
+    old.can_update_in_place(new) && run_settings(old) == run_settings(new)
 }
 
 /// Returns the storage that each definition must not share between nodes, by the links and the mount units of this node. Blocks.
@@ -96,8 +103,12 @@ pub fn storage_list(definitions: &[Vec<u8>]) -> StorageList {
     for from in &services {
         let devices =
             storage::mount_unit(from).and_then(|unit| mounts.get(unit)).into_iter().flat_map(storage::mounted_by);
-        let all = storage::exclusive(from, resolve_links).into_iter().chain(devices);
-        uses.extend(all.map(|one| StorageUse { service: from.name.clone(), storage: one.name, is_part: one.is_part }));
+        let storages = storage::exclusive(from, resolve_links).into_iter().chain(devices);
+        uses.extend(storages.map(|exclusive| StorageUse {
+            service: from.name.clone(),
+            storage: exclusive.name,
+            is_part: exclusive.is_part,
+        }));
     }
     StorageList { uses }
 }
@@ -141,19 +152,19 @@ pub fn features(from: &v1::Service) -> Features {
 /// Returns errors for checks that can never succeed. Only new definitions are refused for this, since stored
 /// definitions must stay readable.
 #[must_use]
-pub fn vain_checks(service: &Service) -> Vec<DefinitionError> {
+pub fn impossible_checks(service: &Service) -> Vec<DefinitionError> {
     let from = message(service);
     let readiness = match from.readiness.and_then(|readiness| readiness.kind) {
         Some(readiness::Kind::Check(check)) => Some(("readiness", check)),
         _ => None,
     };
     let health = from.health.and_then(|health| health.check).map(|check| ("health", check));
-    let fault = |(field, check): (&'static str, v1::Check)| match check.kind {
-        Some(check::Kind::Http(url)) => url_fault(&url).map(|why| (field, format!("{url}: {why}"))),
+    let check_error = |(field, check): (&'static str, v1::Check)| match check.kind {
+        Some(check::Kind::Http(url)) => url_error(&url).map(|reason| (field, format!("{url}: {reason}"))),
         _ => None,
     };
-    let faults = [readiness, health].into_iter().flatten().filter_map(fault);
-    faults.map(|(field, why)| DefinitionError { service: from.name.clone(), field, why }).collect()
+    let errors = [readiness, health].into_iter().flatten().filter_map(check_error);
+    errors.map(|(field, reason)| DefinitionError { service: from.name.clone(), field, reason }).collect()
 }
 
 /// Returns the definition that a service was read from.
@@ -162,8 +173,8 @@ pub fn message(service: &Service) -> v1::Service {
     v1::Service::decode(&*service.body).unwrap_or_default()
 }
 
-fn read(version: u64, from: &v1::Service) -> Result<Service, Fault> {
-    if from.description.len() > MAX_DESCRIPTION {
+fn convert(version: u64, from: &v1::Service) -> Result<Service, FieldError> {
+    if from.description.len() > MAX_DESCRIPTION_BYTES {
         return Err(("description", "at most 256 bytes are allowed".to_owned()));
     }
     program::check(from)?;
@@ -180,31 +191,31 @@ fn read(version: u64, from: &v1::Service) -> Result<Service, Fault> {
         site_needs: if let Some(Kind::SiteGroup(group)) = &from.kind { group.needs.clone() } else { Vec::new() },
         placement: placement(from.placement.as_ref())?,
         without_quorum: without_quorum(from)?,
-        grace: span("grace", from.grace.as_ref(), DEFAULT_GRACE)?,
-        loss_timeout: span("loss_timeout", from.loss_timeout.as_ref(), program::loss_timeout_of(from))?,
+        grace: duration_or("grace", from.grace.as_ref(), DEFAULT_GRACE)?,
+        loss_timeout: duration_or("loss_timeout", from.loss_timeout.as_ref(), program::default_loss_timeout(from))?,
         failover: failover(from)?,
         safeguards: safeguards(from)?,
         resource: storage::resource(from),
         in_transition: in_transition(from)?,
-        start_timeout: span("start_timeout", from.start_timeout.as_ref(), program::start_timeout_of(from))?,
-        stop_timeout: span("stop_timeout", from.stop_timeout.as_ref(), program::stop_timeout_of(from))?,
+        start_timeout: duration_or("start_timeout", from.start_timeout.as_ref(), program::default_start_timeout(from))?,
+        stop_timeout: duration_or("stop_timeout", from.stop_timeout.as_ref(), program::default_stop_timeout(from))?,
         restart: restart(from.restart.as_ref())?,
         body: Arc::from(encoding::encode(from)),
     })
 }
 
-fn name(field: &'static str, text: &str) -> Result<ServiceName, Fault> {
-    ServiceName::new(text).map_err(|why| (field, why.to_string()))
+fn name(field: &'static str, text: &str) -> Result<ServiceName, FieldError> {
+    ServiceName::new(text).map_err(|error| (field, error.to_string()))
 }
 
-fn names(field: &'static str, texts: &[String]) -> Result<Vec<ServiceName>, Fault> {
+fn names(field: &'static str, texts: &[String]) -> Result<Vec<ServiceName>, FieldError> {
     texts.iter().map(|text| name(field, text)).collect()
 }
 
-fn placement(from: Option<&v1::Placement>) -> Result<Placement, Fault> {
+fn placement(from: Option<&v1::Placement>) -> Result<Placement, FieldError> {
     let default = v1::Placement::default();
     let from = from.unwrap_or(&default);
-    let node = |text: &String| NodeName::new(text).map_err(|why| ("placement.preferred", why.to_string()));
+    let node = |text: &String| NodeName::new(text).map_err(|error| ("placement.preferred", error.to_string()));
     let mut selector: Vec<(String, String)> = from.selector.clone().into_iter().collect();
     selector.sort();
     Ok(Placement {
@@ -218,7 +229,7 @@ fn placement(from: Option<&v1::Placement>) -> Result<Placement, Fault> {
         only_preferred: from.only_preferred,
         network: match from.network.as_str() {
             "" => None,
-            text => Some(Network::new(text).map_err(|why| ("placement.network", why.to_string()))?),
+            text => Some(Network::new(text).map_err(|error| ("placement.network", error.to_string()))?),
         },
         spread: (!from.spread.is_empty()).then(|| from.spread.clone()),
         keep: !from.failback,
@@ -227,7 +238,7 @@ fn placement(from: Option<&v1::Placement>) -> Result<Placement, Fault> {
     })
 }
 
-fn without_quorum(from: &v1::Service) -> Result<WithoutQuorum, Fault> {
+fn without_quorum(from: &v1::Service) -> Result<WithoutQuorum, FieldError> {
     match v1::WithoutQuorum::try_from(from.without_quorum) {
         Ok(v1::WithoutQuorum::Unspecified | v1::WithoutQuorum::Stop) => Ok(WithoutQuorum::Stop),
         Ok(v1::WithoutQuorum::Freeze) => Ok(WithoutQuorum::Freeze),
@@ -236,26 +247,28 @@ fn without_quorum(from: &v1::Service) -> Result<WithoutQuorum, Fault> {
             "a service with a ticket cannot carry on, since another site may start it".to_owned(),
         )),
         Ok(v1::WithoutQuorum::CarryOn) => Ok(WithoutQuorum::CarryOn),
-        Err(_) => Err(unknown("without_quorum", from.without_quorum)),
+        Err(_) => Err(unknown_value("without_quorum", from.without_quorum)),
     }
 }
 
-fn failover(from: &v1::Service) -> Result<Failover, Fault> {
+fn failover(from: &v1::Service) -> Result<Failover, FieldError> {
     match v1::Failover::try_from(from.failover) {
         Ok(v1::Failover::Unspecified | v1::Failover::Auto) => Ok(Failover::Auto),
         Ok(v1::Failover::Manual) => Ok(Failover::Manual),
-        Err(_) => Err(unknown("failover", from.failover)),
+        Err(_) => Err(unknown_value("failover", from.failover)),
     }
 }
 
-fn safeguards(from: &v1::Service) -> Result<Safeguards, Fault> {
-    let is_single =
-        !matches!(from.placement.as_ref().and_then(|one| one.count), Some(placement::Count::EveryMember(_)));
+fn safeguards(from: &v1::Service) -> Result<Safeguards, FieldError> {
+    let is_single = !matches!(
+        from.placement.as_ref().and_then(|placement| placement.count),
+        Some(placement::Count::EveryMember(_))
+    );
     let is_storage = match &from.kind {
         Some(Kind::Ocf(agent)) => storage::is_storage(agent),
         _ => storage::mount_unit(from).is_some(),
     };
-    let fencing = match v1::Fencing::try_from(from.fencing).map_err(|_| unknown("fencing", from.fencing))? {
+    let fencing = match v1::Fencing::try_from(from.fencing).map_err(|_| unknown_value("fencing", from.fencing))? {
         v1::Fencing::Unspecified if is_storage && is_single && from.failover() != v1::Failover::Manual => {
             Fencing::IfConfigured
         }
@@ -267,27 +280,27 @@ fn safeguards(from: &v1::Service) -> Result<Safeguards, Fault> {
     Ok(Safeguards { fencing, fence_on_stop_failure: from.fence_on_stop_failure, is_resource, probe })
 }
 
-fn in_transition(from: &v1::Service) -> Result<InTransition, Fault> {
+fn in_transition(from: &v1::Service) -> Result<InTransition, FieldError> {
     match v1::InTransition::try_from(from.in_transition) {
         Ok(v1::InTransition::Unspecified | v1::InTransition::Keep) => Ok(InTransition::Keep),
         Ok(v1::InTransition::Signal) => Ok(InTransition::Signal),
         Ok(v1::InTransition::Restart) => Ok(InTransition::Restart),
-        Err(_) => Err(unknown("in_transition", from.in_transition)),
+        Err(_) => Err(unknown_value("in_transition", from.in_transition)),
     }
 }
 
-fn unknown(field: &'static str, value: i32) -> Fault {
+fn unknown_value(field: &'static str, value: i32) -> FieldError {
     (field, format!("this version does not know the value {value}"))
 }
 
-fn restart(from: Option<&v1::RestartPolicy>) -> Result<Restart, Fault> {
+fn restart(from: Option<&v1::RestartPolicy>) -> Result<Restart, FieldError> {
     let default = v1::RestartPolicy::default();
     let from = from.unwrap_or(&default);
     Ok(Restart {
         tries: from.tries.unwrap_or(3),
-        window: span("restart.window", from.window.as_ref(), Duration::from_secs(60))?,
-        pause: span("restart.pause", from.pause.as_ref(), Duration::from_millis(100))?,
-        pause_max: span("restart.pause_max", from.pause_max.as_ref(), Duration::from_secs(10))?,
+        window: duration_or("restart.window", from.window.as_ref(), Duration::from_secs(60))?,
+        pause: duration_or("restart.pause", from.pause.as_ref(), Duration::from_millis(100))?,
+        pause_max: duration_or("restart.pause_max", from.pause_max.as_ref(), Duration::from_secs(10))?,
     })
 }
 
@@ -296,7 +309,7 @@ mod tests {
     use quorate_core::types::service::{Count, Failover, WithoutQuorum};
     use quorate_proto::v1::{self, service::Kind};
 
-    use super::{goes_on, message, service, stored};
+    use super::{can_keep_running, decode, message, parse};
 
     fn web() -> v1::Service {
         let program = v1::Program { command: vec!["/bin/web".to_owned()], ..v1::Program::default() };
@@ -304,83 +317,83 @@ mod tests {
     }
 
     #[test]
-    fn what_is_unset_has_its_default() {
-        let read = service(7, &web()).unwrap();
-        assert_eq!((read.version, read.placement.count), (7, Count::Exactly(1)));
-        assert_eq!((read.restart.tries, read.stop_timeout.as_secs()), (3, 10));
-        assert_eq!(read.without_quorum, WithoutQuorum::Stop);
-        assert_eq!(read.failover, Failover::Auto);
-        assert!(read.placement.keep);
-        assert_eq!(stored(7, &read.body), Ok(read.clone()));
-        assert_eq!(message(&read), web());
+    fn unset_fields_get_defaults() {
+        let parsed = parse(7, &web()).unwrap();
+        assert_eq!((parsed.version, parsed.placement.count), (7, Count::Exactly(1)));
+        assert_eq!((parsed.restart.tries, parsed.stop_timeout.as_secs()), (3, 10));
+        assert_eq!(parsed.without_quorum, WithoutQuorum::Stop);
+        assert_eq!(parsed.failover, Failover::Auto);
+        assert!(parsed.placement.keep);
+        assert_eq!(decode(7, &parsed.body), Ok(parsed.clone()));
+        assert_eq!(message(&parsed), web());
     }
 
     #[test]
-    fn u1_what_does_not_change_how_it_is_run_lets_it_go_on() {
-        let changed = |change: fn(&mut v1::Service)| {
+    fn u1_change_that_does_not_affect_the_run_keeps_instances() {
+        let keeps_running = |change: fn(&mut v1::Service)| {
             let mut new = web();
             change(&mut new);
-            goes_on(&service(7, &web()).unwrap(), &service(8, &new).unwrap())
+            can_keep_running(&parse(7, &web()).unwrap(), &parse(8, &new).unwrap())
         };
-        assert!(changed(|new| new.description = "the shop".to_owned()));
-        assert!(changed(|new| new.requires = vec!["db".to_owned()]));
-        assert!(changed(|new| new.restart = Some(v1::RestartPolicy { tries: Some(9), ..<_>::default() })));
+        assert!(keeps_running(|new| new.description = "the shop".to_owned()));
+        assert!(keeps_running(|new| new.requires = vec!["db".to_owned()]));
+        assert!(keeps_running(|new| new.restart = Some(v1::RestartPolicy { tries: Some(9), ..<_>::default() })));
         let check = v1::Check { kind: Some(v1::check::Kind::Tcp("127.0.0.1:80".to_owned())), ..<_>::default() };
         let mut with_check = web();
         with_check.health = Some(v1::HealthCheck { check: Some(check), ..<_>::default() });
-        assert!(goes_on(&service(7, &web()).unwrap(), &service(8, &with_check).unwrap()));
-        assert!(!changed(|new| new.set_failover(v1::Failover::Manual)));
-        assert!(!changed(|new| new.secrets = [("KEY".into(), "/key".into())].into()));
-        assert!(!changed(|new| new.stop_signal = "SIGINT".to_owned()));
-        assert!(!changed(|new| new.grace = Some(prost_types::Duration { seconds: 1, nanos: 0 })));
-        assert!(!changed(|new| {
+        assert!(can_keep_running(&parse(7, &web()).unwrap(), &parse(8, &with_check).unwrap()));
+        assert!(!keeps_running(|new| new.set_failover(v1::Failover::Manual)));
+        assert!(!keeps_running(|new| new.secrets = [("KEY".into(), "/key".into())].into()));
+        assert!(!keeps_running(|new| new.stop_signal = "SIGINT".to_owned()));
+        assert!(!keeps_running(|new| new.grace = Some(prost_types::Duration { seconds: 1, nanos: 0 })));
+        assert!(!keeps_running(|new| {
             let program = v1::Program { command: vec!["/bin/shop".to_owned()], ..v1::Program::default() };
             new.kind = Some(Kind::Program(program));
         }));
     }
 
     #[test]
-    fn what_is_wrong_is_named_with_its_field() {
-        let wrong = |change: fn(&mut v1::Service)| {
+    fn error_names_the_invalid_field() {
+        let invalid_field = |change: fn(&mut v1::Service)| {
             let mut from = web();
             change(&mut from);
-            service(1, &from).unwrap_err().field
+            parse(1, &from).unwrap_err().field
         };
-        assert_eq!(wrong(|from| from.name = "Web".to_owned()), "name");
-        assert_eq!(wrong(|from| from.requires = vec!["a b".to_owned()]), "requires");
-        assert_eq!(wrong(|from| from.without_quorum = 99), "without_quorum");
-        assert_eq!(wrong(|from| from.failover = 99), "failover");
+        assert_eq!(invalid_field(|from| from.name = "Web".to_owned()), "name");
+        assert_eq!(invalid_field(|from| from.requires = vec!["a b".to_owned()]), "requires");
+        assert_eq!(invalid_field(|from| from.without_quorum = 99), "without_quorum");
+        assert_eq!(invalid_field(|from| from.failover = 99), "failover");
         let carries_on = |from: &mut v1::Service| {
             from.ticket = "shop".to_owned();
             from.set_without_quorum(v1::WithoutQuorum::CarryOn);
         };
-        assert_eq!(wrong(carries_on), "without_quorum");
-        assert_eq!(wrong(|from| from.grace = Some(prost_types::Duration { seconds: -1, nanos: 0 })), "grace");
-        assert_eq!(wrong(|from| from.kind = None), "kind");
-        assert_eq!(wrong(|from| from.stop_signal = "SIGNOTHING".to_owned()), "stop_signal");
+        assert_eq!(invalid_field(carries_on), "without_quorum");
+        assert_eq!(invalid_field(|from| from.grace = Some(prost_types::Duration { seconds: -1, nanos: 0 })), "grace");
+        assert_eq!(invalid_field(|from| from.kind = None), "kind");
+        assert_eq!(invalid_field(|from| from.stop_signal = "SIGNOTHING".to_owned()), "stop_signal");
         let agent = || v1::OcfAgent { agent: "heartbeat:IPaddr2".to_owned(), ..<_>::default() };
         let mut ocf = v1::Service { kind: Some(Kind::Ocf(agent())), ..web() };
-        assert!(service(1, &ocf).is_ok());
+        assert!(parse(1, &ocf).is_ok());
         ocf.set_without_quorum(v1::WithoutQuorum::Freeze);
-        assert_eq!(service(1, &ocf).unwrap_err().field, "without_quorum");
+        assert_eq!(parse(1, &ocf).unwrap_err().field, "without_quorum");
     }
 
     #[test]
-    fn what_a_unit_of_systemd_cannot_do_is_refused() {
+    fn systemd_unit_refuses_unsupported_fields() {
         let unit = |name: &str, change: fn(&mut v1::Service)| {
             let unit = v1::SystemdUnit { unit: name.to_owned() };
             let mut from = v1::Service { kind: Some(Kind::Systemd(unit)), ..web() };
             change(&mut from);
-            service(1, &from).map_err(|why| why.field)
+            parse(1, &from).map_err(|error| error.field)
         };
         assert!(unit("web.service", |_| {}).is_ok());
         assert_eq!(unit("web", |_| {}).unwrap_err(), "systemd.unit");
-        let wrong = |change| unit("web.service", change).unwrap_err();
-        assert_eq!(wrong(|from| from.set_without_quorum(v1::WithoutQuorum::Freeze)), "without_quorum");
-        assert_eq!(wrong(|from| from.set_in_transition(v1::InTransition::Signal)), "in_transition");
-        assert_eq!(wrong(|from| from.transition_signal = "SIGHUP".to_owned()), "transition_signal");
-        assert_eq!(wrong(|from| from.stop_signal = "SIGINT".to_owned()), "stop_signal");
-        assert_eq!(wrong(|from| from.readiness = Some(v1::Readiness::default())), "readiness");
-        assert_eq!(wrong(|from| from.log = Some(v1::LogLimits::default())), "log");
+        let invalid_field = |change| unit("web.service", change).unwrap_err();
+        assert_eq!(invalid_field(|from| from.set_without_quorum(v1::WithoutQuorum::Freeze)), "without_quorum");
+        assert_eq!(invalid_field(|from| from.set_in_transition(v1::InTransition::Signal)), "in_transition");
+        assert_eq!(invalid_field(|from| from.transition_signal = "SIGHUP".to_owned()), "transition_signal");
+        assert_eq!(invalid_field(|from| from.stop_signal = "SIGINT".to_owned()), "stop_signal");
+        assert_eq!(invalid_field(|from| from.readiness = Some(v1::Readiness::default())), "readiness");
+        assert_eq!(invalid_field(|from| from.log = Some(v1::LogLimits::default())), "log");
     }
 }

@@ -4,37 +4,37 @@ use std::{collections::BTreeMap, net::SocketAddr, time::Duration};
 
 use quorate_core::types::{ServiceName, Slot, service::WithoutQuorum};
 use quorate_processes::{
-    Environment, Kind as RunKind, Lapse, LogLimits, Orphan, Program, SignalName,
+    Environment, Kind as RunKind, LapsePolicy, LogLimits, OrphanPolicy, Program, SignalName,
     check::{Check, RunAs},
 };
 use quorate_proto::v1::{self, check, placement::Count, readiness, service::Kind};
 use quorate_systemd::Verb;
 
 use super::{
-    circumstances::Circumstances,
-    fault::{Fault, span},
+    context::InstanceContext,
+    field_error::{FieldError, duration_or},
     ocf,
 };
 use crate::own_program::OWN_PROGRAM;
 
 /// Subcommand by which this program operates a systemd unit.
-pub const UNIT: &str = "unit";
+pub const UNIT_COMMAND: &str = "unit";
 /// The environment variable with the address of the system bus.
-pub const BUS: &str = "DBUS_SYSTEM_BUS_ADDRESS";
+pub const BUS_VARIABLE: &str = "DBUS_SYSTEM_BUS_ADDRESS";
 /// Default monitoring interval, for a service without a health interval of its own.
-const MONITOR_EVERY: Duration = Duration::from_secs(10);
+const DEFAULT_MONITOR_INTERVAL: Duration = Duration::from_secs(10);
 /// Pause between two `monitor` commands of a systemd unit.
-const LOOK_AGAIN: Duration = Duration::from_millis(100);
+const UNIT_MONITOR_PAUSE: Duration = Duration::from_millis(100);
 /// Maximum number of arguments of a program, its name included.
 const MAX_ARGUMENTS: usize = 256;
 /// Default limits for the stored output of a service.
-const LOG: LogLimits = LogLimits { bytes: 1024 * 1024, files: 2 };
+const DEFAULT_LOG_LIMITS: LogLimits = LogLimits { bytes: 1024 * 1024, files: 2 };
 
 /// Readiness and health checks of a service.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Looks {
+pub struct ServiceChecks {
     /// The condition for readiness.
-    pub readiness: Ready,
+    pub readiness: ReadyCondition,
     /// The health check: check, timeout, interval, and the number of failures in a row that count as unhealthy.
     pub health: Option<(Check, Duration, Duration, u32)>,
     /// The interval of `health` without a check, in which the program or `monitor` reports.
@@ -45,11 +45,11 @@ pub struct Looks {
 
 /// The condition under which a service is ready.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Ready {
+pub enum ReadyCondition {
     /// As soon as it runs.
     Started,
     /// When its runner reports it: the service has sent a notification, or its command has succeeded.
-    Told,
+    Reported,
     /// When a check succeeds. Holds the check, its timeout and its interval.
     Check(Check, Duration, Duration),
 }
@@ -57,19 +57,27 @@ pub enum Ready {
 /// Returns the default start timeout. A resource agent's own timeout is known only on its node, so it gets the upper
 /// limit.
 #[must_use]
-pub(crate) fn start_timeout_of(from: &v1::Service) -> Duration {
-    if matches!(from.kind, Some(Kind::Ocf(_) | Kind::SiteGroup(_))) { ocf::LONGEST } else { Duration::from_secs(30) }
+pub(crate) fn default_start_timeout(from: &v1::Service) -> Duration {
+    if matches!(from.kind, Some(Kind::Ocf(_) | Kind::SiteGroup(_))) {
+        ocf::MAX_ADVISED_TIME
+    } else {
+        Duration::from_secs(30)
+    }
 }
 
 /// Returns the default stop timeout.
 #[must_use]
-pub(crate) fn stop_timeout_of(from: &v1::Service) -> Duration {
-    if matches!(from.kind, Some(Kind::Ocf(_) | Kind::SiteGroup(_))) { ocf::LONGEST } else { Duration::from_secs(10) }
+pub(crate) fn default_stop_timeout(from: &v1::Service) -> Duration {
+    if matches!(from.kind, Some(Kind::Ocf(_) | Kind::SiteGroup(_))) {
+        ocf::MAX_ADVISED_TIME
+    } else {
+        Duration::from_secs(10)
+    }
 }
 
 /// Returns the default stop timeout after the loss of the right to run. A whole group takes longer than a process.
 #[must_use]
-pub(crate) fn loss_timeout_of(from: &v1::Service) -> Duration {
+pub(crate) fn default_loss_timeout(from: &v1::Service) -> Duration {
     if matches!(from.kind, Some(Kind::SiteGroup(_))) { Duration::from_secs(5) } else { Duration::from_millis(500) }
 }
 
@@ -77,12 +85,12 @@ pub(crate) fn loss_timeout_of(from: &v1::Service) -> Duration {
 ///
 /// # Errors
 /// The field at fault, and what is wrong.
-pub(crate) fn check(from: &v1::Service) -> Result<(), Fault> {
+pub(crate) fn check(from: &v1::Service) -> Result<(), FieldError> {
     if matches!(from.kind, Some(Kind::SiteGroup(_))) {
-        return suits_groups(from);
+        return check_site_group(from);
     }
-    as_run(from, ocf::Times::default())?;
-    looks(from)?;
+    template(from, ocf::ActionTimes::default())?;
+    checks(from)?;
     transition_signal(from)?;
     Ok(())
 }
@@ -91,9 +99,9 @@ pub(crate) fn check(from: &v1::Service) -> Result<(), Fault> {
 ///
 /// # Errors
 /// The field at fault, and what is wrong.
-pub(crate) fn as_run(from: &v1::Service, advice: ocf::Times) -> Result<Program, Fault> {
-    let nobody = Circumstances {
-        slot: Slot { service: ServiceName::new("x").map_err(|why| ("name", why.to_string()))?, index: 0 },
+pub(crate) fn template(from: &v1::Service, advice: ocf::ActionTimes) -> Result<Program, FieldError> {
+    let placeholder = InstanceContext {
+        slot: Slot { service: ServiceName::new("x").map_err(|error| ("name", error.to_string()))?, index: 0 },
         node: String::new(),
         epoch: 0,
         token: None,
@@ -101,7 +109,7 @@ pub(crate) fn as_run(from: &v1::Service, advice: ocf::Times) -> Result<Program, 
         bus: None,
         requires_fencing: false,
     };
-    program(from, &nobody, advice)
+    program(from, &placeholder, advice)
 }
 
 /// Builds the program for a service's runner. `advice` has the times that a resource agent advises, used where the
@@ -109,35 +117,40 @@ pub(crate) fn as_run(from: &v1::Service, advice: ocf::Times) -> Result<Program, 
 ///
 /// # Errors
 /// The field at fault, and what is wrong.
-pub(crate) fn program(from: &v1::Service, about: &Circumstances, advice: ocf::Times) -> Result<Program, Fault> {
+pub(crate) fn program(
+    from: &v1::Service,
+    context: &InstanceContext,
+    advice: ocf::ActionTimes,
+) -> Result<Program, FieldError> {
     let health = from.health.as_ref();
-    let every = span("health.interval", health.and_then(|health| health.interval.as_ref()), MONITOR_EVERY)?;
-    let start_timeout = span("start_timeout", from.start_timeout.as_ref(), start_timeout_of(from))?;
-    let stop_timeout = span("stop_timeout", from.stop_timeout.as_ref(), stop_timeout_of(from))?;
+    let interval =
+        duration_or("health.interval", health.and_then(|health| health.interval.as_ref()), DEFAULT_MONITOR_INTERVAL)?;
+    let start_timeout = duration_or("start_timeout", from.start_timeout.as_ref(), default_start_timeout(from))?;
+    let stop_timeout = duration_or("stop_timeout", from.stop_timeout.as_ref(), default_stop_timeout(from))?;
     let monitor = monitor_timeout(from)?;
-    let mut variables = environment(about);
+    let mut variables = environment(context);
     let (kind, run_as) = match from.kind.as_ref().ok_or(("kind", "is missing".to_owned()))? {
         Kind::Program(program) => (RunKind::Daemon { argv: argv("program.command", &program.command)? }, Some(program)),
         Kind::Task(program) => (RunKind::Task { argv: argv("task.command", &program.command)? }, Some(program)),
         Kind::Ocf(agent) => {
-            variables.extend(ocf::environment(agent, from.placement.as_ref(), about)?);
-            stays_awake(from)?;
+            variables.extend(ocf::environment(agent, from.placement.as_ref(), context)?);
+            refuse_freeze(from)?;
             let given = |given: Option<&prost_types::Duration>, time: Duration| given.is_some().then_some(time);
-            let own = ocf::Times {
+            let configured = ocf::ActionTimes {
                 start: given(from.start_timeout.as_ref(), start_timeout),
                 stop: given(from.stop_timeout.as_ref(), stop_timeout),
                 monitor,
-                interval: given(health.and_then(|health| health.interval.as_ref()), every),
+                interval: given(health.and_then(|health| health.interval.as_ref()), interval),
             };
-            (ocf::commands(agent, own.or(advice))?, None)
+            (ocf::commands(agent, configured.or(advice))?, None)
         }
         Kind::SiteGroup(_) => return Err(("site_group", "only sites run groups".to_owned())),
         Kind::Systemd(unit) => {
-            stays_awake(from)?;
-            suits_units(from)?;
-            variables.extend(about.bus.clone().map(|address| (BUS.to_owned(), address)));
-            let needs_proof = about.requires_fencing || from.fencing() == v1::Fencing::Required;
-            (systemd(unit, every, start_timeout.max(stop_timeout), needs_proof)?, None)
+            refuse_freeze(from)?;
+            check_systemd_unit(from)?;
+            variables.extend(context.bus.clone().map(|address| (BUS_VARIABLE.to_owned(), address)));
+            let needs_proof = context.requires_fencing || from.fencing() == v1::Fencing::Required;
+            (unit_commands(unit, interval, start_timeout.max(stop_timeout), needs_proof)?, None)
         }
     };
     let mut program = Program::new(kind);
@@ -150,29 +163,29 @@ pub(crate) fn program(from: &v1::Service, about: &Circumstances, advice: ocf::Ti
     program.environment = Environment { base: true, variables };
     program.stop_signal = signal("stop_signal", &from.stop_signal, "SIGTERM")?;
     program.stop_main_only = from.stop_main_only && run_as.is_some();
-    program.strict_stop = about.requires_fencing;
+    program.strict_stop = context.requires_fencing;
     program.stop_timeout = stop_timeout;
-    program.loss_timeout = span("loss_timeout", from.loss_timeout.as_ref(), Duration::from_millis(500))?;
+    program.loss_timeout = duration_or("loss_timeout", from.loss_timeout.as_ref(), Duration::from_millis(500))?;
     let without_quorum = v1::WithoutQuorum::try_from(from.without_quorum).unwrap_or_default();
     program.lapse = match without_quorum {
-        v1::WithoutQuorum::Freeze => Lapse::Freeze,
-        v1::WithoutQuorum::CarryOn => Lapse::CarryOn,
-        v1::WithoutQuorum::Unspecified | v1::WithoutQuorum::Stop => Lapse::Stop,
+        v1::WithoutQuorum::Freeze => LapsePolicy::Freeze,
+        v1::WithoutQuorum::CarryOn => LapsePolicy::CarryOn,
+        v1::WithoutQuorum::Unspecified | v1::WithoutQuorum::Stop => LapsePolicy::Stop,
     };
-    let outlive = span("outlive_agent", from.outlive_agent.as_ref(), Duration::ZERO)?;
+    let outlive = duration_or("outlive_agent", from.outlive_agent.as_ref(), Duration::ZERO)?;
     if !outlive.is_zero() {
         if without_quorum != v1::WithoutQuorum::CarryOn {
             return Err(("outlive_agent", "allowed only with without_quorum = carry-on".to_owned()));
         }
-        (program.orphan, program.orphan_timeout) = (Orphan::CarryOn, outlive);
+        (program.orphan, program.orphan_timeout) = (OrphanPolicy::CarryOn, outlive);
     }
     if let Some(health) = health.filter(|health| health.check.is_none())
         && matches!(program.kind, RunKind::Daemon { .. })
     {
-        program.watchdog = Some(span("health.interval", health.interval.as_ref(), Duration::from_secs(5))?);
+        program.watchdog = Some(duration_or("health.interval", health.interval.as_ref(), Duration::from_secs(5))?);
     }
-    program.log = log(from.log.as_ref());
-    program.check().map_err(|why| ("program", why.to_string()))?;
+    program.log = log_limits(from.log.as_ref());
+    program.validate().map_err(|error| ("program", error.to_string()))?;
     Ok(program)
 }
 
@@ -180,35 +193,41 @@ pub(crate) fn program(from: &v1::Service, about: &Circumstances, advice: ocf::Ti
 ///
 /// # Errors
 /// The field at fault, and what is wrong.
-pub(crate) fn looks(from: &v1::Service) -> Result<Looks, Fault> {
-    let told = matches!(from.kind, Some(Kind::Task(_) | Kind::Ocf(_) | Kind::Systemd(_)));
+pub(crate) fn checks(from: &v1::Service) -> Result<ServiceChecks, FieldError> {
+    let is_reported = matches!(from.kind, Some(Kind::Task(_) | Kind::Ocf(_) | Kind::Systemd(_)));
     let readiness = match from.readiness.as_ref() {
-        _ if told => Ready::Told,
-        None => Ready::Started,
+        _ if is_reported => ReadyCondition::Reported,
+        None => ReadyCondition::Started,
         Some(readiness) => {
-            let every = span("readiness.interval", readiness.interval.as_ref(), Duration::from_millis(100))?;
-            within("readiness.interval", every, Duration::from_secs(60))?;
+            let period = duration_or("readiness.interval", readiness.interval.as_ref(), Duration::from_millis(100))?;
+            check_range("readiness.interval", period, Duration::from_secs(60))?;
             match readiness.kind.as_ref().ok_or(("readiness", "is missing".to_owned()))? {
-                readiness::Kind::Notify(v1::NotifyReadiness {}) => Ready::Told,
+                readiness::Kind::Notify(v1::NotifyReadiness {}) => ReadyCondition::Reported,
                 readiness::Kind::Check(check) => {
-                    let (check, limit) = look("readiness.check", check, looks_as(from))?;
-                    Ready::Check(check, limit, every)
+                    let (check, timeout) = parse_check("readiness.check", check, check_credentials(from))?;
+                    ReadyCondition::Check(check, timeout, period)
                 }
             }
         }
     };
     let checked = from.health.as_ref().and_then(|health| Some((health, health.check.as_ref()?)));
     let health = checked.map(|(health, check)| {
-        let every = span("health.interval", health.interval.as_ref(), Duration::from_secs(5))?;
-        within("health.interval", every, Duration::from_secs(3600))?;
-        let (check, limit) = look("health.check", check, looks_as(from))?;
-        Ok::<_, Fault>((check, limit, every, if health.failures == 0 { 3 } else { health.failures }))
+        let period = duration_or("health.interval", health.interval.as_ref(), Duration::from_secs(5))?;
+        check_range("health.interval", period, Duration::from_secs(3600))?;
+        let (check, timeout) = parse_check("health.check", check, check_credentials(from))?;
+        Ok::<_, FieldError>((check, timeout, period, if health.failures == 0 { 3 } else { health.failures }))
     });
     let monitor_failures = monitor_settings(from).map_or(1, |health| health.failures.max(1));
     let reports = matches!(from.kind, Some(Kind::Program(_) | Kind::Ocf(_)));
     let unchecked = from.health.as_ref().filter(|health| health.check.is_none() && reports);
-    let interval = unchecked.map(|health| span("health.interval", health.interval.as_ref(), Duration::from_secs(5)));
-    Ok(Looks { readiness, health: health.transpose()?, report_interval: interval.transpose()?, monitor_failures })
+    let interval =
+        unchecked.map(|health| duration_or("health.interval", health.interval.as_ref(), Duration::from_secs(5)));
+    Ok(ServiceChecks {
+        readiness,
+        health: health.transpose()?,
+        report_interval: interval.transpose()?,
+        monitor_failures,
+    })
 }
 
 /// Returns `health`, if it is about the `monitor` action of a resource agent.
@@ -216,24 +235,24 @@ fn monitor_settings(from: &v1::Service) -> Option<&v1::HealthCheck> {
     from.health.as_ref().filter(|health| health.check.is_none() && matches!(from.kind, Some(Kind::Ocf(_))))
 }
 
-fn monitor_timeout(from: &v1::Service) -> Result<Option<Duration>, Fault> {
+fn monitor_timeout(from: &v1::Service) -> Result<Option<Duration>, FieldError> {
     let field = "monitor_timeout";
     let Some(given) = from.monitor_timeout else { return Ok(None) };
-    let timeout = span(field, Some(&given), Duration::ZERO)?;
-    within(field, timeout, Duration::from_secs(3600)).map(|()| Some(timeout))
+    let timeout = duration_or(field, Some(&given), Duration::ZERO)?;
+    check_range(field, timeout, Duration::from_secs(3600)).map(|()| Some(timeout))
 }
 
 /// Returns the signal that notifies a service of a transition.
 ///
 /// # Errors
 /// The field at fault, and what is wrong.
-pub(crate) fn transition_signal(from: &v1::Service) -> Result<SignalName, Fault> {
+pub(crate) fn transition_signal(from: &v1::Service) -> Result<SignalName, FieldError> {
     signal("transition_signal", &from.transition_signal, "SIGHUP")
 }
 
-fn within(field: &'static str, time: Duration, most: Duration) -> Result<(), Fault> {
-    let least = Duration::from_millis(10);
-    if (least..=most).contains(&time) { Ok(()) } else { Err((field, format!("10 ms to {most:?} are allowed"))) }
+fn check_range(field: &'static str, time: Duration, max: Duration) -> Result<(), FieldError> {
+    let min = Duration::from_millis(10);
+    if (min..=max).contains(&time) { Ok(()) } else { Err((field, format!("10 ms to {max:?} are allowed"))) }
 }
 
 /// Checks that this node allows the user of a service. A service that runs as the agent, or with a group of its
@@ -242,7 +261,7 @@ fn within(field: &'static str, time: Duration, most: Duration) -> Result<(), Fau
 /// # Errors
 /// The reason why the service may not run here.
 pub(crate) fn check_user(from: &v1::Service, allowed: Option<&[String]>) -> Result<(), String> {
-    let user = plain_user(from).unwrap_or("root");
+    let user = unprivileged_user(from).unwrap_or("root");
     match allowed {
         Some(allowed) if !allowed.iter().any(|name| name == user) => {
             Err(format!("this node runs no services as {user} (access.service_users)"))
@@ -254,13 +273,13 @@ pub(crate) fn check_user(from: &v1::Service, allowed: Option<&[String]>) -> Resu
 /// Returns the user of a service, if the service has only this user's privileges. A group can give as much privilege as
 /// a user, and resource agents and systemd units run as the agent. Secrets give access to any file that the agent can
 /// read.
-pub(crate) fn plain_user(from: &v1::Service) -> Option<&str> {
+pub(crate) fn unprivileged_user(from: &v1::Service) -> Option<&str> {
     let Some(Kind::Program(program) | Kind::Task(program)) = &from.kind else { return None };
     (!program.user.is_empty() && program.group.is_empty() && from.secrets.is_empty()).then_some(&program.user)
 }
 
 /// Returns the user and group for a service's check commands: those of the service itself.
-fn looks_as(from: &v1::Service) -> Option<RunAs> {
+fn check_credentials(from: &v1::Service) -> Option<RunAs> {
     let Some(Kind::Program(program) | Kind::Task(program)) = &from.kind else { return None };
     let (user, group) = (non_empty(&program.user), non_empty(&program.group));
     let is_set = user.is_some() || group.is_some() || !program.environment.is_empty();
@@ -271,9 +290,9 @@ fn non_empty(text: &str) -> Option<String> {
     (!text.is_empty()).then(|| text.to_owned())
 }
 
-fn look(field: &'static str, from: &v1::Check, run_as: Option<RunAs>) -> Result<(Check, Duration), Fault> {
-    let limit = span(field, from.timeout.as_ref(), Duration::from_secs(1))?;
-    within(field, limit, Duration::from_secs(60))?;
+fn parse_check(field: &'static str, from: &v1::Check, run_as: Option<RunAs>) -> Result<(Check, Duration), FieldError> {
+    let timeout = duration_or(field, from.timeout.as_ref(), Duration::from_secs(1))?;
+    check_range(field, timeout, Duration::from_secs(60))?;
     let address = |text: &str| {
         text.parse::<SocketAddr>().map_err(|_| (field, format!("{text:?} is not an address, as in \"127.0.0.1:80\"")))
     };
@@ -283,10 +302,10 @@ fn look(field: &'static str, from: &v1::Check, run_as: Option<RunAs>) -> Result<
         check::Kind::Grpc(grpc) => Check::Grpc { address: address(&grpc.address)?, service: grpc.service.clone() },
         check::Kind::Command(command) => Check::Command { argv: argv(field, &command.command)?, run_as },
     };
-    Ok((check, limit))
+    Ok((check, timeout))
 }
 
-fn argv(field: &'static str, command: &[String]) -> Result<Vec<String>, Fault> {
+fn argv(field: &'static str, command: &[String]) -> Result<Vec<String>, FieldError> {
     match command.len() {
         0 => Err((field, "name a program".to_owned())),
         count if count > MAX_ARGUMENTS => Err((field, format!("at most {MAX_ARGUMENTS} arguments are allowed"))),
@@ -294,34 +313,34 @@ fn argv(field: &'static str, command: &[String]) -> Result<Vec<String>, Fault> {
     }
 }
 
-fn signal(field: &'static str, text: &str, default: &str) -> Result<SignalName, Fault> {
+fn signal(field: &'static str, text: &str, default: &str) -> Result<SignalName, FieldError> {
     let text = if text.is_empty() { default } else { text };
-    text.parse().map_err(|why: quorate_processes::UnknownSignal| (field, why.to_string()))
+    text.parse().map_err(|error: quorate_processes::UnknownSignal| (field, error.to_string()))
 }
 
-fn log(from: Option<&v1::LogLimits>) -> LogLimits {
+fn log_limits(from: Option<&v1::LogLimits>) -> LogLimits {
     let given = from.copied().unwrap_or_default();
     LogLimits {
-        bytes: if given.bytes == 0 { LOG.bytes } else { given.bytes },
-        files: if given.files == 0 { LOG.files } else { given.files },
+        bytes: if given.bytes == 0 { DEFAULT_LOG_LIMITS.bytes } else { given.bytes },
+        files: if given.files == 0 { DEFAULT_LOG_LIMITS.files } else { given.files },
     }
 }
 
-fn environment(about: &Circumstances) -> BTreeMap<String, String> {
-    let all = [
-        ("QUORATE_SERVICE", about.slot.service.to_string()),
-        ("QUORATE_INSTANCE", about.slot.index.to_string()),
-        ("QUORATE_NODE", about.node.clone()),
-        ("QUORATE_EPOCH", about.epoch.to_string()),
-        ("QUORATE_TOKEN", about.token.clone().unwrap_or_default()),
-        ("QUORATE_ENDPOINTS", about.endpoint.clone()),
+fn environment(context: &InstanceContext) -> BTreeMap<String, String> {
+    let variables = [
+        ("QUORATE_SERVICE", context.slot.service.to_string()),
+        ("QUORATE_INSTANCE", context.slot.index.to_string()),
+        ("QUORATE_NODE", context.node.clone()),
+        ("QUORATE_EPOCH", context.epoch.to_string()),
+        ("QUORATE_TOKEN", context.token.clone().unwrap_or_default()),
+        ("QUORATE_ENDPOINTS", context.endpoint.clone()),
     ];
-    all.into_iter().map(|(name, value)| (name.to_owned(), value)).collect()
+    variables.into_iter().map(|(name, value)| (name.to_owned(), value)).collect()
 }
 
 /// Refuses fields that do not apply to a site group. Each site manages its own services, and their ticket has no say in
 /// that.
-fn suits_groups(from: &v1::Service) -> Result<(), Fault> {
+fn check_site_group(from: &v1::Service) -> Result<(), FieldError> {
     let count = from.placement.as_ref().and_then(|placement| placement.count);
     refuse_first(&[
         (
@@ -340,19 +359,19 @@ fn suits_groups(from: &v1::Service) -> Result<(), Fault> {
 
 /// Refuses to freeze a resource agent or a systemd unit. Other programs run their processes, which a freeze would not
 /// reach.
-fn stays_awake(from: &v1::Service) -> Result<(), Fault> {
-    let why = "only commands and tasks can be frozen: use stop or carry-on";
-    refuse_first(&[("without_quorum", from.without_quorum() == v1::WithoutQuorum::Freeze, why)])
+fn refuse_freeze(from: &v1::Service) -> Result<(), FieldError> {
+    let reason = "only commands and tasks can be frozen: use stop or carry-on";
+    refuse_first(&[("without_quorum", from.without_quorum() == v1::WithoutQuorum::Freeze, reason)])
 }
 
 /// Returns the error of the first broken rule. A rule is a field, whether it breaks the rule, and the reason.
-fn refuse_first(rules: &[(&'static str, bool, &str)]) -> Result<(), Fault> {
+fn refuse_first(rules: &[(&'static str, bool, &str)]) -> Result<(), FieldError> {
     let broken = rules.iter().find(|(_, is_broken, _)| *is_broken);
     broken.map_or(Ok(()), |&(field, _, reason)| Err((field, reason.to_owned())))
 }
 
 /// Refuses fields that systemd handles itself, or cannot support.
-fn suits_units(from: &v1::Service) -> Result<(), Fault> {
+fn check_systemd_unit(from: &v1::Service) -> Result<(), FieldError> {
     let no_signals = "a systemd unit gets no signals: use keep or restart";
     refuse_first(&[
         (
@@ -373,9 +392,14 @@ fn suits_units(from: &v1::Service) -> Result<(), Fault> {
 
 /// Builds the commands for a systemd unit, all of which run this program. Each `monitor` watches until the next one, so
 /// that the unit's end is noticed at once.
-fn systemd(unit: &v1::SystemdUnit, every: Duration, timeout: Duration, needs_proof: bool) -> Result<RunKind, Fault> {
-    quorate_systemd::check_name(&unit.unit).map_err(|why| ("systemd.unit", why))?;
-    within("health.interval", every, Duration::from_secs(3600))?;
+fn unit_commands(
+    unit: &v1::SystemdUnit,
+    interval: Duration,
+    timeout: Duration,
+    needs_proof: bool,
+) -> Result<RunKind, FieldError> {
+    quorate_systemd::check_name(&unit.unit).map_err(|error| ("systemd.unit", error))?;
+    check_range("health.interval", interval, Duration::from_secs(3600))?;
     let command = |verb: Verb| unit_command(unit, verb);
     let (start, stop, kill) = if needs_proof {
         (Verb::Acquire, Verb::Release, Verb::ReleaseOrKill)
@@ -385,10 +409,10 @@ fn systemd(unit: &v1::SystemdUnit, every: Duration, timeout: Duration, needs_pro
     Ok(RunKind::Commands {
         start: command(start),
         says_begun: true,
-        monitor: command(Verb::Watch(every.min(timeout / 2))),
+        monitor: command(Verb::Watch(interval.min(timeout / 2))),
         stop: command(stop),
         kill: Some(command(kill)),
-        interval: LOOK_AGAIN,
+        interval: UNIT_MONITOR_PAUSE,
         timeout,
         start_timeout: None,
         monitor_timeout: None,
@@ -404,14 +428,14 @@ pub(crate) fn probe(from: &v1::Service, program: &Program, is_strict: bool) -> O
         Some(Kind::Systemd(unit)) => unit_command(unit, if is_strict { Verb::StrictProbe } else { Verb::Probe }),
         _ => monitor
             .iter()
-            .map(|word| if word.starts_with(interval) { format!("{interval}0") } else { word.clone() })
+            .map(|argument| if argument.starts_with(interval) { format!("{interval}0") } else { argument.clone() })
             .collect(),
     };
     Some((argv, monitor_timeout.unwrap_or(*timeout)))
 }
 
 fn unit_command(unit: &v1::SystemdUnit, verb: Verb) -> Vec<String> {
-    [OWN_PROGRAM, UNIT].map(str::to_owned).into_iter().chain(verb.arguments(&unit.unit)).collect()
+    [OWN_PROGRAM, UNIT_COMMAND].map(str::to_owned).into_iter().chain(verb.arguments(&unit.unit)).collect()
 }
 
 /// Whether an instance may be taken over by the next start of the agent.

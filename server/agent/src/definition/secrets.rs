@@ -8,14 +8,14 @@ use std::{
 
 use quorate_proto::v1::{self, service::Kind};
 
-use super::{fault::Fault, ocf::is_parameter_name};
+use super::{field_error::FieldError, ocf::is_parameter_name};
 
 const MAX_SECRETS: usize = 16;
-const MAX_BYTES: u64 = 16 * 1024;
+const MAX_SECRET_BYTES: u64 = 16 * 1024;
 
 /// Checks the names and the paths.
-pub(super) fn check(from: &v1::Service) -> Result<(), Fault> {
-    let fail = |why: String| Err(("secrets", why));
+pub(super) fn check(from: &v1::Service) -> Result<(), FieldError> {
+    let fail = |reason: String| Err(("secrets", reason));
     let plain = match &from.kind {
         _ if from.secrets.is_empty() => return Ok(()),
         _ if from.secrets.len() > MAX_SECRETS => return fail(format!("at most {MAX_SECRETS} are allowed")),
@@ -48,7 +48,7 @@ pub(crate) fn read_files<'a>(
     prefix: &str,
 ) -> Result<BTreeMap<String, String>, String> {
     let variable = |(name, path): (&String, &String)| {
-        let value = read_file(path).map_err(|why| format!("cannot read the secret {name} from {path}: {why}"))?;
+        let value = read_file(path).map_err(|error| format!("cannot read the secret {name} from {path}: {error}"))?;
         Ok((format!("{prefix}{name}"), value))
     };
     files.into_iter().map(variable).collect()
@@ -56,7 +56,8 @@ pub(crate) fn read_files<'a>(
 
 /// Returns a text without the lines of these secrets. A reason may quote only one of them.
 pub(crate) fn mask<'a>(text: &str, secrets: impl Iterator<Item = &'a String>) -> String {
-    let mut lines: Vec<&str> = secrets.flat_map(|all| all.lines()).filter(|line| !line.trim().is_empty()).collect();
+    let mut lines: Vec<&str> =
+        secrets.flat_map(|secret| secret.lines()).filter(|line| !line.trim().is_empty()).collect();
     // One secret may be a part of another.
     lines.sort_by_key(|line| std::cmp::Reverse(line.len()));
     lines.into_iter().fold(text.to_owned(), |text, line| text.replace(line, "***"))
@@ -68,13 +69,13 @@ fn read_file(path: &str) -> io::Result<String> {
         return Err(io::Error::other("it is not a regular file"));
     }
     let mut bytes = Vec::new();
-    File::open(path)?.take(MAX_BYTES + 1).read_to_end(&mut bytes)?;
+    File::open(path)?.take(MAX_SECRET_BYTES + 1).read_to_end(&mut bytes)?;
     decode(&bytes).map(str::to_owned).map_err(io::Error::other)
 }
 
 /// Removes what editors add: a byte order mark, the last line end, and blank lines at the end.
 fn decode(bytes: &[u8]) -> Result<&str, &'static str> {
-    if bytes.len() as u64 > MAX_BYTES {
+    if bytes.len() as u64 > MAX_SECRET_BYTES {
         return Err("it has more than 16 KiB");
     }
     let text = str::from_utf8(bytes).ok().filter(|text| !text.contains('\0')).ok_or("it is not UTF-8 text")?;
@@ -87,7 +88,7 @@ fn decode(bytes: &[u8]) -> Result<&str, &'static str> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::definition::program::plain_user;
+    use crate::definition::program::unprivileged_user;
 
     #[test]
     fn each_line_of_a_secret_is_masked() {
@@ -109,10 +110,10 @@ mod tests {
     fn service_with_a_secret_counts_as_root() {
         let program = v1::Program { user: "nobody".into(), ..<_>::default() };
         let mut service = v1::Service { kind: Some(Kind::Program(program)), ..<_>::default() };
-        assert_eq!(plain_user(&service), Some("nobody"));
+        assert_eq!(unprivileged_user(&service), Some("nobody"));
         service.secrets.insert("KEY".into(), "/etc/key".into());
-        assert_eq!((plain_user(&service), check(&service)), (None, Ok(())));
+        assert_eq!((unprivileged_user(&service), check(&service)), (None, Ok(())));
         service.secrets.insert("KEY".into(), "hunter".into());
-        assert!(check(&service).is_err_and(|(_, why)| !why.contains("hunter")));
+        assert!(check(&service).is_err_and(|(_, reason)| !reason.contains("hunter")));
     }
 }

@@ -13,7 +13,7 @@ const SEARCH_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Returns the resource of a definition. It is the same on all nodes.
 pub(super) fn resource(from: &v1::Service) -> Resource {
-    let (words, pairs) = match &from.kind {
+    let (parts, pairs) = match &from.kind {
         Some(Kind::Ocf(agent)) => (vec![&agent.agent], Some(&agent.parameters)),
         Some(Kind::Systemd(systemd)) => (vec![&systemd.unit], None),
         Some(Kind::Program(program) | Kind::Task(program)) => {
@@ -22,8 +22,8 @@ pub(super) fn resource(from: &v1::Service) -> Resource {
         Some(Kind::SiteGroup(_)) | None => (Vec::new(), None),
     };
     let pairs: BTreeMap<_, _> = pairs.into_iter().flatten().chain(&from.secrets).collect();
-    let words = words.into_iter().chain(pairs.into_iter().flat_map(<[_; 2]>::from));
-    let fingerprint = Fingerprint::of(words);
+    let parts = parts.into_iter().chain(pairs.into_iter().flat_map(<[_; 2]>::from));
+    let fingerprint = Fingerprint::of(parts);
     let probe_target = match &from.kind {
         _ if let Some(path) = mount_point(from) => {
             Some(Fingerprint::of(path.split('/').filter(|part| !part.is_empty())))
@@ -50,9 +50,9 @@ pub(super) fn is_secret(from: &v1::Service) -> bool {
     let Some(Kind::Ocf(agent)) = from.kind.as_ref().filter(|_| from.fencing() != v1::Fencing::None) else {
         return false;
     };
-    let mut whole = agent.clone();
-    whole.parameters.extend(from.secrets.clone());
-    !from.secrets.is_empty() && opened_by(&whole, str::to_owned) != opened_by(agent, str::to_owned)
+    let mut with_secrets = agent.clone();
+    with_secrets.parameters.extend(from.secrets.clone());
+    !from.secrets.is_empty() && opened_by(&with_secrets, str::to_owned) != opened_by(agent, str::to_owned)
 }
 
 /// Returns the name of a mount unit.
@@ -93,7 +93,7 @@ pub(super) fn is_storage(agent: &v1::OcfAgent) -> bool {
         Ok((_, "Filesystem")) => {
             agent.parameters.get("fstype").is_none_or(|kind| !NO_BLOCK_DEVICE.contains(&kind.as_str()))
         }
-        named => named.is_ok_and(|(_, kind)| STORAGE.contains(&kind)),
+        parts => parts.is_ok_and(|(_, kind)| STORAGE.contains(&kind)),
     }
 }
 
@@ -119,7 +119,9 @@ fn opened_by(agent: &v1::OcfAgent, resolve: fn(&str) -> String) -> Vec<Storage> 
             "iSCSILogicalUnit" => device(value("path")?),
             "nvmet-namespace" => device(value("backing_path")?),
             "mdraid" => device(value("md_dev")?),
-            "Raid1" => value("raiddev").filter(|all| *all != "auto")?.split_whitespace().flat_map(device).collect(),
+            "Raid1" => {
+                value("raiddev").filter(|devices| *devices != "auto")?.split_whitespace().flat_map(device).collect()
+            }
             "vdo-vol" => mapping(value("volume")?),
             "drbd" => vec![whole("DRBD resource", value("drbd_resource")?)],
             "crypt" => {

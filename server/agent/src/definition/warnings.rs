@@ -5,20 +5,20 @@ use quorate_proto::v1::{self, placement::Count, readiness, service::Kind};
 /// Returns a warning for each key without effect.
 #[must_use]
 pub fn warnings(from: &v1::Service) -> Vec<String> {
-    let place = from.placement.clone().unwrap_or_default();
-    let is_everywhere = matches!(place.count, Some(Count::EveryMember(_)));
-    let has_several = matches!(place.count, Some(Count::Instances(2..)));
+    let placement = from.placement.clone().unwrap_or_default();
+    let is_everywhere = matches!(placement.count, Some(Count::EveryMember(_)));
+    let has_several = matches!(placement.count, Some(Count::Instances(2..)));
     let (is_task, is_ocf) = (matches!(from.kind, Some(Kind::Task(_))), matches!(from.kind, Some(Kind::Ocf(_))));
     let is_command = is_task || matches!(from.kind, Some(Kind::Program(_)));
     let unchecked = from.health.as_ref().filter(|health| health.check.is_none());
-    let notify = from.readiness.as_ref().filter(|one| matches!(one.kind, Some(readiness::Kind::Notify(_))));
-    let has_preference = !is_everywhere && (!place.preferred.is_empty() || !place.spread.is_empty());
+    let notify = from.readiness.as_ref().filter(|section| matches!(section.kind, Some(readiness::Kind::Notify(_))));
+    let has_preference = !is_everywhere && (!placement.preferred.is_empty() || !placement.spread.is_empty());
     let is_signalled = from.in_transition() == v1::InTransition::Signal;
     let keys = [
         (from.readiness.is_some() && (is_task || is_ocf), "readiness", "on a task or a resource agent"),
-        (notify.is_some_and(|one| one.interval.is_some()), "readiness.interval", "with notify"),
+        (notify.is_some_and(|section| section.interval.is_some()), "readiness.interval", "with notify"),
         (unchecked.is_some() && is_task, "health", "on a task without a check"),
-        (unchecked.is_some_and(|one| one.failures > 0) && !is_ocf, "health.failures", "without a check"),
+        (unchecked.is_some_and(|section| section.failures > 0) && !is_ocf, "health.failures", "without a check"),
         (
             !from.transition_signal.is_empty() && !is_signalled,
             "transition_signal",
@@ -28,14 +28,14 @@ pub fn warnings(from: &v1::Service) -> Vec<String> {
         (from.monitor_timeout.is_some() && !is_ocf, "monitor_timeout", "without a resource agent"),
         (from.probe.is_some() && (is_command || is_everywhere), "probe", "on a command or with every_member"),
         (from.stop_main_only && !is_command, "stop_main_only", "without a command"),
-        (place.failback && !has_preference, "placement.failback", "without a choice by preferred or spread"),
-        (!place.spread.is_empty() && !has_several, "placement.spread", "unless instances is 2 or more"),
+        (placement.failback && !has_preference, "placement.failback", "without a choice by preferred or spread"),
+        (!placement.spread.is_empty() && !has_several, "placement.spread", "unless instances is 2 or more"),
         (
-            !place.preferred.is_empty() && is_everywhere && !place.only_preferred,
+            !placement.preferred.is_empty() && is_everywhere && !placement.only_preferred,
             "placement.preferred",
             "with every_member",
         ),
     ];
     let unused = keys.into_iter().filter(|(is_unused, ..)| *is_unused);
-    unused.map(|(_, key, when)| format!("service {}: {key} has no effect {when}", from.name)).collect()
+    unused.map(|(_, key, condition)| format!("service {}: {key} has no effect {condition}", from.name)).collect()
 }

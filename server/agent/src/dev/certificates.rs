@@ -9,26 +9,26 @@ use super::plan::{Certificates, NodePlan};
 use crate::error::AgentError;
 
 /// Name of the client's certificate.
-const CLIENT: &str = "client";
+const CLIENT_NAME: &str = "client";
 
 impl Certificates {
     /// Creates new files in `folder`, and the flags by which the nodes use them, for each other and for clients.
-    pub(super) fn make(folder: &Path, nodes: &mut [NodePlan]) -> Result<Self, AgentError> {
-        let failed = |why: &dyn std::fmt::Display| {
-            AgentError::Runtime(format!("cannot make certificates in {}: {why}", folder.display()))
+    pub(super) fn create(folder: &Path, nodes: &mut [NodePlan]) -> Result<Self, AgentError> {
+        let to_error = |error: &dyn std::fmt::Display| {
+            AgentError::Runtime(format!("cannot make certificates in {}: {error}", folder.display()))
         };
-        let authority = Authority::new("Quorate dev CA").map_err(|why| failed(&why))?;
+        let authority = Authority::new("Quorate dev CA").map_err(|error| to_error(&error))?;
         let issue = |subject: Subject| -> Result<Pair, AgentError> {
-            let issued = authority.issue(&subject).map_err(|why| failed(&why))?;
-            issued.write(folder, &subject.name).map_err(|why| failed(&why))
+            let certificate = authority.issue(&subject).map_err(|error| to_error(&error))?;
+            certificate.write(folder, &subject.name).map_err(|error| to_error(&error))
         };
         let ca = folder.join("ca.pem");
-        fs::create_dir_all(folder).and_then(|()| fs::write(&ca, authority.pem())).map_err(|why| failed(&why))?;
+        fs::create_dir_all(folder).and_then(|()| fs::write(&ca, authority.pem())).map_err(|error| to_error(&error))?;
         for node in nodes {
             let pair = issue(Subject::node(&node.name, &["localhost", "127.0.0.1"]))?;
             node.flags.extend(flags(&pair, &ca));
         }
-        Ok(Self { client: issue(Subject::client(CLIENT))?, ca })
+        Ok(Self { client: issue(Subject::client(CLIENT_NAME))?, ca })
     }
 
     /// Loads the client's TLS for connections to the nodes.

@@ -23,7 +23,7 @@ pub(super) fn start(program: &Path, node: &NodePlan) -> io::Result<Child> {
 }
 
 /// Forwards the output of a process, line by line, until it ends.
-pub(super) async fn pass_on(from: impl AsyncRead + Unpin, prefix: String) {
+pub(super) async fn forward_output(from: impl AsyncRead + Unpin, prefix: String) {
     let mut lines = BufReader::new(from).split(b'\n');
     while let Ok(Some(line)) = lines.next_segment().await {
         eprintln!("{prefix} {}", String::from_utf8_lossy(&line));

@@ -4,9 +4,9 @@ use std::path::Path;
 
 use super::plan::{Certificates, NodePlan, quoted};
 
-/// Returns commands for the API and HTTP of a node, and a command that kills the process `victim`; one per line,
+/// Returns commands for the API and HTTP of a node, and a command that kills the process `pid`; one per line,
 /// indented.
-pub(super) fn to_try(node: &NodePlan, certificates: Option<&Certificates>, victim: u32) -> String {
+pub(super) fn examples(node: &NodePlan, certificates: Option<&Certificates>, pid: u32) -> String {
     let (api, http) = (node.api, node.http);
     let mut lines = match certificates {
         None => vec![
@@ -19,13 +19,13 @@ pub(super) fn to_try(node: &NodePlan, certificates: Option<&Certificates>, victi
                 "buf curl --protocol grpc --http2-prior-knowledge http://{api}/quorate.v1.MembershipService/GetView"
             ),
         ],
-        Some(certificates) => in_tls(node, certificates),
+        Some(certificates) => tls_examples(node, certificates),
     };
-    lines.extend([format!("curl http://{http}/readyz"), format!("kill -9 {victim}")]);
+    lines.extend([format!("curl http://{http}/readyz"), format!("kill -9 {pid}")]);
     lines.into_iter().map(|line| format!("  {line}\n")).collect()
 }
 
-fn in_tls(node: &NodePlan, Certificates { ca, client }: &Certificates) -> Vec<String> {
+fn tls_examples(node: &NodePlan, Certificates { ca, client }: &Certificates) -> Vec<String> {
     let api = node.api;
     let path = |path: &Path| quoted(&path.display().to_string());
     let (ca, certificate, key) = (path(ca), path(&client.certificate), path(&client.key));

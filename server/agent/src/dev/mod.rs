@@ -30,56 +30,58 @@ use self::{
 use crate::{cli::DevArgs, error::AgentError};
 
 /// Maximum number of nodes: each kind of listener has this many ports.
-const MOST: u16 = 99;
+const MAX_NODES: u16 = 99;
 
 /// Runs the cluster until Ctrl-C, a termination signal, or the end of all its nodes.
 ///
 /// # Errors
 /// When it cannot be started, or all nodes have ended by themselves.
 pub fn run(args: &DevArgs) -> Result<(), AgentError> {
-    if args.nodes * args.sites > MOST {
-        let text = format!("{} clusters of {} nodes: at most {MOST} nodes can be started", args.sites, args.nodes);
+    if args.nodes * args.sites > MAX_NODES {
+        let text = format!("{} clusters of {} nodes: at most {MAX_NODES} nodes can be started", args.sites, args.nodes);
         return Err(AgentError::Runtime(text));
     }
-    let (dir, _temporary) = folder(args)?;
+    let (dir, _temporary) = data_folder(args)?;
     let mut plan = Plan::new(args, dir);
-    free(&plan)?;
+    check_addresses_free(&plan)?;
     if args.tls {
-        plan.certificates = Some(Certificates::make(&plan.data_dir.join("tls"), &mut plan.nodes)?);
+        plan.certificates = Some(Certificates::create(&plan.data_dir.join("tls"), &mut plan.nodes)?);
     }
     if args.sites > 1 {
         sites::write(&mut plan.nodes, args.sites, &plan.data_dir, args.tls)
-            .map_err(|why| AgentError::Runtime(format!("cannot write to {}: {why}", plan.data_dir.display())))?;
+            .map_err(|error| AgentError::Runtime(format!("cannot write to {}: {error}", plan.data_dir.display())))?;
     }
     // One thread: the kernel ties a child to the thread that started it, and this one lives until the end.
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    let runtime = runtime.map_err(|why| AgentError::Runtime(format!("cannot start: {why}")))?;
+    let runtime = runtime.map_err(|error| AgentError::Runtime(format!("cannot start: {error}")))?;
     runtime.block_on(Cluster::new(plan, args.respawn).run())
 }
 
 /// Returns the folder for all nodes. A temporary folder is deleted when the second value is dropped.
-fn folder(args: &DevArgs) -> Result<(PathBuf, Option<TempDir>), AgentError> {
+fn data_folder(args: &DevArgs) -> Result<(PathBuf, Option<TempDir>), AgentError> {
     if let Some(dir) = &args.data_dir {
-        let dir = std::path::absolute(dir).map_err(|why| AgentError::Runtime(format!("{}: {why}", dir.display())))?;
+        let dir =
+            std::path::absolute(dir).map_err(|error| AgentError::Runtime(format!("{}: {error}", dir.display())))?;
         return Ok((dir, None));
     }
-    let made = tempfile::Builder::new().prefix("quorate-dev-").tempdir();
-    let made = made.map_err(|why| AgentError::Runtime(format!("cannot make a temporary folder: {why}")))?;
-    Ok((made.path().to_path_buf(), Some(made)))
+    let temporary = tempfile::Builder::new().prefix("quorate-dev-").tempdir();
+    let temporary =
+        temporary.map_err(|error| AgentError::Runtime(format!("cannot make a temporary folder: {error}")))?;
+    Ok((temporary.path().to_path_buf(), Some(temporary)))
 }
 
 /// Reports all addresses that are already in use, before anything is started.
-fn free(plan: &Plan) -> Result<(), AgentError> {
-    let mut first = None;
-    for (what, address) in plan.addresses() {
+fn check_addresses_free(plan: &Plan) -> Result<(), AgentError> {
+    let mut first_error = None;
+    for (purpose, address) in plan.addresses() {
         if let Err(source) = TcpListener::bind(address) {
-            eprintln!("{address} ({what}) cannot be listened on: {source}");
-            first.get_or_insert(AgentError::Listen { what, address, source });
+            eprintln!("{address} ({purpose}) cannot be listened on: {source}");
+            first_error.get_or_insert(AgentError::Listen { purpose, address, source });
         }
     }
-    let Some(why) = first else { return Ok(()) };
+    let Some(error) = first_error else { return Ok(()) };
     eprintln!("Another cluster may be running; --base-port chooses other ports.");
-    Err(why)
+    Err(error)
 }
 
 #[cfg(test)]

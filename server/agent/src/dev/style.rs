@@ -13,9 +13,9 @@ pub(super) struct Style {
 
 impl Style {
     /// Returns the style for a stream. `NO_COLOR` takes precedence.
-    pub(super) fn of(stream: &impl IsTerminal) -> Self {
-        let refused = std::env::var_os("NO_COLOR").is_some_and(|set| !set.is_empty());
-        Self { coloured: stream.is_terminal() && !refused }
+    pub(super) fn for_stream(stream: &impl IsTerminal) -> Self {
+        let is_disabled = std::env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty());
+        Self { coloured: stream.is_terminal() && !is_disabled }
     }
 
     /// Formats the name of node number `index`, at least `width` wide.
@@ -28,7 +28,7 @@ impl Style {
     }
 
     /// Emphasises a text.
-    pub(super) fn strong(self, text: &str) -> String {
+    pub(super) fn bold(self, text: &str) -> String {
         if self.coloured { format!("\x1b[1m{text}\x1b[0m") } else { text.into() }
     }
 }

@@ -4,11 +4,11 @@ use std::{net::TcpListener, path::Path};
 
 use clap::{Args, Command};
 
-use super::{Certificates, Plan, commands::to_try, free};
+use super::{Certificates, Plan, check_addresses_free, commands::examples};
 use crate::{
     cli::DevArgs,
     config::{Config, SettingsArgs},
-    tls::{ApiTls, Known, PeerTls},
+    tls::{ApiTls, KnownCertificates, PeerTls},
 };
 
 fn args(nodes: u16, base_port: u16, extra: &[&str]) -> DevArgs {
@@ -22,14 +22,14 @@ fn load_config(flags: &[String]) -> Config {
 }
 
 #[test]
-fn ports_are_where_the_documentation_says() {
+fn ports_match_the_documentation() {
     let plan = Plan::new(&args(3, 7400, &[]), "/data".into());
     let ports: Vec<_> = plan.nodes.iter().map(|node| (node.api.port(), node.peer.port(), node.http.port())).collect();
     assert_eq!(ports, [(7401, 7501, 7601), (7402, 7502, 7602), (7403, 7503, 7603)]);
 }
 
 #[test]
-fn the_flags_of_every_node_are_a_good_configuration() {
+fn flags_of_every_node_are_a_valid_configuration() {
     let plan = Plan::new(&args(50, 65_000, &["--heartbeat", "50ms"]), "/data".into());
     for node in &plan.nodes {
         let config = load_config(&node.flags);
@@ -47,24 +47,24 @@ fn the_flags_of_every_node_are_a_good_configuration() {
 }
 
 #[test]
-fn certificates_are_a_good_configuration_and_are_named_in_the_commands() {
+fn certificates_load_and_appear_in_the_examples() {
     let folder = tempfile::tempdir().unwrap();
     let mut plan = Plan::new(&args(2, 7400, &[]), folder.path().into());
-    let certificates = Certificates::make(&folder.path().join("t l s"), &mut plan.nodes).unwrap();
+    let certificates = Certificates::create(&folder.path().join("t l s"), &mut plan.nodes).unwrap();
     certificates.load().unwrap();
     for node in &plan.nodes {
         let config = load_config(&node.flags);
-        PeerTls::load(config.tls.peer.as_ref().unwrap(), &config.node_name, &Known::default()).unwrap();
+        PeerTls::load(config.tls.peer.as_ref().unwrap(), &config.node_name, &KnownCertificates::default()).unwrap();
         ApiTls::load(config.tls.api.as_ref().unwrap()).unwrap();
     }
-    let said = to_try(&plan.nodes[0], Some(&certificates), 42);
+    let text = examples(&plan.nodes[0], Some(&certificates), 42);
     let ca = format!("'{}/t l s/ca.pem'", folder.path().display());
-    assert!(said.contains(&format!("QUORATE_TLS_CA={ca}")) && said.contains(&format!("-cacert {ca}")), "{said}");
-    assert!(said.contains("--endpoint 127.0.0.1:7401") && said.ends_with("  kill -9 42\n"), "{said}");
+    assert!(text.contains(&format!("QUORATE_TLS_CA={ca}")) && text.contains(&format!("-cacert {ca}")), "{text}");
+    assert!(text.contains("--endpoint 127.0.0.1:7401") && text.ends_with("  kill -9 42\n"), "{text}");
 }
 
 #[test]
-fn a_command_line_can_be_pasted() {
+fn command_line_is_quoted_for_the_shell() {
     let plan = Plan::new(&args(1, 7400, &["--log-level", "it's"]), "/my data".into());
     let line = plan.nodes[0].command_line(Path::new("/usr/bin/quorated"));
     assert!(line.starts_with("/usr/bin/quorated --cluster=dev --node-name=n1 '--data-dir=/my data/n1' "), "{line}");
@@ -73,14 +73,14 @@ fn a_command_line_can_be_pasted() {
 
 #[test]
 fn an_address_in_use_is_named_before_anything_starts() {
-    let taken = TcpListener::bind("127.0.0.1:0").unwrap();
-    let port = taken.local_addr().unwrap().port();
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let port = listener.local_addr().unwrap().port();
     let mut plan = Plan::new(&args(1, 7400, &[]), "/data".into());
     plan.nodes[0].api.set_port(port);
     plan.nodes[0].peer.set_port(0);
     plan.nodes[0].http.set_port(0);
-    let said = free(&plan).unwrap_err().to_string();
-    assert!(said.starts_with(&format!("cannot listen on 127.0.0.1:{port} for the API of n1")), "{said}");
-    drop(taken);
-    assert!(free(&plan).is_ok());
+    let text = check_addresses_free(&plan).unwrap_err().to_string();
+    assert!(text.starts_with(&format!("cannot listen on 127.0.0.1:{port} for the API of n1")), "{text}");
+    drop(listener);
+    assert!(check_addresses_free(&plan).is_ok());
 }

@@ -19,7 +19,7 @@ use tonic::{
 };
 
 /// Time after a view within which quorum is expected. After that, a lack of quorum is a failure.
-const QUORUM_LIMIT: Duration = Duration::from_secs(3);
+const QUORUM_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Nodes that are to agree on one view.
 #[derive(Clone, Debug)]
@@ -29,18 +29,18 @@ pub(super) struct Group {
     /// The nodes: name, member name and API address of each.
     pub(super) nodes: Vec<(String, String, SocketAddr)>,
     /// The level to query; none for the nodes' own cluster.
-    pub(super) at: Option<&'static str>,
+    pub(super) level: Option<&'static str>,
 }
 
 /// A view that all running nodes have.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(super) struct Agreed {
+pub(super) struct AgreedView {
     /// The view id as text: `incarnation@controller`.
     pub(super) id: String,
     /// The members in rank order.
     pub(super) members: Vec<String>,
     /// The reason why the view has no quorum, if it has none.
-    pub(super) lacks_quorum: Option<String>,
+    pub(super) no_quorum_reason: Option<String>,
 }
 
 /// Polls the nodes, and reports each view that all of `running` agree on, once it has quorum or is overdue for it. Ends
@@ -49,26 +49,27 @@ pub(super) async fn follow(
     group: Group,
     tls: Option<ClientTls>,
     mut running: watch::Receiver<BTreeSet<String>>,
-    told: Sender<(String, Agreed)>,
+    sender: Sender<(String, AgreedView)>,
 ) {
-    let Group { name, nodes, at } = group;
+    let Group { name, nodes, level } = group;
     let client = |(node, member, api)| (node, member, client(api, tls.clone()));
     let clients: Vec<(String, String, Channel)> = nodes.into_iter().map(client).collect();
     // Poll quickly during a change, but not so fast that polling becomes the load.
-    let quick = Duration::from_millis(50).max(Duration::from_millis(10) * u32::try_from(clients.len()).unwrap_or(50));
+    let interval =
+        Duration::from_millis(50).max(Duration::from_millis(10) * u32::try_from(clients.len()).unwrap_or(50));
     let (mut last, mut since) = (None, Instant::now());
-    while !told.is_closed() {
+    while !sender.is_closed() {
         let expected = running.borrow_and_update().clone();
-        let mut now = agreed(&clients, &expected, at).await;
-        match &now {
-            Some(view) if view.lacks_quorum.is_some() && since.elapsed() < QUORUM_LIMIT => now = None,
-            Some(view) if view.lacks_quorum.is_some() => {}
+        let mut current = agreed_view(&clients, &expected, level).await;
+        match &current {
+            Some(view) if view.no_quorum_reason.is_some() && since.elapsed() < QUORUM_TIMEOUT => current = None,
+            Some(view) if view.no_quorum_reason.is_some() => {}
             _ => since = Instant::now(),
         }
-        let pause = if now.is_some() && now == last { quick * 5 } else { quick };
-        if let Some(view) = now.filter(|view| last.as_ref() != Some(view)) {
+        let pause = if current.is_some() && current == last { interval * 5 } else { interval };
+        if let Some(view) = current.filter(|view| last.as_ref() != Some(view)) {
             last = Some(view.clone());
-            if told.send((name.clone(), view)).await.is_err() {
+            if sender.send((name.clone(), view)).await.is_err() {
                 return;
             }
         }
@@ -86,51 +87,54 @@ fn client(api: SocketAddr, tls: Option<ClientTls>) -> Channel {
 }
 
 /// Returns the view that all expected nodes report as stable, if there is one.
-async fn agreed(
+async fn agreed_view(
     clients: &[(String, String, Channel)],
     expected: &BTreeSet<String>,
-    at: Option<&'static str>,
-) -> Option<Agreed> {
+    level: Option<&'static str>,
+) -> Option<AgreedView> {
     let running = || clients.iter().filter(|(name, ..)| expected.contains(name));
-    let mut answers = join_all(running().map(|(.., client)| ask(client.clone(), at))).await.into_iter();
-    let mut first = answers.next()??;
-    let same = answers.all(|answer| {
-        let Some(Agreed { id, members, lacks_quorum }) = answer else { return false };
-        first.lacks_quorum = first.lacks_quorum.take().or(lacks_quorum);
+    let mut responses = join_all(running().map(|(.., client)| fetch_view(client.clone(), level))).await.into_iter();
+    let mut first = responses.next()??;
+    let is_same = responses.all(|response| {
+        let Some(AgreedView { id, members, no_quorum_reason }) = response else { return false };
+        first.no_quorum_reason = first.no_quorum_reason.take().or(no_quorum_reason);
         id == first.id && members == first.members
     });
-    let whole = running().all(|(_, member, _)| first.members.contains(member));
-    (same && whole).then_some(first)
+    let is_complete = running().all(|(_, member, _)| first.members.contains(member));
+    (is_same && is_complete).then_some(first)
 }
 
-async fn ask(channel: Channel, at: Option<&'static str>) -> Option<Agreed> {
+async fn fetch_view(channel: Channel, level: Option<&'static str>) -> Option<AgreedView> {
     let (mut views, mut quorum) = (MembershipServiceClient::new(channel.clone()), QuorumServiceClient::new(channel));
     let both = async {
-        tokio::join!(views.get_view(about(GetViewRequest {}, at)), quorum.get_quorum(about(GetQuorumRequest {}, at)))
+        tokio::join!(
+            views.get_view(at_level(GetViewRequest {}, level)),
+            quorum.get_quorum(at_level(GetQuorumRequest {}, level))
+        )
     };
     let (view, quorum) = timeout(Duration::from_secs(2), both).await.ok()?;
     let quorum = quorum.ok()?.into_inner().quorum?;
-    let lacks_quorum = (!quorum.granted).then_some(quorum.text);
-    Some(Agreed { lacks_quorum, ..stable(view.ok()?.into_inner())? })
+    let no_quorum_reason = (!quorum.granted).then_some(quorum.text);
+    Some(AgreedView { no_quorum_reason, ..stable_view(view.ok()?.into_inner())? })
 }
 
-fn about<M>(message: M, at: Option<&'static str>) -> Request<M> {
+fn at_level<M>(message: M, level: Option<&'static str>) -> Request<M> {
     let mut request = Request::new(message);
-    if let Some(at) = at {
-        request.metadata_mut().insert("quorate-at", MetadataValue::from_static(at));
+    if let Some(level) = level {
+        request.metadata_mut().insert("quorate-at", MetadataValue::from_static(level));
     }
     request
 }
 
-fn stable(answer: GetViewResponse) -> Option<Agreed> {
-    if answer.state() != ViewState::Stable {
+fn stable_view(response: GetViewResponse) -> Option<AgreedView> {
+    if response.state() != ViewState::Stable {
         return None;
     }
-    let view = answer.view?;
+    let view = response.view?;
     let id = view.id?;
-    Some(Agreed {
+    Some(AgreedView {
         id: format!("{}@{}", id.incarnation, id.controller),
         members: view.members.into_iter().map(|member| member.node_name).collect(),
-        lacks_quorum: None,
+        no_quorum_reason: None,
     })
 }

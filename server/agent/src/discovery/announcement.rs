@@ -9,14 +9,14 @@ use prost::Message;
 use quorate_core::types::{Address, Network, NodeName};
 
 /// Maximum size of a datagram. It fits into every usual packet, so it is never fragmented.
-pub(super) const MAX_DATAGRAM: usize = 1400;
+pub(super) const MAX_DATAGRAM_BYTES: usize = 1400;
 
 const MAGIC: &[u8; 4] = b"QRTM";
 const VERSION: u8 = 1;
-const HEADER: usize = 9;
+const HEADER_BYTES: usize = 9;
 const MAX_ENDPOINTS: usize = 8;
 /// Maximum length of an address: a DNS name, a colon and a port.
-const MAX_ADDRESS: usize = 253 + 6;
+const MAX_ADDRESS_BYTES: usize = 253 + 6;
 
 /// The description of a node that is sent to other nodes.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -70,17 +70,17 @@ impl Datagram {
             sender: self.sender,
             endpoints: endpoints.iter().take(MAX_ENDPOINTS).map(endpoint).collect(),
         };
-        while HEADER + message.encoded_len() > MAX_DATAGRAM && message.endpoints.pop().is_some() {}
+        while HEADER_BYTES + message.encoded_len() > MAX_DATAGRAM_BYTES && message.endpoints.pop().is_some() {}
         let body = message.encode_to_vec();
         [MAGIC.as_slice(), &[VERSION], &crc32fast::hash(&body).to_le_bytes(), &body].concat()
     }
 
     /// Decodes untrusted bytes. The error says what is wrong with them.
     pub(super) fn decode(bytes: &[u8]) -> Result<Self, &'static str> {
-        if bytes.len() > MAX_DATAGRAM {
+        if bytes.len() > MAX_DATAGRAM_BYTES {
             return Err("too long");
         }
-        let (header, body) = bytes.split_at_checked(HEADER).ok_or("too short")?;
+        let (header, body) = bytes.split_at_checked(HEADER_BYTES).ok_or("too short")?;
         if header[..4] != *MAGIC {
             return Err("no announcement");
         }
@@ -106,17 +106,17 @@ impl Datagram {
 
 fn endpoint(message: &EndpointMessage) -> Result<(Network, Address), &'static str> {
     let network = Network::new(&message.network).map_err(|_| "wrong network name")?;
-    let shaped = message.address.len() <= MAX_ADDRESS
+    let is_valid = message.address.len() <= MAX_ADDRESS_BYTES
         && message.address.bytes().all(|c| c.is_ascii_graphic())
         && message.address.rsplit_once(':').is_some_and(|(_, port)| port.parse::<u16>().is_ok_and(|port| port > 0));
-    if shaped { Ok((network, Address::new(&message.address))) } else { Err("wrong address") }
+    if is_valid { Ok((network, Address::new(&message.address))) } else { Err("wrong address") }
 }
 
 #[cfg(test)]
 mod tests {
     use quorate_core::types::{Address, Network, NodeName};
 
-    use super::{Announcement, Datagram, HEADER, MAX_DATAGRAM};
+    use super::{Announcement, Datagram, HEADER_BYTES, MAX_DATAGRAM_BYTES};
 
     fn sample() -> Datagram {
         let endpoint = |name: &str, address: &str| (Network::new(name).unwrap(), Address::new(address));
@@ -126,17 +126,17 @@ mod tests {
     }
 
     #[test]
-    fn an_announcement_comes_back() {
+    fn announcement_round_trips() {
         assert_eq!(Datagram::decode(&sample().encode()), Ok(sample()));
     }
 
     #[test]
     fn every_flipped_bit_and_every_cut_is_noticed() {
         let good = sample().encode();
-        for at in 0..good.len() * 8 {
+        for bit in 0..good.len() * 8 {
             let mut bad = good.clone();
-            bad[at / 8] ^= 1 << (at % 8);
-            assert!(Datagram::decode(&bad).is_err(), "bit {at}");
+            bad[bit / 8] ^= 1 << (bit % 8);
+            assert!(Datagram::decode(&bad).is_err(), "bit {bit}");
         }
         for length in 0..good.len() {
             assert!(Datagram::decode(&good[..length]).is_err(), "cut at {length}");
@@ -149,15 +149,15 @@ mod tests {
         for _ in 0..20_000 {
             let mut bytes: Vec<u8> = (0..random.usize(0..200)).map(|_| random.u8(..)).collect();
             assert!(Datagram::decode(&bytes).is_err());
-            if bytes.len() >= HEADER {
-                let sum = crc32fast::hash(&bytes[HEADER..]);
+            if bytes.len() >= HEADER_BYTES {
+                let sum = crc32fast::hash(&bytes[HEADER_BYTES..]);
                 bytes[..4].copy_from_slice(b"QRTM");
                 bytes[4] = 1;
-                bytes[5..HEADER].copy_from_slice(&sum.to_le_bytes());
+                bytes[5..HEADER_BYTES].copy_from_slice(&sum.to_le_bytes());
                 assert!(Datagram::decode(&bytes).is_err());
             }
         }
-        assert_eq!(Datagram::decode(&vec![b'Q'; MAX_DATAGRAM + 1]), Err("too long"));
+        assert_eq!(Datagram::decode(&vec![b'Q'; MAX_DATAGRAM_BYTES + 1]), Err("too long"));
     }
 
     #[test]
@@ -167,8 +167,8 @@ mod tests {
             change(&mut bad.announcement);
             Datagram::decode(&bad.encode())
         };
-        assert_eq!(with(|it| it.cluster = "C 1".into()), Err("wrong cluster name"));
-        assert_eq!(with(|it| it.endpoints.clear()), Err("wrong number of addresses"));
+        assert_eq!(with(|announcement| announcement.cluster = "C 1".into()), Err("wrong cluster name"));
+        assert_eq!(with(|announcement| announcement.endpoints.clear()), Err("wrong number of addresses"));
         for address in ["", "n1", "n1:0", "n1:x", "n 1:1", "n1\n:1"] {
             let mut bad = sample();
             bad.announcement.endpoints[0].1 = Address::new(address);
@@ -177,12 +177,12 @@ mod tests {
     }
 
     #[test]
-    fn what_does_not_fit_is_left_out() {
+    fn endpoints_beyond_the_size_limit_are_omitted() {
         let mut long = sample();
         let address = Address::new(&format!("{}:7501", "x".repeat(250)));
         long.announcement.endpoints = vec![(Network::new("default").unwrap(), address); 8];
         let bytes = long.encode();
-        assert!(bytes.len() <= MAX_DATAGRAM);
+        assert!(bytes.len() <= MAX_DATAGRAM_BYTES);
         assert_eq!(Datagram::decode(&bytes).unwrap().announcement.endpoints.len(), 5);
     }
 }

@@ -18,7 +18,7 @@ use std::sync::{
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 pub use self::{announcement::Announcement, watch::Sink};
-use self::{seed::Seed, watch::Watch};
+use self::{seed::Seed, watch::NameWatcher};
 use crate::{config::DiscoveryConfig, dns::Dns, problems::Problems};
 
 /// The running discovery sources.
@@ -51,18 +51,18 @@ pub fn spawn(
 ) -> Discovery {
     let discovery = Discovery { tasks: TaskTracker::new(), dropped: Arc::default() };
     let dns = Dns::new(&config.dns_servers);
-    let (literals, names) = seed::sort(&config.seeds);
+    let (literals, names) = seed::partition(&config.seeds);
     if !literals.is_empty() {
         let sink = sink.clone();
         // The send fails only if the receiver is gone, and then the addresses are not needed.
         discovery.tasks.spawn(async move { drop(sink.send(("static".into(), literals)).await) });
     }
-    let watch = Watch { interval: config.interval, sink: sink.clone(), problems: problems.clone() };
+    let watch = NameWatcher { interval: config.interval, sink: sink.clone(), problems: problems.clone() };
     for Seed { host, port } in names {
         let (dns, source) = (dns.clone(), format!("dns:{host}:{port}"));
         let task = watch.clone().run(source, move || {
             let (dns, host) = (dns.clone(), host.clone());
-            async move { dns.host(&host, port).await }
+            async move { dns.resolve_host(&host, port).await }
         });
         discovery.tasks.spawn(cancel.clone().run_until_cancelled_owned(task));
     }
@@ -70,7 +70,7 @@ pub fn spawn(
         let (dns, name) = (dns.clone(), name.clone());
         let task = watch.clone().run(format!("srv:{name}"), move || {
             let (dns, name) = (dns.clone(), name.clone());
-            async move { dns.service(&name).await }
+            async move { dns.resolve_service(&name).await }
         });
         discovery.tasks.spawn(cancel.clone().run_until_cancelled_owned(task));
     }

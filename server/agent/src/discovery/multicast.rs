@@ -21,17 +21,17 @@ use tokio::{
 };
 
 use super::{
-    announcement::{Announcement, Datagram, MAX_DATAGRAM},
-    table::{Heard, Table},
-    watch::{Failing, Sink, announce, jittered, listed},
+    announcement::{Announcement, Datagram, MAX_DATAGRAM_BYTES},
+    table::{PeerTable, RecordOutcome},
+    watch::{RetryState, Sink, format_addresses, jittered, register_source},
 };
 use crate::{config::MulticastConfig, problems::Problems};
 
 const SOURCE: &str = "multicast";
 /// A peer is forgotten after this many missed announcements.
-const MISSED: u32 = 5;
+const MAX_MISSED_ANNOUNCEMENTS: u32 = 5;
 /// Minimum time between two results, and between two announcements.
-const HOLD: Duration = Duration::from_millis(100);
+const MIN_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Announces and listens until the receiver of the results is dropped.
 pub(super) async fn run(
@@ -42,21 +42,21 @@ pub(super) async fn run(
     problems: Problems,
 ) {
     let me = Datagram { sender: fastrand::u64(..), announcement: me };
-    let mut failing = Failing::new(problems);
-    let mut table = Table::new(config.interval * MISSED);
-    announce(&sink, SOURCE).await;
+    let mut retry = RetryState::new(problems);
+    let mut table = PeerTable::new(config.interval * MAX_MISSED_ANNOUNCEMENTS);
+    register_source(&sink, SOURCE).await;
     loop {
         let result = match open(&config) {
             Ok(socket) => {
-                let (config, me, table, failing) = (&config, &me, &mut table, &mut failing);
-                Session { socket, config, me, sink: &sink, dropped: &dropped, table, failing, sent: Vec::new() }
+                let (config, me, table, retry) = (&config, &me, &mut table, &mut retry);
+                Session { socket, config, me, sink: &sink, dropped: &dropped, table, retry, sent: Vec::new() }
                     .serve()
                     .await
             }
-            Err(why) => Err(why),
+            Err(error) => Err(error),
         };
-        let Err(why) = result else { return };
-        sleep(failing.again(SOURCE, &why.to_string(), Duration::from_secs(5))).await;
+        let Err(error) = result else { return };
+        sleep(retry.on_failure(SOURCE, &error.to_string(), Duration::from_secs(5))).await;
     }
 }
 
@@ -67,37 +67,37 @@ struct Session<'a> {
     me: &'a Datagram,
     sink: &'a Sink,
     dropped: &'a AtomicU64,
-    table: &'a mut Table,
-    failing: &'a mut Failing,
+    table: &'a mut PeerTable,
+    retry: &'a mut RetryState,
     sent: Vec<Address>,
 }
 
 impl Session<'_> {
     /// Serves the socket. Returns `Ok` when the receiver of the results is dropped, and an error when the socket fails.
     async fn serve(&mut self) -> io::Result<()> {
-        let mut buffer = [0; MAX_DATAGRAM + 1];
+        let mut buffer = [0; MAX_DATAGRAM_BYTES + 1];
         let mut announce_at = Instant::now();
-        let mut look_at = Instant::now() + HOLD;
-        let mut announced = announce_at;
+        let mut publish_at = Instant::now() + MIN_INTERVAL;
+        let mut announced_at = announce_at;
         loop {
             tokio::select! {
                 received = self.socket.recv_from(&mut buffer) => {
                     let (length, from) = received?;
                     if self.receive(&buffer[..length], from) {
                         // A newcomer should not have to wait for the next round.
-                        announce_at = announce_at.min(announced + HOLD + HOLD.mul_f64(fastrand::f64()));
+                        announce_at = announce_at.min(announced_at + MIN_INTERVAL + MIN_INTERVAL.mul_f64(fastrand::f64()));
                     }
                 }
                 () = sleep_until(announce_at) => {
                     self.announce().await;
-                    announced = Instant::now();
-                    announce_at = announced + jittered(self.config.interval);
+                    announced_at = Instant::now();
+                    announce_at = announced_at + jittered(self.config.interval);
                 }
-                () = sleep_until(look_at) => {
-                    if !self.tell().await {
+                () = sleep_until(publish_at) => {
+                    if !self.publish().await {
                         return Ok(());
                     }
-                    look_at = Instant::now() + HOLD;
+                    publish_at = Instant::now() + MIN_INTERVAL;
                 }
             }
         }
@@ -108,9 +108,9 @@ impl Session<'_> {
         let fault = match Datagram::decode(bytes) {
             Ok(datagram) if datagram.sender == self.me.sender => return false,
             Ok(datagram) if datagram.announcement.cluster != self.me.announcement.cluster => return false,
-            Ok(datagram) => match self.table.hear(Instant::now(), datagram) {
-                Heard::Full => "too many peers",
-                heard => return heard == Heard::New,
+            Ok(datagram) => match self.table.record(Instant::now(), datagram) {
+                RecordOutcome::Full => "too many peers",
+                outcome => return outcome == RecordOutcome::New,
             },
             Err(fault) => fault,
         };
@@ -125,22 +125,22 @@ impl Session<'_> {
     /// Sends the announcement. A failure may be temporary, as when a network is down, so listening continues.
     async fn announce(&mut self) {
         match self.socket.send_to(&self.me.encode(), self.config.group).await {
-            Ok(_) => self.failing.ended(SOURCE),
-            Err(why) => drop(self.failing.again(SOURCE, &format!("cannot send: {why}"), self.config.interval)),
+            Ok(_) => self.retry.on_success(SOURCE),
+            Err(error) => drop(self.retry.on_failure(SOURCE, &format!("cannot send: {error}"), self.config.interval)),
         }
     }
 
     /// Sends the known addresses if they have changed. Returns whether the receiver still exists. If all peers fall
     /// silent, the last result stays, since stale addresses do no harm.
-    async fn tell(&mut self) -> bool {
+    async fn publish(&mut self) -> bool {
         self.table.expire(Instant::now());
-        let found = self.table.addresses();
-        if found == self.sent || found.is_empty() {
+        let current = self.table.addresses();
+        if current == self.sent || current.is_empty() {
             return !self.sink.is_closed();
         }
-        tracing::info!(source = SOURCE, addresses = %listed(&found), "discovery found addresses");
-        self.sent.clone_from(&found);
-        self.sink.send((SOURCE.into(), found)).await.is_ok()
+        tracing::info!(source = SOURCE, addresses = %format_addresses(&current), "discovery found addresses");
+        self.sent.clone_from(&current);
+        self.sink.send((SOURCE.into(), current)).await.is_ok()
     }
 }
 

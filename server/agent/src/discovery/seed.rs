@@ -13,7 +13,7 @@ pub(super) struct Seed {
 
 /// Returns the literal addresses and the names among the seeds, without duplicates. The configuration has checked their
 /// form.
-pub(super) fn sort(seeds: &[String]) -> (Vec<Address>, Vec<Seed>) {
+pub(super) fn partition(seeds: &[String]) -> (Vec<Address>, Vec<Seed>) {
     let (mut literals, mut names) = (BTreeSet::new(), BTreeSet::new());
     for seed in seeds {
         if let Ok(address) = seed.parse::<SocketAddr>() {
@@ -29,12 +29,12 @@ pub(super) fn sort(seeds: &[String]) -> (Vec<Address>, Vec<Seed>) {
 
 #[cfg(test)]
 mod tests {
-    use super::{Seed, sort};
+    use super::{Seed, partition};
 
     #[test]
     fn literals_need_no_look_up() {
         let seeds = ["10.0.0.1:7501", "N1.example.org:7501", "[fd00::1]:7502", "10.0.0.1:7501", "n1.example.org:7501"];
-        let (literals, names) = sort(&seeds.map(String::from));
+        let (literals, names) = partition(&seeds.map(String::from));
         let literals: Vec<_> = literals.iter().map(ToString::to_string).collect();
         assert_eq!(literals, ["10.0.0.1:7501", "[fd00::1]:7502"]);
         assert_eq!(names, [Seed { host: "n1.example.org".into(), port: 7501 }]);

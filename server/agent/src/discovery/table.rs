@@ -15,7 +15,7 @@ pub(super) const MAX_PEERS: usize = 64;
 
 /// The effect of an announcement on the table.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Heard {
+pub(super) enum RecordOutcome {
     /// A sender that was not in the table.
     New,
     /// A known sender with other addresses.
@@ -28,52 +28,52 @@ pub(super) enum Heard {
 
 /// The recently heard peers, by the random number that each sender drew at its start.
 #[derive(Debug)]
-pub(super) struct Table {
+pub(super) struct PeerTable {
     peers: BTreeMap<u64, Peer>,
-    patience: Duration,
+    ttl: Duration,
 }
 
 #[derive(Debug)]
 struct Peer {
     addresses: Vec<Address>,
-    heard: Instant,
+    last_seen: Instant,
 }
 
-impl Table {
-    /// Creates a table that forgets a peer after `patience` of silence.
-    pub(super) fn new(patience: Duration) -> Self {
-        Self { peers: BTreeMap::new(), patience }
+impl PeerTable {
+    /// Creates a table that forgets a peer after `ttl` of silence.
+    pub(super) fn new(ttl: Duration) -> Self {
+        Self { peers: BTreeMap::new(), ttl }
     }
 
     /// Records an announcement.
-    pub(super) fn hear(&mut self, now: Instant, datagram: Datagram) -> Heard {
+    pub(super) fn record(&mut self, now: Instant, datagram: Datagram) -> RecordOutcome {
         let addresses: Vec<_> = datagram.announcement.endpoints.into_iter().map(|(_, address)| address).collect();
         if let Some(peer) = self.peers.get_mut(&datagram.sender) {
-            peer.heard = now;
+            peer.last_seen = now;
             if peer.addresses == addresses {
-                return Heard::Same;
+                return RecordOutcome::Same;
             }
             peer.addresses = addresses;
-            return Heard::Changed;
+            return RecordOutcome::Changed;
         }
         if self.peers.len() >= MAX_PEERS {
-            return Heard::Full;
+            return RecordOutcome::Full;
         }
-        self.peers.insert(datagram.sender, Peer { addresses, heard: now });
-        Heard::New
+        self.peers.insert(datagram.sender, Peer { addresses, last_seen: now });
+        RecordOutcome::New
     }
 
     /// Removes the peers that were silent for too long. Returns whether there were any.
     pub(super) fn expire(&mut self, now: Instant) -> bool {
         let before = self.peers.len();
-        self.peers.retain(|_, peer| now.duration_since(peer.heard) <= self.patience);
+        self.peers.retain(|_, peer| now.duration_since(peer.last_seen) <= self.ttl);
         self.peers.len() != before
     }
 
     /// Returns all addresses, without duplicates.
     pub(super) fn addresses(&self) -> Vec<Address> {
-        let all: BTreeSet<_> = self.peers.values().flat_map(|peer| &peer.addresses).cloned().collect();
-        all.into_iter().collect()
+        let unique: BTreeSet<_> = self.peers.values().flat_map(|peer| &peer.addresses).cloned().collect();
+        unique.into_iter().collect()
     }
 }
 
@@ -84,7 +84,7 @@ mod tests {
     use quorate_core::types::{Address, Network, NodeName};
     use tokio::time::Instant;
 
-    use super::{Datagram, Heard, MAX_PEERS, Table};
+    use super::{Datagram, MAX_PEERS, PeerTable, RecordOutcome};
     use crate::discovery::Announcement;
 
     fn datagram(sender: u64, address: &str) -> Datagram {
@@ -94,13 +94,13 @@ mod tests {
     }
 
     #[test]
-    fn peers_come_change_and_are_forgotten() {
+    fn peers_are_added_updated_and_expired() {
         let (start, second) = (Instant::now(), Duration::from_secs(1));
-        let mut table = Table::new(second * 5);
-        assert_eq!(table.hear(start, datagram(1, "a:1")), Heard::New);
-        assert_eq!(table.hear(start, datagram(1, "a:1")), Heard::Same);
-        assert_eq!(table.hear(start + second, datagram(2, "b:1")), Heard::New);
-        assert_eq!(table.hear(start + second, datagram(2, "b:2")), Heard::Changed);
+        let mut table = PeerTable::new(second * 5);
+        assert_eq!(table.record(start, datagram(1, "a:1")), RecordOutcome::New);
+        assert_eq!(table.record(start, datagram(1, "a:1")), RecordOutcome::Same);
+        assert_eq!(table.record(start + second, datagram(2, "b:1")), RecordOutcome::New);
+        assert_eq!(table.record(start + second, datagram(2, "b:2")), RecordOutcome::Changed);
         assert_eq!(table.addresses(), [Address::new("a:1"), Address::new("b:2")]);
         assert!(!table.expire(start + second * 5));
         assert!(table.expire(start + second * 6));
@@ -110,11 +110,11 @@ mod tests {
     #[test]
     fn the_table_is_bounded() {
         let now = Instant::now();
-        let mut table = Table::new(Duration::from_secs(5));
+        let mut table = PeerTable::new(Duration::from_secs(5));
         for sender in 0..MAX_PEERS as u64 {
-            assert_eq!(table.hear(now, datagram(sender, "a:1")), Heard::New);
+            assert_eq!(table.record(now, datagram(sender, "a:1")), RecordOutcome::New);
         }
-        assert_eq!(table.hear(now, datagram(1000, "b:1")), Heard::Full);
-        assert_eq!(table.hear(now, datagram(0, "b:1")), Heard::Changed);
+        assert_eq!(table.record(now, datagram(1000, "b:1")), RecordOutcome::Full);
+        assert_eq!(table.record(now, datagram(0, "b:1")), RecordOutcome::Changed);
     }
 }

@@ -3,30 +3,30 @@
 use std::sync::Arc;
 
 use quorate_core::{
-    quorum::Lack,
+    quorum::NoQuorumReason,
     status::ViewState,
     types::{Duration, Epoch, NodeName, ViewId, ViewRecord, WallTime},
 };
 use tokio::sync::broadcast;
 
-use super::seen::Seen;
+use super::cursor::ViewCursor;
 
 /// An event of the cluster, as sent to watchers.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ClusterEvent {
     /// The content of the event.
-    pub what: What,
+    pub kind: ClusterEventKind,
     /// The point in history after the event.
-    pub seen: Seen,
+    pub cursor: ViewCursor,
     /// The view that this node had installed last at the time of the event.
     pub head: Option<ViewId>,
     /// Time when this node observed the event.
-    pub observed: WallTime,
+    pub observed_at: WallTime,
 }
 
 /// The kind and content of an event.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum What {
+pub enum ClusterEventKind {
     /// This node installed a view, or learned of one.
     View {
         /// The view.
@@ -51,21 +51,21 @@ pub enum What {
         install: Option<Duration>,
     },
     /// This node was granted quorum, or lost it.
-    Quorum(QuorumNews),
+    Quorum(QuorumState),
 }
 
 /// The status of quorum at this node, as sent to watchers.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct QuorumNews {
+pub struct QuorumState {
     /// The epoch and the view for which this node has quorum.
     pub granted: Option<(Epoch, ViewId)>,
     /// The reason why this node has no quorum.
-    pub lack: Option<Lack>,
+    pub lack: Option<NoQuorumReason>,
 }
 
 /// The reason for the position at which a stream begins.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Reason {
+pub enum StartReason {
     /// The stream has no cursor.
     Start,
     /// The stream resumes at its cursor.
@@ -76,26 +76,26 @@ pub enum Reason {
 
 /// The state at which a stream begins.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Beginning {
+pub struct StreamStart {
     /// The reason why the stream begins here.
-    pub reason: Reason,
+    pub reason: StartReason,
     /// The last installed view at that point.
     pub view: Option<Arc<ViewRecord>>,
     /// The node's state in that view.
     pub state: ViewState,
     /// The point in history.
-    pub seen: Seen,
+    pub cursor: ViewCursor,
     /// The view this node has installed last.
     pub head: Option<ViewId>,
     /// The status of quorum at that point.
-    pub quorum: QuorumNews,
+    pub quorum: QuorumState,
 }
 
 /// A subscription to the event stream.
 #[derive(Debug)]
 pub struct Subscription {
     /// The state at which the stream begins.
-    pub beginning: Beginning,
+    pub start: StreamStart,
     /// The events that the reader has missed since then, in order.
     pub backlog: Vec<ClusterEvent>,
     /// All later events.
@@ -106,7 +106,7 @@ pub struct Subscription {
 
 /// Past views, as events.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Listing {
+pub struct ViewHistory {
     /// The events, oldest first.
     pub events: Vec<ClusterEvent>,
     /// Whether events before the first were dropped.

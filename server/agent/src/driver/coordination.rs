@@ -2,47 +2,47 @@
 
 use std::{collections::BTreeSet, ops::Deref};
 
-use quorate_consensus::DiskUse;
+use quorate_consensus::DiskStats;
 use quorate_core::{
     DepartureKind, DepartureVerdict, Node,
-    coordination::{Reply, State, Update, What},
+    coordination::{Reply, State, StateEvent, Update},
     recovery::Recovery,
     types::{Duration, Epoch, NodeName, Now, Path, Revision, SessionId},
     values::Usage,
 };
 use tokio::sync::mpsc;
 
-use crate::audience::{Audience, Interest, Item, Reader, Topic};
+use crate::subscribers::{Interest, Item, Reader, Subscribers, Topic};
 
 /// Maximum number of replies to one request: its response, a grant, and the end of the grant.
-const REPLIES: usize = 4;
+const MAX_REPLIES: usize = 4;
 
 /// The position up to which the state is committed at this node.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub struct Committed {
+pub struct CommitPosition {
     /// The epoch with which the state began; zero when this node has none.
     pub origin: Epoch,
     /// The revision.
     pub revision: Revision,
     /// Whether requests are currently served.
-    pub served: bool,
+    pub is_serving: bool,
 }
 
 /// Channel for the replies to a caller.
-pub(super) type Line = mpsc::Sender<Reply>;
+pub(super) type ReplySender = mpsc::Sender<Reply>;
 
 /// A pending request. Dropping it stops the wait, but the request may still be executed.
 #[derive(Debug)]
-pub struct Call {
-    ticket: u64,
+pub struct PendingCall {
+    request_id: u64,
     replies: mpsc::Receiver<Reply>,
-    forgotten: mpsc::UnboundedSender<u64>,
+    cancellations: mpsc::UnboundedSender<u64>,
 }
 
-impl Call {
-    pub(super) fn new(ticket: u64, forgotten: mpsc::UnboundedSender<u64>) -> (Line, Self) {
-        let (line, replies) = mpsc::channel(REPLIES);
-        (line, Self { ticket, replies, forgotten })
+impl PendingCall {
+    pub(super) fn new(request_id: u64, cancellations: mpsc::UnboundedSender<u64>) -> (ReplySender, Self) {
+        let (sender, replies) = mpsc::channel(MAX_REPLIES);
+        (sender, Self { request_id, replies, cancellations })
     }
 
     /// Returns the next reply; none after the last, and when the agent stops.
@@ -51,26 +51,26 @@ impl Call {
     }
 }
 
-impl Drop for Call {
+impl Drop for PendingCall {
     fn drop(&mut self) {
         // After the last reply, the driver has already forgotten the call. The driver may also have stopped.
         if !self.replies.is_closed() {
-            let _ = self.forgotten.send(self.ticket);
+            let _ = self.cancellations.send(self.request_id);
         }
     }
 }
 
 /// A read guard for the node, within one step of the driver. It adds the queries that need the time or the driver's state.
 #[derive(Clone, Copy, Debug)]
-pub struct Access<'a> {
+pub struct NodeReader<'a> {
     pub(super) node: &'a Node,
     pub(super) now: Now,
-    pub(super) live: &'a Audience<Update>,
-    pub(super) database: DiskUse,
+    pub(super) subscribers: &'a Subscribers<Update>,
+    pub(super) database: DiskStats,
     pub(super) values: Usage,
 }
 
-impl Deref for Access<'_> {
+impl Deref for NodeReader<'_> {
     type Target = Node;
 
     fn deref(&self) -> &Node {
@@ -78,7 +78,7 @@ impl Deref for Access<'_> {
     }
 }
 
-impl<'a> Access<'a> {
+impl<'a> NodeReader<'a> {
     /// Returns the usage of this node's durable values.
     #[must_use]
     pub fn values(&self) -> Usage {
@@ -87,20 +87,20 @@ impl<'a> Access<'a> {
 
     /// Returns the number and the duration of writes to the cluster database.
     #[must_use]
-    pub fn database(&self) -> DiskUse {
+    pub fn database(&self) -> DiskStats {
         self.database
     }
 
     /// Returns the recovery state: this node's services and, if it leads, those of all nodes.
     #[must_use]
     pub fn recovery(&self) -> &'a Recovery {
-        self.node.recovers()
+        self.node.recovery_layer()
     }
 
     /// Returns the state of this site's tickets; none unless this node is the primary, and knows what runs.
     #[must_use]
-    pub fn survey(&self) -> Option<quorate_core::recovery::Survey> {
-        self.node.survey(self.now)
+    pub fn ticket_survey(&self) -> Option<quorate_core::recovery::SiteSurvey> {
+        self.node.ticket_survey(self.now)
     }
 
     /// Whether this node is the only voter, and other members are about to get its data and vote.
@@ -111,13 +111,13 @@ impl<'a> Access<'a> {
 
     /// Returns the effect on quorum if this member went now.
     #[must_use]
-    pub fn judge_departure(
+    pub fn departure_verdict(
         &self,
         name: &NodeName,
         kind: DepartureKind,
         unfit: &BTreeSet<NodeName>,
     ) -> DepartureVerdict {
-        self.node.judge_departure(self.now, name, kind, unfit)
+        self.node.departure_verdict(self.now, name, kind, unfit)
     }
 
     /// Returns the current time.
@@ -129,31 +129,31 @@ impl<'a> Access<'a> {
     /// Returns the coordination state, if this node has one. On the leader, it may be ahead of the committed entries.
     #[must_use]
     pub fn state(&self) -> Option<&'a State> {
-        self.node.coordinated().map(|(state, _)| state)
+        self.node.coordination_state().map(|(state, _)| state)
     }
 
     /// Subscribes to the changes that are committed from now on.
     #[must_use]
     pub fn watch(&self, interest: Interest) -> Reader<Update> {
-        self.live.join(interest)
+        self.subscribers.subscribe(interest)
     }
 
     /// Returns how long a name stays reserved, since a former holder may still rely on it.
     #[must_use]
-    pub fn reserved(&self, path: &Path) -> Option<Duration> {
-        self.node.reserved(self.now, Some(path))
+    pub fn reserved_for(&self, path: &Path) -> Option<Duration> {
+        self.node.reserved_for(self.now, Some(path))
     }
 
     /// Returns how long all names stay reserved after a loss of state, since former holders may still rely on them.
     #[must_use]
-    pub fn all_reserved(&self) -> Option<Duration> {
-        self.node.reserved(self.now, None)
+    pub fn all_reserved_for(&self) -> Option<Duration> {
+        self.node.reserved_for(self.now, None)
     }
 
     /// Returns the remaining time of a session, as known here.
     #[must_use]
-    pub fn left(&self, session: SessionId) -> Option<Duration> {
-        self.node.session_left(self.now, session)
+    pub fn session_remaining(&self, session: SessionId) -> Option<Duration> {
+        self.node.session_remaining(self.now, session)
     }
 }
 
@@ -165,24 +165,24 @@ impl Item for Update {
     }
 
     fn topics(&self, (origin, _): Self::Head) -> impl Iterator<Item = Topic<'_>> {
-        let is_new_state = self.news.is_none() || self.origin != origin;
-        let topics = self.news.iter().flat_map(|news| news.iter()).map(|one| match &one.what {
-            What::Rules(_) => Topic::All,
-            What::Begun { .. } | What::Opened { .. } | What::Ended { .. } => Topic::Sessions,
-            What::Bound(binding) | What::Unbound { binding, .. } => Topic::Path(&binding.path),
-            What::Unqueued { path, .. } | What::Barrier { path, .. } => Topic::Path(path),
+        let is_new_state = self.changes.is_none() || self.origin != origin;
+        let topics = self.changes.iter().flat_map(|changes| changes.iter()).map(|change| match &change.event {
+            StateEvent::Rules(_) => Topic::All,
+            StateEvent::GrantBegan { .. } | StateEvent::Opened { .. } | StateEvent::Ended { .. } => Topic::Sessions,
+            StateEvent::Bound(binding) | StateEvent::Unbound { binding, .. } => Topic::Path(&binding.path),
+            StateEvent::Unqueued { path, .. } | StateEvent::Barrier { path, .. } => Topic::Path(path),
         });
         topics.chain(is_new_state.then_some(Topic::All))
     }
 }
 
 /// Returns the position up to which a node's state is committed.
-pub(super) fn committed(node: &Node) -> Committed {
-    let Some((state, committed)) = node.coordinated() else { return Committed::default() };
-    Committed { origin: state.origin(), revision: state.revision().min(committed), served: node.is_served() }
+pub(super) fn commit_position(node: &Node) -> CommitPosition {
+    let Some((state, committed)) = node.coordination_state() else { return CommitPosition::default() };
+    CommitPosition { origin: state.origin(), revision: state.revision().min(committed), is_serving: node.is_serving() }
 }
 
 /// Returns the revision of the access rules in a node's state.
 pub(super) fn rules_revision(node: &Node) -> u64 {
-    node.coordinated().map_or(0, |(state, _)| state.rules_revision())
+    node.coordination_state().map_or(0, |(state, _)| state.rules_revision())
 }

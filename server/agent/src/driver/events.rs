@@ -14,25 +14,25 @@ use quorate_core::{
 use tokio::sync::broadcast;
 
 use super::{
-    cluster_event::{Beginning, ClusterEvent, Listing, QuorumNews, Reason, Subscription, What},
-    seen::{Acquaintance, Known, Seen},
+    cluster_event::{ClusterEvent, ClusterEventKind, QuorumState, StartReason, StreamStart, Subscription, ViewHistory},
+    cursor::{Observation, Observations, ViewCursor},
 };
 
-/// The driver's response to a subscription. [`Raw::finish`] does the rest of the work in the reader's own task.
+/// The driver's response to a subscription. [`RawSubscription::finish`] does the rest of the work in the reader's own task.
 #[derive(Debug)]
-pub(super) struct Raw {
-    beginning: Beginning,
-    missing: Vec<(Arc<ViewRecord>, Known)>,
-    in_force: Option<ClusterEvent>,
+pub(super) struct RawSubscription {
+    start: StreamStart,
+    missing: Vec<(Arc<ViewRecord>, Observation)>,
+    state_event: Option<ClusterEvent>,
     live: broadcast::Receiver<Arc<ClusterEvent>>,
     changes: broadcast::Receiver<NodeName>,
 }
 
 /// The retained views, for a listing.
 #[derive(Debug)]
-pub(super) struct RawListing {
-    pub(super) from: Seen,
-    pub(super) views: Vec<(Arc<ViewRecord>, Known)>,
+pub(super) struct RawHistory {
+    pub(super) from: ViewCursor,
+    pub(super) views: Vec<(Arc<ViewRecord>, Observation)>,
     pub(super) dropped: bool,
     pub(super) head: Option<ViewId>,
 }
@@ -40,12 +40,12 @@ pub(super) struct RawListing {
 /// The event stream of a node.
 #[derive(Debug)]
 pub(super) struct EventLog {
-    seen: Seen,
+    cursor: ViewCursor,
     head: Option<ViewId>,
-    known: Acquaintance,
+    observations: Observations,
     /// The last `TransitionStarted` or `Stable` event, until a view is installed.
-    in_force: Option<ClusterEvent>,
-    quorum: QuorumNews,
+    state_event: Option<ClusterEvent>,
+    quorum: QuorumState,
     live: broadcast::Sender<Arc<ClusterEvent>>,
     changes: broadcast::Sender<NodeName>,
 }
@@ -55,19 +55,19 @@ impl EventLog {
     pub(super) fn new(buffer: usize) -> Self {
         let buffer = buffer.max(1);
         Self {
-            seen: Seen::default(),
+            cursor: ViewCursor::default(),
             head: None,
-            known: Acquaintance::default(),
-            in_force: None,
-            quorum: QuorumNews::default(),
+            observations: Observations::default(),
+            state_event: None,
+            quorum: QuorumState::default(),
             live: broadcast::Sender::new(buffer),
             changes: broadcast::Sender::new(buffer),
         }
     }
 
     /// Adds a publication of the core to the stream. `history` already contains it.
-    pub(super) fn publish(&mut self, publication: Publication, observed: WallTime, history: &History) {
-        let what = match publication {
+    pub(super) fn publish(&mut self, publication: Publication, observed_at: WallTime, history: &History) {
+        let kind = match publication {
             Publication::Coordination(_) | Publication::Recovery(_) => return,
             Publication::NodeChanged { name } => {
                 // There may be no subscribers.
@@ -75,130 +75,135 @@ impl EventLog {
                 return;
             }
             Publication::View { view, installed } => {
-                self.known.note(&view.id, Known { at: observed, installed }, history);
-                self.seen.advance(&view, installed);
+                self.observations.record(&view.id, Observation { at: observed_at, installed }, history);
+                self.cursor.advance(&view, installed);
                 if installed {
                     self.head = Some(view.id.clone());
-                    self.in_force = None;
-                    self.seen.prune(history);
+                    self.state_event = None;
+                    self.cursor.prune(history);
                 }
-                What::View { view, missed: !installed }
+                ClusterEventKind::View { view, missed: !installed }
             }
             Publication::TransitionStarted { left, controller, summary } => {
-                What::TransitionStarted { left, controller, summary }
+                ClusterEventKind::TransitionStarted { left, controller, summary }
             }
             Publication::Stable { id, install } => {
-                self.seen.stabilise(&id);
-                What::Stable { id, install }
+                self.cursor.stabilise(&id);
+                ClusterEventKind::Stable { id, install }
             }
             Publication::Quorum { granted, lack } => {
-                self.quorum = QuorumNews { granted, lack };
-                What::Quorum(self.quorum.clone())
+                self.quorum = QuorumState { granted, lack };
+                ClusterEventKind::Quorum(self.quorum.clone())
             }
         };
-        let event = ClusterEvent { what, seen: self.seen.clone(), head: self.head.clone(), observed };
-        if !matches!(event.what, What::View { .. } | What::Quorum(_)) {
-            self.in_force = Some(event.clone());
+        let event = ClusterEvent { kind, cursor: self.cursor.clone(), head: self.head.clone(), observed_at };
+        if !matches!(event.kind, ClusterEventKind::View { .. } | ClusterEventKind::Quorum(_)) {
+            self.state_event = Some(event.clone());
         }
         let _ = self.live.send(Arc::new(event));
     }
 
     /// Subscribes to the stream, after `cursor` or at its current end.
-    pub(super) fn subscribe(&self, cursor: Option<Seen>, now: ViewStatus, history: &History) -> Raw {
-        let (beginning, missing, in_force) = match cursor.map(|seen| (seen.missing(history), seen)) {
-            Some((Some(missing), seen)) => {
-                let in_force = self.in_force_after(&seen, !missing.is_empty(), now.state);
-                (self.resumed(seen, now.state, history), missing, in_force)
+    pub(super) fn subscribe(
+        &self,
+        cursor: Option<ViewCursor>,
+        status: ViewStatus,
+        history: &History,
+    ) -> RawSubscription {
+        let (start, missing, state_event) = match cursor.map(|position| (position.missing(history), position)) {
+            Some((Some(missing), position)) => {
+                let state_event = self.state_event_after(&position, !missing.is_empty(), status.state);
+                (self.resumed_start(position, status.state, history), missing, state_event)
             }
-            Some((None, _)) => (self.present(Reason::Dropped, now), Vec::new(), None),
-            None => (self.present(Reason::Start, now), Vec::new(), None),
+            Some((None, _)) => (self.current_start(StartReason::Dropped, status), Vec::new(), None),
+            None => (self.current_start(StartReason::Start, status), Vec::new(), None),
         };
-        Raw {
-            beginning,
-            missing: missing.into_iter().map(|view| self.recalled(view)).collect(),
-            in_force,
+        RawSubscription {
+            start,
+            missing: missing.into_iter().map(|view| self.with_observation(view)).collect(),
+            state_event,
             live: self.live.subscribe(),
             changes: self.changes.subscribe(),
         }
     }
 
-    fn present(&self, reason: Reason, now: ViewStatus) -> Beginning {
-        let (seen, head, quorum) = (self.seen.clone(), self.head.clone(), self.quorum.clone());
-        Beginning { reason, view: now.view, state: now.state, seen, head, quorum }
+    fn current_start(&self, reason: StartReason, status: ViewStatus) -> StreamStart {
+        let (cursor, head, quorum) = (self.cursor.clone(), self.head.clone(), self.quorum.clone());
+        StreamStart { reason, view: status.view, state: status.state, cursor, head, quorum }
     }
 
-    fn resumed(&self, seen: Seen, state: ViewState, history: &History) -> Beginning {
-        let view = seen.base.as_ref().and_then(|base| history.get(base)).cloned();
-        let state = match (&view, seen.stable) {
+    fn resumed_start(&self, cursor: ViewCursor, state: ViewState, history: &History) -> StreamStart {
+        let view = cursor.base.as_ref().and_then(|base| history.get(base)).cloned();
+        let state = match (&view, cursor.stable) {
             (Some(_), true) => ViewState::Stable,
             (Some(_), false) => ViewState::Installed,
             (None, _) if self.head.is_none() => state,
             (None, _) => ViewState::Forming,
         };
         let (head, quorum) = (self.head.clone(), self.quorum.clone());
-        Beginning { reason: Reason::Resumed, view, state, seen, head, quorum }
+        StreamStart { reason: StartReason::Resumed, view, state, cursor, head, quorum }
     }
 
     /// Returns the event that a resumed reader needs besides the missed views: that the node is between views, or that
     /// the view is stable, unless the reader already knows that.
-    fn in_force_after(&self, seen: &Seen, missed_any: bool, state: ViewState) -> Option<ClusterEvent> {
-        let event = self.in_force.as_ref()?;
-        let told = match &event.what {
-            What::View { .. } | What::Quorum(_) => false,
-            What::TransitionStarted { .. } => state == ViewState::Transition,
-            What::Stable { id, .. } => {
-                state == ViewState::Stable && (missed_any || !seen.stable || seen.base.as_ref() != Some(id))
+    fn state_event_after(&self, cursor: &ViewCursor, missed_any: bool, state: ViewState) -> Option<ClusterEvent> {
+        let event = self.state_event.as_ref()?;
+        let is_needed = match &event.kind {
+            ClusterEventKind::View { .. } | ClusterEventKind::Quorum(_) => false,
+            ClusterEventKind::TransitionStarted { .. } => state == ViewState::Transition,
+            ClusterEventKind::Stable { id, .. } => {
+                state == ViewState::Stable && (missed_any || !cursor.stable || cursor.base.as_ref() != Some(id))
             }
         };
-        told.then(|| event.clone())
+        is_needed.then(|| event.clone())
     }
 
     /// Returns the retained views, after `cursor` if there is one.
-    pub(super) fn list(&self, cursor: Option<Seen>, history: &History) -> RawListing {
-        let (from, views, dropped) = match cursor.map(|seen| (seen.missing(history), seen)) {
-            Some((Some(missing), seen)) => (seen, missing, false),
-            Some((None, _)) => (Seen::default(), history.iter().cloned().collect(), true),
-            None => (Seen::default(), history.iter().cloned().collect(), history.has_dropped()),
+    pub(super) fn list(&self, cursor: Option<ViewCursor>, history: &History) -> RawHistory {
+        let (from, views, dropped) = match cursor.map(|position| (position.missing(history), position)) {
+            Some((Some(missing), position)) => (position, missing, false),
+            Some((None, _)) => (ViewCursor::default(), history.iter().cloned().collect(), true),
+            None => (ViewCursor::default(), history.iter().cloned().collect(), history.has_dropped()),
         };
-        let views = views.into_iter().map(|view| self.recalled(view)).collect();
-        RawListing { from, views, dropped, head: self.head.clone() }
+        let views = views.into_iter().map(|view| self.with_observation(view)).collect();
+        RawHistory { from, views, dropped, head: self.head.clone() }
     }
 
-    fn recalled(&self, view: Arc<ViewRecord>) -> (Arc<ViewRecord>, Known) {
-        let known = self.known.of(&view);
-        (view, known)
+    fn with_observation(&self, view: Arc<ViewRecord>) -> (Arc<ViewRecord>, Observation) {
+        let observation = self.observations.get(&view);
+        (view, observation)
     }
 }
 
 /// Converts past views to events for a reader that starts at `from`.
-fn past(from: &Seen, recalled: Vec<(Arc<ViewRecord>, Known)>, head: Option<&ViewId>) -> Vec<ClusterEvent> {
-    let mut seen = from.clone();
-    let event = |(view, known): (Arc<ViewRecord>, Known)| {
-        seen.advance(&view, false);
-        let what = What::View { view, missed: !known.installed };
-        ClusterEvent { what, seen: seen.clone(), head: head.cloned(), observed: known.at }
+fn replay(from: &ViewCursor, views: Vec<(Arc<ViewRecord>, Observation)>, head: Option<&ViewId>) -> Vec<ClusterEvent> {
+    let mut cursor = from.clone();
+    let event = |(view, observation): (Arc<ViewRecord>, Observation)| {
+        cursor.advance(&view, false);
+        let kind = ClusterEventKind::View { view, missed: !observation.installed };
+        ClusterEvent { kind, cursor: cursor.clone(), head: head.cloned(), observed_at: observation.at }
     };
-    recalled.into_iter().map(event).collect()
+    views.into_iter().map(event).collect()
 }
 
-impl Raw {
+impl RawSubscription {
     pub(super) fn finish(self) -> Subscription {
-        let head = self.beginning.head.as_ref();
-        let mut backlog = past(&self.beginning.seen, self.missing, head);
-        if let Some(in_force) = self.in_force {
-            let mut seen = backlog.last().map_or_else(|| self.beginning.seen.clone(), |last| last.seen.clone());
-            if let What::Stable { id, .. } = &in_force.what {
-                seen.stabilise(id);
+        let head = self.start.head.as_ref();
+        let mut backlog = replay(&self.start.cursor, self.missing, head);
+        if let Some(state_event) = self.state_event {
+            let mut cursor = backlog.last().map_or_else(|| self.start.cursor.clone(), |last| last.cursor.clone());
+            if let ClusterEventKind::Stable { id, .. } = &state_event.kind {
+                cursor.stabilise(id);
             }
-            backlog.push(ClusterEvent { seen, ..in_force });
+            backlog.push(ClusterEvent { cursor, ..state_event });
         }
-        Subscription { beginning: self.beginning, backlog, live: self.live, changes: self.changes }
+        Subscription { start: self.start, backlog, live: self.live, changes: self.changes }
     }
 }
 
-impl RawListing {
-    pub(super) fn finish(self) -> Listing {
-        let events = past(&self.from, self.views, self.head.as_ref());
-        Listing { events, dropped: self.dropped, head: self.head }
+impl RawHistory {
+    pub(super) fn finish(self) -> ViewHistory {
+        let events = replay(&self.from, self.views, self.head.as_ref());
+        ViewHistory { events, dropped: self.dropped, head: self.head }
     }
 }

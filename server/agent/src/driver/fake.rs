@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex};
 
 use quorate_core::{
     Outcome, Publication, Readiness,
-    status::{NodeStatus, Standing, ViewState, ViewStatus},
+    status::{MembershipState, NodeStatus, ViewState, ViewStatus},
     types::{
         Boot, Cause, CauseKind, Duration, History, Identity, Incarnation, Member, NodeId, NodeName, ViewId, ViewRecord,
         WallTime,
@@ -15,19 +15,19 @@ use quorate_core::{
 use tokio::sync::{mpsc, watch};
 
 use super::{
-    cluster_event::QuorumNews,
-    coordination::Committed,
+    cluster_event::QuorumState,
+    coordination::CommitPosition,
     events::EventLog,
     handle::{Departure, Handle, HandleError, Request},
 };
 
 /// A driver that a test controls.
 #[derive(Debug)]
-pub(crate) struct Fake {
+pub(crate) struct FakeDriver {
     state: Arc<Mutex<State>>,
     view: watch::Sender<ViewStatus>,
     /// Keeps the channel open, so that callers that wait for a copy of the log continue to wait.
-    _committed: watch::Sender<Committed>,
+    _committed: watch::Sender<CommitPosition>,
     pub(crate) readiness: watch::Sender<Readiness>,
     pub(crate) handle: Handle,
 }
@@ -37,7 +37,7 @@ struct State {
     log: EventLog,
     history: History,
     nodes: Vec<NodeStatus>,
-    now: ViewStatus,
+    status: ViewStatus,
     fetches: usize,
 }
 
@@ -68,11 +68,11 @@ pub(crate) fn view(incarnation: u64, members: &[&str], parents: &[u64]) -> Arc<V
     })
 }
 
-pub(crate) fn node(text: &str, standing: Standing) -> NodeStatus {
+pub(crate) fn node(text: &str, membership: MembershipState) -> NodeStatus {
     NodeStatus {
         name: name(text),
         identity: Some(identity(text)),
-        standing,
+        membership,
         endpoints: vec![],
         link: None,
         since: Some(Incarnation(1)),
@@ -83,32 +83,32 @@ pub(crate) fn node(text: &str, standing: Standing) -> NodeStatus {
     }
 }
 
-impl Fake {
+impl FakeDriver {
     /// Creates a fake of node `n1` that keeps 16 views and `buffer` events.
     pub(crate) fn new(buffer: usize) -> Self {
-        let now = ViewStatus { view: None, state: ViewState::Forming };
-        let (ask, requests) = mpsc::channel(16);
-        let (view, departure) = (watch::Sender::new(now.clone()), watch::Sender::new(Departure::Staying));
+        let status = ViewStatus { view: None, state: ViewState::Forming };
+        let (sender, requests) = mpsc::channel(16);
+        let (view, departure) = (watch::Sender::new(status.clone()), watch::Sender::new(Departure::Staying));
         let (readiness, committed) =
-            (watch::Sender::new(Readiness::default()), watch::Sender::new(Committed::default()));
+            (watch::Sender::new(Readiness::default()), watch::Sender::new(CommitPosition::default()));
         let state = Arc::new(Mutex::new(State {
             log: EventLog::new(buffer),
             history: History::new(16),
-            nodes: vec![node("n1", Standing::Member)],
-            now,
+            nodes: vec![node("n1", MembershipState::Member)],
+            status,
             fetches: 0,
         }));
         let handle = Handle {
-            requests: ask,
+            requests: sender,
             view: view.subscribe(),
             departure: departure.subscribe(),
-            quorum: watch::channel(QuorumNews::default()).1,
+            quorum: watch::channel(QuorumState::default()).1,
             readiness: readiness.subscribe(),
             cluster: watch::channel(None).1,
             committed: committed.subscribe(),
-            leading: watch::channel(None).1,
-            tickets: Arc::default(),
-            forgotten: mpsc::unbounded_channel().0,
+            primary_lease: watch::channel(None).1,
+            next_request_id: Arc::default(),
+            cancellations: mpsc::unbounded_channel().0,
             values: None,
             rules: watch::channel(<_>::default()).1,
             rules_revision: watch::channel(0).1,
@@ -121,23 +121,23 @@ impl Fake {
     /// Publishes an event, and updates the state to match.
     pub(crate) fn publish(&self, publication: Publication) {
         let mut state = self.state.lock().unwrap();
-        let State { log, history, now, .. } = &mut *state;
+        let State { log, history, status, .. } = &mut *state;
         match &publication {
             Publication::View { view, installed, .. } => {
                 history.insert(Arc::clone(view));
                 if *installed {
-                    *now = ViewStatus { view: Some(Arc::clone(view)), state: ViewState::Installed };
+                    *status = ViewStatus { view: Some(Arc::clone(view)), state: ViewState::Installed };
                 }
             }
-            Publication::TransitionStarted { .. } => now.state = ViewState::Transition,
-            Publication::Stable { .. } => now.state = ViewState::Stable,
+            Publication::TransitionStarted { .. } => status.state = ViewState::Transition,
+            Publication::Stable { .. } => status.state = ViewState::Stable,
             Publication::Quorum { .. }
             | Publication::Coordination(_)
             | Publication::Recovery(_)
             | Publication::NodeChanged { .. } => {}
         }
         log.publish(publication, WallTime(7), history);
-        self.view.send_replace(now.clone());
+        self.view.send_replace(status.clone());
     }
 
     /// Installs a view of these members.
@@ -151,7 +151,7 @@ impl Fake {
     }
 
     /// Marks the view as stable.
-    pub(crate) fn stable(&self, incarnation: u64) {
+    pub(crate) fn stabilise(&self, incarnation: u64) {
         self.publish(Publication::Stable { id: view_id(incarnation), install: Some(Duration::from_millis(2)) });
     }
 
@@ -162,10 +162,10 @@ impl Fake {
     }
 
     /// Sets the status of a node, and publishes the change. `None` removes the node.
-    pub(crate) fn change(&self, text: &str, standing: Option<Standing>) {
+    pub(crate) fn set_node(&self, text: &str, membership: Option<MembershipState>) {
         let mut state = self.state.lock().unwrap();
         state.nodes.retain(|node| node.name != name(text));
-        state.nodes.extend(standing.map(|standing| node(text, standing)));
+        state.nodes.extend(membership.map(|membership| node(text, membership)));
         drop(state);
         self.publish(Publication::NodeChanged { name: name(text) });
     }
@@ -186,14 +186,14 @@ async fn serve(state: Arc<Mutex<State>>, mut requests: mpsc::Receiver<Request>, 
             | Request::MayRefound { .. }
             | Request::Refound { .. }
             | Request::Coordinate { .. }
-            | Request::Join { .. }
+            | Request::Register { .. }
             | Request::Acknowledge { .. }
-            | Request::Part { .. }
+            | Request::Unregister { .. }
             | Request::Tickets(_)
             | Request::Site(_)
-            | Request::Look(_) => unreachable!("nothing of quorum is faked"),
+            | Request::Inspect(_) => unreachable!("nothing of quorum is faked"),
             // There is no leader.
-            Request::Ask { .. } => {}
+            Request::SendRequest { .. } => {}
             Request::Nodes { names: None, reply } => drop(reply.send(state.nodes.clone())),
             Request::Nodes { names: Some(names), reply } => {
                 state.fetches += 1;
@@ -203,7 +203,7 @@ async fn serve(state: Arc<Mutex<State>>, mut requests: mpsc::Receiver<Request>, 
             Request::Distrust { reply } => drop(reply.send(0)),
             Request::History { cursor, reply } => drop(reply.send(state.log.list(cursor, &state.history))),
             Request::Subscribe { cursor, reply } => {
-                let _ = reply.send(state.log.subscribe(cursor, state.now.clone(), &state.history));
+                let _ = reply.send(state.log.subscribe(cursor, state.status.clone(), &state.history));
             }
             Request::Leave => drop(departure.send_replace(Departure::Departed(super::handle::DepartureResult {
                 confirmed: true,
@@ -218,7 +218,7 @@ async fn serve(state: Arc<Mutex<State>>, mut requests: mpsc::Receiver<Request>, 
 /// Returns the canned outcome for a node name.
 fn outcome(name: &NodeName) -> Result<Outcome, HandleError> {
     match name.as_str() {
-        "n1" => Ok(Outcome::Myself),
+        "n1" => Ok(Outcome::SelfEviction),
         "evicted" => Ok(Outcome::WrongState),
         "many" => Ok(Outcome::TooMany),
         "busy" => Err(HandleError::Busy { limit: 1 }),

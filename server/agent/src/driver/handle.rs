@@ -11,10 +11,10 @@ use std::{
 use quorate_core::{
     Outcome, Readiness,
     access::AccessState,
-    coordination::Patience,
+    coordination::WaitUntil,
     database::{Database, Rules},
     quorum::{Explanation, NotRefounded, QuorumStatus},
-    recovery::{About, Call as RecoveryCall, TicketRights},
+    recovery::{ParticipantCall as RecoveryCall, ParticipantSpec, TicketRights},
     status::{NodeStatus, ViewStatus},
     types::{ClusterUid, Epoch, NodeName},
     wire::{Phase, SiteState},
@@ -32,15 +32,15 @@ use crate::{
 };
 
 use super::{
-    cluster_event::{Listing, QuorumNews, Subscription},
-    coordination::{Access, Call, Committed, Line},
-    events::{Raw, RawListing},
-    reign::Leading,
-    seen::Seen,
+    cluster_event::{QuorumState, Subscription, ViewHistory},
+    coordination::{CommitPosition, NodeReader, PendingCall, ReplySender},
+    cursor::ViewCursor,
+    events::{RawHistory, RawSubscription},
+    leadership::PrimaryLease,
 };
 
 /// Maximum number of calls queued for a participant: successive phases, and the notice that it is isolated.
-const CALLS: usize = 64;
+const MAX_QUEUED_CALLS: usize = 64;
 
 /// Error of a call to the driver.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
@@ -87,7 +87,7 @@ pub(super) enum Request {
     /// Predict the effect on quorum if the `failing` nodes failed and the `leaving` nodes left.
     Explain { failing: BTreeSet<NodeName>, leaving: BTreeSet<NodeName>, reply: oneshot::Sender<Explanation> },
     /// Send a request to a node, or to the leader.
-    Ask { to: Option<NodeName>, request: requests::Request, reply: oneshot::Sender<Reply> },
+    SendRequest { to: Option<NodeName>, request: requests::Request, reply: oneshot::Sender<Reply> },
     /// Get the database, if this node keeps its copy up to date. With `allows_stale`, any copy will do.
     Database { allows_stale: bool, reply: oneshot::Sender<Option<Database>> },
     /// Check whether the cluster could be formed anew.
@@ -95,19 +95,23 @@ pub(super) enum Request {
     /// Form the cluster anew.
     Refound { reply: oneshot::Sender<Result<Outcome, HandleError>> },
     /// Get the history of views after a cursor.
-    History { cursor: Option<Seen>, reply: oneshot::Sender<RawListing> },
+    History { cursor: Option<ViewCursor>, reply: oneshot::Sender<RawHistory> },
     /// Subscribe to the event stream.
-    Subscribe { cursor: Option<Seen>, reply: oneshot::Sender<Raw> },
+    Subscribe { cursor: Option<ViewCursor>, reply: oneshot::Sender<RawSubscription> },
     /// Execute a request about sessions, names or barriers.
-    Coordinate { ticket: u64, request: Box<quorate_core::wire::Request>, patience: Patience, line: Line },
+    Coordinate { request_id: u64, request: Box<quorate_core::wire::Request>, wait_for: WaitUntil, replies: ReplySender },
     /// Read the node's state.
-    Look(Box<dyn FnOnce(Access<'_>) + Send>),
+    Inspect(Box<dyn FnOnce(NodeReader<'_>) + Send>),
     /// Register a participant in recovery. It receives its instructions over `calls`.
-    Join { about: About, calls: mpsc::Sender<RecoveryCall>, reply: oneshot::Sender<Result<u64, HandleError>> },
+    Register {
+        spec: ParticipantSpec,
+        calls: mpsc::Sender<RecoveryCall>,
+        reply: oneshot::Sender<Result<u64, HandleError>>,
+    },
     /// A participant has completed a phase.
     Acknowledge { id: u64, epoch: Epoch, phase: Phase },
     /// Unregister a participant.
-    Part { id: u64 },
+    Unregister { id: u64 },
     /// Set all tickets that the cluster holds.
     Tickets(TicketRights),
     /// Report the state of this seat's site.
@@ -144,9 +148,9 @@ impl Participation {
 impl Drop for Participation {
     fn drop(&mut self) {
         let (requests, id) = (self.requests.clone(), self.id);
-        if requests.try_send(Request::Part { id }).is_err() {
+        if requests.try_send(Request::Unregister { id }).is_err() {
             // The driver's queue is full, or the driver has stopped.
-            tokio::spawn(async move { requests.send(Request::Part { id }).await });
+            tokio::spawn(async move { requests.send(Request::Unregister { id }).await });
         }
     }
 }
@@ -157,13 +161,13 @@ pub struct Handle {
     pub(super) requests: mpsc::Sender<Request>,
     pub(super) view: watch::Receiver<ViewStatus>,
     pub(super) departure: watch::Receiver<Departure>,
-    pub(super) quorum: watch::Receiver<QuorumNews>,
+    pub(super) quorum: watch::Receiver<QuorumState>,
     pub(super) readiness: watch::Receiver<Readiness>,
     pub(super) cluster: watch::Receiver<Option<ClusterUid>>,
-    pub(super) committed: watch::Receiver<Committed>,
-    pub(super) leading: watch::Receiver<Option<Leading>>,
-    pub(super) tickets: Arc<AtomicU64>,
-    pub(super) forgotten: mpsc::UnboundedSender<u64>,
+    pub(super) committed: watch::Receiver<CommitPosition>,
+    pub(super) primary_lease: watch::Receiver<Option<PrimaryLease>>,
+    pub(super) next_request_id: Arc<AtomicU64>,
+    pub(super) cancellations: mpsc::UnboundedSender<u64>,
     pub(super) values: Option<Values>,
     pub(super) rules: watch::Receiver<Rules>,
     pub(super) rules_revision: watch::Receiver<u64>,
@@ -203,14 +207,14 @@ impl Handle {
             |request: &ValuesRequest| matches!(request, ValuesRequest::Change(write) if !write.held.is_empty());
         match (request, &self.values) {
             (requests::Request::Values(request, author), Some(values))
-                if to.is_none() && !is_fenced(&request) && values.leads() =>
+                if to.is_none() && !is_fenced(&request) && values.is_leader() =>
             {
                 Box::pin(values.serve(*request, author)).await
             }
             (request, _) => {
                 let (reply, response) = oneshot::channel();
                 let stopping = || RequestError::NotDone(Obstacle::Stopping);
-                self.requests.send(Request::Ask { to, request, reply }).await.map_err(|_| stopping())?;
+                self.requests.send(Request::SendRequest { to, request, reply }).await.map_err(|_| stopping())?;
                 // The driver may have passed the request on before it stopped.
                 response.await.unwrap_or(Err(if is_change { RequestError::OutcomeUnknown } else { stopping() }))
             }
@@ -222,8 +226,8 @@ impl Handle {
     /// # Errors
     /// [`HandleError::Stopping`].
     pub async fn store(&self) -> Result<Option<Store>, HandleError> {
-        let keeps = self.look(|access| access.keeps_database()).await?;
-        Ok(self.values.as_ref().filter(|_| keeps).map(|values| values.store().clone()))
+        let is_current = self.inspect(|node| node.has_current_database()).await?;
+        Ok(self.values.as_ref().filter(|_| is_current).map(|values| values.store().clone()))
     }
 
     /// Sends a request about sessions, names or barriers. Dropping the returned call abandons the wait.
@@ -233,11 +237,11 @@ impl Handle {
     pub async fn coordinate(
         &self,
         request: quorate_core::wire::Request,
-        patience: Patience,
-    ) -> Result<Call, HandleError> {
-        let ticket = self.tickets.fetch_add(1, Ordering::Relaxed);
-        let (line, call) = Call::new(ticket, self.forgotten.clone());
-        let request = Request::Coordinate { ticket, request: Box::new(request), patience, line };
+        wait_for: WaitUntil,
+    ) -> Result<PendingCall, HandleError> {
+        let request_id = self.next_request_id.fetch_add(1, Ordering::Relaxed);
+        let (replies, call) = PendingCall::new(request_id, self.cancellations.clone());
+        let request = Request::Coordinate { request_id, request: Box::new(request), wait_for, replies };
         self.requests.send(request).await.map_err(|_| HandleError::Stopping)?;
         Ok(call)
     }
@@ -246,16 +250,16 @@ impl Handle {
     ///
     /// # Errors
     /// [`HandleError::Stopping`].
-    pub async fn look<T: Send + 'static>(
+    pub async fn inspect<T: Send + 'static>(
         &self,
-        look: impl FnOnce(Access<'_>) -> T + Send + 'static,
+        read: impl FnOnce(NodeReader<'_>) -> T + Send + 'static,
     ) -> Result<T, HandleError> {
-        self.ask(|reply| Request::Look(Box::new(move |access: Access<'_>| drop(reply.send(look(access)))))).await
+        self.call(|reply| Request::Inspect(Box::new(move |node: NodeReader<'_>| drop(reply.send(read(node)))))).await
     }
 
     /// Watches the position up to which sessions, names and barriers are committed on this node.
     #[must_use]
-    pub fn watch_committed(&self) -> watch::Receiver<Committed> {
+    pub fn watch_committed(&self) -> watch::Receiver<CommitPosition> {
         self.committed.clone()
     }
 
@@ -263,10 +267,10 @@ impl Handle {
     ///
     /// # Errors
     /// [`HandleError`].
-    pub async fn join(&self, about: About) -> Result<Participation, HandleError> {
-        let (calls, waiting) = mpsc::channel(CALLS);
-        let id = self.ask(|reply| Request::Join { about, calls, reply }).await??;
-        Ok(Participation { id, calls: waiting, requests: self.requests.clone() })
+    pub async fn register_participant(&self, spec: ParticipantSpec) -> Result<Participation, HandleError> {
+        let (calls, receiver) = mpsc::channel(MAX_QUEUED_CALLS);
+        let id = self.call(|reply| Request::Register { spec, calls, reply }).await??;
+        Ok(Participation { id, calls: receiver, requests: self.requests.clone() })
     }
 
     /// Reports the state of a site to the recovery layer of its seat.
@@ -304,7 +308,7 @@ impl Handle {
     /// # Errors
     /// [`HandleError::Stopping`].
     pub async fn nodes(&self) -> Result<Vec<NodeStatus>, HandleError> {
-        self.ask(|reply| Request::Nodes { names: None, reply }).await
+        self.call(|reply| Request::Nodes { names: None, reply }).await
     }
 
     /// Returns the known nodes with these names.
@@ -312,7 +316,7 @@ impl Handle {
     /// # Errors
     /// [`HandleError::Stopping`].
     pub async fn nodes_named(&self, names: Vec<NodeName>) -> Result<Vec<NodeStatus>, HandleError> {
-        self.ask(|reply| Request::Nodes { names: Some(names), reply }).await
+        self.call(|reply| Request::Nodes { names: Some(names), reply }).await
     }
 
     /// Returns the status of a node, if the node is known.
@@ -328,7 +332,7 @@ impl Handle {
     /// # Errors
     /// [`HandleError::Stopping`].
     pub async fn distrust(&self) -> Result<u32, HandleError> {
-        self.ask(|reply| Request::Distrust { reply }).await
+        self.call(|reply| Request::Distrust { reply }).await
     }
 
     /// Returns the current status of quorum.
@@ -336,7 +340,7 @@ impl Handle {
     /// # Errors
     /// [`HandleError::Stopping`].
     pub async fn quorum(&self) -> Result<QuorumStatus, HandleError> {
-        self.ask(|reply| Request::Quorum { reply }).await
+        self.call(|reply| Request::Quorum { reply }).await
     }
 
     /// Predicts the effect on quorum if the `failing` nodes failed and the `leaving` nodes left.
@@ -348,7 +352,7 @@ impl Handle {
         failing: BTreeSet<NodeName>,
         leaving: BTreeSet<NodeName>,
     ) -> Result<Explanation, HandleError> {
-        self.ask(|reply| Request::Explain { failing, leaving, reply }).await
+        self.call(|reply| Request::Explain { failing, leaving, reply }).await
     }
 
     /// Returns this node's copy of the cluster database, if it keeps that up to date.
@@ -356,7 +360,7 @@ impl Handle {
     /// # Errors
     /// [`HandleError::Stopping`].
     pub async fn database(&self) -> Result<Option<Database>, HandleError> {
-        self.ask(|reply| Request::Database { allows_stale: false, reply }).await
+        self.call(|reply| Request::Database { allows_stale: false, reply }).await
     }
 
     /// Returns this node's copy of the database, also if the node does not vote.
@@ -364,7 +368,7 @@ impl Handle {
     /// # Errors
     /// [`HandleError::Stopping`].
     pub async fn stale_database(&self) -> Result<Option<Database>, HandleError> {
-        self.ask(|reply| Request::Database { allows_stale: true, reply }).await
+        self.call(|reply| Request::Database { allows_stale: true, reply }).await
     }
 
     /// Watches the rules in this node's copy of the database. Only voters keep that copy up to date.
@@ -396,7 +400,7 @@ impl Handle {
     /// # Errors
     /// [`HandleError`].
     pub async fn may_refound(&self) -> Result<Result<(), NotRefounded>, HandleError> {
-        self.ask(|reply| Request::MayRefound { reply }).await
+        self.call(|reply| Request::MayRefound { reply }).await
     }
 
     /// Watches the id of the cluster that this node has joined.
@@ -416,25 +420,25 @@ impl Handle {
     /// # Errors
     /// [`HandleError`].
     pub async fn refound(&self) -> Result<Outcome, HandleError> {
-        self.ask(|reply| Request::Refound { reply }).await?
+        self.call(|reply| Request::Refound { reply }).await?
     }
 
     /// Watches this node's right to lead its cluster. The receiver is notified when the node starts or stops leading,
     /// or leads under another grant. Renewals in between only update the time.
     #[must_use]
-    pub fn watch_leading(&self) -> watch::Receiver<Option<Leading>> {
-        self.leading.clone()
+    pub fn watch_primary_lease(&self) -> watch::Receiver<Option<PrimaryLease>> {
+        self.primary_lease.clone()
     }
 
     /// The durable values of this node, whether or not it keeps them up to date.
     #[must_use]
-    pub fn own_values(&self) -> Option<&Values> {
+    pub fn local_values(&self) -> Option<&Values> {
         self.values.as_ref()
     }
 
     /// Watches whether this node has quorum.
     #[must_use]
-    pub fn watch_quorum(&self) -> watch::Receiver<QuorumNews> {
+    pub fn watch_quorum(&self) -> watch::Receiver<QuorumState> {
         self.quorum.clone()
     }
 
@@ -460,16 +464,16 @@ impl Handle {
     ///
     /// # Errors
     /// [`HandleError::Stopping`].
-    pub async fn history(&self, cursor: Option<Seen>) -> Result<Listing, HandleError> {
-        self.ask(|reply| Request::History { cursor, reply }).await.map(RawListing::finish)
+    pub async fn history(&self, cursor: Option<ViewCursor>) -> Result<ViewHistory, HandleError> {
+        self.call(|reply| Request::History { cursor, reply }).await.map(RawHistory::finish)
     }
 
     /// Subscribes to the event stream, after `cursor` or at its current end.
     ///
     /// # Errors
     /// [`HandleError::Stopping`].
-    pub async fn subscribe(&self, cursor: Option<Seen>) -> Result<Subscription, HandleError> {
-        self.ask(|reply| Request::Subscribe { cursor, reply }).await.map(Raw::finish)
+    pub async fn subscribe(&self, cursor: Option<ViewCursor>) -> Result<Subscription, HandleError> {
+        self.call(|reply| Request::Subscribe { cursor, reply }).await.map(RawSubscription::finish)
     }
 
     /// Leaves the cluster; the driver then stops. Returns whether the others confirmed it in time. A second call waits
@@ -481,7 +485,7 @@ impl Handle {
         let mut departure = self.departure.clone();
         // A driver that no longer listens has departed already, or never will.
         let _ = self.requests.send(Request::Leave).await;
-        let departed = departure.wait_for(|now| matches!(now, Departure::Departed(_))).await;
+        let departed = departure.wait_for(|state| matches!(state, Departure::Departed(_))).await;
         match *departed.map_err(|_| HandleError::Stopping)? {
             Departure::Departed(result) => Ok(result),
             Departure::Staying | Departure::Leaving => Err(HandleError::Stopping),
@@ -499,7 +503,7 @@ impl Handle {
     /// # Errors
     /// [`HandleError`].
     pub async fn evict(&self, name: NodeName, reason: String) -> Result<Outcome, HandleError> {
-        self.ask(|reply| Request::Evict { name, reason, reply }).await?
+        self.call(|reply| Request::Evict { name, reason, reply }).await?
     }
 
     /// Lifts an eviction. Returns when the change is durable on this node.
@@ -507,12 +511,12 @@ impl Handle {
     /// # Errors
     /// [`HandleError`].
     pub async fn readmit(&self, name: NodeName) -> Result<Outcome, HandleError> {
-        self.ask(|reply| Request::Readmit { name, reply }).await?
+        self.call(|reply| Request::Readmit { name, reply }).await?
     }
 
-    async fn ask<T>(&self, request: impl FnOnce(oneshot::Sender<T>) -> Request) -> Result<T, HandleError> {
-        let (reply, answer) = oneshot::channel();
+    async fn call<T>(&self, request: impl FnOnce(oneshot::Sender<T>) -> Request) -> Result<T, HandleError> {
+        let (reply, response) = oneshot::channel();
         self.requests.send(request(reply)).await.map_err(|_| HandleError::Stopping)?;
-        answer.await.map_err(|_| HandleError::Stopping)
+        response.await.map_err(|_| HandleError::Stopping)
     }
 }

@@ -14,17 +14,17 @@
 
 mod cluster_event;
 mod coordination;
+mod cursor;
 mod events;
 #[cfg(test)]
 pub(crate) mod fake;
 mod handle;
-mod keep;
-mod notes;
+mod leadership;
+mod logger;
 mod polling;
 mod recovery;
-mod reign;
 mod requests;
-mod seen;
+mod storage;
 mod timers;
 mod writer;
 
@@ -46,44 +46,46 @@ use quorate_proto::store::v1::{AccessRequest, ProgramRequest};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio_util::sync::{CancellationToken, WaitForCancellationFuture};
 
-pub use cluster_event::{Beginning, ClusterEvent, Listing, QuorumNews, Reason, Subscription, What};
-pub use coordination::{Access, Call, Committed};
+pub use cluster_event::{
+    ClusterEvent, ClusterEventKind, QuorumState, StartReason, StreamStart, Subscription, ViewHistory,
+};
+pub use coordination::{CommitPosition, NodeReader, PendingCall};
+pub use cursor::ViewCursor;
 pub use handle::{Departure, Handle, HandleError, Participation};
-pub use keep::{Keep, Site};
-pub use reign::{Leading, Reign};
-pub use requests::Questions;
-pub use seen::Seen;
+pub use leadership::{Leadership, PrimaryLease};
+pub use requests::RequestReceiver;
+pub use storage::{NodeStorage, SeatStorage};
 pub use writer::Writer;
 
 use self::{
-    coordination::Line,
+    coordination::ReplySender,
     events::EventLog,
     handle::Request,
-    keep::{Deferred, Told},
     polling::Polling,
-    recovery::Desk,
-    requests::{Answerer, Asker},
+    recovery::PendingRequests,
+    requests::{RequestSender, Requester},
+    storage::{DeferredInput, StorageEvent},
     timers::Timers,
 };
 use crate::{
-    audience::Audience,
     clock::{Clock, wall},
-    consensus::{Council, Happened, Served},
+    consensus::{ConsensusHandle, ConsensusOutput, PeerResponse},
     metrics::Metrics,
     problems::Problems,
     requests::Reply,
-    services::Ways,
+    services::SupervisorChannels,
+    subscribers::Subscribers,
     transport::Connections,
 };
 
 /// Maximum number of requests queued for the driver.
-const REQUESTS: usize = 1024;
+const MAX_QUEUED_REQUESTS: usize = 1024;
 /// Maximum number of commands that wait for their outcome.
-const COMMANDS: usize = 1024;
+const MAX_PENDING_COMMANDS: usize = 1024;
 
 /// The components of a driver.
 #[derive(Debug)]
-pub struct Parts<T> {
+pub struct DriverParts<T> {
     /// The core.
     pub node: Node,
     /// The identity of the node.
@@ -91,9 +93,9 @@ pub struct Parts<T> {
     /// The connections.
     pub transport: T,
     /// Storage for the durable state of the node.
-    pub keep: Keep,
+    pub storage: NodeStorage,
     /// The interface to consensus.
-    pub council: Council,
+    pub consensus: ConsensusHandle,
     /// The addresses that discovery finds, by source.
     pub discovered: mpsc::Receiver<(String, Vec<Address>)>,
     /// The networks without a carrier.
@@ -105,7 +107,7 @@ pub struct Parts<T> {
     /// Maximum number of events that a watcher may lag behind.
     pub event_buffer: usize,
     /// The channels to the services of this node.
-    pub services: Ways,
+    pub services: SupervisorChannels,
     /// The current problems of the agent.
     pub problems: Problems,
     /// Whether the driver polls while events follow each other closely.
@@ -114,7 +116,7 @@ pub struct Parts<T> {
 
 /// The reason why a driver ended.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Ended {
+pub enum DriverExit {
     /// The node has left the cluster.
     Departed {
         /// Whether the others agreed in time.
@@ -148,39 +150,39 @@ pub struct Driver<T> {
     clock: Clock,
     timers: Timers,
     transport: T,
-    keep: Keep,
-    council: Council,
+    storage: NodeStorage,
+    consensus: ConsensusHandle,
     discovered: mpsc::Receiver<(String, Vec<Address>)>,
     carriers: watch::Receiver<BTreeSet<Network>>,
     requests: mpsc::Receiver<Request>,
-    log: EventLog,
-    notes: notes::Notes,
+    event_log: EventLog,
+    logger: logger::EventLogger,
     /// The log index at which the last logged set of voters took effect.
-    voters_at: u64,
+    voters_index: u64,
     commands: HashMap<u64, oneshot::Sender<Result<Outcome, HandleError>>>,
     /// Pending requests to other nodes, by ticket.
-    asks: HashMap<u64, oneshot::Sender<Reply>>,
-    recovery: Desk,
+    sent_requests: HashMap<u64, oneshot::Sender<Reply>>,
+    recovery: PendingRequests,
     /// Requests about sessions, names and barriers.
-    lines: HashMap<u64, Line>,
-    forgotten: mpsc::UnboundedReceiver<u64>,
+    coordination_calls: HashMap<u64, ReplySender>,
+    cancellations: mpsc::UnboundedReceiver<u64>,
     /// The subscribers to changes of sessions, names and barriers.
-    audience: Audience<Update>,
-    committed: watch::Sender<Committed>,
+    subscribers: Subscribers<Update>,
+    committed: watch::Sender<CommitPosition>,
     /// The revision of the access rules in the coordination log.
     rules_revision: watch::Sender<u64>,
-    access: Answerer<AccessRequest>,
-    program: Answerer<ProgramRequest>,
-    leading: watch::Sender<Option<Leading>>,
-    next_ticket: u64,
+    access: RequestSender<AccessRequest>,
+    program: RequestSender<ProgramRequest>,
+    primary_lease: watch::Sender<Option<PrimaryLease>>,
+    next_request_id: u64,
     /// The reason why the core cannot go on.
-    unfit: Option<Ended>,
+    fatal_exit: Option<DriverExit>,
     /// Inputs that are deferred until the node may act again.
-    deferred: Vec<Deferred>,
+    deferred: Vec<DeferredInput>,
     effects: Vec<Effect>,
     view: watch::Sender<ViewStatus>,
     departure: watch::Sender<Departure>,
-    quorum: watch::Sender<QuorumNews>,
+    quorum: watch::Sender<QuorumState>,
     readiness: watch::Sender<Readiness>,
     cluster: watch::Sender<Option<ClusterUid>>,
     metrics: Metrics,
@@ -190,10 +192,10 @@ pub struct Driver<T> {
 impl<T: Connections> Driver<T> {
     /// Creates a driver that has not started, and its handle.
     #[must_use]
-    pub fn new(parts: Parts<T>) -> (Self, Handle) {
-        let (ask, requests) = mpsc::channel(REQUESTS);
-        let (forget, forgotten) = mpsc::unbounded_channel();
-        let (values, rules) = (parts.council.values().cloned(), parts.council.watch_rules());
+    pub fn new(parts: DriverParts<T>) -> (Self, Handle) {
+        let (sender, requests) = mpsc::channel(MAX_QUEUED_REQUESTS);
+        let (cancel, cancellations) = mpsc::unbounded_channel();
+        let (values, rules) = (parts.consensus.values().cloned(), parts.consensus.watch_rules());
         let driver = Self {
             view: watch::Sender::new(parts.node.view()),
             cluster: watch::Sender::new(parts.node.cluster()),
@@ -202,45 +204,45 @@ impl<T: Connections> Driver<T> {
             clock: parts.clock,
             timers: Timers::default(),
             transport: parts.transport,
-            notes: notes::Notes::new(parts.problems, matches!(parts.keep, Keep::Site(_))),
-            keep: parts.keep,
-            council: parts.council,
+            logger: logger::EventLogger::new(parts.problems, matches!(parts.storage, NodeStorage::Seat(_))),
+            storage: parts.storage,
+            consensus: parts.consensus,
             discovered: parts.discovered,
             carriers: parts.carriers,
             requests,
-            log: EventLog::new(parts.event_buffer),
-            voters_at: 0,
+            event_log: EventLog::new(parts.event_buffer),
+            voters_index: 0,
             commands: HashMap::new(),
-            asks: HashMap::new(),
-            recovery: Desk::new(parts.services),
-            lines: HashMap::new(),
-            forgotten,
-            audience: Audience::new(parts.event_buffer, <_>::default()),
-            committed: watch::Sender::new(Committed::default()),
-            leading: watch::Sender::new(None),
+            sent_requests: HashMap::new(),
+            recovery: PendingRequests::new(parts.services),
+            coordination_calls: HashMap::new(),
+            cancellations,
+            subscribers: Subscribers::new(parts.event_buffer, <_>::default()),
+            committed: watch::Sender::new(CommitPosition::default()),
+            primary_lease: watch::Sender::new(None),
             access: mpsc::channel(1).0,
             program: mpsc::channel(1).0,
-            next_ticket: 1,
-            unfit: None,
+            next_request_id: 1,
+            fatal_exit: None,
             deferred: Vec::new(),
             effects: Vec::new(),
             departure: watch::Sender::new(Departure::Staying),
-            quorum: watch::Sender::new(QuorumNews::default()),
+            quorum: watch::Sender::new(QuorumState::default()),
             readiness: watch::Sender::new(Readiness::default()),
             metrics: parts.metrics,
             busy_poll: parts.busy_poll,
         };
         let handle = Handle {
-            requests: ask,
+            requests: sender,
             view: driver.view.subscribe(),
             departure: driver.departure.subscribe(),
             quorum: driver.quorum.subscribe(),
             readiness: driver.readiness.subscribe(),
             cluster: driver.cluster.subscribe(),
             committed: driver.committed.subscribe(),
-            leading: driver.leading.subscribe(),
-            tickets: Arc::new(AtomicU64::new(1)),
-            forgotten: forget,
+            primary_lease: driver.primary_lease.subscribe(),
+            next_request_id: Arc::new(AtomicU64::new(1)),
+            cancellations: cancel,
             rules,
             rules_revision: driver.rules_revision.subscribe(),
             recovery: driver.recovery.revision.subscribe(),
@@ -250,63 +252,69 @@ impl<T: Connections> Driver<T> {
     }
 
     /// Runs until the node has left the cluster, or `cancel`.
-    pub async fn run(mut self, cancel: CancellationToken) -> Ended {
+    pub async fn run(mut self, cancel: CancellationToken) -> DriverExit {
         self.handle(Event::Start);
-        self.take_leftovers();
+        self.report_adopted();
         let (mut cancelled, mut polling) = (pin!(cancel.cancelled()), Polling::new(self.busy_poll));
-        let ended = loop {
+        let exit = loop {
             if let Departure::Departed(handle::DepartureResult { confirmed, .. }) = *self.departure.borrow() {
-                break Ended::Departed { confirmed, is_shutdown: self.node.recovers().shutdown_time().is_some() };
+                break DriverExit::Departed {
+                    confirmed,
+                    is_shutdown: self.node.recovery_layer().shutdown_time().is_some(),
+                };
             }
-            if let Some(ended) = self.unfit {
-                break ended;
+            if let Some(exit) = self.fatal_exit {
+                break exit;
             }
             if self.is_paused() {
-                match cancel.run_until_cancelled(self.keep.resume()).await {
-                    Some(true) => self.catch_up(),
-                    Some(false) => break Ended::Over,
-                    None => break Ended::Cancelled,
+                match cancel.run_until_cancelled(self.storage.resume()).await {
+                    Some(true) => self.replay_deferred(),
+                    Some(false) => break DriverExit::Over,
+                    None => break DriverExit::Cancelled,
                 }
                 continue;
             }
-            if let Some(ended) = polling.wait(self.step(cancelled.as_mut())).await {
-                break ended;
+            if let Some(exit) = polling.wait(self.step(cancelled.as_mut())).await {
+                break exit;
             }
         };
         // Waiting callers learn that no response will come. The last frames and the last write are flushed.
-        drop((self.requests, self.commands, self.asks, self.lines));
-        match ended {
-            Ended::Departed { .. } | Ended::Outdated { .. } | Ended::Unsupported(_) | Ended::Superseded => {
-                tokio::join!(self.transport.shutdown(), self.keep.finish(), self.council.close());
+        drop((self.requests, self.commands, self.sent_requests, self.coordination_calls));
+        match exit {
+            DriverExit::Departed { .. }
+            | DriverExit::Outdated { .. }
+            | DriverExit::Unsupported(_)
+            | DriverExit::Superseded => {
+                tokio::join!(self.transport.shutdown(), self.storage.finish(), self.consensus.close());
             }
-            Ended::Cancelled | Ended::StorageFailed | Ended::Damaged | Ended::Over => {
-                drop((self.transport, self.council));
-                self.keep.abandon().await;
+            DriverExit::Cancelled | DriverExit::StorageFailed | DriverExit::Damaged | DriverExit::Over => {
+                drop((self.transport, self.consensus));
+                self.storage.abandon().await;
             }
         }
-        ended
+        exit
     }
 
     /// Waits for one event, and handles it. Returns the reason if the driver ends.
-    async fn step(&mut self, cancelled: Pin<&mut WaitForCancellationFuture<'_>>) -> Option<Ended> {
-        let due = self.timers.next();
+    async fn step(&mut self, cancelled: Pin<&mut WaitForCancellationFuture<'_>>) -> Option<DriverExit> {
+        let deadline = self.timers.next_deadline();
         tokio::select! {
-            () = cancelled => return Some(Ended::Cancelled),
-            () = self.clock.until(due) => self.fire(),
+            () = cancelled => return Some(DriverExit::Cancelled),
+            () = self.clock.sleep_until(deadline) => self.fire_timers(),
             event = self.transport.next() => self.handle(event),
-            told = self.keep.next() => match told {
-                Told::Persisted(number) => self.handle(Event::Persisted { number }),
-                Told::Stored(number) => self.stored(number),
-                Told::Failed => return Some(Ended::StorageFailed),
-                Told::Over => return Some(Ended::Over),
+            notification = self.storage.next() => match notification {
+                StorageEvent::Persisted(number) => self.handle(Event::Persisted { number }),
+                StorageEvent::Stored(number) => self.on_stored(number),
+                StorageEvent::Failed => return Some(DriverExit::StorageFailed),
+                StorageEvent::LeadershipEnded => return Some(DriverExit::Over),
             },
-            happened = self.council.next() => match happened {
-                Happened::Fact(fact) => self.handle(Event::Consensus(fact)),
-                Happened::Served(Served { to, number, body }) => {
-                    self.handle(Event::Command(Command::Answer { to, number, body }));
+            output = self.consensus.next() => match output {
+                ConsensusOutput::Fact(fact) => self.handle(Event::Consensus(fact)),
+                ConsensusOutput::Response(PeerResponse { to, number, body }) => {
+                    self.handle(Event::Command(Command::SendResponse { to, number, body }));
                 }
-                Happened::Damaged => return Some(Ended::Damaged),
-                Happened::Nothing => {}
+                ConsensusOutput::Damaged => return Some(DriverExit::Damaged),
+                ConsensusOutput::Nothing => {}
             },
             Some((source, addresses)) = self.discovered.recv() => {
                 self.handle(Event::Discovered { source, addresses });
@@ -315,11 +323,11 @@ impl<T: Connections> Driver<T> {
                 let dead = self.carriers.borrow_and_update().clone();
                 self.handle(Event::Carrier { dead });
             }
-            Some(event) = self.recovery.fact() => self.handle(event),
-            Some(request) = self.requests.recv() => self.answer(request),
-            Some(ticket) = self.forgotten.recv() => {
-                if self.lines.remove(&ticket).is_some() {
-                    self.handle(Event::Command(Command::Forget { ticket }));
+            Some(event) = self.recovery.next_event() => self.handle(event),
+            Some(request) = self.requests.recv() => self.on_request(request),
+            Some(ticket) = self.cancellations.recv() => {
+                if self.coordination_calls.remove(&ticket).is_some() {
+                    self.handle(Event::Command(Command::Cancel { ticket }));
                 }
             }
         }
@@ -328,27 +336,27 @@ impl<T: Connections> Driver<T> {
 
     /// Whether events have to wait: the node is a seat, and its agent is between two grants or has not caught up since.
     fn is_paused(&self) -> bool {
-        !self.deferred.is_empty() || !self.keep.may_act()
+        !self.deferred.is_empty() || !self.storage.may_act()
     }
 
-    fn catch_up(&mut self) {
+    fn replay_deferred(&mut self) {
         for deferred in std::mem::take(&mut self.deferred) {
             match deferred {
-                Deferred::Event(event) => self.handle(*event),
-                Deferred::Stored(number) => self.stored(number),
+                DeferredInput::Event(event) => self.handle(*event),
+                DeferredInput::Stored(number) => self.on_stored(number),
             }
         }
     }
 
     /// Handles the confirmation that the cluster has stored all changes of its seat up to `number`.
-    fn stored(&mut self, number: u64) {
+    fn on_stored(&mut self, number: u64) {
         if self.is_paused() {
-            return self.deferred.push(Deferred::Stored(number));
+            return self.deferred.push(DeferredInput::Stored(number));
         }
         let mut effects = Vec::new();
-        let event = self.keep.on_stored(number, &mut effects);
-        effects.into_iter().for_each(|effect| self.perform(effect));
-        self.tell_committed();
+        let event = self.storage.on_stored(number, &mut effects);
+        effects.into_iter().for_each(|effect| self.execute(effect));
+        self.publish_committed();
         if let Some(event) = event {
             self.handle(event);
         }
@@ -357,36 +365,36 @@ impl<T: Connections> Driver<T> {
     /// Passes an event to the core, and executes the effects.
     fn handle(&mut self, event: Event) {
         if self.is_paused() {
-            return self.deferred.push(Deferred::Event(Box::new(event)));
+            return self.deferred.push(DeferredInput::Event(Box::new(event)));
         }
         let mut effects = std::mem::take(&mut self.effects);
         let now = self.clock.now();
-        if matches!(event, Event::Timer(Timer::Beat)) {
-            self.node.note_progress(now, self.council.applied_index());
+        if matches!(event, Event::Timer(Timer::Heartbeat)) {
+            self.node.update_progress(now, self.consensus.applied_index());
         }
         self.node.handle(now, event, &mut effects);
         // Update readiness before the effects, so that a caller that is notified of a change also sees the new
         // readiness.
-        send_if_changed(&self.readiness, self.node.readiness(now, self.council.applied_epoch()));
-        self.keep.pass(now, &self.node, &mut effects);
-        self.void_orders();
+        send_if_changed(&self.readiness, self.node.readiness(now, self.consensus.applied_epoch()));
+        self.storage.filter_effects(now, &self.node, &mut effects);
+        self.publish_order_epoch();
         for effect in effects.drain(..) {
-            self.perform(effect);
+            self.execute(effect);
         }
         self.effects = effects;
-        self.answer_recovery();
-        let (at, voters) = self.node.voters();
-        if std::mem::replace(&mut self.voters_at, at) != at {
-            notes::write_voters(voters);
+        self.wake_status_waiters();
+        let (index, voters) = self.node.voters();
+        if std::mem::replace(&mut self.voters_index, index) != index {
+            logger::write_voters(voters);
         }
         send_if_changed(&self.cluster, self.node.cluster());
-        self.tell_committed();
-        self.tell_leading();
+        self.publish_committed();
+        self.publish_primary_lease();
         let now = self.node.view();
         self.view.send_if_modified(|view| {
             let changed = *view != now;
             if changed {
-                self.metrics.view(&now);
+                self.metrics.record_view(&now);
                 *view = now;
             }
             changed
@@ -394,19 +402,20 @@ impl<T: Connections> Driver<T> {
     }
 
     /// Publishes how much of the state readers may see.
-    fn tell_committed(&self) {
+    fn publish_committed(&self) {
         send_if_changed(&self.rules_revision, coordination::rules_revision(&self.node));
-        send_if_changed(&self.committed, self.keep.limit(coordination::committed(&self.node)));
+        send_if_changed(&self.committed, self.storage.visible_position(coordination::commit_position(&self.node)));
     }
 
     /// Publishes until when this node leads. A mere renewal wakes no receiver.
-    fn tell_leading(&self) {
+    fn publish_primary_lease(&self) {
         let from = Moment::now();
-        let right = self.node.reign(self.clock.now()).map(|(epoch, left)| (epoch, from.after(left)));
-        self.leading.send_if_modified(|known| Leading::update(known, right, self.node.is_last_primary()));
+        let lease = self.node.primary_lease(self.clock.now()).map(|(epoch, remaining)| (epoch, from.after(remaining)));
+        self.primary_lease
+            .send_if_modified(|current| PrimaryLease::update(current, lease, self.node.is_last_primary()));
     }
 
-    fn perform(&mut self, effect: Effect) {
+    fn execute(&mut self, effect: Effect) {
         match effect {
             Effect::Dial { conn, address } => self.transport.dial(conn, address),
             Effect::Send { conn, frame } => self.transport.send(conn, frame),
@@ -414,68 +423,69 @@ impl<T: Connections> Driver<T> {
             Effect::Arm { timer, at } => self.timers.arm(timer, at),
             Effect::Persist { number, durable } => {
                 self.transport.set_evictions(&durable.evictions);
-                self.keep.write(number, durable);
+                self.storage.write(number, durable);
             }
             Effect::Publish(publication) => {
-                notes::write_publication(&publication);
-                self.metrics.publication(&publication);
+                logger::write_publication(&publication);
+                self.metrics.record_publication(&publication);
                 if let Publication::Quorum { granted, lack } = &publication {
-                    self.quorum.send_replace(QuorumNews { granted: granted.clone(), lack: lack.clone() });
+                    self.quorum.send_replace(QuorumState { granted: granted.clone(), lack: lack.clone() });
                 }
-                if let Publication::Recovery(quorate_core::recovery::News::Failure(kind, unit)) = &publication {
-                    self.recovery.note_failure(*kind, unit);
+                if let Publication::Recovery(quorate_core::recovery::RecoveryUpdate::Failure(kind, unit)) = &publication
+                {
+                    self.recovery.record_failure(*kind, unit);
                 }
                 if let Publication::Coordination(update) = &publication {
-                    self.audience.publish(update);
+                    self.subscribers.publish(update);
                 }
-                self.log.publish(publication, wall(), self.node.history());
+                self.event_log.publish(publication, wall(), self.node.history());
             }
-            Effect::Note(note) => {
-                self.notes.write(&note);
-                self.metrics.note(&note);
+            Effect::Log(event) => {
+                self.logger.write(&event);
+                self.metrics.record_log_event(&event);
             }
             Effect::Reply { ticket, outcome } => {
                 if let Some(reply) = self.commands.remove(&ticket) {
                     let _ = reply.send(Ok(outcome));
                 }
             }
-            Effect::Consensus(order) => self.council.order(order),
-            Effect::Serve { from, number, body } => self.receive_request(&body, Asker::Node { name: from, number }),
-            Effect::Process(order) => self.process(order),
+            Effect::Consensus(order) => self.consensus.execute(order),
+            Effect::Serve { from, number, body } => self.receive_request(&body, Requester::Node { name: from, number }),
+            Effect::Process(order) => self.send_process_order(order),
             Effect::Call { id, call } => self.recovery.call(id, call),
-            Effect::Directed { ticket, outcome } => self.directed(ticket, outcome),
-            Effect::Answered { ticket, answer } => self.receive_reply(ticket, answer),
-            Effect::Coordinated { ticket, reply, last } => {
+            Effect::DirectiveResult { ticket, outcome } => self.on_directive_result(ticket, outcome),
+            Effect::Response { ticket, result } => self.receive_reply(ticket, result),
+            Effect::CoordinationReply { ticket, reply, last } => {
                 // The channel has room for all replies that a request can have.
-                if let Some(line) = self.lines.get(&ticket) {
-                    let _ = line.try_send(reply);
+                if let Some(replies) = self.coordination_calls.get(&ticket) {
+                    let _ = replies.try_send(reply);
                 }
                 if last {
-                    self.lines.remove(&ticket);
+                    self.coordination_calls.remove(&ticket);
                 }
             }
-            Effect::Outdated { newest } => self.unfit = Some(Ended::Outdated { newest }),
-            Effect::Superseded => self.unfit = Some(Ended::Superseded),
-            Effect::Unsupported(features) => self.unfit = Some(Ended::Unsupported(features)),
+            Effect::Outdated { newest } => self.fatal_exit = Some(DriverExit::Outdated { newest }),
+            Effect::Superseded => self.fatal_exit = Some(DriverExit::Superseded),
+            Effect::Unsupported(features) => self.fatal_exit = Some(DriverExit::Unsupported(features)),
             Effect::Departed { confirmed } => {
                 let failed_stops =
-                    self.node.recovers().units().iter().map(|unit| u32::from(unit.safety.is_stuck)).sum();
+                    self.node.recovery_layer().units().iter().map(|unit| u32::from(unit.safety.is_stuck)).sum();
                 self.departure.send_replace(Departure::Departed(handle::DepartureResult { confirmed, failed_stops }));
             }
         }
     }
 
-    fn fire(&mut self) {
-        for timer in self.timers.due(self.clock.now().at) {
+    fn fire_timers(&mut self) {
+        for timer in self.timers.take_due(self.clock.now().at) {
             self.handle(Event::Timer(timer));
-            if timer == Timer::Beat {
-                self.renew();
+            if timer == Timer::Heartbeat {
+                self.renew_rights();
             }
         }
     }
 
     /// Handles a request. If the caller no longer waits, the response is dropped.
-    fn answer(&mut self, request: Request) {
+    fn on_request(&mut self, request: Request) {
         match request {
             Request::Nodes { names, reply } => {
                 let now = self.clock.now();
@@ -483,39 +493,45 @@ impl<T: Connections> Driver<T> {
                     None => self.node.nodes(now),
                     Some(names) => names.iter().filter_map(|name| self.node.node(now, name)).collect(),
                 };
-                nodes.iter_mut().for_each(|node| self.explain(node));
+                nodes.iter_mut().for_each(|node| self.add_refusal_reasons(node));
                 let _ = reply.send(nodes);
             }
             Request::Quorum { reply } => drop(reply.send(self.node.quorum_status(self.clock.now()))),
             Request::Explain { failing, leaving, reply } => {
                 let _ = reply.send(self.node.explain_quorum(self.clock.now(), &failing, &leaving));
             }
-            Request::Ask { to, request, reply } => self.send_request(to, request, reply),
+            Request::SendRequest { to, request, reply } => self.send_request(to, request, reply),
             Request::Database { allows_stale, reply }
-                if self.node.keeps_database() || allows_stale && self.node.has_copy() =>
+                if self.node.has_current_database() || allows_stale && self.node.has_copy() =>
             {
-                self.council.copy(reply)
+                self.consensus.copy_database(reply)
             }
             Request::Database { reply, .. } => drop(reply.send(None)),
             Request::MayRefound { reply } => drop(reply.send(self.node.may_refound(self.clock.now()))),
-            Request::Refound { reply } => self.command(reply, |ticket| Command::Refound { ticket }),
+            Request::Refound { reply } => self.start_command(reply, |ticket| Command::Refound { ticket }),
             Request::Distrust { reply } => drop(reply.send(self.node.distrust())),
-            Request::History { cursor, reply } => drop(reply.send(self.log.list(cursor, self.node.history()))),
+            Request::History { cursor, reply } => drop(reply.send(self.event_log.list(cursor, self.node.history()))),
             Request::Subscribe { cursor, reply } => {
-                let _ = reply.send(self.log.subscribe(cursor, self.node.view(), self.node.history()));
+                let _ = reply.send(self.event_log.subscribe(cursor, self.node.view(), self.node.history()));
             }
-            Request::Coordinate { ticket, request, patience, line } => {
-                self.lines.insert(ticket, line);
-                self.handle(Event::Command(Command::Coordinate { ticket, request: *request, patience }));
+            Request::Coordinate { request_id: ticket, request, wait_for, replies } => {
+                self.coordination_calls.insert(ticket, replies);
+                self.handle(Event::Command(Command::Coordinate { ticket, request: *request, wait_for }));
             }
-            Request::Look(look) => {
-                let (database, values) = (self.council.disk_use(), self.council.values_use());
-                look(Access { node: &self.node, now: self.clock.now(), live: &self.audience, database, values });
+            Request::Inspect(read) => {
+                let (database, values) = (self.consensus.disk_stats(), self.consensus.values_usage());
+                read(NodeReader {
+                    node: &self.node,
+                    now: self.clock.now(),
+                    subscribers: &self.subscribers,
+                    database,
+                    values,
+                });
             }
-            Request::Join { about, calls, reply } => {
-                if let Some(id) = self.recovery.join(calls) {
+            Request::Register { spec, calls, reply } => {
+                if let Some(id) = self.recovery.register(calls) {
                     let _ = reply.send(Ok(id));
-                    self.handle(Event::Command(Command::Join { id, about }));
+                    self.handle(Event::Command(Command::Register { id, spec }));
                 } else {
                     let _ = reply.send(Err(HandleError::Busy { limit: MAX_PARTICIPANTS }));
                 }
@@ -523,9 +539,9 @@ impl<T: Connections> Driver<T> {
             Request::Acknowledge { id, epoch, phase } => {
                 self.handle(Event::Command(Command::Acknowledge { id, epoch, phase }));
             }
-            Request::Part { id } => {
-                self.recovery.part(id);
-                self.handle(Event::Command(Command::Part { id }));
+            Request::Unregister { id } => {
+                self.recovery.unregister(id);
+                self.handle(Event::Command(Command::Unregister { id }));
             }
             Request::Tickets(tickets) => self.hold_tickets(tickets),
             Request::Site(state) => self.handle(Event::Command(Command::Site(state))),
@@ -534,32 +550,36 @@ impl<T: Connections> Driver<T> {
                 self.handle(Event::Command(Command::Leave));
             }
             Request::Evict { name, reason, reply } => {
-                self.command(reply, |ticket| Command::Evict { name, reason, ticket });
+                self.start_command(reply, |ticket| Command::Evict { name, reason, ticket });
             }
-            Request::Readmit { name, reply } => self.command(reply, |ticket| Command::Readmit { name, ticket }),
+            Request::Readmit { name, reply } => self.start_command(reply, |ticket| Command::Readmit { name, ticket }),
         }
     }
 
     /// Adds to each channel that is down the reason why it was not trusted. Only the transport knows that reason.
-    fn explain(&self, node: &mut NodeStatus) {
+    fn add_refusal_reasons(&self, node: &mut NodeStatus) {
         let channels = node.link.iter_mut().flat_map(|link| &mut link.channels);
         for channel in channels.filter(|channel| channel.state == ChannelState::Down) {
-            if let Some(why) = channel.remote.as_ref().and_then(|remote| self.transport.refusal(remote)) {
-                channel.last_failure = Some(why);
+            if let Some(reason) = channel.remote.as_ref().and_then(|remote| self.transport.refusal(remote)) {
+                channel.last_failure = Some(reason);
             }
         }
     }
 
-    fn command(&mut self, reply: oneshot::Sender<Result<Outcome, HandleError>>, command: impl FnOnce(u64) -> Command) {
-        if self.commands.len() >= COMMANDS {
-            self.commands.retain(|_, waiting| !waiting.is_closed());
+    fn start_command(
+        &mut self,
+        reply: oneshot::Sender<Result<Outcome, HandleError>>,
+        command: impl FnOnce(u64) -> Command,
+    ) {
+        if self.commands.len() >= MAX_PENDING_COMMANDS {
+            self.commands.retain(|_, sender| !sender.is_closed());
         }
-        if self.commands.len() >= COMMANDS {
-            let _ = reply.send(Err(HandleError::Busy { limit: COMMANDS }));
+        if self.commands.len() >= MAX_PENDING_COMMANDS {
+            let _ = reply.send(Err(HandleError::Busy { limit: MAX_PENDING_COMMANDS }));
             return;
         }
-        let ticket = self.next_ticket;
-        self.next_ticket += 1;
+        let ticket = self.next_request_id;
+        self.next_request_id += 1;
         self.commands.insert(ticket, reply);
         self.handle(Event::Command(command(ticket)));
     }

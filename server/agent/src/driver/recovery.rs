@@ -6,7 +6,10 @@ use std::{collections::HashMap, sync::Arc, time::Duration};
 use prost::Message;
 use quorate_core::{
     Command, Event,
-    recovery::{Call, Directive, FailureKind, MAX_PARTICIPANTS, NotDirected, ProcessOrder, Question, TicketRights},
+    recovery::{
+        Directive, DirectiveError, FailureKind, ForecastInput, MAX_PARTICIPANTS, ParticipantCall, ProcessOrder,
+        TicketRights,
+    },
     types::{Epoch, Instant, NodeName, ServiceName, Slot},
     wire::UnitReport,
 };
@@ -17,97 +20,97 @@ use tokio::{
     task::spawn_blocking,
 };
 
-use super::{Driver, requests::Asker, send_if_changed};
+use super::{Driver, requests::Requester, send_if_changed};
 use crate::{
     definition, recovery_status,
     requests::{self, Obstacle, RequestError, Response},
-    services::{TimedWork, Ways, Work, output, right},
+    services::{SupervisorChannels, SupervisorOrder, TimedWork, output, right_for},
     transport::Connections,
 };
 
 /// Timeout of a status request that waits for a change.
-const PATIENCE: Duration = Duration::from_secs(1);
+const STATUS_WAIT_TIMEOUT: Duration = Duration::from_secs(1);
 /// Pause between two responses to waiting callers, for each instance beyond the first few. Each response has the status
 /// of all instances.
-const PAUSE: Duration = Duration::from_micros(250);
+const PAUSE_PER_INSTANCE: Duration = Duration::from_micros(250);
 /// Number of instances that add no pause.
-const FEW: usize = 40;
+const INSTANCES_WITHOUT_PAUSE: usize = 40;
 /// Maximum number of status requests that wait for a change (L1).
-const WAITING: usize = 256;
+const MAX_STATUS_WAITERS: usize = 256;
 
 /// Maximum number of concurrent reads of the logs and links of services (L1).
-const READING: usize = 4;
+const MAX_CONCURRENT_READS: usize = 4;
 
 /// The driver's state for recovery: participants, waiting callers and pending directives.
 #[derive(Debug)]
-pub(super) struct Desk {
-    services: Ways,
+pub(super) struct PendingRequests {
+    services: SupervisorChannels,
     /// The participants, by id.
-    programs: HashMap<u64, mpsc::Sender<Call>>,
-    next: u64,
+    participants: HashMap<u64, mpsc::Sender<ParticipantCall>>,
+    last_id: u64,
     /// Waiting status requests: the caller, the revision that it knows, and its deadline.
-    waiting: Vec<(Asker, u64, Instant)>,
+    status_waiters: Vec<(Requester, u64, Instant)>,
     /// Directives under way.
-    directives: HashMap<u64, Asker>,
+    directives: HashMap<u64, Requester>,
     /// Limits the concurrent reads of service output.
-    reading: Arc<Semaphore>,
+    read_permits: Arc<Semaphore>,
     /// Waiting callers get no further response before this time.
-    quiet_until: Instant,
+    next_status_at: Instant,
     failures: mpsc::Sender<(FailureKind, UnitReport)>,
     /// The revision of the status, while this node is the primary.
     pub revision: watch::Sender<Option<(Epoch, u64)>>,
 }
 
-impl Desk {
-    pub fn new(services: Ways) -> Self {
-        let (programs, directives) = (HashMap::new(), HashMap::new());
-        let reading = Arc::new(Semaphore::new(READING));
+impl PendingRequests {
+    pub fn new(services: SupervisorChannels) -> Self {
+        let (participants, directives) = (HashMap::new(), HashMap::new());
+        let read_permits = Arc::new(Semaphore::new(MAX_CONCURRENT_READS));
         Self {
             services,
-            programs,
-            next: 1,
-            waiting: Vec::new(),
+            participants,
+            last_id: 1,
+            status_waiters: Vec::new(),
             directives,
-            reading,
-            quiet_until: Instant::ZERO,
+            read_permits,
+            next_status_at: Instant::ZERO,
             failures: mpsc::channel(1).0,
             revision: watch::Sender::new(None),
         }
     }
 
     /// Waits for the next event of processes or of fencing.
-    pub async fn fact(&mut self) -> Option<Event> {
+    pub async fn next_event(&mut self) -> Option<Event> {
         tokio::select! {
-            Some(fact) = self.services.facts.recv() => Some(Event::Process(fact)),
-            Some(fact) = self.services.fence_facts.recv() => Some(Event::Command(Command::Fencing(fact))),
+            Some(event) = self.services.events.recv() => Some(Event::Process(event)),
+            Some(event) = self.services.fence_events.recv() => Some(Event::Command(Command::Fencing(event))),
             else => None,
         }
     }
 
     /// Passes a failure on to the history, if there is room.
-    pub fn note_failure(&self, kind: FailureKind, unit: &UnitReport) {
+    pub fn record_failure(&self, kind: FailureKind, unit: &UnitReport) {
         let _ = self.failures.try_send((kind, unit.clone()));
     }
 
     /// Registers a participant, and returns its id. Returns `None` at the limit.
-    pub fn join(&mut self, calls: mpsc::Sender<Call>) -> Option<u64> {
-        if self.programs.len() >= MAX_PARTICIPANTS {
+    pub fn register(&mut self, calls: mpsc::Sender<ParticipantCall>) -> Option<u64> {
+        if self.participants.len() >= MAX_PARTICIPANTS {
             return None;
         }
-        self.next += 1;
-        self.programs.insert(self.next, calls);
-        Some(self.next)
+        self.last_id += 1;
+        self.participants.insert(self.last_id, calls);
+        Some(self.last_id)
     }
 
     /// Unregisters a participant.
-    pub fn part(&mut self, id: u64) {
-        self.programs.remove(&id);
+    pub fn unregister(&mut self, id: u64) {
+        self.participants.remove(&id);
     }
 
     /// Sends a call to a participant. A participant that does not read its calls is dropped, and its stream ends.
-    pub fn call(&mut self, id: u64, call: Call) {
-        if self.programs.get(&id).is_some_and(|program| program.try_send(call).is_err()) {
-            self.programs.remove(&id);
+    pub fn call(&mut self, id: u64, call: ParticipantCall) {
+        if self.participants.get(&id).is_some_and(|participant| participant.try_send(call).is_err()) {
+            self.participants.remove(&id);
         }
     }
 }
@@ -116,58 +119,60 @@ impl<T: Connections> Driver<T> {
     /// Returns the failures of instances from now on.
     pub fn failures(&mut self) -> mpsc::Receiver<(FailureKind, UnitReport)> {
         let failures;
-        (self.recovery.failures, failures) = mpsc::channel(WAITING);
+        (self.recovery.failures, failures) = mpsc::channel(MAX_STATUS_WAITERS);
         failures
     }
 
     /// Reports to the core the processes that earlier starts of the agent have left. The core's first report must
     /// include them all (F1).
-    pub(super) fn take_leftovers(&mut self) {
-        while let Ok(fact) = self.recovery.services.facts.try_recv() {
-            self.handle(Event::Process(fact));
+    pub(super) fn report_adopted(&mut self) {
+        while let Ok(event) = self.recovery.services.events.try_recv() {
+            self.handle(Event::Process(event));
         }
     }
 
     /// Sends a process order to the supervisor of services.
-    pub(super) fn process(&mut self, order: ProcessOrder) {
+    pub(super) fn send_process_order(&mut self, order: ProcessOrder) {
         let from = Moment::now();
-        let (left, ended) = match &order {
-            ProcessOrder::Launch { slot, run, .. } => (self.left(slot, *run), self.node.recovers().ended(slot)),
-            ProcessOrder::Keep { slot, run, .. } => (self.left(slot, *run), None),
+        let (remaining, ended) = match &order {
+            ProcessOrder::Launch { slot, run, .. } => {
+                (self.remaining_right(slot, *run), self.node.recovery_layer().holder_ended_request(slot))
+            }
+            ProcessOrder::Keep { slot, run, .. } => (self.remaining_right(slot, *run), None),
             _ => (None, None),
         };
-        let work = Work { order, right: right(from, left), ended };
-        if self.recovery.services.work.try_send(work).is_err() {
+        let work = SupervisorOrder { order, right: right_for(from, remaining), end_request: ended };
+        if self.recovery.services.orders.try_send(work).is_err() {
             tracing::error!("the supervisor of services accepts no orders");
         }
     }
 
     /// Returns how long a run may continue, as far as is known now.
-    fn left(&self, slot: &Slot, run: u64) -> Option<Duration> {
+    fn remaining_right(&self, slot: &Slot, run: u64) -> Option<Duration> {
         let now = self.clock.now().at;
-        let mut rights = self.node.recovers().rights();
-        let known = rights.find(|(other, of, _)| *other == slot && *of == run);
-        known.and_then(|(_, _, until)| until).map(|until| until.since(now))
+        let mut rights = self.node.recovery_layer().rights();
+        let entry = rights.find(|(other, other_run, _)| *other == slot && *other_run == run);
+        entry.and_then(|(_, _, until)| until).map(|until| until.since(now))
     }
 
     /// Sends the services the time for which they may continue.
-    pub(super) fn renew(&mut self) {
+    pub(super) fn renew_rights(&mut self) {
         let (from, now) = (Moment::now(), self.clock.now().at);
         let rights: Vec<_> = self
             .node
-            .recovers()
+            .recovery_layer()
             .rights()
-            .map(|(slot, run, until)| (slot.clone(), run, right(from, until.map(|until| until.since(now)))))
+            .map(|(slot, run, until)| (slot.clone(), run, right_for(from, until.map(|until| until.since(now)))))
             .collect();
         if !rights.is_empty() || !self.recovery.services.rights.borrow().is_empty() {
             self.recovery.services.rights.send_replace(rights);
         }
-        let timed = TimedWork { work: self.node.recovers().fence_work(now), clocks: Some((from, now)) };
+        let timed = TimedWork { work: self.node.recovery_layer().fence_work(now), clocks: Some((from, now)) };
         let is_busy = |timed: &TimedWork| !timed.work.jobs.is_empty() || timed.work.watchdog.is_some();
         self.recovery
             .services
             .fence_work
-            .send_if_modified(|known| is_busy(&std::mem::replace(known, timed)) || is_busy(known));
+            .send_if_modified(|current| is_busy(&std::mem::replace(current, timed)) || is_busy(current));
     }
 
     /// Passes the tickets of the seat on this node to the core. The clocks are read in this order so that a pause
@@ -180,139 +185,147 @@ impl<T: Connections> Driver<T> {
     }
 
     /// Publishes the epoch whose orders are valid to the starts that wait for their turn.
-    pub(super) fn void_orders(&self) {
-        send_if_changed(&self.recovery.services.epoch, self.node.recovers().stage().map(|(epoch, _)| epoch));
+    pub(super) fn publish_order_epoch(&self) {
+        send_if_changed(&self.recovery.services.epoch, self.node.recovery_layer().stage().map(|(epoch, _)| epoch));
     }
 
     /// Handles a request to recovery.
-    pub(super) fn serve_recovery(&mut self, request: Request, asker: Asker) {
+    pub(super) fn serve_recovery(&mut self, request: Request, requester: Requester) {
         // The reply to a change does not pass the core, so the next request of its caller may come before the new catalog.
-        if let Some(rules) = self.council.changed_rules() {
+        if let Some(rules) = self.consensus.changed_rules() {
             self.handle(Event::Consensus(rules));
         }
         let now = self.clock.now().at;
         let slot = |service: &str, index: u32| ServiceName::new(service).ok().map(|service| Slot { service, index });
         match request {
             Request::StatusAfter(after) => {
-                let known =
-                    self.node.recovers().revision().map(|(epoch, revision)| recovery_status::revision(epoch, revision));
-                let waits = known == Some(after) || after != 0 && now < self.recovery.quiet_until;
-                if waits && self.recovery.waiting.len() < WAITING {
-                    self.recovery.waiting.push((asker, after, now + PATIENCE));
+                let current = self
+                    .node
+                    .recovery_layer()
+                    .revision()
+                    .map(|(epoch, revision)| recovery_status::revision(epoch, revision));
+                let must_wait = current == Some(after) || after != 0 && now < self.recovery.next_status_at;
+                if must_wait && self.recovery.status_waiters.len() < MAX_STATUS_WAITERS {
+                    self.recovery.status_waiters.push((requester, after, now + STATUS_WAIT_TIMEOUT));
                 } else {
-                    self.tell(asker, self.standing().0);
+                    self.respond(requester, self.status_response().0);
                 }
             }
-            Request::Restart(service) => self.direct(ServiceName::new(&service).ok().map(Directive::Restart), asker),
+            Request::Restart(service) => {
+                self.start_directive(ServiceName::new(&service).ok().map(Directive::Restart), requester)
+            }
             Request::Move(from) => {
                 let target = slot(&from.service, from.index).zip(NodeName::new(&from.node).ok());
-                self.direct(target.map(|(slot, node)| Directive::Move(slot, node)), asker);
+                self.start_directive(target.map(|(slot, node)| Directive::Move(slot, node)), requester);
             }
             Request::RestartInstance(from) => {
                 let node = NodeName::new(&from.node).ok();
-                self.direct(slot(&from.service, from.index).map(|slot| Directive::RestartInstance(slot, node)), asker);
+                self.start_directive(
+                    slot(&from.service, from.index).map(|slot| Directive::RestartInstance(slot, node)),
+                    requester,
+                );
             }
-            Request::CheckDevices(_) => self.direct(Some(Directive::CheckDevices), asker),
-            Request::ShutDown(_) => self.direct(Some(Directive::ShutDown), asker),
-            Request::Explain(bytes) => self.tell_shifts(asker, recovery_status::question(&bytes)),
-            Request::Output(bytes) => self.tell_output(asker, bytes),
-            Request::Storage(request) => self.tell_storage(asker, request),
-            Request::Connection(request) => self.tell_connection(asker, request),
+            Request::CheckDevices(_) => self.start_directive(Some(Directive::CheckDevices), requester),
+            Request::ShutDown(_) => self.start_directive(Some(Directive::ShutDown), requester),
+            Request::Explain(bytes) => self.serve_forecast(requester, recovery_status::decode_forecast_input(&bytes)),
+            Request::Output(bytes) => self.serve_output(requester, bytes),
+            Request::Storage(request) => self.serve_storage(requester, request),
+            Request::Connection(request) => self.serve_connection(requester, request),
             Request::Plan(change) => {
-                let catalog = self.node.recovers().catalog();
-                self.tell_shifts(asker, recovery_status::plan(catalog, change));
+                let catalog = self.node.recovery_layer().catalog();
+                self.serve_forecast(requester, recovery_status::forecast_input_for(catalog, change));
             }
         }
     }
 
     /// Passes a directive to the core. `None` stands for a request with an invalid name, which is refused.
-    fn direct(&mut self, directive: Option<Directive>, asker: Asker) {
-        let Some(directive) = directive else { return self.tell(asker, refusal(&NotDirected::Unknown)) };
-        let ticket = self.next_ticket;
-        self.next_ticket += 1;
-        self.recovery.directives.insert(ticket, asker);
+    fn start_directive(&mut self, directive: Option<Directive>, requester: Requester) {
+        let Some(directive) = directive else { return self.respond(requester, refusal(&DirectiveError::Unknown)) };
+        let ticket = self.next_request_id;
+        self.next_request_id += 1;
+        self.recovery.directives.insert(ticket, requester);
         self.handle(Event::Command(Command::Direct { ticket, directive }));
     }
 
     /// Replies with the outcome of a directive.
-    pub(super) fn directed(&mut self, ticket: u64, outcome: Result<(), NotDirected>) {
-        let Some(asker) = self.recovery.directives.remove(&ticket) else { return };
-        self.tell(asker, outcome.map_or_else(|why| refusal(&why), |()| Some(Kind::Done(true))));
+    pub(super) fn on_directive_result(&mut self, ticket: u64, outcome: Result<(), DirectiveError>) {
+        let Some(requester) = self.recovery.directives.remove(&ticket) else { return };
+        self.respond(requester, outcome.map_or_else(|error| refusal(&error), |()| Some(Kind::Done(true))));
     }
 
     /// Responds to the status requests that waited for a change.
-    pub(super) fn answer_recovery(&mut self) {
-        let revision = self.node.recovers().revision();
+    pub(super) fn wake_status_waiters(&mut self) {
+        let revision = self.node.recovery_layer().revision();
         send_if_changed(&self.recovery.revision, revision);
-        if self.recovery.waiting.is_empty() {
+        if self.recovery.status_waiters.is_empty() {
             return;
         }
         let now = self.clock.now().at;
-        if now < self.recovery.quiet_until {
+        if now < self.recovery.next_status_at {
             return;
         }
-        let known = revision.map(|(epoch, revision)| recovery_status::revision(epoch, revision));
-        let waiting = std::mem::take(&mut self.recovery.waiting);
+        let current = revision.map(|(epoch, revision)| recovery_status::revision(epoch, revision));
+        let waiters = std::mem::take(&mut self.recovery.status_waiters);
         let (due, later): (Vec<_>, Vec<_>) =
-            waiting.into_iter().partition(|(_, after, until)| known != Some(*after) || *until <= now);
-        self.recovery.waiting = later;
+            waiters.into_iter().partition(|(_, after, until)| current != Some(*after) || *until <= now);
+        self.recovery.status_waiters = later;
         if !due.is_empty() {
-            let (kind, instances) = self.standing();
-            let many = u32::try_from(instances.saturating_sub(FEW)).unwrap_or(u32::MAX);
-            self.recovery.quiet_until = now + PAUSE * many;
-            due.into_iter().for_each(|(asker, ..)| self.tell(asker, kind.clone()));
+            let (kind, instances) = self.status_response();
+            let extra = u32::try_from(instances.saturating_sub(INSTANCES_WITHOUT_PAUSE)).unwrap_or(u32::MAX);
+            self.recovery.next_status_at = now + PAUSE_PER_INSTANCE * extra;
+            due.into_iter().for_each(|(requester, ..)| self.respond(requester, kind.clone()));
         }
     }
 
     /// Responds with the instances that would move, if the forecast input is valid.
-    fn tell_shifts(&mut self, asker: Asker, question: Option<Question>) {
-        let shifts = question.and_then(|question| self.node.forecast(self.clock.now(), &question));
-        self.tell(asker, shifts.map(|shifts| Kind::Shifts(recovery_status::shifts_out(shifts).encode_to_vec())));
+    fn serve_forecast(&mut self, requester: Requester, input: Option<ForecastInput>) {
+        let shifts = input.and_then(|input| self.node.forecast(self.clock.now(), &input));
+        self.respond(requester, shifts.map(|shifts| Kind::Shifts(recovery_status::shifts_out(shifts).encode_to_vec())));
     }
 
     /// Reads the output of services on this node, and responds with it.
-    fn tell_output(&self, asker: Asker, request: Vec<u8>) {
-        let (place, reading) = (self.recovery.services.place.clone(), self.recovery.reading.clone());
-        let answer = async move {
-            let _turn = reading.acquire().await;
-            let read = spawn_blocking(move || output::printed(&place, &request)).await.unwrap_or_default();
+    fn serve_output(&self, requester: Requester, request: Vec<u8>) {
+        let (env, read_permits) = (self.recovery.services.env.clone(), self.recovery.read_permits.clone());
+        let response = async move {
+            let _permit = read_permits.acquire().await;
+            let read = spawn_blocking(move || output::read_output(&env, &request)).await.unwrap_or_default();
             Ok(Response::Recovery(Kind::Output(read.encode_to_vec())))
         };
-        self.reply_later(asker, answer);
+        self.reply_later(requester, response);
     }
 
     /// Responds with the storage that services open on this node, or forwards the request to the member that it names.
-    fn tell_storage(&mut self, asker: Asker, mut request: pb::StorageRequest) {
+    fn serve_storage(&mut self, requester: Requester, mut request: pb::StorageRequest) {
         if let Ok(member) = NodeName::new(&std::mem::take(&mut request.for_node)) {
-            return self.pass_on(asker, member, Request::Storage(request));
+            return self.forward(requester, member, Request::Storage(request));
         }
-        let reading = self.recovery.reading.clone();
-        self.reply_later(asker, async move {
-            let _turn = reading.acquire().await;
+        let read_permits = self.recovery.read_permits.clone();
+        self.reply_later(requester, async move {
+            let _permit = read_permits.acquire().await;
             let list = spawn_blocking(move || definition::storage_list(&request.definitions)).await;
             list.map(|list| Response::Recovery(Kind::Storage(list))).map_err(|_| RequestError::OutcomeUnknown)
         });
     }
 
     /// Responds whether a node is connected to this one, or forwards the request to the member that it names.
-    fn tell_connection(&mut self, asker: Asker, mut request: pb::ConnectionRequest) {
+    fn serve_connection(&mut self, requester: Requester, mut request: pb::ConnectionRequest) {
         if let Ok(member) = NodeName::new(&std::mem::take(&mut request.for_node)) {
-            return self.pass_on(asker, member, Request::Connection(request));
+            return self.forward(requester, member, Request::Connection(request));
         }
         let is_connected = NodeName::new(&request.node).is_ok_and(|node| self.node.is_connected(&node));
-        self.tell(asker, Some(Kind::IsConnected(is_connected)));
+        self.respond(requester, Some(Kind::IsConnected(is_connected)));
     }
 
-    fn pass_on(&mut self, asker: Asker, member: NodeName, request: Request) {
+    fn forward(&mut self, requester: Requester, member: NodeName, request: Request) {
         let (sender, reply) = oneshot::channel();
         self.send_request(Some(member), requests::Request::Recovery(request), sender);
-        self.reply_later(asker, async { reply.await.unwrap_or(Err(RequestError::OutcomeUnknown)) });
+        self.reply_later(requester, async { reply.await.unwrap_or(Err(RequestError::OutcomeUnknown)) });
     }
 
     /// Returns the status of recovery, if this node leads it, and the number of instances in that status.
-    fn standing(&self) -> (Option<Kind>, usize) {
-        let recovers = self.node.recovers();
-        let Some((status, (epoch, revision))) = recovers.status(self.clock.now().at).zip(recovers.revision()) else {
+    fn status_response(&self) -> (Option<Kind>, usize) {
+        let layer = self.node.recovery_layer();
+        let Some((status, (epoch, revision))) = layer.status(self.clock.now().at).zip(layer.revision()) else {
             return (None, 0);
         };
         let recovery = recovery_status::recovery_out(&status, self.node.name().to_string()).encode_to_vec();
@@ -321,28 +334,32 @@ impl<T: Connections> Driver<T> {
     }
 
     /// Sends the response. `None` means that this node is not the leader.
-    fn tell(&mut self, asker: Asker, kind: Option<Kind>) {
-        self.reply(asker, kind.map(Response::Recovery).ok_or(RequestError::NotDone(Obstacle::NotLeader)));
+    fn respond(&mut self, requester: Requester, kind: Option<Kind>) {
+        self.reply(requester, kind.map(Response::Recovery).ok_or(RequestError::NotDone(Obstacle::NotLeader)));
     }
 }
 
 /// Returns the response for a refused directive, or `None` if the caller must ask another node.
-fn refusal(why: &NotDirected) -> Option<Kind> {
+fn refusal(error: &DirectiveError) -> Option<Kind> {
     use pb::RecoveryRefusalKind as R;
-    let (kind, text) = match why {
-        NotDirected::NotLeader => return None,
-        NotDirected::Unknown => (R::UnknownService, "there is no such service or instance".to_owned()),
-        NotDirected::Stopped => (R::CannotMove, "the service is stopped or disabled".to_owned()),
-        NotDirected::NotMember => (R::UnknownNode, "the node is not a member of the cluster".to_owned()),
-        NotDirected::Unfenced(node) => {
+    let (kind, text) = match error {
+        DirectiveError::NotLeader => return None,
+        DirectiveError::Unknown => (R::UnknownService, "there is no such service or instance".to_owned()),
+        DirectiveError::Stopped => (R::CannotMove, "the service is stopped or disabled".to_owned()),
+        DirectiveError::NotMember => (R::UnknownNode, "the node is not a member of the cluster".to_owned()),
+        DirectiveError::Unfenced(node) => {
             (R::CannotMove, format!("the instance may still run on {node}, which is absent"))
         }
-        NotDirected::NoStart(why) => (R::CannotMove, format!("the instance would stop and start nowhere, since {why}")),
-        NotDirected::Obstacle(obstacle) => (R::CannotMove, format!("the instance cannot run on that node: {obstacle}")),
-        NotDirected::WouldReturn => {
+        DirectiveError::NoStart(error) => {
+            (R::CannotMove, format!("the instance would stop and start nowhere, since {error}"))
+        }
+        DirectiveError::Obstacle(obstacle) => {
+            (R::CannotMove, format!("the instance cannot run on that node: {obstacle}"))
+        }
+        DirectiveError::WouldReturn => {
             (R::CannotMove, "the instance would move back at once: its definition places it on another node".to_owned())
         }
-        NotDirected::Follows(first) => {
+        DirectiveError::Follows(first) => {
             (R::CannotMove, format!("the instance runs with its group: move {first}, and the other members follow"))
         }
     };

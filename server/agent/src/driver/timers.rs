@@ -16,15 +16,15 @@ impl Timers {
     }
 
     /// Returns when the first timer is due.
-    pub(super) fn next(&self) -> Option<Instant> {
+    pub(super) fn next_deadline(&self) -> Option<Instant> {
         self.armed.first().map(|(at, _)| *at)
     }
 
     /// Removes and returns the due timers. A timer that their handlers arm comes with the next call, so this always
     /// ends.
-    pub(super) fn due(&mut self, now: Instant) -> Vec<Timer> {
+    pub(super) fn take_due(&mut self, now: Instant) -> Vec<Timer> {
         let mut due = Vec::new();
-        while self.next().is_some_and(|at| at <= now) {
+        while self.next_deadline().is_some_and(|at| at <= now) {
             due.extend(self.armed.pop_first().map(|(_, timer)| timer));
         }
         due
@@ -38,16 +38,16 @@ mod tests {
     use super::Timers;
 
     #[test]
-    fn timers_come_in_order_and_each_once() {
+    fn timers_fire_in_order_and_once() {
         let at = Instant::from_nanos;
         let mut timers = Timers::default();
         timers.arm(Timer::Leave, at(30));
-        timers.arm(Timer::Beat, at(10));
-        timers.arm(Timer::Beat, at(10));
+        timers.arm(Timer::Heartbeat, at(10));
+        timers.arm(Timer::Heartbeat, at(10));
         timers.arm(Timer::Batch, at(20));
-        assert_eq!(timers.next(), Some(at(10)));
-        assert_eq!(timers.due(at(9)), []);
-        assert_eq!(timers.due(at(20)), [Timer::Beat, Timer::Batch]);
-        assert_eq!(timers.next(), Some(at(30)));
+        assert_eq!(timers.next_deadline(), Some(at(10)));
+        assert_eq!(timers.take_due(at(9)), []);
+        assert_eq!(timers.take_due(at(20)), [Timer::Heartbeat, Timer::Batch]);
+        assert_eq!(timers.next_deadline(), Some(at(30)));
     }
 }

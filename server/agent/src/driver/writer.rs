@@ -10,63 +10,63 @@ use std::{
     time::Duration,
 };
 
-use quorate_core::Durable;
+use quorate_core::DurableState;
 use tokio::{
     sync::watch,
     task::{JoinError, JoinHandle, spawn_blocking},
     time::{Instant, sleep, timeout},
 };
 
-/// First pause after a failed write; it doubles up to [`LONGEST_PAUSE`].
-const FIRST_PAUSE: Duration = Duration::from_millis(50);
+/// First pause after a failed write; it doubles up to [`MAX_RETRY_DELAY`].
+const FIRST_RETRY_DELAY: Duration = Duration::from_millis(50);
 /// Longest pause after a failed write.
-const LONGEST_PAUSE: Duration = Duration::from_secs(5);
+const MAX_RETRY_DELAY: Duration = Duration::from_secs(5);
 /// Timeout of the last write when the node stops.
-const LAST_WRITE: Duration = Duration::from_secs(2);
+const FINAL_WRITE_TIMEOUT: Duration = Duration::from_secs(2);
 
-type Job = Option<(u64, Durable)>;
+type Job = Option<(u64, DurableState)>;
 
 /// A handle to the task that writes to the disk.
 #[derive(Debug)]
 pub struct Writer {
-    wanted: watch::Sender<Job>,
+    queued: watch::Sender<Job>,
     done: watch::Receiver<Option<u64>>,
     task: JoinHandle<()>,
 }
 
 impl Writer {
     /// Starts a writer that persists state with `write`, which may block. `on_written` gets the duration of each write.
-    pub fn start<W, E, T>(write: W, took: T) -> Self
+    pub fn start<W, E, T>(write: W, on_written: T) -> Self
     where
-        W: FnMut(&Durable) -> Result<(), E> + Send + 'static,
+        W: FnMut(&DurableState) -> Result<(), E> + Send + 'static,
         E: Display + Send + 'static,
         T: Fn(Duration) + Send + 'static,
     {
         let write = Arc::new(Mutex::new(write));
-        let on_a_thread = move |durable| {
+        let write_blocking = move |durable| {
             let write = Arc::clone(&write);
             spawn_blocking(move || write.lock().unwrap_or_else(PoisonError::into_inner)(&durable))
         };
-        Self::start_async(on_a_thread, took)
+        Self::start_async(write_blocking, on_written)
     }
 
     /// Starts a writer with a `write` that does not block. The outer error of `write` means that it panicked.
-    pub fn start_async<W, F, E, T>(write: W, took: T) -> Self
+    pub fn start_async<W, F, E, T>(write: W, on_written: T) -> Self
     where
-        W: FnMut(Durable) -> F + Send + 'static,
+        W: FnMut(DurableState) -> F + Send + 'static,
         F: Future<Output = Result<Result<(), E>, JoinError>> + Send + 'static,
         E: Display + Send + 'static,
         T: Fn(Duration) + Send + 'static,
     {
-        let (wanted, jobs) = watch::channel(None);
+        let (queued, jobs) = watch::channel(None);
         let (acknowledge, done) = watch::channel(None);
-        let task = tokio::spawn(run(jobs, acknowledge, write, took));
-        Self { wanted, done, task }
+        let task = tokio::spawn(run(jobs, acknowledge, write, on_written));
+        Self { queued, done, task }
     }
 
     /// Queues `durable` to be written after all earlier writes.
-    pub fn write(&self, number: u64, durable: Durable) {
-        self.wanted.send_replace(Some((number, durable)));
+    pub fn write(&self, number: u64, durable: DurableState) {
+        self.queued.send_replace(Some((number, durable)));
     }
 
     /// Waits until another write is durable, and returns the number of the newest durable write. Returns `None` if a
@@ -78,9 +78,9 @@ impl Writer {
 
     /// Waits, for a bounded time, until all queued writes are durable and `write` is dropped.
     pub async fn finish(mut self) {
-        let last = self.wanted.borrow().as_ref().map(|(number, _)| *number);
+        let last = self.queued.borrow().as_ref().map(|(number, _)| *number);
         let reached = self.done.wait_for(|done| *done >= last);
-        if timeout(LAST_WRITE, reached).await.is_err() {
+        if timeout(FINAL_WRITE_TIMEOUT, reached).await.is_err() {
             tracing::warn!("the last write to the data folder did not end in time");
         }
         self.abandon().await;
@@ -89,33 +89,37 @@ impl Writer {
     /// Waits, for a bounded time, until the current write has ended and `write` is dropped. Queued writes are lost, as
     /// in a crash.
     pub async fn abandon(self) {
-        let Self { wanted, done, task } = self;
-        wanted.send_replace(None);
-        drop((wanted, done));
-        let _ = timeout(LAST_WRITE, task).await;
+        let Self { queued, done, task } = self;
+        queued.send_replace(None);
+        drop((queued, done));
+        let _ = timeout(FINAL_WRITE_TIMEOUT, task).await;
     }
 }
 
-async fn run<W, F, E, T>(mut jobs: watch::Receiver<Job>, acknowledge: watch::Sender<Option<u64>>, mut write: W, took: T)
-where
-    W: FnMut(Durable) -> F,
+async fn run<W, F, E, T>(
+    mut jobs: watch::Receiver<Job>,
+    acknowledge: watch::Sender<Option<u64>>,
+    mut write: W,
+    on_written: T,
+) where
+    W: FnMut(DurableState) -> F,
     F: Future<Output = Result<Result<(), E>, JoinError>>,
     E: Display,
     T: Fn(Duration),
 {
-    let mut pause = FIRST_PAUSE;
+    let mut pause = FIRST_RETRY_DELAY;
     while jobs.changed().await.is_ok() {
         loop {
             let Some((number, durable)) = jobs.borrow_and_update().clone() else { break };
-            let begun = Instant::now();
+            let start = Instant::now();
             match write(durable).await {
                 Err(panic) => return tracing::error!(%panic, "writing to the data folder panicked"),
                 Ok(Ok(())) => {
-                    took(begun.elapsed());
-                    if pause > FIRST_PAUSE {
+                    on_written(start.elapsed());
+                    if pause > FIRST_RETRY_DELAY {
                         tracing::info!("the data folder can be written again");
                     }
-                    pause = FIRST_PAUSE;
+                    pause = FIRST_RETRY_DELAY;
                     acknowledge.send_replace(Some(number));
                     break;
                 }
@@ -124,7 +128,7 @@ where
                 }
             }
             sleep(pause).await;
-            pause = (pause * 2).min(LONGEST_PAUSE);
+            pause = (pause * 2).min(MAX_RETRY_DELAY);
             if acknowledge.is_closed() {
                 return;
             }
@@ -141,15 +145,15 @@ mod tests {
         time::Duration,
     };
 
-    use quorate_core::{Durable, types::Incarnation};
+    use quorate_core::{DurableState, types::Incarnation};
     use tokio::time::timeout;
 
     use super::Writer;
 
-    const LIMIT: Duration = Duration::from_secs(20);
+    const TIMEOUT: Duration = Duration::from_secs(20);
 
-    fn durable(promised: u64) -> Durable {
-        Durable { promised: Incarnation(promised), ..Durable::default() }
+    fn durable(promised: u64) -> DurableState {
+        DurableState { promised: Incarnation(promised), ..DurableState::default() }
     }
 
     /// Supplies the result of each write, one after the other.
@@ -157,39 +161,39 @@ mod tests {
 
     /// Returns a writer that writes only when the gate allows it, the gate, and the list of completed writes.
     fn disk() -> (Writer, Gate, Arc<Mutex<Vec<u64>>>) {
-        let (let_go, gate) = mpsc::channel::<Result<(), String>>();
+        let (results, gate) = mpsc::channel::<Result<(), String>>();
         let written = Arc::new(Mutex::new(Vec::new()));
         let log = Arc::clone(&written);
-        let write = move |durable: &Durable| {
+        let write = move |durable: &DurableState| {
             gate.recv().map_err(|_| "no more".to_owned())??;
             log.lock().unwrap().push(durable.promised.0);
             Ok::<(), String>(())
         };
-        (Writer::start(write, |_| {}), let_go, written)
+        (Writer::start(write, |_| {}), results, written)
     }
 
     async fn persisted(writer: &mut Writer) -> u64 {
-        timeout(LIMIT, writer.persisted()).await.unwrap().unwrap()
+        timeout(TIMEOUT, writer.persisted()).await.unwrap().unwrap()
     }
 
     #[tokio::test]
     async fn v2_a_write_is_acknowledged_only_when_it_is_durable() {
-        let (mut writer, let_go, written) = disk();
+        let (mut writer, results, written) = disk();
         writer.write(1, durable(10));
         assert!(timeout(Duration::from_millis(50), writer.persisted()).await.is_err());
-        let_go.send(Ok(())).unwrap();
+        results.send(Ok(())).unwrap();
         assert_eq!(persisted(&mut writer).await, 1);
         assert_eq!(*written.lock().unwrap(), [10]);
     }
 
     #[tokio::test]
-    async fn writes_that_wait_are_one_write_of_the_newest() {
-        let (mut writer, let_go, written) = disk();
+    async fn queued_writes_coalesce_into_the_newest() {
+        let (mut writer, results, written) = disk();
         for number in 1..=100 {
             writer.write(number, durable(number * 10));
             tokio::task::yield_now().await;
         }
-        (0..100).for_each(|_| let_go.send(Ok(())).unwrap());
+        (0..100).for_each(|_| results.send(Ok(())).unwrap());
         let mut last = 0;
         while last < 100 {
             let number = persisted(&mut writer).await;
@@ -203,15 +207,15 @@ mod tests {
 
     #[tokio::test]
     async fn d1_a_failed_write_is_tried_again_and_not_acknowledged() {
-        let (mut writer, let_go, written) = disk();
+        let (mut writer, results, written) = disk();
         writer.write(1, durable(1));
-        let_go.send(Err("disk full".into())).unwrap();
-        let_go.send(Err("disk full".into())).unwrap();
+        results.send(Err("disk full".into())).unwrap();
+        results.send(Err("disk full".into())).unwrap();
         assert!(timeout(Duration::from_millis(20), writer.persisted()).await.is_err());
         writer.write(2, durable(2));
-        let_go.send(Ok(())).unwrap();
+        results.send(Ok(())).unwrap();
         assert_eq!(persisted(&mut writer).await, 2);
         assert_eq!(*written.lock().unwrap(), [2], "the newest is written in place of the one that failed");
-        timeout(LIMIT, writer.finish()).await.unwrap();
+        timeout(TIMEOUT, writer.finish()).await.unwrap();
     }
 }

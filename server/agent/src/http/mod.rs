@@ -18,7 +18,7 @@ use tokio::{
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 pub use self::reply::Sources;
-use crate::access::PageVisitor;
+use crate::access::BrowserCaller;
 
 /// Limits on the resources that clients may use.
 #[derive(Clone, Copy, Debug)]
@@ -26,16 +26,16 @@ struct Limits {
     /// Maximum number of connections. More wait in the kernel's queue.
     connections: usize,
     /// Timeout for the head of a request, and for an idle connection.
-    head: Duration,
+    header_timeout: Duration,
     /// Maximum lifetime of a connection.
     lifetime: Duration,
     /// Time that running requests get to finish when a connection is closed.
     grace: Duration,
 }
 
-const LIMITS: Limits = Limits {
+const DEFAULT_LIMITS: Limits = Limits {
     connections: 256,
-    head: Duration::from_secs(10),
+    header_timeout: Duration::from_secs(10),
     lifetime: Duration::from_secs(600),
     grace: Duration::from_secs(5),
 };
@@ -47,14 +47,14 @@ pub fn serve(
     cancel: CancellationToken,
     connections: usize,
 ) -> impl Future<Output = ()> + Send {
-    serve_within(listener, sources, cancel, Limits { connections, ..LIMITS })
+    serve_with_limits(listener, sources, cancel, Limits { connections, ..DEFAULT_LIMITS })
 }
 
-async fn serve_within(listener: TcpListener, sources: Sources, cancel: CancellationToken, limits: Limits) {
-    let free = Arc::new(Semaphore::new(limits.connections));
+async fn serve_with_limits(listener: TcpListener, sources: Sources, cancel: CancellationToken, limits: Limits) {
+    let permits = Arc::new(Semaphore::new(limits.connections));
     let tasks = TaskTracker::new();
-    while let Some((stream, permit)) = cancel.run_until_cancelled(accept(&listener, &free)).await {
-        tasks.spawn(connection(stream, sources.clone(), cancel.clone(), limits, permit));
+    while let Some((stream, permit)) = cancel.run_until_cancelled(accept(&listener, &permits)).await {
+        tasks.spawn(serve_connection(stream, sources.clone(), cancel.clone(), limits, permit));
     }
     drop(listener);
     tasks.close();
@@ -62,8 +62,8 @@ async fn serve_within(listener: TcpListener, sources: Sources, cancel: Cancellat
 }
 
 /// Waits until a connection is allowed, then accepts a client.
-async fn accept(listener: &TcpListener, free: &Arc<Semaphore>) -> (TcpStream, OwnedSemaphorePermit) {
-    let permit = Arc::clone(free).acquire_owned().await.expect("the semaphore is never closed");
+async fn accept(listener: &TcpListener, permits: &Arc<Semaphore>) -> (TcpStream, OwnedSemaphorePermit) {
+    let permit = Arc::clone(permits).acquire_owned().await.expect("the semaphore is never closed");
     loop {
         match listener.accept().await {
             Ok((stream, _)) => return (stream, permit),
@@ -76,7 +76,7 @@ async fn accept(listener: &TcpListener, free: &Arc<Semaphore>) -> (TcpStream, Ow
     }
 }
 
-async fn connection(
+async fn serve_connection(
     stream: TcpStream,
     sources: Sources,
     cancel: CancellationToken,
@@ -84,29 +84,29 @@ async fn connection(
     _permit: OwnedSemaphorePermit,
 ) {
     let remote = stream.peer_addr().ok();
-    let answer = service_fn(move |mut request: hyper::Request<_>| {
+    let service = service_fn(move |mut request: hyper::Request<_>| {
         if let Some(remote) = remote {
-            request.extensions_mut().insert(PageVisitor { address: remote.ip().to_canonical(), changes: false });
+            request.extensions_mut().insert(BrowserCaller { address: remote.ip().to_canonical(), is_change: false });
         }
         let sources = sources.clone();
-        async move { Ok::<_, Infallible>(reply::answer(request, &sources).await) }
+        async move { Ok::<_, Infallible>(reply::respond(request, &sources).await) }
     });
     let mut http = http1::Builder::new();
-    http.timer(TokioTimer::new()).header_read_timeout(limits.head).max_buf_size(16 * 1024);
-    let mut served = std::pin::pin!(http.serve_connection(TokioIo::new(stream), answer));
-    let ended = tokio::select! {
-        ended = served.as_mut() => Some(ended),
+    http.timer(TokioTimer::new()).header_read_timeout(limits.header_timeout).max_buf_size(16 * 1024);
+    let mut connection = std::pin::pin!(http.serve_connection(TokioIo::new(stream), service));
+    let result = tokio::select! {
+        result = connection.as_mut() => Some(result),
         () = cancel.cancelled() => None,
         () = sleep(limits.lifetime) => None,
     };
-    let ended = match ended {
-        Some(ended) => ended,
+    let result = match result {
+        Some(result) => result,
         None => {
-            served.as_mut().graceful_shutdown();
-            timeout(limits.grace, served).await.unwrap_or(Ok(()))
+            connection.as_mut().graceful_shutdown();
+            timeout(limits.grace, connection).await.unwrap_or(Ok(()))
         }
     };
-    if let Err(why) = ended {
+    if let Err(why) = result {
         tracing::debug!(?remote, error = %why, "HTTP: a connection failed");
     }
 }

@@ -17,7 +17,7 @@ use std::{
 use prometheus_client::metrics::counter::Counter;
 
 /// Maximum number of queued bytes. Further lines are dropped.
-const CAPACITY: usize = 1024 * 1024;
+const MAX_QUEUED_BYTES: usize = 1024 * 1024;
 
 enum Item {
     Line(Vec<u8>),
@@ -36,12 +36,12 @@ pub(super) struct Queue {
 impl Queue {
     /// Starts the thread that writes to `output`. `dropped` counts the lines that find no room.
     pub(super) fn start(mut output: impl Write + Send + 'static, dropped: Counter) -> io::Result<Self> {
-        let (items, waiting) = mpsc::channel();
+        let (items, receiver) = mpsc::channel();
         let queue = Self { items, bytes: Arc::default(), dropped: dropped.clone() };
         let bytes = Arc::clone(&queue.bytes);
         std::thread::Builder::new().name("log".into()).spawn(move || {
             let mut reported = 0;
-            for item in waiting {
+            for item in receiver {
                 let Item::Line(line) = item else { continue };
                 let is_written = output.write_all(&line).is_ok();
                 let is_empty = bytes.fetch_sub(line.len(), Relaxed) == line.len();
@@ -57,19 +57,19 @@ impl Queue {
         Ok(queue)
     }
 
-    /// Waits until all lines are written, for `limit` at most.
-    pub(super) fn wait_until_empty(&self, limit: Duration) {
+    /// Waits until all lines are written, for `timeout` at most.
+    pub(super) fn wait_until_empty(&self, timeout: Duration) {
         let (flush, flushed) = mpsc::channel();
         if self.items.send(Item::Flush(flush)).is_ok() {
             // Nothing is ever sent: the wait ends when the sender is dropped, or at the timeout.
-            let _ = flushed.recv_timeout(limit);
+            let _ = flushed.recv_timeout(timeout);
         }
     }
 }
 
 impl Write for &Queue {
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
-        let has_room = self.bytes.fetch_add(line.len(), Relaxed) < CAPACITY;
+        let has_room = self.bytes.fetch_add(line.len(), Relaxed) < MAX_QUEUED_BYTES;
         if !has_room || self.items.send(Item::Line(line.to_vec())).is_err() {
             self.bytes.fetch_sub(line.len(), Relaxed);
             self.dropped.inc();
@@ -98,8 +98,8 @@ mod tests {
         (0..5000).for_each(|_| (&queue).write_all(line.as_bytes()).unwrap());
         queue.wait_until_empty(Duration::ZERO);
         drop(queue);
-        let read: Vec<String> = BufReader::new(reader).lines().map(Result::unwrap).collect();
-        assert!(read.iter().all(|one| one.len() == 999) && dropped.get() > 0);
-        assert_eq!(read.len() as u64 + dropped.get(), 5000);
+        let lines: Vec<String> = BufReader::new(reader).lines().map(Result::unwrap).collect();
+        assert!(lines.iter().all(|text| text.len() == 999) && dropped.get() > 0);
+        assert_eq!(lines.len() as u64 + dropped.get(), 5000);
     }
 }

@@ -10,21 +10,21 @@ use std::{
 use crate::lock;
 
 /// Maximum number of remembered sources (L1).
-const KEPT: usize = 1024;
+const MAX_SOURCES: usize = 1024;
 /// Number of significant characters of a source or a warning. Remote parties may supply part of the text.
-const LENGTH: usize = 256;
+const MAX_CHARS: usize = 256;
 /// Minimum time between two equal warnings about the same source.
-const AGAIN: Duration = Duration::from_secs(60);
+const REPEAT_INTERVAL: Duration = Duration::from_secs(60);
 
 /// The last warning for each source. Clones share the state.
 #[derive(Clone, Debug, Default)]
 pub struct Throttle {
-    told: Arc<Mutex<BTreeMap<String, Told>>>,
+    warnings: Arc<Mutex<BTreeMap<String, LastWarning>>>,
 }
 
 #[derive(Debug)]
-struct Told {
-    what: String,
+struct LastWarning {
+    text: String,
     at: Instant,
 }
 
@@ -32,37 +32,37 @@ impl Throttle {
     /// Records a warning, and returns whether to log it. While the table is full, warnings about new sources are
     /// suppressed.
     #[must_use]
-    pub fn is_news(&self, place: &str, what: &str) -> bool {
-        let (place, what, at) = (short(place), short(what), Instant::now());
-        let mut told = lock(&self.told);
-        if told.get(place).is_some_and(|told| told.what == what && at.duration_since(told.at) < AGAIN) {
+    pub fn should_log(&self, source: &str, text: &str) -> bool {
+        let (source, text, at) = (truncate(source), truncate(text), Instant::now());
+        let mut last = lock(&self.warnings);
+        if last.get(source).is_some_and(|last| last.text == text && at.duration_since(last.at) < REPEAT_INTERVAL) {
             return false;
         }
-        if told.len() >= KEPT && !told.contains_key(place) {
-            told.retain(|_, told| at.duration_since(told.at) < AGAIN);
+        if last.len() >= MAX_SOURCES && !last.contains_key(source) {
+            last.retain(|_, last| at.duration_since(last.at) < REPEAT_INTERVAL);
         }
-        let has_room = told.len() < KEPT || told.contains_key(place);
+        let has_room = last.len() < MAX_SOURCES || last.contains_key(source);
         if has_room {
-            told.insert(place.to_owned(), Told { what: what.to_owned(), at });
+            last.insert(source.to_owned(), LastWarning { text: text.to_owned(), at });
         }
         has_room
     }
 
-    /// Like `is_news`, for a source where several warnings alternate. Each warning is throttled separately.
+    /// Like `should_log`, for a source where several warnings alternate. Each warning is throttled separately.
     #[must_use]
-    pub fn is_news_each(&self, place: &str, what: &str) -> bool {
-        self.is_news(&format!("{place} {what}"), what)
+    pub fn should_log_each(&self, source: &str, text: &str) -> bool {
+        self.should_log(&format!("{source} {text}"), text)
     }
 
     /// Returns the last warning about a source.
     #[must_use]
-    pub fn last(&self, place: &str) -> Option<String> {
-        lock(&self.told).get(short(place)).map(|told| told.what.clone())
+    pub fn last(&self, source: &str) -> Option<String> {
+        lock(&self.warnings).get(truncate(source)).map(|last| last.text.clone())
     }
 
     /// Forgets a source that is healthy again.
-    pub fn forget(&self, place: &str) {
-        lock(&self.told).remove(short(place));
+    pub fn forget(&self, source: &str) {
+        lock(&self.warnings).remove(truncate(source));
     }
 }
 
@@ -74,33 +74,37 @@ macro_rules! warn_if {
 }
 pub(crate) use warn_if;
 
-fn short(text: &str) -> &str {
-    text.char_indices().nth(LENGTH).map_or(text, |(end, _)| &text[..end])
+fn truncate(text: &str) -> &str {
+    text.char_indices().nth(MAX_CHARS).map_or(text, |(end, _)| &text[..end])
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{KEPT, Throttle};
+    use super::{MAX_SOURCES, Throttle};
 
     #[test]
-    fn the_same_thing_at_the_same_place_is_told_once() {
+    fn same_warning_of_one_source_is_logged_once() {
         let throttle = Throttle::default();
-        assert!(throttle.is_news("a:1", "expired"));
-        assert!(!throttle.is_news("a:1", "expired"));
-        assert!(throttle.is_news("a:1", "plain"), "something else");
-        assert!(throttle.is_news("b:1", "expired"), "somewhere else");
+        assert!(throttle.should_log("a:1", "expired"));
+        assert!(!throttle.should_log("a:1", "expired"));
+        assert!(throttle.should_log("a:1", "plain"), "something else");
+        assert!(throttle.should_log("b:1", "expired"), "somewhere else");
         assert_eq!(throttle.last("a:1").as_deref(), Some("plain"));
         throttle.forget("a:1");
         assert_eq!(throttle.last("a:1"), None);
-        assert!(throttle.is_news("a:1", "plain"), "again, after it was well");
+        assert!(throttle.should_log("a:1", "plain"), "again, after it was well");
     }
 
     #[test]
-    fn l1_only_so_many_places_are_kept() {
+    fn l1_number_of_sources_is_bounded() {
         let throttle = Throttle::default();
-        for n in 0..2 * KEPT {
-            assert_eq!(throttle.is_news(&n.to_string(), "expired"), n < KEPT, "a flood is no flood of warnings");
+        for n in 0..2 * MAX_SOURCES {
+            assert_eq!(
+                throttle.should_log(&n.to_string(), "expired"),
+                n < MAX_SOURCES,
+                "a flood is no flood of warnings"
+            );
         }
-        assert_eq!(crate::lock(&throttle.told).len(), KEPT);
+        assert_eq!(crate::lock(&throttle.warnings).len(), MAX_SOURCES);
     }
 }

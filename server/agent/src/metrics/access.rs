@@ -30,14 +30,14 @@ pub struct AccessMetrics {
 }
 
 impl AccessMetrics {
-    pub(super) fn register(&self, all: &mut Registry) {
-        all.register(
+    pub(super) fn register(&self, registry: &mut Registry) {
+        registry.register(
             "access_decisions",
             "Ended calls, by their right and the decision about them",
             self.decisions.clone(),
         );
-        all.register("access_mode", "1 for the access mode of this agent", self.mode.clone());
-        all.register(
+        registry.register("access_mode", "1 for the access mode of this agent", self.mode.clone());
+        registry.register(
             "access_key_expiry_seconds",
             "Unix time at which an access key expires that is due for renewal",
             self.expiry.clone(),
@@ -45,7 +45,7 @@ impl AccessMetrics {
     }
 
     /// Counts a call.
-    pub fn decision(&self, right: &'static str, decision: Decision) {
+    pub fn count_decision(&self, right: &'static str, decision: Decision) {
         let result = match decision {
             Decision::Allowed => "allowed",
             Decision::Reported => "reported",
@@ -65,9 +65,9 @@ impl AccessMetrics {
     }
 
     /// Sets the metric of the access mode.
-    pub fn mode(&self, now: AccessMode) {
+    pub fn mode(&self, current: AccessMode) {
         for mode in [AccessMode::Open, AccessMode::Guarded, AccessMode::Enforced] {
-            self.mode.get_or_create(&[("mode", mode.to_string())]).set(i64::from(mode == now));
+            self.mode.get_or_create(&[("mode", mode.to_string())]).set(i64::from(mode == current));
         }
     }
 }

@@ -3,25 +3,25 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use quorate_consensus::DiskUse;
+use quorate_consensus::DiskStats;
 use quorate_core::{
     quorum::QuorumStatus,
     recovery::FenceStage,
-    values::{MAX_LEASES, MAX_VALUES, MAX_VALUES_BYTES},
+    values::{MAX_LEASES, MAX_TOTAL_BYTES, MAX_VALUES},
     wire::UnitState,
 };
 use tokio::time::{MissedTickBehavior, interval};
 
 use super::Metrics;
 use crate::{
-    driver::{Access, Handle, HandleError},
+    driver::{Handle, HandleError, NodeReader},
     transport::Traffic,
 };
 
 /// Interval between two samples.
-pub const SAMPLE_EVERY: Duration = Duration::from_secs(2);
+pub const SAMPLE_INTERVAL: Duration = Duration::from_secs(2);
 
-const STATES: [(UnitState, &str); 8] = [
+const UNIT_STATES: [(UnitState, &str); 8] = [
     (UnitState::Waiting, "waiting"),
     (UnitState::Claiming, "claiming"),
     (UnitState::Starting, "starting"),
@@ -49,7 +49,7 @@ pub struct Load {
     /// The instances on this node that fail to stop.
     pub failed_stops: usize,
     /// The number and the duration of writes to the cluster database.
-    pub database: DiskUse,
+    pub database: DiskStats,
 }
 
 impl Metrics {
@@ -57,29 +57,29 @@ impl Metrics {
     ///
     /// # Errors
     /// [`HandleError`] when its driver has ended.
-    pub async fn look_at(&self, handle: &Handle, traffic: &Traffic) -> Result<QuorumStatus, HandleError> {
+    pub async fn sample_node(&self, handle: &Handle, traffic: &Traffic) -> Result<QuorumStatus, HandleError> {
         let (nodes, quorum, distrust) = (handle.nodes().await?, handle.quorum().await?, handle.distrust().await?);
-        self.sample(&nodes, &quorum, distrust, traffic);
-        self.load(&handle.look(|access| load(&access)).await?);
+        self.record_sample(&nodes, &quorum, distrust, traffic);
+        self.record_load(&handle.inspect(|node| load(&node)).await?);
         Ok(quorum)
     }
 
     /// Takes samples of a node until its driver ends.
-    pub async fn watch(&self, handle: &Handle, traffic: &Traffic) {
-        let mut ticks = interval(SAMPLE_EVERY);
+    pub async fn run_sampler(&self, handle: &Handle, traffic: &Traffic) {
+        let mut ticks = interval(SAMPLE_INTERVAL);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        while self.look_at(handle, traffic).await.is_ok() {
+        while self.sample_node(handle, traffic).await.is_ok() {
             ticks.tick().await;
         }
     }
 }
 
 /// The load at this moment.
-fn load(access: &Access<'_>) -> Load {
-    let allowed = access.limits();
+fn load(reader: &NodeReader<'_>) -> Load {
+    let allowed = reader.limits();
     let ((sessions, names, barriers), bytes) =
-        access.state().map_or(((0, 0, 0), 0), |state| (state.sizes(), state.bytes()));
-    let values = access.values();
+        reader.state().map_or(((0, 0, 0), 0), |state| (state.sizes(), state.bytes()));
+    let values = reader.values();
     let share = |used: usize, limit: usize| used as f64 / limit as f64;
     let limits = BTreeMap::from([
         ("sessions", share(sessions, allowed.sessions)),
@@ -87,22 +87,22 @@ fn load(access: &Access<'_>) -> Load {
         ("state_bytes", share(bytes, allowed.state_bytes)),
         ("leases", values.leases as f64 / MAX_LEASES as f64),
         ("values", values.count as f64 / MAX_VALUES as f64),
-        ("values_bytes", values.bytes as f64 / MAX_VALUES_BYTES as f64),
+        ("values_bytes", values.bytes as f64 / MAX_TOTAL_BYTES as f64),
     ]);
-    let here = access.recovery().units();
-    let instances = STATES.map(|(state, name)| (name, here.iter().filter(|unit| unit.state == state).count()));
-    let not_ready = access.recovery().not_ready().into_iter().map(|(service, count)| (service.to_string(), count));
-    let fencing = access.recovery().fence_status();
+    let units = reader.recovery().units();
+    let instances = UNIT_STATES.map(|(state, name)| (name, units.iter().filter(|unit| unit.state == state).count()));
+    let not_ready = reader.recovery().not_ready().into_iter().map(|(service, count)| (service.to_string(), count));
+    let fencing = reader.recovery().fence_status();
     Load {
         unfenced_nodes: fencing
             .iter()
             .filter(|node| matches!(node.stage, FenceStage::Pending | FenceStage::Blocked))
             .count(),
         fencing_problems: fencing.iter().map(|node| node.problems.len()).sum(),
-        failed_stops: here.iter().filter(|unit| unit.safety.is_stuck).count(),
+        failed_stops: units.iter().filter(|unit| unit.safety.is_stuck).count(),
         limits,
         instances: instances.into(),
         not_ready: not_ready.collect(),
-        database: access.database(),
+        database: reader.database(),
     }
 }

@@ -42,7 +42,7 @@ fn check_out(from: &DeviceCheck) -> v1::FenceCheck {
         None => (v1::FenceCheckResult::Pending, ""),
         Some(FenceResult::On) => (v1::FenceCheckResult::On, ""),
         Some(FenceResult::Off) => (v1::FenceCheckResult::Off, ""),
-        Some(FenceResult::Failed(why)) => (v1::FenceCheckResult::Failed, why.as_str()),
+        Some(FenceResult::Failed(message)) => (v1::FenceCheckResult::Failed, message.as_str()),
     };
     v1::FenceCheck {
         device: from.device.to_string(),

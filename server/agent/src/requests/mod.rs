@@ -81,7 +81,7 @@ pub trait TypedRequest: Clone + Send + Sync {
     }
 
     /// Returns whether a response says that the change was made.
-    fn was_made(_: &Self::Response) -> bool {
+    fn was_applied(_: &Self::Response) -> bool {
         true
     }
 
@@ -99,13 +99,13 @@ pub fn unexpected() -> RequestError {
 
 /// Converts a failure of the log.
 #[must_use]
-pub fn log_error(why: ProposeError) -> RequestError {
-    match why {
+pub fn log_error(error: ProposeError) -> RequestError {
+    match error {
         ProposeError::NotLeader { .. } | ProposeError::Stopped => RequestError::NotDone(Obstacle::NotLeader),
         ProposeError::NoQuorum => RequestError::NotDone(Obstacle::NoQuorum),
         ProposeError::Behind { .. } | ProposeError::Changing => RequestError::NotDone(Obstacle::Busy),
         ProposeError::Unknown => RequestError::OutcomeUnknown,
-        ProposeError::TooLarge { .. } | ProposeError::Refused(_) => RequestError::Internal(why.to_string()),
+        ProposeError::TooLarge { .. } | ProposeError::Refused(_) => RequestError::Internal(error.to_string()),
     }
 }
 
@@ -129,7 +129,7 @@ impl TypedRequest for recovery_request::Kind {
     }
 
     fn response(response: Response) -> Result<Self::Response, RequestError> {
-        if let Response::Recovery(answer) = response { Ok(answer) } else { Err(unexpected()) }
+        if let Response::Recovery(inner) = response { Ok(inner) } else { Err(unexpected()) }
     }
 
     fn is_change(&self) -> bool {
@@ -149,7 +149,7 @@ impl TypedRequest for pb::AccessRequest {
     }
 
     fn response(response: Response) -> Result<Self::Response, RequestError> {
-        if let Response::Access(answer) = response { Ok(*answer) } else { Err(unexpected()) }
+        if let Response::Access(inner) = response { Ok(*inner) } else { Err(unexpected()) }
     }
 }
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use quorate_core::{
     types::{Path, Token},
-    values::{LeaseTimes, Outcome, Page, Query, RevisionUnavailable, Since, ValuesChange},
+    values::{ChangesSince, LeaseTimes, Outcome, Page, Query, RevisionUnavailable, ValuesChange},
 };
 use quorate_proto::store::v1::{Author, DiskSpace, LeaseQuery};
 
@@ -35,7 +35,7 @@ pub enum ValuesResponse {
     /// The page.
     Read(Result<Page, RevisionUnavailable>),
     /// The changes.
-    ChangesAfter(Since),
+    ChangesAfter(ChangesSince),
     /// The current revision, and the times of the lease if it exists.
     Lease((u64, Option<LeaseTimes>)),
     /// Whether there is space.
@@ -108,7 +108,7 @@ macro_rules! query {
 
 query! {
     Read(Query) -> Result<Page, RevisionUnavailable>, 3000;
-    ChangesAfter(ChangesAfter) -> Since, 3000;
+    ChangesAfter(ChangesAfter) -> ChangesSince, 3000;
     Lease(LeaseQuery) -> (u64, Option<LeaseTimes>), 3000;
     HasSpace(HasSpace) -> DiskSpace, 500;
     LogEnd(LogEnd) -> (u64, u64), 2000;

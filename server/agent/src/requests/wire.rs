@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use prost::Message;
 use quorate_core::{
-    quorum::Unanswered,
+    quorum::DeliveryError,
     types::{Epoch, Token},
-    values::{LeaseTimes, Limit, MAX_VALUES, MAX_VALUES_BYTES, Outcome, RevisionUnavailable},
+    values::{LeaseTimes, Limit, MAX_TOTAL_BYTES, MAX_VALUES, Outcome, RevisionUnavailable},
 };
 use quorate_proto::{
     peer::v1 as peer,
@@ -20,7 +20,7 @@ use super::{
 use crate::wire::{WireError, values};
 
 /// Maximum size of a reply in bytes (L1). With its envelopes, such a reply fits in a frame.
-const MAX_REPLY: usize = quorate_proto::codec::MAX_BYTES / 2;
+const MAX_REPLY_BYTES: usize = quorate_proto::codec::MAX_BYTES / 2;
 /// The reply to a request of a later release, which another node may know.
 const UNKNOWN_KIND: RequestError = RequestError::NotDone(Obstacle::NotLeader);
 
@@ -64,14 +64,14 @@ pub fn decode_request(bytes: &[u8]) -> Result<Request, RequestError> {
 #[must_use]
 pub fn encode_reply(reply: Reply) -> Vec<u8> {
     use leader_answer::Kind;
-    let internal_error = if let Err(RequestError::Internal(why)) = &reply { why.clone() } else { String::new() };
+    let internal_error = if let Err(RequestError::Internal(reason)) = &reply { reason.clone() } else { String::new() };
     let kind = match reply {
         Ok(Response::Applied(result)) => Kind::Applied(result),
         Ok(Response::Piece(piece)) => Kind::Piece(piece),
         Ok(Response::Values(response)) => Kind::Values(encode_values_response(response)),
         Ok(Response::Recovery(kind)) => Kind::Recovery(pb::RecoveryAnswer { kind: Some(kind) }),
-        Ok(Response::Access(answer)) => Kind::Access(*answer),
-        Ok(Response::Admission(answer)) => Kind::Admission(*answer),
+        Ok(Response::Access(inner)) => Kind::Access(*inner),
+        Ok(Response::Admission(inner)) => Kind::Admission(*inner),
         Ok(Response::Program(program)) => Kind::Program(program),
         Err(RequestError::NotDone(Obstacle::NoQuorum)) => Kind::NoQuorum(true),
         Err(RequestError::NotDone(Obstacle::NotLeader)) => Kind::NotLeader(true),
@@ -80,10 +80,11 @@ pub fn encode_reply(reply: Reply) -> Vec<u8> {
         Err(RequestError::Refused(revision)) => Kind::Outdated(revision),
     };
     let bytes = pb::LeaderAnswer { kind: Some(kind), internal_error }.encode_to_vec();
-    if bytes.len() > MAX_REPLY {
-        let why = format!("a response has {} bytes, and only {MAX_REPLY} can be sent to another agent", bytes.len());
-        tracing::error!("{why}");
-        return encode_reply(Err(RequestError::Internal(why)));
+    if bytes.len() > MAX_REPLY_BYTES {
+        let reason =
+            format!("a response has {} bytes, and only {MAX_REPLY_BYTES} can be sent to another agent", bytes.len());
+        tracing::error!("{reason}");
+        return encode_reply(Err(RequestError::Internal(reason)));
     }
     bytes
 }
@@ -92,32 +93,32 @@ pub fn encode_reply(reply: Reply) -> Vec<u8> {
 ///
 /// # Errors
 /// The failure of the attempt.
-pub fn decode_reply(delivery: Result<Vec<u8>, Unanswered>) -> Reply {
+pub fn decode_reply(delivery: Result<Vec<u8>, DeliveryError>) -> Reply {
     use leader_answer::Kind;
-    let bytes = delivery.map_err(|why| match why {
-        Unanswered::Unsent => RequestError::NotDone(Obstacle::NoLink),
-        Unanswered::Lost => RequestError::OutcomeUnknown,
+    let bytes = delivery.map_err(|error| match error {
+        DeliveryError::Unsent => RequestError::NotDone(Obstacle::NoLink),
+        DeliveryError::Lost => RequestError::OutcomeUnknown,
     })?;
-    let answer = pb::LeaderAnswer::decode(bytes.as_slice()).map_err(malformed)?;
-    match answer.kind.ok_or_else(unexpected)? {
+    let response = pb::LeaderAnswer::decode(bytes.as_slice()).map_err(malformed)?;
+    match response.kind.ok_or_else(unexpected)? {
         Kind::Applied(result) => Ok(Response::Applied(result)),
         Kind::Piece(piece) => Ok(Response::Piece(piece)),
-        Kind::Values(answer) => decode_values_response(answer).map(Response::Values).map_err(malformed),
-        Kind::Recovery(answer) => answer.kind.map(Response::Recovery).ok_or_else(unexpected),
-        Kind::Access(answer) => Ok(Response::Access(Box::new(answer))),
-        Kind::Admission(answer) => Ok(Response::Admission(Box::new(answer))),
+        Kind::Values(response) => decode_values_response(response).map(Response::Values).map_err(malformed),
+        Kind::Recovery(response) => response.kind.map(Response::Recovery).ok_or_else(unexpected),
+        Kind::Access(response) => Ok(Response::Access(Box::new(response))),
+        Kind::Admission(response) => Ok(Response::Admission(Box::new(response))),
         Kind::Program(program) => Ok(Response::Program(program)),
         Kind::NotLeader(_) => Err(RequestError::NotDone(Obstacle::NotLeader)),
         Kind::NoQuorum(_) => Err(RequestError::NotDone(Obstacle::NoQuorum)),
         Kind::Busy(_) => Err(RequestError::NotDone(Obstacle::Busy)),
-        Kind::Unknown(_) if answer.internal_error.is_empty() => Err(RequestError::OutcomeUnknown),
-        Kind::Unknown(_) => Err(RequestError::Internal(answer.internal_error)),
+        Kind::Unknown(_) if response.internal_error.is_empty() => Err(RequestError::OutcomeUnknown),
+        Kind::Unknown(_) => Err(RequestError::Internal(response.internal_error)),
         Kind::Outdated(revision) => Err(RequestError::Refused(revision)),
     }
 }
 
-fn malformed(why: impl std::fmt::Display) -> RequestError {
-    RequestError::Internal(format!("a message between agents is malformed: {why}"))
+fn malformed(error: impl std::fmt::Display) -> RequestError {
+    RequestError::Internal(format!("a message between agents is malformed: {error}"))
 }
 
 fn encode_values_request(request: ValuesRequest, author: Option<pb::Author>) -> pb::ValuesRequest {
@@ -141,7 +142,7 @@ fn decode_values_request(kind: values_request::Kind, held: Vec<pb::HeldName>) ->
     use values_request::Kind;
     let held = held.into_iter().map(|pb::HeldName { path, token }| {
         let peer::Token { epoch, counter } = token.unwrap_or_default();
-        values::path_of(&path).map(|path| (path, Token { epoch: Epoch(epoch), counter }))
+        values::parse_path(&path).map(|path| (path, Token { epoch: Epoch(epoch), counter }))
     });
     Ok(match kind {
         Kind::Change(change) => {
@@ -161,18 +162,18 @@ fn encode_values_response(response: ValuesResponse) -> pb::ValuesAnswer {
         // Release 0.3.0 knows these outcomes in this form.
         ValuesResponse::Change(Outcome::NotHeld) => (0, Kind::NotHeld(String::new())),
         ValuesResponse::Change(Outcome::Limit(Limit::Values)) => (0, Kind::FullCount(MAX_VALUES)),
-        ValuesResponse::Change(Outcome::Limit(Limit::Bytes)) => (0, Kind::FullBytes(MAX_VALUES_BYTES)),
+        ValuesResponse::Change(Outcome::Limit(Limit::Bytes)) => (0, Kind::FullBytes(MAX_TOTAL_BYTES)),
         ValuesResponse::Change(Outcome::Limit(Limit::Disk)) => (0, Kind::FullBytes(0)),
         ValuesResponse::Change(outcome) => (0, Kind::Outcome(values::outcome_out(&outcome))),
         ValuesResponse::Read(Ok(page)) => (page.revision, Kind::Page(values::page_out(&page))),
         ValuesResponse::Read(Err(RevisionUnavailable { oldest, newest })) => (newest, Kind::OldestRevision(oldest)),
-        ValuesResponse::ChangesAfter(since) => (0, Kind::News(values::news_out(since))),
+        ValuesResponse::ChangesAfter(since) => (0, Kind::News(values::changes_out(since))),
         ValuesResponse::Lease((revision, times)) => {
             let [ttl_millis, remaining_millis] =
                 times.map_or([0; 2], |times| [times.ttl, times.remaining].map(values::millis));
             (revision, Kind::Lease(pb::LeaseTimes { ttl_millis, remaining_millis }))
         }
-        ValuesResponse::HasSpace(has) => (0, Kind::HasSpace(has.into())),
+        ValuesResponse::HasSpace(space) => (0, Kind::HasSpace(space.into())),
         ValuesResponse::LogEnd((term, index)) => (0, Kind::LogEnd(pb::LogPosition { term, index })),
     };
     pb::ValuesAnswer { revision, kind: Some(kind) }
@@ -189,12 +190,12 @@ fn decode_values_response(pb::ValuesAnswer { revision, kind }: pb::ValuesAnswer)
         Kind::Outcome(outcome) => ValuesResponse::Change(values::outcome(outcome)?),
         Kind::Page(page) => ValuesResponse::Read(Ok(values::page(revision, page)?)),
         Kind::OldestRevision(oldest) => ValuesResponse::Read(Err(RevisionUnavailable { oldest, newest: revision })),
-        Kind::News(news) => ValuesResponse::ChangesAfter(values::news(news)?),
+        Kind::News(changes) => ValuesResponse::ChangesAfter(values::changes(changes)?),
         Kind::Lease(times) => {
             let [ttl, remaining] = [times.ttl_millis, times.remaining_millis].map(Duration::from_millis);
             ValuesResponse::Lease((revision, (!ttl.is_zero()).then_some(LeaseTimes { ttl, remaining })))
         }
-        Kind::HasSpace(has) => ValuesResponse::HasSpace(has.try_into().unwrap_or_default()),
+        Kind::HasSpace(space) => ValuesResponse::HasSpace(space.try_into().unwrap_or_default()),
         Kind::LogEnd(pb::LogPosition { term, index }) => ValuesResponse::LogEnd((term, index)),
     })
 }
@@ -215,14 +216,14 @@ mod tests {
         {
             assert_eq!(decode_reply(Ok(encode_reply(reply.clone()))), reply);
         }
-        assert_eq!(decode_reply(Err(Unanswered::Lost)), Err(RequestError::OutcomeUnknown));
+        assert_eq!(decode_reply(Err(DeliveryError::Lost)), Err(RequestError::OutcomeUnknown));
     }
 
     #[test]
     fn malformed_request_and_oversized_response_are_internal_errors() {
         assert!(matches!(decode_request(&[0xff]), Err(RequestError::Internal(_))));
         assert_eq!(decode_request(&[]), Err(UNKNOWN_KIND));
-        let large = encode_reply(Ok(Response::Program(vec![0; MAX_REPLY])));
+        let large = encode_reply(Ok(Response::Program(vec![0; MAX_REPLY_BYTES])));
         assert!(matches!(decode_reply(Ok(large)), Err(RequestError::Internal(_))));
     }
 }

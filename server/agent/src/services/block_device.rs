@@ -19,14 +19,14 @@ use crate::definition;
 const OWN_PROCESS: &str = "/proc/self";
 
 /// The major and the minor number of a device.
-type Number = (u32, u32);
+type DeviceNumber = (u32, u32);
 
 /// A block device.
 #[derive(PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(super) struct BlockDevice {
     /// The kernel's name for the device, such as `dm-3`.
     name: String,
-    number: Number,
+    number: DeviceNumber,
 }
 
 impl BlockDevice {
@@ -44,7 +44,7 @@ impl BlockDevice {
         Self::with_number(*number).filter(|_| *first == path)
     }
 
-    fn with_number(number: Number) -> Option<Self> {
+    fn with_number(number: DeviceNumber) -> Option<Self> {
         let link = fs::read_link(format!("/sys/dev/block/{}:{}", number.0, number.1)).ok()?;
         Some(Self { name: link.file_name()?.to_str()?.to_owned(), number })
     }
@@ -53,9 +53,9 @@ impl BlockDevice {
         Path::new("/dev").join(&self.name)
     }
 
-    /// Describes a user of the device's file system. Without `has_kernel`, only the mounts and processes that this
+    /// Describes a user of the device's file system. Without `includes_kernel`, only the mounts and processes that this
     /// process sees count.
-    pub fn user(&self, has_kernel: bool) -> Option<String> {
+    pub fn describe_user(&self, includes_kernel: bool) -> Option<String> {
         if let Some(path) = self.own_mount_points().first() {
             return Some(format!("mounted on {path}"));
         }
@@ -72,7 +72,7 @@ impl BlockDevice {
         }
         match processes().find(|(process, _)| self.is_open_in(process)) {
             Some((_, name)) => Some(format!("used by {name}")),
-            None => has_kernel
+            None => includes_kernel
                 .then(|| "used by the kernel, such as for an overlay, a loop device or a detached mount".to_owned()),
         }
     }
@@ -111,7 +111,7 @@ impl BlockDevice {
 }
 
 /// Returns the number of a block device, by a name in the form that `mount` accepts.
-fn number_of(name: &str) -> Option<Number> {
+fn number_of(name: &str) -> Option<DeviceNumber> {
     // The name of another source may be a path on a server that hangs.
     let path = Some(definition::device_path(name)).filter(|path| path.starts_with("/dev/"))?;
     let device =
@@ -120,7 +120,7 @@ fn number_of(name: &str) -> Option<Number> {
 }
 
 /// Returns the device and the mount point of each mount in the namespace of a process, the oldest first.
-fn mounts(process: &Path) -> Vec<(Number, String)> {
+fn mounts(process: &Path) -> Vec<(DeviceNumber, String)> {
     let table = fs::read(process.join("mountinfo")).unwrap_or_default();
     let parse = |line: &str| {
         let (mount, file_system) = line.split_once(" - ")?;

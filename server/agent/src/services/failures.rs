@@ -13,7 +13,7 @@ use tokio::{sync::mpsc, time::Instant};
 /// Number of first failures of an instance that are all recorded. After them, only the 8th, the 16th and so on are.
 const FIRST_FAILURES: u32 = 4;
 /// Maximum number of lines of one node in a period.
-const RATE: (usize, Duration) = (64, Duration::from_secs(3600));
+const RATE_LIMIT: (usize, Duration) = (64, Duration::from_secs(3600));
 
 /// Turns failures on a node into lines, until the sender is gone.
 pub async fn record_failures(
@@ -22,16 +22,16 @@ pub async fn record_failures(
     record: impl Fn(String),
 ) {
     let (mut count, mut since) = (0, Instant::now());
-    while let Some((kind, UnitReport { slot, state, tries, why, .. })) = failures.recv().await {
-        if since.elapsed() >= RATE.1 {
+    while let Some((kind, UnitReport { slot, state, tries, reason, .. })) = failures.recv().await {
+        if since.elapsed() >= RATE_LIMIT.1 {
             (count, since) = (0, Instant::now());
         }
         let is_due = kind == FailureKind::Stop || tries <= FIRST_FAILURES || tries.is_power_of_two();
-        if count < RATE.0 && is_due || kind == FailureKind::ConfirmedStop {
+        if count < RATE_LIMIT.0 && is_due || kind == FailureKind::ConfirmedStop {
             count += 1;
             record(match kind {
-                FailureKind::Stop if why.is_empty() => format!("service {slot:?} fails to stop on {node} in time"),
-                FailureKind::Stop => format!("service {slot:?} fails to stop on {node}: {why}"),
+                FailureKind::Stop if reason.is_empty() => format!("service {slot:?} fails to stop on {node} in time"),
+                FailureKind::Stop => format!("service {slot:?} fails to stop on {node}: {reason}"),
                 FailureKind::ConfirmedStop => format!(
                     "service {slot:?} counts as ended on {node}, since somebody created its file `{CONFIRMATION_FILE}`"
                 ),
@@ -40,9 +40,11 @@ pub async fn record_failures(
                 }
                 FailureKind::Kill => format!("service {slot:?} did not stop in time on {node}, and was killed"),
                 FailureKind::Run if state == UnitState::Failed => {
-                    format!("service {slot:?} failed on {node}, and moves if it can (failure {tries}): {why}")
+                    format!("service {slot:?} failed on {node}, and moves if it can (failure {tries}): {reason}")
                 }
-                FailureKind::Run => format!("service {slot:?} failed on {node}, and restarts (failure {tries}): {why}"),
+                FailureKind::Run => {
+                    format!("service {slot:?} failed on {node}, and restarts (failure {tries}): {reason}")
+                }
             });
         }
     }

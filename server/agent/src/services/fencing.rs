@@ -8,7 +8,7 @@ use std::{
 };
 
 use quorate_core::{
-    recovery::{FenceFact, FenceWork},
+    recovery::{FenceEvent, FenceWork},
     types::{Instant, fencing::WatchdogTerm},
     wire::{FenceAction, FenceJob, FenceResult, Watchdog},
 };
@@ -26,11 +26,11 @@ use super::{fence_agent, record::folder_name};
 use crate::{definition::device, own_program::OWN_PROGRAM};
 
 /// The subcommand that feeds a watchdog.
-pub const FEEDER: &str = "watchdog";
+pub const FEEDER_COMMAND: &str = "watchdog";
 /// Timeout for a response of the feeder.
-const ANSWER: Duration = Duration::from_secs(5);
+const FEEDER_TIMEOUT: Duration = Duration::from_secs(5);
 /// Pause after the watchdog could not be armed.
-const RETRY: Duration = Duration::from_millis(200);
+const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 /// The reason why a node that runs nothing as root takes no part in fencing.
 const NOT_ROOT: &str = "this node runs nothing as root (access.service_users)";
 
@@ -51,16 +51,16 @@ impl TimedWork {
 
 /// The executor of fencing work.
 #[derive(Clone, Debug)]
-pub(super) struct Executor {
+pub(super) struct FenceExecutor {
     pub work: watch::Receiver<TimedWork>,
-    pub facts: mpsc::Sender<FenceFact>,
+    pub events: mpsc::Sender<FenceEvent>,
     /// The folder that has the folders of the instances.
     pub root: PathBuf,
     /// Whether the cluster may run programs as root on this node.
     pub allows_root: bool,
 }
 
-impl Executor {
+impl FenceExecutor {
     /// Starts each new job, and kills those that the core no longer lists.
     pub async fn run_jobs(mut self) {
         let mut running = BTreeMap::new();
@@ -71,7 +71,7 @@ impl Executor {
                 running.entry((epoch, job.id)).or_insert_with(|| {
                     let this = self.clone();
                     AbortOnDropHandle::new(tokio::spawn(async move {
-                        this.facts.send(FenceFact::Job(epoch, job.id, this.run_job(&job).await)).await
+                        this.events.send(FenceEvent::Job(epoch, job.id, this.run_job(&job).await)).await
                     }))
                 });
             }
@@ -81,7 +81,7 @@ impl Executor {
     async fn run_job(&self, job: &FenceJob) -> FenceResult {
         let right = || {
             let timed = self.work.borrow();
-            timed.moment(timed.work.right)
+            timed.moment(timed.work.right_end)
         };
         let result = if self.allows_root { fence_agent::run(job, right).await } else { Err(NOT_ROOT.into()) };
         if job.action != FenceAction::Status || result.is_err() {
@@ -107,18 +107,18 @@ impl Executor {
             let state = self
                 .update(&mut feeder, &request)
                 .await
-                .unwrap_or_else(|why| Err(format!("its feeder does not answer: {why}")));
+                .unwrap_or_else(|error| Err(format!("its feeder does not answer: {error}")));
             let state = state.map(|Properties { timeout, is_weak }| Watchdog {
                 term: WatchdogTerm { revision: device.revision, timeout },
                 is_weak,
             });
             let serials: BTreeSet<u64> = timed.work.deadlines.iter().map(|(_, serial, _)| *serial).collect();
-            let (has_failed, fact) = (state.is_err(), FenceFact::Watchdog(state, serials));
-            if last.replace((device.revision, fact.clone())) != last && self.facts.send(fact).await.is_err() {
+            let (has_failed, event) = (state.is_err(), FenceEvent::Watchdog(state, serials));
+            if last.replace((device.revision, event.clone())) != last && self.events.send(event).await.is_err() {
                 return;
             }
             if has_failed {
-                sleep(RETRY).await;
+                sleep(RETRY_INTERVAL).await;
             }
         }
     }
@@ -130,10 +130,10 @@ impl Executor {
         }
         let mut connection = match feeder.take() {
             Some(connection) => connection,
-            None => timeout(ANSWER, Feeder::connect(&self.root, OWN_PROGRAM, FEEDER)).await??,
+            None => timeout(FEEDER_TIMEOUT, Feeder::connect(&self.root, OWN_PROGRAM, FEEDER_COMMAND)).await??,
         };
-        let answer = timeout(ANSWER, connection.update(request)).await??;
+        let response = timeout(FEEDER_TIMEOUT, connection.update(request)).await??;
         *feeder = Some(connection);
-        Ok(answer)
+        Ok(response)
     }
 }

@@ -11,7 +11,7 @@ use quorate_processes::Program;
 const FILE: &str = "fencing";
 
 /// Puts the path of the file into the environment of a new instance.
-pub(super) fn announce(folder: &Path, program: &mut Program) {
+pub(super) fn add_to_environment(folder: &Path, program: &mut Program) {
     let path = absolute(folder.join(FILE)).ok().map(|path| path.to_string_lossy().into_owned());
     program.environment.variables.extend(path.map(|path| (quorate_systemd::FENCING_FILE.to_owned(), path)));
 }
@@ -27,7 +27,7 @@ pub(super) fn reset(folder: &Path, requires_fencing: bool) {
 
 /// Creates the file.
 pub(super) fn create(folder: &Path) {
-    if let Err(why) = fs::create_dir_all(folder).and_then(|()| File::create(folder.join(FILE))) {
-        tracing::error!(folder = %folder.display(), "cannot record that the instance requires fencing, so restart it: {why}");
+    if let Err(error) = fs::create_dir_all(folder).and_then(|()| File::create(folder.join(FILE))) {
+        tracing::error!(folder = %folder.display(), "cannot record that the instance requires fencing, so restart it: {error}");
     }
 }

@@ -12,15 +12,15 @@ const FILE: &str = "node-ids";
 const MAX_IDS: usize = 8;
 
 /// Records the present id, and returns the former ones. If the file is lost, an operator must give the proof.
-pub fn former_ids(data_dir: &Path, present: NodeId) -> Vec<NodeId> {
+pub fn former_ids(data_dir: &Path, current: NodeId) -> Vec<NodeId> {
     let stored = fs::read(data_dir.join(FILE)).unwrap_or_default();
     let ids = stored.as_chunks().0.iter().copied().map(NodeId);
-    let former: Vec<NodeId> = ids.filter(|id| *id != present).take(MAX_IDS - 1).collect();
-    let bytes: Vec<u8> = [present].iter().chain(&former).flat_map(|id| id.0).collect();
+    let former: Vec<NodeId> = ids.filter(|id| *id != current).take(MAX_IDS - 1).collect();
+    let bytes: Vec<u8> = [current].iter().chain(&former).flat_map(|id| id.0).collect();
     if bytes != stored
-        && let Err(why) = store::replace(data_dir, FILE, &bytes)
+        && let Err(error) = store::replace(data_dir, FILE, &bytes)
     {
-        tracing::warn!("{why}");
+        tracing::warn!("{error}");
     }
     former
 }

@@ -6,18 +6,18 @@ use quorate_proto::v1::{AgentAction, AgentParameter, OcfAgent, ServiceAgent};
 use roxmltree::{Document, Node, ParsingOptions};
 use tokio::{process::Command, time::timeout};
 
-use crate::definition::ocf::{LONGEST, Times, path, root};
+use crate::definition::ocf::{ActionTimes, MAX_ADVISED_TIME, path, root};
 
 /// Timeout for the metadata of a resource agent.
-const DESCRIBE: Duration = Duration::from_secs(10);
+const METADATA_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Returns the times that a resource agent on this node advises. They are empty if it gives no metadata.
 ///
 /// # Errors
 /// There is no such agent here.
-pub(super) async fn advice(name: &str) -> Result<Times, String> {
-    let described = describe(name).await?;
-    Ok(described.map(|described| times(&described)).unwrap_or_default())
+pub(super) async fn advised_times(name: &str) -> Result<ActionTimes, String> {
+    let metadata = describe(name).await?;
+    Ok(metadata.map(|metadata| times(&metadata)).unwrap_or_default())
 }
 
 /// Returns the metadata of a resource agent on this node, or `None` if they are invalid.
@@ -25,35 +25,36 @@ pub(super) async fn advice(name: &str) -> Result<Times, String> {
 /// # Errors
 /// There is no such agent here.
 pub async fn describe(name: &str) -> Result<Option<ServiceAgent>, String> {
-    let path = path(name).map_err(|(_, why)| why)?;
-    if !fs::metadata(&path).is_ok_and(|facts| facts.is_file()) {
+    let path = path(name).map_err(|(_, reason)| reason)?;
+    if !fs::metadata(&path).is_ok_and(|file| file.is_file()) {
         return Err(format!("resource agent {name} is not installed on this node: {} is missing", path.display()));
     }
     let mut command = Command::new(&path);
     command.arg("meta-data").env_clear().env("OCF_ROOT", root()).env("PATH", "/usr/sbin:/usr/bin:/sbin:/bin");
     command.stdin(Stdio::null()).stderr(Stdio::null()).kill_on_drop(true);
-    let told = timeout(DESCRIBE, command.output()).await.ok().and_then(Result::ok);
-    Ok(told.and_then(|output| read(name, &String::from_utf8_lossy(&output.stdout))))
+    let result = timeout(METADATA_TIMEOUT, command.output()).await.ok().and_then(Result::ok);
+    Ok(result.and_then(|output| read(name, &String::from_utf8_lossy(&output.stdout))))
 }
 
 /// Returns the sorted names of all resource agents on this node.
 #[must_use]
 pub fn installed() -> Vec<String> {
     let entries = |folder: &str| {
-        let plain = |entry: fs::DirEntry| entry.file_name().into_string().ok().filter(|name| !name.starts_with('.'));
-        fs::read_dir(folder).into_iter().flatten().flatten().filter_map(plain).collect::<Vec<_>>()
+        let visible_name =
+            |entry: fs::DirEntry| entry.file_name().into_string().ok().filter(|name| !name.starts_with('.'));
+        fs::read_dir(folder).into_iter().flatten().flatten().filter_map(visible_name).collect::<Vec<_>>()
     };
     let folder = format!("{}/resource.d", root());
     let mut names = Vec::new();
     for provider in entries(&folder) {
-        let runs = |kind: &String| {
-            let facts = fs::metadata(format!("{folder}/{provider}/{kind}"));
-            facts.is_ok_and(|facts| facts.is_file() && facts.permissions().mode() & 0o111 != 0)
+        let is_executable = |kind: &String| {
+            let file = fs::metadata(format!("{folder}/{provider}/{kind}"));
+            file.is_ok_and(|file| file.is_file() && file.permissions().mode() & 0o111 != 0)
         };
         names.extend(
             entries(&format!("{folder}/{provider}"))
                 .iter()
-                .filter(|kind| runs(kind))
+                .filter(|kind| is_executable(kind))
                 .map(|kind| format!("{provider}:{kind}")),
         );
     }
@@ -63,41 +64,46 @@ pub fn installed() -> Vec<String> {
 
 /// Checks the given parameters against the metadata of a resource agent, and returns the errors.
 #[must_use]
-pub fn faults(agent: &OcfAgent, described: &ServiceAgent) -> Vec<String> {
+pub fn parameter_errors(agent: &OcfAgent, metadata: &ServiceAgent) -> Vec<String> {
     // The library of the resource agents takes this parameter for all of them.
     let is_known =
-        |name: &str| name == "OCF_CHECK_LEVEL" || described.parameters.iter().any(|known| known.name == name);
+        |name: &str| name == "OCF_CHECK_LEVEL" || metadata.parameters.iter().any(|parameter| parameter.name == name);
     let mut given: Vec<&String> = agent.parameters.keys().collect();
     given.sort();
     let unknown = given.into_iter().filter(|name| !is_known(name)).map(|name| {
-        let near =
-            described.parameters.iter().map(|known| (strsim::damerau_levenshtein(name, &known.name), &known.name));
-        let near = near.min().filter(|(distance, _)| *distance <= 2).map(|(_, near)| format!(": did you mean {near}?"));
-        format!("{} has no parameter {name:?}{}", agent.agent, near.unwrap_or_default())
+        let closest = metadata
+            .parameters
+            .iter()
+            .map(|parameter| (strsim::damerau_levenshtein(name, &parameter.name), &parameter.name));
+        let closest = closest
+            .min()
+            .filter(|(distance, _)| *distance <= 2)
+            .map(|(_, closest)| format!(": did you mean {closest}?"));
+        format!("{} has no parameter {name:?}{}", agent.agent, closest.unwrap_or_default())
     });
-    let lacks = |known: &&AgentParameter| {
-        known.required && known.default_value.is_empty() && !agent.parameters.contains_key(&known.name)
+    let is_missing = |parameter: &&AgentParameter| {
+        parameter.required && parameter.default_value.is_empty() && !agent.parameters.contains_key(&parameter.name)
     };
-    let missing = described
+    let missing = metadata
         .parameters
         .iter()
-        .filter(lacks)
-        .map(|known| format!("{} needs the parameter {:?}", agent.agent, known.name));
+        .filter(is_missing)
+        .map(|parameter| format!("{} needs the parameter {:?}", agent.agent, parameter.name));
     unknown.chain(missing).collect()
 }
 
 /// Returns the advised times. Only the first monitor action counts: the others are for promoted roles.
-fn times(agent: &ServiceAgent) -> Times {
-    let of = |name: &str, time: fn(&AgentAction) -> Option<prost_types::Duration>| {
+fn times(agent: &ServiceAgent) -> ActionTimes {
+    let action_time = |name: &str, time: fn(&AgentAction) -> Option<prost_types::Duration>| {
         let action = agent.actions.iter().find(|action| action.name == name)?;
         let time = Duration::try_from(time(action)?).ok()?;
-        Some(time.min(LONGEST)).filter(|time| !time.is_zero())
+        Some(time.min(MAX_ADVISED_TIME)).filter(|time| !time.is_zero())
     };
-    Times {
-        start: of("start", |action| action.timeout),
-        stop: of("stop", |action| action.timeout),
-        monitor: of("monitor", |action| action.timeout),
-        interval: of("monitor", |action| action.interval),
+    ActionTimes {
+        start: action_time("start", |action| action.timeout),
+        stop: action_time("stop", |action| action.timeout),
+        monitor: action_time("monitor", |action| action.timeout),
+        interval: action_time("monitor", |action| action.interval),
     }
 }
 
@@ -105,35 +111,35 @@ pub(super) fn read(name: &str, metadata: &str) -> Option<ServiceAgent> {
     let options = ParsingOptions { allow_dtd: true, ..<_>::default() };
     let document = Document::parse_with_options(metadata, options).ok()?;
     let agent = document.root_element();
-    let all = |tag: &'static str| agent.descendants().filter(move |node| node.has_tag_name(tag));
+    let elements = |tag: &'static str| agent.descendants().filter(move |node| node.has_tag_name(tag));
     Some(ServiceAgent {
         name: name.to_owned(),
         summary: text(agent, "shortdesc"),
         description: text(agent, "longdesc"),
-        parameters: all("parameter").map(parameter).collect(),
-        actions: all("action").map(action).collect(),
+        parameters: elements("parameter").map(parameter).collect(),
+        actions: elements("action").map(action).collect(),
     })
 }
 
 fn parameter(node: Node<'_, '_>) -> AgentParameter {
     let content = node.children().find(|child| child.has_tag_name("content"));
-    let of = |name: &str| content.and_then(|content| content.attribute(name)).unwrap_or_default().to_owned();
+    let attribute = |name: &str| content.and_then(|content| content.attribute(name)).unwrap_or_default().to_owned();
     AgentParameter {
         name: node.attribute("name").unwrap_or_default().to_owned(),
         summary: text(node, "shortdesc"),
         description: text(node, "longdesc"),
-        r#type: of("type"),
-        default_value: of("default"),
+        r#type: attribute("type"),
+        default_value: attribute("default"),
         required: node.attribute("required").is_some_and(|required| matches!(required, "1" | "true" | "yes")),
     }
 }
 
 fn action(node: Node<'_, '_>) -> AgentAction {
-    let of = |name: &str| node.attribute(name).and_then(time).and_then(|time| time.try_into().ok());
+    let attribute = |name: &str| node.attribute(name).and_then(parse_duration).and_then(|time| time.try_into().ok());
     AgentAction {
         name: node.attribute("name").unwrap_or_default().to_owned(),
-        timeout: of("timeout"),
-        interval: of("interval"),
+        timeout: attribute("timeout"),
+        interval: attribute("interval"),
     }
 }
 
@@ -143,7 +149,7 @@ fn text(node: Node<'_, '_>, tag: &str) -> String {
 }
 
 /// Parses a time in the format of resource agents: `20`, `20s`, `500ms`, `2min`.
-fn time(text: &str) -> Option<Duration> {
+fn parse_duration(text: &str) -> Option<Duration> {
     let text = text.trim();
     let digits = text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len());
     let (number, unit) = (text[..digits].parse::<u64>().ok()?, text[digits..].trim());
@@ -170,31 +176,29 @@ mod tests {
 </actions></resource-agent>"#;
 
     #[test]
-    fn times_are_those_that_an_agent_advises() {
+    fn advised_times_are_read_from_metadata() {
         let seconds = |seconds| Some(Duration::from_secs(seconds));
-        let expected = Times { start: seconds(120), stop: seconds(120), monitor: seconds(30), interval: seconds(10) };
+        let expected =
+            ActionTimes { start: seconds(120), stop: seconds(120), monitor: seconds(30), interval: seconds(10) };
         assert_eq!(times(&read("test:db", DB).unwrap()), expected);
         assert_eq!(read("test:db", "usage: db start|stop"), None);
         assert_eq!(
-            (time("20 s"), time("1500ms"), time("soon")),
+            (parse_duration("20 s"), parse_duration("1500ms"), parse_duration("soon")),
             (seconds(20), Some(Duration::from_millis(1500)), None)
         );
     }
 
     #[test]
-    fn parameters_that_an_agent_does_not_know_or_lacks_are_named() {
-        let described = read("test:db", DB).unwrap();
-        assert_eq!(
-            (described.summary.as_str(), described.parameters[0].summary.as_str()),
-            ("A database", "Where it is")
-        );
-        let of = |parameters: &[&str]| {
+    fn unknown_and_missing_parameters_are_reported() {
+        let metadata = read("test:db", DB).unwrap();
+        assert_eq!((metadata.summary.as_str(), metadata.parameters[0].summary.as_str()), ("A database", "Where it is"));
+        let errors = |parameters: &[&str]| {
             let parameters = parameters.iter().map(|name| ((*name).to_owned(), "x".to_owned())).collect();
-            faults(&OcfAgent { agent: "test:db".to_owned(), parameters }, &described)
+            parameter_errors(&OcfAgent { agent: "test:db".to_owned(), parameters }, &metadata)
         };
-        assert_eq!(of(&["folder"]), [""; 0]);
+        assert_eq!(errors(&["folder"]), [""; 0]);
         let expected =
             ["test:db has no parameter \"fodler\": did you mean folder?", "test:db needs the parameter \"folder\""];
-        assert_eq!(of(&["fodler"]), expected);
+        assert_eq!(errors(&["fodler"]), expected);
     }
 }

@@ -29,9 +29,11 @@ mod unit;
 pub mod unmount;
 
 pub use failures::record_failures;
-pub use fence_agent::CALL_GUARD;
-pub use fencing::{FEEDER, TimedWork};
+pub use fence_agent::CALL_GUARD_COMMAND;
+pub use fencing::{FEEDER_COMMAND, TimedWork};
 pub use lineage::former_ids;
 pub use record::Record;
-pub use strays::machine;
-pub use supervisor::{Found, Place, Rights, Supervisor, Ways, Work, look, right};
+pub use strays::machine_id;
+pub use supervisor::{
+    InheritedInstance, Rights, ServiceEnv, Supervisor, SupervisorChannels, SupervisorOrder, find_inherited, right_for,
+};

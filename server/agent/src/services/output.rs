@@ -3,37 +3,37 @@
 use std::{path::Path, time::SystemTime};
 
 use prost::Message as _;
-use quorate_processes::output::{self, Line, Place as Offset, Source};
+use quorate_processes::output::{self, Line, LogOffset as Offset, Source};
 use quorate_proto::{
     store::v1::{OutputPlace, OutputPlaces},
     v1::{self, OutputLine, OutputStream, ReadServiceOutputRequest, ReadServiceOutputResponse, service::Kind},
 };
 
-use super::{Place, journal, record::Record};
+use super::{ServiceEnv, journal, record::Record};
 
 /// Default number of lines.
-pub const LINES: u32 = 100;
+pub const DEFAULT_LINES: u32 = 100;
 /// Maximum number of bytes to read, for all instances of a service together.
-const MOST: u64 = 256 * 1024;
+const MAX_READ_BYTES: u64 = 256 * 1024;
 
 /// Responds to a `ReadServiceOutputRequest` for this node, with one cursor for each instance that has run here. Blocks.
 #[must_use]
-pub fn printed(place: &Place, request: &[u8]) -> ReadServiceOutputResponse {
+pub fn read_output(env: &ServiceEnv, request: &[u8]) -> ReadServiceOutputResponse {
     let Ok(request) = ReadServiceOutputRequest::decode(request) else { return ReadServiceOutputResponse::default() };
-    let instances = instances(&place.root, &request);
-    let room = MOST / (instances.len() as u64).max(1);
-    let read = Reader { place, request: &request, room };
-    let known = OutputPlaces::decode(request.after.as_slice()).unwrap_or_default().places;
-    let mut answer = ReadServiceOutputResponse::default();
-    let mut places = Vec::new();
+    let instances = instances(&env.root, &request);
+    let max_bytes = MAX_READ_BYTES / (instances.len() as u64).max(1);
+    let reader = Reader { env, request: &request, max_bytes };
+    let previous = OutputPlaces::decode(request.after.as_slice()).unwrap_or_default().places;
+    let mut response = ReadServiceOutputResponse::default();
+    let mut cursors = Vec::new();
     for index in instances {
-        let known = known.iter().find(|known| known.node == place.node && known.index == index);
-        let (lines, next) = read.instance(index, known);
-        answer.lines.extend(lines);
-        places.push(next);
+        let previous = previous.iter().find(|previous| previous.node == env.node && previous.index == index);
+        let (lines, next) = reader.instance(index, previous);
+        response.lines.extend(lines);
+        cursors.push(next);
     }
-    answer.next = OutputPlaces { places }.encode_to_vec();
-    answer
+    response.next = OutputPlaces { places: cursors }.encode_to_vec();
+    response
 }
 
 /// The instances that have a folder.
@@ -51,39 +51,39 @@ fn instances(root: &Path, request: &ReadServiceOutputRequest) -> Vec<u32> {
 
 /// Reads the output for one request.
 struct Reader<'a> {
-    place: &'a Place,
+    env: &'a ServiceEnv,
     request: &'a ReadServiceOutputRequest,
-    room: u64,
+    max_bytes: u64,
 }
 
 impl Reader<'_> {
-    fn instance(&self, index: u32, known: Option<&OutputPlace>) -> (Vec<OutputLine>, OutputPlace) {
-        let folder = self.place.folder(&self.request.service, index);
-        let wanted = self.request.lines.unwrap_or(LINES) as usize;
-        let from = known.map(|place| Offset { file: place.file, offset: place.offset });
-        let read = match from {
-            Some(from) => output::after(&folder, from, self.room),
+    fn instance(&self, index: u32, previous: Option<&OutputPlace>) -> (Vec<OutputLine>, OutputPlace) {
+        let folder = self.env.folder(&self.request.service, index);
+        let line_count = self.request.lines.unwrap_or(DEFAULT_LINES) as usize;
+        let from = previous.map(|cursor| Offset { file: cursor.file, offset: cursor.offset });
+        let chunk = match from {
+            Some(from) => output::read_after(&folder, from, self.max_bytes),
             // The instance first ran here after the previous response.
-            None if !self.request.after.is_empty() => output::after(&folder, Offset::default(), self.room),
-            None => output::last(&folder, wanted, self.room),
+            None if !self.request.after.is_empty() => output::read_after(&folder, Offset::default(), self.max_bytes),
+            None => output::tail(&folder, line_count, self.max_bytes),
         };
-        let mut read = read.unwrap_or_else(|why| {
-            let text = format!("the log in {} cannot be read: {why}", folder.display());
-            let lines = vec![Line { at: SystemTime::now(), source: Source::Runner, text }];
+        let mut chunk = chunk.unwrap_or_else(|error| {
+            let text = format!("the log in {} cannot be read: {error}", folder.display());
+            let lines = vec![Line { time: SystemTime::now(), source: Source::Runner, text }];
             output::Output { lines, next: from.unwrap_or_default() }
         });
         let journal = unit_of(&folder).map(|unit| {
-            let from = known.map(|place| place.journal.as_str());
+            let from = previous.map(|cursor| cursor.journal.as_str());
             // The bus of a user's own systemd, whose units have a journal of their own.
-            let of_user = self.place.bus.as_ref().is_some_and(|bus| bus.contains("/run/user/"));
-            let (lines, next) = journal::read(&unit, of_user, from, wanted);
-            read.lines.extend(lines);
-            read.lines.sort_by_key(|line| line.at);
+            let is_user_unit = self.env.bus.as_ref().is_some_and(|bus| bus.contains("/run/user/"));
+            let (lines, next) = journal::read(&unit, is_user_unit, from, line_count);
+            chunk.lines.extend(lines);
+            chunk.lines.sort_by_key(|line| line.time);
             next
         });
         let line = |line: Line| OutputLine {
-            time: Some(line.at.into()),
-            node_name: self.place.node.clone(),
+            time: Some(line.time.into()),
+            node_name: self.env.node.clone(),
             instance: index,
             stream: match line.source {
                 Source::Stdout => OutputStream::Stdout,
@@ -93,10 +93,10 @@ impl Reader<'_> {
             .into(),
             text: line.text,
         };
-        let (file, offset) = (read.next.file, read.next.offset);
+        let (file, offset) = (chunk.next.file, chunk.next.offset);
         let journal = journal.unwrap_or_default();
-        let next = OutputPlace { node: self.place.node.clone(), index, file, offset, journal };
-        (read.lines.into_iter().map(line).collect(), next)
+        let next = OutputPlace { node: self.env.node.clone(), index, file, offset, journal };
+        (chunk.lines.into_iter().map(line).collect(), next)
     }
 }
 

@@ -4,11 +4,11 @@ use std::{fs, io, path::Path};
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 use quorate_core::types::{ServiceName, Slot};
-use quorate_processes::write_whole;
+use quorate_processes::write_atomically;
 use serde::{Deserialize, Serialize};
 
 /// Name of the file.
-const FILE: &str = "unit.json";
+const RECORD_FILE: &str = "unit.json";
 
 /// Returns the name of an instance's folder.
 pub(super) fn folder_name(slot: &Slot) -> String {
@@ -56,11 +56,11 @@ impl Record {
     /// Those of the file system.
     pub fn write(&self, folder: &Path) -> io::Result<()> {
         fs::create_dir_all(folder)?;
-        write_whole(&folder.join(FILE), &serde_json::to_vec(self)?)
+        write_atomically(&folder.join(RECORD_FILE), &serde_json::to_vec(self)?)
     }
 
     /// Reads the record. Returns `None` if it is missing or unreadable.
     pub fn read(folder: &Path) -> Option<Self> {
-        serde_json::from_slice(&fs::read(folder.join(FILE)).ok()?).ok()
+        serde_json::from_slice(&fs::read(folder.join(RECORD_FILE)).ok()?).ok()
     }
 }

@@ -14,7 +14,7 @@ use std::{
 };
 
 use quorate_core::types::service::Service;
-use quorate_processes::{CONFIRMATION_FILE, RUN_VARIABLE, write_whole};
+use quorate_processes::{CONFIRMATION_FILE, RUN_VARIABLE, write_atomically};
 use quorate_systemd::MountCheck;
 use serde::{Deserialize, Serialize};
 
@@ -27,25 +27,25 @@ use crate::definition;
 /// Time for which a user may outlast the stop, such as a process that is ending.
 const RELEASE_TIMEOUT: Duration = Duration::from_secs(1);
 /// Pause between two searches for users.
-const PAUSE: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Inode of the kernel's initial PID namespace: `PID_NS_INIT_INO`.
 const INITIAL_PID_NAMESPACE: u64 = 0xEFFF_FFFC;
 /// Name of the file with the [`Mounts`] of an instance.
-const FILE: &str = "mounts.json";
+const MOUNTS_FILE: &str = "mounts.json";
 
 /// Runs an action of a `Filesystem` resource, whose command is in the arguments. Checks the result of `stop`.
 #[must_use]
 pub fn main() -> ExitCode {
     let parameter = |name: &str| env::var(format!("OCF_RESKEY_{name}")).unwrap_or_default();
     let (check, mount_point) = (InstanceMounts::of_this_process(), PathBuf::from(parameter("directory")));
-    let is_stop = env::args_os().next_back().is_some_and(|word| word == "stop");
+    let is_stop = env::args_os().next_back().is_some_and(|arg| arg == "stop");
     if let Some(check) = check.as_ref().filter(|_| is_stop) {
         check.record(&mount_point);
         check.reject_false_confirmation();
     }
-    let mut words = env::args_os().skip(2);
-    let result = match (Command::new(words.next().unwrap_or_default()).args(words).status(), check) {
-        (Err(why), _) => Err(why.to_string()),
+    let mut args = env::args_os().skip(2);
+    let result = match (Command::new(args.next().unwrap_or_default()).args(args).status(), check) {
+        (Err(error), _) => Err(error.to_string()),
         (Ok(status), _) if !status.success() => {
             return status.code().and_then(|code| u8::try_from(code).ok()).unwrap_or(1).into();
         }
@@ -58,7 +58,7 @@ pub fn main() -> ExitCode {
             Ok(())
         }
     };
-    result.inspect_err(|why| eprintln!("ocf-exit-reason:{why}")).map_or(ExitCode::FAILURE, |()| ExitCode::SUCCESS)
+    result.inspect_err(|error| eprintln!("ocf-exit-reason:{error}")).map_or(ExitCode::FAILURE, |()| ExitCode::SUCCESS)
 }
 
 /// The devices that one start of an instance has mounted.
@@ -95,26 +95,26 @@ impl InstanceMounts {
         let file = self.folder.join(CONFIRMATION_FILE);
         let mount_point = || service_in(&self.folder).as_ref().and_then(definition::mount_point).unwrap_or_default();
         if file.exists()
-            && let Some(why) = self.user(None, Path::new(&mount_point()))
+            && let Some(reason) = self.find_user(None, Path::new(&mount_point()))
         {
-            eprintln!("{} does not count, and is removed: {why}", file.display());
+            eprintln!("{} does not count, and is removed: {reason}", file.display());
             let _ = fs::remove_file(file);
         }
     }
 
     /// Describes a user of a recorded device, or of the `named` device.
-    fn user(&self, named: Option<&BlockDevice>, mount_point: &Path) -> Option<String> {
+    fn find_user(&self, named: Option<&BlockDevice>, mount_point: &Path) -> Option<String> {
         let recorded = self.devices();
         let others =
             self.folder.parent().map(|root| other_mount_points(root, mount_point, |_| true)).unwrap_or_default();
         recorded.iter().chain(named).filter(|device| !is_shared(device, &others)).find_map(|device| {
             let is_busy = || (recorded.contains(device) && device.is_busy()).then(|| "used by the kernel".to_owned());
-            Some(format!("{} is still {}", device.path().display(), device.user(true).or_else(is_busy)?))
+            Some(format!("{} is still {}", device.path().display(), device.describe_user(true).or_else(is_busy)?))
         })
     }
 
     fn devices(&self) -> BTreeSet<BlockDevice> {
-        let mounts = fs::read(self.folder.join(FILE)).ok().and_then(|bytes| serde_json::from_slice(&bytes).ok());
+        let mounts = fs::read(self.folder.join(MOUNTS_FILE)).ok().and_then(|bytes| serde_json::from_slice(&bytes).ok());
         mounts.filter(|mounts: &Mounts| mounts.run == self.run).unwrap_or_default().devices
     }
 }
@@ -124,8 +124,8 @@ impl MountCheck for InstanceMounts {
         let mut devices = self.devices();
         if BlockDevice::first_mounted_on(mount_point).is_some_and(|device| devices.insert(device)) {
             let bytes = serde_json::to_vec(&Mounts { run: self.run.clone(), devices }).unwrap_or_default();
-            if let Err(why) = write_whole(&self.folder.join(FILE), &bytes) {
-                eprintln!("cannot record the device of {}: {why}", mount_point.display());
+            if let Err(error) = write_atomically(&self.folder.join(MOUNTS_FILE), &bytes) {
+                eprintln!("cannot record the device of {}: {error}", mount_point.display());
             }
         }
     }
@@ -135,10 +135,10 @@ impl MountCheck for InstanceMounts {
         let named = BlockDevice::find(device).filter(|_| self.requires_fencing);
         let deadline = Instant::now() + RELEASE_TIMEOUT;
         loop {
-            match self.user(named.as_ref(), mount_point) {
+            match self.find_user(named.as_ref(), mount_point) {
                 None => return Ok(()),
-                Some(why) if Instant::now() > deadline => return Err(why),
-                Some(_) => sleep(PAUSE),
+                Some(reason) if Instant::now() > deadline => return Err(reason),
+                Some(_) => sleep(POLL_INTERVAL),
             }
         }
     }
@@ -149,7 +149,7 @@ impl MountCheck for InstanceMounts {
 pub(super) fn hidden_user(service: &Service, root: &Path) -> Option<String> {
     let device = BlockDevice::find(&definition::mounted_device(service)?)?;
     // The first members of two groups may come to run on two nodes.
-    let is_first = |one: &Service| one.is_exclusive_storage() && one.placement.with.is_none();
+    let is_first = |member: &Service| member.is_exclusive_storage() && member.placement.with.is_none();
     let may_share = |other: &Service| !is_first(service) || !is_first(other);
     let others = other_mount_points(root, &definition::mount_point(service)?, may_share);
     if is_shared(&device, &others) {
@@ -157,7 +157,7 @@ pub(super) fn hidden_user(service: &Service, root: &Path) -> Option<String> {
     }
     // In a container, the kernel may have the file system for the node that rightly runs the service.
     let has_kernel = fs::metadata("/proc/self/ns/pid").is_ok_and(|file| file.ino() == INITIAL_PID_NAMESPACE);
-    Some(format!("{} is {}", device.path().display(), device.user(has_kernel)?))
+    Some(format!("{} is {}", device.path().display(), device.describe_user(has_kernel)?))
 }
 
 /// Returns whether another instance mounts a device. The last of their stops makes the check.
@@ -166,8 +166,8 @@ fn is_shared(device: &BlockDevice, other_mount_points: &BTreeSet<String>) -> boo
 }
 
 /// Returns the mount points of the selected instances in the folder `root`, except `own`.
-fn other_mount_points(root: &Path, own: &Path, selects: impl Fn(&Service) -> bool) -> BTreeSet<String> {
-    let services = entries(root).filter_map(|folder| service_in(&folder)).filter(selects);
+fn other_mount_points(root: &Path, own: &Path, filter: impl Fn(&Service) -> bool) -> BTreeSet<String> {
+    let services = entries(root).filter_map(|folder| service_in(&folder)).filter(filter);
     let (paths, own) = (services.filter_map(|service| definition::mount_point(&service)), escape(own));
     paths.map(|path| escape(&path)).filter(|path| *path != own).collect()
 }
@@ -175,5 +175,5 @@ fn other_mount_points(root: &Path, own: &Path, selects: impl Fn(&Service) -> boo
 /// Returns the definition with which the instance in a folder was started.
 fn service_in(folder: &Path) -> Option<Service> {
     let record = Record::read(folder)?;
-    definition::stored(record.version, &record.definition()).ok()
+    definition::decode(record.version, &record.definition()).ok()
 }

@@ -3,21 +3,21 @@
 use prost::Message;
 use quorate_consensus::Position;
 use quorate_core::{
-    Durable,
+    DurableState,
     types::{Boot, ClusterUid, Features, Identity, Incarnation, NodeId, NodeName},
     wire::Eviction,
 };
 
 /// The content of the identity file.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(super) struct Body {
+pub(super) struct IdentityFile {
     pub(super) cluster: String,
     pub(super) node_name: NodeName,
     pub(super) node_id: NodeId,
     pub(super) boot_count: u64,
     /// When the folder was made, in milliseconds since 1970; 0 in folders that were made before this was recorded.
-    pub(super) born: u64,
-    pub(super) durable: Durable,
+    pub(super) created_millis: u64,
+    pub(super) durable: DurableState,
     /// A copy of the watermark of the database.
     pub(super) watermark: Position,
     /// The last known starts of members, the most recent members first.
@@ -25,7 +25,7 @@ pub(super) struct Body {
 }
 
 #[derive(Message)]
-struct BodyMessage {
+struct IdentityMessage {
     #[prost(string, tag = "1")]
     cluster: String,
     #[prost(string, tag = "2")]
@@ -72,7 +72,7 @@ impl StartMessage {
     fn into_identity(self) -> Result<Identity, String> {
         let id = |bytes: Vec<u8>| bytes.try_into().map_err(|_| "an id of a member is not 16 bytes long");
         let boot = Boot { count: self.boot_count, id: id(self.boot_id)? };
-        Ok(Identity { name: named(&self.name)?, id: NodeId(id(self.node_id)?), boot })
+        Ok(Identity { name: parse_name(&self.name)?, id: NodeId(id(self.node_id)?), boot })
     }
 }
 
@@ -88,12 +88,12 @@ struct EvictionMessage {
     reason: String,
 }
 
-impl Body {
+impl IdentityFile {
     /// Creates a new identity, which has not started yet.
-    pub(super) fn new(cluster: &str, name: &NodeName, born: u64) -> Self {
+    pub(super) fn new(cluster: &str, name: &NodeName, created_millis: u64) -> Self {
         let (cluster, node_name, node_id) = (cluster.into(), name.clone(), NodeId(uuid::Uuid::new_v4().into_bytes()));
         let (boot_count, durable, watermark, known_starts) = <_>::default();
-        Self { cluster, node_name, node_id, boot_count, born, durable, watermark, known_starts }
+        Self { cluster, node_name, node_id, boot_count, created_millis, durable, watermark, known_starts }
     }
 
     /// Encodes the body.
@@ -104,12 +104,12 @@ impl Body {
             evicted: eviction.evicted,
             reason: eviction.reason.clone(),
         });
-        let message = BodyMessage {
+        let message = IdentityMessage {
             cluster: self.cluster.clone(),
             node_name: self.node_name.to_string(),
             node_id: self.node_id.0.to_vec(),
             boot_count: self.boot_count,
-            born: self.born,
+            born: self.created_millis,
             journal_generation: self.watermark.0,
             journal_frames: self.watermark.1,
             known_starts: self.known_starts.iter().map(StartMessage::of).collect(),
@@ -123,7 +123,7 @@ impl Body {
 
     /// Decodes the body. The error describes the invalid part.
     pub(super) fn decode(bytes: &[u8]) -> Result<Self, String> {
-        let message = BodyMessage::decode(bytes).map_err(|why| why.to_string())?;
+        let message = IdentityMessage::decode(bytes).map_err(|error| error.to_string())?;
         let node_id = message.node_id.try_into().map_err(|_| "its node id is not 16 bytes long")?;
         let cluster = match message.cluster_uid.as_slice() {
             [] => None,
@@ -131,18 +131,18 @@ impl Body {
         };
         let evictions = message.evictions.into_iter().map(|eviction| {
             let EvictionMessage { name, stamp, evicted, reason } = eviction;
-            Ok(Eviction { name: named(&name)?, stamp, evicted, reason })
+            Ok(Eviction { name: parse_name(&name)?, stamp, evicted, reason })
         });
         let starts = message.known_starts.into_iter().map(StartMessage::into_identity);
         Ok(Self {
             cluster: message.cluster,
-            node_name: named(&message.node_name)?,
+            node_name: parse_name(&message.node_name)?,
             node_id: NodeId(node_id),
             boot_count: message.boot_count,
-            born: message.born,
+            created_millis: message.born,
             watermark: (message.journal_generation, message.journal_frames),
             known_starts: starts.collect::<Result<_, _>>()?,
-            durable: Durable {
+            durable: DurableState {
                 promised: Incarnation(message.promised),
                 evictions: evictions.collect::<Result<_, String>>()?,
                 cluster,
@@ -152,6 +152,6 @@ impl Body {
     }
 }
 
-fn named(text: &str) -> Result<NodeName, String> {
-    NodeName::new(text).map_err(|why| why.to_string())
+fn parse_name(text: &str) -> Result<NodeName, String> {
+    NodeName::new(text).map_err(|error| error.to_string())
 }

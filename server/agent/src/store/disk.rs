@@ -17,8 +17,8 @@ use super::error::StoreError;
 pub(super) fn make_folder(dir: &Path) -> Result<(), StoreError> {
     let missing: Vec<_> =
         dir.ancestors().take_while(|folder| !folder.as_os_str().is_empty() && !folder.exists()).collect();
-    let made = DirBuilder::new().recursive(true).mode(0o711).create(dir);
-    made.map_err(failed("make the data folder", dir))?;
+    let result = DirBuilder::new().recursive(true).mode(0o711).create(dir);
+    result.map_err(io_error("make the data folder", dir))?;
     // A new folder is durable when its parent is.
     missing.into_iter().filter_map(Path::parent).try_for_each(sync_folder)
 }
@@ -27,8 +27,8 @@ pub(super) fn make_folder(dir: &Path) -> Result<(), StoreError> {
 pub(crate) fn replace(dir: &Path, name: &str, bytes: &[u8]) -> Result<(), StoreError> {
     let spare = dir.join(format!("{name}.tmp"));
     let target = dir.join(name);
-    refill(&spare, bytes).map_err(failed("write", &spare))?;
-    rename(&spare, &target).map_err(failed("replace", &target))?;
+    overwrite(&spare, bytes).map_err(io_error("write", &spare))?;
+    rename(&spare, &target).map_err(io_error("replace", &target))?;
     sync_folder(dir)
 }
 
@@ -37,26 +37,26 @@ pub(crate) fn replace(dir: &Path, name: &str, bytes: &[u8]) -> Result<(), StoreE
 pub(super) fn exchange(dir: &Path, name: &str, bytes: &[u8]) -> Result<(), StoreError> {
     let spare = dir.join(format!("{name}.tmp"));
     let target = dir.join(name);
-    refill(&spare, bytes).map_err(failed("write", &spare))?;
+    overwrite(&spare, bytes).map_err(io_error("write", &spare))?;
     // At first there is nothing to exchange, and some file systems cannot.
-    let exchanged = renameat_with(CWD, &spare, CWD, &target, RenameFlags::EXCHANGE);
-    exchanged.or_else(|_| rename(&spare, &target)).map_err(failed("replace", &target))?;
+    let result = renameat_with(CWD, &spare, CWD, &target, RenameFlags::EXCHANGE);
+    result.or_else(|_| rename(&spare, &target)).map_err(io_error("replace", &target))?;
     sync_folder(dir)
 }
 
 /// Tests whether the disk will accept the next [`exchange`].
-pub(super) fn try_out(dir: &Path, name: &str) -> Result<(), StoreError> {
+pub(super) fn check_writable(dir: &Path, name: &str) -> Result<(), StoreError> {
     let spare = dir.join(format!("{name}.tmp"));
-    refill(&spare, &[0]).map_err(failed("write", &spare))
+    overwrite(&spare, &[0]).map_err(io_error("write", &spare))
 }
 
 /// Makes the names in a folder durable.
 fn sync_folder(dir: &Path) -> Result<(), StoreError> {
-    quorate_files::sync_folder(dir).map_err(failed("make durable", dir))
+    quorate_files::sync_folder(dir).map_err(io_error("make durable", dir))
 }
 
 /// Creates a file, or overwrites it in place.
-fn refill(path: &Path, bytes: &[u8]) -> io::Result<()> {
+fn overwrite(path: &Path, bytes: &[u8]) -> io::Result<()> {
     let mut file = OpenOptions::new().write(true).create(true).truncate(false).mode(MODE).open(path)?;
     file.write_all(bytes)?;
     file.set_len(bytes.len() as u64)?;
@@ -64,7 +64,7 @@ fn refill(path: &Path, bytes: &[u8]) -> io::Result<()> {
 }
 
 /// Returns a function that builds the error for a failed `action` on `path`.
-pub(super) fn failed(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> StoreError {
+pub(super) fn io_error(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> StoreError {
     let path = PathBuf::from(path);
     move |source| StoreError::Io { action, path, source }
 }

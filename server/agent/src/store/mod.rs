@@ -5,7 +5,7 @@
 //! error that names it. Such a file is never overwritten, since it may be all that is left of an identity. A lock keeps
 //! a second agent out.
 //!
-//! Besides a [`Durable`], the file records the data that exposes an old copy of other files (D2): the watermark of this
+//! Besides a [`DurableState`], the file records the data that exposes an old copy of other files (D2): the watermark of this
 //! node's database, and the starts of the members. All calls block.
 
 mod body;
@@ -23,14 +23,14 @@ use std::{
 
 use quorate_consensus::{Position, watermark_in};
 use quorate_core::{
-    Durable,
+    DurableState,
     types::{Boot, ClusterUid, Identity, NodeName},
 };
-use quorate_files::frame::{Fault, Shell};
+use quorate_files::frame::{FileFormat, FrameError};
 use uuid::Uuid;
 
 pub(crate) use self::disk::replace;
-use self::{body::Body, error::StoreError, lock::Lock};
+use self::{body::IdentityFile, error::StoreError, lock::FolderLock};
 use crate::clock::wall;
 
 /// The file that holds everything.
@@ -40,14 +40,14 @@ pub const SET_ASIDE_PREFIX: &str = "set-aside-";
 /// Maximum number of former members whose last starts are stored.
 const MAX_FORMER_MEMBERS: usize = 64;
 /// The magic bytes and the format version of the file.
-const SHELL: Shell = Shell { magic: b"QUORATE\n", version: 1 };
+const FORMAT: FileFormat = FileFormat { magic: b"QUORATE\n", version: 1 };
 
 /// The open data folder. The lock is held until this is dropped.
 #[derive(Debug)]
 pub struct Store {
     dir: PathBuf,
-    body: Mutex<Body>,
-    _lock: Lock,
+    body: Mutex<IdentityFile>,
+    _lock: FolderLock,
 }
 
 impl Store {
@@ -55,13 +55,13 @@ impl Store {
     ///
     /// # Errors
     /// [`StoreError`] when the folder cannot be used. Nothing in it was changed then, unless a write itself failed.
-    pub fn open(dir: &Path, cluster: &str, name: &NodeName) -> Result<(Self, Identity, Durable), StoreError> {
+    pub fn open(dir: &Path, cluster: &str, name: &NodeName) -> Result<(Self, Identity, DurableState), StoreError> {
         disk::make_folder(dir)?;
-        let lock = Lock::take(dir)?;
-        let mut body = load(dir, cluster, name)?.unwrap_or_else(|| Body::new(cluster, name, wall().0));
+        let lock = FolderLock::acquire(dir)?;
+        let mut body = load(dir, cluster, name)?.unwrap_or_else(|| IdentityFile::new(cluster, name, wall().0));
         body.boot_count += 1;
         // Later starts have greater numbers, also when a node has lost its folder and begins with a new one.
-        let boot = Boot { count: body.born.saturating_add(body.boot_count), id: Uuid::new_v4().into_bytes() };
+        let boot = Boot { count: body.created_millis.saturating_add(body.boot_count), id: Uuid::new_v4().into_bytes() };
         let identity = Identity { name: name.clone(), id: body.node_id, boot };
         let durable = body.durable.clone();
         let store = Self { dir: dir.into(), body: Mutex::new(body), _lock: lock };
@@ -71,7 +71,7 @@ impl Store {
 
     /// Returns the number of starts of an agent on the folder, this time included.
     #[must_use]
-    pub fn starts(&self) -> u64 {
+    pub fn start_count(&self) -> u64 {
         self.body().boot_count
     }
 
@@ -107,7 +107,7 @@ impl Store {
     ///
     /// # Errors
     /// [`StoreError::Io`]. The old content or the new one is then in the file, never a mixture; which one is unknown.
-    pub fn write(&self, durable: &Durable) -> Result<(), StoreError> {
+    pub fn write(&self, durable: &DurableState) -> Result<(), StoreError> {
         let mut body = self.body();
         body.durable.clone_from(durable);
         // A node outside any cluster may lose its database, and begin a new one.
@@ -117,12 +117,12 @@ impl Store {
         self.save(&body)
     }
 
-    fn body(&self) -> MutexGuard<'_, Body> {
+    fn body(&self) -> MutexGuard<'_, IdentityFile> {
         self.body.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn save(&self, body: &Body) -> Result<(), StoreError> {
-        disk::exchange(&self.dir, FILE, &SHELL.pack(&body.encode()))
+    fn save(&self, body: &IdentityFile) -> Result<(), StoreError> {
+        disk::exchange(&self.dir, FILE, &FORMAT.pack(&body.encode()))
     }
 }
 
@@ -130,9 +130,9 @@ impl Store {
 ///
 /// # Errors
 /// [`StoreError`], as it would end an agent that starts now.
-pub fn try_out(dir: &Path) -> Result<(), StoreError> {
-    let _lock = Lock::take(dir)?;
-    disk::try_out(dir, FILE)
+pub fn check_writable(dir: &Path) -> Result<(), StoreError> {
+    let _lock = FolderLock::acquire(dir)?;
+    disk::check_writable(dir, FILE)
 }
 
 /// Makes the folder if it is missing, and keeps agents out of it until the result is dropped. Counts no start.
@@ -141,9 +141,9 @@ pub fn try_out(dir: &Path) -> Result<(), StoreError> {
 /// [`StoreError`] when an agent runs on the folder, or the folder belongs to another node.
 pub fn reserve(dir: &Path, cluster: &str, name: &NodeName) -> Result<impl Sized + use<>, StoreError> {
     disk::make_folder(dir)?;
-    let lock = Lock::take(dir)?;
+    let lock = FolderLock::acquire(dir)?;
     match load(dir, cluster, name) {
-        Err(why @ (StoreError::OtherCluster { .. } | StoreError::OtherNode { .. })) => Err(why),
+        Err(error @ (StoreError::OtherCluster { .. } | StoreError::OtherNode { .. })) => Err(error),
         _ => Ok(lock),
     }
 }
@@ -153,24 +153,24 @@ pub fn reserve(dir: &Path, cluster: &str, name: &NodeName) -> Result<impl Sized 
 ///
 /// # Errors
 /// [`StoreError`]. Each old file is then in the data folder, or in the set-aside folder.
-pub fn renew(dir: &Path, cluster: &str, name: &NodeName, newest: u64) -> Result<PathBuf, StoreError> {
-    let _lock = Lock::take(dir)?;
+pub fn renew_identity(dir: &Path, cluster: &str, name: &NodeName, newest: u64) -> Result<PathBuf, StoreError> {
+    let _lock = FolderLock::acquire(dir)?;
     let identity = load(dir, cluster, name).ok().flatten().and_then(|body| body.durable.cluster);
-    let belongs = identity.or_else(|| quorate_consensus::cluster_in(dir)).or_else(|| cluster_of_values(dir));
-    let kept = dir.join(format!("{SET_ASIDE_PREFIX}{}", wall().0));
-    disk::make_folder(&kept)?;
+    let cluster_uid = identity.or_else(|| quorate_consensus::cluster_in(dir)).or_else(|| cluster_of_values(dir));
+    let set_aside = dir.join(format!("{SET_ASIDE_PREFIX}{}", wall().0));
+    disk::make_folder(&set_aside)?;
     for file in
         [FILE, quorate_consensus::FILE, quorate_consensus::JOURNAL, quorate_consensus::WATERMARK, quorate_values::FILE]
     {
-        match fs::rename(dir.join(file), kept.join(file)) {
-            Err(why) if why.kind() == std::io::ErrorKind::NotFound => {}
-            moved => moved.map_err(disk::failed("set aside", &dir.join(file)))?,
+        match fs::rename(dir.join(file), set_aside.join(file)) {
+            Err(error) if error.kind() == std::io::ErrorKind::NotFound => {}
+            moved => moved.map_err(disk::io_error("set aside", &dir.join(file)))?,
         }
     }
-    let mut body = Body::new(cluster, name, wall().0.max(newest));
-    body.durable.cluster = belongs;
-    replace(dir, FILE, &SHELL.pack(&body.encode()))?;
-    Ok(kept)
+    let mut body = IdentityFile::new(cluster, name, wall().0.max(newest));
+    body.durable.cluster = cluster_uid;
+    replace(dir, FILE, &FORMAT.pack(&body.encode()))?;
+    Ok(set_aside)
 }
 
 fn cluster_of_values(dir: &Path) -> Option<ClusterUid> {
@@ -179,25 +179,25 @@ fn cluster_of_values(dir: &Path) -> Option<ClusterUid> {
 }
 
 /// Returns the error for an invalid file.
-fn misfit(fault: Fault, path: &Path) -> StoreError {
+fn invalid_file(error: FrameError, path: &Path) -> StoreError {
     let path = path.into();
-    match fault {
-        Fault::Foreign => StoreError::Foreign { path },
-        Fault::Newer { found, known } => StoreError::Newer { path, found, known },
-        Fault::Damaged(what) => StoreError::Damaged { path, what },
+    match error {
+        FrameError::Foreign => StoreError::Foreign { path },
+        FrameError::Newer { found, supported: known } => StoreError::Newer { path, found, known },
+        FrameError::Damaged(detail) => StoreError::Damaged { path, what: detail },
     }
 }
 
 /// Reads the file. Returns `None` if it does not exist.
-fn load(dir: &Path, cluster: &str, name: &NodeName) -> Result<Option<Body>, StoreError> {
+fn load(dir: &Path, cluster: &str, name: &NodeName) -> Result<Option<IdentityFile>, StoreError> {
     let path = dir.join(FILE);
     let bytes = match fs::read(&path) {
         Ok(bytes) => bytes,
-        Err(why) if why.kind() == std::io::ErrorKind::NotFound => return Ok(None),
+        Err(cause) if cause.kind() == std::io::ErrorKind::NotFound => return Ok(None),
         Err(source) => return Err(StoreError::Io { action: "read", path, source }),
     };
-    let body = SHELL.unpack(&bytes).map_err(|fault| misfit(fault, &path))?;
-    let body = Body::decode(body).map_err(|what| StoreError::Damaged { path: path.clone(), what })?;
+    let body = FORMAT.unpack(&bytes).map_err(|error| invalid_file(error, &path))?;
+    let body = IdentityFile::decode(body).map_err(|detail| StoreError::Damaged { path: path.clone(), what: detail })?;
     if body.cluster != cluster {
         return Err(StoreError::OtherCluster { path, found: body.cluster, wanted: cluster.into() });
     }

@@ -13,35 +13,35 @@ use rustls::{
     version::TLS13,
 };
 
-use super::{H2, client_config, server_config};
+use super::{ALPN_H2, client_config, server_config};
 
 /// Returns the server configuration for peers. A node that joins has no certificate yet, so the handshake demands none.
 /// The listener lets such a caller do nothing but join.
-pub(super) fn accepting(
-    own: Arc<CertifiedKey>,
+pub(super) fn peer_server(
+    key: Arc<CertifiedKey>,
     check: impl Fn(&CertificateDer<'_>, &[CertificateDer<'_>]) -> Result<(), Error> + Send + Sync + 'static,
 ) -> Arc<ServerConfig> {
-    server_config(&[&TLS13], Arc::new(Verifier(Box::new(check))), own, &[H2])
+    server_config(&[&TLS13], Arc::new(Verifier(Box::new(check))), key, &[ALPN_H2])
 }
 
 /// Returns the server configuration for the API. The handshake only proves that a client owns the key of its
 /// certificate: the access rules know the key.
-pub(super) fn for_clients(own: Arc<CertifiedKey>, protocols: &[&[u8]]) -> Arc<ServerConfig> {
-    server_config(DEFAULT_VERSIONS, Arc::new(Verifier(Box::new(|_, _| Ok(())))), own, protocols)
+pub(super) fn api_server(key: Arc<CertifiedKey>, protocols: &[&[u8]]) -> Arc<ServerConfig> {
+    server_config(DEFAULT_VERSIONS, Arc::new(Verifier(Box::new(|_, _| Ok(())))), key, protocols)
 }
 
 /// Returns the client configuration for peers. `check` gets the certificate of the other end, and the rest of its
 /// chain.
-pub fn dialling(
-    own: Option<Arc<CertifiedKey>>,
+pub fn peer_client(
+    key: Option<Arc<CertifiedKey>>,
     check: impl Fn(&CertificateDer<'_>, &[CertificateDer<'_>]) -> Result<(), Error> + Send + Sync + 'static,
 ) -> Arc<ClientConfig> {
-    client_config(Arc::new(Verifier(Box::new(check))), own)
+    client_config(Arc::new(Verifier(Box::new(check))), key)
 }
 
-type Check = dyn Fn(&CertificateDer<'_>, &[CertificateDer<'_>]) -> Result<(), Error> + Send + Sync;
+type CheckFn = dyn Fn(&CertificateDer<'_>, &[CertificateDer<'_>]) -> Result<(), Error> + Send + Sync;
 
-struct Verifier(Box<Check>);
+struct Verifier(Box<CheckFn>);
 
 impl fmt::Debug for Verifier {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -50,7 +50,7 @@ impl fmt::Debug for Verifier {
 }
 
 /// Defines the methods that all verifiers have: they check that the other end owns the key of its certificate.
-macro_rules! signatures {
+macro_rules! signature_methods {
     () => {
         fn verify_tls12_signature(
             &self,
@@ -76,21 +76,21 @@ macro_rules! signatures {
     };
 }
 
-pub(super) use signatures;
+pub(super) use signature_methods;
 
 impl ServerCertVerifier for Verifier {
     fn verify_server_cert(
         &self,
         certificate: &CertificateDer<'_>,
-        between: &[CertificateDer<'_>],
+        intermediates: &[CertificateDer<'_>],
         _name: &ServerName<'_>,
         _ocsp: &[u8],
         _now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        (self.0)(certificate, between).map(|()| ServerCertVerified::assertion())
+        (self.0)(certificate, intermediates).map(|()| ServerCertVerified::assertion())
     }
 
-    signatures!();
+    signature_methods!();
 }
 
 impl ClientCertVerifier for Verifier {
@@ -105,11 +105,11 @@ impl ClientCertVerifier for Verifier {
     fn verify_client_cert(
         &self,
         certificate: &CertificateDer<'_>,
-        between: &[CertificateDer<'_>],
+        intermediates: &[CertificateDer<'_>],
         _now: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
-        (self.0)(certificate, between).map(|()| ClientCertVerified::assertion())
+        (self.0)(certificate, intermediates).map(|()| ClientCertVerified::assertion())
     }
 
-    signatures!();
+    signature_methods!();
 }

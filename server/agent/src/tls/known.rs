@@ -20,30 +20,31 @@ use crate::store::{error::StoreError, replace};
 /// The file.
 const FILE: &str = "known-certificates.txt";
 /// The first lines of the file.
-const HEAD: &str = "# The last valid certificate of each node (SHA-256, DNS names). Written by quorated. Delete a line to trust that\n\
+const HEADER: &str = "# The last valid certificate of each node (SHA-256, DNS names). Written by quorated. Delete a line to trust that\n\
                     # certificate no more after it expired.\n";
 /// Maximum number of stored fingerprints (L1).
-const MOST: usize = 4096;
+const MAX_FINGERPRINTS: usize = 4096;
 
 /// The fingerprint of the last valid certificate of each set of names; clones share it.
 #[derive(Clone, Debug, Default)]
-pub struct Known(Arc<Mutex<Inner>>);
+pub struct KnownCertificates(Arc<Mutex<Inner>>);
 
 #[derive(Debug, Default)]
 struct Inner {
-    prints: BTreeMap<String, String>,
-    is_new: bool,
+    fingerprints: BTreeMap<String, String>,
+    is_dirty: bool,
 }
 
-impl Known {
+impl KnownCertificates {
     /// Loads the fingerprints from the data folder.
     #[must_use]
     pub fn load(folder: &Path) -> Self {
         let text = fs::read_to_string(folder.join(FILE)).unwrap_or_default();
         let lines = text.lines().map(str::trim).filter(|line| !line.starts_with('#'));
-        let prints = lines.filter_map(|line| line.split_once(' '));
-        let prints = prints.take(MOST).map(|(print, names)| (names.to_owned(), print.to_lowercase())).collect();
-        Self(Arc::new(Mutex::new(Inner { prints, is_new: false })))
+        let fingerprints = lines.filter_map(|line| line.split_once(' '));
+        let fingerprints =
+            fingerprints.take(MAX_FINGERPRINTS).map(|(hash, names)| (names.to_owned(), hash.to_lowercase())).collect();
+        Self(Arc::new(Mutex::new(Inner { fingerprints, is_dirty: false })))
     }
 
     /// Writes the file if the fingerprints have changed. Blocks.
@@ -55,30 +56,30 @@ impl Known {
         let text = {
             let mut inner = lock();
             // A certificate that is recorded during the write sets the flag again.
-            if !std::mem::replace(&mut inner.is_new, false) {
+            if !std::mem::replace(&mut inner.is_dirty, false) {
                 return Ok(());
             }
-            inner.prints.iter().fold(HEAD.to_owned(), |text, (names, print)| text + print + " " + names + "\n")
+            inner.fingerprints.iter().fold(HEADER.to_owned(), |text, (names, hash)| text + hash + " " + names + "\n")
         };
-        replace(folder, FILE, text.as_bytes()).inspect_err(|_| lock().is_new = true)
+        replace(folder, FILE, text.as_bytes()).inspect_err(|_| lock().is_dirty = true)
     }
 
     /// Records a valid certificate that a node has presented.
-    pub(super) fn note(&self, certificate: &CertificateDer<'_>) {
-        let (names, print) = (dns_names(certificate).join(" "), fingerprint(certificate));
+    pub(super) fn record(&self, certificate: &CertificateDer<'_>) {
+        let (names, hash) = (dns_names(certificate).join(" "), fingerprint(certificate));
         let mut inner = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let has_room = inner.prints.len() < MOST || inner.prints.contains_key(&names);
-        if has_room && inner.prints.get(&names) != Some(&print) {
-            inner.prints.insert(names, print);
-            inner.is_new = true;
+        let has_room = inner.fingerprints.len() < MAX_FINGERPRINTS || inner.fingerprints.contains_key(&names);
+        if has_room && inner.fingerprints.get(&names) != Some(&hash) {
+            inner.fingerprints.insert(names, hash);
+            inner.is_dirty = true;
         }
     }
 
     /// Whether this is the last certificate with these names that was valid when it was shown.
-    pub(super) fn has(&self, certificate: &CertificateDer<'_>) -> bool {
+    pub(super) fn contains(&self, certificate: &CertificateDer<'_>) -> bool {
         let names = dns_names(certificate).join(" ");
         let inner = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        inner.prints.get(&names) == Some(&fingerprint(certificate))
+        inner.fingerprints.get(&names) == Some(&fingerprint(certificate))
     }
 }
 

@@ -29,41 +29,47 @@ use rustls::{
 use self::verify::NodeVerifier;
 pub use self::{
     api::ApiTls,
-    expiry::{Expiry, Own},
-    known::Known,
+    expiry::{ChainExpiry, Expiry},
+    known::KnownCertificates,
     peer::PeerTls,
 };
 
 /// The two ends of a connection between nodes.
 #[derive(Clone, Debug)]
-struct Ends {
-    accepting: Arc<ServerConfig>,
-    dialling: Arc<ClientConfig>,
-    own: Own,
+struct PeerConfigs {
+    server: Arc<ServerConfig>,
+    client: Arc<ClientConfig>,
+    expiry: ChainExpiry,
 }
 
 /// Name of HTTP/2 in the TLS handshake (ALPN).
-const H2: &[u8] = b"h2";
+const ALPN_H2: &[u8] = b"h2";
 
-fn ends(pair: &Pair, ca: &Path, node: &NodeName, known: &Known) -> Result<Ends, FileError> {
+fn load_peer_configs(
+    pair: &Pair,
+    ca: &Path,
+    node: &NodeName,
+    known: &KnownCertificates,
+) -> Result<PeerConfigs, FileError> {
     let (roots, certified) = (roots(ca)?, certified(pair)?);
     // A cluster whose certificates name no purposes goes on working.
     let needs_usage = certified.cert.first().is_some_and(has_extended_key_usage);
-    let verifier = Arc::new(NodeVerifier::new(roots, known.clone(), needs_usage).map_err(|why| unusable(ca, &why))?);
-    own(pair, ca, node, &certified, &verifier)?;
+    let verifier =
+        Arc::new(NodeVerifier::new(roots, known.clone(), needs_usage).map_err(|error| unusable(ca, &error))?);
+    verify_own_certificate(pair, ca, node, &certified, &verifier)?;
     if !needs_usage {
         tracing::warn!(
             "{} has no extendedKeyUsage, so this node takes any such certificate of its CA for a node's: issue it for serverAuth and clientAuth",
             pair.certificate.display()
         );
     }
-    let own = Own::of(&pair.certificate, &certified, Some(ca));
-    let accepting = server_config(&[&TLS13], verifier.clone(), certified.clone(), &[H2]);
-    Ok(Ends { accepting, dialling: client_config(verifier, Some(certified)), own })
+    let own = ChainExpiry::of(&pair.certificate, &certified, Some(ca));
+    let server = server_config(&[&TLS13], verifier.clone(), certified.clone(), &[ALPN_H2]);
+    Ok(PeerConfigs { server, client: client_config(verifier, Some(certified)), expiry: own })
 }
 
 /// Verifies this node's own certificate as its peers will.
-fn own(
+fn verify_own_certificate(
     pair: &Pair,
     ca: &Path,
     node: &NodeName,
@@ -71,8 +77,8 @@ fn own(
     verifier: &NodeVerifier,
 ) -> Result<(), FileError> {
     let file = &pair.certificate;
-    let (certificate, between) = certified.cert.split_first().ok_or_else(|| unusable(file, &"it is empty"))?;
-    verifier.check(certificate, between, UnixTime::now()).map_err(|why| match Fault::of(&why) {
+    let (certificate, intermediates) = certified.cert.split_first().ok_or_else(|| unusable(file, &"it is empty"))?;
+    verifier.check(certificate, intermediates, UnixTime::now()).map_err(|error| match Fault::of(&error) {
         Fault::UnknownIssuer => unusable(file, &format!("it is not signed by {}", ca.display())),
         Fault::Expired => unusable(file, &"it is expired"),
         Fault::NotYetValid => unusable(file, &"it is not valid yet"),
@@ -91,14 +97,14 @@ fn own(
 fn server_config(
     versions: &[&'static SupportedProtocolVersion],
     verifier: Arc<dyn ClientCertVerifier>,
-    own: Arc<CertifiedKey>,
+    key: Arc<CertifiedKey>,
     protocols: &[&[u8]],
 ) -> Arc<ServerConfig> {
     let mut config = ServerConfig::builder_with_provider(provider())
         .with_protocol_versions(versions)
         .expect("the provider has all versions")
         .with_client_cert_verifier(verifier)
-        .with_cert_resolver(Arc::new(SingleCertAndKey::from(own)));
+        .with_cert_resolver(Arc::new(SingleCertAndKey::from(key)));
     config.alpn_protocols = protocols.iter().map(|protocol| protocol.to_vec()).collect();
     config.session_storage = Arc::new(NoServerSessionStorage {});
     config.send_tls13_tickets = 0;
@@ -106,23 +112,23 @@ fn server_config(
 }
 
 /// Returns the configuration of an end that dials peers.
-fn client_config(verifier: Arc<dyn ServerCertVerifier>, own: Option<Arc<CertifiedKey>>) -> Arc<ClientConfig> {
+fn client_config(verifier: Arc<dyn ServerCertVerifier>, key: Option<Arc<CertifiedKey>>) -> Arc<ClientConfig> {
     let builder = ClientConfig::builder_with_provider(provider())
         .with_protocol_versions(&[&TLS13])
         .expect("the provider has TLS 1.3")
         .dangerous()
         .with_custom_certificate_verifier(verifier);
-    let mut config = match own {
-        Some(own) => builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(own))),
+    let mut config = match key {
+        Some(key) => builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(key))),
         None => builder.with_no_client_auth(),
     };
-    config.alpn_protocols = vec![H2.to_vec()];
+    config.alpn_protocols = vec![ALPN_H2.to_vec()];
     config.resumption = Resumption::disabled();
     // The name of the node at this address is not known yet.
     config.enable_sni = false;
     Arc::new(config)
 }
 
-fn unusable(path: &Path, why: &dyn std::fmt::Display) -> FileError {
-    FileError::Unusable { path: path.into(), why: why.to_string() }
+fn unusable(path: &Path, reason: &dyn std::fmt::Display) -> FileError {
+    FileError::Unusable { path: path.into(), why: reason.to_string() }
 }

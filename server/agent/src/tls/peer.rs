@@ -6,7 +6,7 @@ use quorate_core::types::NodeName;
 use quorate_tls::{FileError, Pair, Renewed};
 use rustls::{ClientConfig, ServerConfig};
 
-use super::{Ends, Known, Own, ends, issued};
+use super::{ChainExpiry, KnownCertificates, PeerConfigs, issued, load_peer_configs};
 use crate::{
     admission::Credentials,
     config::{PeerMode, PeerTlsConfig, TlsConfig},
@@ -22,8 +22,8 @@ pub struct PeerTls {
 
 #[derive(Clone, Debug)]
 enum Source {
-    Files(Renewed<Ends>),
-    OwnAuthority(Credentials),
+    Files(Renewed<PeerConfigs>),
+    ClusterCa(Credentials),
 }
 
 impl PeerTls {
@@ -31,17 +31,17 @@ impl PeerTls {
     ///
     /// # Errors
     /// [`AgentError`] for the first file that cannot be used.
-    pub fn configured(
+    pub fn from_config(
         config: &TlsConfig,
         node: &NodeName,
         folder: &Path,
-        known: &Known,
+        known: &KnownCertificates,
     ) -> Result<Option<Self>, AgentError> {
         let source = match &config.peer {
             Some(files) => {
                 Self::load(files, node, known).map_err(|source| AgentError::Tls { key: "tls.peer", source })?.source
             }
-            None if config.own_authority => Source::OwnAuthority(Credentials::load(folder)?),
+            None if config.own_authority => Source::ClusterCa(Credentials::load(folder)?),
             None => return Ok(None),
         };
         Ok(Some(Self { source, mode: config.peer_mode }))
@@ -51,11 +51,11 @@ impl PeerTls {
     ///
     /// # Errors
     /// [`FileError`] for the first file that cannot be used.
-    pub fn load(config: &PeerTlsConfig, node: &NodeName, known: &Known) -> Result<Self, FileError> {
+    pub fn load(config: &PeerTlsConfig, node: &NodeName, known: &KnownCertificates) -> Result<Self, FileError> {
         let PeerTlsConfig { certificate, key, ca } = config.clone();
         let files = [certificate.clone(), key.clone(), ca.clone()];
         let (pair, node, known) = (Pair { certificate, key }, node.clone(), known.clone());
-        let ends = Renewed::new(files, move || ends(&pair, &ca, &node, &known))?;
+        let ends = Renewed::new(files, move || load_peer_configs(&pair, &ca, &node, &known))?;
         Ok(Self { source: Source::Files(ends), mode: PeerMode::Require })
     }
 
@@ -70,26 +70,28 @@ impl PeerTls {
     pub fn credentials(&self) -> Option<&Credentials> {
         match &self.source {
             Source::Files(_) => None,
-            Source::OwnAuthority(credentials) => Some(credentials),
+            Source::ClusterCa(credentials) => Some(credentials),
         }
     }
 
     /// Returns the configuration for the next accepted connection, or `None` while the node has no certificate.
     #[must_use]
-    pub fn accepting(&self) -> Option<Arc<ServerConfig>> {
+    pub fn server_config(&self) -> Option<Arc<ServerConfig>> {
         Some(match self.source.clone() {
-            Source::Files(files) => files.current().accepting,
-            Source::OwnAuthority(own) => issued::accepting(own.certified()?, move |end, rest| own.check(end, rest)),
+            Source::Files(files) => files.current().server,
+            Source::ClusterCa(credentials) => {
+                issued::peer_server(credentials.certified()?, move |leaf, chain| credentials.check(leaf, chain))
+            }
         })
     }
 
     /// Returns the configuration for the next dialled connection, or `None` while the node has no certificate.
     #[must_use]
-    pub fn dialling(&self) -> Option<Arc<ClientConfig>> {
+    pub fn client_config(&self) -> Option<Arc<ClientConfig>> {
         Some(match self.source.clone() {
-            Source::Files(files) => files.current().dialling,
-            Source::OwnAuthority(own) => {
-                issued::dialling(Some(own.certified()?), move |end, rest| own.check(end, rest))
+            Source::Files(files) => files.current().client,
+            Source::ClusterCa(credentials) => {
+                issued::peer_client(Some(credentials.certified()?), move |leaf, chain| credentials.check(leaf, chain))
             }
         })
     }
@@ -97,9 +99,9 @@ impl PeerTls {
     /// Reads the files again if they have changed. Returns the certificate in use, and why the files cannot be used.
     /// Returns `None` with the cluster's own CA.
     #[must_use]
-    pub fn look(&self) -> Option<(Own, Option<FileError>)> {
+    pub fn reload(&self) -> Option<(ChainExpiry, Option<FileError>)> {
         let Source::Files(files) = &self.source else { return None };
-        let (ends, fault) = files.look();
-        Some((ends.own, fault))
+        let (configs, error) = files.look();
+        Some((configs.expiry, error))
     }
 }

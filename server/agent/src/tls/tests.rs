@@ -14,7 +14,7 @@ use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair}
 use rustls::{RootCertStore, pki_types::UnixTime};
 use tempfile::TempDir;
 
-use super::{ApiTls, Known, PeerTls, verify::NodeVerifier};
+use super::{ApiTls, KnownCertificates, PeerTls, verify::NodeVerifier};
 use crate::config::{ApiTlsConfig, PeerTlsConfig};
 
 struct Folder {
@@ -40,9 +40,9 @@ impl Folder {
     /// Loads this pair as node n1 does at its start, and returns the error text if that fails.
     fn start(&self, pair: &Pair, ca: PathBuf) -> Result<(), String> {
         let config = PeerTlsConfig { certificate: pair.certificate.clone(), key: pair.key.clone(), ca };
-        PeerTls::load(&config, &NodeName::new("n1").unwrap(), &Known::default())
+        PeerTls::load(&config, &NodeName::new("n1").unwrap(), &KnownCertificates::default())
             .map(drop)
-            .map_err(|why| why.to_string())
+            .map_err(|error| error.to_string())
     }
 }
 
@@ -68,13 +68,13 @@ fn a_node_starts_only_with_a_certificate_that_its_peers_will_trust() {
         (&ours, n1(), ours.dir.path().join("none"), "none: No such file"),
         (&ours, n1(), ours.dir.path().join("n1.key"), "holds no certificate in PEM form"),
     ] {
-        let said = ours.start(&issuer.issue(&subject), ca).expect_err(expected);
-        assert!(said.contains(expected), "{expected}: {said}");
+        let message = ours.start(&issuer.issue(&subject), ca).expect_err(expected);
+        assert!(message.contains(expected), "{expected}: {message}");
     }
 }
 
 #[test]
-fn who_was_known_by_a_certificate_stays_known_after_it_expired() {
+fn known_certificate_is_accepted_after_expiry() {
     let folder = Folder::new();
     let issue = |seconds| {
         let pair = folder
@@ -84,14 +84,15 @@ fn who_was_known_by_a_certificate_stays_known_after_it_expired() {
     let (first, second, unseen) = (issue(100), issue(200), issue(50));
     let (now, later) =
         (UnixTime::now(), UnixTime::since_unix_epoch(Duration::from_secs(UnixTime::now().as_secs() + 300)));
-    let verifier =
-        |known: &Known| NodeVerifier::new(quorate_tls::roots(&folder.ca()).unwrap(), known.clone(), true).unwrap();
-    let known = Known::default();
+    let verifier = |known: &KnownCertificates| {
+        NodeVerifier::new(quorate_tls::roots(&folder.ca()).unwrap(), known.clone(), true).unwrap()
+    };
+    let known = KnownCertificates::default();
     verifier(&known).check(&first, &[], now).unwrap();
     verifier(&known).check(&first, &[], later).expect("it was known");
     verifier(&known).check(&unseen, &[], later).expect_err("it was never seen while it was valid");
     known.save(folder.dir.path()).unwrap();
-    let known = Known::load(folder.dir.path());
+    let known = KnownCertificates::load(folder.dir.path());
     verifier(&known).check(&first, &[], later).expect("after a restart, too");
     verifier(&known).check(&second, &[], now).unwrap();
     verifier(&known).check(&first, &[], later).expect_err("it has been replaced");
@@ -107,10 +108,10 @@ fn a15_certificate_without_purposes_admits_no_new_node() {
     let laptop = laptop.signed_by(&KeyPair::generate().unwrap(), &ca).unwrap();
     let mut roots = RootCertStore::empty();
     roots.add(ca.der().clone()).unwrap();
-    let known = Known::default();
+    let known = KnownCertificates::default();
     let check = |needs_usage| {
         let verifier = NodeVerifier::new(roots.clone(), known.clone(), needs_usage).unwrap();
-        verifier.check(laptop.der(), &[], UnixTime::now()).map_err(|why| Fault::of(&why))
+        verifier.check(laptop.der(), &[], UnixTime::now()).map_err(|error| Fault::of(&error))
     };
     assert_eq!(check(true), Err(Fault::WrongUsage));
     assert_eq!(check(false), Ok(()), "the own certificate names none either");
@@ -118,12 +119,12 @@ fn a15_certificate_without_purposes_admits_no_new_node() {
 }
 
 #[test]
-fn the_api_starts_with_an_expired_certificate_and_never_goes_over_to_one() {
+fn api_accepts_expired_certificate_at_start_but_not_on_reload() {
     let folder = Folder::new();
     let load = |pair: Pair, client_ca| {
         let config =
             ApiTlsConfig { certificate: pair.certificate, key: pair.key, client_ca, require_certificate: true };
-        ApiTls::load(&config).map(drop).map_err(|why| why.to_string())
+        ApiTls::load(&config).map(drop).map_err(|error| error.to_string())
     };
     assert_eq!(load(folder.issue(&Subject::node("n1", &[])), None), Ok(()));
     assert_eq!(load(folder.issue(&Subject::node("n1", &[])), Some(folder.ca())), Ok(()));
@@ -131,19 +132,21 @@ fn the_api_starts_with_an_expired_certificate_and_never_goes_over_to_one() {
         (begins_tomorrow("n1"), None, "it is not valid yet"),
         (Subject::node("n1", &[]), Some(folder.dir.path().join("none")), "none: No such file"),
     ] {
-        let said = load(folder.issue(&subject), client_ca).unwrap_err();
-        assert!(said.contains(expected), "{expected}: {said}");
+        let message = load(folder.issue(&subject), client_ca).unwrap_err();
+        assert!(message.contains(expected), "{expected}: {message}");
     }
     assert_eq!(load(folder.issue(&expired("n1")), None), Ok(()));
     let pair = folder.issue(&Subject::node("n1", &[]));
     let config =
         ApiTlsConfig { certificate: pair.certificate, key: pair.key, client_ca: None, require_certificate: true };
     let running = ApiTls::load(&config).unwrap();
-    let before = running.look().unwrap().0.certificate.valid;
+    let before = running.reload().unwrap().0.certificate.validity;
     folder.issue(&expired("n1"));
-    let (own, fault) = running.look().unwrap();
-    assert!(fault.is_some_and(|fault| fault.to_string().contains("it is expired")) && own.certificate.valid == before);
+    let (expiry, fault) = running.reload().unwrap();
+    assert!(
+        fault.is_some_and(|fault| fault.to_string().contains("it is expired")) && expiry.certificate.validity == before
+    );
     let mixed = Pair { key: folder.issue(&Subject::node("n2", &[])).key, ..folder.issue(&Subject::node("n1", &[])) };
-    let said = load(mixed, None).unwrap_err();
-    assert!(said.contains("does not fit the certificate"), "{said}");
+    let message = load(mixed, None).unwrap_err();
+    assert!(message.contains("does not fit the certificate"), "{message}");
 }

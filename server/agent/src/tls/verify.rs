@@ -21,42 +21,53 @@ use rustls::{
     },
 };
 
-use super::{issued::signatures, known::Known};
+use super::{issued::signature_methods, known::KnownCertificates};
 
 /// Checks nodes' certificates at either end.
 #[derive(Debug)]
 pub(super) struct NodeVerifier {
     roots: Arc<RootCertStore>,
-    as_client: Arc<dyn ClientCertVerifier>,
+    client_verifier: Arc<dyn ClientCertVerifier>,
     algorithms: WebPkiSupportedAlgorithms,
-    known: Known,
+    known: KnownCertificates,
     /// Whether a new certificate must name its purposes. Otherwise a client's certificate without any would admit a node (A15).
     needs_usage: bool,
 }
 
 impl NodeVerifier {
-    pub(super) fn new(roots: RootCertStore, known: Known, needs_usage: bool) -> Result<Self, VerifierBuilderError> {
+    pub(super) fn new(
+        roots: RootCertStore,
+        known: KnownCertificates,
+        needs_usage: bool,
+    ) -> Result<Self, VerifierBuilderError> {
         let roots = Arc::new(roots);
-        let as_client = WebPkiClientVerifier::builder_with_provider(roots.clone(), provider()).build()?;
-        Ok(Self { roots, as_client, algorithms: provider().signature_verification_algorithms, known, needs_usage })
+        let client_verifier = WebPkiClientVerifier::builder_with_provider(roots.clone(), provider()).build()?;
+        Ok(Self {
+            roots,
+            client_verifier,
+            algorithms: provider().signature_verification_algorithms,
+            known,
+            needs_usage,
+        })
     }
 
     /// Checks a certificate and its intermediates. An expired certificate passes if it was known before.
     pub(super) fn check(
         &self,
         certificate: &CertificateDer<'_>,
-        between: &[CertificateDer<'_>],
+        intermediates: &[CertificateDer<'_>],
         now: UnixTime,
     ) -> Result<(), Error> {
-        match self.check_at(certificate, between, now) {
+        match self.check_at(certificate, intermediates, now) {
             Ok(()) => {
-                self.known.note(certificate);
+                self.known.record(certificate);
                 Ok(())
             }
-            Err(why) if Fault::of(&why) == Fault::Expired && self.known.has(certificate) => {
-                let last = std::iter::once(certificate).chain(between).filter_map(validity).map(|valid| *valid.end());
-                let last = last.min().and_then(|last| u64::try_from(last).ok()).ok_or(why)?;
-                self.check_at(certificate, between, UnixTime::since_unix_epoch(Duration::from_secs(last)))
+            Err(error) if Fault::of(&error) == Fault::Expired && self.known.contains(certificate) => {
+                let expiry =
+                    std::iter::once(certificate).chain(intermediates).filter_map(validity).map(|valid| *valid.end());
+                let expiry = expiry.min().and_then(|expiry| u64::try_from(expiry).ok()).ok_or(error)?;
+                self.check_at(certificate, intermediates, UnixTime::since_unix_epoch(Duration::from_secs(expiry)))
             }
             refused => refused,
         }
@@ -65,55 +76,55 @@ impl NodeVerifier {
     fn check_at(
         &self,
         certificate: &CertificateDer<'_>,
-        between: &[CertificateDer<'_>],
+        intermediates: &[CertificateDer<'_>],
         now: UnixTime,
     ) -> Result<(), Error> {
         let parsed = ParsedCertificate::try_from(certificate)?;
-        verify_server_cert_signed_by_trust_anchor(&parsed, &self.roots, between, now, self.algorithms.all)?;
-        self.as_client.verify_client_cert(certificate, between, now)?;
-        let is_for_nodes = !self.needs_usage || has_extended_key_usage(certificate) || self.known.has(certificate);
+        verify_server_cert_signed_by_trust_anchor(&parsed, &self.roots, intermediates, now, self.algorithms.all)?;
+        self.client_verifier.verify_client_cert(certificate, intermediates, now)?;
+        let is_for_nodes = !self.needs_usage || has_extended_key_usage(certificate) || self.known.contains(certificate);
         if is_for_nodes { Ok(()) } else { Err(CertificateError::InvalidPurpose.into()) }
     }
 }
 
 /// Returns the fault if a certificate is expired or not yet valid, regardless of its issuer.
-pub(super) fn time_of(certificate: &CertificateDer<'_>, now: UnixTime) -> Option<Fault> {
+pub(super) fn validity_fault(certificate: &CertificateDer<'_>, now: UnixTime) -> Option<Fault> {
     let algorithms = provider().signature_verification_algorithms;
-    let nobody = RootCertStore::empty();
+    let no_roots = RootCertStore::empty();
     let parsed = ParsedCertificate::try_from(certificate).ok()?;
     // The library checks the time before it searches for the issuer, which fails without roots.
-    let checked = verify_server_cert_signed_by_trust_anchor(&parsed, &nobody, &[], now, algorithms.all);
-    checked.err().map(|why| Fault::of(&why)).filter(|fault| matches!(fault, Fault::Expired | Fault::NotYetValid))
+    let result = verify_server_cert_signed_by_trust_anchor(&parsed, &no_roots, &[], now, algorithms.all);
+    result.err().map(|error| Fault::of(&error)).filter(|fault| matches!(fault, Fault::Expired | Fault::NotYetValid))
 }
 
 impl ServerCertVerifier for NodeVerifier {
     fn verify_server_cert(
         &self,
         certificate: &CertificateDer<'_>,
-        between: &[CertificateDer<'_>],
+        intermediates: &[CertificateDer<'_>],
         _name: &ServerName<'_>,
         _ocsp: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        self.check(certificate, between, now).map(|()| ServerCertVerified::assertion())
+        self.check(certificate, intermediates, now).map(|()| ServerCertVerified::assertion())
     }
 
-    signatures!();
+    signature_methods!();
 }
 
 impl ClientCertVerifier for NodeVerifier {
     fn root_hint_subjects(&self) -> &[DistinguishedName] {
-        self.as_client.root_hint_subjects()
+        self.client_verifier.root_hint_subjects()
     }
 
     fn verify_client_cert(
         &self,
         certificate: &CertificateDer<'_>,
-        between: &[CertificateDer<'_>],
+        intermediates: &[CertificateDer<'_>],
         now: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
-        self.check(certificate, between, now).map(|()| ClientCertVerified::assertion())
+        self.check(certificate, intermediates, now).map(|()| ClientCertVerified::assertion())
     }
 
-    signatures!();
+    signature_methods!();
 }

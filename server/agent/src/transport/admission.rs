@@ -6,7 +6,9 @@ use std::{net::IpAddr, sync::Arc, time::Duration};
 use prost::Message;
 use quorate_proto::{
     peer::v1::AdmitRequest,
-    store::v1::{AdmissionAnswer, AdmissionRefusal as Refusal, AdmissionRequest, admission_request::Kind as Asked},
+    store::v1::{
+        AdmissionAnswer, AdmissionRefusal as Refusal, AdmissionRequest, admission_request::Kind as RequestKind,
+    },
 };
 use rustls::ClientConfig;
 use tokio::{
@@ -17,13 +19,13 @@ use tokio_util::sync::CancellationToken;
 use tonic::Status;
 
 use super::{
-    connector::{CallError, Client, Target, attempt},
+    connector::{CallError, Client, Target, connect_once},
     socket::SocketInfo,
 };
 use crate::dns::Dns;
 
 /// Timeout of a call.
-const LIMIT: Duration = Duration::from_secs(5);
+const CALL_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A request that waits for its answer.
 #[derive(Debug)]
@@ -35,36 +37,39 @@ pub struct AdmissionCall {
     /// The caller's address.
     pub remote: IpAddr,
     /// The channel for the response.
-    pub answer: oneshot::Sender<AdmissionAnswer>,
+    pub reply: oneshot::Sender<AdmissionAnswer>,
 }
 
 /// Asks the agent at this address. Also returns the address from which this machine reached it.
 ///
 /// # Errors
 /// [`CallError`].
-pub async fn ask_admission(
+pub async fn request_admission(
     address: &str,
     dns: &Dns,
     tls: Arc<ClientConfig>,
-    asked: Asked,
+    kind: RequestKind,
 ) -> Result<(AdmissionAnswer, IpAddr), CallError> {
-    let request = AdmissionRequest { kind: Some(asked), author: None }.encode_to_vec();
-    let cut = CancellationToken::new();
-    let _close = cut.clone().drop_guard();
+    let request = AdmissionRequest { kind: Some(kind), author: None }.encode_to_vec();
+    let cancel = CancellationToken::new();
+    let _close = cancel.clone().drop_guard();
     let call = async {
-        let dialled = attempt(dns, Target::new(address, &cut), Some(tls)).await?;
+        let dialled = connect_once(dns, Target::new(address, &cancel), Some(tls)).await?;
         let response = match dialled.client {
-            Client::Grpc(mut client) => client.admit(AdmitRequest { request }).await.map(|it| it.into_inner().answer),
+            Client::Grpc(mut client) => client
+                .admit(AdmitRequest { request })
+                .await
+                .map(|response_message| response_message.into_inner().answer),
             Client::Legacy(client) => client.admit(request).await,
         };
         let answer = response.ok().and_then(|bytes| AdmissionAnswer::decode(bytes.as_slice()).ok());
-        Ok((answer.ok_or(CallError::NoAnswer)?, dialled.own))
+        Ok((answer.ok_or(CallError::NoResponse)?, dialled.local_ip))
     };
-    timeout(LIMIT, call).await.map_err(|_| CallError::NoAnswer)?
+    timeout(CALL_TIMEOUT, call).await.map_err(|_| CallError::NoResponse)?
 }
 
 /// Passes a request on, and returns the encoded answer.
-pub(super) async fn answer(
+pub(super) async fn serve(
     calls: &mpsc::Sender<AdmissionCall>,
     request: &[u8],
     info: &SocketInfo,
@@ -72,14 +77,14 @@ pub(super) async fn answer(
     if !info.is_tls {
         return Err(Status::unauthenticated("requests about admission need TLS"));
     }
-    let answered = async {
+    let response = async {
         let request = AdmissionRequest::decode(request).map_err(|_| Refusal::BadRequest)?;
-        let (answer, answered) = oneshot::channel();
+        let (reply, response) = oneshot::channel();
         let node = info.names.as_ref().and_then(|names| names.first().cloned());
-        let call = AdmissionCall { request, node, remote: info.remote.ip(), answer };
+        let call = AdmissionCall { request, node, remote: info.remote.ip(), reply };
         calls.try_send(call).map_err(|_| Refusal::Unavailable)?;
-        answered.await.map_err(|_| Refusal::Unavailable)
+        response.await.map_err(|_| Refusal::Unavailable)
     };
     let refused = |refusal: Refusal| AdmissionAnswer { refusal: refusal.into(), ..AdmissionAnswer::default() };
-    Ok(answered.await.unwrap_or_else(refused).encode_to_vec())
+    Ok(response.await.unwrap_or_else(refused).encode_to_vec())
 }

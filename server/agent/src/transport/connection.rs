@@ -20,7 +20,7 @@ use super::{
 };
 
 /// A write of fewer bytes may wait for more.
-const FEW_BYTES: usize = 1024;
+const SMALL_WRITE_BYTES: usize = 1024;
 
 /// An accepted connection.
 #[derive(Debug)]
@@ -31,7 +31,7 @@ pub struct Connection {
     has_written: bool,
     has_read: bool,
     /// The part of a ping that is not written yet.
-    ping: &'static [u8],
+    unsent_ping: &'static [u8],
 }
 
 impl Connection {
@@ -39,14 +39,14 @@ impl Connection {
         let names = stream.peer_names().map(Arc::from);
         let certificate = stream.peer_certificate().cloned().map(Arc::new);
         let info = SocketInfo { names, certificate, is_tls: stream.is_tls(), ..stream.get_ref().info().clone() };
-        Self { stream, info, has_written: false, has_read: false, ping: &[] }
+        Self { stream, info, has_written: false, has_read: false, unsent_ping: &[] }
     }
 
     fn poll_ping(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        while !self.ping.is_empty() {
-            match ready!(Pin::new(&mut self.stream).poll_write(cx, self.ping))? {
+        while !self.unsent_ping.is_empty() {
+            match ready!(Pin::new(&mut self.stream).poll_write(cx, self.unsent_ping))? {
                 0 => return Poll::Ready(Err(io::ErrorKind::WriteZero.into())),
-                written => self.ping = &self.ping[written..],
+                written => self.unsent_ping = &self.unsent_ping[written..],
             }
         }
         Poll::Ready(Ok(()))
@@ -88,7 +88,7 @@ impl AsyncRead for Connection {
 impl AsyncWrite for Connection {
     fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &[u8]) -> Poll<io::Result<usize>> {
         ready!(self.poll_ping(cx))?;
-        if std::mem::take(&mut self.has_written) && buf.len() < FEW_BYTES {
+        if std::mem::take(&mut self.has_written) && buf.len() < SMALL_WRITE_BYTES {
             cx.waker().wake_by_ref();
             return Poll::Pending;
         }
@@ -102,8 +102,8 @@ impl AsyncWrite for Connection {
 
     /// HTTP/2 flushes whenever its task runs, and only between two frames. So this is the place for a ping.
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        if self.info.pinger.take_due(cx.waker()) && self.ping.is_empty() {
-            self.ping = ping::FRAME;
+        if self.info.pinger.take_due(cx.waker()) && self.unsent_ping.is_empty() {
+            self.unsent_ping = ping::PING_FRAME;
         }
         ready!(self.poll_ping(cx))?;
         Pin::new(&mut self.stream).poll_flush(cx)
@@ -128,7 +128,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn only_a_small_write_that_answers_nothing_lets_other_tasks_run_first() {
+    async fn only_small_unsolicited_write_yields_first() {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let socket = Socket::dialled(TcpStream::connect(listener.local_addr().unwrap()).await.unwrap(), <_>::default());
         let mut connection = Connection::new(Stream::plain(socket.unwrap(), Faults::default()));
@@ -136,7 +136,7 @@ mod tests {
         connection.write_all(b"first").await.unwrap();
         assert!(connection.write(b"news").now_or_never().is_none());
         assert!(connection.write(b"news, and more").now_or_never().is_some());
-        assert!(connection.write(&[0; FEW_BYTES]).now_or_never().is_some());
+        assert!(connection.write(&[0; SMALL_WRITE_BYTES]).now_or_never().is_some());
         client.write_all(b"?").await.unwrap();
         connection.read_u8().await.unwrap();
         assert!(connection.write(b"answer").now_or_never().is_some());

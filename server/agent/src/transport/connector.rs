@@ -16,16 +16,16 @@ use tokio_rustls::TlsConnector;
 use tokio_util::{io::InspectReader, sync::CancellationToken};
 
 use super::{
-    http2::{self, MAX_MESSAGE, Sender},
+    http2::{self, MAX_MESSAGE_BYTES, Sender},
     legacy,
     socket::Socket,
 };
 use crate::{config::PeerMode, dns::Dns, tls::PeerTls};
 
 /// Number of first bytes that identify the protocol of the other end.
-const HEAD: usize = legacy::ANSWER_TO_HTTP2.len();
+const PREFIX_BYTES: usize = legacy::RESPONSE_TO_HTTP2.len();
 /// Type of the frame with which an HTTP/2 server begins.
-const SETTINGS: u8 = 4;
+const SETTINGS_FRAME: u8 = 4;
 
 /// Opens connections to other agents.
 #[derive(Clone, Debug, Default)]
@@ -43,12 +43,12 @@ pub(super) enum Client {
 }
 
 /// A dialled connection.
-pub(super) struct Dialled {
+pub(super) struct PeerConnection {
     pub(super) client: Client,
     /// The names in the certificate of the other end; none in plain text.
     pub(super) names: Option<Vec<String>>,
     /// The address of this end.
-    pub(super) own: IpAddr,
+    pub(super) local_ip: IpAddr,
 }
 
 /// The parameters of one connection.
@@ -56,7 +56,7 @@ pub(super) struct Dialled {
 pub(super) struct Target<'a> {
     pub(super) address: &'a str,
     /// Closes the connection when it is cancelled.
-    pub(super) cut: &'a CancellationToken,
+    pub(super) cancel: &'a CancellationToken,
     /// Whether pings notice that the other end is gone.
     pub(super) has_keepalive: bool,
 }
@@ -72,71 +72,73 @@ pub enum CallError {
     Untrusted(Fault),
     /// The other end is silent, or is no agent.
     #[error("it gave no answer")]
-    NoAnswer,
+    NoResponse,
 }
 
 impl<'a> Target<'a> {
-    pub(super) fn new(address: &'a str, cut: &'a CancellationToken) -> Self {
-        Self { address, cut, has_keepalive: false }
+    pub(super) fn new(address: &'a str, cancel: &'a CancellationToken) -> Self {
+        Self { address, cancel, has_keepalive: false }
     }
 }
 
 impl Connector {
     /// Connects to an agent. Unless TLS is required, a second attempt follows when the other end speaks only the other
     /// protocol. A refused certificate never leads to plain text.
-    pub(super) async fn connect(&self, target: Target<'_>) -> Result<Dialled, CallError> {
-        let (preferred, other) = match self.tls.as_ref().map(|tls| (tls.mode(), tls.dialling())) {
+    pub(super) async fn connect(&self, target: Target<'_>) -> Result<PeerConnection, CallError> {
+        let (preferred, other) = match self.tls.as_ref().map(|tls| (tls.mode(), tls.client_config())) {
             Some((PeerMode::Require, None)) => return Err(CallError::Untrusted(Fault::NotAdmitted)),
-            None | Some((_, None)) => return attempt(&self.dns, target, None).await,
-            Some((PeerMode::Require, config)) => return attempt(&self.dns, target, config).await,
+            None | Some((_, None)) => return connect_once(&self.dns, target, None).await,
+            Some((PeerMode::Require, config)) => return connect_once(&self.dns, target, config).await,
             Some((PeerMode::Prefer, config)) => (config, None),
             Some((PeerMode::Allow, config)) => (None, config),
         };
-        match attempt(&self.dns, target, preferred).await {
-            Err(CallError::Untrusted(Fault::PlainText | Fault::SpeaksTls)) => attempt(&self.dns, target, other).await,
-            dialled => dialled,
+        match connect_once(&self.dns, target, preferred).await {
+            Err(CallError::Untrusted(Fault::PlainText | Fault::SpeaksTls)) => {
+                connect_once(&self.dns, target, other).await
+            }
+            connection => connection,
         }
     }
 }
 
 /// Connects to an agent with this configuration of TLS, or in plain text. Returns when the agent has begun to speak HTTP/2, or has
 /// said that it cannot.
-pub(super) async fn attempt(
+pub(super) async fn connect_once(
     dns: &Dns,
     target: Target<'_>,
     tls: Option<Arc<ClientConfig>>,
-) -> Result<Dialled, CallError> {
-    let (faults, cut) = (Faults::default(), target.cut.child_token());
-    let failed = cut.clone().drop_guard();
+) -> Result<PeerConnection, CallError> {
+    let (faults, cancel) = (Faults::default(), target.cancel.child_token());
+    let cancel_guard = cancel.clone().drop_guard();
     let scheme = if tls.is_some() { "https" } else { "http" };
-    let (stream, own) = open(dns, target.address, tls.clone(), cut, faults.clone()).await?;
+    let (stream, local_ip) = open(dns, target.address, tls.clone(), cancel, faults.clone()).await?;
     let names = stream.peer_names();
     // Without the scope of an IPv6 address, which a URI cannot have.
     let remote = SocketAddr::new(stream.get_ref().remote().ip(), stream.get_ref().remote().port());
     let origin = Uri::try_from(format!("{scheme}://{remote}")).map_err(io::Error::other)?;
     let (inspect, head) = first_bytes();
     let handshake = http2::client(target.has_keepalive).handshake(TokioIo::new(InspectReader::new(stream, inspect)));
-    let no_answer = || faults.last().map_or(CallError::NoAnswer, CallError::Untrusted);
-    let (sender, connection) = handshake.await.map_err(|_| no_answer())?;
+    let no_response = || faults.last().map_or(CallError::NoResponse, CallError::Untrusted);
+    let (sender, connection) = handshake.await.map_err(|_| no_response())?;
     let connection = tokio::spawn(connection);
     let client = match head.await {
-        Ok(head) if head == legacy::ANSWER_TO_HTTP2 => {
-            let (stream, _) = open(dns, target.address, tls, target.cut.clone(), Faults::default()).await?;
+        Ok(head) if head == legacy::RESPONSE_TO_HTTP2 => {
+            let (stream, _) = open(dns, target.address, tls, target.cancel.clone(), Faults::default()).await?;
             // The names are those of this second connection.
             let names = stream.peer_names();
-            return Ok(Dialled { client: Client::Legacy(legacy::Client::new(stream)), names, own });
+            return Ok(PeerConnection { client: Client::Legacy(legacy::Client::new(stream)), names, local_ip });
         }
         // Refusals begin with empty settings.
-        Ok([0, 0, 1..=255, SETTINGS, ..]) => PeerServiceClient::with_origin(Sender(sender), origin),
+        Ok([0, 0, 1..=255, SETTINGS_FRAME, ..]) => PeerServiceClient::with_origin(Sender(sender), origin),
         head => {
             tracing::debug!(address = target.address, ?head, "the other end is no peer");
             // When the connection ends, it has recorded the reason of a refusal.
             drop(connection.await);
-            return Err(no_answer());
+            return Err(no_response());
         }
     };
-    failed.disarm();
-    Ok(Dialled { client: Client::Grpc(client.max_decoding_message_size(MAX_MESSAGE)), names, own })
+    cancel_guard.disarm();
+    Ok(PeerConnection { client: Client::Grpc(client.max_decoding_message_size(MAX_MESSAGE_BYTES)), names, local_ip })
 }
 
 /// Opens a connection up to the end of the TLS handshake. Also returns the address of this end.
@@ -144,30 +146,30 @@ async fn open(
     dns: &Dns,
     address: &str,
     tls: Option<Arc<ClientConfig>>,
-    cut: CancellationToken,
+    cancel: CancellationToken,
     faults: Faults,
 ) -> Result<(Stream<Socket>, IpAddr), CallError> {
     let tcp = dns.connect(address).await?;
-    let own = tcp.local_addr()?.ip();
-    let socket = Socket::dialled(tcp, cut)?;
-    socket.limit_unsent(http2::UNSENT);
+    let local_ip = tcp.local_addr()?.ip();
+    let socket = Socket::dialled(tcp, cancel)?;
+    socket.limit_unsent(http2::MAX_UNSENT_BYTES);
     let stream = match tls {
         None => Stream::plain(socket, faults),
         // The name is not checked: which node answers is not known yet.
         Some(tls) => match TlsConnector::from(tls).connect(ServerName::from(socket.remote().ip()), socket).await {
-            Ok(secured) => Stream::tls(secured, faults),
+            Ok(tls_stream) => Stream::tls(tls_stream, faults),
             Err(error) => return Err(Fault::of_io(&error).map_or_else(|| error.into(), CallError::Untrusted)),
         },
     };
-    Ok((stream, own))
+    Ok((stream, local_ip))
 }
 
 /// Returns a function that takes all bytes of a connection, and a receiver of the first ones.
-fn first_bytes() -> (impl FnMut(&[u8]) + Send, oneshot::Receiver<[u8; HEAD]>) {
+fn first_bytes() -> (impl FnMut(&[u8]) + Send, oneshot::Receiver<[u8; PREFIX_BYTES]>) {
     let (sender, receiver) = oneshot::channel();
     let (mut sender, mut head) = (Some(sender), Vec::new());
     let inspect = move |bytes: &[u8]| {
-        head.extend(bytes.iter().take(HEAD - head.len()));
+        head.extend(bytes.iter().take(PREFIX_BYTES - head.len()));
         if let Some((head, sender)) = head.first_chunk().and_then(|head| Some((*head, sender.take()?))) {
             // The caller may have given up.
             let _ = sender.send(head);

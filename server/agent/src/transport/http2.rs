@@ -21,34 +21,34 @@ use quorate_proto::codec::MAX_BYTES;
 use tonic::body::Body;
 
 /// Maximum size of a message in bytes: the largest frame, and the smaller ones before it in its batch.
-pub(super) const MAX_MESSAGE: usize = MAX_BYTES + 1024 * 1024;
+pub(super) const MAX_MESSAGE_BYTES: usize = MAX_BYTES + 1024 * 1024;
 /// Bytes that the other end may send before this one has read them.
-const WINDOW: u32 = 16 * 1024 * 1024;
+const WINDOW_BYTES: u32 = 16 * 1024 * 1024;
 /// Maximum size of an HTTP/2 frame in bytes.
-const FRAME: u32 = 256 * 1024;
+const MAX_FRAME_BYTES: u32 = 256 * 1024;
 /// Unsent bytes above which HTTP/2, or the kernel, takes no further message.
-pub(super) const UNSENT: u32 = 64 * 1024;
+pub(super) const MAX_UNSENT_BYTES: u32 = 64 * 1024;
 /// Maximum size of the headers of a call in bytes.
-const HEADERS: u32 = 4096;
+const MAX_HEADER_BYTES: u32 = 4096;
 /// Silence after which the caller of a tunnel sends a ping, and time for the answer. Channels have heartbeats instead.
-const KEEPALIVE: Duration = Duration::from_secs(10);
+const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Returns the settings of the end that accepts.
 pub(super) fn server() -> ServerBuilder<TokioExecutor> {
     let mut builder = ServerBuilder::new(TokioExecutor::new());
-    builder.max_concurrent_streams(1).max_header_list_size(HEADERS).auto_date_header(false);
-    builder.initial_stream_window_size(WINDOW).initial_connection_window_size(WINDOW);
-    builder.max_frame_size(FRAME).max_send_buf_size(UNSENT as usize);
+    builder.max_concurrent_streams(1).max_header_list_size(MAX_HEADER_BYTES).auto_date_header(false);
+    builder.initial_stream_window_size(WINDOW_BYTES).initial_connection_window_size(WINDOW_BYTES);
+    builder.max_frame_size(MAX_FRAME_BYTES).max_send_buf_size(MAX_UNSENT_BYTES as usize);
     builder
 }
 
 /// Returns the settings of the end that dials.
 pub(super) fn client(has_keepalive: bool) -> ClientBuilder<TokioExecutor> {
     let mut builder = ClientBuilder::new(TokioExecutor::new());
-    builder.initial_stream_window_size(WINDOW).initial_connection_window_size(WINDOW);
-    builder.max_frame_size(FRAME).max_send_buf_size(UNSENT as usize);
+    builder.initial_stream_window_size(WINDOW_BYTES).initial_connection_window_size(WINDOW_BYTES);
+    builder.max_frame_size(MAX_FRAME_BYTES).max_send_buf_size(MAX_UNSENT_BYTES as usize);
     if has_keepalive {
-        builder.timer(TokioTimer::new()).keep_alive_interval(KEEPALIVE).keep_alive_timeout(KEEPALIVE);
+        builder.timer(TokioTimer::new()).keep_alive_interval(KEEPALIVE_INTERVAL).keep_alive_timeout(KEEPALIVE_INTERVAL);
     }
     builder
 }
@@ -72,9 +72,9 @@ impl tower::Service<Request<Body>> for Sender {
 }
 
 /// The messages of a streaming call. The compiler cannot prove that a call with a bare `BoxStream` is `Send`.
-pub(super) struct Requests<T>(pub(super) BoxStream<'static, T>);
+pub(super) struct RequestStream<T>(pub(super) BoxStream<'static, T>);
 
-impl<T> Stream for Requests<T> {
+impl<T> Stream for RequestStream<T> {
     type Item = T;
 
     fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<T>> {

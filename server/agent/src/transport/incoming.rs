@@ -18,76 +18,76 @@ use tokio_util::sync::CancellationToken;
 
 use super::{
     connection::Connection,
-    entrance::{Entrance, Grumble, Probation},
-    guard::Guard,
-    socket::{Carrier, Local, Socket, SocketInfo},
+    guard::ProtocolGuard,
+    limits::{ConnectionLimits, Probation, WarningLimiter},
+    socket::{LocalAddr, RawStream, Socket, SocketInfo},
 };
 
 /// Pause after a failed accept: most often the process has no free file descriptor.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
+const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(50);
 
 /// Further connections for root on the Unix socket, so that no client can lock it out.
-const RESERVE: usize = 8;
+const ROOT_RESERVE: usize = 8;
 
 /// The sockets on which a listener accepts connections.
 #[derive(Debug)]
-pub struct Listening {
+pub struct ListenSockets {
     /// The port.
     pub tcp: TcpListener,
     /// An additional Unix socket.
     pub unix: Option<UnixListener>,
 }
 
-impl From<TcpListener> for Listening {
+impl From<TcpListener> for ListenSockets {
     fn from(tcp: TcpListener) -> Self {
         Self { tcp, unix: None }
     }
 }
 
-impl Listening {
-    async fn accept(&self) -> io::Result<Carrier> {
+impl ListenSockets {
+    async fn accept(&self) -> io::Result<RawStream> {
         tokio::select! {
-            accepted = self.tcp.accept() => Ok(Carrier::Left(accepted?.0)),
-            Some(accepted) = OptionFuture::from(self.unix.as_ref().map(UnixListener::accept)) => Ok(Carrier::Right(accepted?.0)),
+            accepted = self.tcp.accept() => Ok(RawStream::Left(accepted?.0)),
+            Some(accepted) = OptionFuture::from(self.unix.as_ref().map(UnixListener::accept)) => Ok(RawStream::Right(accepted?.0)),
         }
     }
 }
 
 /// Returns the connections that `listener` accepts and `guard` admits. Connections beyond the limit and its spare slots
-/// are closed at once. Cancelling `cut` closes them all. The stream never ends and never fails.
+/// are closed at once. Cancelling `cancel` closes them all. The stream never ends and never fails.
 pub fn incoming(
-    listener: impl Into<Listening>,
-    entrance: Entrance,
-    guard: Guard,
-    cut: CancellationToken,
+    listener: impl Into<ListenSockets>,
+    limits: ConnectionLimits,
+    guard: ProtocolGuard,
+    cancel: CancellationToken,
 ) -> impl Stream<Item = io::Result<Connection>> + Send {
     let listener = listener.into();
     async_stream::stream! {
-        let mut door = Door::new(entrance);
+        let mut slots = ConnectionSlots::new(limits);
         // At most one task for each slot. The tasks end with this stream.
-        let mut coming = JoinSet::new();
+        let mut handshakes = JoinSet::new();
         loop {
             let accepted = tokio::select! {
                 accepted = listener.accept() => accepted,
-                Some(came) = coming.join_next() => {
-                    if let Ok(Some(connection)) = came {
+                Some(handshake) = handshakes.join_next() => {
+                    if let Ok(Some(connection)) = handshake {
                         yield Ok(connection);
                     }
                     continue;
                 }
             };
             match accepted {
-                Ok(carrier) => {
-                    if let Some(socket) = door.open(carrier, &cut) {
+                Ok(stream) => {
+                    if let Some(socket) = slots.admit(stream, &cancel) {
                         let guard = guard.clone();
-                        coming.spawn(async move { guard.admit(socket).await });
+                        handshakes.spawn(async move { guard.admit(socket).await });
                     }
                 }
                 Err(error) => {
-                    if let Some(tries) = door.failures.note(Instant::now()) {
+                    if let Some(tries) = slots.accept_warnings.record(Instant::now()) {
                         tracing::warn!(%error, tries, "cannot accept a connection");
                     }
-                    sleep(ACCEPT_PAUSE).await;
+                    sleep(ACCEPT_RETRY_DELAY).await;
                 }
             }
         }
@@ -95,48 +95,48 @@ pub fn incoming(
 }
 
 /// The connection slots of a listener.
-struct Door {
-    entrance: Entrance,
-    places: Arc<Semaphore>,
+struct ConnectionSlots {
+    limits: ConnectionLimits,
+    regular: Arc<Semaphore>,
     reserve: Arc<Semaphore>,
     spare: Arc<Semaphore>,
-    crowd: Grumble,
-    failures: Grumble,
+    limit_warnings: WarningLimiter,
+    accept_warnings: WarningLimiter,
 }
 
-impl Door {
-    fn new(entrance: Entrance) -> Self {
-        let room = |limit: usize| Arc::new(Semaphore::new(limit.min(Semaphore::MAX_PERMITS)));
-        let (places, spare) = (room(entrance.limit), room(entrance.spare));
+impl ConnectionSlots {
+    fn new(limits: ConnectionLimits) -> Self {
+        let semaphore = |limit: usize| Arc::new(Semaphore::new(limit.min(Semaphore::MAX_PERMITS)));
+        let (regular, spare) = (semaphore(limits.max_connections), semaphore(limits.spare_connections));
         Self {
-            entrance,
-            places,
-            reserve: room(RESERVE),
+            limits,
+            regular,
+            reserve: semaphore(ROOT_RESERVE),
             spare,
-            crowd: Grumble::default(),
-            failures: Grumble::default(),
+            limit_warnings: WarningLimiter::default(),
+            accept_warnings: WarningLimiter::default(),
         }
     }
 
     /// Accepts a connection if a slot is free.
-    fn open(&mut self, carrier: Carrier, cut: &CancellationToken) -> Option<Socket> {
-        let closed = |error: &io::Error| tracing::debug!(%error, "connection closed before the agent served it");
-        let info = SocketInfo::of(&carrier, cut.child_token()).inspect_err(closed).ok()?;
-        let (permit, is_spare) = self.permit(&info)?;
-        let probation = Probation::begin(&self.entrance, info.admission.clone());
-        Socket::new(carrier, SocketInfo { is_spare, ..info }, Some(probation), Some(permit)).inspect_err(closed).ok()
+    fn admit(&mut self, stream: RawStream, cancel: &CancellationToken) -> Option<Socket> {
+        let log_closed = |error: &io::Error| tracing::debug!(%error, "connection closed before the agent served it");
+        let info = SocketInfo::of(&stream, cancel.child_token()).inspect_err(log_closed).ok()?;
+        let (permit, is_spare) = self.take_slot(&info)?;
+        let probation = Probation::start(&self.limits, info.admission.clone());
+        Socket::new(stream, SocketInfo { is_spare, ..info }, Some(probation), Some(permit)).inspect_err(log_closed).ok()
     }
 
     /// Takes a slot. Also returns whether it is a spare one.
-    fn permit(&mut self, SocketInfo { remote, local, .. }: &SocketInfo) -> Option<(OwnedSemaphorePermit, bool)> {
-        let is_root = matches!(local, Local::Unix { uid } if *uid == 0 || *uid == geteuid().as_raw());
-        let mut places = [&self.places].into_iter().chain(is_root.then_some(&self.reserve));
-        if let Some(permit) = places.find_map(|places| Arc::clone(places).try_acquire_owned().ok()) {
+    fn take_slot(&mut self, SocketInfo { remote, local, .. }: &SocketInfo) -> Option<(OwnedSemaphorePermit, bool)> {
+        let is_root = matches!(local, LocalAddr::Unix { uid } if *uid == 0 || *uid == geteuid().as_raw());
+        let mut pools = [&self.regular].into_iter().chain(is_root.then_some(&self.reserve));
+        if let Some(permit) = pools.find_map(|pools| Arc::clone(pools).try_acquire_owned().ok()) {
             return Some((permit, false));
         }
-        self.entrance.turned_away.full.inc();
-        if let Some(connections) = self.crowd.note(Instant::now()) {
-            let limit = self.entrance.limit;
+        self.limits.refused.full.inc();
+        if let Some(connections) = self.limit_warnings.record(Instant::now()) {
+            let limit = self.limits.max_connections;
             tracing::warn!(%remote, limit, connections, "turned away: connection limit reached");
         }
         Arc::clone(&self.spare).try_acquire_owned().ok().map(|permit| (permit, true))

@@ -20,16 +20,17 @@ use tokio_util::codec::{FramedRead, FramedWrite, LengthDelimitedCodec, LengthDel
 use tonic::{Code, Status};
 
 use super::{
-    admission, ended,
-    line::GRACE,
+    admission,
+    channel::CLOSE_TIMEOUT,
+    end_holder,
     queue::Batches,
-    service::Service,
+    service::PeerServer,
     socket::Socket,
     tunnel::{self, ByteStream},
 };
 
 /// The first bytes of these releases' response to HTTP/2: empty SETTINGS, and the length of a GOAWAY with their text.
-pub(super) const ANSWER_TO_HTTP2: [u8; 12] = [0, 0, 0, 4, 0, 0, 0, 0, 0, 0, 0, 0x3a];
+pub(super) const RESPONSE_TO_HTTP2: [u8; 12] = [0, 0, 0, 4, 0, 0, 0, 0, 0, 0, 0, 0x3a];
 
 type Reader = FramedRead<ReadHalf<ByteStream>, LengthDelimitedCodec>;
 type Writer = FramedWrite<WriteHalf<ByteStream>, LengthDelimitedCodec>;
@@ -44,31 +45,31 @@ impl Client {
     }
 
     pub(super) async fn channel(mut self, outbound: Batches) -> Result<Batches, Status> {
-        let Kind::Opened(_) = self.call(Kind::Open(OpenChannel {})).await? else { return Err(no_answer()) };
+        let Kind::Opened(_) = self.call(Kind::Open(OpenChannel {})).await? else { return Err(no_response()) };
         tokio::spawn(write_frames(self.1, outbound));
         Ok(read_frames(self.0))
     }
 
     pub(super) async fn end_holder(mut self, request: EndHolderRequest) -> Result<(), Status> {
-        let Kind::HolderEnded(_) = self.call(Kind::EndHolder(request)).await? else { return Err(no_answer()) };
+        let Kind::HolderEnded(_) = self.call(Kind::EndHolder(request)).await? else { return Err(no_response()) };
         Ok(())
     }
 
     pub(super) async fn admit(mut self, request: Vec<u8>) -> Result<Vec<u8>, Status> {
-        let Kind::AdmissionAnswer(answer) = self.call(Kind::AdmissionRequest(request)).await? else {
-            return Err(no_answer());
+        let Kind::AdmissionAnswer(response) = self.call(Kind::AdmissionRequest(request)).await? else {
+            return Err(no_response());
         };
-        Ok(answer)
+        Ok(response)
     }
 
     pub(super) async fn tunnel(mut self, open: OpenTunnel) -> Result<ByteStream, Status> {
-        let Kind::TunnelOpened(_) = self.call(Kind::OpenTunnel(open)).await? else { return Err(no_answer()) };
+        let Kind::TunnelOpened(_) = self.call(Kind::OpenTunnel(open)).await? else { return Err(no_response()) };
         Ok(join(self.0, self.1))
     }
 
     async fn call(&mut self, request: Kind) -> Result<Kind, Status> {
         self.1.send(encode(request)).await?;
-        match read(&mut self.0).await.ok_or_else(no_answer)?.map_err(Status::invalid_argument)? {
+        match read(&mut self.0).await.ok_or_else(no_response)?.map_err(Status::invalid_argument)? {
             Kind::Failure(failure) if failure.reason() == FailureReason::NotHeld => {
                 Err(Status::failed_precondition(failure.text))
             }
@@ -79,10 +80,10 @@ impl Client {
 }
 
 /// Serves the call that the first message of a connection makes.
-pub(super) async fn serve(service: Service, stream: ByteStream) {
+pub(super) async fn serve(service: PeerServer, stream: ByteStream) {
     let (mut reader, mut writer) = split(stream);
     let Some(first) = read(&mut reader).await else { return };
-    let Service { shared, info, .. } = &service;
+    let PeerServer { shared, info, .. } = &service;
     let allowed = |first| match first {
         Kind::AdmissionRequest(_) => Ok(first),
         _ => service.require_certificate().map(|()| first),
@@ -90,7 +91,9 @@ pub(super) async fn serve(service: Service, stream: ByteStream) {
     let response = match first.map_err(Status::invalid_argument).and_then(allowed) {
         Ok(Kind::Open(_)) => {
             if writer.send(encode(Kind::Opened(ChannelOpened {}))).await.is_ok() {
-                info.cut.run_until_cancelled(write_frames(writer, service.accept_channel(read_frames(reader)))).await;
+                info.cancel
+                    .run_until_cancelled(write_frames(writer, service.accept_channel(read_frames(reader))))
+                    .await;
             }
             return;
         }
@@ -105,9 +108,9 @@ pub(super) async fn serve(service: Service, stream: ByteStream) {
             }
             Err(status) => Err(status),
         },
-        Ok(Kind::EndHolder(request)) => ended::end_holder(&shared.ended, request).await.map(Kind::HolderEnded),
+        Ok(Kind::EndHolder(request)) => end_holder::serve(&shared.holder_ends, request).await.map(Kind::HolderEnded),
         Ok(Kind::AdmissionRequest(request)) => {
-            admission::answer(&shared.admission, &request, info).await.map(Kind::AdmissionAnswer)
+            admission::serve(&shared.admission, &request, info).await.map(Kind::AdmissionAnswer)
         }
         Ok(_) => Err(Status::invalid_argument("the first message must open a channel")),
         Err(status) => Err(status),
@@ -118,7 +121,7 @@ pub(super) async fn serve(service: Service, stream: ByteStream) {
         SinkExt::<Bytes>::close(&mut writer).await?;
         tokio::io::copy(reader.get_mut(), &mut tokio::io::sink()).await
     };
-    drop(timeout(GRACE, responding).await);
+    drop(timeout(CLOSE_TIMEOUT, responding).await);
 }
 
 fn split(stream: ByteStream) -> (Reader, Writer) {
@@ -129,15 +132,17 @@ fn split(stream: ByteStream) -> (Reader, Writer) {
 
 /// Returns the whole connection again, with the bytes that were read ahead.
 fn join(reader: Reader, writer: Writer) -> ByteStream {
-    let ahead = std::io::Cursor::new(reader.read_buffer().clone().freeze());
-    Box::new(tokio::io::join(ahead.chain(reader.into_inner()), writer.into_inner()))
+    let buffered = std::io::Cursor::new(reader.read_buffer().clone().freeze());
+    Box::new(tokio::io::join(buffered.chain(reader.into_inner()), writer.into_inner()))
 }
 
 /// Reads a message; none when the connection has ended.
 async fn read(reader: &mut Reader) -> Option<Result<Kind, String>> {
     Some(match reader.next().await? {
-        Ok(bytes) => decode(bytes.freeze()).and_then(|it: PeerMessage| it.kind.ok_or("the message is empty".into())),
-        Err(why) if why.get_ref()?.is::<LengthDelimitedCodecError>() => {
+        Ok(bytes) => {
+            decode(bytes.freeze()).and_then(|message: PeerMessage| message.kind.ok_or("the message is empty".into()))
+        }
+        Err(error) if error.get_ref()?.is::<LengthDelimitedCodecError>() => {
             Err(format!("the message is larger than the limit of {MAX_BYTES} bytes"))
         }
         Err(_) => return None,
@@ -185,6 +190,6 @@ fn failure(status: &Status) -> Kind {
     Kind::Failure(Failure { reason: reason.into(), text: status.message().to_owned() })
 }
 
-fn no_answer() -> Status {
+fn no_response() -> Status {
     Status::unavailable("it gave no answer")
 }

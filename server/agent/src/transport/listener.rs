@@ -16,12 +16,12 @@ use tower::{ServiceExt, service_fn};
 
 use super::{
     connection::Connection,
-    entrance::Entrance,
-    guard::{Guard, turn_away},
-    http2::{self, MAX_MESSAGE},
+    guard::{ProtocolGuard, refuse},
+    http2::{self, MAX_MESSAGE_BYTES},
     incoming::incoming,
     legacy,
-    service::Service,
+    limits::ConnectionLimits,
+    service::PeerServer,
     shared::Shared,
 };
 
@@ -29,12 +29,12 @@ use super::{
 const NOT_THE_API: &str = "this port is for other agents, not for API clients";
 
 /// Serves one listener until `shared.stop` is cancelled.
-pub(super) async fn serve(shared: Arc<Shared>, network: Network, listener: TcpListener, entrance: Entrance) {
+pub(super) async fn serve(shared: Arc<Shared>, network: Network, listener: TcpListener, limits: ConnectionLimits) {
     let guard = match shared.connector.tls.clone() {
-        Some(tls) => Guard::peers(tls, shared.refusals.clone()),
-        None => Guard::plain(shared.refusals.clone()),
+        Some(tls) => ProtocolGuard::peers(tls, shared.refusals.clone()),
+        None => ProtocolGuard::plain(shared.refusals.clone()),
     };
-    let mut connections = pin!(incoming(listener, entrance, guard, shared.cut.clone()));
+    let mut connections = pin!(incoming(listener, limits, guard, shared.cancel.clone()));
     loop {
         tokio::select! {
             () = shared.stop.cancelled() => return,
@@ -48,16 +48,16 @@ pub(super) async fn serve(shared: Arc<Shared>, network: Network, listener: TcpLi
 /// Serves one connection in the protocol that its first bytes reveal.
 async fn serve_connection(shared: Arc<Shared>, network: Network, connection: Connection) {
     let (stream, info) = connection.into_parts();
-    stream.get_ref().limit_unsent(http2::UNSENT);
+    stream.get_ref().limit_unsent(http2::MAX_UNSENT_BYTES);
     let (mut reader, writer) = tokio::io::split(stream);
     let mut head = [0; 4];
     if reader.read_exact(&mut head).await.is_err() {
         return;
     }
     let stream = tokio::io::join(std::io::Cursor::new(head).chain(reader), writer);
-    let service = Service { shared, network, info };
+    let service = PeerServer { shared, network, info };
     if head == *b"PRI " {
-        let server = PeerServiceServer::new(service).max_decoding_message_size(MAX_MESSAGE);
+        let server = PeerServiceServer::new(service).max_decoding_message_size(MAX_MESSAGE_BYTES);
         let calls = service_fn(move |request: Request<Incoming>| match request.uri().path().split('/').nth(1) {
             Some(SERVICE_NAME) => Either::Left(server.clone().oneshot(request)),
             _ => Either::Right(ready(Ok(Status::unimplemented(NOT_THE_API).into_http()))),
@@ -66,9 +66,9 @@ async fn serve_connection(shared: Arc<Shared>, network: Network, connection: Con
         drop(http2::server().serve_connection(TokioIo::new(stream), TowerToHyperService::new(calls)).await);
     } else if head.iter().all(|byte| byte.is_ascii_uppercase() || *byte == b' ') {
         // HTTP/1 begins with the name of a method.
-        let answer =
+        let response =
             format!("HTTP/1.1 400 Bad Request\r\nConnection: close\r\nContent-Type: text/plain\r\n\r\n{NOT_THE_API}\n");
-        turn_away(stream, answer.as_bytes()).await;
+        refuse(stream, response.as_bytes()).await;
     } else {
         legacy::serve(service, Box::new(stream)).await;
     }

@@ -12,16 +12,16 @@
 //! Pending events of a closed connection are dropped, so no frame is delivered after its end.
 
 mod admission;
+mod channel;
 mod connection;
 mod connector;
 mod dialler;
-mod ended;
-mod entrance;
+mod end_holder;
 mod guard;
 mod http2;
 mod incoming;
 mod legacy;
-mod line;
+mod limits;
 mod listener;
 mod ping;
 mod queue;
@@ -50,37 +50,37 @@ use quorate_core::{
 use tokio::{net::TcpListener, sync::mpsc, time::timeout};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
-pub use admission::{AdmissionCall, ask_admission};
+pub use admission::{AdmissionCall, request_admission};
+use channel::CLOSE_TIMEOUT;
 pub use connector::{CallError, Connector};
 use dialler::Dial;
-pub use ended::tell_ended;
-pub use entrance::{Admission, Entrance, TurnedAway};
-pub use guard::{Guard, TLS_HANDSHAKE};
-pub use incoming::{Listening, incoming};
-use line::GRACE;
+pub use end_holder::report_holder_end;
+pub use guard::{ProtocolGuard, TLS_HANDSHAKE};
+pub use incoming::{ListenSockets, incoming};
+pub use limits::{AdmissionFlag, ConnectionLimits, RefusalCounters};
 pub use ping::Pinger;
-use queue::Queue;
+use queue::SendQueue;
 pub use refusals::Refusals;
-use shared::{Arrival, Control, Line, Shared, What};
+use shared::{ChannelHandle, CloseSignals, ConnectionEvent, InboxMessage, Shared};
 pub use shared::{EndedHolder, Traffic};
-pub use socket::{Local, Socket, SocketInfo};
+pub use socket::{LocalAddr, Socket, SocketInfo};
 pub use trust_check::{check_trust, handshake};
-pub use tunnel::{ByteStream, Duplex, Tunnel, open_tunnel};
+pub use tunnel::{ByteStream, Duplex, TunnelCall, open_tunnel};
 
 use crate::{logging::Throttle, tls::PeerTls};
 
 /// Maximum number of messages queued for the driver. Readers wait when the queue is full. With 32, heartbeats of 64
 /// agents on two cores waited so long behind reports that members took each other for dead.
-const INBOX: usize = 256;
+const INBOX_CAPACITY: usize = 256;
 
 /// Maximum number of queued requests for a tunnel to the seat.
-const TUNNELS: usize = 64;
+const MAX_QUEUED_TUNNELS: usize = 64;
 
 /// Maximum number of queued admission requests. Further ones are refused.
-const ADMISSIONS: usize = 32;
+const MAX_QUEUED_ADMISSIONS: usize = 32;
 
 /// Maximum number of queued reports of ended services. Further ones wait in their connections.
-const ENDED: usize = 64;
+const MAX_QUEUED_HOLDER_ENDS: usize = 64;
 
 /// The driver's interface to the connections to peers: sockets in the agent, memory in seeded runs.
 pub trait Connections: Send {
@@ -104,11 +104,11 @@ pub trait Connections: Send {
 /// All connections of a node.
 #[derive(Debug)]
 pub struct Transport {
-    lines: HashMap<ConnId, Line>,
-    inbox: mpsc::Receiver<Arrival>,
+    channels: HashMap<ConnId, ChannelHandle>,
+    inbox: mpsc::Receiver<InboxMessage>,
     overflowed: VecDeque<ConnId>,
     ended: Option<mpsc::Receiver<EndedHolder>>,
-    tunnels: Option<mpsc::Receiver<Tunnel>>,
+    tunnels: Option<mpsc::Receiver<TunnelCall>>,
     admissions: Option<mpsc::Receiver<AdmissionCall>>,
     shared: Arc<Shared>,
 }
@@ -120,37 +120,37 @@ impl Transport {
     pub fn start(
         listeners: Vec<(Network, TcpListener)>,
         open_timeout: Duration,
-        entrance: &Entrance,
+        limits: &ConnectionLimits,
         connector: Connector,
     ) -> Self {
-        let (arrivals, inbox) = mpsc::channel(INBOX);
-        let (ended, reported) = mpsc::channel(ENDED);
-        let (tunnel, tunnels) = mpsc::channel(TUNNELS);
-        let (admission, admissions) = mpsc::channel(ADMISSIONS);
+        let (inbox_tx, inbox) = mpsc::channel(INBOX_CAPACITY);
+        let (ended, holder_ends) = mpsc::channel(MAX_QUEUED_HOLDER_ENDS);
+        let (tunnel, tunnels) = mpsc::channel(MAX_QUEUED_TUNNELS);
+        let (admission, admissions) = mpsc::channel(MAX_QUEUED_ADMISSIONS);
         let shared = Arc::new(Shared {
-            arrivals,
-            accepted: AtomicU64::new(1),
+            inbox: inbox_tx,
+            next_accepted_id: AtomicU64::new(1),
             open_timeout,
             tasks: TaskTracker::new(),
             stop: CancellationToken::new(),
-            cut: CancellationToken::new(),
+            cancel: CancellationToken::new(),
             traffic: Arc::default(),
             connector,
-            refusals: Refusals::new("peer", entrance.turned_away.untrusted.clone()),
+            refusals: Refusals::new("peer", limits.refused.untrusted.clone()),
             unreadable: Throttle::default(),
-            ended,
+            holder_ends: ended,
             tunnel,
             admission,
         });
         for (network, listener) in listeners {
-            tokio::spawn(listener::serve(Arc::clone(&shared), network, listener, entrance.clone()));
+            tokio::spawn(listener::serve(Arc::clone(&shared), network, listener, limits.clone()));
         }
-        let (lines, overflowed) = (HashMap::new(), VecDeque::new());
+        let (channels, overflowed) = (HashMap::new(), VecDeque::new());
         Self {
-            lines,
+            channels,
             inbox,
             overflowed,
-            ended: Some(reported),
+            ended: Some(holder_ends),
             tunnels: Some(tunnels),
             admissions: Some(admissions),
             shared,
@@ -163,7 +163,7 @@ impl Transport {
     }
 
     /// Takes the receiver for requests for a tunnel to the seat. Only the first call gets it.
-    pub fn tunnels(&mut self) -> Option<mpsc::Receiver<Tunnel>> {
+    pub fn tunnels(&mut self) -> Option<mpsc::Receiver<TunnelCall>> {
         self.tunnels.take()
     }
 
@@ -179,22 +179,22 @@ impl Transport {
     }
 
     /// Turns a message of a connection's task into an event, unless its connection is closed here already.
-    fn admit(&mut self, arrival: Arrival) -> Option<Event> {
-        let conn = arrival.conn;
-        Some(match arrival.what {
-            What::Accepted { network, remote, line } => {
-                self.lines.insert(conn, line);
+    fn accept_message(&mut self, message: InboxMessage) -> Option<Event> {
+        let conn = message.conn;
+        Some(match message.event {
+            ConnectionEvent::Accepted { network, remote, channel } => {
+                self.channels.insert(conn, channel);
                 Event::Accepted { conn, network, remote: Address::new(&remote) }
             }
-            _ if !self.lines.contains_key(&conn) => return None,
-            What::Connected => Event::Connected { conn },
-            What::Frame(frame) => Event::Frame { conn, frame },
-            What::DialFailed(loss) => {
-                self.lines.remove(&conn);
+            _ if !self.channels.contains_key(&conn) => return None,
+            ConnectionEvent::Connected => Event::Connected { conn },
+            ConnectionEvent::Frame(frame) => Event::Frame { conn, frame },
+            ConnectionEvent::DialFailed(loss) => {
+                self.channels.remove(&conn);
                 Event::DialFailed { conn, loss }
             }
-            What::Closed(loss) => {
-                self.lines.remove(&conn);
+            ConnectionEvent::Closed(loss) => {
+                self.channels.remove(&conn);
                 Event::Closed { conn, loss }
             }
         })
@@ -209,30 +209,30 @@ impl Connections for Transport {
     }
 
     fn refusal(&self, address: &Address) -> Option<String> {
-        self.shared.refusals.of(address.as_str())
+        self.shared.refusals.last_reason(address.as_str())
     }
 
     fn dial(&mut self, conn: ConnId, address: Address) {
-        let (queue, last, frames) = Queue::new(self.traffic());
-        let control = Control { closing: CancellationToken::new(), cut: self.shared.cut.child_token() };
+        let (queue, last, frames) = SendQueue::new(self.traffic());
+        let control = CloseSignals { closing: CancellationToken::new(), cancel: self.shared.cancel.child_token() };
         let shared = Arc::clone(&self.shared);
         let dial = Dial { conn, address, last, control: control.clone() };
-        self.lines.insert(conn, Line { queue, control });
+        self.channels.insert(conn, ChannelHandle { queue, control });
         self.shared.tasks.spawn(dialler::run(shared, dial, frames));
     }
 
     fn send(&mut self, conn: ConnId, frame: Frame) {
-        let Some(line) = self.lines.get(&conn) else { return };
-        if line.queue.push(frame).is_err() {
-            line.control.cut.cancel();
-            self.lines.remove(&conn);
+        let Some(channel) = self.channels.get(&conn) else { return };
+        if channel.queue.push(frame).is_err() {
+            channel.control.cancel.cancel();
+            self.channels.remove(&conn);
             self.overflowed.push_back(conn);
         }
     }
 
     fn close(&mut self, conn: ConnId) {
-        if let Some(line) = self.lines.remove(&conn) {
-            line.control.closing.cancel();
+        if let Some(channel) = self.channels.remove(&conn) {
+            channel.control.closing.cancel();
         }
     }
 
@@ -242,8 +242,8 @@ impl Connections for Transport {
                 return Event::Closed { conn, loss: Loss::Overflow };
             }
             // The transport itself holds a sender, so the inbox never ends.
-            if let Some(arrival) = self.inbox.recv().await
-                && let Some(event) = self.admit(arrival)
+            if let Some(message) = self.inbox.recv().await
+                && let Some(event) = self.accept_message(message)
             {
                 return event;
             }
@@ -252,20 +252,20 @@ impl Connections for Transport {
 
     async fn shutdown(mut self) {
         self.shared.stop.cancel();
-        for (_, line) in self.lines.drain() {
-            line.control.closing.cancel();
+        for (_, channel) in self.channels.drain() {
+            channel.control.closing.cancel();
         }
         self.inbox.close();
         while self.inbox.try_recv().is_ok() {}
         self.shared.tasks.close();
-        let _ = timeout(GRACE, self.shared.tasks.wait()).await;
-        self.shared.cut.cancel();
+        let _ = timeout(CLOSE_TIMEOUT, self.shared.tasks.wait()).await;
+        self.shared.cancel.cancel();
     }
 }
 
 impl Drop for Transport {
     fn drop(&mut self) {
         self.shared.stop.cancel();
-        self.shared.cut.cancel();
+        self.shared.cancel.cancel();
     }
 }

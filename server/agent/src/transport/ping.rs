@@ -18,20 +18,20 @@ use futures_util::task::AtomicWaker;
 use tokio::sync::Notify;
 
 /// A PING frame, with eight bytes that h2 does not use for its own.
-pub(super) const FRAME: &[u8] = b"\0\0\x08\x06\0\0\0\0\0quorate?";
+pub(super) const PING_FRAME: &[u8] = b"\0\0\x08\x06\0\0\0\0\0quorate?";
 
 /// Time without input after which a client counts as silent. Keepalive closes a connection after 2 s of silence at the earliest.
-const SILENCE: Duration = Duration::from_secs(1);
+const SILENCE_THRESHOLD: Duration = Duration::from_secs(1);
 
 /// The pings of one connection.
 #[derive(Debug, Default)]
 pub struct Pinger {
     is_http2: AtomicBool,
     is_due: AtomicBool,
-    connection: AtomicWaker,
+    waker: AtomicWaker,
     received: Notify,
     /// When the client last sent bytes, or closed the connection.
-    heard_at: Mutex<Option<Instant>>,
+    last_received: Mutex<Option<Instant>>,
 }
 
 impl Pinger {
@@ -40,20 +40,23 @@ impl Pinger {
         if self.is_http2.load(SeqCst) {
             let received = self.received.notified();
             self.is_due.store(true, SeqCst);
-            self.connection.wake();
+            self.waker.wake();
             received.await;
         }
     }
 
     /// Returns whether nothing has come from the client lately. A call that ends now was then not ended by the client.
     pub fn is_silent(&self) -> bool {
-        self.heard_at.lock().unwrap_or_else(PoisonError::into_inner).is_some_and(|at| at.elapsed() >= SILENCE)
+        self.last_received
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .is_some_and(|at| at.elapsed() >= SILENCE_THRESHOLD)
     }
 
     /// Handles the result of a read.
     pub(super) fn on_read(&self, result: &io::Result<()>) {
         match result {
-            Ok(()) => self.note_heard(),
+            Ok(()) => self.record_activity(),
             Err(error) => self.on_error(error),
         }
     }
@@ -62,12 +65,12 @@ impl Pinger {
     pub(super) fn on_error(&self, error: &io::Error) {
         use io::ErrorKind::{BrokenPipe, ConnectionReset, UnexpectedEof};
         if matches!(error.kind(), BrokenPipe | ConnectionReset | UnexpectedEof) {
-            self.note_heard();
+            self.record_activity();
         }
     }
 
-    fn note_heard(&self) {
-        *self.heard_at.lock().unwrap_or_else(PoisonError::into_inner) = Some(Instant::now());
+    fn record_activity(&self) {
+        *self.last_received.lock().unwrap_or_else(PoisonError::into_inner) = Some(Instant::now());
     }
 
     /// Detects HTTP/2 by the first bytes of the connection.
@@ -81,7 +84,7 @@ impl Pinger {
 
     /// Returns whether a ping is to be sent now, and has `waker` woken for the next one.
     pub(super) fn take_due(&self, waker: &Waker) -> bool {
-        self.connection.register(waker);
+        self.waker.register(waker);
         self.is_due.swap(false, SeqCst)
     }
 }

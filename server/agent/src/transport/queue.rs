@@ -15,16 +15,16 @@ use super::shared::Traffic;
 use crate::wire;
 
 /// A batch ends with the frame that takes it beyond this many bytes.
-const BATCH: usize = 64 * 1024;
+const BATCH_BYTES: usize = 64 * 1024;
 /// Maximum number of queued frames of each priority.
-const CAPACITY: usize = 4096;
+const MAX_QUEUED_FRAMES: usize = 4096;
 
 /// The frames of one direction of a channel, in batches. An error is the last item: it says why a frame could not be read.
 pub(super) type Batches = BoxStream<'static, Result<Vec<pb::Frame>, String>>;
 
 /// The sending end of the queue. When it is dropped, the batches end after the queued frames.
 #[derive(Debug)]
-pub(super) struct Queue {
+pub(super) struct SendQueue {
     urgent: mpsc::Sender<Frame>,
     ordinary: mpsc::Sender<Frame>,
 }
@@ -33,17 +33,18 @@ pub(super) struct Queue {
 #[derive(Debug)]
 pub(super) struct LastMessage {
     frames: mpsc::WeakSender<Frame>,
-    error: oneshot::Sender<String>,
+    send_error: oneshot::Sender<String>,
 }
 
 /// The queue has no room for another frame.
 #[derive(Debug)]
-pub(super) struct Full;
+pub(super) struct QueueFull;
 
-impl Queue {
+impl SendQueue {
     /// Returns an empty queue, and the stream of its batches.
     pub(super) fn new(traffic: Arc<Traffic>) -> (Self, LastMessage, Batches) {
-        let ((urgent, mut first), (ordinary, mut second)) = (mpsc::channel(CAPACITY), mpsc::channel(CAPACITY));
+        let ((urgent, mut urgent_rx), (ordinary, mut ordinary_rx)) =
+            (mpsc::channel(MAX_QUEUED_FRAMES), mpsc::channel(MAX_QUEUED_FRAMES));
         let (error, failure) = oneshot::channel();
         let batches = async_stream::stream! {
             let mut failure = failure.fuse();
@@ -54,8 +55,8 @@ impl Queue {
                         yield Err(error);
                         return;
                     }
-                    Some(frame) = first.recv() => Some(frame),
-                    frame = second.recv() => frame.or_else(|| first.try_recv().ok()),
+                    Some(frame) = urgent_rx.recv() => Some(frame),
+                    frame = ordinary_rx.recv() => frame.or_else(|| urgent_rx.try_recv().ok()),
                 };
                 let (mut batch, mut bytes) = (Vec::new(), 0);
                 while let Some(frame) = next {
@@ -63,7 +64,7 @@ impl Queue {
                     let frame = wire::encode(&frame);
                     bytes += frame.encoded_len();
                     batch.push(frame);
-                    next = (bytes < BATCH).then(|| first.try_recv().or_else(|_| second.try_recv()).ok()).flatten();
+                    next = (bytes < BATCH_BYTES).then(|| urgent_rx.try_recv().or_else(|_| ordinary_rx.try_recv()).ok()).flatten();
                 }
                 if batch.is_empty() {
                     return;
@@ -71,28 +72,28 @@ impl Queue {
                 yield Ok(batch);
             }
         };
-        let last = LastMessage { frames: ordinary.downgrade(), error };
+        let last = LastMessage { frames: ordinary.downgrade(), send_error: error };
         (Self { urgent, ordinary }, last, batches.boxed())
     }
 
     /// Adds a frame. A channel that has ended takes any number: its reader reports the end.
-    pub(super) fn push(&self, frame: Frame) -> Result<(), Full> {
+    pub(super) fn push(&self, frame: Frame) -> Result<(), QueueFull> {
         let queue = if is_urgent(&frame) { &self.urgent } else { &self.ordinary };
-        if let Err(TrySendError::Full(_)) = queue.try_send(frame) { Err(Full) } else { Ok(()) }
+        if let Err(TrySendError::Full(_)) = queue.try_send(frame) { Err(QueueFull) } else { Ok(()) }
     }
 }
 
 impl LastMessage {
     /// Sends a frame after the queued frames, if there is room.
-    pub(super) fn frame(self, frame: Frame) {
+    pub(super) fn send_frame(self, frame: Frame) {
         if let Some(frames) = self.frames.upgrade() {
             let _ = frames.try_send(frame);
         }
     }
 
     /// Sends an error instead of the queued frames, if the connection still works.
-    pub(super) fn error(self, text: String) {
-        let _ = self.error.send(text);
+    pub(super) fn send_error(self, text: String) {
+        let _ = self.send_error.send(text);
     }
 }
 

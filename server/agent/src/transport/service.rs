@@ -13,23 +13,24 @@ use tokio_util::sync::CancellationToken;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::{
-    admission, ended,
-    line::{FarEnd, Open, batches},
-    queue::{Batches, Queue},
-    shared::{Control, Line, Shared, What},
+    admission,
+    channel::{ActiveChannel, RemoteEnd, batches},
+    end_holder,
+    queue::{Batches, SendQueue},
+    shared::{ChannelHandle, CloseSignals, ConnectionEvent, Shared},
     socket::SocketInfo,
     tunnel,
 };
 
 /// The service on one connection. Only a channel or a tunnel ends the probation of the connection.
 #[derive(Debug)]
-pub(super) struct Service {
+pub(super) struct PeerServer {
     pub(super) shared: Arc<Shared>,
     pub(super) network: Network,
     pub(super) info: SocketInfo,
 }
 
-impl Service {
+impl PeerServer {
     /// Refuses a caller that speaks TLS without a certificate. The handshake lets it pass, but only so that it can join.
     pub(super) fn require_certificate(&self) -> Result<(), Status> {
         if self.info.is_tls && self.info.names.is_none() {
@@ -42,15 +43,20 @@ impl Service {
     /// Starts a channel that a peer opened. Returns the frames for that peer.
     pub(super) fn accept_channel(&self, inbound: Batches) -> Batches {
         let (shared, network, info) = (Arc::clone(&self.shared), self.network.clone(), self.info.clone());
-        let (queue, last, outbound) = Queue::new(Arc::clone(&shared.traffic));
-        let control = Control { closing: CancellationToken::new(), cut: info.cut };
-        let far = FarEnd { remote: info.remote.ip().to_string(), names: info.names, admission: Some(info.admission) };
-        let line = Line { queue, control: control.clone() };
+        let (queue, last, outbound) = SendQueue::new(Arc::clone(&shared.traffic));
+        let control = CloseSignals { closing: CancellationToken::new(), cancel: info.cancel };
+        let remote_end =
+            RemoteEnd { address: info.remote.ip().to_string(), names: info.names, admission: Some(info.admission) };
+        let channel = ChannelHandle { queue, control: control.clone() };
         // Numbers of accepted connections are odd.
-        let conn = ConnId(shared.accepted.fetch_add(2, Ordering::Relaxed));
+        let conn = ConnId(shared.next_accepted_id.fetch_add(2, Ordering::Relaxed));
         self.shared.tasks.spawn(async move {
-            if shared.tell(conn, What::Accepted { network, remote: info.remote.to_string(), line }).await.is_ok() {
-                shared.carry(Open { conn, inbound, last, control, far }).await;
+            if shared
+                .report(conn, ConnectionEvent::Accepted { network, remote: info.remote.to_string(), channel })
+                .await
+                .is_ok()
+            {
+                shared.run_channel(ActiveChannel { conn, inbound, last, control, remote: remote_end }).await;
             }
         });
         outbound
@@ -58,7 +64,7 @@ impl Service {
 }
 
 #[tonic::async_trait]
-impl PeerService for Service {
+impl PeerService for PeerServer {
     type ChannelStream = BoxStream<'static, Result<ChannelResponse, Status>>;
     type TunnelStream = BoxStream<'static, Result<TunnelResponse, Status>>;
 
@@ -78,11 +84,11 @@ impl PeerService for Service {
 
     async fn end_holder(&self, request: Request<EndHolderRequest>) -> Result<Response<EndHolderResponse>, Status> {
         self.require_certificate()?;
-        ended::end_holder(&self.shared.ended, request.into_inner()).await.map(Response::new)
+        end_holder::serve(&self.shared.holder_ends, request.into_inner()).await.map(Response::new)
     }
 
     async fn admit(&self, request: Request<AdmitRequest>) -> Result<Response<AdmitResponse>, Status> {
-        let answer = admission::answer(&self.shared.admission, &request.into_inner().request, &self.info).await?;
+        let answer = admission::serve(&self.shared.admission, &request.into_inner().request, &self.info).await?;
         Ok(Response::new(AdmitResponse { answer }))
     }
 
@@ -93,7 +99,7 @@ impl PeerService for Service {
         let open = open.ok_or_else(|| Status::invalid_argument("the first message must open the tunnel"))?;
         let seat = tunnel::find_seat(&self.shared.tunnel, open).await?;
         self.info.admission.admit();
-        let (stream, outbound, inbound) = tunnel::pipe(self.info.cut.clone());
+        let (stream, outbound, inbound) = tunnel::pipe(self.info.cancel.clone());
         inbound.forward(requests.map(|request| request.map(|request| request.data)));
         // The seat may have ended meanwhile.
         let _ = seat.send(stream);

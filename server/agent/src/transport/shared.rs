@@ -15,7 +15,7 @@ use quorate_core::{
 use tokio::sync::{mpsc, oneshot};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
-use super::{admission::AdmissionCall, connector::Connector, queue::Queue, refusals::Refusals, tunnel::Tunnel};
+use super::{admission::AdmissionCall, connector::Connector, queue::SendQueue, refusals::Refusals, tunnel::TunnelCall};
 use crate::logging::Throttle;
 
 /// Counters of sent and received frames.
@@ -44,21 +44,21 @@ impl Traffic {
 /// The state that the tasks of all connections share.
 #[derive(Debug)]
 pub(super) struct Shared {
-    pub(super) arrivals: mpsc::Sender<Arrival>,
-    pub(super) accepted: AtomicU64,
+    pub(super) inbox: mpsc::Sender<InboxMessage>,
+    pub(super) next_accepted_id: AtomicU64,
     pub(super) open_timeout: Duration,
     pub(super) tasks: TaskTracker,
     pub(super) stop: CancellationToken,
-    pub(super) cut: CancellationToken,
+    pub(super) cancel: CancellationToken,
     pub(super) traffic: Arc<Traffic>,
     pub(super) connector: Connector,
     pub(super) refusals: Refusals,
     /// Throttles the warnings about unreadable frames.
     pub(super) unreadable: Throttle,
     /// Reports of ended services whose agents were killed.
-    pub(super) ended: mpsc::Sender<EndedHolder>,
+    pub(super) holder_ends: mpsc::Sender<EndedHolder>,
     /// Requests for a tunnel to the seat.
-    pub(super) tunnel: mpsc::Sender<Tunnel>,
+    pub(super) tunnel: mpsc::Sender<TunnelCall>,
     /// Requests about admission.
     pub(super) admission: mpsc::Sender<AdmissionCall>,
 }
@@ -71,37 +71,37 @@ pub struct EndedHolder {
     /// The node id in the data folder of the killed agent. `None` in the report of an earlier release.
     pub node: Option<NodeId>,
     /// The channel for the result.
-    pub answer: oneshot::Sender<Result<(), Denial>>,
+    pub reply: oneshot::Sender<Result<(), Denial>>,
 }
 
 /// The transport's end of a connection. Dropping the queue ends the outgoing stream after the queued frames.
 #[derive(Debug)]
-pub(super) struct Line {
-    pub(super) queue: Queue,
-    pub(super) control: Control,
+pub(super) struct ChannelHandle {
+    pub(super) queue: SendQueue,
+    pub(super) control: CloseSignals,
 }
 
 /// The signals that end a connection.
 #[derive(Clone, Debug)]
-pub(super) struct Control {
+pub(super) struct CloseSignals {
     /// Cancelled when the node closes the connection: send the queued frames, then end.
     pub(super) closing: CancellationToken,
     /// Cancelled to end the connection at once.
-    pub(super) cut: CancellationToken,
+    pub(super) cancel: CancellationToken,
 }
 
 /// A message from the task of a connection. The messages of one connection arrive in order.
 #[derive(Debug)]
-pub(super) struct Arrival {
+pub(super) struct InboxMessage {
     pub(super) conn: ConnId,
-    pub(super) what: What,
+    pub(super) event: ConnectionEvent,
 }
 
 /// An event of a connection.
 #[derive(Debug)]
-pub(super) enum What {
+pub(super) enum ConnectionEvent {
     /// A peer opened the connection.
-    Accepted { network: Network, remote: String, line: Line },
+    Accepted { network: Network, remote: String, channel: ChannelHandle },
     /// The dialled connection is open.
     Connected,
     /// The connection could not be opened.

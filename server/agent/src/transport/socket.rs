@@ -1,6 +1,6 @@
 //! A TCP or Unix socket that another task can close.
 //!
-//! The socket holds its slot under the connection limit, enforces the [probation](super::entrance) of a new connection,
+//! The socket holds its slot under the connection limit, enforces the [probation](super::limits) of a new connection,
 //! and has a bounded end when the other side no longer reads. It does not interpret the bytes: both other agents and
 //! API clients connect through it.
 
@@ -25,12 +25,12 @@ use tokio_util::{
 };
 
 use super::{
-    entrance::{Admission, Probation},
+    limits::{AdmissionFlag, Probation},
     ping::Pinger,
 };
 
 /// Number of first bytes that identify the protocol of a connection.
-const HEAD: usize = 3;
+const PREFIX_BYTES: usize = 3;
 
 /// The facts about the connection of a request that a service can use.
 #[derive(Clone, Debug)]
@@ -38,11 +38,11 @@ pub struct SocketInfo {
     /// The other end; the loopback address for a Unix socket.
     pub remote: SocketAddr,
     /// This end.
-    pub local: Local,
+    pub local: LocalAddr,
     /// Cuts the connection.
-    pub cut: CancellationToken,
+    pub cancel: CancellationToken,
     /// Ends the probation of the connection.
-    pub admission: Admission,
+    pub admission: AdmissionFlag,
     /// Whether the connection is over the limit, and was accepted only to get that response.
     pub is_spare: bool,
     /// The DNS names in the other end's certificate; none in plain text, or when it showed none.
@@ -54,7 +54,7 @@ pub struct SocketInfo {
     /// The credentials that the connection proves for its client. The first call determines them.
     pub credentials: Arc<OnceLock<Arc<Credentials>>>,
     /// The slot of the connection among those of an account. The first identified call takes it.
-    pub place: Arc<OnceLock<Arc<()>>>,
+    pub account_slot: Arc<OnceLock<Arc<()>>>,
     /// Asks a client whether it still runs.
     pub pinger: Arc<Pinger>,
 }
@@ -64,29 +64,29 @@ impl SocketInfo {
     #[must_use]
     pub fn is_local(&self) -> bool {
         match self.local {
-            Local::Tcp(local) => self.remote.ip().to_canonical().is_loopback() || self.remote.ip() == local.ip(),
-            Local::Unix { .. } => true,
+            LocalAddr::Tcp(local) => self.remote.ip().to_canonical().is_loopback() || self.remote.ip() == local.ip(),
+            LocalAddr::Unix { .. } => true,
         }
     }
 
     /// Collects the facts about a new connection.
-    pub(super) fn of(carrier: &Carrier, cut: CancellationToken) -> io::Result<Self> {
-        let (remote, local) = match carrier {
-            Either::Left(tcp) => (tcp.peer_addr()?, Local::Tcp(tcp.local_addr()?)),
-            Either::Right(unix) => (([127, 0, 0, 1], 0).into(), Local::Unix { uid: unix.peer_cred()?.uid() }),
+    pub(super) fn of(stream: &RawStream, cancel: CancellationToken) -> io::Result<Self> {
+        let (remote, local) = match stream {
+            Either::Left(tcp) => (tcp.peer_addr()?, LocalAddr::Tcp(tcp.local_addr()?)),
+            Either::Right(unix) => (([127, 0, 0, 1], 0).into(), LocalAddr::Unix { uid: unix.peer_cred()?.uid() }),
         };
-        let (admission, credentials, place, pinger) = <_>::default();
+        let (admission, credentials, account_slot, pinger) = <_>::default();
         Ok(Self {
             remote,
             local,
-            cut,
+            cancel,
             admission,
             is_spare: false,
             names: None,
             certificate: None,
             is_tls: false,
             credentials,
-            place,
+            account_slot,
             pinger,
         })
     }
@@ -94,7 +94,7 @@ impl SocketInfo {
 
 /// This end of a connection.
 #[derive(Clone, Copy, Debug)]
-pub enum Local {
+pub enum LocalAddr {
     /// This address.
     Tcp(SocketAddr),
     /// A Unix socket.
@@ -105,43 +105,43 @@ pub enum Local {
 }
 
 /// The underlying stream of a connection.
-pub(super) type Carrier = Either<TcpStream, UnixStream>;
+pub(super) type RawStream = Either<TcpStream, UnixStream>;
 
 /// One connection.
 #[derive(Debug)]
 pub struct Socket {
-    carrier: Carrier,
+    stream: RawStream,
     info: SocketInfo,
     /// Bytes that were read to detect the protocol. The next read returns them again.
     head: Vec<u8>,
-    is_cut: Pin<Box<WaitForCancellationFutureOwned>>,
+    cancelled: Pin<Box<WaitForCancellationFutureOwned>>,
     probation: Option<Probation>,
     _permit: Option<OwnedSemaphorePermit>,
 }
 
 impl Socket {
-    /// Takes over a connection that was dialled. Reads and writes fail once `cut` is cancelled.
+    /// Takes over a connection that was dialled. Reads and writes fail once `cancel` is cancelled.
     ///
     /// # Errors
     /// The error of the operating system if the connection is already gone.
-    pub fn dialled(tcp: TcpStream, cut: CancellationToken) -> io::Result<Self> {
-        let carrier = Either::Left(tcp);
-        let info = SocketInfo::of(&carrier, cut)?;
-        Self::new(carrier, info, None, None)
+    pub fn dialled(tcp: TcpStream, cancel: CancellationToken) -> io::Result<Self> {
+        let stream = Either::Left(tcp);
+        let info = SocketInfo::of(&stream, cancel)?;
+        Self::new(stream, info, None, None)
     }
 
     pub(super) fn new(
-        carrier: Carrier,
+        stream: RawStream,
         info: SocketInfo,
         probation: Option<Probation>,
         permit: Option<OwnedSemaphorePermit>,
     ) -> io::Result<Self> {
         // Without it small frames wait for acknowledgements: 40 ms each.
-        if let Either::Left(tcp) = &carrier {
+        if let Either::Left(tcp) = &stream {
             tcp.set_nodelay(true)?;
         }
-        let is_cut = Box::pin(info.cut.clone().cancelled_owned());
-        Ok(Self { carrier, info, head: Vec::new(), is_cut, probation, _permit: permit })
+        let cancelled = Box::pin(info.cancel.clone().cancelled_owned());
+        Ok(Self { stream, info, head: Vec::new(), cancelled, probation, _permit: permit })
     }
 
     /// Returns the facts about the connection.
@@ -152,7 +152,7 @@ impl Socket {
     /// Makes the kernel accept no more data while `bytes` are unsent. Where that is not supported, the whole send
     /// buffer fills.
     pub(super) fn limit_unsent(&self, bytes: u32) {
-        if let Either::Left(tcp) = &self.carrier {
+        if let Either::Left(tcp) = &self.stream {
             let _ = socket2::SockRef::from(tcp).set_tcp_notsent_lowat(bytes);
         }
     }
@@ -164,20 +164,22 @@ impl Socket {
 
     /// Peeks at the first bytes: later reads return them again. Returns fewer bytes, or none, if the stream ends first.
     pub(super) async fn head(&mut self) -> io::Result<&[u8]> {
-        let mut head = Vec::with_capacity(HEAD);
-        while head.len() < HEAD && (&mut *self).take((HEAD - head.len()) as u64).read_buf(&mut head).await? > 0 {}
+        let mut head = Vec::with_capacity(PREFIX_BYTES);
+        while head.len() < PREFIX_BYTES
+            && (&mut *self).take((PREFIX_BYTES - head.len()) as u64).read_buf(&mut head).await? > 0
+        {}
         self.head = head;
         Ok(&self.head)
     }
 
     fn check_write(&self) -> io::Result<()> {
-        if self.info.cut.is_cancelled() { Err(io::ErrorKind::ConnectionAborted.into()) } else { Ok(()) }
+        if self.info.cancel.is_cancelled() { Err(io::ErrorKind::ConnectionAborted.into()) } else { Ok(()) }
     }
 }
 
 impl AsyncRead for Socket {
     fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        if self.is_cut.as_mut().poll(cx).is_ready() {
+        if self.cancelled.as_mut().poll(cx).is_ready() {
             return Poll::Ready(Err(io::ErrorKind::ConnectionAborted.into()));
         }
         if !self.head.is_empty() {
@@ -187,34 +189,34 @@ impl AsyncRead for Socket {
             return Poll::Ready(Ok(()));
         }
         let before = buf.filled().len();
-        let polled = Pin::new(&mut self.carrier).poll_read(cx, buf);
+        let polled = Pin::new(&mut self.stream).poll_read(cx, buf);
         self.probation.take_if(|probation| probation.is_over());
         let Some(probation) = &mut self.probation else { return polled };
-        let judged = match polled {
+        let result = match polled {
             Poll::Ready(Ok(())) => Poll::Ready(probation.on_read(buf.filled().len() - before)),
             Poll::Ready(failed) => return Poll::Ready(failed),
-            Poll::Pending => probation.poll_end(cx).map(Err),
+            Poll::Pending => probation.poll_deadline(cx).map(Err),
         };
-        if let Poll::Ready(Err(_)) = judged {
+        if let Poll::Ready(Err(_)) = result {
             // Further reads fail at once, so the connection is not counted again.
-            self.info.cut.cancel();
+            self.info.cancel.cancel();
         }
-        judged
+        result
     }
 }
 
 impl AsyncWrite for Socket {
     fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &[u8]) -> Poll<io::Result<usize>> {
         self.check_write()?;
-        Pin::new(&mut self.carrier).poll_write(cx, buf)
+        Pin::new(&mut self.stream).poll_write(cx, buf)
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.carrier).poll_flush(cx)
+        Pin::new(&mut self.stream).poll_flush(cx)
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.carrier).poll_shutdown(cx)
+        Pin::new(&mut self.stream).poll_shutdown(cx)
     }
 
     fn poll_write_vectored(
@@ -223,10 +225,10 @@ impl AsyncWrite for Socket {
         bufs: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
         self.check_write()?;
-        Pin::new(&mut self.carrier).poll_write_vectored(cx, bufs)
+        Pin::new(&mut self.stream).poll_write_vectored(cx, bufs)
     }
 
     fn is_write_vectored(&self) -> bool {
-        self.carrier.is_write_vectored()
+        self.stream.is_write_vectored()
     }
 }

@@ -27,39 +27,40 @@ use tokio_util::sync::CancellationToken;
 use tonic::transport::Channel;
 
 use super::{
-    Connections, Connector, Entrance, Transport, legacy,
-    line::batches,
-    queue::{Batches, Queue},
+    ConnectionLimits, Connections, Connector, Transport,
+    channel::batches,
+    legacy,
+    queue::{Batches, SendQueue},
     socket::Socket,
 };
 use crate::wire;
 
 /// More than any machine needs, so that only a real fault fails a test.
-pub(super) const LIMIT: Duration = Duration::from_secs(60);
+pub(super) const TIMEOUT: Duration = Duration::from_secs(60);
 /// The time that counts as "at once" on a busy machine.
 const AT_ONCE: Duration = Duration::from_secs(5);
 
 async fn listening(limit: usize) -> (Transport, SocketAddr) {
-    listening_with(&Entrance::with_room_for(limit)).await
+    listening_with(&ConnectionLimits::for_tests(limit)).await
 }
 
-async fn listening_with(entrance: &Entrance) -> (Transport, SocketAddr) {
+async fn listening_with(limits: &ConnectionLimits) -> (Transport, SocketAddr) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
     let network = Network::new("default").unwrap();
-    (Transport::start(vec![(network, listener)], Duration::from_secs(5), entrance, Connector::default()), address)
+    (Transport::start(vec![(network, listener)], Duration::from_secs(5), limits, Connector::default()), address)
 }
 
 fn dialling(open_timeout: Duration) -> Transport {
-    Transport::start(Vec::new(), open_timeout, &Entrance::with_room_for(1), Connector::default())
+    Transport::start(Vec::new(), open_timeout, &ConnectionLimits::for_tests(1), Connector::default())
 }
 
-fn address(of: SocketAddr) -> Address {
-    Address::new(&of.to_string())
+fn address(socket: SocketAddr) -> Address {
+    Address::new(&socket.to_string())
 }
 
 pub(super) async fn next(transport: &mut Transport) -> Event {
-    timeout(LIMIT, transport.next()).await.expect("an event in time")
+    timeout(TIMEOUT, transport.next()).await.expect("an event in time")
 }
 
 pub(super) async fn accepted(transport: &mut Transport) -> ConnId {
@@ -124,13 +125,13 @@ impl Caller {
 
     /// Waits for the end of the channel, and returns the error if there is one.
     async fn end(&mut self) -> Option<String> {
-        timeout(LIMIT, self.responses.next()).await.unwrap().map(Result::unwrap_err)
+        timeout(TIMEOUT, self.responses.next()).await.unwrap().map(Result::unwrap_err)
     }
 }
 
 /// Returns a transport that has opened the connection `DIALLED` to this address.
 async fn connected(at: SocketAddr) -> Transport {
-    let mut transport = dialling(LIMIT);
+    let mut transport = dialling(TIMEOUT);
     transport.dial(DIALLED, address(at));
     assert_eq!(next(&mut transport).await, Event::Connected { conn: DIALLED });
     transport
@@ -145,7 +146,7 @@ async fn pair() -> (Transport, Transport, ConnId) {
 }
 
 #[tokio::test]
-async fn frames_flow_both_ways() {
+async fn frames_flow_in_both_directions() {
     let (mut a, mut b, conn) = pair().await;
     for n in 1..=100 {
         a.send(DIALLED, numbered(n));
@@ -161,16 +162,16 @@ async fn a_port_where_nobody_listens_is_refused() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let at = listener.local_addr().unwrap();
     drop(listener);
-    let mut a = dialling(LIMIT);
+    let mut a = dialling(TIMEOUT);
     a.dial(DIALLED, address(at));
     assert_eq!(next(&mut a).await, Event::DialFailed { conn: DIALLED, loss: Loss::Refused });
 }
 
 #[tokio::test]
 async fn an_address_that_does_not_answer_is_unreachable() {
-    let mute = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let silent = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let mut a = dialling(Duration::from_millis(100));
-    a.dial(DIALLED, address(mute.local_addr().unwrap()));
+    a.dial(DIALLED, address(silent.local_addr().unwrap()));
     assert_eq!(next(&mut a).await, Event::DialFailed { conn: DIALLED, loss: Loss::Unreachable });
     a.dial(ConnId(4), Address::new("no address"));
     assert_eq!(next(&mut a).await, Event::DialFailed { conn: ConnId(4), loss: Loss::Unreachable });
@@ -197,11 +198,11 @@ async fn the_death_of_the_accepting_end_is_seen_at_once() {
     let (runtime, at, ready) = tokio::task::spawn_blocking(killable).await.unwrap();
     let mut a = connected(at).await;
     assert_eq!(next(&mut a).await, Event::Frame { conn: DIALLED, frame: numbered(1) });
-    timeout(LIMIT, ready).await.unwrap().unwrap();
-    let killed = Instant::now();
+    timeout(TIMEOUT, ready).await.unwrap().unwrap();
+    let kill_time = Instant::now();
     runtime.shutdown_background();
     assert_eq!(next(&mut a).await, Event::Closed { conn: DIALLED, loss: Loss::Reset });
-    assert!(killed.elapsed() < AT_ONCE, "seen after {:?}", killed.elapsed());
+    assert!(kill_time.elapsed() < AT_ONCE, "seen after {:?}", kill_time.elapsed());
     // Its listener closes a moment before or after its connections do.
     let mut last = None;
     for n in 2..1000 {
@@ -219,17 +220,17 @@ async fn the_death_of_the_dialling_end_is_seen_at_once() {
     let (mut b, at) = listening(8).await;
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
     runtime.spawn(async move {
-        let mut a = dialling(LIMIT);
+        let mut a = dialling(TIMEOUT);
         a.dial(DIALLED, address(at));
         loop {
             a.next().await;
         }
     });
     let conn = accepted(&mut b).await;
-    let killed = Instant::now();
+    let kill_time = Instant::now();
     runtime.shutdown_background();
     assert_eq!(next(&mut b).await, Event::Closed { conn, loss: Loss::Reset });
-    assert!(killed.elapsed() < AT_ONCE, "seen after {:?}", killed.elapsed());
+    assert!(kill_time.elapsed() < AT_ONCE, "seen after {:?}", kill_time.elapsed());
 }
 
 #[tokio::test]
@@ -249,11 +250,11 @@ async fn l1_a_full_queue_closes_the_connection() {
     };
     assert_eq!(closed, Event::Closed { conn: DIALLED, loss: Loss::Overflow });
     a.send(DIALLED, numbered(1));
-    assert!(a.lines.is_empty());
+    assert!(a.channels.is_empty());
 }
 
 #[tokio::test]
-async fn close_lets_out_what_was_sent_before() {
+async fn close_flushes_queued_frames() {
     let (mut a, mut b, conn) = pair().await;
     (1..=1000).for_each(|n| a.send(DIALLED, numbered(n)));
     a.close(DIALLED);
@@ -272,7 +273,7 @@ async fn close_lets_out_what_was_sent_before() {
 }
 
 #[tokio::test]
-async fn shutdown_lets_out_what_was_sent_before_and_stops_listening() {
+async fn shutdown_flushes_queued_frames_and_stops_listening() {
     let (mut b, at) = listening(8).await;
     let mut a = connected(at).await;
     let conn = accepted(&mut b).await;
@@ -281,13 +282,13 @@ async fn shutdown_lets_out_what_was_sent_before_and_stops_listening() {
         assert_eq!(next(&mut a).await, Event::Frame { conn: DIALLED, frame: numbered(7) });
         assert_eq!(next(&mut a).await, Event::Closed { conn: DIALLED, loss: Loss::Reset });
     };
-    tokio::join!(reading, timeout(LIMIT, b.shutdown())).1.unwrap();
+    tokio::join!(reading, timeout(TIMEOUT, b.shutdown())).1.unwrap();
     let refused = async {
         while TcpStream::connect(at).await.is_ok() {
             tokio::task::yield_now().await;
         }
     };
-    timeout(LIMIT, refused).await.unwrap();
+    timeout(TIMEOUT, refused).await.unwrap();
 }
 
 #[tokio::test]
@@ -309,21 +310,21 @@ async fn garbage_bytes_do_no_harm() {
     {
         let mut tcp = TcpStream::connect(at).await.unwrap();
         tcp.write_all(garbage).await.unwrap();
-        let mut answer = Vec::new();
-        let _ = timeout(Duration::from_millis(100), tcp.read_to_end(&mut answer)).await;
+        let mut response = Vec::new();
+        let _ = timeout(Duration::from_millis(100), tcp.read_to_end(&mut response)).await;
     }
     let _a = connected(at).await;
     accepted(&mut b).await;
 }
 
 #[tokio::test]
-async fn a_frame_that_cannot_be_read_is_answered_and_ends_the_connection() {
+async fn unreadable_frame_returns_error_and_closes_connection() {
     for protocol in PROTOCOLS {
         let (mut b, at) = listening(8).await;
         let mut caller = Caller::open(at, protocol).await;
         caller.send(pb::frame::Kind::Close(pb::Close { reason: 99 }));
-        let why = caller.end().await.unwrap();
-        assert!(why.contains("close.reason is 99"), "{protocol:?}: {why}");
+        let error = caller.end().await.unwrap();
+        assert!(error.contains("close.reason is 99"), "{protocol:?}: {error}");
         let conn = accepted(&mut b).await;
         assert_eq!(next(&mut b).await, Event::Closed { conn, loss: Loss::Reset });
     }
@@ -337,41 +338,41 @@ async fn l1_a_message_over_the_limit_is_refused() {
     accepted(&mut b).await;
     next(&mut b).await;
     caller.send(pb::frame::Kind::Refuse(pb::Refuse { text: "x".repeat(18 << 20), ..pb::Refuse::default() }));
-    let why = caller.end().await.unwrap();
-    assert!(why.contains("limit"), "{why}");
+    let error = caller.end().await.unwrap();
+    assert!(error.contains("limit"), "{error}");
 }
 
 #[tokio::test]
-async fn an_unreadable_first_message_of_the_legacy_framing_is_answered_with_the_reason() {
+async fn unreadable_first_legacy_message_returns_the_reason() {
     let (_transport, at) = listening(8).await;
     let too_large = (17 * 1024 * 1024_u32).to_be_bytes();
     for (message, reason) in [(&too_large[..], "limit of 16777216 bytes"), (&[0, 0, 0, 1, 0xff], "invalid varint")] {
-        let answer = exchange(at, message).await;
-        assert!(answer.contains(reason), "{answer}");
+        let response = exchange(at, message).await;
+        assert!(response.contains(reason), "{response}");
     }
 }
 
 /// Sends bytes on a new connection, and returns all that comes back.
 async fn exchange(at: SocketAddr, request: &[u8]) -> String {
-    let (mut tcp, mut answer) = (TcpStream::connect(at).await.unwrap(), Vec::new());
+    let (mut tcp, mut response) = (TcpStream::connect(at).await.unwrap(), Vec::new());
     tcp.write_all(request).await.unwrap();
-    timeout(LIMIT, tcp.read_to_end(&mut answer)).await.unwrap().unwrap();
-    String::from_utf8_lossy(&answer).into_owned()
+    timeout(TIMEOUT, tcp.read_to_end(&mut response)).await.unwrap().unwrap();
+    String::from_utf8_lossy(&response).into_owned()
 }
 
 #[tokio::test]
-async fn an_api_client_is_told_that_a_port_is_for_agents() {
+async fn api_client_at_peer_port_gets_explanation() {
     let (_transport, at) = listening(8).await;
     let mut client = MembershipServiceClient::new(channel(at));
     let grpc = client.get_view(GetViewRequest {}).await.unwrap_err().message().to_owned();
-    for answer in [grpc, exchange(at, b"GET / HTTP/1.1\r\nHost: x\r\n\r\n").await] {
-        assert!(answer.contains("this port is for other agents"), "{answer}");
+    for response in [grpc, exchange(at, b"GET / HTTP/1.1\r\nHost: x\r\n\r\n").await] {
+        assert!(response.contains("this port is for other agents"), "{response}");
     }
 }
 
 #[tokio::test]
 async fn a_heartbeat_overtakes_data_and_frames_leave_in_batches() {
-    let (queue, _last, outbound) = Queue::new(<_>::default());
+    let (queue, _last, outbound) = SendQueue::new(<_>::default());
     let data = |n: usize| Frame::Refuse { reason: Refusal::NameTaken, text: format!("{n:1000}"), newest: None };
     let (held, period) = <_>::default();
     let (wanted, distrust, prompt) = <_>::default();
@@ -407,37 +408,37 @@ async fn l1_connections_over_the_limit_are_closed() {
 }
 
 /// Waits until the other end closes or resets the connection.
-async fn ends(mut tcp: TcpStream) {
-    let _ = timeout(LIMIT, tcp.read_to_end(&mut Vec::new())).await.expect("the connection is ended");
+async fn wait_for_close(mut tcp: TcpStream) {
+    let _ = timeout(TIMEOUT, tcp.read_to_end(&mut Vec::new())).await.expect("the connection is ended");
 }
 
 #[tokio::test]
-async fn l1_a_connection_that_does_not_say_what_it_wants_is_closed() {
-    let impatient = Entrance { patience: Duration::from_millis(200), ..Entrance::with_room_for(8) };
-    let (_transport, at) = listening_with(&impatient).await;
-    let mute = TcpStream::connect(at).await.unwrap();
+async fn l1_silent_connection_is_closed_after_probation() {
+    let limits = ConnectionLimits { probation_timeout: Duration::from_millis(200), ..ConnectionLimits::for_tests(8) };
+    let (_transport, at) = listening_with(&limits).await;
+    let silent = TcpStream::connect(at).await.unwrap();
     for protocol in PROTOCOLS {
         assert_eq!(Caller::open(at, protocol).await.end().await, None);
     }
-    ends(mute).await;
-    assert_eq!(impatient.turned_away.slow.get(), 3);
+    wait_for_close(silent).await;
+    assert_eq!(limits.refused.slow.get(), 3);
 }
 
 #[tokio::test]
 async fn l1_a_first_frame_that_is_too_long_ends_the_connection() {
     for protocol in PROTOCOLS {
-        let entrance = Entrance::with_room_for(8);
-        let (_transport, at) = listening_with(&entrance).await;
+        let limits = ConnectionLimits::for_tests(8);
+        let (_transport, at) = listening_with(&limits).await;
         let mut caller = Caller::open(at, protocol).await;
         let endpoint = pb::Endpoint { network: "default".into(), address: "x".repeat(1024) };
         caller.send(pb::frame::Kind::Hello(pb::Hello { endpoints: vec![endpoint; 1000], ..pb::Hello::default() }));
         assert_eq!(caller.end().await, None);
-        assert_eq!(entrance.turned_away.wordy.get(), 1, "{protocol:?}");
+        assert_eq!(limits.refused.oversized.get(), 1, "{protocol:?}");
     }
 }
 
 #[tokio::test]
-async fn l1_a_frame_that_would_unpack_to_very_much_is_refused() {
+async fn l1_frame_with_too_many_parts_is_refused() {
     for protocol in PROTOCOLS {
         let (mut b, at) = listening(8).await;
         let mut caller = Caller::open(at, protocol).await;
@@ -447,8 +448,8 @@ async fn l1_a_frame_that_would_unpack_to_very_much_is_refused() {
         let reports = pb::Reports { reports: vec![pb::Report::default(); 300_000] };
         let payload = Some(pb::Payload { kind: Some(pb::payload::Kind::Reports(reports)) });
         caller.send(pb::frame::Kind::LinkData(pb::LinkData { payload, ..pb::LinkData::default() }));
-        let why = caller.end().await.unwrap();
-        assert!(why.contains("parts"), "{protocol:?}: {why}");
+        let error = caller.end().await.unwrap();
+        assert!(error.contains("parts"), "{protocol:?}: {error}");
         assert_eq!(next(&mut b).await, Event::Closed { conn, loss: Loss::Reset });
     }
 }

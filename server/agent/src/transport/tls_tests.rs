@@ -20,13 +20,13 @@ use tokio_rustls::TlsConnector;
 use tokio_util::sync::CancellationToken;
 
 use super::{
-    Connections, Connector, Entrance, Transport,
+    ConnectionLimits, Connections, Connector, Transport,
     connector::Target,
-    tests::{DIALLED, LIMIT, accepted, next},
+    tests::{DIALLED, TIMEOUT, accepted, next},
 };
 use crate::{
     config::{PeerMode, PeerTlsConfig, TlsConfig},
-    tls::{Known, PeerTls},
+    tls::{KnownCertificates, PeerTls},
 };
 
 /// The files of some nodes.
@@ -57,7 +57,7 @@ impl Folder {
 }
 
 fn load(files: &PeerTlsConfig, node: &str) -> PeerTls {
-    PeerTls::load(files, &NodeName::new(node).unwrap(), &Known::default()).unwrap()
+    PeerTls::load(files, &NodeName::new(node).unwrap(), &KnownCertificates::default()).unwrap()
 }
 
 fn connector(tls: Option<PeerTls>) -> Connector {
@@ -68,11 +68,14 @@ async fn listening(tls: Option<PeerTls>) -> (Transport, Address) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let at = listener.local_addr().unwrap();
     let listeners = vec![(Network::new("default").unwrap(), listener)];
-    (Transport::start(listeners, LIMIT, &Entrance::with_room_for(8), connector(tls)), Address::new(&at.to_string()))
+    (
+        Transport::start(listeners, TIMEOUT, &ConnectionLimits::for_tests(8), connector(tls)),
+        Address::new(&at.to_string()),
+    )
 }
 
 fn dialling(tls: Option<PeerTls>) -> Transport {
-    Transport::start(Vec::new(), LIMIT, &Entrance::with_room_for(1), connector(tls))
+    Transport::start(Vec::new(), TIMEOUT, &ConnectionLimits::for_tests(1), connector(tls))
 }
 
 fn hello(node: &str) -> Hello {
@@ -101,7 +104,7 @@ async fn dial(from: &mut Transport, at: &Address) -> (Event, Option<String>) {
 const REJECTED: Event = Event::DialFailed { conn: DIALLED, loss: Loss::Rejected };
 
 #[tokio::test]
-async fn nodes_of_one_authority_talk() {
+async fn nodes_of_one_authority_exchange_frames() {
     let folder = Folder::new("ours");
     let (mut b, at) = listening(folder.tls("n2")).await;
     let mut a = dialling(folder.tls("n1"));
@@ -119,19 +122,19 @@ async fn nodes_of_one_authority_talk() {
 async fn nodes_of_another_authority_are_refused() {
     let (ours, theirs) = (Folder::new("ours"), Folder::new("theirs"));
     let (_b, at) = listening(ours.tls("n2")).await;
-    let said = Some("its certificate is not signed by the cluster's CA".to_owned());
-    assert_eq!(dial(&mut dialling(theirs.tls("n1")), &at).await, (REJECTED, said));
+    let reason = Some("its certificate is not signed by the cluster's CA".to_owned());
+    assert_eq!(dial(&mut dialling(theirs.tls("n1")), &at).await, (REJECTED, reason));
 
     // A peer that trusts both authorities, but presents a certificate of its own authority.
     let mut files = theirs.issue("n1");
     fs::write(theirs.path("both.pem"), format!("{}{}", ours.authority.pem(), theirs.authority.pem())).unwrap();
     files.ca = theirs.path("both.pem");
-    let said = "it refused this side's certificate: it is not signed by the CA trusted there".to_owned();
-    assert_eq!(dial(&mut dialling(Some(load(&files, "n1"))), &at).await, (REJECTED, Some(said)));
+    let reason = "it refused this side's certificate: it is not signed by the CA trusted there".to_owned();
+    assert_eq!(dial(&mut dialling(Some(load(&files, "n1"))), &at).await, (REJECTED, Some(reason)));
 }
 
 #[tokio::test]
-async fn the_name_said_must_be_in_the_certificate() {
+async fn name_in_hello_must_match_certificate() {
     let folder = Folder::new("ours");
     let (mut b, at) = listening(folder.tls("n2")).await;
     let mut a = dialling(folder.tls("n1"));
@@ -140,12 +143,12 @@ async fn the_name_said_must_be_in_the_certificate() {
     a.send(DIALLED, Frame::Hello(hello("n3")));
     assert_eq!(next(&mut b).await, Event::Closed { conn, loss: Loss::Rejected });
     let text = "the certificate is for node n1, the peer says n3".to_owned();
-    let told = Frame::Refuse { reason: Refusal::BadHello, text, newest: None };
-    assert_eq!(next(&mut a).await, Event::Frame { conn: DIALLED, frame: told });
+    let refusal = Frame::Refuse { reason: Refusal::BadHello, text, newest: None };
+    assert_eq!(next(&mut a).await, Event::Frame { conn: DIALLED, frame: refusal });
 }
 
 #[tokio::test]
-async fn the_name_that_answers_must_be_in_the_certificate() {
+async fn name_in_welcome_must_match_certificate() {
     let folder = Folder::new("ours");
     let (mut b, at) = listening(folder.tls("n2")).await;
     let mut a = dialling(folder.tls("n1"));
@@ -155,19 +158,19 @@ async fn the_name_that_answers_must_be_in_the_certificate() {
     assert_eq!(next(&mut a).await, Event::Closed { conn: DIALLED, loss: Loss::Rejected });
     let text = "the certificate is for node n2, the peer says n3".to_owned();
     assert_eq!(a.refusal(&at), Some(text.clone()));
-    let told = Frame::Refuse { reason: Refusal::BadHello, text, newest: None };
-    assert_eq!(next(&mut b).await, Event::Frame { conn, frame: told });
+    let refusal = Frame::Refuse { reason: Refusal::BadHello, text, newest: None };
+    assert_eq!(next(&mut b).await, Event::Frame { conn, frame: refusal });
 }
 
 #[tokio::test]
 async fn tls_and_plain_text_refuse_each_other() {
     let folder = Folder::new("ours");
     let (_secure, at_secure) = listening(folder.tls("n2")).await;
-    let said = Some("it speaks TLS, this side speaks plain text".to_owned());
-    assert_eq!(dial(&mut dialling(None), &at_secure).await, (REJECTED, said));
+    let reason = Some("it speaks TLS, this side speaks plain text".to_owned());
+    assert_eq!(dial(&mut dialling(None), &at_secure).await, (REJECTED, reason));
     let (_plain, at_plain) = listening(None).await;
-    let said = Some("it speaks plain text, this side speaks TLS".to_owned());
-    assert_eq!(dial(&mut dialling(folder.tls("n1")), &at_plain).await, (REJECTED, said));
+    let reason = Some("it speaks plain text, this side speaks TLS".to_owned());
+    assert_eq!(dial(&mut dialling(folder.tls("n1")), &at_plain).await, (REJECTED, reason));
 }
 
 /// A client certificate may contain any name. It must not admit its owner as the node of that name.
@@ -181,20 +184,20 @@ async fn a_client_cannot_pose_as_a_node() {
     let secured = TlsConnector::from(client.config()).connect(client.name("n2").unwrap(), tcp).await.unwrap();
     let faults = Faults::default();
     let mut stream = Stream::tls(secured, faults.clone());
-    let answer = timeout(LIMIT, stream.read_to_end(&mut Vec::new())).await.unwrap();
-    assert!(answer.is_err(), "{answer:?}");
+    let response = timeout(TIMEOUT, stream.read_to_end(&mut Vec::new())).await.unwrap();
+    assert!(response.is_err(), "{response:?}");
     assert_eq!(faults.last(), Some(Fault::Refused("it is not meant for this use (extended key usage)")));
 }
 
 #[tokio::test]
-async fn http1_is_told_that_a_port_speaks_tls() {
+async fn plain_http1_at_tls_port_gets_explanation() {
     let folder = Folder::new("ours");
     let (_b, at) = listening(folder.tls("n2")).await;
     let mut tcp = TcpStream::connect(at.as_str().parse::<SocketAddr>().unwrap()).await.unwrap();
     tcp.write_all(b"GET / HTTP/1.1\r\nHost: x\r\n\r\n").await.unwrap();
-    let mut answer = String::new();
-    timeout(LIMIT, tcp.read_to_string(&mut answer)).await.unwrap().unwrap();
-    assert!(answer.starts_with("HTTP/1.1 400") && answer.contains("this port speaks only TLS"), "{answer}");
+    let mut response = String::new();
+    timeout(TIMEOUT, tcp.read_to_string(&mut response)).await.unwrap().unwrap();
+    assert!(response.starts_with("HTTP/1.1 400") && response.contains("this port speaks only TLS"), "{response}");
 }
 
 #[tokio::test]
@@ -219,14 +222,14 @@ async fn a_renewed_certificate_is_shown_to_the_next_connection() {
 }
 
 #[tokio::test]
-async fn each_mode_speaks_what_it_prefers_and_the_other_end_accepts() {
+async fn peer_modes_negotiate_expected_protocol() {
     let folder = Folder::new("ours");
     let (files, node) = (folder.issue("n1"), NodeName::new("n1").unwrap());
     let ends = [None, Some(PeerMode::Allow), Some(PeerMode::Prefer), Some(PeerMode::Require)].map(|mode| {
         let config = TlsConfig { peer: Some(files.clone()), peer_mode: mode?, ..TlsConfig::default() };
-        PeerTls::configured(&config, &node, folder.dir.path(), &Known::default()).unwrap()
+        PeerTls::from_config(&config, &node, folder.dir.path(), &KnownCertificates::default()).unwrap()
     });
-    let spoken = async |from: &Option<PeerTls>, to: &Option<PeerTls>| {
+    let negotiate = async |from: &Option<PeerTls>, to: &Option<PeerTls>| {
         let (_listener, at) = listening(to.clone()).await;
         let dialled = connector(from.clone()).connect(Target::new(at.as_str(), &CancellationToken::new())).await;
         dialled.map_or("refused", |dialled| if dialled.names.is_some() { "tls" } else { "plain" })
@@ -239,7 +242,7 @@ async fn each_mode_speaks_what_it_prefers_and_the_other_end_accepts() {
     ];
     for (from, row) in ends.iter().zip(expected) {
         for (to, expected) in ends.iter().zip(row) {
-            assert_eq!(spoken(from, to).await, expected, "{from:?} to {to:?}");
+            assert_eq!(negotiate(from, to).await, expected, "{from:?} to {to:?}");
         }
     }
 }

@@ -14,7 +14,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::{
     CallError, Connector,
-    connector::{Target, attempt},
+    connector::{Target, connect_once},
 };
 use crate::{
     dns::Dns,
@@ -22,9 +22,9 @@ use crate::{
 };
 
 /// Pause between two checks of the files, and between two handshakes with a member that has failed one.
-const EVERY: Duration = Duration::from_secs(5);
+const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// Time limit of a handshake.
-const TIMEOUT: Duration = Duration::from_secs(2);
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Tries a handshake with all other members after each change of the TLS files, and repeats those that fail. Never ends while the
 /// certificates come from files.
@@ -34,44 +34,44 @@ pub async fn check_trust<F: Future<Output = Vec<(NodeName, Address)>>>(
     problems: Problems,
 ) {
     let Some(tls) = connector.tls.filter(|tls| tls.credentials().is_none()) else { return };
-    let (mut config, mut suspects) = (tls.dialling(), BTreeSet::new());
+    let (mut config, mut suspects) = (tls.client_config(), BTreeSet::new());
     loop {
-        sleep(EVERY).await;
+        sleep(CHECK_INTERVAL).await;
         let files = tls.clone();
-        let Ok(Some(present)) = spawn_blocking(move || files.dialling()).await else { return };
-        let is_new = config.replace(present.clone()).is_none_or(|before| !Arc::ptr_eq(&before, &present));
+        let Ok(Some(current)) = spawn_blocking(move || files.client_config()).await else { return };
+        let is_new = config.replace(current.clone()).is_none_or(|before| !Arc::ptr_eq(&before, &current));
         if !is_new && suspects.is_empty() {
             continue;
         }
         let before = std::mem::take(&mut suspects);
         for (name, address) in members().await.into_iter().filter(|(name, _)| is_new || before.contains(name)) {
-            match handshake(&connector.dns, address.as_str(), present.clone()).await {
+            match handshake(&connector.dns, address.as_str(), current.clone()).await {
                 Some(Err(fault)) => {
                     let text =
                         format!("a new connection to {name} fails, so a restart would split the cluster: {fault}");
-                    problems.begin(Subject::Certificate, &problem(&name), text);
+                    problems.begin(Subject::Certificate, &problem_key(&name), text);
                     suspects.insert(name);
                 }
-                Some(Ok(())) => problems.end(Subject::Certificate, &problem(&name)),
+                Some(Ok(())) => problems.end(Subject::Certificate, &problem_key(&name)),
                 // The member is tried again.
                 None => suspects.extend([name]),
             }
         }
-        before.difference(&suspects).for_each(|name| problems.end(Subject::Certificate, &problem(name)));
+        before.difference(&suspects).for_each(|name| problems.end(Subject::Certificate, &problem_key(name)));
     }
 }
 
 /// Tries a handshake with the peer at this address. Returns whether both ends trust each other's CA; none without an answer.
 pub async fn handshake(dns: &Dns, address: &str, tls: Arc<ClientConfig>) -> Option<Result<(), Fault>> {
-    let cut = CancellationToken::new();
-    let _close = cut.clone().drop_guard();
-    match timeout(TIMEOUT, attempt(dns, Target::new(address, &cut), Some(tls))).await.ok()? {
+    let cancel = CancellationToken::new();
+    let _close = cancel.clone().drop_guard();
+    match timeout(HANDSHAKE_TIMEOUT, connect_once(dns, Target::new(address, &cancel), Some(tls))).await.ok()? {
         Err(CallError::Untrusted(fault @ (Fault::UnknownIssuer | Fault::Refused(_)))) => Some(Err(fault)),
         Ok(_) | Err(CallError::Untrusted(_)) => Some(Ok(())),
         Err(_) => None,
     }
 }
 
-fn problem(name: &NodeName) -> String {
+fn problem_key(name: &NodeName) -> String {
     format!("trust {name}")
 }

@@ -19,23 +19,23 @@ use tokio_util::{io::ReaderStream, sync::CancellationToken};
 use tonic::Status;
 
 use super::{
+    channel::CLOSE_TIMEOUT,
     connector::{CallError, Client, Connector, Target},
-    http2::Requests,
-    line::GRACE,
+    http2::RequestStream,
 };
 
 /// Timeout for opening a tunnel.
-const LIMIT: Duration = Duration::from_secs(5);
+const OPEN_TIMEOUT: Duration = Duration::from_secs(5);
 /// Maximum number of buffered bytes in each direction, and maximum size of a message.
-const BUFFER: usize = 64 * 1024;
+const BUFFER_BYTES: usize = 64 * 1024;
 
 /// A request for a tunnel.
 #[derive(Debug)]
-pub struct Tunnel {
+pub struct TunnelCall {
     /// Which seat, and on which network the connection came in.
-    pub asked: OpenTunnel,
+    pub request: OpenTunnel,
     /// Takes the connection if this agent has the seat. Dropping this says that it does not.
-    pub answer: oneshot::Sender<oneshot::Sender<ByteStream>>,
+    pub reply: oneshot::Sender<oneshot::Sender<ByteStream>>,
 }
 
 /// Reads and writes bytes.
@@ -57,44 +57,44 @@ pub type ByteStream = Box<dyn Duplex>;
 /// # Errors
 /// When that agent does not have the seat, or does not answer.
 pub async fn open_tunnel(address: &Address, connector: &Connector, open: OpenTunnel) -> io::Result<ByteStream> {
-    let cut = CancellationToken::new();
-    let failed = cut.clone().drop_guard();
-    let refused = |why: &str| io::Error::new(io::ErrorKind::ConnectionRefused, why.to_owned());
+    let cancel = CancellationToken::new();
+    let cancel_guard = cancel.clone().drop_guard();
+    let refused = |error: &str| io::Error::new(io::ErrorKind::ConnectionRefused, error.to_owned());
     let opening = async {
-        let target = Target { has_keepalive: true, ..Target::new(address.as_str(), &cut) };
-        let dialled = connector.connect(target).await.map_err(|why| match why {
-            CallError::Io(why) => why,
-            why => refused(&why.to_string()),
+        let target = Target { has_keepalive: true, ..Target::new(address.as_str(), &cancel) };
+        let connection = connector.connect(target).await.map_err(|error| match error {
+            CallError::Io(error) => error,
+            error => refused(&error.to_string()),
         })?;
-        call(dialled.client, open, cut.clone()).await.map_err(|why| refused(why.message()))
+        call(connection.client, open, cancel.clone()).await.map_err(|error| refused(error.message()))
     };
-    let stream = timeout(LIMIT, opening).await.map_err(|_| io::Error::from(io::ErrorKind::TimedOut))??;
-    failed.disarm();
+    let stream = timeout(OPEN_TIMEOUT, opening).await.map_err(|_| io::Error::from(io::ErrorKind::TimedOut))??;
+    cancel_guard.disarm();
     Ok(stream)
 }
 
-async fn call(client: Client, open: OpenTunnel, cut: CancellationToken) -> Result<ByteStream, Status> {
+async fn call(client: Client, open: OpenTunnel, cancel: CancellationToken) -> Result<ByteStream, Status> {
     let mut client = match client {
         Client::Grpc(client) => client,
         Client::Legacy(client) => return client.tunnel(open).await,
     };
-    let (stream, outbound, inbound) = pipe(cut);
+    let (stream, outbound, inbound) = pipe(cancel);
     let first = TunnelRequest { open: Some(open), data: Vec::new() };
     let requests = once(ready(first)).chain(outbound.map(|data| TunnelRequest { open: None, data }));
-    let responses = client.tunnel(Requests(requests.boxed())).await?.into_inner();
+    let responses = client.tunnel(RequestStream(requests.boxed())).await?.into_inner();
     inbound.forward(responses.map(|response| response.map(|response| response.data)));
     Ok(stream)
 }
 
 /// Returns the sender through which the seat takes a connection.
 pub(super) async fn find_seat(
-    tunnels: &mpsc::Sender<Tunnel>,
-    asked: OpenTunnel,
+    tunnels: &mpsc::Sender<TunnelCall>,
+    request: OpenTunnel,
 ) -> Result<oneshot::Sender<ByteStream>, Status> {
-    let (answer, answered) = oneshot::channel();
+    let (reply, response) = oneshot::channel();
     // A request that nobody takes is dropped with its sender.
-    let _ = tunnels.send(Tunnel { asked, answer }).await;
-    answered.await.map_err(|_| Status::unavailable("this agent does not have the seat"))
+    let _ = tunnels.send(TunnelCall { request, reply }).await;
+    response.await.map_err(|_| Status::unavailable("this agent does not have the seat"))
 }
 
 /// Takes the bytes that arrive through a tunnel.
@@ -102,47 +102,47 @@ pub(super) struct Inbound {
     writer: WriteHalf<DuplexStream>,
     /// Cancelled when the last bytes in the other direction were taken.
     sent_all: CancellationToken,
-    cut: CancellationToken,
+    cancel: CancellationToken,
 }
 
 /// Returns one end of a tunnel, the stream of the bytes written to it, and the sink for the bytes to be read from it.
-/// Soon after one direction has ended, `cut` is cancelled.
-pub(super) fn pipe(cut: CancellationToken) -> (ByteStream, BoxStream<'static, Vec<u8>>, Inbound) {
-    let (near, far) = tokio::io::duplex(BUFFER);
+/// Soon after one direction has ended, `cancel` is cancelled.
+pub(super) fn pipe(cancel: CancellationToken) -> (ByteStream, BoxStream<'static, Vec<u8>>, Inbound) {
+    let (near, far) = tokio::io::duplex(BUFFER_BYTES);
     let (reader, writer) = tokio::io::split(far);
     let sent_all = CancellationToken::new();
     let guard = sent_all.clone().drop_guard();
     let outbound = async_stream::stream! {
-        let (_guard, mut pieces) = (guard, ReaderStream::with_capacity(reader, BUFFER));
-        while let Some(Ok(piece)) = pieces.next().await {
-            yield piece.to_vec();
+        let (_guard, mut chunks) = (guard, ReaderStream::with_capacity(reader, BUFFER_BYTES));
+        while let Some(Ok(chunk)) = chunks.next().await {
+            yield chunk.to_vec();
         }
     };
-    (Box::new(near), outbound.boxed(), Inbound { writer, sent_all, cut })
+    (Box::new(near), outbound.boxed(), Inbound { writer, sent_all, cancel })
 }
 
 impl Inbound {
     /// Passes these bytes on, in a task of its own.
-    pub(super) fn forward(self, pieces: impl Stream<Item = Result<Vec<u8>, Status>> + Send + 'static) {
-        let Self { mut writer, sent_all, cut } = self;
+    pub(super) fn forward(self, chunks: impl Stream<Item = Result<Vec<u8>, Status>> + Send + 'static) {
+        let Self { mut writer, sent_all, cancel } = self;
         tokio::spawn(async move {
-            let (mut pieces, _close) = (pin!(pieces), cut.drop_guard());
+            let (mut chunks, _close) = (pin!(chunks), cancel.drop_guard());
             let copying = async {
-                while let Some(Ok(piece)) = pieces.next().await
-                    && writer.write_all(&piece).await.is_ok()
+                while let Some(Ok(chunk)) = chunks.next().await
+                    && writer.write_all(&chunk).await.is_ok()
                 {}
             };
-            let one_way_ended = async {
+            let half_closed = async {
                 sent_all.cancelled().await;
-                sleep(GRACE).await;
+                sleep(CLOSE_TIMEOUT).await;
             };
             tokio::select! {
                 () = copying => {}
-                () = one_way_ended => {}
+                () = half_closed => {}
             }
             // This never fails for a pipe in memory.
             let _ = writer.shutdown().await;
-            sleep(GRACE).await;
+            sleep(CLOSE_TIMEOUT).await;
         });
     }
 }

@@ -10,10 +10,10 @@ pub fn reap_inherited() -> impl Future<Output = ()> {
     let list = fs::read_to_string(format!("/proc/self/task/{}/children", std::process::id())).unwrap_or_default();
     let mut children: Vec<Pid> = list.split_whitespace().filter_map(|pid| Pid::from_raw(pid.parse().ok()?)).collect();
     async move {
-        let Ok(mut ends) = signal(SignalKind::child()) else { return };
+        let Ok(mut child_signals) = signal(SignalKind::child()) else { return };
         loop {
             children.retain(|child| matches!(waitpid(Some(*child), WaitOptions::NOHANG), Ok(None)));
-            if children.is_empty() || ends.recv().await.is_none() {
+            if children.is_empty() || child_signals.recv().await.is_none() {
                 return;
             }
         }

@@ -20,9 +20,9 @@ use super::Setup;
 use crate::{config::Config, level::VERSION, own_program::OWN_PROGRAM};
 
 /// How long the installed program may take to describe itself.
-const PATIENCE: Duration = Duration::from_secs(3);
+const DESCRIBE_TIMEOUT: Duration = Duration::from_secs(3);
 /// Maximum number of characters that are passed on from the program's error message.
-const MAX_ERROR: usize = 300;
+const MAX_ERROR_CHARS: usize = 300;
 
 /// The JSON output of `quorated --describe`. Adjacent releases read it from each other: only add optional fields.
 #[derive(Debug, Serialize, Deserialize)]
@@ -50,7 +50,7 @@ impl Description {
     }
 
     /// Returns why the program could not join a cluster of agents like this one that uses these features.
-    pub(super) fn misfit(&self, cluster: &str, used: Features) -> Option<String> {
+    pub(super) fn incompatibility(&self, cluster: &str, used: Features) -> Option<String> {
         let (version, lacking) = (&self.version, used.without(Features(self.features)));
         if self.min_protocol_version > MAX_VERSION || self.max_protocol_version < MIN_VERSION {
             return Some(format!("{version} and {VERSION} have no common protocol version: go one release at a time"));
@@ -64,13 +64,13 @@ pub fn path() -> &'static Path {
     static PATH: OnceLock<PathBuf> = OnceLock::new();
     PATH.get_or_init(|| {
         let name = PathBuf::from(env::args_os().next().unwrap_or_default());
-        let found = if name.components().count() > 1 {
+        let resolved = if name.components().count() > 1 {
             std::path::absolute(&name).ok()
         } else {
             let folders = env::var_os("PATH").unwrap_or_default();
             env::split_paths(&folders).map(|folder| folder.join(&name)).find(|path| path.is_file())
         };
-        found.or_else(|| env::current_exe().ok()).unwrap_or(name)
+        resolved.or_else(|| env::current_exe().ok()).unwrap_or(name)
     })
 }
 
@@ -84,19 +84,22 @@ pub(super) fn is_replaced(path: &Path) -> bool {
 pub(super) async fn describe(path: &Path) -> Result<Description, String> {
     let mut command = Command::new(path);
     command.args(env::args_os().skip(1)).arg("--describe").stdin(Stdio::null()).kill_on_drop(true);
-    let shown = path.display();
-    let output = match timeout(PATIENCE, command.output()).await {
-        Ok(output) => output.map_err(|why| format!("{shown} cannot be run: {why}"))?,
-        Err(_) => return Err(format!("{shown} did not check the configuration within {PATIENCE:?}")),
+    let program = path.display();
+    let output = match timeout(DESCRIBE_TIMEOUT, command.output()).await {
+        Ok(output) => output.map_err(|cause| format!("{program} cannot be run: {cause}"))?,
+        Err(_) => return Err(format!("{program} did not check the configuration within {DESCRIBE_TIMEOUT:?}")),
     };
     serde_json::from_slice(&output.stdout).ok().filter(|_| output.status.success()).ok_or_else(|| {
         let (errors, status) = (String::from_utf8_lossy(&output.stderr), output.status.to_string());
         // An error in a file has its place in the first line, and its cause in the last.
         let mut lines = errors.lines().filter(|line| !line.trim().is_empty());
         let (first, last) = (lines.next().unwrap_or(&status), lines.next_back());
-        let error: String =
-            last.map_or_else(|| first.to_owned(), |last| format!("{first}: {last}")).chars().take(MAX_ERROR).collect();
-        format!("{shown} would not start: {error}")
+        let error: String = last
+            .map_or_else(|| first.to_owned(), |last| format!("{first}: {last}"))
+            .chars()
+            .take(MAX_ERROR_CHARS)
+            .collect();
+        format!("{program} would not start: {error}")
     })
 }
 
@@ -106,14 +109,14 @@ mod tests {
 
     #[test]
     fn a_program_fits_with_a_common_protocol_and_all_features_in_use() {
-        let misfit = |least: u32, used| {
+        let problem = |min_version: u32, used| {
             let text = format!(
-                r#"{{"version": "9.0.0", "min_protocol_version": {least}, "max_protocol_version": 99, "features": 1, "later": 1}}"#
+                r#"{{"version": "9.0.0", "min_protocol_version": {min_version}, "max_protocol_version": 99, "features": 1, "later": 1}}"#
             );
-            serde_json::from_str::<Description>(&text).unwrap().misfit("the cluster", used).unwrap_or_default()
+            serde_json::from_str::<Description>(&text).unwrap().incompatibility("the cluster", used).unwrap_or_default()
         };
-        assert_eq!(misfit(MAX_VERSION, Features::ACCESS_RULES), "");
-        assert!(misfit(MAX_VERSION, Features::known()).contains("uses tickets"));
-        assert!(misfit(MAX_VERSION + 1, Features::default()).contains("one release at a time"));
+        assert_eq!(problem(MAX_VERSION, Features::ACCESS_RULES), "");
+        assert!(problem(MAX_VERSION, Features::known()).contains("uses tickets"));
+        assert!(problem(MAX_VERSION + 1, Features::default()).contains("one release at a time"));
     }
 }

@@ -20,16 +20,16 @@ use uuid::Uuid;
 pub use self::setup::Setup;
 use crate::{
     api::Context,
-    driver::Questions,
+    driver::RequestReceiver,
     problems::Subject,
     requests::{Obstacle, RequestError, Response},
     values::read_blocking,
 };
 
 /// How long a member may take to answer.
-pub const PATIENCE: Duration = Duration::from_secs(4);
+pub const RESPONSE_TIMEOUT: Duration = Duration::from_secs(4);
 /// Time for the answer to leave before the restart begins.
-const ANSWER_TIME: Duration = Duration::from_millis(100);
+const RESTART_DELAY: Duration = Duration::from_millis(100);
 
 /// Answers questions about the program of this agent. Cancels `restart` when the agent is to restart. `seat` is the path
 /// of the stored seat, if the cluster is a site.
@@ -37,12 +37,13 @@ pub async fn serve(
     context: Arc<Context>,
     setup: Setup,
     seat: Option<String>,
-    mut questions: Questions<ProgramRequest>,
+    mut requests: RequestReceiver<ProgramRequest>,
     restart: CancellationToken,
 ) {
-    let turn = Arc::new(Mutex::new(()));
-    while let Some((ProgramRequest { for_node, restart_boot_id, only_vote }, reply)) = questions.recv().await {
-        let (context, setup, restart, turn) = (context.clone(), setup.clone(), restart.clone(), turn.clone());
+    let check_lock = Arc::new(Mutex::new(()));
+    while let Some((ProgramRequest { for_node, restart_boot_id, only_vote }, reply)) = requests.recv().await {
+        let (context, setup, restart, check_lock) =
+            (context.clone(), setup.clone(), restart.clone(), check_lock.clone());
         let seat = seat.clone();
         tokio::spawn(async move {
             if let Ok(node) = NodeName::new(&for_node) {
@@ -50,29 +51,29 @@ pub async fn serve(
                 return drop(reply.send(context.handle.request(Some(node), request).await.map(Response::Program)));
             }
             if only_vote {
-                let can =
+                let can_vote =
                     context.handle.readiness().stale.is_none() && context.problems.first(Subject::Database).is_none();
                 return drop(reply.send(
-                    can.then(|| Response::Program(Vec::new())).ok_or(RequestError::NotDone(Obstacle::NoQuorum)),
+                    can_vote.then(|| Response::Program(Vec::new())).ok_or(RequestError::NotDone(Obstacle::NoQuorum)),
                 ));
             }
             // One check runs at a time, however many callers ask.
-            let _turn = turn.lock().await;
-            let program = program(&context, &setup, seat.as_deref()).await;
+            let _guard = check_lock.lock().await;
+            let program = describe_program(&context, &setup, seat.as_deref()).await;
             let restarts = program.boot_id == restart_boot_id && program.problem.is_empty();
             // The driver may have stopped.
             let _ = reply.send(Ok(Response::Program(program.encode_to_vec())));
             if restarts {
                 tracing::info!(path = program.path, version = program.installed_version, "the agent restarts");
-                sleep(ANSWER_TIME).await;
+                sleep(RESTART_DELAY).await;
                 restart.cancel();
             }
         });
     }
 }
 
-async fn program(context: &Context, setup: &Setup, seat: Option<&str>) -> NodeProgram {
-    let about = &context.about;
+async fn describe_program(context: &Context, setup: &Setup, seat: Option<&str>) -> NodeProgram {
+    let about = &context.info;
     let running = NodeProgram {
         boot_id: Uuid::from_bytes(about.identity.boot.id).to_string(),
         version: about.version.to_owned(),
@@ -82,24 +83,25 @@ async fn program(context: &Context, setup: &Setup, seat: Option<&str>) -> NodePr
         return NodeProgram { problem: "it is a site: upgrade its agents, without --at".to_owned(), ..running };
     }
     let path = installed::path();
-    let used = context.handle.look(|access| access.features_used()).await.unwrap_or_default();
+    let used = context.handle.inspect(|access| access.features_used()).await.unwrap_or_default();
     let (installed_version, problem) = match installed::describe(path).await {
-        Ok(described) => {
-            let above = features_used_above(context, seat).await.unwrap_or_default();
-            let misfit =
-                described.misfit("the cluster", used).or_else(|| described.misfit("the cluster of clusters", above));
-            let misfit = misfit.or_else(|| described.setup.as_ref()?.misfit(setup));
-            (described.version, misfit.unwrap_or_default())
+        Ok(description) => {
+            let upper_features = upper_cluster_features(context, seat).await.unwrap_or_default();
+            let conflict = description
+                .incompatibility("the cluster", used)
+                .or_else(|| description.incompatibility("the cluster of clusters", upper_features));
+            let conflict = conflict.or_else(|| description.setup.as_ref()?.incompatibility(setup));
+            (description.version, conflict.unwrap_or_default())
         }
-        Err(why) => (String::new(), why),
+        Err(error) => (String::new(), error),
     };
     let (replaced, path) = (installed::is_replaced(path), path.display().to_string());
     NodeProgram { path, installed_version, replaced, problem, ..running }
 }
 
 /// Returns the features that the cluster of clusters uses. Only a voter has them, and only a voter can represent the site.
-async fn features_used_above(context: &Context, seat: Option<&str>) -> Option<Features> {
-    let (path, values) = (Path::new(&format!("{}/promises", seat?)).ok()?, context.handle.own_values()?);
+async fn upper_cluster_features(context: &Context, seat: Option<&str>) -> Option<Features> {
+    let (path, values) = (Path::new(&format!("{}/promises", seat?)).ok()?, context.handle.local_values()?);
     let stored = read_blocking(values.store(), move |store| store.view().ok()?.get(&path).ok()?).await?;
     Some(Features(SeatPromises::decode(&*stored.value).ok()?.features_used))
 }

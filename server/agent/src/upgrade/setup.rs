@@ -32,7 +32,7 @@ impl From<&Config> for Setup {
 
 impl Setup {
     /// Returns the reason why an agent with this setup could not take the place of the `running` one.
-    pub(super) fn misfit(&self, running: &Self) -> Option<String> {
+    pub(super) fn incompatibility(&self, running: &Self) -> Option<String> {
         let folder = |setup: &Self| setup.data_dir.canonicalize().ok();
         let changes = [
             ("cluster", self.cluster != running.cluster),
@@ -47,8 +47,8 @@ impl Setup {
         self.listens.iter().filter(|address| !running.listens.contains(address)).find_map(|address| {
             // The running agent frees its own ports.
             let is_own = running.listens.iter().any(|own| own.port() == address.port());
-            let why = TcpListener::bind((address.ip(), if is_own { 0 } else { address.port() })).err()?;
-            Some(format!("it cannot listen on {address}: {why}"))
+            let error = TcpListener::bind((address.ip(), if is_own { 0 } else { address.port() })).err()?;
+            Some(format!("it cannot listen on {address}: {error}"))
         })
     }
 }

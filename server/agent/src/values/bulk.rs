@@ -3,7 +3,7 @@
 use std::io;
 
 use quorate_consensus::{BulkPieces, ClusterUid, IncomingBulk};
-use quorate_values::{Incoming, Store};
+use quorate_values::{IncomingCopy, Store};
 
 use crate::clock::wall;
 
@@ -12,15 +12,15 @@ use crate::clock::wall;
 pub struct Bulk(pub Store);
 
 impl quorate_consensus::Bulk for Bulk {
-    fn begin(&self, cluster: ClusterUid) -> io::Result<()> {
-        self.0.begin(cluster.0, wall())
+    fn assign_cluster(&self, cluster: ClusterUid) -> io::Result<()> {
+        self.0.assign_cluster(cluster.0, wall())
     }
 
-    fn also_of(&self, cluster: ClusterUid) -> io::Result<()> {
-        self.0.also_of(cluster.0)
+    fn add_cluster(&self, cluster: ClusterUid) -> io::Result<()> {
+        self.0.add_cluster(cluster.0)
     }
 
-    fn applied(&self) -> u64 {
+    fn applied_index(&self) -> u64 {
         self.0.usage().applied
     }
 
@@ -32,16 +32,16 @@ impl quorate_consensus::Bulk for Bulk {
         self.0.admit_backlog(bytes)
     }
 
-    fn settle(&self) -> io::Result<()> {
-        self.0.settle()
+    fn sync(&self) -> io::Result<()> {
+        self.0.sync()
     }
 
     fn close(&self) {
         self.0.close();
     }
 
-    fn mend(&self) -> io::Result<()> {
-        self.0.mend()
+    fn reopen(&self) -> io::Result<()> {
+        self.0.reopen()
     }
 
     fn pieces(&self) -> io::Result<BulkPieces> {
@@ -49,16 +49,16 @@ impl quorate_consensus::Bulk for Bulk {
     }
 
     fn receive(&self) -> io::Result<Box<dyn IncomingBulk>> {
-        Ok(Box::new(Arriving(self.0.receive()?)))
+        Ok(Box::new(BulkReceiver(self.0.receive()?)))
     }
 }
 
 /// An incoming copy of another node's values.
-struct Arriving(Incoming);
+struct BulkReceiver(IncomingCopy);
 
-impl IncomingBulk for Arriving {
-    fn take(&mut self, piece: &[u8]) -> io::Result<()> {
-        self.0.take(piece)
+impl IncomingBulk for BulkReceiver {
+    fn write_piece(&mut self, piece: &[u8]) -> io::Result<()> {
+        self.0.write_piece(piece)
     }
 
     fn finish(self: Box<Self>, cluster: ClusterUid) -> io::Result<()> {

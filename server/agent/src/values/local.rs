@@ -18,10 +18,9 @@ use quorate_values::Store;
 use tokio::{sync::watch, time::sleep};
 
 use super::{
-    changes_after,
-    gates::{Gates, Pass},
-    read_blocking,
-    space::Space,
+    changes_after, read_blocking,
+    space::DiskBudget,
+    write_queue::{QueueGuard, WriteQueue},
 };
 use crate::{
     clock::wall,
@@ -32,30 +31,30 @@ use crate::{
 /// Timeout of a request that waits for changes.
 const POLL_TIMEOUT: Duration = Duration::from_secs(1);
 /// Time between two attempts to learn the outcome of a fenced write.
-const PAUSE: Duration = Duration::from_millis(50);
+const RETRY_DELAY: Duration = Duration::from_millis(50);
 /// Size up to which a change takes no more of the log than a deletion.
 const SMALL_CHANGE_BYTES: usize = 4096;
 const NOT_LEADER: RequestError = RequestError::NotDone(Obstacle::NotLeader);
 
 /// The values of this node, and the means to change them while the node leads.
 #[derive(Debug)]
-pub struct Local<M: Machine> {
+pub struct LocalValues<M: Machine> {
     /// A weak reference, so that the files of an ended agent do not stay open.
     consensus: WeakConsensus<M>,
     store: Store,
-    gates: Gates,
-    space: Space,
+    write_queue: WriteQueue,
+    space: DiskBudget,
     rules: watch::Receiver<Rules>,
     /// The zero of the clock for leases.
     pub(super) start: tokio::time::Instant,
 }
 
-impl<M: Machine> Local<M> {
+impl<M: Machine> LocalValues<M> {
     /// Serves the values in this store.
     #[must_use]
     pub fn new(consensus: &Consensus<M>, store: Store, rules: watch::Receiver<Rules>) -> Self {
-        let (gates, space) = Default::default();
-        Self { consensus: consensus.downgrade(), store, gates, space, rules, start: tokio::time::Instant::now() }
+        let (write_queue, space) = Default::default();
+        Self { consensus: consensus.downgrade(), store, write_queue, space, rules, start: tokio::time::Instant::now() }
     }
 
     /// Returns the values as this node has them.
@@ -66,8 +65,8 @@ impl<M: Machine> Local<M> {
 
     /// Returns whether this node leads, as far as it knows.
     #[must_use]
-    pub fn leads(&self) -> bool {
-        self.consensus().is_ok_and(|consensus| consensus.leads())
+    pub fn is_leader(&self) -> bool {
+        self.consensus().is_ok_and(|consensus| consensus.is_leader())
     }
 
     /// Returns whether this node and a majority of the voters have disk space, and counts these bytes as used.
@@ -91,36 +90,36 @@ impl<M: Machine> Local<M> {
         request: ValuesRequest,
         author: Option<pb::Author>,
     ) -> impl Future<Output = Reply> + Send + use<M> {
-        let pass = match &request {
+        let guard = match &request {
             ValuesRequest::Change(write) => {
-                self.gates.enter(Scope::of_change(&write.change), write.change.fence.is_some())
+                self.write_queue.enter(Scope::of_change(&write.change), write.change.fence.is_some())
             }
-            ValuesRequest::Read(query) => self.gates.enter(Scope::of_query(query), false),
-            _ => self.gates.enter(Scope::default(), false),
+            ValuesRequest::Read(query) => self.write_queue.enter(Scope::of_query(query), false),
+            _ => self.write_queue.enter(Scope::default(), false),
         };
-        Arc::clone(self).respond(request, author, pass)
+        Arc::clone(self).respond(request, author, guard)
     }
 
-    async fn respond(self: Arc<Self>, request: ValuesRequest, author: Option<pb::Author>, pass: Pass) -> Reply {
+    async fn respond(self: Arc<Self>, request: ValuesRequest, author: Option<pb::Author>, guard: QueueGuard) -> Reply {
         let access = self.rules.borrow().access.clone();
         if author.as_ref().is_some_and(|author| author.rules_revision < access.revision) {
             return Err(RequestError::Refused(access.revision));
         }
         let account = author.as_ref().filter(|_| access.revision > 0).map(|author| Arc::<str>::from(&*author.account));
-        pass.wait().await;
+        guard.wait().await;
         Ok(Response::Values(match request {
             ValuesRequest::Change(write) => {
                 let writer = account.map(|account| (account.clone(), access.limits(&account)));
-                ValuesResponse::Change(self.change(ValuesChange { writer, ..write.change }, author, pass).await?)
+                ValuesResponse::Change(self.change(ValuesChange { writer, ..write.change }, author, guard).await?)
             }
             ValuesRequest::Read(query) => {
-                self.confirm().await?;
+                self.confirm_leadership().await?;
                 ValuesResponse::Read(
-                    read_blocking(&self.store, move |store| store.view()?.page(&query)).await.map_err(unreadable)?,
+                    read_blocking(&self.store, move |store| store.view()?.page(&query)).await.map_err(read_error)?,
                 )
             }
             ValuesRequest::ChangesAfter(after) => ValuesResponse::ChangesAfter(
-                changes_after(&self.store, after.0, POLL_TIMEOUT).await.map_err(unreadable)?,
+                changes_after(&self.store, after.0, POLL_TIMEOUT).await.map_err(read_error)?,
             ),
             ValuesRequest::Lease(query) => ValuesResponse::Lease(self.lease(query, account.unwrap_or_default()).await?),
             ValuesRequest::LogEnd(_) => ValuesResponse::LogEnd(self.consensus()?.log_end().unwrap_or_default()),
@@ -132,12 +131,12 @@ impl<M: Machine> Local<M> {
         self: Arc<Self>,
         change: ValuesChange,
         author: Option<pb::Author>,
-        pass: Pass,
+        guard: QueueGuard,
     ) -> Result<Outcome, RequestError> {
         if let Some(refusal) = self.refusal(&change, author.is_some()).await? {
             // An earlier attempt may have made the change (C2).
-            self.confirm().await?;
-            let first = self.consult(move |machine, tables| machine.recall(tables, &change));
+            self.confirm_leadership().await?;
+            let first = self.with_machine(move |machine, tables| machine.stored_outcome(tables, &change));
             return Ok(first.await?.unwrap_or(refusal));
         }
         let outcome = self.propose(Kind::Values(wire::values::change_out(&change)), author).await;
@@ -147,9 +146,9 @@ impl<M: Machine> Local<M> {
                 while let Err(RequestError::OutcomeUnknown | RequestError::NotDone(Obstacle::NoQuorum)) =
                     self.propose(Kind::Values(pb::ValuesChange::default()), None).await
                 {
-                    sleep(PAUSE).await;
+                    sleep(RETRY_DELAY).await;
                 }
-                drop(pass);
+                drop(guard);
             });
         }
         outcome
@@ -161,7 +160,7 @@ impl<M: Machine> Local<M> {
             if change.adds_data() && !self.needs_only_response(change).await? {
                 return Ok(Some(Outcome::Limit(Limit::Disk)));
             }
-            read_blocking(&self.store, Store::use_reserve).await;
+            read_blocking(&self.store, Store::release_reserve_if_full).await;
         }
         let usage = self.store.usage();
         if self.rules.borrow().features.contains(Features::VALUE_HISTORY) {
@@ -174,11 +173,11 @@ impl<M: Machine> Local<M> {
         if change.is_late || change.not_held {
             return Ok(Some(if change.is_late { Outcome::Forgotten } else { Outcome::NotHeld }));
         }
-        if usage.count < values::MAX_VALUES / 2 && usage.bytes < values::MAX_VALUES_BYTES / 2 {
+        if usage.count < values::MAX_VALUES / 2 && usage.bytes < values::MAX_TOTAL_BYTES / 2 {
             return Ok(None);
         }
         let change = change.clone();
-        Ok(self.consult(move |machine, tables| machine.limit(tables, &change)).await?.map(Outcome::Limit))
+        Ok(self.with_machine(move |machine, tables| machine.exceeded_limit(tables, &change)).await?.map(Outcome::Limit))
     }
 
     /// Returns whether a change is small, and one of its conditions fails. Only the log can make that outcome final (C2).
@@ -187,20 +186,20 @@ impl<M: Machine> Local<M> {
             return Ok(false);
         }
         let change = change.clone();
-        Ok(self.consult(move |machine, tables| machine.unmet_condition(tables, &change, wall())).await?.is_some())
+        Ok(self.with_machine(move |machine, tables| machine.unmet_condition(tables, &change, wall())).await?.is_some())
     }
 
     async fn lease(&self, query: pb::LeaseQuery, account: Arc<str>) -> Result<(u64, Option<LeaseTimes>), RequestError> {
-        self.confirm().await?;
+        self.confirm_leadership().await?;
         let leadership = self.leadership()?;
-        self.consult(move |machine, tables| {
+        self.with_machine(move |machine, tables| {
             Ok((machine.usage().revision, machine.lease(tables, leadership(), &account, query.id, query.renew)?))
         })
         .await
     }
 
     /// Returns the epoch of the last restore or forced cluster.
-    pub(crate) fn least_epoch(&self) -> quorate_core::types::Epoch {
+    pub(crate) fn min_epoch(&self) -> quorate_core::types::Epoch {
         self.rules.borrow().least_epoch
     }
 
@@ -214,15 +213,15 @@ impl<M: Machine> Local<M> {
         self.consensus.upgrade().ok_or(NOT_LEADER)
     }
 
-    pub(super) async fn confirm(&self) -> Result<(), RequestError> {
-        self.consensus()?.confirm().await.map_err(log_error)
+    pub(super) async fn confirm_leadership(&self) -> Result<(), RequestError> {
+        self.consensus()?.confirm_leadership().await.map_err(log_error)
     }
 
-    pub(super) async fn consult<T: Send + 'static>(
+    pub(super) async fn with_machine<T: Send + 'static>(
         &self,
         call: impl FnOnce(&mut values::Machine, &dyn Tables) -> Result<T, StorageError> + Send + 'static,
     ) -> Result<T, RequestError> {
-        read_blocking(&self.store, |store| store.consult(call)).await.map_err(unreadable)
+        read_blocking(&self.store, |store| store.with_machine(call)).await.map_err(read_error)
     }
 
     pub(super) async fn propose(&self, kind: Kind, author: Option<pb::Author>) -> Result<Outcome, RequestError> {
@@ -237,7 +236,7 @@ impl<M: Machine> Local<M> {
 }
 
 /// Converts a read error. A node whose store fails reports that and stops leading, so a retry reaches another node.
-fn unreadable(why: io::Error) -> RequestError {
-    tracing::debug!("the values cannot be read: {why}");
+fn read_error(error: io::Error) -> RequestError {
+    tracing::debug!("the values cannot be read: {error}");
     RequestError::NotDone(Obstacle::Busy)
 }

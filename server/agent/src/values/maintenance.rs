@@ -10,17 +10,17 @@ use tokio::{
     time::{sleep, sleep_until, timeout},
 };
 
-use super::{Local, read_blocking};
+use super::{LocalValues, read_blocking};
 use crate::{requests::RequestError, wire};
 
 /// Time for which a change may be only in the log.
-const SETTLE: Duration = Duration::from_secs(1);
+const WRITE_BACK_DELAY: Duration = Duration::from_secs(1);
 /// Minimum time between two polls that find nothing to do.
-const PAUSE: Duration = Duration::from_millis(100);
+const MIN_POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Time without a new piece after which a restore counts as abandoned. An agent waits 60 s for its caller.
 const RESTORE_TIMEOUT: Duration = Duration::from_secs(90);
 
-impl<M: Machine> Local<M> {
+impl<M: Machine> LocalValues<M> {
     /// Runs the background work. `role` changes with the role of this node in the log.
     pub async fn maintain(self: Arc<Self>, role: watch::Receiver<()>) {
         tokio::join!(
@@ -35,10 +35,9 @@ impl<M: Machine> Local<M> {
     async fn write_back(&self) {
         let mut usage = self.store().watch();
         loop {
-            sleep(SETTLE).await;
+            sleep(WRITE_BACK_DELAY).await;
             usage.mark_unchanged();
-            let is_done =
-                read_blocking(self.store(), |store| store.settle().and_then(|()| store.reclaim_space())).await;
+            let is_done = read_blocking(self.store(), |store| store.sync().and_then(|()| store.reclaim_space())).await;
             if is_done.unwrap_or(true) && usage.changed().await.is_err() {
                 return;
             }
@@ -48,9 +47,9 @@ impl<M: Machine> Local<M> {
     /// Makes consensus reopen the files after a failure, also after a failed read.
     async fn report_failures(&self) {
         loop {
-            let why = self.store().failure().await;
-            self.consensus().iter().for_each(|consensus| consensus.fail(&why.to_string()));
-            sleep(SETTLE).await;
+            let error = self.store().failure().await;
+            self.consensus().iter().for_each(|consensus| consensus.fail(&error.to_string()));
+            sleep(WRITE_BACK_DELAY).await;
         }
     }
 
@@ -62,7 +61,7 @@ impl<M: Machine> Local<M> {
             if staged == 0 {
                 // The store keeps the sender alive.
                 let _ = usage.changed().await;
-                sleep(SETTLE).await;
+                sleep(WRITE_BACK_DELAY).await;
             } else if timeout(RESTORE_TIMEOUT, usage.wait_for(|usage| usage.staged_bytes != staged)).await.is_err() {
                 // An empty restore replaces the abandoned one. This fails at all nodes but the leader, and each tries
                 // again later.
@@ -76,11 +75,11 @@ impl<M: Machine> Local<M> {
         let mut usage = self.store().watch();
         loop {
             usage.mark_unchanged();
-            let next = self.clean_up().await.unwrap_or_else(|_| self.leads().then_some(Instant::ZERO));
-            sleep(PAUSE).await;
+            let next = self.clean_up().await.unwrap_or_else(|_| self.is_leader().then_some(Instant::ZERO));
+            sleep(MIN_POLL_INTERVAL).await;
             tokio::select! {
                 Ok(()) = role.changed() => {}
-                Ok(()) = usage.changed(), if self.leads() => {}
+                Ok(()) = usage.changed(), if self.is_leader() => {}
                 () = sleep_until(self.start + next.unwrap_or_default().since(Instant::ZERO)), if next.is_some() => {}
                 else => return,
             }
@@ -92,9 +91,9 @@ impl<M: Machine> Local<M> {
         loop {
             let (leadership, is_full) = (self.leadership()?, !self.take_space(0).await);
             if self.store().usage().leases > 0 {
-                self.confirm().await?;
+                self.confirm_leadership().await?;
             }
-            match self.consult(move |machine, tables| machine.poll(tables, leadership(), is_full)).await? {
+            match self.with_machine(move |machine, tables| machine.poll(tables, leadership(), is_full)).await? {
                 Poll::Due(cleanup) => {
                     self.propose(Kind::ValuesCleanup(wire::values::cleanup_out(cleanup)), None).await?
                 }

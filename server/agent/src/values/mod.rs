@@ -7,12 +7,12 @@
 //! ```
 
 mod bulk;
-mod gates;
 mod local;
 mod maintenance;
 mod reader;
 mod space;
+mod write_queue;
 
 pub use bulk::Bulk;
-pub use local::Local;
+pub use local::LocalValues;
 pub use reader::{changes_after, read_blocking};

@@ -2,18 +2,18 @@
 
 use std::{io, panic::resume_unwind, time::Duration};
 
-use quorate_core::values::Since;
+use quorate_core::values::ChangesSince;
 use quorate_values::Store;
 use tokio::{sync::Semaphore, task::spawn_blocking, time::timeout};
 
 /// Bytes of changes after which no further revision is read.
-const CHANGE_BYTES: usize = 1024 * 1024;
+const MAX_CHANGE_BYTES: usize = 1024 * 1024;
 /// Limits the concurrent reads. Further reads wait without a thread.
-static THREADS: Semaphore = Semaphore::const_new(16);
+static READ_SLOTS: Semaphore = Semaphore::const_new(16);
 
 /// Runs a function that may wait for the disk.
 pub async fn read_blocking<T: Send + 'static>(store: &Store, read: impl FnOnce(&Store) -> T + Send + 'static) -> T {
-    let (store, permit) = (store.clone(), THREADS.acquire().await);
+    let (store, permit) = (store.clone(), READ_SLOTS.acquire().await);
     let reading = spawn_blocking(move || {
         let _permit = permit;
         read(&store)
@@ -26,21 +26,21 @@ pub async fn read_blocking<T: Send + 'static>(store: &Store, read: impl FnOnce(&
     }
 }
 
-/// Returns the changes after a revision, and waits up to `limit` if there are none.
+/// Returns the changes after a revision, and waits up to `max_wait` if there are none.
 ///
 /// # Errors
 /// Those of the store.
-pub async fn changes_after(store: &Store, revision: u64, limit: Duration) -> io::Result<Since> {
-    let since = async || match store.try_since(revision, CHANGE_BYTES) {
+pub async fn changes_after(store: &Store, revision: u64, max_wait: Duration) -> io::Result<ChangesSince> {
+    let since = async || match store.try_since(revision, MAX_CHANGE_BYTES) {
         Some(since) => Ok(since),
-        None => read_blocking(store, move |store| store.since(revision, CHANGE_BYTES)).await,
+        None => read_blocking(store, move |store| store.since(revision, MAX_CHANGE_BYTES)).await,
     };
     // Changes of the cluster's own values take revisions, but no watch gets them.
-    let (seen, known) = (revision.max(store.usage().revision), since().await?);
-    if known != Since::Changes(Vec::new()) {
-        return Ok(known);
+    let (last_revision, changes) = (revision.max(store.usage().revision), since().await?);
+    if changes != ChangesSince::Changes(Vec::new()) {
+        return Ok(changes);
     }
-    let _ = timeout(limit, store.watch().wait_for(|usage| usage.revision > seen)).await;
+    let _ = timeout(max_wait, store.watch().wait_for(|usage| usage.revision > last_revision)).await;
     since().await
 }
 

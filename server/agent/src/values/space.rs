@@ -17,12 +17,12 @@ use super::read_blocking;
 use crate::lock;
 
 /// Time for which a measurement is used.
-const VALIDITY: Duration = Duration::from_millis(200);
+const MEASUREMENT_TTL: Duration = Duration::from_millis(200);
 /// Disk space that one byte of a change may take, in the log and in the values.
-const FACTOR: u64 = 3;
+const WRITE_AMPLIFICATION: u64 = 3;
 
 #[derive(Debug, Default)]
-pub struct Space {
+pub struct DiskBudget {
     /// The time of the last measurement, and the bytes that remain of it.
     budget: Mutex<Option<(Instant, u64)>>,
     /// Whether the values have filled the disk of this node.
@@ -31,10 +31,10 @@ pub struct Space {
     pub are_voters_full: AtomicBool,
 }
 
-impl Space {
+impl DiskBudget {
     /// Returns the state of this node's disk.
     pub async fn state(&self, store: &Store) -> DiskSpace {
-        match read_blocking(store, Store::spare_bytes).await {
+        match read_blocking(store, Store::available_bytes).await {
             0 if self.is_at_capacity.load(Ordering::Relaxed) => DiskSpace::AtCapacity,
             0 => DiskSpace::Full,
             _ => DiskSpace::Available,
@@ -43,12 +43,13 @@ impl Space {
 
     /// Returns whether there is space, and counts these bytes as used.
     pub async fn take(&self, store: &Store, bytes: usize) -> bool {
-        if lock(&self.budget).is_none_or(|(time, left)| left == 0 || time.elapsed() > VALIDITY) {
-            let spare = read_blocking(store, Store::spare_bytes).await;
+        if lock(&self.budget).is_none_or(|(time, remaining)| remaining == 0 || time.elapsed() > MEASUREMENT_TTL) {
+            let spare = read_blocking(store, Store::available_bytes).await;
             *lock(&self.budget) = Some((Instant::now(), spare));
         }
-        let charge =
-            |(_, left): &mut (Instant, u64)| std::mem::replace(left, left.saturating_sub(bytes as u64 * FACTOR)) > 0;
+        let charge = |(_, remaining): &mut (Instant, u64)| {
+            std::mem::replace(remaining, remaining.saturating_sub(bytes as u64 * WRITE_AMPLIFICATION)) > 0
+        };
         lock(&self.budget).as_mut().is_some_and(charge) && !self.are_voters_full.load(Ordering::Relaxed)
     }
 }

@@ -95,7 +95,7 @@ pub(super) fn text(field: &'static str, text: String) -> Result<String, WireErro
 }
 
 /// Truncates an outgoing text to the length that the other end accepts.
-pub(super) fn clip(text: &str) -> String {
+pub(super) fn truncate(text: &str) -> String {
     let mut end = text.len().min(MAX_TEXT_BYTES);
     while !text.is_char_boundary(end) {
         end -= 1;

@@ -20,13 +20,13 @@ use quorate_proto::{
 
 use super::{
     bounds::{WireError, name, required},
+    primitives::{enum_conversions, identity, identity_out, nanos, service_name, slot, slot_out},
     safety::{device, device_out, term, term_out},
-    words::{both_ways, identity, identity_out, nanos, service_name, slot, slot_out},
 };
 
-both_ways!(duty_kind_out, duty_kind, DutyKind, pb::DutyKind, "duty.kind", { Timed, Manual, FailedStop, Fencing });
+enum_conversions!(duty_kind_out, duty_kind, DutyKind, pb::DutyKind, "duty.kind", { Timed, Manual, FailedStop, Fencing });
 
-fn all<T, U, C: FromIterator<U>>(items: Vec<T>, read: impl Fn(T) -> Result<U, WireError>) -> Result<C, WireError> {
+fn read_all<T, U, C: FromIterator<U>>(items: Vec<T>, read: impl Fn(T) -> Result<U, WireError>) -> Result<C, WireError> {
     items.into_iter().map(read).collect()
 }
 
@@ -50,10 +50,10 @@ pub(crate) fn config_out(config: &FenceConfig) -> pb::FenceConfig {
 }
 
 pub(crate) fn config(from: pb::FenceConfig) -> Result<Arc<FenceConfig>, WireError> {
-    let devices = all(from.devices, |from| device(from).map(|device| (device.name.clone(), device)))?;
+    let devices = read_all(from.devices, |from| device(from).map(|device| (device.name.clone(), device)))?;
     let mut config = FenceConfig { devices, delay: Duration::from_nanos(from.delay_nanos), ..FenceConfig::default() };
     for level in from.levels {
-        config.levels.entry(name("level.node", &level.node)?).or_default().push(all(level.devices, device_name)?);
+        config.levels.entry(name("level.node", &level.node)?).or_default().push(read_all(level.devices, device_name)?);
     }
     Ok(Arc::new(config))
 }
@@ -72,8 +72,8 @@ pub(crate) fn state_out(state: &FenceState) -> pb::FenceState {
         config: Some(config_out(&state.config)),
         duties: state.duties.iter().map(|(slot, duty)| duty_out(slot, duty)).collect(),
         proofs: state.proofs.values().map(record).collect(),
-        distrusted: state.distrusted.iter().map(|(device, node)| pair_out(device, node)).collect(),
-        outlets: state.outlets.iter().map(|(device, node)| pair_out(device, node)).collect(),
+        distrusted: state.distrusted.iter().map(|(device, node)| device_node_out(device, node)).collect(),
+        outlets: state.power_offs.iter().map(|(device, node)| device_node_out(device, node)).collect(),
         unprobed: state.unprobed.iter().map(ToString::to_string).collect(),
         former_nodes: state.former_nodes.iter().map(ToString::to_string).collect(),
         suspects: state.suspects.iter().map(suspect_out).collect(),
@@ -89,19 +89,19 @@ pub(crate) fn state(from: pb::FenceState) -> Result<FenceState, WireError> {
         Ok((holder.name.clone(), ProofRecord { holder, proof, time, last_off, power_on: from.power_on }))
     };
     Ok(FenceState {
-        acquisitions: all(from.acquisitions, |one| {
-            Ok((service_name("acquisition.service", &one.service)?, one.revision))
+        acquisitions: read_all(from.acquisitions, |entry| {
+            Ok((service_name("acquisition.service", &entry.service)?, entry.revision))
         })?,
         config: config(from.config.unwrap_or_default())?,
-        duties: all(from.duties, duty)?,
-        proofs: all(from.proofs, record)?,
-        distrusted: all(from.distrusted, pair)?,
-        outlets: all(from.outlets, pair)?,
-        unprobed: all(from.unprobed, |service| service_name("fencing.unprobed", &service))?,
-        former_nodes: all(from.former_nodes, |node| name("fencing.former_nodes", &node))?,
-        suspects: all(from.suspects, suspect)?,
+        duties: read_all(from.duties, duty)?,
+        proofs: read_all(from.proofs, record)?,
+        distrusted: read_all(from.distrusted, device_node)?,
+        power_offs: read_all(from.outlets, device_node)?,
+        unprobed: read_all(from.unprobed, |service| service_name("fencing.unprobed", &service))?,
+        former_nodes: read_all(from.former_nodes, |node| name("fencing.former_nodes", &node))?,
+        suspects: read_all(from.suspects, suspect)?,
         test_level: from.test_level,
-        tests: all(from.tests, |from| identity("fencing.tests", Some(from)))?,
+        tests: read_all(from.tests, |from| identity("fencing.tests", Some(from)))?,
     })
 }
 
@@ -110,13 +110,13 @@ pub(crate) fn change_out(change: &FenceChange) -> pb::FenceChange {
         FenceChange::Begin(slot, duty) => Kind::Begin(duty_out(slot, duty)),
         FenceChange::Release { holder, slots, proof } => Kind::Release(pb::DutyRelease {
             holder: Some(identity_out(holder)),
-            duties: slots.iter().map(|(slot, serial)| id_out(slot, *serial)).collect(),
+            duties: slots.iter().map(|(slot, serial)| duty_id_out(slot, *serial)).collect(),
             proof: proof.as_ref().map(proof_out),
         }),
-        FenceChange::Trust(device, node, true) => Kind::Trust(pair_out(device, node)),
-        FenceChange::Trust(device, node, false) => Kind::Distrust(pair_out(device, node)),
-        FenceChange::Outlet(device, node, true) => Kind::OutletOff(pair_out(device, node)),
-        FenceChange::Outlet(device, node, false) => Kind::OutletOn(pair_out(device, node)),
+        FenceChange::Trust(device, node, true) => Kind::Trust(device_node_out(device, node)),
+        FenceChange::Trust(device, node, false) => Kind::Distrust(device_node_out(device, node)),
+        FenceChange::PowerOff(device, node, true) => Kind::OutletOff(device_node_out(device, node)),
+        FenceChange::PowerOff(device, node, false) => Kind::OutletOn(device_node_out(device, node)),
         FenceChange::BeginTest(target, 0) => Kind::BeginTest(identity_out(target)),
         FenceChange::BeginTest(target, level) => {
             Kind::BeginLevelTest(pb::LevelTest { target: Some(identity_out(target)), level: *level })
@@ -136,13 +136,13 @@ pub(crate) fn change(from: pb::FenceChange) -> Result<FenceChange, WireError> {
         Kind::Begin(from) => duty(from).map(|(slot, duty)| FenceChange::Begin(slot, duty)),
         Kind::Release(from) => Ok(FenceChange::Release {
             holder: identity("release.holder", from.holder)?,
-            slots: all(from.duties, id)?,
+            slots: read_all(from.duties, duty_id)?,
             proof: from.proof.map(proof).transpose()?,
         }),
-        Kind::Trust(from) => pair(from).map(|(device, node)| FenceChange::Trust(device, node, true)),
-        Kind::Distrust(from) => pair(from).map(|(device, node)| FenceChange::Trust(device, node, false)),
-        Kind::OutletOff(from) => pair(from).map(|(device, node)| FenceChange::Outlet(device, node, true)),
-        Kind::OutletOn(from) => pair(from).map(|(device, node)| FenceChange::Outlet(device, node, false)),
+        Kind::Trust(from) => device_node(from).map(|(device, node)| FenceChange::Trust(device, node, true)),
+        Kind::Distrust(from) => device_node(from).map(|(device, node)| FenceChange::Trust(device, node, false)),
+        Kind::OutletOff(from) => device_node(from).map(|(device, node)| FenceChange::PowerOff(device, node, true)),
+        Kind::OutletOn(from) => device_node(from).map(|(device, node)| FenceChange::PowerOff(device, node, false)),
         Kind::BeginTest(from) => Ok(FenceChange::BeginTest(identity("fencing.test", Some(from))?, 0)),
         Kind::BeginLevelTest(from) => Ok(FenceChange::BeginTest(identity("fencing.test", from.target)?, from.level)),
         Kind::AbandonTest(from) => Ok(FenceChange::AbandonTest(identity("fencing.test", Some(from))?)),
@@ -154,11 +154,11 @@ pub(crate) fn change(from: pb::FenceChange) -> Result<FenceChange, WireError> {
     }
 }
 
-fn pair_out(device: &DeviceName, node: &NodeName) -> pb::DeviceNode {
+fn device_node_out(device: &DeviceName, node: &NodeName) -> pb::DeviceNode {
     pb::DeviceNode { device: device.to_string(), node: node.to_string() }
 }
 
-fn pair(from: pb::DeviceNode) -> Result<(DeviceName, NodeName), WireError> {
+fn device_node(from: pb::DeviceNode) -> Result<(DeviceName, NodeName), WireError> {
     Ok((device_name(from.device)?, name("fencing.node", &from.node)?))
 }
 
@@ -170,22 +170,22 @@ fn suspect(from: pb::ServiceNode) -> Result<(ServiceName, NodeName), WireError> 
     Ok((service_name("suspect.service", &from.service)?, name("suspect.node", &from.node)?))
 }
 
-fn id_out(slot: &Slot, serial: u64) -> pb::DutyId {
+fn duty_id_out(slot: &Slot, serial: u64) -> pb::DutyId {
     pb::DutyId { slot: Some(slot_out(slot)), serial }
 }
 
-fn id(from: pb::DutyId) -> Result<(Slot, u64), WireError> {
+fn duty_id(from: pb::DutyId) -> Result<(Slot, u64), WireError> {
     Ok((slot(required("duty.slot", from.slot)?)?, from.serial))
 }
 
 fn duty_out(slot: &Slot, duty: &Duty) -> pb::Duty {
-    let member = |(name, one): &(ServiceName, Fingerprint)| pb::ServiceResource {
+    let member = |(name, entry): &(ServiceName, Fingerprint)| pb::ServiceResource {
         service: name.to_string(),
-        fingerprint: one.0,
+        fingerprint: entry.0,
     };
-    let storage = |one: &Storage| pb::Storage { name: one.name.clone(), part: one.is_part };
+    let storage = |entry: &Storage| pb::Storage { name: entry.name.clone(), part: entry.is_part };
     pb::Duty {
-        id: Some(id_out(slot, duty.serial)),
+        id: Some(duty_id_out(slot, duty.serial)),
         holder: Some(identity_out(&duty.holder)),
         token: duty.token.map(|Token { epoch, counter }| peer::Token { epoch: epoch.0, counter }),
         kind: duty_kind_out(duty.kind),
@@ -199,14 +199,14 @@ fn duty_out(slot: &Slot, duty: &Duty) -> pb::Duty {
 
 fn duty(from: pb::Duty) -> Result<(Slot, Duty), WireError> {
     let kind = duty_kind(from.kind)?;
-    let ((slot, serial), holder) = (id(required("duty.id", from.id)?)?, identity("duty.holder", from.holder)?);
+    let ((slot, serial), holder) = (duty_id(required("duty.id", from.id)?)?, identity("duty.holder", from.holder)?);
     let token = from.token.map(|peer::Token { epoch, counter }| Token { epoch: Epoch(epoch), counter });
     let (loss_time, watchdog) = (Duration::from_nanos(from.loss_nanos), from.watchdog.map(term));
     let usage = Usage {
-        members: all(from.members, |one| {
-            Ok((service_name("duty.members", &one.service)?, Fingerprint(one.fingerprint)))
+        members: read_all(from.members, |entry| {
+            Ok((service_name("duty.members", &entry.service)?, Fingerprint(entry.fingerprint)))
         })?,
-        storage: from.storage.into_iter().map(|one| Storage { name: one.name, is_part: one.part }).collect(),
+        storage: from.storage.into_iter().map(|entry| Storage { name: entry.name, is_part: entry.part }).collect(),
     };
     Ok((slot, Duty { holder, serial, token, kind, loss_time, watchdog, usage, removal: from.removal }))
 }
@@ -223,7 +223,7 @@ fn proof_out(proof: &Proof) -> pb::Proof {
 
 fn proof(from: pb::Proof) -> Result<Proof, WireError> {
     match from.kind() {
-        pb::ProofKind::Devices => all(from.devices, device_name).map(Proof::Devices),
+        pb::ProofKind::Devices => read_all(from.devices, device_name).map(Proof::Devices),
         pb::ProofKind::Watchdog => Ok(Proof::Watchdog),
         pb::ProofKind::Node => Ok(Proof::Node),
         pb::ProofKind::Operator => Ok(Proof::Operator),
@@ -236,11 +236,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn outlets_distrust_and_open_probes_are_stored() {
+    fn fence_state_survives_round_trip() {
         let pair = |device| (DeviceName::new(device).unwrap(), NodeName::new("n1").unwrap());
         let stored = FenceState {
             acquisitions: [(service_name("service", "fs").unwrap(), 7)].into(),
-            outlets: [pair("a")].into(),
+            power_offs: [pair("a")].into(),
             distrusted: [pair("b")].into(),
             former_nodes: [name("node", "n9").unwrap()].into(),
             suspects: [(service_name("service", "fs").unwrap(), name("node", "n8").unwrap())].into(),

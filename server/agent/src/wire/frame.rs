@@ -9,14 +9,14 @@ use quorate_core::{
 use quorate_proto::peer::v1::{self as pb, frame::Kind};
 
 use super::{
-    bounds::{WireError, clip, name, network, required, text},
+    bounds::{WireError, name, network, required, text, truncate},
     payload,
+    primitives::{endpoints, endpoints_out, goodbye, goodbye_out, identity, identity_out, nanos, refusal, refusal_out},
     quorum::{maybe_uid, maybe_uid_out, validity, validity_out, vote, vote_out},
-    words::{endpoints, endpoints_out, goodbye, goodbye_out, identity, identity_out, nanos, refusal, refusal_out},
 };
 
 /// Minimum size of the first heartbeat of a channel: more than the largest Ethernet packets, which have 9,000 bytes.
-const PADDING: usize = 16 * 1024;
+const FIRST_BEAT_PADDING: usize = 16 * 1024;
 
 /// Converts a frame to protobuf. Texts that are too long are truncated.
 #[must_use]
@@ -25,7 +25,7 @@ pub fn encode(frame: &Frame) -> pb::Frame {
         Frame::Hello(hello) => Kind::Hello(hello_out(hello)),
         Frame::Welcome(hello) => Kind::Welcome(hello_out(hello)),
         Frame::Refuse { reason, text, newest } => {
-            Kind::Refuse(pb::Refuse { reason: refusal_out(*reason), text: clip(text), newest_start: *newest })
+            Kind::Refuse(pb::Refuse { reason: refusal_out(*reason), text: truncate(text), newest_start: *newest })
         }
         Frame::Beat(beat) => Kind::Beat(pb::Beat {
             sequence: beat.seq,
@@ -38,7 +38,7 @@ pub fn encode(frame: &Frame) -> pb::Frame {
             lease: beat.lease.map(validity_out),
             vote: beat.vote.as_ref().map(vote_out),
             applied_index: beat.applied,
-            padding: if beat.seq == 1 { vec![0; PADDING] } else { Vec::new() },
+            padding: if beat.seq == 1 { vec![0; FIRST_BEAT_PADDING] } else { Vec::new() },
         }),
         Frame::Close(reason) => Kind::Close(pb::Close { reason: goodbye_out(*reason) }),
         Frame::LinkReset { own, peer } => Kind::LinkReset(pb::LinkReset { own_session: *own, peer_session: *peer }),
@@ -120,7 +120,7 @@ fn hello_out(hello: &Hello) -> pb::Hello {
     pb::Hello {
         min_version: hello.min_version,
         max_version: hello.max_version,
-        cluster_id: clip(&hello.cluster),
+        cluster_id: truncate(&hello.cluster),
         identity: Some(identity_out(&hello.identity)),
         endpoints: endpoints_out(&hello.endpoints),
         network: hello.network.as_ref().map(Network::to_string).unwrap_or_default(),

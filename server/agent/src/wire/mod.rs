@@ -14,6 +14,7 @@ mod coordination;
 pub(crate) mod fencing;
 mod frame;
 mod payload;
+mod primitives;
 mod quorum;
 mod recovery;
 mod safety;
@@ -21,7 +22,6 @@ mod site;
 #[cfg(test)]
 mod tests;
 pub mod values;
-mod words;
 
 pub use bounds::WireError;
 
@@ -31,9 +31,9 @@ pub(crate) mod parts {
         bounds::{name, names},
         coordination::{entry, entry_out, record, record_out},
         payload::{evictions, evictions_out},
+        primitives::{identity, identity_out, service_name, view, view_id, view_id_out, view_out},
         quorum::{grant, grant_out, maybe_uid, maybe_uid_out},
         recovery::{service, service_out},
-        words::{identity, identity_out, service_name, view, view_id, view_id_out, view_out},
     };
 }
 

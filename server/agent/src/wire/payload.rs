@@ -9,17 +9,18 @@ use quorate_core::{
 use quorate_proto::peer::v1::{self as pb, payload::Kind};
 
 use super::{
-    bounds::{WireError, clip, list, name, names, required, text},
-    coordination, quorum, recovery,
-    words::{
+    bounds::{WireError, list, name, names, required, text, truncate},
+    coordination,
+    primitives::{
         endpoints, endpoints_out, identity, identity_out, loss, loss_out, maybe_view_id, members, members_out, nanos,
         read_view_id, reject, reject_out, view, view_id, view_id_out, view_out,
     },
+    quorum, recovery,
 };
 
 pub(super) fn encode(payload: &Payload) -> pb::Payload {
     let kind = match payload {
-        Payload::Summary { view, stamps, ask } => Kind::Summary(pb::Summary {
+        Payload::Summary { view, stamps, wants_reply: ask } => Kind::Summary(pb::Summary {
             view: view.as_ref().map(view_id_out),
             stamps: stamps.iter().map(stamp_out).collect(),
             ask: *ask,
@@ -55,9 +56,9 @@ pub(super) fn encode(payload: &Payload) -> pb::Payload {
             Kind::Stable(pb::Stable { id: Some(view_id_out(id)), install_nanos: nanos(*install) })
         }
         Payload::Farewell { id } => Kind::Farewell(pb::Farewell { id: Some(view_id_out(id)) }),
-        Payload::Quorum(word) => Kind::Quorum(quorum::word_out(word)),
-        Payload::Coordination(talk) => Kind::Coordination(coordination::talk_out(talk)),
-        Payload::Recovery(talk) => Kind::Recovery(recovery::talk_out(talk)),
+        Payload::Quorum(quorum_message) => Kind::Quorum(quorum::message_out(quorum_message)),
+        Payload::Coordination(inner) => Kind::Coordination(coordination::message_out(inner)),
+        Payload::Recovery(inner) => Kind::Recovery(recovery::message_out(inner)),
         Payload::Consensus(message) => Kind::Consensus(message.clone()),
         Payload::Request { number, body } => Kind::Request(pb::Request { number: *number, body: body.clone() }),
         Payload::Answer { number, body } => Kind::Answer(pb::Answer { number: *number, body: body.clone() }),
@@ -70,7 +71,7 @@ pub(super) fn decode(payload: pb::Payload) -> Result<Payload, WireError> {
         Kind::Summary(from) => Payload::Summary {
             view: maybe_view_id("summary.view", from.view)?,
             stamps: list("summary.stamps", from.stamps, stamp)?,
-            ask: from.ask,
+            wants_reply: from.ask,
         },
         Kind::Reports(from) => Payload::Reports(list("reports", from.reports, report)?),
         Kind::Views(from) => Payload::Views(list("views", from.views, view)?),
@@ -102,9 +103,9 @@ pub(super) fn decode(payload: pb::Payload) -> Result<Payload, WireError> {
             Payload::Stable { id: view_id("stable.id", from.id)?, install: Duration::from_nanos(from.install_nanos) }
         }
         Kind::Farewell(from) => Payload::Farewell { id: view_id("farewell.id", from.id)? },
-        Kind::Quorum(from) => Payload::Quorum(quorum::word(from)?),
-        Kind::Coordination(from) => Payload::Coordination(coordination::talk(from)?),
-        Kind::Recovery(from) => Payload::Recovery(recovery::talk(from)?),
+        Kind::Quorum(from) => Payload::Quorum(quorum::message(from)?),
+        Kind::Coordination(from) => Payload::Coordination(coordination::message(from)?),
+        Kind::Recovery(from) => Payload::Recovery(recovery::message(from)?),
         Kind::Consensus(message) => Payload::Consensus(message),
         Kind::Request(from) => Payload::Request { number: from.number, body: from.body },
         Kind::Answer(from) => Payload::Answer { number: from.number, body: from.body },
@@ -190,7 +191,7 @@ fn eviction_out(eviction: &Eviction) -> pb::Eviction {
         name: eviction.name.to_string(),
         stamp: eviction.stamp,
         evicted: eviction.evicted,
-        reason: clip(&eviction.reason),
+        reason: truncate(&eviction.reason),
     }
 }
 

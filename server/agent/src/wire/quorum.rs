@@ -4,72 +4,75 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use quorate_core::{
     types::{Candidacy, ClusterUid, Duration, Epoch, Grant, NodeId, SeatAbility, Suffrage, Voter, VoterSets},
-    wire::{Validity, Vote, Word},
+    wire::{QuorumMessage, Validity, Vote},
 };
 use quorate_proto::peer::v1::{self as pb, quorum_word::Word as Kind};
 
 use super::{
-    bounds::{WireError, clip, id, list, name, required, text},
-    words::{both_ways, identity, identity_out, nanos, read_view_id, view_id, view_id_out},
+    bounds::{WireError, id, list, name, required, text, truncate},
+    primitives::{enum_conversions, identity, identity_out, nanos, read_view_id, view_id, view_id_out},
 };
 
-pub(super) fn word_out(word: &Word) -> pb::QuorumWord {
-    let word = match word {
-        Word::Found { cluster, voters } => {
+pub(super) fn message_out(message: &QuorumMessage) -> pb::QuorumWord {
+    let message = match message {
+        QuorumMessage::Found { cluster, voters } => {
             Kind::Found(pb::Found { cluster_uid: cluster.0.to_vec(), voters: voters_out(voters) })
         }
-        Word::Account { view } => Kind::Account(view_id_out(view)),
-        Word::Accounted { view, left } => {
+        QuorumMessage::Account { view } => Kind::Account(view_id_out(view)),
+        QuorumMessage::Accounted { view, left } => {
             Kind::Accounted(pb::Accounted { view: Some(view_id_out(view)), left_nanos: nanos(*left) })
         }
-        Word::Next { grant, voter_sets, outside, within, over } => Kind::Next(pb::Next {
+        QuorumMessage::Next { grant, voter_sets, outside, within, over } => Kind::Next(pb::Next {
             regime: Some(grant_out(grant)),
             basis: Some(voter_sets_out(voter_sets)),
             outside_nanos: nanos(*outside),
             within_nanos: nanos(*within),
             over_nanos: nanos(*over),
         }),
-        Word::Complete { epoch } => Kind::CompleteEpoch(epoch.0),
-        Word::Outdated { epoch } => Kind::OutdatedEpoch(epoch.0),
-        Word::Support { epoch } => Kind::SupportEpoch(epoch.0),
-        Word::Granted { grant, cluster } => {
+        QuorumMessage::Complete { epoch } => Kind::CompleteEpoch(epoch.0),
+        QuorumMessage::Outdated { epoch } => Kind::OutdatedEpoch(epoch.0),
+        QuorumMessage::Support { epoch } => Kind::SupportEpoch(epoch.0),
+        QuorumMessage::Granted { grant, cluster } => {
             Kind::Granted(pb::Granted { regime: Some(grant_out(grant)), cluster_uid: cluster.0.to_vec() })
         }
-        Word::Voters { index, voters } => Kind::Voters(pb::Voters { index: *index, voters: voters_out(voters) }),
-        Word::Resigned => Kind::Resigned(pb::Resigned {}),
-        Word::Refounded { from, to } => {
+        QuorumMessage::Voters { index, voters } => {
+            Kind::Voters(pb::Voters { index: *index, voters: voters_out(voters) })
+        }
+        QuorumMessage::Resigned => Kind::Resigned(pb::Resigned {}),
+        QuorumMessage::Refounded { from, to } => {
             Kind::Refounded(pb::Refounded { from_uid: from.0.to_vec(), to_uid: to.0.to_vec() })
         }
     };
-    pb::QuorumWord { word: Some(word) }
+    pb::QuorumWord { word: Some(message) }
 }
 
-pub(super) fn word(from: pb::QuorumWord) -> Result<Word, WireError> {
+pub(super) fn message(from: pb::QuorumWord) -> Result<QuorumMessage, WireError> {
     Ok(match required("quorum.word", from.word)? {
         Kind::Found(from) => {
-            Word::Found { cluster: uid("found.cluster_uid", &from.cluster_uid)?, voters: voters(from.voters)? }
+            QuorumMessage::Found { cluster: uid("found.cluster_uid", &from.cluster_uid)?, voters: voters(from.voters)? }
         }
-        Kind::Account(from) => Word::Account { view: read_view_id("account", from)? },
-        Kind::Accounted(from) => {
-            Word::Accounted { view: view_id("accounted.view", from.view)?, left: Duration::from_nanos(from.left_nanos) }
-        }
-        Kind::Next(from) => Word::Next {
+        Kind::Account(from) => QuorumMessage::Account { view: read_view_id("account", from)? },
+        Kind::Accounted(from) => QuorumMessage::Accounted {
+            view: view_id("accounted.view", from.view)?,
+            left: Duration::from_nanos(from.left_nanos),
+        },
+        Kind::Next(from) => QuorumMessage::Next {
             grant: grant(required("next.regime", from.regime)?)?,
             voter_sets: voter_sets(required("next.basis", from.basis)?)?,
             outside: Duration::from_nanos(from.outside_nanos),
             within: Duration::from_nanos(from.within_nanos),
             over: Duration::from_nanos(from.over_nanos),
         },
-        Kind::CompleteEpoch(epoch) => Word::Complete { epoch: Epoch(epoch) },
-        Kind::OutdatedEpoch(epoch) => Word::Outdated { epoch: Epoch(epoch) },
-        Kind::SupportEpoch(epoch) => Word::Support { epoch: Epoch(epoch) },
-        Kind::Granted(from) => Word::Granted {
+        Kind::CompleteEpoch(epoch) => QuorumMessage::Complete { epoch: Epoch(epoch) },
+        Kind::OutdatedEpoch(epoch) => QuorumMessage::Outdated { epoch: Epoch(epoch) },
+        Kind::SupportEpoch(epoch) => QuorumMessage::Support { epoch: Epoch(epoch) },
+        Kind::Granted(from) => QuorumMessage::Granted {
             grant: grant(required("granted.regime", from.regime)?)?,
             cluster: uid("granted.cluster_uid", &from.cluster_uid)?,
         },
-        Kind::Voters(from) => Word::Voters { index: from.index, voters: voters(from.voters)? },
-        Kind::Resigned(pb::Resigned {}) => Word::Resigned,
-        Kind::Refounded(from) => Word::Refounded {
+        Kind::Voters(from) => QuorumMessage::Voters { index: from.index, voters: voters(from.voters)? },
+        Kind::Resigned(pb::Resigned {}) => QuorumMessage::Resigned,
+        Kind::Refounded(from) => QuorumMessage::Refounded {
             from: uid("refounded.from_uid", &from.from_uid)?,
             to: uid("refounded.to_uid", &from.to_uid)?,
         },
@@ -154,18 +157,18 @@ pub(crate) fn maybe_uid(field: &'static str, bytes: &[u8]) -> Result<Option<Clus
     (!bytes.is_empty()).then(|| uid(field, bytes)).transpose()
 }
 
-both_ways!(suffrage_out, suffrage, Suffrage, pb::Suffrage, "report.suffrage", {
+enum_conversions!(suffrage_out, suffrage, Suffrage, pb::Suffrage, "report.suffrage", {
     Voter, Witness;
     NonVoter = Unspecified
 });
 
-both_ways!(candidacy_out, candidacy, Candidacy, pb::Candidacy, "report.candidacy", {
+enum_conversions!(candidacy_out, candidacy, Candidacy, pb::Candidacy, "report.candidacy", {
     Never, Witness;
     Auto = Unspecified
 });
 
 pub(super) fn labels_out(labels: &[(String, String)]) -> Vec<pb::Label> {
-    labels.iter().map(|(key, value)| pb::Label { key: clip(key), value: clip(value) }).collect()
+    labels.iter().map(|(key, value)| pb::Label { key: truncate(key), value: truncate(value) }).collect()
 }
 
 pub(super) fn labels(from: Vec<pb::Label>) -> Result<Vec<(String, String)>, WireError> {

@@ -5,61 +5,63 @@ use std::{sync::Arc, time::Duration};
 use quorate_core::{
     types::{Epoch, Instant, Network, Networks, Reach, ServiceName, Token, service::Service},
     wire::{
-        Orders, ParticipantReport, Phase, RecoveryTalk, Stage, StatusReport, TicketLease, UnitOrder, UnitReport,
+        Orders, ParticipantReport, Phase, RecoveryMessage, Stage, StatusReport, TicketLease, UnitOrder, UnitReport,
         UnitState,
     },
 };
 use quorate_proto::peer::v1::{self as pb, recovery_talk::Talk};
 
 use super::{
-    bounds::{WireError, clip, list, required, text},
+    bounds::{WireError, list, required, text, truncate},
+    primitives::{enum_conversions, service_name, service_names, slot, slot_out, view_id, view_id_out},
     safety,
     values::millis,
-    words::{both_ways, service_name, service_names, slot, slot_out, view_id, view_id_out},
 };
 use crate::definition;
 
-both_ways!(unit_state_out, unit_state, UnitState, pb::UnitState, "unit.state", {
+enum_conversions!(unit_state_out, unit_state, UnitState, pb::UnitState, "unit.state", {
     Waiting, Claiming, Starting, Ready, Backoff, Stopping, Frozen, Failed
 });
 
-both_ways!(reach_out, reach, Reach, pb::Reach, "standing.networks", { Down, Alone, Linked });
+enum_conversions!(reach_out, reach, Reach, pb::Reach, "standing.networks", { Down, Alone, Linked });
 
-both_ways!(phase_out, phase, Phase, pb::ParticipantPhase, "participant.phase", { Prepare, Recover, Resume });
+enum_conversions!(phase_out, phase, Phase, pb::ParticipantPhase, "participant.phase", { Prepare, Recover, Resume });
 
-pub(super) fn talk_out(talk: &RecoveryTalk) -> pb::RecoveryTalk {
-    let (epoch, talk) = match talk {
-        RecoveryTalk::StatusRequest { epoch, view } => {
+pub(super) fn message_out(message: &RecoveryMessage) -> pb::RecoveryTalk {
+    let (epoch, message) = match message {
+        RecoveryMessage::StatusRequest { epoch, view } => {
             (epoch, Talk::Muster(pb::Muster { view: Some(view_id_out(view)) }))
         }
-        RecoveryTalk::StatusReport(StatusReport { epoch, leaving, networks, units, participants, safety }) => {
+        RecoveryMessage::StatusReport(StatusReport { epoch, leaving, networks, units, participants, safety }) => {
             let participants = participants.iter().map(participant_out).collect();
             let units = units.iter().map(unit_out).collect();
             let networks = networks.iter().map(network_out).collect();
             let safety = safety.as_deref().map(safety::node_out);
             (epoch, Talk::Standing(pb::Standing { leaving: *leaving, units, participants, networks, safety }))
         }
-        RecoveryTalk::Definitions { epoch, services } => {
+        RecoveryMessage::Definitions { epoch, services } => {
             let services = services.iter().map(|service| service_out(service)).collect();
             (epoch, Talk::Definitions(pb::Definitions { services }))
         }
-        RecoveryTalk::Orders(orders) => (&orders.epoch, Talk::Orders(orders_out(orders))),
-        RecoveryTalk::TicketRequest { epoch, asked } => {
-            (epoch, Talk::TicketRequest(pb::TicketRequest { asked: asked.as_nanos() }))
+        RecoveryMessage::Orders(orders) => (&orders.epoch, Talk::Orders(orders_out(orders))),
+        RecoveryMessage::TicketRequest { epoch, sent_at: requested_at } => {
+            (epoch, Talk::TicketRequest(pb::TicketRequest { asked: requested_at.as_nanos() }))
         }
-        RecoveryTalk::TicketLeases { epoch, asked, leases } => {
+        RecoveryMessage::TicketLeases { epoch, sent_at: requested_at, leases } => {
             let leases = leases.iter().map(lease_out).collect();
-            (epoch, Talk::TicketLeases(pb::TicketLeases { asked: asked.as_nanos(), leases }))
+            (epoch, Talk::TicketLeases(pb::TicketLeases { asked: requested_at.as_nanos(), leases }))
         }
     };
-    pb::RecoveryTalk { epoch: epoch.0, talk: Some(talk) }
+    pb::RecoveryTalk { epoch: epoch.0, talk: Some(message) }
 }
 
-pub(super) fn talk(from: pb::RecoveryTalk) -> Result<RecoveryTalk, WireError> {
+pub(super) fn message(from: pb::RecoveryTalk) -> Result<RecoveryMessage, WireError> {
     let epoch = Epoch(from.epoch);
     Ok(match required("recovery.talk", from.talk)? {
-        Talk::Muster(pb::Muster { view }) => RecoveryTalk::StatusRequest { epoch, view: view_id("muster.view", view)? },
-        Talk::Standing(from) => RecoveryTalk::StatusReport(StatusReport {
+        Talk::Muster(pb::Muster { view }) => {
+            RecoveryMessage::StatusRequest { epoch, view: view_id("muster.view", view)? }
+        }
+        Talk::Standing(from) => RecoveryMessage::StatusReport(StatusReport {
             epoch,
             leaving: from.leaving,
             networks: list("standing.networks", from.networks, network)?.into_iter().collect::<Networks>(),
@@ -68,9 +70,9 @@ pub(super) fn talk(from: pb::RecoveryTalk) -> Result<RecoveryTalk, WireError> {
             safety: from.safety.map(safety::node).transpose()?.map(Box::new),
         }),
         Talk::Definitions(from) => {
-            RecoveryTalk::Definitions { epoch, services: list("definitions", from.services, service)? }
+            RecoveryMessage::Definitions { epoch, services: list("definitions", from.services, service)? }
         }
-        Talk::Orders(from) => RecoveryTalk::Orders(Orders {
+        Talk::Orders(from) => RecoveryMessage::Orders(Orders {
             epoch,
             stage: stage(from.stage, from.level)?,
             units: list("orders.units", from.units, order)?,
@@ -79,10 +81,10 @@ pub(super) fn talk(from: pb::RecoveryTalk) -> Result<RecoveryTalk, WireError> {
             participants: list("orders.participants", from.participants, |from| Ok((from.id, phase(from.phase)?)))?,
             lost: service_names("orders.lost_tickets", from.lost_tickets)?,
         }),
-        Talk::TicketRequest(from) => RecoveryTalk::TicketRequest { epoch, asked: Instant::from_nanos(from.asked) },
-        Talk::TicketLeases(from) => RecoveryTalk::TicketLeases {
+        Talk::TicketRequest(from) => RecoveryMessage::TicketRequest { epoch, sent_at: Instant::from_nanos(from.asked) },
+        Talk::TicketLeases(from) => RecoveryMessage::TicketLeases {
             epoch,
-            asked: Instant::from_nanos(from.asked),
+            sent_at: Instant::from_nanos(from.asked),
             leases: list("ticket_leases", from.leases, lease)?,
         },
     })
@@ -118,8 +120,8 @@ pub(crate) fn service_out(service: &Service) -> pb::VersionedService {
 
 /// Reads a service.
 pub(crate) fn service(from: pb::VersionedService) -> Result<Arc<Service>, WireError> {
-    let read = definition::stored(from.version, &from.definition);
-    let mut service = read.map_err(|why| WireError::Service(why.to_string()))?;
+    let result = definition::decode(from.version, &from.definition);
+    let mut service = result.map_err(|error| WireError::Service(error.to_string()))?;
     service.revision = from.revision.max(from.version);
     Ok(Arc::new(service))
 }
@@ -135,9 +137,9 @@ fn unit_out(unit: &UnitReport) -> pb::UnitReport {
         token_epoch: unit.token.map_or(0, |token| token.epoch.0),
         token_counter: unit.token.map_or(0, |token| token.counter),
         ticket: unit.ticket.as_ref().map(ToString::to_string),
-        why: clip(&unit.why),
+        why: truncate(&unit.reason),
         late: unit.late,
-        kept: unit.kept,
+        kept: unit.in_maintenance,
         unattended: unit.unattended,
         safety: Some(safety::unit_out(unit.safety)),
     }
@@ -154,9 +156,9 @@ fn unit(from: pb::UnitReport) -> Result<UnitReport, WireError> {
         tries: from.tries,
         token: token(from.token_epoch, from.token_counter),
         ticket: from.ticket.map(|name| service_name("unit.ticket", &name)).transpose()?,
-        why: text("unit.why", from.why)?,
+        reason: text("unit.why", from.why)?,
         late: from.late,
-        kept: from.kept,
+        in_maintenance: from.kept,
         unattended: from.unattended,
         safety: safety::unit(from.safety.unwrap_or_default()),
     })
@@ -171,15 +173,15 @@ fn network(from: pb::NetworkReach) -> Result<(Network, Reach), WireError> {
     Ok((Network::new(&from.network).map_err(|source| WireError::Name { field, source })?, reach))
 }
 
-fn participant_out(program: &ParticipantReport) -> pb::ParticipantReport {
+fn participant_out(report: &ParticipantReport) -> pb::ParticipantReport {
     pb::ParticipantReport {
-        id: program.id,
-        name: program.name.to_string(),
-        level: program.level,
-        requires: program.requires.iter().map(ServiceName::to_string).collect(),
-        phase: phase_out(program.phase),
-        done: program.done,
-        isolated: program.isolated,
+        id: report.id,
+        name: report.name.to_string(),
+        level: report.level,
+        requires: report.requires.iter().map(ServiceName::to_string).collect(),
+        phase: phase_out(report.phase),
+        done: report.done,
+        isolated: report.isolated,
     }
 }
 
@@ -259,20 +261,20 @@ mod tests {
     use quorate_core::{
         types::{Epoch, Incarnation, Instant, Network, NodeName, Reach, ServiceName, Slot, Token, ViewId},
         wire::{
-            Orders, ParticipantReport, Phase, RecoveryTalk, Stage, StatusReport, TicketLease, UnitOrder, UnitReport,
+            Orders, ParticipantReport, Phase, RecoveryMessage, Stage, StatusReport, TicketLease, UnitOrder, UnitReport,
             UnitState,
         },
     };
     use quorate_proto::v1::{self, service::Kind};
 
-    use super::{definition, pb, talk, talk_out};
+    use super::{definition, message, message_out, pb};
 
     fn slot(index: u32) -> Slot {
         Slot { service: ServiceName::new("web").unwrap(), index }
     }
 
     fn unit(state: UnitState, token: Option<Token>) -> UnitReport {
-        let why = String::from("exited with 3");
+        let reason = String::from("exited with 3");
         UnitReport {
             safety: <_>::default(),
             slot: slot(2),
@@ -283,14 +285,14 @@ mod tests {
             tries: 2,
             token,
             ticket: ServiceName::new("shop").ok(),
-            why,
+            reason,
             late: true,
-            kept: true,
+            in_maintenance: true,
             unattended: true,
         }
     }
 
-    fn talks() -> Vec<RecoveryTalk> {
+    fn messages() -> Vec<RecoveryMessage> {
         let epoch = Epoch(9);
         let view = ViewId { incarnation: Incarnation(8), controller: NodeName::new("n1").unwrap() };
         let states = [
@@ -315,9 +317,9 @@ mod tests {
             isolated: false,
         };
         let participants = [Phase::Prepare, Phase::Recover, Phase::Resume].map(participant).into();
-        let program = v1::Program { command: vec!["/bin/web".into()], ..<_>::default() };
-        let service = v1::Service { name: "web".into(), kind: Some(Kind::Program(program)), ..<_>::default() };
-        let services = vec![Arc::new(definition::service(7, &service).unwrap())];
+        let report = v1::Program { command: vec!["/bin/web".into()], ..<_>::default() };
+        let service = v1::Service { name: "web".into(), kind: Some(Kind::Program(report)), ..<_>::default() };
+        let services = vec![Arc::new(definition::parse(7, &service).unwrap())];
         let (start, keep) = (true, true);
         let order = UnitOrder {
             guard: <_>::default(),
@@ -331,7 +333,7 @@ mod tests {
             failback: true,
         };
         let orders = |stage| {
-            RecoveryTalk::Orders(Orders {
+            RecoveryMessage::Orders(Orders {
                 node: <_>::default(),
                 epoch,
                 stage,
@@ -351,10 +353,10 @@ mod tests {
             token: Some(Token { epoch, counter: 3 }),
         }];
         let mut all = vec![
-            RecoveryTalk::TicketRequest { epoch, asked },
-            RecoveryTalk::TicketLeases { epoch, asked, leases },
-            RecoveryTalk::StatusRequest { epoch, view },
-            RecoveryTalk::StatusReport(StatusReport {
+            RecoveryMessage::TicketRequest { epoch, sent_at: asked },
+            RecoveryMessage::TicketLeases { epoch, sent_at: asked, leases },
+            RecoveryMessage::StatusRequest { epoch, view },
+            RecoveryMessage::StatusReport(StatusReport {
                 safety: None,
                 epoch,
                 leaving: true,
@@ -362,7 +364,7 @@ mod tests {
                 units,
                 participants,
             }),
-            RecoveryTalk::Definitions { epoch, services },
+            RecoveryMessage::Definitions { epoch, services },
         ];
         all.extend([Stage::Prepare, Stage::Level(4), Stage::Resume, Stage::Recovered].map(orders));
         all
@@ -370,18 +372,18 @@ mod tests {
 
     #[test]
     fn every_message_survives_the_wire() {
-        for one in talks() {
-            assert_eq!(talk(talk_out(&one)), Ok(one));
+        for sample in messages() {
+            assert_eq!(message(message_out(&sample)), Ok(sample));
         }
     }
 
     #[test]
-    fn what_makes_no_sense_is_an_error() {
-        assert!(talk(pb::RecoveryTalk { epoch: 1, talk: None }).is_err());
+    fn malformed_message_is_an_error() {
+        assert!(message(pb::RecoveryTalk { epoch: 1, talk: None }).is_err());
         let services = vec![pb::VersionedService { version: 1, definition: vec![255], revision: 1 }];
         let definitions = pb::recovery_talk::Talk::Definitions(pb::Definitions { services });
-        assert!(talk(pb::RecoveryTalk { epoch: 1, talk: Some(definitions) }).is_err());
+        assert!(message(pb::RecoveryTalk { epoch: 1, talk: Some(definitions) }).is_err());
         let orders = pb::recovery_talk::Talk::Orders(pb::Orders { stage: 99, ..<_>::default() });
-        assert!(talk(pb::RecoveryTalk { epoch: 1, talk: Some(orders) }).is_err());
+        assert!(message(pb::RecoveryTalk { epoch: 1, talk: Some(orders) }).is_err());
     }
 }

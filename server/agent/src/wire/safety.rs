@@ -12,13 +12,13 @@ use quorate_core::{
 use quorate_proto::peer::v1 as pb;
 
 use super::{
-    bounds::{WireError, clip, id, list, name, required, text},
+    bounds::{WireError, id, list, name, required, text, truncate},
+    primitives::{enum_conversions, identity, identity_out, nanos, service_name, service_names, slot, slot_out},
     site,
-    words::{both_ways, identity, identity_out, nanos, service_name, service_names, slot, slot_out},
 };
 use crate::definition;
 
-both_ways!(action_out, action, FenceAction, pb::FenceAction, "job.action", { Off, Status, On });
+enum_conversions!(action_out, action, FenceAction, pb::FenceAction, "job.action", { Off, Status, On });
 
 pub(super) fn term_out(term: WatchdogTerm) -> pb::WatchdogTerm {
     pb::WatchdogTerm { revision: term.revision, timeout_nanos: nanos(term.timeout) }
@@ -78,7 +78,7 @@ pub(super) fn node_out(from: &NodeSafety) -> pb::NodeSafety {
     let result = |(id, result): (&u64, &FenceResult)| pb::FenceResult {
         id: *id,
         is_off: *result == FenceResult::Off,
-        failure: if let FenceResult::Failed(why) = result { Some(clip(why)) } else { None },
+        failure: if let FenceResult::Failed(reason) = result { Some(truncate(reason)) } else { None },
     };
     let armed = from.watchdog.clone().and_then(Result::ok);
     pb::NodeSafety {
@@ -92,12 +92,12 @@ pub(super) fn node_out(from: &NodeSafety) -> pb::NodeSafety {
             .collect(),
         is_new: from.is_new,
         failed_probes: from.failed_probes.keys().map(ToString::to_string).collect(),
-        probe_failures: from.failed_probes.iter().map(|(name, why)| (name.to_string(), clip(why))).collect(),
+        probe_failures: from.failed_probes.iter().map(|(name, reason)| (name.to_string(), truncate(reason))).collect(),
         not_installed: from.not_installed.iter().map(ToString::to_string).collect(),
         results: from.results.iter().map(result).collect(),
         watchdog: armed.map(|watchdog| term_out(watchdog.term)),
         watchdog_is_weak: armed.is_some_and(|watchdog| watchdog.is_weak),
-        watchdog_failure: from.watchdog.clone().and_then(Result::err).as_deref().map(clip),
+        watchdog_failure: from.watchdog.clone().and_then(Result::err).as_deref().map(truncate),
         shuts_down: from.shuts_down,
         maintenance_revision: from.maintenance_revision,
         site: from.site.as_deref().map(site::state_out),
@@ -106,15 +106,15 @@ pub(super) fn node_out(from: &NodeSafety) -> pb::NodeSafety {
 
 pub(super) fn node(from: pb::NodeSafety) -> Result<NodeSafety, WireError> {
     let result = |from: pb::FenceResult| match from.failure {
-        Some(why) => Ok((from.id, FenceResult::Failed(text("result.failure", why)?))),
+        Some(reason) => Ok((from.id, FenceResult::Failed(text("result.failure", reason)?))),
         None => Ok((from.id, if from.is_off { FenceResult::Off } else { FenceResult::On })),
     };
     let probe = |from: pb::ProbeResult| Ok((service_name("probe.service", &from.service)?, from.version));
     let failed_probe = |name: String| {
-        let why = text("safety.probe_failures", from.probe_failures.get(&name).cloned().unwrap_or_default())?;
-        Ok((service_name("safety.failed_probes", &name)?, why))
+        let reason = text("safety.probe_failures", from.probe_failures.get(&name).cloned().unwrap_or_default())?;
+        Ok((service_name("safety.failed_probes", &name)?, reason))
     };
-    let failure = from.watchdog_failure.map(|why| text("safety.watchdog_failure", why)).transpose()?;
+    let failure = from.watchdog_failure.map(|reason| text("safety.watchdog_failure", reason)).transpose()?;
     Ok(NodeSafety {
         identity: identity("safety.identity", from.identity)?,
         machine: from.machine,
@@ -126,7 +126,7 @@ pub(super) fn node(from: pb::NodeSafety) -> Result<NodeSafety, WireError> {
         results: list("safety.results", from.results, result)?.into_iter().collect(),
         watchdog: from
             .watchdog
-            .map(|one| Ok(Watchdog { term: term(one), is_weak: from.watchdog_is_weak }))
+            .map(|from_term| Ok(Watchdog { term: term(from_term), is_weak: from.watchdog_is_weak }))
             .or(failure.map(Err)),
         shuts_down: from.shuts_down,
         maintenance_revision: from.maintenance_revision,

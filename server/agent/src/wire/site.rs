@@ -9,8 +9,8 @@ use quorate_core::{
 use quorate_proto::peer::v1 as pb;
 
 use super::{
-    bounds::{WireError, clip, list, text},
-    words::{nanos, service_name, service_names},
+    bounds::{WireError, list, text, truncate},
+    primitives::{nanos, service_name, service_names},
 };
 
 pub(super) fn state_out(SiteState { ready, tickets, in_use, failed_stops }: &SiteState) -> pb::SiteState {
@@ -51,7 +51,7 @@ fn ticket_out(
         slowest_service: slowest.0.to_string(),
         loss_timeout_nanos: nanos(slowest.1),
         trouble: kind.into(),
-        why: trouble.as_ref().map(|(_, why)| clip(why)).unwrap_or_default(),
+        why: trouble.as_ref().map(|(_, reason)| truncate(reason)).unwrap_or_default(),
         requires_fencing: *requires_fencing,
         is_disabled: *is_disabled,
     }

@@ -14,8 +14,8 @@ use quorate_core::{
         VoterSets, WallTime,
     },
     wire::{
-        Beat, Eviction, Frame, Goodbye, Hello, Payload, Proposal, Refusal, RejectReason, Report, Stamp, Unreached,
-        Validity, Vote, Word,
+        Beat, Eviction, Frame, Goodbye, Hello, Payload, Proposal, QuorumMessage, Refusal, RejectReason, Report, Stamp,
+        Unreached, Validity, Vote,
     },
 };
 use quorate_proto::peer::v1 as pb;
@@ -142,23 +142,29 @@ fn voter_sets() -> Arc<VoterSets> {
     Arc::new(VoterSets { number: 2, index: 40, sets: vec![set(&[1, 2, 3]), set(&[3])] })
 }
 
-fn words() -> Vec<Word> {
+fn quorum_messages() -> Vec<QuorumMessage> {
     let (epoch, view, left) = (Epoch(7), view_id(6), Duration::from_millis(400));
     let grant = Grant { epoch, view: view.clone(), primary: identity("n2") };
     let (cluster, to) = (ClusterUid([3; 16]), ClusterUid([4; 16]));
     let voters = vec![Voter { id: NodeId([1; 16]), name: name("n1") }];
     vec![
-        Word::Found { cluster, voters: voters.clone() },
-        Word::Next { grant: grant.clone(), voter_sets: voter_sets(), outside: left, within: left * 2, over: left * 3 },
-        Word::Complete { epoch },
-        Word::Outdated { epoch },
-        Word::Support { epoch },
-        Word::Account { view: view.clone() },
-        Word::Accounted { view, left },
-        Word::Granted { grant, cluster },
-        Word::Voters { index: 12, voters },
-        Word::Resigned,
-        Word::Refounded { from: cluster, to },
+        QuorumMessage::Found { cluster, voters: voters.clone() },
+        QuorumMessage::Next {
+            grant: grant.clone(),
+            voter_sets: voter_sets(),
+            outside: left,
+            within: left * 2,
+            over: left * 3,
+        },
+        QuorumMessage::Complete { epoch },
+        QuorumMessage::Outdated { epoch },
+        QuorumMessage::Support { epoch },
+        QuorumMessage::Account { view: view.clone() },
+        QuorumMessage::Accounted { view, left },
+        QuorumMessage::Granted { grant, cluster },
+        QuorumMessage::Voters { index: 12, voters },
+        QuorumMessage::Resigned,
+        QuorumMessage::Refounded { from: cluster, to },
     ]
 }
 
@@ -177,9 +183,9 @@ fn payloads() -> Vec<Payload> {
         Payload::Summary {
             view: Some(view_id(5)),
             stamps: vec![Stamp { origin: name("n1"), boot: 3, number: 12 }],
-            ask: true,
+            wants_reply: true,
         },
-        Payload::Summary { view: None, stamps: vec![], ask: false },
+        Payload::Summary { view: None, stamps: vec![], wants_reply: false },
         Payload::Reports(vec![report(), Arc::new(newcomer)]),
         Payload::Views(vec![view(), view()]),
         Payload::Evictions(vec![Eviction { name: name("n9"), stamp: 4, evicted: true, reason: "bad disk".into() }]),
@@ -197,7 +203,7 @@ fn payloads() -> Vec<Payload> {
         Payload::Request { number: 9, body: vec![4] },
         Payload::Answer { number: 9, body: vec![] },
     ];
-    all.extend(words().into_iter().map(Payload::Quorum));
+    all.extend(quorum_messages().into_iter().map(Payload::Quorum));
     let reject = |reason| Payload::Reject { id: id.clone(), reason, promised: Incarnation(8) };
     all.extend(reasons.map(reject));
     all
@@ -256,8 +262,8 @@ fn frames() -> Vec<Frame> {
 fn every_frame_survives_the_wire() {
     for frame in frames() {
         let bytes = encode(&frame).encode_to_vec();
-        let back = decode(pb::Frame::decode(bytes.as_slice()).unwrap());
-        assert_eq!(back, Ok(frame));
+        let decoded = decode(pb::Frame::decode(bytes.as_slice()).unwrap());
+        assert_eq!(decoded, Ok(frame));
     }
 }
 
@@ -280,7 +286,7 @@ fn a_relay_within_a_relay_is_refused() {
 }
 
 /// Encodes a Hello, changes it, and reads it again.
-fn changed(change: impl FnOnce(&mut pb::Hello)) -> Result<Frame, WireError> {
+fn decode_changed_hello(change: impl FnOnce(&mut pb::Hello)) -> Result<Frame, WireError> {
     let Some(pb::frame::Kind::Hello(mut hello)) = encode(&Frame::Hello(hello(None))).kind else { panic!("no hello") };
     change(&mut hello);
     decode(pb::Frame { kind: Some(pb::frame::Kind::Hello(hello)) })
@@ -289,10 +295,10 @@ fn changed(change: impl FnOnce(&mut pb::Hello)) -> Result<Frame, WireError> {
 #[test]
 fn malformed_fields_are_named() {
     assert_eq!(decode(pb::Frame { kind: None }), Err(WireError::Missing("frame.kind")));
-    assert_eq!(changed(|hello| hello.identity = None), Err(WireError::Missing("hello.identity")));
-    let bad_name = changed(|hello| hello.identity.as_mut().unwrap().name = "N 1".into());
+    assert_eq!(decode_changed_hello(|hello| hello.identity = None), Err(WireError::Missing("hello.identity")));
+    let bad_name = decode_changed_hello(|hello| hello.identity.as_mut().unwrap().name = "N 1".into());
     assert!(matches!(bad_name, Err(WireError::Name { field: "hello.identity", .. })), "{bad_name:?}");
-    let bad_id = changed(|hello| hello.identity.as_mut().unwrap().node_id.truncate(3));
+    let bad_id = decode_changed_hello(|hello| hello.identity.as_mut().unwrap().node_id.truncate(3));
     assert_eq!(bad_id, Err(WireError::Id { field: "identity.node_id", found: 3 }));
     let close = pb::Frame { kind: Some(pb::frame::Kind::Close(pb::Close { reason: 77 })) };
     assert_eq!(decode(close), Err(WireError::Unknown { field: "close.reason", value: 77 }));
@@ -300,14 +306,14 @@ fn malformed_fields_are_named() {
 
 #[test]
 fn l1_lists_and_texts_are_bounded() {
-    let long = changed(|hello| hello.cluster_id = "x".repeat(MAX_TEXT_BYTES + 1));
+    let long = decode_changed_hello(|hello| hello.cluster_id = "x".repeat(MAX_TEXT_BYTES + 1));
     assert_eq!(long, Err(WireError::TooLong { field: "hello.cluster_id", found: MAX_TEXT_BYTES + 1 }));
-    let many = changed(|hello| hello.endpoints = vec![hello.endpoints[0].clone(); MAX_ENTRIES + 1]);
+    let many = decode_changed_hello(|hello| hello.endpoints = vec![hello.endpoints[0].clone(); MAX_ENTRIES + 1]);
     assert_eq!(many, Err(WireError::TooMany { field: "endpoints", found: MAX_ENTRIES + 1 }));
 }
 
 #[test]
-fn an_own_text_that_is_too_long_is_cut_at_a_character() {
+fn long_outgoing_text_is_truncated_at_char_boundary() {
     let frame = Frame::Refuse { reason: Refusal::NameTaken, text: "ä".repeat(MAX_TEXT_BYTES), newest: None };
     let Ok(Frame::Refuse { text, .. }) = decode(encode(&frame)) else { panic!("not read") };
     assert_eq!(text, "ä".repeat(MAX_TEXT_BYTES / 2));

@@ -5,12 +5,12 @@ use std::sync::Arc;
 use quorate_core::{
     types::{Duration, Epoch, Path, WallTime},
     values::{
-        Changed, Cleanup, Condition, Edit, LeaseGrant, Limit, Mark, Outcome, Page, PathRange, Query, Since, Value,
-        ValuesChange,
+        ChangeEvent, ChangesSince, Cleanup, Condition, Edit, LeaseGrant, Limit, Outcome, Page, PathRange, Query, Value,
+        ValueMeta, ValuesChange,
     },
 };
 use quorate_proto::store::v1::{
-    self as pb, StoredValue, value_condition::Kind as Condit, values_outcome::Kind as OutcomeKind,
+    self as pb, StoredValue, value_condition::Kind as ConditionKind, values_outcome::Kind as OutcomeKind,
 };
 
 use super::bounds::{WireError, required};
@@ -19,8 +19,8 @@ use super::bounds::{WireError, required};
 ///
 /// # Errors
 /// [`WireError`].
-pub fn path_of(text: &str) -> Result<Path, WireError> {
-    Path::new(text).map_err(|why| WireError::Service(why.to_string()))
+pub fn parse_path(text: &str) -> Result<Path, WireError> {
+    Path::new(text).map_err(|error| WireError::Service(error.to_string()))
 }
 
 /// Encodes a change for the log.
@@ -29,12 +29,12 @@ pub fn change_out(change: &ValuesChange) -> pb::ValuesChange {
     let condition = |condition: &Condition| match condition {
         Condition::Modified { path, revision } => pb::ValueCondition {
             path: path.to_string(),
-            kind: Some(Condit::ModifiedRevision(*revision)),
+            kind: Some(ConditionKind::ModifiedRevision(*revision)),
             period_millis: 0,
         },
         Condition::OlderThan { path, age, period } => pb::ValueCondition {
             path: path.to_string(),
-            kind: Some(Condit::OlderThanMillis(millis(*age))),
+            kind: Some(ConditionKind::OlderThanMillis(millis(*age))),
             period_millis: period.map_or(0, millis),
         },
     };
@@ -67,17 +67,17 @@ pub fn change_out(change: &ValuesChange) -> pb::ValuesChange {
 /// [`WireError`].
 pub fn change(from: pb::ValuesChange) -> Result<ValuesChange, WireError> {
     let condition = |from: pb::ValueCondition| {
-        let path = path_of(&from.path)?;
+        let path = parse_path(&from.path)?;
         let period = (from.period_millis > 0).then(|| Duration::from_millis(from.period_millis));
         Ok::<_, WireError>(match required("condition.kind", from.kind)? {
-            Condit::ModifiedRevision(revision) => Condition::Modified { path, revision },
-            Condit::OlderThanMillis(millis) => {
+            ConditionKind::ModifiedRevision(revision) => Condition::Modified { path, revision },
+            ConditionKind::OlderThanMillis(millis) => {
                 Condition::OlderThan { path, age: Duration::from_millis(millis), period }
             }
         })
     };
     let edit = |from: pb::ValueEdit| {
-        Ok::<_, WireError>(Edit { path: path_of(&from.path)?, value: from.value.map(Arc::from), lease: from.lease })
+        Ok::<_, WireError>(Edit { path: parse_path(&from.path)?, value: from.value.map(Arc::from), lease: from.lease })
     };
     Ok(ValuesChange {
         writer: None,
@@ -123,7 +123,7 @@ pub fn outcome_out(outcome: &Outcome) -> pb::ValuesOutcome {
 pub fn outcome(from: pb::ValuesOutcome) -> Result<Outcome, WireError> {
     Ok(match required("outcome.kind", from.kind)? {
         OutcomeKind::Done(pb::MadeChange { revision, changed, lease }) => Outcome::Done { revision, changed, lease },
-        OutcomeKind::Unmet(from) => Outcome::Unmet { path: path_of(&from.path)?, modified: from.modified_revision },
+        OutcomeKind::Unmet(from) => Outcome::Unmet { path: parse_path(&from.path)?, modified: from.modified_revision },
         OutcomeKind::AccountValues(limit) => Outcome::AccountValues(limit),
         OutcomeKind::AccountBytes(limit) => Outcome::AccountBytes(limit),
         OutcomeKind::Limit(number) => {
@@ -141,18 +141,18 @@ fn value_out(path: &Path, value: &Value) -> StoredValue {
     StoredValue {
         path: path.to_string(),
         value: value.value.to_vec(),
-        created_revision: value.mark.created,
-        modified_revision: value.mark.modified,
-        unix_millis: value.mark.time.0,
-        lease: value.mark.lease,
+        created_revision: value.meta.created,
+        modified_revision: value.meta.modified,
+        unix_millis: value.meta.time.0,
+        lease: value.meta.lease,
     }
 }
 
 fn value(from: StoredValue) -> Result<(Path, Value), WireError> {
     let StoredValue { path, value, created_revision: created, modified_revision: modified, unix_millis, lease } = from;
     Ok((
-        path_of(&path)?,
-        Value { mark: Mark { created, modified, time: WallTime(unix_millis), lease }, value: value.into() },
+        parse_path(&path)?,
+        Value { meta: ValueMeta { created, modified, time: WallTime(unix_millis), lease }, value: value.into() },
     ))
 }
 
@@ -172,16 +172,18 @@ pub fn page(revision: u64, from: pb::ValuesPage) -> Result<Page, WireError> {
 
 /// Encodes changes.
 #[must_use]
-pub fn news_out(since: Since) -> pb::ValuesNews {
-    let change = |changed: &Arc<Changed>| pb::ValueNews {
+pub fn changes_out(since: ChangesSince) -> pb::ValuesNews {
+    let change = |changed: &Arc<ChangeEvent>| pb::ValueNews {
         revision: changed.revision,
         path: changed.path.to_string(),
         value: changed.value.as_ref().map(|value| value_out(&changed.path, value)),
     };
     match since {
-        Since::Forgotten => pb::ValuesNews { forgotten: true, ..<_>::default() },
-        Since::BulkDeletion(bulk_deletion) => pb::ValuesNews { bulk_deletion, ..<_>::default() },
-        Since::Changes(changes) => pb::ValuesNews { changes: changes.iter().map(change).collect(), ..<_>::default() },
+        ChangesSince::Compacted => pb::ValuesNews { forgotten: true, ..<_>::default() },
+        ChangesSince::BulkDeletion(bulk_deletion) => pb::ValuesNews { bulk_deletion, ..<_>::default() },
+        ChangesSince::Changes(changes) => {
+            pb::ValuesNews { changes: changes.iter().map(change).collect(), ..<_>::default() }
+        }
     }
 }
 
@@ -189,15 +191,15 @@ pub fn news_out(since: Since) -> pb::ValuesNews {
 ///
 /// # Errors
 /// [`WireError`].
-pub fn news(from: pb::ValuesNews) -> Result<Since, WireError> {
+pub fn changes(from: pb::ValuesNews) -> Result<ChangesSince, WireError> {
     let change = |from: pb::ValueNews| {
         let value = from.value.map(value).transpose()?.map(|(_, value)| value);
-        Ok::<_, WireError>(Arc::new(Changed { revision: from.revision, path: path_of(&from.path)?, value }))
+        Ok::<_, WireError>(Arc::new(ChangeEvent { revision: from.revision, path: parse_path(&from.path)?, value }))
     };
     match from.forgotten {
-        true => Ok(Since::Forgotten),
-        false if from.bulk_deletion > 0 => Ok(Since::BulkDeletion(from.bulk_deletion)),
-        false => Ok(Since::Changes(from.changes.into_iter().map(change).collect::<Result<_, _>>()?)),
+        true => Ok(ChangesSince::Compacted),
+        false if from.bulk_deletion > 0 => Ok(ChangesSince::BulkDeletion(from.bulk_deletion)),
+        false => Ok(ChangesSince::Changes(from.changes.into_iter().map(change).collect::<Result<_, _>>()?)),
     }
 }
 
@@ -221,7 +223,7 @@ pub fn query_out(query: Query) -> pb::ReadValues {
 /// [`WireError`].
 pub fn query(from: pb::ReadValues) -> Result<Query, WireError> {
     let pb::ReadValues { path, prefix, after, count, paths_only, revision, start, end, replaced } = from;
-    let path = (!path.is_empty()).then(|| path_of(&path)).transpose()?;
+    let path = (!path.is_empty()).then(|| parse_path(&path)).transpose()?;
     Ok(Query { path, range: PathRange { prefix, start, end }, after, count, paths_only, revision, replaced })
 }
 

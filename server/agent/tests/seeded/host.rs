@@ -15,15 +15,15 @@ use std::{
 
 use quorate_agent::{
     clock::Clock,
-    consensus::{self, Council, Keeper, Proposal},
-    driver::{Driver, Ended, Handle, Keep, Parts, Writer},
+    consensus::{self, ConsensusHandle, Proposal, StateMachine},
+    driver::{Driver, DriverExit, DriverParts, Handle, NodeStorage, Writer},
     metrics::Metrics,
     problems::Problems,
-    services::Ways,
+    services::SupervisorChannels,
 };
 use quorate_consensus::{Consensus, Options, Voter};
 use quorate_core::{
-    Durable, Event, Node, Settings,
+    DurableState, Event, Node, Settings,
     database::{Applied, Change, Database},
     quorum::QuorumStatus,
     types::{Address, Boot, Candidacy, Identity, Instant, NodeId, NodeName, Now, Profile, WallTime},
@@ -39,23 +39,23 @@ use tracing::Span;
 
 use crate::{
     disk::{Disk, Seed},
-    network::{Plugs, Said, network},
+    network::{Operation, SimTransport, network},
 };
 
 /// The wall clock of all machines when a run begins, in milliseconds.
-const EPOCH: u64 = 1_700_000_000_000;
+const START_MILLIS: u64 = 1_700_000_000_000;
 
 /// The file of the core's durable state: written as a whole.
 #[derive(Debug, Default)]
-struct File {
-    durable: Durable,
+struct DurableFile {
+    durable: DurableState,
     /// The write in progress. After a power loss, it may be on the disk or not.
-    in_flight: Option<Durable>,
+    in_flight: Option<DurableState>,
 }
 
 /// The settings that all agents of a run share.
 #[derive(Clone, Debug)]
-pub struct Plan {
+pub struct ClusterPlan {
     /// The number of machines.
     pub hosts: usize,
     /// The number of voters that form the cluster.
@@ -68,20 +68,20 @@ pub struct Host {
     pub number: usize,
     pub has_power: bool,
     pub agent: Option<Agent>,
-    pub stopped: Option<Stop>,
+    pub pause: Option<Pause>,
     /// The time of a scheduled power loss.
-    pub doomed: Option<u64>,
+    pub power_loss_at: Option<u64>,
     pub disk: Disk,
-    plan: Plan,
-    rate: f64,
+    plan: ClusterPlan,
+    clock_rate: f64,
     boots: u64,
-    file: Arc<Mutex<File>>,
+    file: Arc<Mutex<DurableFile>>,
     span: Span,
 }
 
 /// A pause of an agent, during which its clock continues.
 #[derive(Clone, Copy, Debug)]
-pub struct Stop {
+pub struct Pause {
     /// When the agent resumes.
     pub until: u64,
     /// Whether the whole machine is suspended. The clock of the runtime then stands still, and only the core's clock
@@ -93,29 +93,29 @@ pub struct Stop {
 #[derive(Debug)]
 pub struct Agent {
     pub handle: Handle,
-    consensus: Consensus<Keeper>,
-    driver: JoinHandle<Ended>,
-    tell: mpsc::UnboundedSender<Event>,
-    said: mpsc::UnboundedReceiver<Said>,
-    _find: mpsc::Sender<(String, Vec<Address>)>,
-    born: u64,
+    consensus: Consensus<StateMachine>,
+    driver: JoinHandle<DriverExit>,
+    inbox: mpsc::UnboundedSender<Event>,
+    outbox: mpsc::UnboundedReceiver<Operation>,
+    _discovery: mpsc::Sender<(String, Vec<Address>)>,
+    started_at: u64,
     origin: tokio::time::Instant,
     /// Total time for which the machine was suspended, in milliseconds.
-    slept: Arc<AtomicU64>,
+    suspended_millis: Arc<AtomicU64>,
     runtime: Runtime,
 }
 
 impl Host {
-    pub fn new(number: usize, plan: Plan, seed: &mut Seed) -> Self {
+    pub fn new(number: usize, plan: ClusterPlan, seed: &mut Seed) -> Self {
         Self {
             number,
             has_power: true,
             agent: None,
-            stopped: None,
-            doomed: None,
+            pause: None,
+            power_loss_at: None,
             disk: Disk::default(),
             plan,
-            rate: 0.99 + seed.below(2001) as f64 / 100_000.0,
+            clock_rate: 0.99 + seed.below(2001) as f64 / 100_000.0,
             boots: 0,
             file: Arc::default(),
             span: tracing::info_span!("agent", n = number),
@@ -126,26 +126,26 @@ impl Host {
         NodeName::new(&format!("n{}", self.number)).unwrap()
     }
 
-    pub fn is_stopped(&self) -> bool {
-        self.stopped.is_some()
+    pub fn is_paused(&self) -> bool {
+        self.pause.is_some()
     }
 
     /// Whether the agent runs and is not paused.
     pub fn is_awake(&self) -> bool {
-        self.agent.is_some() && !self.is_stopped()
+        self.agent.is_some() && !self.is_paused()
     }
 
     /// Delivers an event to the agent.
-    pub fn tell(&self, event: Event) {
+    pub fn deliver(&self, event: Event) {
         if let Some(agent) = &self.agent {
-            let _ = agent.tell.send(event);
+            let _ = agent.inbox.send(event);
         }
     }
 
     /// Takes everything that the agent has sent.
-    pub fn said(&mut self) -> Vec<Said> {
+    pub fn take_operations(&mut self) -> Vec<Operation> {
         let Some(agent) = &mut self.agent else { return Vec::new() };
-        std::iter::from_fn(|| agent.said.try_recv().ok()).collect()
+        std::iter::from_fn(|| agent.outbox.try_recv().ok()).collect()
     }
 
     /// Starts the agent with the state on the disks.
@@ -174,37 +174,48 @@ impl Host {
             write_delay,
             ..consensus::options(settings.lease)
         };
-        let opened = Consensus::open_with_backend(self.disk.clone(), member, Keeper::default(), options);
+        let opened = Consensus::open_with_backend(self.disk.clone(), member, StateMachine::default(), options);
         let (consensus, events) = runtime.block_on(opened).unwrap();
         let durable = self.file.lock().unwrap().durable.clone();
-        let (tell, inbox) = mpsc::unbounded_channel();
-        let (say, said) = mpsc::unbounded_channel();
-        let (find, discovered) = mpsc::channel(1);
-        find.try_send(("static".to_owned(), (0..self.plan.hosts).map(address).collect())).unwrap();
-        let council = Council::new(&identity, (consensus.clone(), events), runtime.handle(), Problems::default());
-        let (driver, handle) = Driver::new(Parts {
+        let (inbox_tx, inbox) = mpsc::unbounded_channel();
+        let (outbox_tx, outbox) = mpsc::unbounded_channel();
+        let (discovery, discovered) = mpsc::channel(1);
+        discovery.try_send(("static".to_owned(), (0..self.plan.hosts).map(address).collect())).unwrap();
+        let consensus_handle =
+            ConsensusHandle::new(&identity, (consensus.clone(), events), runtime.handle(), Problems::default());
+        let (driver, handle) = Driver::new(DriverParts {
             node: Node::new(settings, durable, seed.next()).unwrap(),
             identity,
-            transport: Plugs { say, inbox, open: BTreeSet::new() },
-            keep: Keep::Folder(self.writer(seed)),
-            council,
+            transport: SimTransport { outbox: outbox_tx, inbox, open: BTreeSet::new() },
+            storage: NodeStorage::Folder(self.writer(seed)),
+            consensus: consensus_handle,
             discovered,
             carriers: watch::channel(BTreeSet::new()).1,
             clock: Clock::from_fn(move || {
                 let elapsed = origin.elapsed() + Duration::from_millis(sleeper.load(Ordering::Relaxed));
-                let wall = WallTime(EPOCH + now + elapsed.as_millis() as u64);
+                let wall = WallTime(START_MILLIS + now + elapsed.as_millis() as u64);
                 Now { at: Instant::from_nanos(elapsed.as_nanos() as u64), wall }
             }),
             metrics: Metrics::new("seeded", "seeded", &format!("n{}", self.number)),
             event_buffer: 64,
-            services: Ways::closed(),
+            services: SupervisorChannels::closed(),
             problems: Problems::default(),
             busy_poll: false,
         });
         let driver = tokio::spawn(driver.run(CancellationToken::new()));
         drop(inside);
-        self.agent =
-            Some(Agent { handle, consensus, driver, tell, said, _find: find, born: now, origin, slept, runtime });
+        self.agent = Some(Agent {
+            handle,
+            consensus,
+            driver,
+            inbox: inbox_tx,
+            outbox,
+            _discovery: discovery,
+            started_at: now,
+            origin,
+            suspended_millis: slept,
+            runtime,
+        });
     }
 
     fn identity(&self, seed: &mut Seed) -> Identity {
@@ -233,12 +244,12 @@ impl Host {
     /// Returns a writer whose writes take a while, during which the power may fail.
     fn writer(&self, seed: &mut Seed) -> Writer {
         let (file, mut seed) = (self.file.clone(), Seed(seed.next()));
-        let write = move |durable: Durable| {
+        let write = move |durable: DurableState| {
             let (file, span) = (file.clone(), Duration::from_millis(seed.below(6)));
             async move {
                 file.lock().unwrap().in_flight = Some(durable.clone());
                 sleep(span).await;
-                *file.lock().unwrap() = File { durable, in_flight: None };
+                *file.lock().unwrap() = DurableFile { durable, in_flight: None };
                 Ok(Ok::<_, Infallible>(()))
             }
         };
@@ -248,17 +259,17 @@ impl Host {
     /// Runs the agent until `now`. Asks it for quorum before anything else happens on it.
     pub fn run(&mut self, now: u64) -> Option<QuorumStatus> {
         let _entered = self.span.enter();
-        let woken = self.stopped.take_if(|stop| stop.until <= now);
-        let agent = self.agent.as_ref().filter(|_| self.stopped.is_none())?;
-        let elapsed = Duration::from_millis(((now - agent.born) as f64 * self.rate) as u64);
-        let (answer, ()) = agent.runtime.block_on(async {
-            if woken.is_some_and(|stop| stop.suspended) {
+        let ended_pause = self.pause.take_if(|pause| pause.until <= now);
+        let agent = self.agent.as_ref().filter(|_| self.pause.is_none())?;
+        let elapsed = Duration::from_millis(((now - agent.started_at) as f64 * self.clock_rate) as u64);
+        let (status, ()) = agent.runtime.block_on(async {
+            if ended_pause.is_some_and(|pause| pause.suspended) {
                 let slept = (elapsed - agent.origin.elapsed()).as_millis() as u64;
-                agent.slept.store(slept, Ordering::Relaxed);
+                agent.suspended_millis.store(slept, Ordering::Relaxed);
             }
-            let due = agent.origin + elapsed - Duration::from_millis(agent.slept.load(Ordering::Relaxed));
+            let due = agent.origin + elapsed - Duration::from_millis(agent.suspended_millis.load(Ordering::Relaxed));
             let pass = async {
-                if woken.is_some() {
+                if ended_pause.is_some() {
                     // All work that was due during the pause is late.
                     advance(due - tokio::time::Instant::now()).await;
                 }
@@ -266,7 +277,7 @@ impl Host {
             };
             tokio::join!(agent.handle.quorum(), pass)
         });
-        answer.ok()
+        status.ok()
     }
 
     /// Whether the agent has ended by itself.
@@ -283,7 +294,7 @@ impl Host {
 
     /// Cuts the power. Any data that was not synced may survive or not.
     pub fn lose_power(&mut self, seed: &mut Seed) {
-        self.disk.light_fuse(0);
+        self.disk.cut_power_after(0);
         self.end(seed);
         self.disk.lose_power(seed);
         self.has_power = false;
@@ -291,10 +302,10 @@ impl Host {
 
     fn end(&mut self, seed: &mut Seed) {
         let _entered = self.span.enter();
-        (self.agent, self.stopped, self.doomed) = (None, None, None);
+        (self.agent, self.pause, self.power_loss_at) = (None, None, None);
         let mut file = self.file.lock().unwrap();
-        if let Some(arrived) = file.in_flight.take().filter(|_| seed.below(2) == 0) {
-            file.durable = arrived;
+        if let Some(written) = file.in_flight.take().filter(|_| seed.below(2) == 0) {
+            file.durable = written;
         }
     }
 }
@@ -311,8 +322,8 @@ impl Agent {
     }
 
     /// Reads the database of this agent.
-    pub fn read<T>(&self, look: impl FnOnce(&Database) -> T) -> T {
-        self.consensus.read(|keeper| look(keeper.database()))
+    pub fn read<T>(&self, query: impl FnOnce(&Database) -> T) -> T {
+        self.consensus.read(|keeper| query(keeper.database()))
     }
 }
 

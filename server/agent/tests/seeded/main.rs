@@ -10,7 +10,7 @@
 //! ```
 //!
 //! To repeat a failed seed, run `SEED=<number> cargo test --test seeded`. With `TRACE=info`, the agents log what they
-//! do. `SEEDS=<number>` runs more seeds. Tokio has some randomness of its own, so a run repeats exactly only with
+//! do. `SEEDS=<env_number>` runs more seeds. Tokio has some randomness of its own, so a run repeats exactly only with
 //! `RUSTFLAGS="--cfg tokio_unstable"`.
 
 #![allow(clippy::unwrap_used)]
@@ -41,7 +41,7 @@ use seeds::on_all_processors;
 use world::Outcome;
 
 /// Number of seeds that every check of the project runs.
-const CHECKED: u64 = 8;
+const DEFAULT_SEEDS: u64 = 8;
 
 thread_local! {
     /// The time of the run.
@@ -56,7 +56,7 @@ impl FormatTime for Time {
     }
 }
 
-fn number(variable: &str) -> Option<u64> {
+fn env_number(variable: &str) -> Option<u64> {
     std::env::var(variable).ok().map(|text| text.parse().unwrap())
 }
 
@@ -66,8 +66,8 @@ fn run_all(seeds: Range<u64>) -> Vec<Outcome> {
         let lines = fmt::layer().with_timer(Time).with_writer(std::io::stderr).with_ansi(false).with_target(false);
         tracing_subscriber::registry().with(lines.with_filter(filter(&level).unwrap())).init();
     }
-    let one = |seed| catch_unwind(|| world::run(seed)).map_err(|_| (seed, NOW.get()));
-    let outcomes: Vec<_> = on_all_processors(seeds, one).into_iter().map(|(_, outcome)| outcome).collect();
+    let run_seed = |seed| catch_unwind(|| world::run(seed)).map_err(|_| (seed, NOW.get()));
+    let outcomes: Vec<_> = on_all_processors(seeds, run_seed).into_iter().map(|(_, outcome)| outcome).collect();
     for (seed, time) in outcomes.iter().filter_map(|outcome| outcome.as_ref().err()) {
         eprintln!("failed at {time} ms: SEED={seed} TRACE=info cargo test --test seeded");
     }
@@ -75,21 +75,21 @@ fn run_all(seeds: Range<u64>) -> Vec<Outcome> {
 }
 
 #[test]
-fn q1_q2_q3_d1_hold_in_random_lives() {
-    let one = number("SEED").map(|seed| seed..seed + 1);
-    let outcomes = run_all(one.unwrap_or(0..number("SEEDS").unwrap_or(CHECKED)));
+fn q1_q2_q3_d1_hold_in_random_runs() {
+    let run = env_number("SEED").map(|seed| seed..seed + 1);
+    let outcomes = run_all(run.unwrap_or(0..env_number("SEEDS").unwrap_or(DEFAULT_SEEDS)));
     let sum = |of: fn(&Outcome) -> u64| outcomes.iter().map(of).sum::<u64>();
-    let (answers, yes, epochs) = (sum(|one| one.answers), sum(|one| one.yes), sum(|one| one.epochs));
-    let (proposed, acknowledged) = (sum(|one| one.proposed), sum(|one| one.acknowledged));
-    eprintln!("{} lives: {yes} of {answers} answers were yes, under {epochs} epochs", outcomes.len());
+    let (responses, quorate, epochs) = (sum(|run| run.responses), sum(|run| run.quorate), sum(|run| run.epochs));
+    let (proposed, acknowledged) = (sum(|run| run.proposed), sum(|run| run.acknowledged));
+    eprintln!("{} lives: {quorate} of {responses} answers were yes, under {epochs} epochs", outcomes.len());
     eprintln!("{acknowledged} of {proposed} writes were acknowledged");
-    assert!(yes * 4 > answers && acknowledged * 4 > proposed && epochs > outcomes.len() as u64);
+    assert!(quorate * 4 > responses && acknowledged * 4 > proposed && epochs > outcomes.len() as u64);
 }
 
 /// Two runs must match in every message and every response. The module doc says what this needs.
 #[cfg(tokio_unstable)]
 #[test]
-fn the_same_seed_is_the_same_life() {
+fn same_seed_gives_same_run() {
     for seed in 0..3 {
         assert_eq!(world::run(seed), world::run(seed), "seed {seed}");
     }

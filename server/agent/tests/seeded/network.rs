@@ -16,11 +16,11 @@ use tokio::sync::mpsc;
 use crate::{disk::Seed, host::Host};
 
 /// Timeout for opening a connection, in milliseconds, as an agent would allow it.
-const PATIENCE: u64 = 3000;
+const OPEN_TIMEOUT: u64 = 3000;
 
 /// An operation of an agent on its connections.
 #[derive(Debug)]
-pub enum Said {
+pub enum Operation {
     Dial { conn: ConnId, address: Address },
     Frame { conn: ConnId, frame: Vec<u8> },
     Close { conn: ConnId },
@@ -28,28 +28,28 @@ pub enum Said {
 
 /// An agent's connections.
 #[derive(Debug)]
-pub struct Plugs {
-    pub say: mpsc::UnboundedSender<Said>,
+pub struct SimTransport {
+    pub outbox: mpsc::UnboundedSender<Operation>,
     pub inbox: mpsc::UnboundedReceiver<Event>,
     pub open: BTreeSet<ConnId>,
 }
 
-impl Connections for Plugs {
+impl Connections for SimTransport {
     fn dial(&mut self, conn: ConnId, address: Address) {
         self.open.insert(conn);
-        let _ = self.say.send(Said::Dial { conn, address });
+        let _ = self.outbox.send(Operation::Dial { conn, address });
     }
 
     fn send(&mut self, conn: ConnId, frame: Frame) {
         if self.open.contains(&conn) {
             let frame = wire::encode(&frame).encode_to_vec();
-            let _ = self.say.send(Said::Frame { conn, frame });
+            let _ = self.outbox.send(Operation::Frame { conn, frame });
         }
     }
 
     fn close(&mut self, conn: ConnId) {
         if self.open.remove(&conn) {
-            let _ = self.say.send(Said::Close { conn });
+            let _ = self.outbox.send(Operation::Close { conn });
         }
     }
 
@@ -74,13 +74,13 @@ impl Connections for Plugs {
 
     async fn shutdown(mut self) {
         for conn in std::mem::take(&mut self.open) {
-            let _ = self.say.send(Said::Close { conn });
+            let _ = self.outbox.send(Operation::Close { conn });
         }
     }
 }
 
 #[derive(Debug)]
-enum Parcel {
+enum Packet {
     Open,
     Opened,
     Refused,
@@ -89,7 +89,7 @@ enum Parcel {
 }
 
 #[derive(Debug)]
-struct End {
+struct ConnEnd {
     host: usize,
     id: ConnId,
     is_open: bool,
@@ -98,62 +98,62 @@ struct End {
 #[derive(Debug)]
 struct Conn {
     /// The end that dialled, and the end that was dialled.
-    ends: [End; 2],
+    ends: [ConnEnd; 2],
     /// The packets in transit to each end, with their arrival times.
-    ways: [VecDeque<(u64, Parcel)>; 2],
-    opened: bool,
-    dialled: u64,
+    in_transit: [VecDeque<(u64, Packet)>; 2],
+    is_established: bool,
+    dialled_at: u64,
 }
 
 impl Conn {
-    fn put(&mut self, end: usize, due: u64, parcel: Parcel) {
-        let due = self.ways[end].back().map_or(due, |(last, _)| due.max(*last));
-        self.ways[end].push_back((due, parcel));
+    fn enqueue(&mut self, end: usize, due: u64, packet: Packet) {
+        let due = self.in_transit[end].back().map_or(due, |(last, _)| due.max(*last));
+        self.in_transit[end].push_back((due, packet));
     }
 
     /// Closes an end, and notifies the other end.
     fn close(&mut self, end: usize, now: u64) {
         self.ends[end].is_open = false;
-        self.put(1 - end, now + 1, Parcel::Closed);
+        self.enqueue(1 - end, now + 1, Packet::Closed);
     }
 
-    fn tell(&self, end: usize, hosts: &[Host], event: impl FnOnce(ConnId) -> Event) {
-        hosts[self.ends[end].host].tell(event(self.ends[end].id));
+    fn notify(&self, end: usize, hosts: &[Host], event: impl FnOnce(ConnId) -> Event) {
+        hosts[self.ends[end].host].deliver(event(self.ends[end].id));
     }
 
     /// Delivers a packet to an end.
-    fn arrive(&mut self, end: usize, parcel: Parcel, now: u64, hosts: &[Host]) {
+    fn arrive(&mut self, end: usize, packet: Packet, now: u64, hosts: &[Host]) {
         let (host, remote) = (&hosts[self.ends[end].host], &self.ends[1 - end]);
         if !host.has_power {
             return;
         }
-        match parcel {
-            Parcel::Open if host.agent.is_some() => {
+        match packet {
+            Packet::Open if host.agent.is_some() => {
                 let remote = Address::new(&format!("n{}:{}", remote.host, 10_000 + remote.id.0));
                 self.ends[end].is_open = true;
-                self.tell(end, hosts, |conn| Event::Accepted { conn, network: network(), remote });
-                self.put(1 - end, now + 1, Parcel::Opened);
+                self.notify(end, hosts, |conn| Event::Accepted { conn, network: network(), remote });
+                self.enqueue(1 - end, now + 1, Packet::Opened);
             }
-            Parcel::Open => self.put(1 - end, now + 1, Parcel::Refused),
-            Parcel::Closed | Parcel::Refused if !self.ends[end].is_open => {}
-            _ if !self.ends[end].is_open => self.put(1 - end, now + 1, Parcel::Closed),
-            Parcel::Opened => {
-                self.opened = true;
-                self.tell(end, hosts, |conn| Event::Connected { conn });
+            Packet::Open => self.enqueue(1 - end, now + 1, Packet::Refused),
+            Packet::Closed | Packet::Refused if !self.ends[end].is_open => {}
+            _ if !self.ends[end].is_open => self.enqueue(1 - end, now + 1, Packet::Closed),
+            Packet::Opened => {
+                self.is_established = true;
+                self.notify(end, hosts, |conn| Event::Connected { conn });
             }
-            Parcel::Refused => {
+            Packet::Refused => {
                 self.ends[end].is_open = false;
-                self.tell(end, hosts, |conn| Event::DialFailed { conn, loss: Loss::Refused });
+                self.notify(end, hosts, |conn| Event::DialFailed { conn, loss: Loss::Refused });
             }
-            Parcel::Frame(bytes) => {
+            Packet::Frame(bytes) => {
                 let frame = wire::decode(pb::Frame::decode(bytes.as_slice()).unwrap()).unwrap();
-                self.tell(end, hosts, |conn| Event::Frame { conn, frame });
+                self.notify(end, hosts, |conn| Event::Frame { conn, frame });
             }
-            Parcel::Closed => {
+            Packet::Closed => {
                 self.ends[end].is_open = false;
-                let opened = end == 1 || self.opened;
+                let opened = end == 1 || self.is_established;
                 let loss = Loss::Reset;
-                self.tell(end, hosts, |conn| {
+                self.notify(end, hosts, |conn| {
                     if opened { Event::Closed { conn, loss } } else { Event::DialFailed { conn, loss } }
                 });
             }
@@ -180,16 +180,16 @@ impl Network {
     }
 
     /// Adds a value to the checksum that a second run of a seed must reproduce.
-    pub fn note(&mut self, what: u64) {
-        self.trace.update(&what.to_le_bytes());
+    pub fn add_to_trace(&mut self, value: u64) {
+        self.trace.update(&value.to_le_bytes());
     }
 
     pub fn cut(&mut self, from: usize, to: usize) {
         self.cut.insert((from, to));
     }
 
-    pub fn slow(&mut self, to: usize, by: u64) {
-        self.slow.insert(to, by);
+    pub fn slow(&mut self, to: usize, millis: u64) {
+        self.slow.insert(to, millis);
     }
 
     pub fn heal(&mut self) {
@@ -203,15 +203,15 @@ impl Network {
             let hosts = [conn.ends[0].host, conn.ends[1].host];
             if hosts == [a, b] || hosts == [b, a] {
                 for end in 0..2 {
-                    conn.ways[end].clear();
-                    conn.put(end, now + 1, Parcel::Closed);
+                    conn.in_transit[end].clear();
+                    conn.enqueue(end, now + 1, Packet::Closed);
                 }
             }
         }
     }
 
     /// Handles the end of an agent. Its peers are notified only if its machine still has power.
-    pub fn gone(&mut self, host: &Host, now: u64) {
+    pub fn on_agent_exit(&mut self, host: &Host, now: u64) {
         for conn in self.conns.values_mut() {
             for end in 0..2 {
                 if conn.ends[end].host == host.number && conn.ends[end].is_open {
@@ -219,7 +219,7 @@ impl Network {
                     if host.has_power {
                         conn.close(end, now);
                     } else {
-                        conn.ways[1 - end].clear();
+                        conn.in_transit[1 - end].clear();
                     }
                 }
             }
@@ -227,42 +227,42 @@ impl Network {
     }
 
     /// Executes an operation of an agent.
-    pub fn take(&mut self, host: usize, said: Said, now: u64, seed: &mut Seed) {
+    pub fn execute(&mut self, host: usize, operation: Operation, now: u64, seed: &mut Seed) {
         let delay = |to: usize, seed: &mut Seed, slow: &BTreeMap<usize, u64>| {
-            now + 1 + seed.below(3) + slow.get(&to).map_or(0, |by| by / 2 + seed.below(by / 2 + 1))
+            now + 1 + seed.below(3) + slow.get(&to).map_or(0, |millis| millis / 2 + seed.below(millis / 2 + 1))
         };
-        let at = |conns: &BTreeMap<u64, Conn>, id: ConnId| {
+        let find_end = |conns: &BTreeMap<u64, Conn>, id: ConnId| {
             let mut all = conns.iter().flat_map(|(number, conn)| [(*number, 0, conn), (*number, 1, conn)]);
-            let mine = all.find(|(_, end, conn)| {
+            let own_end = all.find(|(_, end, conn)| {
                 conn.ends[*end].host == host && conn.ends[*end].id == id && conn.ends[*end].is_open
             });
-            mine.map(|(number, end, _)| (number, end))
+            own_end.map(|(number, end, _)| (number, end))
         };
-        match said {
-            Said::Dial { conn, address } => {
+        match operation {
+            Operation::Dial { conn, address } => {
                 let to = address.as_str().strip_prefix('n').and_then(|rest| rest.strip_suffix(":1")).unwrap();
                 let to = to.parse().unwrap();
                 self.next += 1;
                 let ends = [
-                    End { host, id: conn, is_open: true },
-                    End { host: to, id: ConnId(2 * self.next + 1), is_open: false },
+                    ConnEnd { host, id: conn, is_open: true },
+                    ConnEnd { host: to, id: ConnId(2 * self.next + 1), is_open: false },
                 ];
-                let mut conn = Conn { ends, ways: Default::default(), opened: false, dialled: now };
-                conn.put(1, delay(to, seed, &self.slow), Parcel::Open);
+                let mut conn = Conn { ends, in_transit: Default::default(), is_established: false, dialled_at: now };
+                conn.enqueue(1, delay(to, seed, &self.slow), Packet::Open);
                 self.conns.insert(self.next, conn);
             }
-            Said::Frame { conn, frame } => {
-                let Some((number, end)) = at(&self.conns, conn) else { return };
+            Operation::Frame { conn, frame } => {
+                let Some((number, end)) = find_end(&self.conns, conn) else { return };
                 let conn = self.conns.get_mut(&number).unwrap();
                 let to = conn.ends[1 - end].host;
                 let due = delay(to, seed, &self.slow);
                 [&now.to_le_bytes()[..], &[host as u8, to as u8], &frame]
                     .iter()
                     .for_each(|part| self.trace.update(part));
-                conn.put(1 - end, due, Parcel::Frame(frame));
+                conn.enqueue(1 - end, due, Packet::Frame(frame));
             }
-            Said::Close { conn } => {
-                let Some((number, end)) = at(&self.conns, conn) else { return };
+            Operation::Close { conn } => {
+                let Some((number, end)) = find_end(&self.conns, conn) else { return };
                 self.conns.get_mut(&number).unwrap().close(end, now);
             }
         }
@@ -272,17 +272,17 @@ impl Network {
     pub fn deliver(&mut self, now: u64, hosts: &[Host]) {
         for conn in self.conns.values_mut() {
             for end in 0..2 {
-                let way = (conn.ends[1 - end].host, conn.ends[end].host);
-                if self.cut.contains(&way) || hosts[way.1].is_stopped() {
+                let route = (conn.ends[1 - end].host, conn.ends[end].host);
+                if self.cut.contains(&route) || hosts[route.1].is_paused() {
                     continue;
                 }
-                while conn.ways[end].front().is_some_and(|(due, _)| *due <= now) {
-                    let (_, parcel) = conn.ways[end].pop_front().unwrap();
-                    conn.arrive(end, parcel, now, hosts);
+                while conn.in_transit[end].front().is_some_and(|(due, _)| *due <= now) {
+                    let (_, packet) = conn.in_transit[end].pop_front().unwrap();
+                    conn.arrive(end, packet, now, hosts);
                 }
             }
-            if conn.ends[0].is_open && !conn.opened && now >= conn.dialled + PATIENCE {
-                conn.tell(0, hosts, |conn| Event::DialFailed { conn, loss: Loss::Unreachable });
+            if conn.ends[0].is_open && !conn.is_established && now >= conn.dialled_at + OPEN_TIMEOUT {
+                conn.notify(0, hosts, |conn| Event::DialFailed { conn, loss: Loss::Unreachable });
                 conn.close(0, now);
             }
         }

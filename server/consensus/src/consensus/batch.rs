@@ -27,53 +27,57 @@ use crate::{
 };
 
 /// Maximum number of changes in the queue, and in one batch.
-const MOST: usize = 1024;
+const MAX_BATCH_CHANGES: usize = 1024;
 /// Minimum number of busy callers that wait for each other. Fewer would lose more time by waiting than they gain.
-const MANY: usize = 16;
+const MIN_BUSY_CALLERS: usize = 16;
 /// Longest time that a batch keeps the next one waiting. On a slow disk or network several batches are under way.
-const PATIENCE: Duration = Duration::from_millis(5);
+const MAX_BATCH_DELAY: Duration = Duration::from_millis(5);
 
 type Proposal = (Change, oneshot::Sender<WriteResult<Types>>);
 
 /// The queue that writes changes to the log in batches.
-pub(super) struct Batches {
+pub(super) struct Batcher {
     queue: mpsc::Sender<Proposal>,
-    fill: Arc<Fill>,
+    fill: Arc<BatchThreshold>,
     _task: AbortOnDropHandle<()>,
 }
 
 /// Signals when the next batch is large enough. The queue itself would wake the consensus thread for each change.
 #[derive(Default)]
-struct Fill {
-    wanted: AtomicUsize,
+struct BatchThreshold {
+    target_size: AtomicUsize,
     reached: Notify,
 }
 
-impl Batches {
+impl Batcher {
     pub(super) fn start<M: Machine>(raft: Raft<Types, Applier<M>>, runtime: &Handle) -> Self {
-        let ((queue, waiting), fill) = (mpsc::channel(MOST), Arc::<Fill>::default());
-        let task = runtime.spawn(propose(raft, waiting, fill.clone()));
-        Self { queue, fill, _task: AbortOnDropHandle::new(task) }
+        let ((queue, receiver), threshold) = (mpsc::channel(MAX_BATCH_CHANGES), Arc::<BatchThreshold>::default());
+        let task = runtime.spawn(propose(raft, receiver, threshold.clone()));
+        Self { queue, fill: threshold, _task: AbortOnDropHandle::new(task) }
     }
 
     /// Writes a change with the next batch. Returns `None` if the library has stopped.
     pub(super) async fn write(&self, change: Change) -> Option<WriteResult<Types>> {
-        let (tell, result) = oneshot::channel();
-        self.queue.send((change, tell)).await.ok()?;
-        if MOST - self.queue.capacity() >= self.fill.wanted.load(Ordering::SeqCst) {
+        let (result_sender, result) = oneshot::channel();
+        self.queue.send((change, result_sender)).await.ok()?;
+        if MAX_BATCH_CHANGES - self.queue.capacity() >= self.fill.target_size.load(Ordering::SeqCst) {
             self.fill.reached.notify_one();
         }
         result.await.ok()
     }
 }
 
-async fn propose<M: Machine>(raft: Raft<Types, Applier<M>>, mut waiting: mpsc::Receiver<Proposal>, fill: Arc<Fill>) {
+async fn propose<M: Machine>(
+    raft: Raft<Types, Applier<M>>,
+    mut receiver: mpsc::Receiver<Proposal>,
+    threshold: Arc<BatchThreshold>,
+) {
     let mut batch = Vec::new();
-    while waiting.recv_many(&mut batch, MOST).await > 0 {
+    while receiver.recv_many(&mut batch, MAX_BATCH_CHANGES).await > 0 {
         let (changes, callers): (Vec<_>, Vec<_>) = batch.drain(..).unzip();
         let size = changes.len();
         let Ok(mut results) = raft.client_write_many(changes).await else { return };
-        let answering = tokio::spawn(async move {
+        let responder = tokio::spawn(async move {
             for caller in callers {
                 let Some(Ok(result)) = results.next().await else { return };
                 // The caller may have stopped waiting.
@@ -81,14 +85,14 @@ async fn propose<M: Machine>(raft: Raft<Types, Applier<M>>, mut waiting: mpsc::R
             }
         });
         let next_is_due = async {
-            let _ = answering.await;
-            let busy = size + waiting.len();
-            let wanted = if busy >= MANY { busy * 9 / 10 } else { 0 };
-            fill.wanted.store(wanted, Ordering::SeqCst);
-            while waiting.len() < wanted {
-                fill.reached.notified().await;
+            let _ = responder.await;
+            let busy_callers = size + receiver.len();
+            let target_size = if busy_callers >= MIN_BUSY_CALLERS { busy_callers * 9 / 10 } else { 0 };
+            threshold.target_size.store(target_size, Ordering::SeqCst);
+            while receiver.len() < target_size {
+                threshold.reached.notified().await;
             }
         };
-        let _ = timeout(PATIENCE, next_is_due).await;
+        let _ = timeout(MAX_BATCH_DELAY, next_is_due).await;
     }
 }

@@ -4,33 +4,33 @@
 use quorate_core::types::NodeId;
 use tokio::time::{Duration, Instant};
 
-use crate::{event::State, net::inbox::Signs};
+use crate::{event::State, net::inbox::LeaderContacts};
 
 /// Tracks the time of the last message from the leader.
-pub(super) struct LastSign {
-    signs: Signs,
+pub(super) struct LeaderMonitor {
+    contacts: LeaderContacts,
     /// Silence after which the node no longer counts as the leader.
-    longest: Duration,
+    timeout: Duration,
     /// The term, its leader, and since when that leader is known.
-    since: Option<(u64, NodeId, Instant)>,
+    known_leader: Option<(u64, NodeId, Instant)>,
 }
 
-impl LastSign {
-    pub(super) fn new(signs: Signs, longest: Duration) -> Self {
-        Self { signs, longest, since: None }
+impl LeaderMonitor {
+    pub(super) fn new(contacts: LeaderContacts, timeout: Duration) -> Self {
+        Self { contacts, timeout, known_leader: None }
     }
 
     /// Removes a silent leader from the state. Returns when to check again.
-    pub(super) fn doubt(&mut self, me: NodeId, state: &mut State) -> Option<Instant> {
+    pub(super) fn clear_if_silent(&mut self, me: NodeId, state: &mut State) -> Option<Instant> {
         let leader = state.leader.filter(|leader| *leader != me)?;
         let now = Instant::now();
-        let known = self.since.filter(|(term, known, _)| (*term, *known) == (state.term, leader));
-        let (_, _, since) = *self.since.insert(known.unwrap_or((state.term, leader, now)));
-        let due = self.signs.last(leader).map_or(since, |last| last.max(since)) + self.longest;
-        if due > now {
-            return Some(due);
+        let known = self.known_leader.filter(|(term, known, _)| (*term, *known) == (state.term, leader));
+        let (_, _, since) = *self.known_leader.insert(known.unwrap_or((state.term, leader, now)));
+        let deadline = self.contacts.last(leader).map_or(since, |last| last.max(since)) + self.timeout;
+        if deadline > now {
+            return Some(deadline);
         }
         state.leader = None;
-        Some(now + self.longest / 4)
+        Some(now + self.timeout / 4)
     }
 }

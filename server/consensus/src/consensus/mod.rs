@@ -13,15 +13,15 @@
 //! ```
 
 mod batch;
-mod beat;
+mod compaction;
+mod heartbeat;
 mod leader;
-mod life;
-mod mend;
-mod news;
+mod lifecycle;
+mod notifier;
 mod propose;
+mod recovery;
 mod running;
 mod state;
-mod tidy;
 mod voters;
 
 use std::{
@@ -37,27 +37,27 @@ use tokio::{
     sync::{Mutex, mpsc},
 };
 
-use self::{news::News, running::Running};
+use self::{notifier::Notifier, running::ActiveRaft};
 use crate::{
     bulk::{self, Bulk},
     error::{Error, OpenError},
     event::{Event, State},
     ids::{ClusterUid, Voter},
-    limits::MAX_MESSAGE,
+    limits::MAX_MESSAGE_BYTES,
     machine::Machine,
     net::{
-        ask::Asker,
         envelope::{Envelope, Kind},
+        rpc::Rpc,
     },
     opaque::Opaque,
     options::Options,
     replica::Replica,
-    store::{Backends, Disk, DiskUse, FILE, Opened},
+    store::{Backends, Disk, DiskStats, FILE, OpenedDisk},
     warn::warn_once,
 };
 
 /// Maximum number of events queued for the caller. Messages are among them, so senders wait when the queue is full.
-const EVENTS: usize = 256;
+const EVENT_QUEUE_CAPACITY: usize = 256;
 
 /// Consensus: an ordered, durable log run by a few voters, under a state machine. Clones share one instance. It ends
 /// when the last clone is dropped, or when it is [closed](Self::close).
@@ -108,17 +108,17 @@ struct Inner<M: Machine> {
     disk: Arc<Disk>,
     replica: Arc<Replica<M>>,
     /// The machine's state under an empty log.
-    pristine: Vec<u8>,
+    initial_snapshot: Vec<u8>,
     /// The data that the machine stores outside its snapshots.
     bulk: Option<Arc<dyn Bulk>>,
-    asker: Arc<Asker>,
-    news: News,
+    rpc: Arc<Rpc>,
+    notifier: Notifier,
     /// The running parts, while this node takes part in a cluster.
-    running: RwLock<Option<Arc<Running<M>>>>,
+    running: RwLock<Option<Arc<ActiveRaft<M>>>>,
     /// Locked during each change of the life cycle. True after the consensus was closed.
-    life: Mutex<bool>,
+    lifecycle: Mutex<bool>,
     /// Locked during each change of the voters.
-    voting: Mutex<()>,
+    voter_change: Mutex<()>,
 }
 
 impl<M: Machine> Consensus<M> {
@@ -134,9 +134,11 @@ impl<M: Machine> Consensus<M> {
         machine: M,
         options: Options,
     ) -> Result<(Self, mpsc::Receiver<Event>), OpenError> {
-        let (files, id, how) = (files.into(), me.id, options.clone());
-        let door = move |machine: &mut M| Opened::among(files, id, &how, &mut |state: &[u8]| machine.restore(state));
-        Self::open_through(door, me, machine, options).await
+        let (files, id, store_options) = (files.into(), me.id, options.clone());
+        let open_store = move |machine: &mut M| {
+            OpenedDisk::in_files(files, id, &store_options, &mut |state: &[u8]| machine.restore(state))
+        };
+        Self::open_with(open_store, me, machine, options).await
     }
 
     /// Opens the database on storage that is not a file, for tests and simulations.
@@ -149,30 +151,34 @@ impl<M: Machine> Consensus<M> {
         machine: M,
         options: Options,
     ) -> Result<(Self, mpsc::Receiver<Event>), OpenError> {
-        let (id, how) = (me.id, options.clone());
+        let (id, store_options) = (me.id, options.clone());
         let backends = backends.into();
-        let door =
-            move |machine: &mut M| Opened::on_backends(backends, id, &how, &mut |state: &[u8]| machine.restore(state));
-        Self::open_through(door, me, machine, options).await
+        let open_store = move |machine: &mut M| {
+            OpenedDisk::on_backends(backends, id, &store_options, &mut |state: &[u8]| machine.restore(state))
+        };
+        Self::open_with(open_store, me, machine, options).await
     }
 
-    async fn open_through(
-        door: impl FnOnce(&mut M) -> Result<Opened, OpenError> + Send + 'static,
+    async fn open_with(
+        open_store: impl FnOnce(&mut M) -> Result<OpenedDisk, OpenError> + Send + 'static,
         me: Voter,
         mut machine: M,
         options: Options,
     ) -> Result<(Self, mpsc::Receiver<Event>), OpenError> {
         options.validate()?;
-        let pristine = machine.snapshot();
-        let work = move || door(&mut machine).map(|opened| (opened, machine));
+        let initial_snapshot = machine.snapshot();
+        let work = move || open_store(&mut machine).map(|opened| (opened, machine));
         let (opened, machine) = if options.blocking {
-            let io =
-                |why: tokio::task::JoinError| OpenError::Io { action: "open", path: FILE.into(), source: why.into() };
-            tokio::task::spawn_blocking(work).await.map_err(io)??
+            let to_open_error = |error: tokio::task::JoinError| OpenError::Io {
+                action: "open",
+                path: FILE.into(),
+                source: error.into(),
+            };
+            tokio::task::spawn_blocking(work).await.map_err(to_open_error)??
         } else {
             work()?
         };
-        let (events, receiver) = mpsc::channel(EVENTS);
+        let (events, receiver) = mpsc::channel(EVENT_QUEUE_CAPACITY);
         let cluster = opened.cluster;
         let bulk = machine.bulk();
         let replica = Arc::new(Replica::new(machine));
@@ -181,30 +187,30 @@ impl<M: Machine> Consensus<M> {
             config: Arc::new(options.config()),
             options: Arc::new(options),
             runtime: Handle::current(),
-            asker: Arc::new(Asker::new(events.clone(), opened.times)),
+            rpc: Arc::new(Rpc::new(events.clone(), opened.open_count)),
             disk: Arc::new(opened.disk),
-            news: News::new(events),
+            notifier: Notifier::new(events),
             replica,
-            pristine,
+            initial_snapshot,
             bulk,
             running: RwLock::new(None),
-            life: Mutex::new(false),
-            voting: Mutex::new(()),
+            lifecycle: Mutex::new(false),
+            voter_change: Mutex::new(()),
         };
         if let Some(cluster) = cluster
-            && let Err(what) = inner.start(cluster).await
+            && let Err(reason) = inner.start(cluster).await
         {
-            return Err(inner.start_error(cluster, what).await);
+            return Err(inner.start_error(cluster, reason).await);
         }
         // Only other voters can commit an entry that this log lacks.
-        let is_alone = |running: &Arc<Running<M>>| matches!(&running.state(inner.me.id).voters[..], [set] if set.keys().eq([&inner.me.id]));
+        let is_alone = |running: &Arc<ActiveRaft<M>>| matches!(&running.state(inner.me.id).voters[..], [set] if set.keys().eq([&inner.me.id]));
         if let Some(index) = inner.running().filter(is_alone).and_then(|running| running.inbox.missing_index()) {
             inner.stop().await;
-            let what = format!("its log ends before entry {index}, which this node has applied");
-            return Err(OpenError::Damaged { path: inner.disk.path().into(), what });
+            let reason = format!("its log ends before entry {index}, which this node has applied");
+            return Err(OpenError::Damaged { path: inner.disk.path().into(), reason });
         }
         let inner = Arc::new(Opaque::new(inner));
-        tokio::spawn(Inner::mend_failures(Arc::downgrade(&inner), inner.news.failures()));
+        tokio::spawn(Inner::recovery_loop(Arc::downgrade(&inner), inner.notifier.failures()));
         Ok((Self(inner), receiver))
     }
 
@@ -218,8 +224,8 @@ impl<M: Machine> Consensus<M> {
     pub fn state(&self) -> State {
         let inner = &self.0;
         let mut state = inner.running().map_or_else(State::default, |running| running.state(inner.me.id));
-        state.last = state::last(&inner.disk);
-        if inner.news.has_failed() {
+        state.last = state::log_end(&inner.disk);
+        if inner.notifier.has_failed() {
             // The failed library cannot report that it no longer leads.
             (state.leader, state.leading) = (None, false);
         }
@@ -228,8 +234,8 @@ impl<M: Machine> Consensus<M> {
 
     /// Returns the number and duration of writes to the disk.
     #[must_use]
-    pub fn disk_use(&self) -> DiskUse {
-        self.0.disk.how_used()
+    pub fn disk_stats(&self) -> DiskStats {
+        self.0.disk.stats()
     }
 
     /// Returns the index of the last entry that this node has applied; 0 while it takes no part.
@@ -245,8 +251,8 @@ impl<M: Machine> Consensus<M> {
     }
 
     /// Reads the machine, with the changes applied so far on this node. It blocks further changes, so be quick.
-    pub fn read<T>(&self, look: impl FnOnce(&M) -> T) -> T {
-        self.0.replica.read(look)
+    pub fn read<T>(&self, reader: impl FnOnce(&M) -> T) -> T {
+        self.0.replica.read(reader)
     }
 
     /// Starts an election, after a pre-vote among the other voters. Does nothing if this node leads, or if the lease of
@@ -261,12 +267,12 @@ impl<M: Machine> Consensus<M> {
     /// of this leader: its disk may have failed, and an attempt would leave the cluster without a leader.
     pub fn transfer(&self, to: NodeId) {
         let Some(running) = self.0.running() else { return };
-        let patience = self.0.options.lease * life::SILENCE;
+        let timeout = self.0.options.lease * lifecycle::MAX_SILENT_LEASES;
         self.0.runtime.spawn(async move {
-            let follows = |metrics: &RaftMetrics<crate::raft::Types>| {
+            let is_following = |metrics: &RaftMetrics<crate::raft::Types>| {
                 metrics.replication.as_ref().and_then(|all| all.get(&to.into())).is_some_and(Option::is_some)
             };
-            if running.raft.wait(Some(patience)).metrics(follows, "the successor follows").await.is_ok() {
+            if running.raft.wait(Some(timeout)).metrics(is_following, "the successor follows").await.is_ok() {
                 // A library that has stopped leads no longer.
                 let _ = running.raft.trigger().transfer_leader(to.into()).await;
             }
@@ -278,22 +284,22 @@ impl<M: Machine> Consensus<M> {
         if from == self.0.me.id {
             return warn_once!("message dropped: it came from this node itself");
         }
-        if message.len() > MAX_MESSAGE {
+        if message.len() > MAX_MESSAGE_BYTES {
             return warn_once!(size = message.len(), "message dropped: it is too large");
         }
         let envelope = match Envelope::decode(message) {
             Ok(envelope) => envelope,
-            Err(why) => return warn_once!("message dropped: {why}"),
+            Err(error) => return warn_once!("message dropped: {error}"),
         };
         let Some(running) = self.0.running().filter(|running| running.cluster == envelope.cluster) else {
             if envelope.kind == Kind::Request {
-                self.0.asker.decline(envelope.cluster, from, envelope.number);
+                self.0.rpc.decline(envelope.cluster, from, envelope.number);
             }
             return;
         };
         match envelope.kind {
-            Kind::Request => running.inbox.put(from, envelope.number, envelope.body),
-            Kind::Answer => self.0.asker.answered(from, envelope.number, envelope.body),
+            Kind::Request => running.inbox.enqueue(from, envelope.number, envelope.body),
+            Kind::Response => self.0.rpc.on_response(from, envelope.number, envelope.body),
         }
     }
 
@@ -301,28 +307,28 @@ impl<M: Machine> Consensus<M> {
     /// node fail at once. Without this report, entries wait for [`Options::request_timeout`] before they are sent
     /// again.
     pub fn unreachable(&self, peer: NodeId) {
-        self.0.asker.unreachable(peer);
+        self.0.rpc.unreachable(peer);
         if let Some(running) = self.0.running() {
             running.inbox.unreachable(peer);
         }
     }
 
     /// Reopens the database and restarts consensus: the machine noticed that its [bulk](crate::Bulk) lost something.
-    pub fn fail(&self, why: &str) {
-        self.0.news.fail(why);
+    pub fn fail(&self, reason: &str) {
+        self.0.notifier.fail(reason);
     }
 
     /// Ends everything and closes the file, for all clones.
     pub async fn close(self) {
         let inner = &self.0;
-        *inner.life.lock().await = true;
+        *inner.lifecycle.lock().await = true;
         inner.stop().await;
         // State that cannot be written now will be learned again. The disk reports its own failure.
-        let _ = bulk::with(&inner.bulk, inner.options.blocking, |bulk| bulk.settle()).await;
-        let _ = inner.disk.run(Disk::settle).await;
-        let closing = inner.closing();
+        let _ = bulk::with(&inner.bulk, inner.options.blocking, |bulk| bulk.sync()).await;
+        let _ = inner.disk.run(Disk::checkpoint).await;
+        let close_files = inner.close_fn();
         let close = || {
-            closing();
+            close_files();
             Ok(())
         };
         let _ = bulk::run(inner.options.blocking, close).await;
@@ -330,22 +336,23 @@ impl<M: Machine> Consensus<M> {
 }
 
 impl<M: Machine> Inner<M> {
-    fn running(&self) -> Option<Arc<Running<M>>> {
+    fn running(&self) -> Option<Arc<ActiveRaft<M>>> {
         self.running.read().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     /// Returns the error of a failed start. A disk that is full or fails is no damage: the caller would set intact files aside.
-    async fn start_error(&self, cluster: ClusterUid, what: String) -> OpenError {
-        let of_bulk = bulk::with(&self.bulk, self.options.blocking, move |bulk| bulk.begin(cluster)).await.err();
+    async fn start_error(&self, cluster: ClusterUid, reason: String) -> OpenError {
+        let bulk_error =
+            bulk::with(&self.bulk, self.options.blocking, move |bulk| bulk.assign_cluster(cluster)).await.err();
         let path = self.disk.path().into();
-        match self.disk.first_error().or(of_bulk).filter(|why| why.kind() != std::io::ErrorKind::InvalidData) {
+        match self.disk.first_error().or(bulk_error).filter(|error| error.kind() != std::io::ErrorKind::InvalidData) {
             Some(source) => OpenError::Io { action: "apply", path, source },
-            None => OpenError::Damaged { path, what },
+            None => OpenError::Damaged { path, reason },
         }
     }
 
     /// Returns a function that closes the files, which may write to them.
-    fn closing(&self) -> impl FnOnce() + Send + 'static {
+    fn close_fn(&self) -> impl FnOnce() + Send + 'static {
         let (disk, bulk) = (self.disk.clone(), self.bulk.clone());
         move || {
             disk.close();
@@ -355,16 +362,16 @@ impl<M: Machine> Inner<M> {
         }
     }
 
-    fn failed(&self, why: impl ToString) -> Error {
-        let why = self.disk.failure().unwrap_or_else(|| why.to_string());
-        self.news.fail(&why);
-        Error::Failed(why)
+    fn report_failure(&self, error: impl ToString) -> Error {
+        let error = self.disk.failure().unwrap_or_else(|| error.to_string());
+        self.notifier.fail(&error);
+        Error::Failed(error)
     }
 }
 
 impl<M: Machine> Drop for Inner<M> {
     fn drop(&mut self) {
         // Tasks of the library end when they notice; the files are free at once.
-        self.closing()();
+        self.close_fn()();
     }
 }

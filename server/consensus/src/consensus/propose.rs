@@ -9,23 +9,23 @@ use openraft::{
 use quorate_core::types::NodeId;
 use tokio::time::{Instant, sleep, timeout_at};
 
-use super::{Consensus, running::Running};
+use super::{Consensus, running::ActiveRaft};
 use crate::{
     error::ProposeError,
-    limits::MAX_CHANGE,
+    limits::MAX_CHANGE_BYTES,
     machine::Machine,
     raft::{Change, Types},
 };
 
 /// Time for which a leader retries after the library refuses it. A new leader is refused until a majority has responded to it
 /// for the first time.
-const FRESH: Duration = Duration::from_millis(200);
-const PAUSE: Duration = Duration::from_millis(5);
+const REFUSAL_RETRY_TIMEOUT: Duration = Duration::from_millis(200);
+const RETRY_INTERVAL: Duration = Duration::from_millis(5);
 
 /// The reason that the library refused a request.
 pub(super) enum Refusal {
     /// Another node leads, or none does, or this node leads without a majority.
-    Elsewhere(ForwardToLeader<Types>),
+    Forward(ForwardToLeader<Types>),
     /// Anything else.
     Final(ProposeError),
 }
@@ -37,22 +37,22 @@ impl<M: Machine> Consensus<M> {
     /// # Errors
     /// [`ProposeError`] says whether the change was made; after [`ProposeError::Unknown`] it may be made yet.
     pub async fn propose(&self, change: Vec<u8>) -> Result<Vec<u8>, ProposeError> {
-        if change.len() > MAX_CHANGE {
-            return Err(ProposeError::TooLarge { size: change.len(), limit: MAX_CHANGE });
+        if change.len() > MAX_CHANGE_BYTES {
+            return Err(ProposeError::TooLarge { size: change.len(), limit: MAX_CHANGE_BYTES });
         }
-        let running = self.running_or_else()?;
-        if self.0.news.has_failed() {
+        let running = self.require_running()?;
+        if self.0.notifier.has_failed() {
             return Err(ProposeError::Stopped);
         }
         let change = Change(change);
         let attempt = || async {
             // The library may have sent the entry to other voters before it stopped (C1).
-            let written = running.batches.write(change.clone()).await.ok_or(Refusal::Final(ProposeError::Unknown))?;
-            written.map_err(|why| Refusal::from(RaftError::APIError(why)))
+            let written = running.batcher.write(change.clone()).await.ok_or(Refusal::Final(ProposeError::Unknown))?;
+            written.map_err(|error| Refusal::from(RaftError::APIError(error)))
         };
-        let written = self.insist(&running, ProposeError::Unknown, attempt).await;
+        let written = self.retry(&running, ProposeError::Unknown, attempt).await;
         if matches!(written, Err(ProposeError::Unknown)) {
-            running.note_unknown_outcome();
+            running.record_unknown_outcome();
         }
         Ok(written?.response.0)
     }
@@ -63,19 +63,19 @@ impl<M: Machine> Consensus<M> {
     ///
     /// # Errors
     /// [`ProposeError::NotLeader`], [`ProposeError::NoQuorum`] or [`ProposeError::Stopped`].
-    pub async fn confirm(&self) -> Result<(), ProposeError> {
-        let running = self.running_or_else()?;
+    pub async fn confirm_leadership(&self) -> Result<(), ProposeError> {
+        let running = self.require_running()?;
         let attempt = || async {
             running.resolve_unknown_outcomes().await;
             running.raft.ensure_linearizable(ReadPolicy::ReadIndex).await.map_err(Refusal::from)
         };
-        self.insist(&running, ProposeError::NoQuorum, attempt).await.map(drop)
+        self.retry(&running, ProposeError::NoQuorum, attempt).await.map(drop)
     }
 
     /// Whether this node leads, as far as it knows.
     #[must_use]
-    pub fn leads(&self) -> bool {
-        self.0.running().is_some_and(|running| running.leads())
+    pub fn is_leader(&self) -> bool {
+        self.0.running().is_some_and(|running| running.is_leader())
     }
 
     /// Returns the term in which this node leads, as far as it knows.
@@ -90,49 +90,49 @@ impl<M: Machine> Consensus<M> {
         self.0.running()?.log_end()
     }
 
-    pub(super) fn running_or_else(&self) -> Result<std::sync::Arc<Running<M>>, ProposeError> {
+    pub(super) fn require_running(&self) -> Result<std::sync::Arc<ActiveRaft<M>>, ProposeError> {
         // A node outside any cluster is no leader.
         self.0.running().ok_or(ProposeError::NotLeader { leader: None })
     }
 
-    /// Retries until there is an outcome, but only briefly if this node leads and is refused. Returns the error `late`
+    /// Retries until there is an outcome, but only briefly if this node leads and is refused. Returns the error `timeout_error`
     /// on a timeout.
-    pub(super) async fn insist<T, F>(
+    pub(super) async fn retry<T, F>(
         &self,
-        running: &Running<M>,
-        late: ProposeError,
+        running: &ActiveRaft<M>,
+        timeout_error: ProposeError,
         mut attempt: impl FnMut() -> F,
     ) -> Result<T, ProposeError>
     where
         F: Future<Output = Result<T, Refusal>>,
     {
-        let begun = Instant::now();
+        let start = Instant::now();
         loop {
-            let forward = match timeout_at(begun + self.0.options.request_timeout, attempt()).await {
-                Err(_) => return Err(late),
+            let forward = match timeout_at(start + self.0.options.request_timeout, attempt()).await {
+                Err(_) => return Err(timeout_error),
                 Ok(Ok(value)) => return Ok(value),
-                Ok(Err(Refusal::Final(why))) => return Err(why),
-                Ok(Err(Refusal::Elsewhere(forward))) => forward,
+                Ok(Err(Refusal::Final(error))) => return Err(error),
+                Ok(Err(Refusal::Forward(forward))) => forward,
             };
-            let leads = running.leads();
+            let is_leader = running.is_leader();
             let leader = forward.leader_id.map(NodeId::from).filter(|leader| *leader != self.0.me.id);
-            if leader.is_some() || !leads {
+            if leader.is_some() || !is_leader {
                 return Err(ProposeError::NotLeader { leader });
             }
-            if begun.elapsed() >= FRESH {
+            if start.elapsed() >= REFUSAL_RETRY_TIMEOUT {
                 return Err(ProposeError::NoQuorum);
             }
-            sleep(PAUSE).await;
+            sleep(RETRY_INTERVAL).await;
         }
     }
 }
 
 impl From<RaftError<Types, ClientWriteError<Types>>> for Refusal {
-    fn from(why: RaftError<Types, ClientWriteError<Types>>) -> Self {
+    fn from(error: RaftError<Types, ClientWriteError<Types>>) -> Self {
         use openraft::errors::ChangeMembershipError::InProgress;
-        match why {
+        match error {
             RaftError::Fatal(_) => Self::Final(ProposeError::Stopped),
-            RaftError::APIError(ClientWriteError::ForwardToLeader(forward)) => Self::Elsewhere(forward),
+            RaftError::APIError(ClientWriteError::ForwardToLeader(forward)) => Self::Forward(forward),
             RaftError::APIError(ClientWriteError::LogEntryDiscarded(_)) => Self::Final(ProposeError::Unknown),
             RaftError::APIError(ClientWriteError::ChangeMembershipError(InProgress(_))) => {
                 Self::Final(ProposeError::Changing)
@@ -143,10 +143,10 @@ impl From<RaftError<Types, ClientWriteError<Types>>> for Refusal {
 }
 
 impl From<RaftError<Types, LinearizableReadError<Types>>> for Refusal {
-    fn from(why: RaftError<Types, LinearizableReadError<Types>>) -> Self {
-        match why {
+    fn from(error: RaftError<Types, LinearizableReadError<Types>>) -> Self {
+        match error {
             RaftError::Fatal(_) => Self::Final(ProposeError::Stopped),
-            RaftError::APIError(LinearizableReadError::ForwardToLeader(forward)) => Self::Elsewhere(forward),
+            RaftError::APIError(LinearizableReadError::ForwardToLeader(forward)) => Self::Forward(forward),
             RaftError::APIError(LinearizableReadError::QuorumNotEnough(_)) => Self::Final(ProposeError::NoQuorum),
         }
     }

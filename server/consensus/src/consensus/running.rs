@@ -6,33 +6,33 @@ use openraft::{Raft, ServerState, async_runtime::watch::WatchReceiver as _};
 use quorate_core::types::NodeId;
 use tokio_util::task::AbortOnDropHandle;
 
-use super::{batch::Batches, state};
+use super::{batch::Batcher, state};
 use crate::{
     event::State, ids::ClusterUid, machine::Machine, net::inbox::Inbox, opaque::Opaque, raft::Types, replica::Applier,
-    store::Pass,
+    store::DiskWriter,
 };
 
 /// The Raft instance and its tasks, for one cluster.
-pub(super) struct Running<M: Machine> {
+pub(super) struct ActiveRaft<M: Machine> {
     pub cluster: ClusterUid,
     pub raft: Opaque<Raft<Types, Applier<M>>>,
     pub inbox: Inbox<M>,
-    pub batches: Batches,
+    pub batcher: Batcher,
     /// Index of the last entry at the time when a proposal last ended with an unknown outcome.
-    pub unknown_upto: AtomicU64,
-    pub pass: Pass,
+    pub unknown_outcome_index: AtomicU64,
+    pub writer: DiskWriter,
     pub observer: AbortOnDropHandle<()>,
-    pub _chores: [AbortOnDropHandle<()>; 2],
+    pub _tasks: [AbortOnDropHandle<()>; 2],
 }
 
-impl<M: Machine> Running<M> {
+impl<M: Machine> ActiveRaft<M> {
     /// Returns the consensus state of this node, without the end of its log.
     pub(super) fn state(&self, me: NodeId) -> State {
-        state::of(self.cluster, me, &self.raft.metrics().borrow_watched())
+        state::from_metrics(self.cluster, me, &self.raft.metrics().borrow_watched())
     }
 
     /// Whether this node leads, as far as the library knows.
-    pub(super) fn leads(&self) -> bool {
+    pub(super) fn is_leader(&self) -> bool {
         self.raft.metrics().borrow_watched().state == ServerState::Leader
     }
 
@@ -46,16 +46,18 @@ impl<M: Machine> Running<M> {
         self.raft.data_metrics().borrow_watched().last_log.as_ref().map(|id| (crate::raft::term(id), id.index))
     }
 
-    pub(super) fn note_unknown_outcome(&self) {
-        self.unknown_upto.store(self.log_end().unwrap_or_default().1, Ordering::SeqCst);
+    pub(super) fn record_unknown_outcome(&self) {
+        self.unknown_outcome_index.store(self.log_end().unwrap_or_default().1, Ordering::SeqCst);
     }
 
     /// Waits until the entries with an unknown outcome are applied or discarded, or the library has stopped.
     pub(super) async fn resolve_unknown_outcomes(&self) {
         let mut metrics = self.raft.metrics();
-        let upto =
-            self.unknown_upto.load(Ordering::SeqCst).min(metrics.borrow_watched().last_log_index.unwrap_or_default());
-        while self.applied_index() < upto && self.leads() && metrics.changed().await.is_ok() {}
+        let last_index = self
+            .unknown_outcome_index
+            .load(Ordering::SeqCst)
+            .min(metrics.borrow_watched().last_log_index.unwrap_or_default());
+        while self.applied_index() < last_index && self.is_leader() && metrics.changed().await.is_ok() {}
     }
 
     pub(crate) fn applied_index(&self) -> u64 {

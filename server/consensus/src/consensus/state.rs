@@ -13,7 +13,7 @@ use crate::{
 };
 
 /// Returns the consensus state of this node, without the end of its log.
-pub(super) fn of(cluster: ClusterUid, me: NodeId, metrics: &RaftMetrics<Types>) -> State {
+pub(super) fn from_metrics(cluster: ClusterUid, me: NodeId, metrics: &RaftMetrics<Types>) -> State {
     let members = metrics.membership_config.membership();
     let name = |id: &Peer| (NodeId::from(*id), members.get_node(id).map_or_else(String::new, |node| node.name.clone()));
     let sets = members.get_joint_config().iter().filter(|set| !set.is_empty());
@@ -21,12 +21,12 @@ pub(super) fn of(cluster: ClusterUid, me: NodeId, metrics: &RaftMetrics<Types>) 
     let leader = metrics.current_leader.filter(|_| metrics.current_term > 0).map(NodeId::from);
     // After a restart, the node's vote still shows its own last election. That does not make it the leader.
     let leader = leader.filter(|leader| *leader != me || metrics.state == ServerState::Leader);
-    let applied = metrics.last_applied.as_ref().map_or(0, term);
+    let applied_term = metrics.last_applied.as_ref().map_or(0, term);
     State {
         cluster: Some(cluster),
         term: metrics.current_term,
         leader,
-        leading: metrics.state == ServerState::Leader && leader == Some(me) && applied == metrics.current_term,
+        leading: metrics.state == ServerState::Leader && leader == Some(me) && applied_term == metrics.current_term,
         voters: sets.map(|set| set.iter().map(name).collect::<BTreeMap<_, _>>()).collect(),
         voters_index: metrics.membership_config.log_id().map_or(0, |id| id.index),
         learners: members.learner_ids().map(|id| name(&id)).collect(),
@@ -35,6 +35,6 @@ pub(super) fn of(cluster: ClusterUid, me: NodeId, metrics: &RaftMetrics<Types>) 
 }
 
 /// Term and index of the last entry.
-pub(super) fn last(disk: &Disk) -> (u64, u64) {
-    disk.last().ok().flatten().map_or((0, 0), |id| (term(&id), id.index))
+pub(super) fn log_end(disk: &Disk) -> (u64, u64) {
+    disk.last_log_id().ok().flatten().map_or((0, 0), |id| (term(&id), id.index))
 }

@@ -9,16 +9,16 @@ use openraft::{ChangeMembers, RaftMetrics, ServerState, async_runtime::watch::Wa
 use quorate_core::types::NodeId;
 use tokio::time::timeout;
 
-use super::{Consensus, propose::Refusal, running::Running};
+use super::{Consensus, propose::Refusal, running::ActiveRaft};
 use crate::{
     error::ProposeError,
     ids::Voter,
     machine::Machine,
-    raft::{Label, Peer, Types, node_map},
+    raft::{NodeInfo, Peer, Types, node_map},
 };
 
 /// Number of entries that a new voter may lag behind. It gets them during the joint change.
-const NEARLY: u64 = 8;
+const MAX_LAG_ENTRIES: u64 = 8;
 
 impl<M: Machine> Consensus<M> {
     /// Makes these nodes the voters, and waits until they are. A new node gets the log first, and is a learner
@@ -28,16 +28,16 @@ impl<M: Machine> Consensus<M> {
     /// # Errors
     /// [`ProposeError`] says what is known of the change.
     pub async fn set_voters(&self, voters: Vec<Voter>) -> Result<(), ProposeError> {
-        let running = self.running_or_else()?;
-        let wanted = node_map(voters);
-        if wanted.is_empty() {
+        let running = self.require_running()?;
+        let target = node_map(voters);
+        if target.is_empty() {
             return Err(ProposeError::Refused("there must be a voter".into()));
         }
-        let _turn = self.0.voting.lock().await;
-        self.is_voter(&running)?;
-        let ids: BTreeSet<Peer> = wanted.keys().copied().collect();
-        self.exchange_learners(&running, &wanted).await?;
-        self.caught_up(&running, &ids).await?;
+        let _guard = self.0.voter_change.lock().await;
+        self.require_voter(&running)?;
+        let ids: BTreeSet<Peer> = target.keys().copied().collect();
+        self.replace_learners(&running, &target).await?;
+        self.wait_caught_up(&running, &ids).await?;
         let is_done = {
             let metrics = running.raft.metrics();
             let metrics = metrics.borrow_watched();
@@ -47,7 +47,7 @@ impl<M: Machine> Consensus<M> {
         if is_done {
             return Ok(());
         }
-        self.change(&running, ChangeMembers::ReplaceAllVoters(ids)).await
+        self.change_membership(&running, ChangeMembers::ReplaceAllVoters(ids)).await
     }
 
     /// Makes exactly these nodes the learners, which receive the log without a vote. Does not wait until they have it.
@@ -55,32 +55,32 @@ impl<M: Machine> Consensus<M> {
     /// # Errors
     /// [`ProposeError`] says what is known of the change.
     pub async fn set_learners(&self, learners: Vec<Voter>) -> Result<(), ProposeError> {
-        let running = self.running_or_else()?;
-        let wanted = node_map(learners);
-        let _turn = self.0.voting.lock().await;
-        self.is_voter(&running)?;
-        self.exchange_learners(&running, &wanted).await
+        let running = self.require_running()?;
+        let target = node_map(learners);
+        let _guard = self.0.voter_change.lock().await;
+        self.require_voter(&running)?;
+        self.replace_learners(&running, &target).await
     }
 
     /// Removes learners that are not wanted, and adds nodes that are.
-    async fn exchange_learners(
+    async fn replace_learners(
         &self,
-        running: &Running<M>,
-        wanted: &BTreeMap<Peer, Label>,
+        running: &ActiveRaft<M>,
+        target: &BTreeMap<Peer, NodeInfo>,
     ) -> Result<(), ProposeError> {
-        let (strays, missing) = differences(&running.raft.metrics().borrow_watched(), wanted);
-        if !strays.is_empty() {
-            self.change(running, ChangeMembers::RemoveNodes(strays)).await?;
+        let (obsolete, missing) = diff_members(&running.raft.metrics().borrow_watched(), target);
+        if !obsolete.is_empty() {
+            self.change_membership(running, ChangeMembers::RemoveNodes(obsolete)).await?;
         }
         if !missing.is_empty() {
-            self.change(running, ChangeMembers::AddNodes(missing)).await?;
+            self.change_membership(running, ChangeMembers::AddNodes(missing)).await?;
         }
         Ok(())
     }
 
     /// Fails unless this node is a voter. A removed leader leads until another one takes over, but must not change the
     /// voters any more: the library treats that as impossible.
-    fn is_voter(&self, running: &Running<M>) -> Result<(), ProposeError> {
+    fn require_voter(&self, running: &ActiveRaft<M>) -> Result<(), ProposeError> {
         let me = Peer::from(self.0.me.id);
         let metrics = running.raft.metrics();
         let metrics = metrics.borrow_watched();
@@ -88,15 +88,19 @@ impl<M: Machine> Consensus<M> {
         if is_voter { Ok(()) } else { Err(ProposeError::NotLeader { leader: None }) }
     }
 
-    async fn change(&self, running: &Running<M>, change: ChangeMembers<Peer, Label>) -> Result<(), ProposeError> {
+    async fn change_membership(
+        &self,
+        running: &ActiveRaft<M>,
+        change: ChangeMembers<Peer, NodeInfo>,
+    ) -> Result<(), ProposeError> {
         let attempt = || async { running.raft.change_membership(change.clone(), false).await.map_err(Refusal::from) };
-        self.insist(running, ProposeError::Unknown, attempt).await.map(drop)
+        self.retry(running, ProposeError::Unknown, attempt).await.map(drop)
     }
 
     /// Waits until all of these nodes have nearly all of the log.
-    async fn caught_up(&self, running: &Running<M>, ids: &BTreeSet<Peer>) -> Result<(), ProposeError> {
+    async fn wait_caught_up(&self, running: &ActiveRaft<M>, ids: &BTreeSet<Peer>) -> Result<(), ProposeError> {
         let mut metrics = running.raft.metrics();
-        let mut behind = None;
+        let mut lagging = None;
         let wait = async {
             loop {
                 {
@@ -108,16 +112,16 @@ impl<M: Machine> Consensus<M> {
                         let leader = metrics.current_leader.map(NodeId::from).filter(|id| *id != self.0.me.id);
                         return Err(ProposeError::NotLeader { leader });
                     }
-                    behind = who_is_behind(&metrics, ids);
-                    if behind.is_none() {
+                    lagging = find_lagging_node(&metrics, ids);
+                    if lagging.is_none() {
                         return Ok(());
                     }
                 }
                 metrics.changed().await.map_err(|_| ProposeError::Stopped)?;
             }
         };
-        let waited = timeout(self.0.options.snapshot_timeout, wait).await;
-        match (waited, behind) {
+        let wait_result = timeout(self.0.options.snapshot_timeout, wait).await;
+        match (wait_result, lagging) {
             (Ok(result), _) => result,
             (Err(_), Some(peer)) => Err(ProposeError::Behind { node: peer.into() }),
             (Err(_), None) => Err(ProposeError::NoQuorum),
@@ -126,25 +130,25 @@ impl<M: Machine> Consensus<M> {
 }
 
 /// Returns the learners that are not wanted, and the wanted nodes that are not known.
-fn differences(
+fn diff_members(
     metrics: &RaftMetrics<Types>,
-    wanted: &BTreeMap<Peer, Label>,
-) -> (BTreeSet<Peer>, BTreeMap<Peer, Label>) {
+    target: &BTreeMap<Peer, NodeInfo>,
+) -> (BTreeSet<Peer>, BTreeMap<Peer, NodeInfo>) {
     let members = metrics.membership_config.membership();
-    let strays = members.learner_ids().filter(|id| !wanted.contains_key(id)).collect();
-    let is_missing = |(id, _): &(&Peer, &Label)| members.get_node(id).is_none();
-    let missing = wanted.iter().filter(is_missing).map(|(id, label)| (*id, label.clone())).collect();
-    (strays, missing)
+    let obsolete = members.learner_ids().filter(|id| !target.contains_key(id)).collect();
+    let is_missing = |(id, _): &(&Peer, &NodeInfo)| members.get_node(id).is_none();
+    let missing = target.iter().filter(is_missing).map(|(id, label)| (*id, label.clone())).collect();
+    (obsolete, missing)
 }
 
 /// Returns the first of these nodes that lacks more than a few entries. Current voters are skipped, since they may be
 /// down.
-fn who_is_behind(metrics: &RaftMetrics<Types>, ids: &BTreeSet<Peer>) -> Option<Peer> {
+fn find_lagging_node(metrics: &RaftMetrics<Types>, ids: &BTreeSet<Peer>) -> Option<Peer> {
     let voters: BTreeSet<Peer> = metrics.membership_config.membership().voter_ids().collect();
-    let enough = metrics.last_log_index.unwrap_or(0).saturating_sub(NEARLY);
-    let has_enough = |id: &Peer| {
+    let min_index = metrics.last_log_index.unwrap_or(0).saturating_sub(MAX_LAG_ENTRIES);
+    let is_caught_up = |id: &Peer| {
         let matched = metrics.replication.as_ref().and_then(|all| all.get(id)?.as_ref());
-        matched.is_some_and(|matched| matched.index >= enough)
+        matched.is_some_and(|matched| matched.index >= min_index)
     };
-    ids.iter().copied().find(|id| !voters.contains(id) && !has_enough(id))
+    ids.iter().copied().find(|id| !voters.contains(id) && !is_caught_up(id))
 }

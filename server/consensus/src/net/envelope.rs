@@ -11,13 +11,13 @@
 use crate::{ids::ClusterUid, raft::codec::checksum};
 
 const VERSION: u8 = 1;
-const HEADER: usize = 30;
+const HEADER_BYTES: usize = 30;
 
 /// The kind of a message.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Kind {
     Request,
-    Answer,
+    Response,
 }
 
 /// One message.
@@ -33,11 +33,11 @@ pub(crate) struct Envelope {
 
 impl Envelope {
     pub(crate) fn encode(&self) -> Vec<u8> {
-        let mut bytes = Vec::with_capacity(HEADER + self.body.len());
+        let mut bytes = Vec::with_capacity(HEADER_BYTES + self.body.len());
         bytes.push(VERSION);
         bytes.push(match self.kind {
             Kind::Request => 1,
-            Kind::Answer => 2,
+            Kind::Response => 2,
         });
         bytes.extend_from_slice(&self.cluster.0);
         bytes.extend_from_slice(&self.number.to_le_bytes());
@@ -47,7 +47,7 @@ impl Envelope {
     }
 
     pub(crate) fn decode(mut bytes: Vec<u8>) -> Result<Self, &'static str> {
-        let (Some(header), Some(body)) = (bytes.first_chunk::<HEADER>(), bytes.get(HEADER..)) else {
+        let (Some(header), Some(body)) = (bytes.first_chunk::<HEADER_BYTES>(), bytes.get(HEADER_BYTES..)) else {
             return Err("too short");
         };
         let [version, kind, fields @ ..] = header;
@@ -57,16 +57,16 @@ impl Envelope {
         if *version != VERSION {
             return Err("unknown version");
         }
-        if u32::from_le_bytes(*sum) != checksum(&header[..HEADER - 4], body) {
+        if u32::from_le_bytes(*sum) != checksum(&header[..HEADER_BYTES - 4], body) {
             return Err("wrong checksum");
         }
         let kind = match kind {
             1 => Kind::Request,
-            2 => Kind::Answer,
+            2 => Kind::Response,
             _ => return Err("unknown kind"),
         };
         let (cluster, number) = (ClusterUid(*cluster), u64::from_le_bytes(*number));
-        bytes.drain(..HEADER);
+        bytes.drain(..HEADER_BYTES);
         Ok(Self { kind, cluster, number, body: bytes })
     }
 }
@@ -76,16 +76,16 @@ mod tests {
     use super::*;
 
     fn sample() -> Envelope {
-        Envelope { kind: Kind::Answer, cluster: ClusterUid([3; 16]), number: 1 << 40, body: b"body".to_vec() }
+        Envelope { kind: Kind::Response, cluster: ClusterUid([3; 16]), number: 1 << 40, body: b"body".to_vec() }
     }
 
     #[test]
-    fn it_comes_back() {
+    fn envelope_round_trips() {
         assert_eq!(Envelope::decode(sample().encode()), Ok(sample()));
     }
 
     #[test]
-    fn a_changed_bit_and_a_cut_are_noticed() {
+    fn bit_flip_or_truncation_is_detected() {
         let bytes = sample().encode();
         for at in 0..bytes.len() {
             assert!(Envelope::decode(bytes[..at].to_vec()).is_err(), "cut at {at}");

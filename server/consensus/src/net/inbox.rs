@@ -24,9 +24,9 @@ use tokio::{
 use tokio_util::task::AbortOnDropHandle;
 
 use super::{
-    ask::Asker,
     message::{Receipt, Reply, Request},
-    receive::{self, Arriving, Next},
+    receive::{self, IncomingSnapshot, NextStep},
+    rpc::Rpc,
 };
 use crate::{
     bulk::{self, Bulk, IncomingBulk},
@@ -40,27 +40,27 @@ use crate::{
 };
 
 /// Maximum number of queued messages of one node.
-const QUEUE: usize = 256;
+const QUEUE_CAPACITY: usize = 256;
 /// Maximum number of concurrently handled requests of one node.
-const AT_ONCE: usize = 64;
+const MAX_CONCURRENT_REQUESTS: usize = 64;
 /// Maximum number of nodes with a queue.
-const NODES: usize = 256;
+const MAX_PEERS: usize = 256;
 /// Bytes of missed entries that are accepted regardless of disk space, so that deletions reach a full disk.
-const SMALL_BACKLOG: u64 = 16 * 1024;
+const UNCHECKED_BACKLOG_BYTES: u64 = 16 * 1024;
 
 /// The queues for the requests of other nodes.
 pub(crate) struct Inbox<M: Machine> {
-    desk: Arc<Desk<M>>,
+    handler: Arc<RequestHandler<M>>,
     runtime: Handle,
     queues: Mutex<BTreeMap<NodeId, Queue>>,
-    signs: Signs,
+    contacts: LeaderContacts,
 }
 
 /// The time at which each node last sent a message as a leader. Clones share the state.
 #[derive(Clone, Default)]
-pub(crate) struct Signs(Arc<Mutex<BTreeMap<NodeId, Instant>>>);
+pub(crate) struct LeaderContacts(Arc<Mutex<BTreeMap<NodeId, Instant>>>);
 
-impl Signs {
+impl LeaderContacts {
     pub(crate) fn last(&self, node: NodeId) -> Option<Instant> {
         lock(&self.0).get(&node).copied()
     }
@@ -72,11 +72,11 @@ struct Queue {
 }
 
 /// The shared context for handling requests.
-struct Desk<M: Machine> {
+struct RequestHandler<M: Machine> {
     cluster: ClusterUid,
     raft: Opaque<Raft<Types, Applier<M>>>,
-    asker: Arc<Asker>,
-    arriving: Mutex<Option<Arriving>>,
+    rpc: Arc<Rpc>,
+    incoming: Mutex<Option<IncomingSnapshot>>,
     replica: Arc<Replica<M>>,
     bulk: Option<Arc<dyn Bulk>>,
     blocking: bool,
@@ -86,32 +86,33 @@ impl<M: Machine> Inbox<M> {
     pub(crate) fn new(
         cluster: ClusterUid,
         raft: Raft<Types, Applier<M>>,
-        asker: Arc<Asker>,
+        rpc: Arc<Rpc>,
         runtime: Handle,
         (replica, bulk, blocking): (Arc<Replica<M>>, Option<Arc<dyn Bulk>>, bool),
     ) -> Self {
-        let arriving = Mutex::new(None);
-        let desk = Arc::new(Desk { cluster, raft: Opaque::new(raft), asker, arriving, replica, bulk, blocking });
-        Self { desk, runtime, queues: Mutex::new(BTreeMap::new()), signs: Signs::default() }
+        let incoming = Mutex::new(None);
+        let handler =
+            Arc::new(RequestHandler { cluster, raft: Opaque::new(raft), rpc, incoming, replica, bulk, blocking });
+        Self { handler, runtime, queues: Mutex::new(BTreeMap::new()), contacts: LeaderContacts::default() }
     }
 
-    pub(crate) fn signs(&self) -> Signs {
-        self.signs.clone()
+    pub(crate) fn contacts(&self) -> LeaderContacts {
+        self.contacts.clone()
     }
 
     /// Returns the last applied index, if the log ends before it.
     pub(crate) fn missing_index(&self) -> Option<u64> {
-        self.desk.missing_index()
+        self.handler.missing_index()
     }
 
     /// Queues a request. If the queue is full, the request is dropped, and its sender retries.
-    pub(crate) fn put(&self, from: NodeId, number: u64, body: Vec<u8>) {
+    pub(crate) fn enqueue(&self, from: NodeId, number: u64, body: Vec<u8>) {
         let mut queues = lock(&self.queues);
         if !queues.contains_key(&from) {
-            if queues.len() >= NODES {
+            if queues.len() >= MAX_PEERS {
                 return warn_once!("requests of a node dropped: more nodes ask than can take part");
             }
-            let queue = self.open(from);
+            let queue = self.spawn_queue(from);
             queues.insert(from, queue);
         }
         if let Some(queue) = queues.get(&from)
@@ -124,23 +125,28 @@ impl<M: Machine> Inbox<M> {
     /// Drops the queued requests of a node whose link went down.
     pub(crate) fn unreachable(&self, peer: NodeId) {
         lock(&self.queues).remove(&peer);
-        lock(&self.signs.0).remove(&peer);
+        lock(&self.contacts.0).remove(&peer);
     }
 
-    fn open(&self, from: NodeId) -> Queue {
-        let (requests, queue) = mpsc::channel(QUEUE);
-        let task = self.runtime.spawn(work(self.desk.clone(), self.signs.clone(), from, queue));
+    fn spawn_queue(&self, from: NodeId) -> Queue {
+        let (requests, queue) = mpsc::channel(QUEUE_CAPACITY);
+        let task = self.runtime.spawn(serve_peer(self.handler.clone(), self.contacts.clone(), from, queue));
         Queue { requests, _task: AbortOnDropHandle::new(task) }
     }
 }
 
 /// Handles the requests of one node.
-async fn work<M: Machine>(desk: Arc<Desk<M>>, signs: Signs, from: NodeId, mut queue: mpsc::Receiver<(u64, Vec<u8>)>) {
-    let places = Arc::new(Semaphore::new(AT_ONCE));
-    let mut beside = JoinSet::new();
+async fn serve_peer<M: Machine>(
+    handler: Arc<RequestHandler<M>>,
+    contacts: LeaderContacts,
+    from: NodeId,
+    mut queue: mpsc::Receiver<(u64, Vec<u8>)>,
+) {
+    let semaphore = Arc::new(Semaphore::new(MAX_CONCURRENT_REQUESTS));
+    let mut tasks = JoinSet::new();
     while let Some((number, body)) = queue.recv().await {
         let request = match codec::decode::<Request>(&body) {
-            Ok(request) if request.is_sound(from) => request,
+            Ok(request) if request.is_valid(from) => request,
             Ok(_) => {
                 warn_once!("request dropped: it is invalid");
                 continue;
@@ -157,24 +163,24 @@ async fn work<M: Machine>(desk: Arc<Desk<M>>, signs: Signs, from: NodeId, mut qu
                 | Request::SnapshotPiece { .. }
                 | Request::BulkPiece { .. }
         ) {
-            lock(&signs.0).insert(from, Instant::now());
+            lock(&contacts.0).insert(from, Instant::now());
         }
-        while beside.try_join_next().is_some() {}
+        while tasks.try_join_next().is_some() {}
         if matches!(request, Request::Append(_)) {
-            desk.handle(from, number, request).await;
-        } else if let Ok(place) = places.clone().acquire_owned().await {
-            let desk = desk.clone();
-            beside.spawn(async move {
-                desk.handle(from, number, request).await;
-                drop(place);
+            handler.handle(from, number, request).await;
+        } else if let Ok(permit) = semaphore.clone().acquire_owned().await {
+            let handler = handler.clone();
+            tasks.spawn(async move {
+                handler.handle(from, number, request).await;
+                drop(permit);
             });
         }
     }
 }
 
-impl<M: Machine> Desk<M> {
+impl<M: Machine> RequestHandler<M> {
     fn missing_index(&self) -> Option<u64> {
-        let applied = self.bulk.as_ref()?.applied();
+        let applied = self.bulk.as_ref()?.applied_index();
         (self.raft.metrics().borrow_watched().last_log_index.unwrap_or(0) < applied).then_some(applied)
     }
 
@@ -183,43 +189,44 @@ impl<M: Machine> Desk<M> {
         if let Request::Vote(candidate) | Request::PreVote(candidate) = &request {
             // An applied entry is committed, so no leader may lack it (D2).
             if candidate.last_log_id.map(|id| id.index) < self.missing_index() {
-                return self.asker.decline(self.cluster, from, number);
+                return self.rpc.decline(self.cluster, from, number);
             }
             self.end_lease_of(from).await;
         }
         let reply = match request {
             // The leader sends the entries again after its timeout.
-            Request::Append(append) if !self.admits(&append).await => None,
+            Request::Append(append) if !self.has_room_for(&append).await => None,
             Request::Append(append) => self.raft.append_entries(append).await.ok().map(Reply::Append),
             Request::Vote(vote) => self.raft.vote(vote).await.ok().map(Reply::Vote),
             Request::PreVote(vote) => self.raft.pre_vote(vote).await.ok().map(Reply::Vote),
             Request::Transfer(transfer) => self.raft.handle_transfer_leader(transfer).await.ok().map(Reply::Transfer),
-            Request::SnapshotHead { vote, meta, size, checksum, bulk } => match self.prepare(bulk).await {
+            Request::SnapshotHead { vote, meta, size, checksum, bulk } => match self.prepare_bulk(bulk).await {
                 Ok(bulk) => {
-                    let current = self.raft.metrics().borrow_watched().vote;
-                    let next = receive::begin(&mut lock(&self.arriving), current, (vote, meta), (size, checksum), bulk);
-                    self.go_on(next).await.map(Reply::Snapshot)
+                    let current_vote = self.raft.metrics().borrow_watched().vote;
+                    let step =
+                        receive::begin(&mut lock(&self.incoming), current_vote, (vote, meta), (size, checksum), bulk);
+                    self.run_step(step).await.map(Reply::Snapshot)
                 }
-                Err(why) => Some(Reply::Snapshot(Receipt::Refused(why.to_string()))),
+                Err(error) => Some(Reply::Snapshot(Receipt::Refused(error.to_string()))),
             },
             Request::BulkPiece { number, bytes } => {
-                let next = self.take_bulk(from, number, bytes).await;
-                self.go_on(next).await.map(Reply::Snapshot)
+                let step = self.receive_bulk_piece(from, number, bytes).await;
+                self.run_step(step).await.map(Reply::Snapshot)
             }
             Request::SnapshotPiece { offset, bytes } => {
-                let current = self.raft.metrics().borrow_watched().vote;
-                let next = receive::piece(&mut lock(&self.arriving), from.into(), current, offset, &bytes);
-                self.go_on(next).await.map(Reply::Snapshot)
+                let current_vote = self.raft.metrics().borrow_watched().vote;
+                let step = receive::on_piece(&mut lock(&self.incoming), from.into(), current_vote, offset, &bytes);
+                self.run_step(step).await.map(Reply::Snapshot)
             }
         };
         if let Some(reply) = reply {
-            self.asker.answer(self.cluster, from, number, &reply).await;
+            self.rpc.respond(self.cluster, from, number, &reply).await;
         }
     }
 
     /// Returns whether the disk has room for the entries that were committed without this node (D5).
     /// Other entries are always taken: a refusal by a majority would block the deletions behind them.
-    async fn admits(&self, append: &AppendEntriesRequest<Types>) -> bool {
+    async fn has_room_for(&self, append: &AppendEntriesRequest<Types>) -> bool {
         let end = self.raft.metrics().borrow_watched().last_log_index;
         let is_missed = |id: LogId| Some(id.index) > end && Some(id) <= append.leader_commit;
         let sizes = append.entries.iter().map(|entry| match &entry.payload {
@@ -227,7 +234,7 @@ impl<M: Machine> Desk<M> {
             _ => 0,
         });
         let bytes: u64 = sizes.sum();
-        bytes <= SMALL_BACKLOG
+        bytes <= UNCHECKED_BACKLOG_BYTES
             || bulk::with(&self.bulk, self.blocking, move |bulk| bulk.admit_backlog(bytes)).await.is_ok()
     }
 
@@ -242,44 +249,44 @@ impl<M: Machine> Desk<M> {
     }
 
     /// Returns the receiver for the bulk of a snapshot.
-    async fn prepare(&self, has_bulk: bool) -> io::Result<Option<Box<dyn IncomingBulk>>> {
+    async fn prepare_bulk(&self, has_bulk: bool) -> io::Result<Option<Box<dyn IncomingBulk>>> {
         match self.bulk.clone().filter(|_| has_bulk) {
             // Abandon an earlier transfer first: both would write to the same place.
             Some(bulk) => {
-                drop(lock(&self.arriving).take());
+                drop(lock(&self.incoming).take());
                 bulk::run(self.blocking, move || bulk.receive()).await.map(Some)
             }
             None => Ok(None),
         }
     }
 
-    async fn take_bulk(&self, from: NodeId, number: u64, bytes: Vec<u8>) -> Next {
-        let current = self.raft.metrics().borrow_watched().vote;
-        let mut bulk = match receive::bulk_piece(&mut lock(&self.arriving), from.into(), current, number) {
+    async fn receive_bulk_piece(&self, from: NodeId, number: u64, bytes: Vec<u8>) -> NextStep {
+        let current_vote = self.raft.metrics().borrow_watched().vote;
+        let mut bulk = match receive::take_bulk_receiver(&mut lock(&self.incoming), from.into(), current_vote, number) {
             Ok(bulk) => bulk,
-            Err(receipt) => return Next::Tell(receipt),
+            Err(receipt) => return NextStep::Respond(receipt),
         };
-        let last = bytes.is_empty();
-        let taken = bulk::run(self.blocking, move || {
-            if !last {
-                bulk.take(&bytes)?;
+        let is_last = bytes.is_empty();
+        let written = bulk::run(self.blocking, move || {
+            if !is_last {
+                bulk.write_piece(&bytes)?;
             }
             Ok(bulk)
         });
-        match taken.await {
-            Ok(bulk) => receive::took(&mut lock(&self.arriving), from.into(), bulk, last),
-            Err(why) => {
-                *lock(&self.arriving) = None;
-                Next::Tell(Receipt::Refused(why.to_string()))
+        match written.await {
+            Ok(bulk) => receive::return_bulk_receiver(&mut lock(&self.incoming), from.into(), bulk, is_last),
+            Err(error) => {
+                *lock(&self.incoming) = None;
+                NextStep::Respond(Receipt::Refused(error.to_string()))
             }
         }
     }
 
-    async fn go_on(&self, next: Next) -> Option<Receipt> {
-        match next {
-            Next::Tell(receipt) => Some(receipt),
-            Next::Install(vote, snapshot, bulk) => {
-                self.replica.bring(bulk);
+    async fn run_step(&self, step: NextStep) -> Option<Receipt> {
+        match step {
+            NextStep::Respond(receipt) => Some(receipt),
+            NextStep::Install(vote, snapshot, bulk) => {
+                self.replica.set_received_bulk(bulk);
                 let installed = self.raft.install_full_snapshot(vote, snapshot).await.ok()?;
                 Some(Receipt::Over(installed.vote))
             }

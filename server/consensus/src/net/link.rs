@@ -15,82 +15,87 @@ use openraft::{
 };
 
 use super::{
-    ask::{Asker, NoAnswer},
     commits,
     message::{Receipt, Reply, Request},
+    rpc::{CallError, Rpc},
 };
 use crate::{
     bulk::{self, Bulk, BulkPieces},
     ids::ClusterUid,
     options::Options,
-    raft::{Entry, Label, Peer, Snapshot, Types, Vote},
+    raft::{Entry, NodeInfo, Peer, Snapshot, Types, Vote},
 };
 
 /// Makes a [`Link`] for each node.
 #[derive(Clone)]
-pub(crate) struct Links {
+pub(crate) struct LinkFactory {
     pub me: Peer,
     pub cluster: ClusterUid,
-    pub asker: Arc<Asker>,
+    pub rpc: Arc<Rpc>,
     pub options: Arc<Options>,
     pub bulk: Option<Arc<dyn Bulk>>,
 }
 
 /// The client for one other node.
 pub(crate) struct Link {
-    links: Links,
+    factory: LinkFactory,
     to: Peer,
     /// Whether the node has accepted entries that it is known to have lacked. It lacks all later ones too.
-    has_taken_news: bool,
+    has_accepted_new_entries: bool,
 }
 
-impl RaftNetworkFactory<Types> for Links {
+impl RaftNetworkFactory<Types> for LinkFactory {
     type Network = Link;
 
-    async fn new_client(&mut self, to: Peer, _: &Label) -> Link {
-        Link { links: self.clone(), to, has_taken_news: false }
+    async fn new_client(&mut self, to: Peer, _: &NodeInfo) -> Link {
+        Link { factory: self.clone(), to, has_accepted_new_entries: false }
     }
 }
 
 impl Link {
-    async fn ask(&self, action: RPCTypes, request: &Request, limit: Duration) -> Result<Reply, RPCError<Types>> {
-        let Links { me, cluster, asker, .. } = &self.links;
-        match asker.ask(*cluster, self.to.into(), request, limit).await {
+    async fn call_with_timeout(
+        &self,
+        action: RPCTypes,
+        request: &Request,
+        timeout: Duration,
+    ) -> Result<Reply, RPCError<Types>> {
+        let LinkFactory { me, cluster, rpc, .. } = &self.factory;
+        match rpc.call(*cluster, self.to.into(), request, timeout).await {
             Ok(reply) => Ok(reply),
-            Err(NoAnswer::Unreachable) => Err(Unreachable::from_string("the link is down").into()),
-            Err(NoAnswer::Late) => Err(Timeout { action, id: *me, target: self.to, timeout: limit }.into()),
-            Err(NoAnswer::Nonsense(why)) => Err(nonsense(&why)),
+            Err(CallError::Unreachable) => Err(Unreachable::from_string("the link is down").into()),
+            Err(CallError::Timeout) => Err(Timeout { action, id: *me, target: self.to, timeout }.into()),
+            Err(CallError::Codec(error)) => Err(protocol_error(&error)),
         }
     }
 
     /// Sends a request with the normal request timeout.
     async fn call(&self, action: RPCTypes, request: &Request) -> Result<Reply, RPCError<Types>> {
-        self.ask(action, request, self.links.options.request_timeout).await
+        self.call_with_timeout(action, request, self.factory.options.request_timeout).await
     }
 
     async fn append(
         &self,
         request: AppendEntriesRequest<Types>,
     ) -> Result<AppendEntriesResponse<Types>, RPCError<Types>> {
-        let first = request.prev_log_id.is_none();
+        let is_first = request.prev_log_id.is_none();
         let request = Request::Append(request);
         match self.call(RPCTypes::AppendEntries, &request).await? {
             // There is nothing before the first entry that could differ.
-            Reply::Append(AppendEntriesResponse::Conflict) if first => {
-                Err(nonsense("a conflict before the first entry"))
+            Reply::Append(AppendEntriesResponse::Conflict) if is_first => {
+                Err(protocol_error("a conflict before the first entry"))
             }
             Reply::Append(reply) => Ok(reply),
-            _ => Err(nonsense("another answer than one to entries")),
+            _ => Err(protocol_error("another answer than one to entries")),
         }
     }
 
     /// Sends one step of a snapshot, and returns the progress of the receiver.
-    async fn step(&self, request: &Request, limit: Duration) -> Result<Receipt, StreamingError<Types>> {
-        match self.ask(RPCTypes::InstallSnapshot, request, limit).await? {
-            Reply::Snapshot(Receipt::Lost) => Err(network("the receiver lost the snapshot").into()),
-            Reply::Snapshot(Receipt::Refused(why)) => Err(Unreachable::from_string(why).into()),
+    async fn send_snapshot_step(&self, request: &Request, timeout: Duration) -> Result<Receipt, StreamingError<Types>> {
+        match self.call_with_timeout(RPCTypes::InstallSnapshot, request, timeout).await? {
+            Reply::Snapshot(Receipt::Lost) => Err(network_error("the receiver lost the snapshot").into()),
+            Reply::Snapshot(Receipt::Refused(error)) => Err(Unreachable::from_string(error).into()),
             Reply::Snapshot(receipt) => Ok(receipt),
-            _ => Err(network("another answer than one to a snapshot").into()),
+            _ => Err(network_error("another answer than one to a snapshot").into()),
         }
     }
 
@@ -100,43 +105,46 @@ impl Link {
             let piece = pieces.next().transpose()?.unwrap_or_default();
             Ok((pieces, piece))
         };
-        Ok(bulk::run(self.links.options.blocking, read).await.map_err(network)?)
+        Ok(bulk::run(self.factory.options.blocking, read).await.map_err(network_error)?)
     }
 
     /// Sends a snapshot, each piece after the previous one is confirmed. Returns the final vote of the receiver.
     async fn send_snapshot(&self, vote: Vote, snapshot: &Snapshot) -> Result<Vote, StreamingError<Types>> {
-        let Options { request_timeout, snapshot_timeout, chunk, .. } = *self.links.options;
+        let Options { request_timeout, snapshot_timeout, chunk, .. } = *self.factory.options;
         let bytes = &snapshot.snapshot;
         let (size, checksum) = (bytes.len() as u64, crc32fast::hash(bytes));
         // The bulk may also contain changes that were applied after the snapshot.
-        let mut pieces = match self.links.bulk.clone() {
-            Some(bulk) => Some(bulk::run(self.links.options.blocking, move || bulk.pieces()).await.map_err(network)?),
+        let mut pieces = match self.factory.bulk.clone() {
+            Some(bulk) => {
+                Some(bulk::run(self.factory.options.blocking, move || bulk.pieces()).await.map_err(network_error)?)
+            }
             None => None,
         };
         let head = Request::SnapshotHead { vote, meta: snapshot.meta.clone(), size, checksum, bulk: pieces.is_some() };
-        let mut receipt = self.step(&head, if size == 0 { snapshot_timeout } else { request_timeout }).await?;
+        let mut receipt =
+            self.send_snapshot_step(&head, if size == 0 { snapshot_timeout } else { request_timeout }).await?;
         loop {
             let offset = match receipt {
                 Receipt::Over(vote) => return Ok(vote),
                 Receipt::Upto(offset) if offset < size => offset,
                 Receipt::Bulk(number) => {
                     let Some(rest) = pieces.take() else {
-                        return Err(network("a receipt for more than was sent").into());
+                        return Err(network_error("a receipt for more than was sent").into());
                     };
                     let (rest, bytes) = self.next_piece(rest).await?;
                     pieces = Some(rest);
-                    let limit = if bytes.is_empty() { snapshot_timeout } else { request_timeout };
-                    receipt = self.step(&Request::BulkPiece { number, bytes }, limit).await?;
+                    let timeout = if bytes.is_empty() { snapshot_timeout } else { request_timeout };
+                    receipt = self.send_snapshot_step(&Request::BulkPiece { number, bytes }, timeout).await?;
                     continue;
                 }
-                _ => return Err(network("a receipt for more than was sent").into()),
+                _ => return Err(network_error("a receipt for more than was sent").into()),
             };
             let start = usize::try_from(offset).unwrap_or(usize::MAX).min(bytes.len());
             let end = bytes.len().min(start + chunk);
             let piece = Request::SnapshotPiece { offset, bytes: bytes[start..end].to_vec() };
             // The last piece triggers the installation, which may take long.
-            let limit = if end == bytes.len() { snapshot_timeout } else { request_timeout };
-            receipt = self.step(&piece, limit).await?;
+            let timeout = if end == bytes.len() { snapshot_timeout } else { request_timeout };
+            receipt = self.send_snapshot_step(&piece, timeout).await?;
         }
     }
 }
@@ -151,8 +159,12 @@ impl RaftNetworkV2<Types> for Link {
     ) -> Result<AppendEntriesResponse<Types>, RPCError<Types>> {
         // A new leader finds the end of a follower's log by sending entries that the follower may have. On a slow link, large
         // ones would delay the first commit for a long time. A follower that has the last large one needs only the rest.
-        let bulk_end = if self.has_taken_news { None } else { end_of_bulk(&request.entries, self.links.options.chunk) };
-        let Some(last) = bulk_end else { return self.append(request).await };
+        let split_index = if self.has_accepted_new_entries {
+            None
+        } else {
+            last_over_limit(&request.entries, self.factory.options.chunk)
+        };
+        let Some(last) = split_index else { return self.append(request).await };
         let rest = AppendEntriesRequest {
             vote: request.vote,
             prev_log_id: Some(request.entries[last].log_id),
@@ -164,7 +176,7 @@ impl RaftNetworkV2<Types> for Link {
             return Ok(response);
         }
         let response = self.append(request).await?;
-        self.has_taken_news = response.is_success();
+        self.has_accepted_new_entries = response.is_success();
         Ok(response)
     }
 
@@ -176,7 +188,7 @@ impl RaftNetworkV2<Types> for Link {
     where
         S: Stream<Item = AppendEntriesRequest<Types>> + OptionalSend + Unpin + 'static,
     {
-        stream_append_sequential(self, commits::with_entries(requests).boxed(), option)
+        stream_append_sequential(self, commits::coalesce(requests).boxed(), option)
     }
 
     async fn vote(
@@ -186,7 +198,7 @@ impl RaftNetworkV2<Types> for Link {
     ) -> Result<VoteResponse<Types>, RPCError<Types>> {
         match self.call(RPCTypes::Vote, &Request::Vote(request)).await? {
             Reply::Vote(reply) => Ok(reply),
-            _ => Err(nonsense("another answer than a vote")),
+            _ => Err(protocol_error("another answer than a vote")),
         }
     }
 
@@ -197,7 +209,7 @@ impl RaftNetworkV2<Types> for Link {
     ) -> Result<VoteResponse<Types>, RPCError<Types>> {
         match self.call(RPCTypes::Vote, &Request::PreVote(request)).await? {
             Reply::Vote(reply) => Ok(reply),
-            _ => Err(nonsense("another answer than a vote")),
+            _ => Err(protocol_error("another answer than a vote")),
         }
     }
 
@@ -223,14 +235,14 @@ impl RaftNetworkV2<Types> for Link {
     ) -> Result<TransferLeaderResponse<Types>, RPCError<Types>> {
         match self.call(RPCTypes::TransferLeader, &Request::Transfer(request)).await? {
             Reply::Transfer(reply) => Ok(reply),
-            _ => Err(nonsense("another answer than one to a transfer")),
+            _ => Err(protocol_error("another answer than one to a transfer")),
         }
     }
 }
 
 /// Returns the position of the entry after which the changes have at most `limit` bytes. Returns `None` if all changes
 /// together are within the limit.
-fn end_of_bulk(entries: &[Entry], limit: usize) -> Option<usize> {
+fn last_over_limit(entries: &[Entry], limit: usize) -> Option<usize> {
     let mut bytes = 0;
     entries.iter().rposition(|entry| {
         if let EntryPayload::Normal(change) = &entry.payload {
@@ -240,10 +252,10 @@ fn end_of_bulk(entries: &[Entry], limit: usize) -> Option<usize> {
     })
 }
 
-fn network(why: impl ToString) -> NetworkError<Types> {
-    NetworkError::from_string(why)
+fn network_error(error: impl ToString) -> NetworkError<Types> {
+    NetworkError::from_string(error)
 }
 
-fn nonsense(why: &str) -> RPCError<Types> {
-    network(why).into()
+fn protocol_error(error: &str) -> RPCError<Types> {
+    network_error(error).into()
 }

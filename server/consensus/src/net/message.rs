@@ -71,31 +71,35 @@ pub(crate) enum Receipt {
 impl Request {
     /// Whether this is a valid request from the node `from`. An invalid request would later cause an impossible state,
     /// and would stop this node.
-    pub(crate) fn is_sound(&self, from: NodeId) -> bool {
+    pub(crate) fn is_valid(&self, from: NodeId) -> bool {
         match self {
-            Self::Append(append) => is_of(&append.vote, from) && append.vote.committed && is_row(append),
-            Self::Vote(ask) | Self::PreVote(ask) => is_of(&ask.vote, from) && !ask.vote.committed,
-            Self::Transfer(transfer) => is_of(transfer.from_leader(), from),
+            Self::Append(append) => {
+                is_vote_for(&append.vote, from) && append.vote.committed && has_consecutive_entries(append)
+            }
+            Self::Vote(request) | Self::PreVote(request) => is_vote_for(&request.vote, from) && !request.vote.committed,
+            Self::Transfer(transfer) => is_vote_for(transfer.from_leader(), from),
             Self::SnapshotHead { vote, meta, .. } => {
                 let end = meta.last_log_id;
-                is_of(vote, from) && vote.committed && end.is_some_and(|end| end.leader_id.term <= vote.leader_id.term)
+                is_vote_for(vote, from)
+                    && vote.committed
+                    && end.is_some_and(|end| end.leader_id.term <= vote.leader_id.term)
             }
             Self::SnapshotPiece { .. } | Self::BulkPiece { .. } => true,
         }
     }
 }
 
-fn is_of(vote: &Vote, from: NodeId) -> bool {
+fn is_vote_for(vote: &Vote, from: NodeId) -> bool {
     vote.leader_id.voted_for == Peer::from(from)
 }
 
 /// Whether the entries are consecutive, and none is of a later term than the vote.
-fn is_row(append: &AppendEntriesRequest<Types>) -> bool {
-    let mut before = append.prev_log_id;
+fn has_consecutive_entries(append: &AppendEntriesRequest<Types>) -> bool {
+    let mut previous = append.prev_log_id;
     append.entries.iter().all(|Entry { log_id, .. }| {
-        let next = before.map_or(Some(0), |id| id.index.checked_add(1));
-        let follows = Some(log_id.index) == next && before <= Some(*log_id);
-        before = Some(*log_id);
+        let next = previous.map_or(Some(0), |id| id.index.checked_add(1));
+        let follows = Some(log_id.index) == next && previous <= Some(*log_id);
+        previous = Some(*log_id);
         follows && log_id.leader_id.term <= append.vote.leader_id.term
     })
 }

@@ -10,10 +10,10 @@
 //!
 //! This layer does not interpret the responses. It only ensures that a leader's entries keep their order.
 
-pub(crate) mod ask;
 mod commits;
 pub(crate) mod envelope;
 pub(crate) mod inbox;
 pub(crate) mod link;
 pub(crate) mod message;
 pub(crate) mod receive;
+pub(crate) mod rpc;

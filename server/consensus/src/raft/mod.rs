@@ -18,9 +18,9 @@ use crate::ids::Voter;
 openraft::declare_raft_types!(
     pub(crate) Types:
         D = Change,
-        R = Answer,
+        R = ChangeResponse,
         NodeId = Peer,
-        Node = Label,
+        Node = NodeInfo,
         LeaderId = openraft::impls::leader_id_std::LeaderId<u64, Peer>,
         AsyncRuntime = runtime::Runtime,
 );
@@ -28,7 +28,7 @@ openraft::declare_raft_types!(
 pub(crate) type Entry = EntryOf<Types>;
 pub(crate) type LogId = LogIdOf<Types>;
 pub(crate) type Vote = VoteOf<Types>;
-pub(crate) type Membership = openraft::Membership<Peer, Label>;
+pub(crate) type Membership = openraft::Membership<Peer, NodeInfo>;
 pub(crate) type StoredMembership = StoredMembershipOf<Types>;
 pub(crate) type SnapshotMeta = SnapshotMetaOf<Types>;
 pub(crate) type Snapshot = SnapshotOf<Types, Vec<u8>>;
@@ -63,13 +63,13 @@ impl fmt::Debug for Peer {
 
 /// The data that the log stores about a node besides its id.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Label {
+pub(crate) struct NodeInfo {
     pub name: String,
 }
 
 /// Converts voters or learners to the library's map of nodes.
-pub(crate) fn node_map(voters: Vec<Voter>) -> BTreeMap<Peer, Label> {
-    voters.into_iter().map(|voter| (voter.id.into(), Label { name: voter.name })).collect()
+pub(crate) fn node_map(voters: Vec<Voter>) -> BTreeMap<Peer, NodeInfo> {
+    voters.into_iter().map(|voter| (voter.id.into(), NodeInfo { name: voter.name })).collect()
 }
 
 /// An encoded change for the machine.
@@ -90,7 +90,7 @@ impl fmt::Debug for Change {
 
 /// The machine's response to a change.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Answer(#[serde(with = "serde_bytes")] pub Vec<u8>);
+pub(crate) struct ChangeResponse(#[serde(with = "serde_bytes")] pub Vec<u8>);
 
 /// Term of a log id.
 pub(crate) fn term(id: &LogId) -> u64 {

@@ -15,7 +15,7 @@ use rand::{SeedableRng, rngs::SmallRng};
 /// Minimum timeout. The library allows only a fraction of its lease for the response to an election or a heartbeat.
 /// Among distant nodes, or on busy machines, that takes longer, and no node would ever be elected. The link reports a
 /// node that can no longer respond.
-const PATIENCE: Duration = Duration::from_secs(2);
+const MIN_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Tokio without randomness.
 #[derive(Debug)]
@@ -51,7 +51,7 @@ impl AsyncRuntime for Runtime {
     }
 
     fn timeout<R, F: Future<Output = R> + OptionalSend>(duration: Duration, future: F) -> Self::Timeout<R, F> {
-        Tokio::timeout(duration.max(PATIENCE), future)
+        Tokio::timeout(duration.max(MIN_TIMEOUT), future)
     }
 
     fn timeout_at<R, F: Future<Output = R> + OptionalSend>(deadline: Self::Instant, future: F) -> Self::Timeout<R, F> {

@@ -5,12 +5,12 @@ use std::{io, path::Path};
 use quorate_core::types::NodeId;
 use redb::Error as Redb;
 
-use super::format::VERSION;
+use super::format::JOURNAL_FORMAT;
 use crate::error::OpenError;
 
 /// An internal error of the store.
 #[derive(Debug)]
-pub(crate) enum Fault {
+pub(crate) enum StoreError {
     /// An error of the database or of the file system.
     Redb(Redb),
     /// A value differs from what was written, or is impossible.
@@ -23,15 +23,15 @@ pub(crate) enum Fault {
     Closed,
 }
 
-impl Fault {
+impl StoreError {
     /// Converts the error for a file that was being opened, before anything in it was changed.
-    pub(super) fn at(self, path: &Path, me: NodeId) -> OpenError {
+    pub(super) fn into_open_error(self, path: &Path, me: NodeId) -> OpenError {
         let path = path.into();
-        let damaged = |path, what: String| OpenError::Damaged { path, what };
+        let damaged = |path, reason: String| OpenError::Damaged { path, reason };
         match self {
-            Self::Newer(version) => OpenError::Newer { path, version, known: VERSION },
+            Self::Newer(version) => OpenError::Newer { path, version, known: JOURNAL_FORMAT },
             Self::OtherNode(found) => OpenError::OtherNode { path, found, expected: me },
-            Self::Damaged(what) => damaged(path, what),
+            Self::Damaged(reason) => damaged(path, reason),
             Self::Closed => damaged(path, "it was closed while it was read".into()),
             Self::Redb(Redb::DatabaseAlreadyOpen | Redb::LockProtocolMismatch) => OpenError::Locked { path },
             // A file that ends too early, or that is no database.
@@ -39,28 +39,30 @@ impl Fault {
                 io::ErrorKind::UnexpectedEof | io::ErrorKind::InvalidData => damaged(path, source.to_string()),
                 _ => OpenError::Io { action: "open", path, source },
             },
-            Self::Redb(why @ Redb::PreviousIo) => {
-                OpenError::Io { action: "open", path, source: io::Error::other(why.to_string()) }
+            Self::Redb(error @ Redb::PreviousIo) => {
+                OpenError::Io { action: "open", path, source: io::Error::other(error.to_string()) }
             }
             Self::Redb(other) => damaged(path, other.to_string()),
         }
     }
 
     /// Converts the error for a file in use.
-    pub(crate) fn during(self, action: &str, path: &Path) -> io::Error {
+    pub(crate) fn into_io_error(self, action: &str, path: &Path) -> io::Error {
         let path = path.display();
         match self {
-            Self::Redb(Redb::Io(why)) => io::Error::new(why.kind(), format!("cannot {action} {path}: {why}")),
-            Self::Redb(why) => io::Error::other(format!("cannot {action} {path}: {why}")),
-            Self::Damaged(what) => io::Error::new(io::ErrorKind::InvalidData, format!("{path} is damaged ({what})")),
+            Self::Redb(Redb::Io(error)) => io::Error::new(error.kind(), format!("cannot {action} {path}: {error}")),
+            Self::Redb(error) => io::Error::other(format!("cannot {action} {path}: {error}")),
+            Self::Damaged(reason) => {
+                io::Error::new(io::ErrorKind::InvalidData, format!("{path} is damaged ({reason})"))
+            }
             Self::Closed => io::Error::new(io::ErrorKind::NotConnected, format!("{path} was closed")),
             Self::Newer(_) | Self::OtherNode(_) => io::Error::other(format!("cannot {action} {path}: {self:?}")),
         }
     }
 }
 
-impl<E: Into<Redb>> From<E> for Fault {
-    fn from(why: E) -> Self {
-        Self::Redb(why.into())
+impl<E: Into<Redb>> From<E> for StoreError {
+    fn from(error: E) -> Self {
+        Self::Redb(error.into())
     }
 }

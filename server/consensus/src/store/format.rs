@@ -7,6 +7,6 @@ pub const JOURNAL: &str = "database.journal";
 /// Name of the file with the position of the last durable write.
 pub const WATERMARK: &str = "database.watermark";
 /// Format of the file while its journal is in use: this version knows it, and all before it.
-pub(super) const VERSION: u32 = 2;
+pub(super) const JOURNAL_FORMAT: u32 = 2;
 /// Format of the file after an orderly end, as of commit b8a8264: it has everything, without a journal.
-pub(super) const COMPLETE: u32 = 1;
+pub(super) const CLOSED_FORMAT: u32 = 1;

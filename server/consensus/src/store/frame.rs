@@ -8,11 +8,11 @@
 //! The database has checksums of its own, but verifies them only after a crash. Nor do they detect a value that was put
 //! in the wrong place.
 
-const HEADER: usize = 4;
+const HEADER_BYTES: usize = 4;
 
 /// Adds the checksum to a body that belongs to `key` in `table`.
 pub(super) fn pack(table: &str, key: &[u8], body: &[u8]) -> Vec<u8> {
-    let mut bytes = Vec::with_capacity(HEADER + body.len());
+    let mut bytes = Vec::with_capacity(HEADER_BYTES + body.len());
     bytes.extend_from_slice(&checksum(table, key, body).to_le_bytes());
     bytes.extend_from_slice(body);
     bytes
@@ -20,7 +20,7 @@ pub(super) fn pack(table: &str, key: &[u8], body: &[u8]) -> Vec<u8> {
 
 /// Verifies the checksum, and returns the body.
 pub(super) fn unpack<'a>(table: &str, key: &[u8], bytes: &'a [u8]) -> Result<&'a [u8], String> {
-    let Some((header, body)) = bytes.split_first_chunk::<HEADER>() else {
+    let Some((header, body)) = bytes.split_first_chunk::<HEADER_BYTES>() else {
         return Err(format!("it ends after {} bytes", bytes.len()));
     };
     if u32::from_le_bytes(*header) != checksum(table, key, body) {
@@ -44,7 +44,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_was_changed_or_moved_is_noticed() {
+    fn changed_or_moved_value_is_detected() {
         let bytes = pack("log", b"7", b"body");
         assert_eq!(unpack("log", b"7", &bytes), Ok(b"body".as_slice()));
         assert!(unpack("log", b"8", &bytes).is_err());

@@ -16,25 +16,25 @@ use std::{io, ops::Range, sync::Arc};
 use redb::StorageBackend;
 use serde::{Deserialize, Serialize};
 
-use super::{fault::Fault, format::JOURNAL, watermark::Watermark};
+use super::{fault::StoreError, format::JOURNAL, watermark::Watermark};
 use crate::raft::codec::checksum;
 
 /// Frames begin at a multiple of this many bytes.
-const BLOCK: u64 = 4096;
-const HEADER: usize = 20;
+const BLOCK_BYTES: u64 = 4096;
+const HEADER_BYTES: usize = 20;
 /// The bytes of the header that the checksum covers.
-const CHECKED: Range<usize> = 0..16;
+const CHECKSUM_RANGE: Range<usize> = 0..16;
 static ZEROS: [u8; 64 * 1024] = [0; 64 * 1024];
 
 /// Entries with their indices, as the log keeps them.
 pub(super) type Entries = [Entry];
 pub(super) type Entry = (u64, Arc<[u8]>);
 /// A pseudo index for the record of the committed position, encoded as in `meta`.
-pub(super) const COMMITTED: u64 = u64::MAX;
+pub(super) const COMMITTED_INDEX: u64 = u64::MAX;
 
 /// The database's record of the journal's state.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
-pub(super) struct Mark {
+pub(super) struct JournalMark {
     /// The generation whose entries the database may lack.
     pub generation: u64,
     /// Whether there may be such entries.
@@ -47,16 +47,16 @@ pub(super) struct Journal {
     file: Option<Arc<dyn StorageBackend>>,
     /// Bytes that the file must have.
     capacity: u64,
-    mark: Mark,
+    mark: JournalMark,
     /// Where the next frame begins, and its number.
-    at: u64,
-    number: u32,
+    offset: u64,
+    frame_number: u32,
     pub watermark: Option<Watermark>,
 }
 
 impl Journal {
     /// Creates a journal without a file yet, for a database with this mark.
-    pub(super) fn after(mark: Mark) -> Self {
+    pub(super) fn new(mark: JournalMark) -> Self {
         Self { mark, ..Self::default() }
     }
 
@@ -71,29 +71,29 @@ impl Journal {
     }
 
     /// Returns the mark that the database must store with its next sync, if a new one is due.
-    pub(super) fn next(&self) -> Option<Mark> {
+    pub(super) fn next_mark(&self) -> Option<JournalMark> {
         let in_use = self.file.is_some();
-        let is_due = self.watermark.is_some() || self.at > 0 || in_use != self.mark.in_use;
-        is_due.then(|| Mark { generation: self.mark.generation + 1, in_use })
+        let is_due = self.watermark.is_some() || self.offset > 0 || in_use != self.mark.in_use;
+        is_due.then(|| JournalMark { generation: self.mark.generation + 1, in_use })
     }
 
     /// Records that the database was synced with this mark.
-    pub(super) fn synced(&mut self, next: Option<Mark>) {
+    pub(super) fn on_synced(&mut self, next: Option<JournalMark>) {
         if let Some(next) = next {
-            (self.mark, self.at, self.number) = (next, 0, 0);
+            (self.mark, self.offset, self.frame_number) = (next, 0, 0);
             self.advance_watermark();
         }
     }
 
     fn advance_watermark(&self) {
-        self.watermark.iter().for_each(|watermark| watermark.advance((self.mark.generation, self.number)));
+        self.watermark.iter().for_each(|watermark| watermark.advance((self.mark.generation, self.frame_number)));
     }
 
     /// Writes entries, when there is room. They are on the disk on return.
     pub(super) fn write(&mut self, entries: &Entries) -> io::Result<bool> {
         let Some(file) = self.file.as_ref().filter(|_| self.mark.in_use) else { return Ok(false) };
         let length: usize = entries.iter().map(|(_, bytes)| 12 + bytes.len()).sum();
-        let size = (HEADER + length).next_multiple_of(BLOCK as usize);
+        let size = (HEADER_BYTES + length).next_multiple_of(BLOCK_BYTES as usize);
         let capacity = self.capacity;
         // Another program has cut the file. The caller syncs the database instead, which saves the lost entries from memory.
         if file.len()? < capacity {
@@ -101,12 +101,12 @@ impl Journal {
             return Ok(false);
         }
         // A large frame is not worth writing twice.
-        if size as u64 > (capacity - self.at.min(capacity)).min(capacity / 4) {
+        if size as u64 > (capacity - self.offset.min(capacity)).min(capacity / 4) {
             return Ok(false);
         }
         let mut frame = Vec::with_capacity(size);
         frame.extend(self.mark.generation.to_le_bytes());
-        frame.extend(self.number.to_le_bytes());
+        frame.extend(self.frame_number.to_le_bytes());
         frame.extend((length as u32).to_le_bytes());
         frame.extend([0; 4]);
         for (index, bytes) in entries {
@@ -114,22 +114,22 @@ impl Journal {
             frame.extend((bytes.len() as u32).to_le_bytes());
             frame.extend_from_slice(bytes);
         }
-        let sum = checksum(&frame[CHECKED], &frame[HEADER..]);
-        frame[CHECKED.end..HEADER].copy_from_slice(&sum.to_le_bytes());
+        let sum = checksum(&frame[CHECKSUM_RANGE], &frame[HEADER_BYTES..]);
+        frame[CHECKSUM_RANGE.end..HEADER_BYTES].copy_from_slice(&sum.to_le_bytes());
         frame.resize(size, 0);
-        file.write(self.at, &frame)?;
+        file.write(self.offset, &frame)?;
         file.sync_data()?;
-        (self.at, self.number) = (self.at + size as u64, self.number + 1);
+        (self.offset, self.frame_number) = (self.offset + size as u64, self.frame_number + 1);
         self.advance_watermark();
         Ok(true)
     }
 }
 
 /// Creates an empty journal. All its bytes are written, so that no later write has to allocate space.
-pub(super) fn make(file: &dyn StorageBackend, capacity: u64) -> io::Result<()> {
+pub(super) fn initialize(file: &dyn StorageBackend, capacity: u64) -> io::Result<()> {
     file.set_len(capacity)?;
-    for at in (0..capacity).step_by(ZEROS.len()) {
-        file.write(at, &ZEROS[..ZEROS.len().min((capacity - at) as usize)])?;
+    for offset in (0..capacity).step_by(ZEROS.len()) {
+        file.write(offset, &ZEROS[..ZEROS.len().min((capacity - offset) as usize)])?;
     }
     file.sync_data()
 }
@@ -138,23 +138,23 @@ pub(super) fn make(file: &dyn StorageBackend, capacity: u64) -> io::Result<()> {
 ///
 /// The last frame may be incomplete after a power cut: it was never acknowledged. A later frame was written only after
 /// the ones before it were on the disk, so a gap is damage.
-pub(super) fn read(file: &dyn StorageBackend, generation: u64) -> Result<(Vec<Entry>, u32), Fault> {
+pub(super) fn read(file: &dyn StorageBackend, generation: u64) -> Result<(Vec<Entry>, u32), StoreError> {
     let capacity = file.len()?;
-    let (mut entries, mut at, mut number) = (Vec::new(), 0, 0);
-    let mut is_whole = true;
-    while at + BLOCK <= capacity {
-        match frame(file, at, capacity, generation)? {
-            Some((found, body)) if is_whole && found == number => {
-                at += (HEADER + body.len()).next_multiple_of(BLOCK as usize) as u64;
+    let (mut entries, mut offset, mut number) = (Vec::new(), 0, 0);
+    let mut is_contiguous = true;
+    while offset + BLOCK_BYTES <= capacity {
+        match read_frame(file, offset, capacity, generation)? {
+            Some((found_number, body)) if is_contiguous && found_number == number => {
+                offset += (HEADER_BYTES + body.len()).next_multiple_of(BLOCK_BYTES as usize) as u64;
                 number += 1;
-                take(&body, &mut entries)?;
+                decode_entries(&body, &mut entries)?;
             }
-            Some((found, _)) if found >= number => {
-                return Err(Fault::Damaged(format!("frame {number} of its journal {JOURNAL} is damaged")));
+            Some((found_number, _)) if found_number >= number => {
+                return Err(StoreError::Damaged(format!("frame {number} of its journal {JOURNAL} is damaged")));
             }
             _ => {
-                is_whole = false;
-                at += BLOCK;
+                is_contiguous = false;
+                offset += BLOCK_BYTES;
             }
         }
     }
@@ -162,25 +162,25 @@ pub(super) fn read(file: &dyn StorageBackend, generation: u64) -> Result<(Vec<En
 }
 
 /// Returns the number and the entries of the frame at this offset, if there is a complete one of this generation.
-fn frame(file: &dyn StorageBackend, at: u64, end: u64, generation: u64) -> io::Result<Option<(u32, Vec<u8>)>> {
-    let mut header = [0; HEADER];
-    file.read(at, &mut header)?;
-    let number = |at: usize| header[at..].first_chunk().map_or(0, |bytes| u32::from_le_bytes(*bytes));
-    let length = number(12);
-    if header[..8] != generation.to_le_bytes() || at + HEADER as u64 + u64::from(length) > end {
+fn read_frame(file: &dyn StorageBackend, offset: u64, end: u64, generation: u64) -> io::Result<Option<(u32, Vec<u8>)>> {
+    let mut header = [0; HEADER_BYTES];
+    file.read(offset, &mut header)?;
+    let u32_at = |offset: usize| header[offset..].first_chunk().map_or(0, |bytes| u32::from_le_bytes(*bytes));
+    let length = u32_at(12);
+    if header[..8] != generation.to_le_bytes() || offset + HEADER_BYTES as u64 + u64::from(length) > end {
         return Ok(None);
     }
     let mut body = vec![0; length as usize];
-    file.read(at + HEADER as u64, &mut body)?;
-    Ok((checksum(&header[CHECKED], &body) == number(CHECKED.end)).then(|| (number(8), body)))
+    file.read(offset + HEADER_BYTES as u64, &mut body)?;
+    Ok((checksum(&header[CHECKSUM_RANGE], &body) == u32_at(CHECKSUM_RANGE.end)).then(|| (u32_at(8), body)))
 }
 
-fn take(mut body: &[u8], entries: &mut Vec<Entry>) -> Result<(), Fault> {
-    let odd = || Fault::Damaged("an entry of its journal ends too early".into());
+fn decode_entries(mut body: &[u8], entries: &mut Vec<Entry>) -> Result<(), StoreError> {
+    let truncated = || StoreError::Damaged("an entry of its journal ends too early".into());
     while !body.is_empty() {
-        let (index, rest) = body.split_first_chunk().ok_or_else(odd)?;
-        let (length, rest) = rest.split_first_chunk().ok_or_else(odd)?;
-        let (entry, rest) = rest.split_at_checked(u32::from_le_bytes(*length) as usize).ok_or_else(odd)?;
+        let (index, rest) = body.split_first_chunk().ok_or_else(truncated)?;
+        let (length, rest) = rest.split_first_chunk().ok_or_else(truncated)?;
+        let (entry, rest) = rest.split_at_checked(u32::from_le_bytes(*length) as usize).ok_or_else(truncated)?;
         entries.push((u64::from_le_bytes(*index), entry.into()));
         body = rest;
     }
@@ -193,12 +193,12 @@ mod tests {
 
     use super::*;
 
-    const SIZE: u64 = 16 * BLOCK;
+    const SIZE: u64 = 16 * BLOCK_BYTES;
 
     fn journal(generation: u64) -> (Journal, Arc<InMemoryBackend>) {
         let file = Arc::new(InMemoryBackend::new());
-        make(&*file, SIZE).unwrap();
-        let mut journal = Journal::after(Mark { generation, in_use: true });
+        initialize(&*file, SIZE).unwrap();
+        let mut journal = Journal::new(JournalMark { generation, in_use: true });
         journal.open(file.clone(), SIZE);
         (journal, file)
     }
@@ -212,36 +212,36 @@ mod tests {
     }
 
     #[test]
-    fn what_was_written_is_read_until_the_next_generation() {
+    fn entries_are_readable_until_next_generation() {
         let (mut journal, file) = journal(7);
         assert!(journal.write(&[entry(1, 10), entry(2, 5000)]).unwrap());
         assert!(journal.write(&[entry(3, 0)]).unwrap());
         let found = read(&*file, 7).unwrap().0;
         assert_eq!(found, [entry(1, 10), entry(2, 5000), entry(3, 0)]);
-        let next = journal.next();
-        assert_eq!(next, Some(Mark { generation: 8, in_use: true }));
-        journal.synced(next);
-        assert!(journal.next().is_none());
+        let next = journal.next_mark();
+        assert_eq!(next, Some(JournalMark { generation: 8, in_use: true }));
+        journal.on_synced(next);
+        assert!(journal.next_mark().is_none());
         assert!(journal.write(&[entry(4, 10)]).unwrap());
         assert_eq!((indices(&file, 8), indices(&file, 6)), (vec![4], vec![]));
     }
 
     #[test]
-    fn what_does_not_fit_or_is_large_goes_elsewhere() {
+    fn write_is_declined_if_journal_is_full_or_frame_is_large() {
         let (mut journal, file) = journal(1);
         assert!(!journal.write(&[entry(1, SIZE as usize / 4)]).unwrap());
         let written = (0..).take_while(|index| journal.write(&[entry(*index, 10)]).unwrap()).count();
-        assert_eq!((written as u64, indices(&file, 1).len() as u64), (SIZE / BLOCK, SIZE / BLOCK));
+        assert_eq!((written as u64, indices(&file, 1).len() as u64), (SIZE / BLOCK_BYTES, SIZE / BLOCK_BYTES));
         assert!(!Journal::default().write(&[entry(1, 1)]).unwrap(), "there is no file");
     }
 
     #[test]
-    fn an_incomplete_end_was_never_told_and_a_gap_is_damage() {
+    fn torn_last_frame_is_ignored_and_gap_is_damage() {
         let (mut journal, file) = journal(1);
         (0..4).for_each(|index| assert!(journal.write(&[entry(index, 6000)]).unwrap()));
-        file.write(7 * BLOCK + 100, &[9]).unwrap();
+        file.write(7 * BLOCK_BYTES + 100, &[9]).unwrap();
         assert_eq!(indices(&file, 1), [0, 1, 2]);
-        file.write(2 * BLOCK, &[9; 512]).unwrap();
-        assert!(matches!(read(&*file, 1), Err(Fault::Damaged(_))));
+        file.write(2 * BLOCK_BYTES, &[9; 512]).unwrap();
+        assert!(matches!(read(&*file, 1), Err(StoreError::Damaged(_))));
     }
 }

@@ -18,31 +18,31 @@ use redb::{ReadTransaction, ReadableTable};
 
 use super::{
     Disk,
-    fault::Fault,
+    fault::StoreError,
     table::{self, COMMITTED, LOG, META, PURGED, VOTE},
-    tail::Pass,
+    tail::DiskWriter,
 };
 use crate::{
-    limits::BATCH,
+    limits::MAX_BATCH_BYTES,
     lock::lock,
     raft::{Entry, LogId, Types, Vote},
 };
 
 /// The log storage for the library.
 #[derive(Clone)]
-pub(crate) struct Log(pub Pass);
+pub(crate) struct LogStore(pub DiskWriter);
 
 impl Disk {
     /// Returns the id of the last entry, or of the last purged entry if the log is empty.
-    pub(crate) fn last(&self) -> io::Result<Option<LogId>> {
+    pub(crate) fn last_log_id(&self) -> io::Result<Option<LogId>> {
         // Read `ahead` first: an entry that has left it by then is in the database.
-        let ahead = self.ahead.last();
-        self.read(|read| ahead?.map_or_else(|| last(read), |id| Ok(Some(id))))
+        let buffered = self.buffer.last();
+        self.read(|read| buffered?.map_or_else(|| read_last_log_id(read), |id| Ok(Some(id))))
     }
 
     /// Returns the last entry that can be purged so that the log keeps at least `bytes`. Returns `None` if the log is
     /// smaller.
-    pub(crate) fn surplus(&self, bytes: u64) -> io::Result<Option<u64>> {
+    pub(crate) fn last_purgeable_index(&self, bytes: u64) -> io::Result<Option<u64>> {
         self.read(|read| {
             let mut size = 0;
             for item in read.open_table(LOG)?.iter()?.rev() {
@@ -58,8 +58,8 @@ impl Disk {
 
     /// Returns the last known committed position of the log.
     fn committed(&self) -> io::Result<Option<LogId>> {
-        let ahead = self.ahead.committed();
-        self.read(|read| match ahead? {
+        let buffered = self.buffer.committed();
+        self.read(|read| match buffered? {
             Some(committed) => Ok(Some(committed)),
             None => table::get_meta(&read.open_table(META)?, COMMITTED),
         })
@@ -75,81 +75,81 @@ impl Disk {
 
     /// The entries in a range, up to `limit` bytes but at least one. A hole is an error.
     pub(crate) fn entries(&self, range: impl RangeBounds<u64>, limit: usize) -> io::Result<Vec<Entry>> {
-        let mut portion = Portion::new(limit);
-        self.read_into(&mut portion, range)?;
-        Ok(portion.entries)
+        let mut batch = EntryBatch::new(limit);
+        self.read_into(&mut batch, range)?;
+        Ok(batch.entries)
     }
 
-    fn read_into(&self, portion: &mut Portion, range: impl RangeBounds<u64>) -> io::Result<()> {
+    fn read_into(&self, batch: &mut EntryBatch, range: impl RangeBounds<u64>) -> io::Result<()> {
         let start = range.start_bound().cloned();
         // Read `ahead` first: an entry that has left it by then is in the database.
-        let ahead = self.ahead.entries((start, range.end_bound().cloned()));
-        let ahead = ahead.map_err(|fault| self.failing("read", fault))?;
-        let first = ahead.first().map(|(entry, _)| entry.log_id.index);
+        let buffered = self.buffer.entries((start, range.end_bound().cloned()));
+        let buffered = buffered.map_err(|error| self.record_failure("read", error))?;
+        let first = buffered.first().map(|(entry, _)| entry.log_id.index);
         if !first.is_some_and(|first| begins_at(start, first)) {
             let end = first.map_or(range.end_bound().cloned(), Bound::Excluded);
             self.read(|read| {
                 for item in read.open_table(LOG)?.range((start, end))? {
                     let (index, value) = item?;
-                    if !portion.add(table::entry_of(index.value(), value.value())?, value.value().len())? {
+                    if !batch.add(table::decode_entry(index.value(), value.value())?, value.value().len())? {
                         break;
                     }
                 }
                 Ok(())
             })?;
         }
-        let added = ahead.into_iter().try_for_each(|(entry, bytes)| portion.add(entry, bytes).map(drop));
-        added.map_err(|fault| self.failing("read", fault))
+        let added = buffered.into_iter().try_for_each(|(entry, bytes)| batch.add(entry, bytes).map(drop));
+        added.map_err(|error| self.record_failure("read", error))
     }
 
     fn save_vote(&self, era: u64, vote: &Vote) -> io::Result<()> {
-        self.write_in(era, |write| table::put_meta(&mut write.open_table(META)?, VOTE, vote))
+        self.write_in_era(era, |write| table::put_meta(&mut write.open_table(META)?, VOTE, vote))
     }
 
     /// Removes the entries from `index` on.
     fn truncate(&self, era: u64, index: u64) -> io::Result<()> {
-        self.write_in(era, |write| Ok(write.open_table(LOG)?.retain_in(index.., |_, _| false)?))
+        self.write_in_era(era, |write| Ok(write.open_table(LOG)?.retain_in(index.., |_, _| false)?))
     }
 
     /// Removes the entries up to `id`, and records `id` as purged.
     fn purge(&self, era: u64, id: &LogId) -> io::Result<()> {
-        self.write_in(era, |write| {
+        self.write_in_era(era, |write| {
             table::put_meta(&mut write.open_table(META)?, PURGED, id)?;
             Ok(write.open_table(LOG)?.retain_in(..=id.index, |_, _| false)?)
         })
     }
 }
 
-fn last(read: &ReadTransaction) -> Result<Option<LogId>, Fault> {
+fn read_last_log_id(read: &ReadTransaction) -> Result<Option<LogId>, StoreError> {
     match read.open_table(LOG)?.last()? {
-        Some((index, value)) => Ok(Some(table::entry_of::<Entry>(index.value(), value.value())?.log_id)),
+        Some((index, value)) => Ok(Some(table::decode_entry::<Entry>(index.value(), value.value())?.log_id)),
         None => table::get_meta(&read.open_table(META)?, PURGED),
     }
 }
 
 /// Consecutive entries, up to a limit in bytes, but at least one.
-struct Portion {
+struct EntryBatch {
     entries: Vec<Entry>,
-    room: usize,
+    remaining_bytes: usize,
     is_full: bool,
 }
 
-impl Portion {
+impl EntryBatch {
     fn new(limit: usize) -> Self {
-        Self { entries: Vec::new(), room: limit, is_full: false }
+        Self { entries: Vec::new(), remaining_bytes: limit, is_full: false }
     }
 
     /// Adds the next entry; false when there is no room for it.
-    fn add(&mut self, entry: Entry, bytes: usize) -> Result<bool, Fault> {
-        self.is_full |= bytes > self.room && !self.entries.is_empty();
+    fn add(&mut self, entry: Entry, bytes: usize) -> Result<bool, StoreError> {
+        self.is_full |= bytes > self.remaining_bytes && !self.entries.is_empty();
         if self.is_full {
             return Ok(false);
         }
         let index = entry.log_id.index;
         if self.entries.last().is_some_and(|last| last.log_id.index + 1 != index) {
-            return Err(Fault::Damaged(format!("there is a hole in the log before entry {index}")));
+            return Err(StoreError::Damaged(format!("there is a hole in the log before entry {index}")));
         }
-        self.room = self.room.saturating_sub(bytes);
+        self.remaining_bytes = self.remaining_bytes.saturating_sub(bytes);
         self.entries.push(entry);
         Ok(true)
     }
@@ -160,24 +160,24 @@ fn begins_at(start: Bound<u64>, first: u64) -> bool {
     matches!(start, Bound::Included(start) if start >= first)
 }
 
-impl Log {
+impl LogStore {
     /// The entries in a range, up to `limit` bytes but at least one.
     fn entries(&self, range: impl RangeBounds<u64>, limit: usize) -> io::Result<Vec<Entry>> {
         let (start, end) = (range.start_bound().cloned(), range.end_bound().cloned());
         // Read the tail first: an entry that has left it by then is on the disk.
         let tail = self.0.tail.entries((start, end));
         let first = tail.first().map(|(entry, _)| entry.log_id.index);
-        let (disk, mut portion) = (&self.0.disk, Portion::new(limit));
+        let (disk, mut batch) = (&self.0.disk, EntryBatch::new(limit));
         if !first.is_some_and(|first| begins_at(start, first)) {
-            disk.read_into(&mut portion, (start, first.map_or(end, Bound::Excluded)))?;
+            disk.read_into(&mut batch, (start, first.map_or(end, Bound::Excluded)))?;
         }
-        let added = tail.into_iter().try_for_each(|(entry, bytes)| portion.add(entry, bytes).map(drop));
-        added.map_err(|fault| disk.failing("read", fault))?;
-        Ok(portion.entries)
+        let added = tail.into_iter().try_for_each(|(entry, bytes)| batch.add(entry, bytes).map(drop));
+        added.map_err(|error| disk.record_failure("read", error))?;
+        Ok(batch.entries)
     }
 }
 
-impl RaftLogReader<Types> for Log {
+impl RaftLogReader<Types> for LogStore {
     async fn try_get_log_entries<RB: RangeBounds<u64> + Clone + Debug + OptionalSend>(
         &mut self,
         range: RB,
@@ -186,7 +186,7 @@ impl RaftLogReader<Types> for Log {
     }
 
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> io::Result<Vec<Entry>> {
-        self.entries(start..end, BATCH)
+        self.entries(start..end, MAX_BATCH_BYTES)
     }
 
     async fn read_vote(&mut self) -> io::Result<Option<Vote>> {
@@ -194,12 +194,12 @@ impl RaftLogReader<Types> for Log {
     }
 }
 
-impl RaftLogStorage<Types> for Log {
+impl RaftLogStorage<Types> for LogStore {
     type LogReader = Self;
 
     async fn get_log_state(&mut self) -> io::Result<LogState<Types>> {
-        self.0.settled().await;
-        Ok(LogState { last_purged_log_id: self.0.disk.purged()?, last_log_id: self.0.disk.last()? })
+        self.0.wait_idle().await;
+        Ok(LogState { last_purged_log_id: self.0.disk.purged()?, last_log_id: self.0.disk.last_log_id()? })
     }
 
     async fn get_log_reader(&mut self) -> Self {
@@ -207,7 +207,7 @@ impl RaftLogStorage<Types> for Log {
     }
 
     async fn save_vote(&mut self, vote: &Vote) -> io::Result<()> {
-        self.0.settled().await;
+        self.0.wait_idle().await;
         let vote = *vote;
         self.0.run(move |disk, era| disk.save_vote(era, &vote)).await
     }
@@ -218,14 +218,14 @@ impl RaftLogStorage<Types> for Log {
     }
 
     async fn read_committed(&mut self) -> io::Result<Option<LogId>> {
-        let noted = *lock(&self.0.disk.committed);
-        let committed = match noted {
+        let unsaved = *lock(&self.0.disk.committed);
+        let committed = match unsaved {
             Some(committed) => Some(committed),
             None => self.0.disk.committed()?,
         };
         // An entry may be committed by others before it is on this disk, and a power cut may take it from here: the leader
         // sends it again.
-        Ok(committed.min(self.0.disk.last()?))
+        Ok(committed.min(self.0.disk.last_log_id()?))
     }
 
     async fn append<I>(&mut self, entries: I, flushed: IOFlushed<Types>) -> io::Result<()>
@@ -233,18 +233,18 @@ impl RaftLogStorage<Types> for Log {
         I: IntoIterator<Item = Entry> + OptionalSend,
         I::IntoIter: OptionalSend,
     {
-        self.0.has_room().await;
+        self.0.wait_for_room().await;
         self.0.append(entries.into_iter().collect(), flushed)
     }
 
     async fn truncate_after(&mut self, last: Option<LogId>) -> io::Result<()> {
-        self.0.settled().await;
+        self.0.wait_idle().await;
         let from = last.map_or(0, |id| id.index + 1);
         self.0.run(move |disk, era| disk.truncate(era, from)).await
     }
 
     async fn purge(&mut self, id: LogId) -> io::Result<()> {
-        self.0.settled().await;
+        self.0.wait_idle().await;
         self.0.run(move |disk, era| disk.purge(era, &id)).await
     }
 }

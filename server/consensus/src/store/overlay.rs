@@ -8,81 +8,81 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-use quorate_volume::parts;
+use quorate_volume::split_by_page;
 use redb::{BackendError, StorageBackend};
 
 use crate::lock::lock;
 
-const PAGE: u64 = quorate_volume::PAGE as u64;
+const PAGE_BYTES: u64 = quorate_volume::PAGE_BYTES as u64;
 
 /// Storage that leaves the underlying storage unchanged. Locks are taken on the underlying storage, so that no other
 /// process writes it meanwhile.
 pub(super) struct Overlay {
-    below: Arc<dyn StorageBackend>,
-    above: Mutex<Above>,
+    base: Arc<dyn StorageBackend>,
+    state: Mutex<OverlayState>,
 }
 
-struct Above {
+struct OverlayState {
     len: u64,
     pages: BTreeMap<u64, Box<[u8]>>,
     locked: Vec<(Bound<u64>, Bound<u64>)>,
 }
 
 impl Overlay {
-    pub(super) fn over(below: Arc<dyn StorageBackend>) -> io::Result<Self> {
-        let above = Above { len: below.len()?, pages: BTreeMap::new(), locked: Vec::new() };
-        Ok(Self { below, above: Mutex::new(above) })
+    pub(super) fn new(base: Arc<dyn StorageBackend>) -> io::Result<Self> {
+        let state = OverlayState { len: base.len()?, pages: BTreeMap::new(), locked: Vec::new() };
+        Ok(Self { base, state: Mutex::new(state) })
     }
 
     /// Reads a page of the underlying storage. Bytes beyond its end are zero.
-    fn page_below(&self, page: u64) -> io::Result<Box<[u8]>> {
-        let mut bytes = vec![0; PAGE as usize].into_boxed_slice();
-        let (start, end) = (page * PAGE, self.below.len()?.min((page + 1) * PAGE));
+    fn read_base_page(&self, page: u64) -> io::Result<Box<[u8]>> {
+        let mut bytes = vec![0; PAGE_BYTES as usize].into_boxed_slice();
+        let (start, end) = (page * PAGE_BYTES, self.base.len()?.min((page + 1) * PAGE_BYTES));
         if start < end {
-            self.below.read(start, &mut bytes[..(end - start) as usize])?;
+            self.base.read(start, &mut bytes[..(end - start) as usize])?;
         }
         Ok(bytes)
     }
 
-    fn note(&self, start: Bound<u64>, end: Bound<u64>) {
-        lock(&self.above).locked.push((start, end));
+    fn record_lock(&self, start: Bound<u64>, end: Bound<u64>) {
+        lock(&self.state).locked.push((start, end));
     }
 }
 
 impl StorageBackend for Overlay {
     fn len(&self) -> io::Result<u64> {
-        Ok(lock(&self.above).len)
+        Ok(lock(&self.state).len)
     }
 
     fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
-        let above = lock(&self.above);
-        if offset.checked_add(out.len() as u64).is_none_or(|end| end > above.len) {
+        let state = lock(&self.state);
+        if offset.checked_add(out.len() as u64).is_none_or(|end| end > state.len) {
             return Err(io::ErrorKind::UnexpectedEof.into());
         }
-        for (page, within, range) in parts(offset, out.len()) {
+        for (page, page_offset, range) in split_by_page(offset, out.len()) {
             let size = range.len();
-            match above.pages.get(&page) {
-                Some(bytes) => out[range].copy_from_slice(&bytes[within..within + size]),
-                None => out[range].copy_from_slice(&self.page_below(page)?[within..within + size]),
+            match state.pages.get(&page) {
+                Some(bytes) => out[range].copy_from_slice(&bytes[page_offset..page_offset + size]),
+                None => out[range].copy_from_slice(&self.read_base_page(page)?[page_offset..page_offset + size]),
             }
         }
         Ok(())
     }
 
     fn set_len(&self, len: u64) -> io::Result<()> {
-        let mut above = lock(&self.above);
+        let mut state = lock(&self.state);
         // Bytes that are truncated and later regrown must be zero, also where the underlying storage has other data.
-        let (first, last) = (len.min(above.len) / PAGE, above.len.div_ceil(PAGE));
+        let (first, last) = (len.min(state.len) / PAGE_BYTES, state.len.div_ceil(PAGE_BYTES));
         for page in first..last {
-            let mut bytes = match above.pages.remove(&page) {
+            let mut bytes = match state.pages.remove(&page) {
                 Some(bytes) => bytes,
-                None => self.page_below(page)?,
+                None => self.read_base_page(page)?,
             };
-            let kept = len.saturating_sub(page * PAGE).min(PAGE) as usize;
-            bytes[kept..].fill(0);
-            above.pages.insert(page, bytes);
+            let retained = len.saturating_sub(page * PAGE_BYTES).min(PAGE_BYTES) as usize;
+            bytes[retained..].fill(0);
+            state.pages.insert(page, bytes);
         }
-        above.len = len;
+        state.len = len;
         Ok(())
     }
 
@@ -91,70 +91,70 @@ impl StorageBackend for Overlay {
     }
 
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
-        let mut above = lock(&self.above);
-        above.len = above.len.max(offset + data.len() as u64);
-        for (page, within, range) in parts(offset, data.len()) {
-            let bytes = match above.pages.entry(page) {
+        let mut state = lock(&self.state);
+        state.len = state.len.max(offset + data.len() as u64);
+        for (page, page_offset, range) in split_by_page(offset, data.len()) {
+            let bytes = match state.pages.entry(page) {
                 Entry::Occupied(bytes) => bytes.into_mut(),
-                Entry::Vacant(place) => place.insert(self.page_below(page)?),
+                Entry::Vacant(slot) => slot.insert(self.read_base_page(page)?),
             };
-            bytes[within..within + range.len()].copy_from_slice(&data[range]);
+            bytes[page_offset..page_offset + range.len()].copy_from_slice(&data[range]);
         }
         Ok(())
     }
 
     fn close(&self) -> io::Result<()> {
-        for (start, end) in std::mem::take(&mut lock(&self.above).locked) {
-            self.below.unlock_range(start, end).map_err(io::Error::other)?;
+        for (start, end) in std::mem::take(&mut lock(&self.state).locked) {
+            self.base.unlock_range(start, end).map_err(io::Error::other)?;
         }
         Ok(())
     }
 
     fn try_lock_range(&self, start: Bound<u64>, end: Bound<u64>) -> Result<bool, BackendError> {
-        let got = self.below.try_lock_range(start, end)?;
-        if got {
-            self.note(start, end);
+        let is_locked = self.base.try_lock_range(start, end)?;
+        if is_locked {
+            self.record_lock(start, end);
         }
-        Ok(got)
+        Ok(is_locked)
     }
 
     fn try_lock_shared_range(&self, start: Bound<u64>, end: Bound<u64>) -> Result<bool, BackendError> {
-        let got = self.below.try_lock_shared_range(start, end)?;
-        if got {
-            self.note(start, end);
+        let is_locked = self.base.try_lock_shared_range(start, end)?;
+        if is_locked {
+            self.record_lock(start, end);
         }
-        Ok(got)
+        Ok(is_locked)
     }
 
     fn lock_range(&self, start: Bound<u64>, end: Bound<u64>) -> Result<(), BackendError> {
-        self.below.lock_range(start, end)?;
-        self.note(start, end);
+        self.base.lock_range(start, end)?;
+        self.record_lock(start, end);
         Ok(())
     }
 
     fn lock_shared_range(&self, start: Bound<u64>, end: Bound<u64>) -> Result<(), BackendError> {
-        self.below.lock_shared_range(start, end)?;
-        self.note(start, end);
+        self.base.lock_shared_range(start, end)?;
+        self.record_lock(start, end);
         Ok(())
     }
 
     fn unlock_range(&self, start: Bound<u64>, end: Bound<u64>) -> Result<(), BackendError> {
-        self.below.unlock_range(start, end)?;
-        let mut above = lock(&self.above);
-        if let Some(at) = above.locked.iter().position(|range| *range == (start, end)) {
-            above.locked.remove(at);
+        self.base.unlock_range(start, end)?;
+        let mut state = lock(&self.state);
+        if let Some(at) = state.locked.iter().position(|range| *range == (start, end)) {
+            state.locked.remove(at);
         }
         Ok(())
     }
 
     fn query_lock_range(&self, start: Bound<u64>, end: Bound<u64>) -> Result<bool, BackendError> {
-        self.below.query_lock_range(start, end)
+        self.base.query_lock_range(start, end)
     }
 }
 
 impl fmt::Debug for Overlay {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Overlay").field("below", &self.below).finish_non_exhaustive()
+        f.debug_struct("Overlay").field("below", &self.base).finish_non_exhaustive()
     }
 }
 
@@ -186,11 +186,11 @@ mod tests {
 
     proptest! {
         #[test]
-        fn it_reads_like_a_plain_file_and_leaves_the_one_below(steps in prop::collection::vec(step(), 0..12)) {
+        fn overlay_reads_like_plain_file_and_leaves_base_unchanged(steps in prop::collection::vec(step(), 0..12)) {
             let below = Arc::new(InMemoryBackend::new());
             below.set_len(9000).unwrap();
             below.write(0, &[7; 9000]).unwrap();
-            let over = Overlay::over(below.clone()).unwrap();
+            let over = Overlay::new(below.clone()).unwrap();
             let mut plain = vec![7_u8; 9000];
             for step in steps {
                 match step {

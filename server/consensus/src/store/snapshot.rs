@@ -5,13 +5,13 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     Disk,
-    fault::Fault,
+    fault::StoreError,
     table::{self, SNAPSHOT, damaged},
 };
 use crate::raft::{Snapshot, SnapshotMeta, codec};
 
 /// Bytes in one piece: few enough that the database finds a place for them.
-const PIECE: usize = 256 * 1024;
+const PIECE_BYTES: usize = 256 * 1024;
 
 /// The header that precedes the pieces.
 #[derive(Serialize, Deserialize)]
@@ -29,36 +29,40 @@ impl Disk {
 
     /// Replaces the last snapshot.
     pub(crate) fn save_snapshot(&self, era: u64, meta: &SnapshotMeta, bytes: &[u8]) -> std::io::Result<()> {
-        self.write_in(era, |write| save(write, meta, bytes))
+        self.write_in_era(era, |write| save(write, meta, bytes))
     }
 }
 
-pub(super) fn save(write: &WriteTransaction, meta: &SnapshotMeta, bytes: &[u8]) -> Result<(), Fault> {
+pub(super) fn save(write: &WriteTransaction, meta: &SnapshotMeta, bytes: &[u8]) -> Result<(), StoreError> {
     let mut table = write.open_table(SNAPSHOT)?;
     table.retain(|_, _| false)?;
     let head = Head { meta: meta.clone(), size: bytes.len() as u64, checksum: crc32fast::hash(bytes) };
-    table.insert(0, table::piece_bytes(0, &codec::encode(&head)?).as_slice())?;
-    for (number, piece) in (1..).zip(bytes.chunks(PIECE)) {
-        table.insert(number, table::piece_bytes(number, piece).as_slice())?;
+    table.insert(0, table::encode_piece(0, &codec::encode(&head)?).as_slice())?;
+    for (number, piece) in (1..).zip(bytes.chunks(PIECE_BYTES)) {
+        table.insert(number, table::encode_piece(number, piece).as_slice())?;
     }
     Ok(())
 }
 
-pub(super) fn load(read: &ReadTransaction) -> Result<Option<Snapshot>, Fault> {
+pub(super) fn load(read: &ReadTransaction) -> Result<Option<Snapshot>, StoreError> {
     let table = read.open_table(SNAPSHOT)?;
     let Some(head) = table.get(0)? else { return Ok(None) };
-    let head: Head =
-        codec::decode(table::piece_of(0, head.value())?).map_err(|why| damaged("the snapshot's head".into(), &why))?;
+    let head: Head = codec::decode(table::decode_piece(0, head.value())?)
+        .map_err(|error| damaged("the snapshot's head".into(), &error))?;
     let mut bytes = Vec::new();
     for (expected, item) in (1..).zip(table.range(1..)?) {
         let (number, piece) = item?;
         if number.value() != expected {
-            return Err(Fault::Damaged(format!("piece {expected} of the snapshot is missing")));
+            return Err(StoreError::Damaged(format!("piece {expected} of the snapshot is missing")));
         }
-        bytes.extend_from_slice(table::piece_of(expected, piece.value())?);
+        bytes.extend_from_slice(table::decode_piece(expected, piece.value())?);
     }
     if bytes.len() as u64 != head.size || crc32fast::hash(&bytes) != head.checksum {
-        return Err(Fault::Damaged(format!("its snapshot has {} of {} bytes, or other ones", bytes.len(), head.size)));
+        return Err(StoreError::Damaged(format!(
+            "its snapshot has {} of {} bytes, or other ones",
+            bytes.len(),
+            head.size
+        )));
     }
     Ok(Some(Snapshot { meta: head.meta, snapshot: bytes }))
 }

@@ -3,25 +3,25 @@
 
 use std::{io, sync::Arc};
 
-use quorate_volume::{Files, spare};
+use quorate_volume::{Files, temporary_name};
 use redb::StorageBackend;
 
 use super::{
-    fault::Fault,
+    fault::StoreError,
     format::{FILE, JOURNAL},
     journal,
 };
 
 /// Provides the storage of the database and its journal.
-pub(super) trait Source: Send + Sync {
+pub(super) trait StorageSource: Send + Sync {
     /// Opens the storage of the database.
-    fn storage(&self) -> Result<Arc<dyn StorageBackend>, Fault>;
+    fn storage(&self) -> Result<Arc<dyn StorageBackend>, StoreError>;
 
     /// Opens the storage of the journal, if there is one.
     fn journal(&self) -> io::Result<Option<Arc<dyn StorageBackend>>>;
 
     /// Creates an empty journal, which replaces any existing one.
-    fn make_journal(&self, capacity: u64) -> io::Result<Arc<dyn StorageBackend>>;
+    fn create_journal(&self, capacity: u64) -> io::Result<Arc<dyn StorageBackend>>;
 
     /// Rewrites the whole database, which must not be open.
     fn rewrite(&self) -> io::Result<()>;
@@ -32,8 +32,8 @@ pub(super) trait Source: Send + Sync {
     }
 }
 
-impl Source for Files {
-    fn storage(&self) -> Result<Arc<dyn StorageBackend>, Fault> {
+impl StorageSource for Files {
+    fn storage(&self) -> Result<Arc<dyn StorageBackend>, StoreError> {
         self.open(FILE)?.ok_or_else(|| io::Error::from(io::ErrorKind::NotFound).into())
     }
 
@@ -41,16 +41,16 @@ impl Source for Files {
         self.open(JOURNAL)
     }
 
-    fn make_journal(&self, capacity: u64) -> io::Result<Arc<dyn StorageBackend>> {
-        self.has_room(capacity)?;
-        let new = spare(JOURNAL);
-        let file = self.make(&new)?;
-        let made = journal::make(&*file, capacity).and_then(|()| self.rename(&new, JOURNAL));
-        if made.is_err() {
+    fn create_journal(&self, capacity: u64) -> io::Result<Arc<dyn StorageBackend>> {
+        self.check_room(capacity)?;
+        let new = temporary_name(JOURNAL);
+        let file = self.create(&new)?;
+        let created = journal::initialize(&*file, capacity).and_then(|()| self.rename(&new, JOURNAL));
+        if created.is_err() {
             // The new file may have taken the last space on the disk.
             let _ = self.remove(&new);
         }
-        made.map(|()| file)
+        created.map(|()| file)
     }
 
     fn rewrite(&self) -> io::Result<()> {
@@ -71,8 +71,8 @@ pub struct Backends {
     pub journal: Arc<dyn StorageBackend>,
 }
 
-impl Source for Backends {
-    fn storage(&self) -> Result<Arc<dyn StorageBackend>, Fault> {
+impl StorageSource for Backends {
+    fn storage(&self) -> Result<Arc<dyn StorageBackend>, StoreError> {
         Ok(self.database.clone())
     }
 
@@ -80,8 +80,8 @@ impl Source for Backends {
         Ok(Some(self.journal.clone()).filter(|journal| journal.len().is_ok_and(|length| length > 0)))
     }
 
-    fn make_journal(&self, capacity: u64) -> io::Result<Arc<dyn StorageBackend>> {
-        journal::make(&*self.journal, capacity)?;
+    fn create_journal(&self, capacity: u64) -> io::Result<Arc<dyn StorageBackend>> {
+        journal::initialize(&*self.journal, capacity)?;
         Ok(self.journal.clone())
     }
 

@@ -26,11 +26,11 @@ use crate::{
 };
 
 /// Maximum number of unwritten bytes before an append has to wait, as when the disk hangs (L1).
-pub(super) const MOST: usize = if cfg!(test) { 1 << 16 } else { 64 << 20 };
+pub(super) const MAX_UNWRITTEN_BYTES: usize = if cfg!(test) { 1 << 16 } else { 64 << 20 };
 
 /// Write access to the disk, valid until there is a newer one.
 #[derive(Clone)]
-pub(crate) struct Pass {
+pub(crate) struct DiskWriter {
     pub disk: Arc<Disk>,
     era: u64,
     pub(super) tail: Arc<Tail>,
@@ -46,22 +46,22 @@ pub(super) struct Tail {
 
 #[derive(Default)]
 struct State {
-    entries: BTreeMap<u64, Waiting>,
+    entries: BTreeMap<u64, PendingEntry>,
     /// Bytes of all entries.
     size: usize,
     /// The first entry that no write has taken yet.
     next: u64,
-    flushed: Vec<IOFlushed<Types>>,
+    callbacks: Vec<IOFlushed<Types>>,
 }
 
 /// The entries of one write, and their callbacks.
 struct Batch {
     entries: Vec<journal::Entry>,
-    flushed: Vec<IOFlushed<Types>>,
+    callbacks: Vec<IOFlushed<Types>>,
 }
 
 /// An entry, and its encoding for the file.
-struct Waiting {
+struct PendingEntry {
     entry: Entry,
     bytes: Arc<[u8]>,
 }
@@ -70,23 +70,23 @@ impl Tail {
     /// Returns the unwritten entries of a range, each with its size.
     pub(super) fn entries(&self, range: impl RangeBounds<u64>) -> Vec<(Entry, usize)> {
         let state = lock(&self.state);
-        state.entries.range(range).map(|(_, waiting)| (waiting.entry.clone(), waiting.bytes.len())).collect()
+        state.entries.range(range).map(|(_, pending)| (pending.entry.clone(), pending.bytes.len())).collect()
     }
 }
 
 impl Disk {
     /// Returns a new writer, and invalidates all earlier ones. The library's tasks may outlive their Raft instance, and
     /// must not write into the state of its successor.
-    pub(crate) fn new_pass(self: &Arc<Self>) -> Pass {
+    pub(crate) fn new_writer(self: &Arc<Self>) -> DiskWriter {
         let era = self.era.fetch_add(1, Ordering::SeqCst) + 1;
-        Pass { disk: self.clone(), era, tail: Arc::default() }
+        DiskWriter { disk: self.clone(), era, tail: Arc::default() }
     }
 }
 
-impl Pass {
+impl DiskWriter {
     /// Whether work that waits for the disk has threads of its own.
     pub(crate) fn blocking(&self) -> bool {
-        self.disk.pace.blocking
+        self.disk.config.blocking
     }
 
     /// Runs disk work on a blocking thread, unless that is switched off.
@@ -104,22 +104,22 @@ impl Pass {
         for entry in entries {
             let index = entry.log_id.index;
             let bytes: Arc<[u8]> =
-                table::entry_bytes(index, &entry).map_err(|fault| self.disk.failing("write", fault))?.into();
+                table::encode_entry(index, &entry).map_err(|error| self.disk.record_failure("write", error))?.into();
             if state.entries.is_empty() {
                 state.next = index;
             }
             state.size += bytes.len();
-            state.entries.insert(index, Waiting { entry, bytes });
+            state.entries.insert(index, PendingEntry { entry, bytes });
         }
-        state.flushed.push(flushed);
+        state.callbacks.push(flushed);
         if !self.tail.writing.send_replace(true) {
-            self.clone().write_out();
+            self.clone().spawn_flush();
         }
         Ok(())
     }
 
     /// Writes until there is nothing left. After a failure nothing more is written: the disk refuses.
-    fn write_out(self) {
+    fn spawn_flush(self) {
         if self.blocking() {
             // One thread does all of it: each change of threads would make a write longer.
             tokio::task::spawn_blocking(move || {
@@ -140,43 +140,43 @@ impl Pass {
     /// Takes the batch for the next write. Returns `None` if there is nothing to write.
     fn next_batch(&self) -> Option<Batch> {
         let mut state = lock(&self.tail.state);
-        self.tail.writing.send_replace(!state.flushed.is_empty());
-        if state.flushed.is_empty() {
+        self.tail.writing.send_replace(!state.callbacks.is_empty());
+        if state.callbacks.is_empty() {
             return None;
         }
-        let fresh = state.entries.range(state.next..);
-        let entries: Vec<_> = fresh.map(|(index, one)| (*index, one.bytes.clone())).collect();
+        let unwritten = state.entries.range(state.next..);
+        let entries: Vec<_> = unwritten.map(|(index, pending)| (*index, pending.bytes.clone())).collect();
         state.next = entries.last().map_or(state.next, |(index, _)| index + 1);
-        Some(Batch { entries, flushed: std::mem::take(&mut state.flushed) })
+        Some(Batch { entries, callbacks: std::mem::take(&mut state.callbacks) })
     }
 
     /// Writes a batch, and calls its callbacks.
-    fn write(&self, Batch { entries, flushed }: Batch) {
-        let written = self.disk.add(self.era, &entries);
+    fn write(&self, Batch { entries, callbacks }: Batch) {
+        let written = self.disk.append(self.era, &entries);
         if let (Ok(_), Some((last, _))) = (&written, entries.last()) {
             let mut state = lock(&self.tail.state);
             state.entries = state.entries.split_off(&(last + 1));
-            state.size = state.entries.values().map(|waiting| waiting.bytes.len()).sum();
+            state.size = state.entries.values().map(|pending| pending.bytes.len()).sum();
         }
-        for told in flushed {
+        for callback in callbacks {
             let result = written.as_ref().map(drop);
-            told.io_completed(result.map_err(|why| io::Error::new(why.kind(), why.to_string())));
+            callback.io_completed(result.map_err(|error| io::Error::new(error.kind(), error.to_string())));
         }
         if let Ok(true) = written {
             // If this fails, the next write reports it.
-            let _ = self.disk.gather();
+            let _ = self.disk.merge_buffer();
         }
     }
 
     /// Waits until there is room for more.
-    pub(super) async fn has_room(&self) {
-        if lock(&self.tail.state).size >= MOST {
-            self.settled().await;
+    pub(super) async fn wait_for_room(&self) {
+        if lock(&self.tail.state).size >= MAX_UNWRITTEN_BYTES {
+            self.wait_idle().await;
         }
     }
 
     /// Waits until the entries up to `index` are on the disk, or their write has failed. Later entries do not prolong the wait.
-    pub(crate) async fn flushed_through(&self, index: u64) {
+    pub(crate) async fn wait_flushed(&self, index: u64) {
         let mut writing = self.tail.writing.subscribe();
         let is_pending = || lock(&self.tail.state).entries.range(..=index).next().is_some();
         while *writing.borrow_and_update() && is_pending() {
@@ -186,7 +186,7 @@ impl Pass {
     }
 
     /// Waits until no write is pending. The caller must keep new entries away, or the wait may never end.
-    pub(crate) async fn settled(&self) {
+    pub(crate) async fn wait_idle(&self) {
         // The sender lives as long as this writer.
         let _ = self.tail.writing.subscribe().wait_for(|writing| !writing).await;
     }

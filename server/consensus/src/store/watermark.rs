@@ -12,7 +12,7 @@ use quorate_volume::Files;
 use redb::StorageBackend;
 
 use super::{
-    fault::Fault,
+    fault::StoreError,
     format::{JOURNAL, WATERMARK},
     frame,
 };
@@ -21,7 +21,7 @@ use super::{
 pub type Position = (u64, u32);
 
 /// Bytes of the file: checksum, generation and frames.
-const LENGTH: usize = 16;
+const FILE_BYTES: usize = 16;
 
 pub(super) struct Watermark {
     pub file: Arc<dyn StorageBackend>,
@@ -35,7 +35,7 @@ impl Watermark {
     }
 
     pub(super) fn position(&self) -> Option<Position> {
-        let mut bytes = [0; LENGTH];
+        let mut bytes = [0; FILE_BYTES];
         self.file.read(0, &mut bytes).ok()?;
         let (generation, frames) = frame::unpack(WATERMARK, &self.node.0, &bytes).ok()?.split_first_chunk()?;
         Some((u64::from_le_bytes(*generation), u32::from_le_bytes(frames.try_into().ok()?)))
@@ -48,13 +48,13 @@ pub fn watermark_in(files: impl Into<Files>, node: NodeId) -> Option<Position> {
     Watermark { file: files.into().open(WATERMARK).ok()??, node }.position()
 }
 
-/// Fails if the database and its journal end before a position that was `written`. `witness` names the record of that position.
-pub(super) fn check(found: Position, written: Position, witness: &str) -> Result<(), Fault> {
+/// Fails if the database and its journal end before a position that was `written`. `record_name` names the record of that position.
+pub(super) fn check(found: Position, written: Position, record_name: &str) -> Result<(), StoreError> {
     if written <= found {
         Ok(())
     } else if written.0 == found.0 {
-        Err(Fault::Damaged(format!("{JOURNAL} has lost its last {} acknowledged writes", written.1 - found.1)))
+        Err(StoreError::Damaged(format!("{JOURNAL} has lost its last {} acknowledged writes", written.1 - found.1)))
     } else {
-        Err(Fault::Damaged(format!("it is older than {witness}, and lacks acknowledged writes")))
+        Err(StoreError::Damaged(format!("it is older than {record_name}, and lacks acknowledged writes")))
     }
 }

@@ -5,36 +5,37 @@ use std::{fs, path::PathBuf};
 use quorate_consensus::{Consensus, OpenError, Options};
 use redb::{Database, ReadableDatabase, ReadableTable, TableDefinition};
 
-use crate::support::{self, CLUSTER, Cluster, Diary, disk::Disk, disk::Seed, id, options, voter, voters};
+use crate::support::{self, CLUSTER, Cluster, RecordingMachine, disk::Disk, disk::Seed, id, options, voter, voters};
 
 const META: TableDefinition<'static, &str, &[u8]> = TableDefinition::new("meta");
 const LOG: TableDefinition<'static, u64, &[u8]> = TableDefinition::new("log");
 const SNAPSHOT: TableDefinition<'static, u32, &[u8]> = TableDefinition::new("snapshot");
 
 /// Returns a closed node that led alone for a while, and its file. The file has a snapshot, and a log after it.
-async fn closed() -> (Cluster, PathBuf) {
+async fn closed_node() -> (Cluster, PathBuf) {
     let options = Options { snapshot_every: 10, keep: 4, ..options() };
-    let mut cluster = Cluster::led(1, options).await;
+    let mut cluster = Cluster::with_leader(1, options).await;
     for number in 0..25 {
         cluster.propose(1, &format!("change {number}")).await.unwrap();
     }
     let file = cluster.folder(1).join("database.redb");
-    support::until("there is a snapshot, and the log was cut off", || cluster.nodes[&1].purged_index().is_some()).await;
+    support::wait_until("there is a snapshot, and the log was cut off", || cluster.nodes[&1].purged_index().is_some())
+        .await;
     cluster.close(1).await;
     (cluster, file)
 }
 
 /// Opens the node, and returns the expected error. Checks that the file is unchanged.
-async fn refused(cluster: &mut Cluster, file: &PathBuf) -> OpenError {
+async fn expect_open_error(cluster: &mut Cluster, file: &PathBuf) -> OpenError {
     let before = fs::read(file).unwrap();
-    let why = cluster.try_open(1).await.expect_err("it was opened");
-    assert!(fs::read(file).unwrap() == before, "the file was changed: {why}");
-    assert!(why.to_string().contains("database.redb"), "{why}");
-    why
+    let error = cluster.try_open(1).await.expect_err("it was opened");
+    assert!(fs::read(file).unwrap() == before, "the file was changed: {error}");
+    assert!(error.to_string().contains("database.redb"), "{error}");
+    error
 }
 
-fn is_damaged(why: &OpenError, part: &str) {
-    assert!(matches!(why, OpenError::Damaged { what, .. } if what.contains(part)), "{why}");
+fn assert_damaged(error: &OpenError, expected: &str) {
+    assert!(matches!(error, OpenError::Damaged { reason, .. } if reason.contains(expected)), "{error}");
 }
 
 /// Changes the file through the database itself.
@@ -46,12 +47,12 @@ fn tamper(file: &PathBuf, change: impl FnOnce(&redb::WriteTransaction)) {
 }
 
 /// Checks that the tampered file is refused as damaged, with this text in the reason. Then writes the `good` bytes back.
-async fn expect_damage(cluster: &mut Cluster, file: &PathBuf, good: &[u8], part: &str) {
-    is_damaged(&refused(cluster, file).await, part);
+async fn expect_damage(cluster: &mut Cluster, file: &PathBuf, good: &[u8], expected: &str) {
+    assert_damaged(&expect_open_error(cluster, file).await, expected);
     fs::write(file, good).unwrap();
 }
 
-fn flip(bytes: &[u8]) -> Vec<u8> {
+fn flip_last_bit(bytes: &[u8]) -> Vec<u8> {
     let mut bytes = bytes.to_vec();
     let last = bytes.len() - 1;
     bytes[last] ^= 1;
@@ -76,14 +77,14 @@ fn log_range(file: &PathBuf) -> (u64, u64) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_file_that_fits_opens_again_and_again() {
-    let (mut cluster, file) = closed().await;
+async fn intact_file_reopens_repeatedly() {
+    let (mut cluster, file) = closed_node().await;
     for _ in 0..3 {
         cluster.open(1).await;
         // All of it was known to be committed when it was closed.
         assert_eq!(cluster.changes(1).len(), 25);
         assert!(matches!(cluster.try_open(1).await, Err(OpenError::Locked { .. })));
-        cluster.lead(1).await;
+        cluster.elect(1).await;
         assert_eq!(cluster.changes(1).len(), 25);
         cluster.close(1).await;
     }
@@ -92,15 +93,15 @@ async fn a_file_that_fits_opens_again_and_again() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn changed_values_are_found() {
-    let (mut cluster, file) = closed().await;
+async fn changed_values_are_detected() {
+    let (mut cluster, file) = closed_node().await;
     let good = fs::read(&file).unwrap();
     let (first, last) = log_range(&file);
     assert!(last - first >= 3);
     for index in [first, last] {
         tamper(&file, |write| {
             let mut log = write.open_table(LOG).unwrap();
-            let bad = flip(log.get(index).unwrap().unwrap().value());
+            let bad = flip_last_bit(log.get(index).unwrap().unwrap().value());
             log.insert(index, bad.as_slice()).unwrap();
         });
         expect_damage(&mut cluster, &file, &good, &format!("entry {index} of the log: its checksum")).await;
@@ -108,7 +109,7 @@ async fn changed_values_are_found() {
     for piece in [0, 1] {
         tamper(&file, |write| {
             let mut snapshot = write.open_table(SNAPSHOT).unwrap();
-            let bad = flip(snapshot.get(piece).unwrap().unwrap().value());
+            let bad = flip_last_bit(snapshot.get(piece).unwrap().unwrap().value());
             snapshot.insert(piece, bad.as_slice()).unwrap();
         });
         expect_damage(&mut cluster, &file, &good, &format!("snapshot piece {piece}: its checksum")).await;
@@ -116,7 +117,7 @@ async fn changed_values_are_found() {
     for key in ["format", "node", "cluster", "vote", "purged"] {
         tamper(&file, |write| {
             let mut meta = write.open_table(META).unwrap();
-            let bad = flip(meta.get(key).unwrap().unwrap().value());
+            let bad = flip_last_bit(meta.get(key).unwrap().unwrap().value());
             meta.insert(key, bad.as_slice()).unwrap();
         });
         expect_damage(&mut cluster, &file, &good, &format!("`{key}`: its checksum")).await;
@@ -125,8 +126,8 @@ async fn changed_values_are_found() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn missing_values_are_found() {
-    let (mut cluster, file) = closed().await;
+async fn missing_values_are_detected() {
+    let (mut cluster, file) = closed_node().await;
     let good = fs::read(&file).unwrap();
     let (first, _) = log_range(&file);
     for index in [first, first + 1] {
@@ -140,38 +141,39 @@ async fn missing_values_are_found() {
     tamper(&file, |write| drop(write.open_table(META).unwrap().remove("vote").unwrap()));
     expect_damage(&mut cluster, &file, &good, "its last vote is older").await;
     tamper(&file, |write| drop(write.open_table(META).unwrap().remove("node").unwrap()));
-    is_damaged(&refused(&mut cluster, &file).await, "`node` is missing");
+    assert_damaged(&expect_open_error(&mut cluster, &file).await, "`node` is missing");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_entry_that_does_not_decode_is_found() {
-    let (mut cluster, file) = closed().await;
+async fn undecodable_entry_is_detected() {
+    let (mut cluster, file) = closed_node().await;
     let (_, last) = log_range(&file);
     let bad = framed("log", &last.to_le_bytes(), b"\x93nonsense");
     tamper(&file, |write| drop(write.open_table(LOG).unwrap().insert(last, bad.as_slice()).unwrap()));
-    is_damaged(&refused(&mut cluster, &file).await, &format!("entry {last} of the log"));
+    assert_damaged(&expect_open_error(&mut cluster, &file).await, &format!("entry {last} of the log"));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn later_formats_and_other_nodes_are_named() {
-    let (mut cluster, file) = closed().await;
+async fn newer_format_or_other_node_is_reported() {
+    let (mut cluster, file) = closed_node().await;
     let good = fs::read(&file).unwrap();
     tamper(&file, |write| {
         drop(write.open_table(META).unwrap().insert("format", framed("meta", b"format", &[7]).as_slice()).unwrap());
     });
-    let newer = refused(&mut cluster, &file).await;
+    let newer = expect_open_error(&mut cluster, &file).await;
     assert!(matches!(newer, OpenError::Newer { version: 7, known: 2, .. }), "{newer}");
     fs::write(&file, &good).unwrap();
-    let other = Consensus::open(&cluster.folder(1), voter(2), Diary::default(), options()).await.err().unwrap();
+    let other =
+        Consensus::open(&cluster.folder(1), voter(2), RecordingMachine::default(), options()).await.err().unwrap();
     assert!(matches!(other, OpenError::OtherNode { found, expected, .. } if found == id(1) && expected == id(2)));
     assert!(fs::read(&file).unwrap() == good);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_snapshot_that_the_machine_does_not_take_is_named() {
+async fn snapshot_rejected_by_machine_is_reported() {
     /// A machine that refuses every snapshot.
-    struct Picky;
-    impl quorate_consensus::Machine for Picky {
+    struct RejectingMachine;
+    impl quorate_consensus::Machine for RejectingMachine {
         fn apply(&mut self, _: u64, _: &[u8]) -> std::io::Result<Vec<u8>> {
             Ok(Vec::new())
         }
@@ -182,21 +184,21 @@ async fn a_snapshot_that_the_machine_does_not_take_is_named() {
             Err("not mine".into())
         }
     }
-    let (cluster, file) = closed().await;
+    let (cluster, file) = closed_node().await;
     let good = fs::read(&file).unwrap();
-    let why = Consensus::open(&cluster.folder(1), voter(1), Picky, options()).await.err().unwrap();
-    is_damaged(&why, "its snapshot cannot be restored: not mine");
+    let error = Consensus::open(&cluster.folder(1), voter(1), RejectingMachine, options()).await.err().unwrap();
+    assert_damaged(&error, "its snapshot cannot be restored: not mine");
     assert!(fs::read(&file).unwrap() == good);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_is_no_database_is_named() {
+async fn foreign_file_is_reported_as_damaged() {
     let mut cluster = Cluster::new(options());
     let file = cluster.folder(1).join("database.redb");
     for bytes in [b"x".to_vec(), b"something else entirely".to_vec(), vec![0; 100_000], vec![0xFF; 5000]] {
         fs::write(&file, bytes).unwrap();
-        let why = refused(&mut cluster, &file).await;
-        assert!(matches!(why, OpenError::Damaged { .. }), "{why}");
+        let error = expect_open_error(&mut cluster, &file).await;
+        assert!(matches!(error, OpenError::Damaged { .. }), "{error}");
     }
     fs::remove_file(&file).unwrap();
     let database = Database::create(&file).unwrap();
@@ -204,7 +206,7 @@ async fn what_is_no_database_is_named() {
     write.open_table(TableDefinition::<u64, u64>::new("accounts")).unwrap();
     write.commit().unwrap();
     drop(database);
-    is_damaged(&refused(&mut cluster, &file).await, "not a cluster database");
+    assert_damaged(&expect_open_error(&mut cluster, &file).await, "not a cluster database");
     // An empty file counts as a new one, as does a missing file.
     for _ in 0..2 {
         fs::write(&file, []).unwrap();
@@ -212,18 +214,18 @@ async fn what_is_no_database_is_named() {
         cluster.close(1).await;
     }
     let folder = cluster.folder(1).join("missing");
-    let why = Consensus::open(&folder, voter(1), Diary::default(), options()).await.err().unwrap();
-    assert!(matches!(why, OpenError::Io { .. }), "{why}");
+    let error = Consensus::open(&folder, voter(1), RecordingMachine::default(), options()).await.err().unwrap();
+    assert!(matches!(error, OpenError::Io { .. }), "{error}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn cut_and_spoiled_files_are_refused_or_as_good_as_before() {
-    let (mut cluster, file) = closed().await;
+async fn truncated_or_corrupted_file_is_refused_or_intact() {
+    let (mut cluster, file) = closed_node().await;
     let good = fs::read(&file).unwrap();
     for length in [1, 100, 4096, good.len() / 2, good.len() - 4096, good.len() - 1] {
         fs::write(&file, &good[..length]).unwrap();
-        let why = refused(&mut cluster, &file).await;
-        assert!(matches!(why, OpenError::Damaged { .. }), "{length}: {why}");
+        let error = expect_open_error(&mut cluster, &file).await;
+        assert!(matches!(error, OpenError::Damaged { .. }), "{length}: {error}");
     }
     let mut seed = Seed(11);
     let (mut refusals, rounds) = (0, 60);
@@ -233,7 +235,8 @@ async fn cut_and_spoiled_files_are_refused_or_as_good_as_before() {
         bad[at] ^= 1 << seed.below(8);
         let disk = Disk::with(bad.clone());
         let opened =
-            Consensus::open_with_backend(disk.clone(), voter(1), Diary::default(), cluster.options.clone()).await;
+            Consensus::open_with_backend(disk.clone(), voter(1), RecordingMachine::default(), cluster.options.clone())
+                .await;
         match opened {
             Err(OpenError::Damaged { .. }) => {
                 refusals += 1;
@@ -242,9 +245,9 @@ async fn cut_and_spoiled_files_are_refused_or_as_good_as_before() {
             Err(other) => panic!("byte {at}: {other}"),
             // The bit is in a place that is not used.
             Ok((node, events)) => {
-                let _carried = cluster.network.attach(1, &node, events);
+                let _task = cluster.network.attach(1, &node, events);
                 cluster.nodes.insert(1, node);
-                cluster.lead(1).await;
+                cluster.elect(1).await;
                 assert_eq!(cluster.changes(1).len(), 25, "byte {at}");
                 cluster.kill(1);
             }
@@ -254,10 +257,10 @@ async fn cut_and_spoiled_files_are_refused_or_as_good_as_before() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn options_out_of_range_are_refused_before_anything_is_made() {
+async fn invalid_options_are_refused_before_file_is_created() {
     let mut cluster = Cluster::new(Options { keep: 2_000_000, ..options() });
-    let why = cluster.try_open(1).await.unwrap_err();
-    assert!(matches!(why, OpenError::Options(_)), "{why}");
+    let error = cluster.try_open(1).await.unwrap_err();
+    assert!(matches!(error, OpenError::Options(_)), "{error}");
     assert!(!cluster.folder(1).join("database.redb").exists());
     cluster.options = options();
     cluster.open(1).await;
@@ -265,7 +268,7 @@ async fn options_out_of_range_are_refused_before_anything_is_made() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_file_that_must_exist_is_not_made() {
+async fn must_exist_refuses_missing_or_empty_file() {
     let mut cluster = Cluster::new(Options { must_exist: true, ..options() });
     let file = cluster.folder(1).join("database.redb");
     assert!(matches!(cluster.try_open(1).await, Err(OpenError::Missing { .. })));

@@ -6,6 +6,6 @@ mod cluster;
 mod damage;
 mod disk;
 mod messages;
+mod paged_store;
 mod soak;
 mod support;
-mod volume;

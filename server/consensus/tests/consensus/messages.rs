@@ -1,16 +1,16 @@
 //! Tests with random, corrupted and repeated messages.
 
-use quorate_consensus::MAX_CHANGE;
+use quorate_consensus::MAX_CHANGE_BYTES;
 
 use crate::support::{Cluster, disk::Seed, id, options};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn nonsense_breaks_nothing() {
-    let cluster = Cluster::led(3, options()).await;
+async fn invalid_messages_cause_no_failure() {
+    let cluster = Cluster::with_leader(3, options()).await;
     for number in 0..30 {
         cluster.propose(1, &format!("change {number}")).await.unwrap();
     }
-    let samples = cluster.network.carried.lock().unwrap().clone();
+    let samples = cluster.network.samples.lock().unwrap().clone();
     assert!(samples.len() > 50);
     let mut seed = Seed(7);
     for round in 0..4000 {
@@ -19,14 +19,14 @@ async fn nonsense_breaks_nothing() {
             0 => (0..seed.below(300)).map(|_| seed.next() as u8).collect(),
             1 => sample[..seed.below(sample.len() as u64) as usize].to_vec(),
             2 => {
-                let mut spoiled = sample.clone();
+                let mut corrupted = sample.clone();
                 for _ in 0..=seed.below(4) {
-                    let at = seed.below(spoiled.len() as u64) as usize;
-                    spoiled[at] = seed.next() as u8;
+                    let at = seed.below(corrupted.len() as u64) as usize;
+                    corrupted[at] = seed.next() as u8;
                 }
-                spoiled
+                corrupted
             }
-            _ => reframed(sample, &mut seed),
+            _ => corrupt_body(sample, &mut seed),
         };
         let (from, to) = (1 + seed.below(4) as u8, 1 + seed.below(3) as u8);
         cluster.nodes[&to].deliver(id(from), message);
@@ -39,17 +39,17 @@ async fn nonsense_breaks_nothing() {
         cluster.nodes[&2].deliver(id(1), sample.clone());
         cluster.nodes[&3].deliver(id(9), sample.clone());
     }
-    cluster.nodes[&1].deliver(id(2), vec![0; 2 * MAX_CHANGE]);
+    cluster.nodes[&1].deliver(id(2), vec![0; 2 * MAX_CHANGE_BYTES]);
     cluster.propose(1, "after all that").await.unwrap();
     assert_eq!(cluster.changes(1).len(), 31);
-    cluster.same(1, &[2, 3]).await;
+    cluster.wait_replicated(1, &[2, 3]).await;
     for number in 1..=3 {
-        assert_eq!(cluster.network.seen(number).failed, None);
+        assert_eq!(cluster.network.events(number).failure, None);
     }
 }
 
 /// Returns a message with a corrupted body and a valid checksum.
-fn reframed(sample: &[u8], seed: &mut Seed) -> Vec<u8> {
+fn corrupt_body(sample: &[u8], seed: &mut Seed) -> Vec<u8> {
     let mut message = sample.to_vec();
     if message.len() > 30 {
         let body = message.len() as u64 - 30;

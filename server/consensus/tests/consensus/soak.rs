@@ -17,7 +17,7 @@ use quorate_consensus::{Consensus, NodeId, Options};
 use tokio::time::sleep;
 
 use crate::support::{
-    self, CLUSTER, Diary, Network, Node,
+    self, CLUSTER, Network, Node, RecordingMachine,
     disk::{Disk, Seed},
     id,
     seeds::on_all_processors,
@@ -38,7 +38,8 @@ struct World {
 
 impl World {
     async fn new(number: u64) -> Self {
-        let options = Options { snapshot_every: 15, keep: 5, chunk: 1024, blocking: false, ..support::simulated() };
+        let options =
+            Options { snapshot_every: 15, keep: 5, chunk: 1024, blocking: false, ..support::simulated_options() };
         let disks = (1..=NODES).map(|number| (number, Disk::default())).collect();
         let mut world = Self {
             seed: Seed(number),
@@ -63,7 +64,8 @@ impl World {
 
     async fn start(&mut self, number: u8) {
         let disk = self.disks[&number].clone();
-        let opened = Consensus::open_with_backend(disk, voter(number), Diary::default(), self.options.clone()).await;
+        let opened =
+            Consensus::open_with_backend(disk, voter(number), RecordingMachine::default(), self.options.clone()).await;
         let (node, events) = opened.unwrap();
         drop(self.network.attach(number, &node, events));
         self.nodes.insert(number, node);
@@ -73,15 +75,15 @@ impl World {
     async fn crash(&mut self, number: u8) {
         let Some(node) = self.nodes.remove(&number) else { return };
         let disk = self.disks[&number].clone();
-        disk.light_fuse(self.seed.below(60));
+        disk.cut_power_after(self.seed.below(60));
         sleep(Duration::from_millis(self.seed.below(30))).await;
         self.network.detach(number);
-        disk.light_fuse(0);
+        disk.cut_power_after(0);
         node.close().await;
         disk.lose_power(&mut self.seed);
     }
 
-    fn any(&mut self) -> u8 {
+    fn random_node(&mut self) -> u8 {
         1 + self.seed.below(u64::from(NODES)) as u8
     }
 
@@ -103,22 +105,22 @@ impl World {
     }
 
     async fn step(&mut self) {
-        let (one, other) = (self.any(), self.any());
+        let (first, second) = (self.random_node(), self.random_node());
         match self.seed.below(22) {
             0..=7 => {
-                let number = self.leader().unwrap_or(one);
+                let number = self.leader().unwrap_or(first);
                 for _ in 0..self.seed.below(6) {
                     self.propose(number);
                 }
             }
-            8..=11 => drop(self.nodes.get(&one).map(Node::campaign)),
-            12 => drop(self.nodes.get(&one).map(|node| node.transfer(id(other)))),
-            13..=14 if one != other => self.network.cut(one, other),
+            8..=11 => drop(self.nodes.get(&first).map(Node::campaign)),
+            12 => drop(self.nodes.get(&first).map(|node| node.transfer(id(second)))),
+            13..=14 if first != second => self.network.cut(first, second),
             15..=17 => self.network.heal(),
-            18 => self.crash(one).await,
+            18 => self.crash(first).await,
             19..=20 => {
-                if !self.nodes.contains_key(&one) {
-                    self.start(one).await;
+                if !self.nodes.contains_key(&first) {
+                    self.start(first).await;
                 }
             }
             _ => self.change_voters(),
@@ -130,7 +132,7 @@ impl World {
     fn change_voters(&mut self) {
         let mut chosen: BTreeSet<u8> = BTreeSet::new();
         while chosen.len() < 3 {
-            chosen.insert(self.any());
+            chosen.insert(self.random_node());
         }
         let Some(node) = self.leader().and_then(|number| self.nodes.get(&number).cloned()) else { return };
         let chosen: Vec<u8> = chosen.into_iter().collect();
@@ -151,7 +153,7 @@ impl World {
             {
                 return leader;
             }
-            let number = self.any();
+            let number = self.random_node();
             self.nodes[&number].campaign();
             sleep(Duration::from_millis(100)).await;
         }
@@ -159,12 +161,12 @@ impl World {
     }
 
     /// Repeats the last change of the voters, so that the current leader finishes it if it was interrupted.
-    async fn finish(&self) {
+    async fn finish_voter_change(&self) {
         for _ in 0..20 {
             let Some(leader) = self.leader().map(|number| &self.nodes[&number]) else { continue };
             let sets = leader.state().voters;
-            let wanted = sets.last().unwrap().keys().map(|id| voter(id.0[0])).collect();
-            if leader.set_voters(wanted).await.is_ok() {
+            let target = sets.last().unwrap().keys().map(|id| voter(id.0[0])).collect();
+            if leader.set_voters(target).await.is_ok() {
                 return;
             }
             sleep(Duration::from_millis(100)).await;
@@ -174,20 +176,20 @@ impl World {
 
     /// Describes the state of each node.
     fn report(&self) -> String {
-        let one = |(number, node): (&u8, &Node)| {
-            let failed = self.network.seen(*number).failed;
+        let describe = |(number, node): (&u8, &Node)| {
+            let failed = self.network.events(*number).failure;
             format!("\n  {number}: {} changes, {:?}, failed: {failed:?}", self.changes(*number).len(), node.state())
         };
-        self.nodes.iter().map(one).collect()
+        self.nodes.iter().map(describe).collect()
     }
 
     fn changes(&self, number: u8) -> Vec<Vec<u8>> {
-        self.nodes[&number].read(|diary| diary.changes.clone())
+        self.nodes[&number].read(|machine| machine.changes.clone())
     }
 }
 
 /// Executes one run. Returns the numbers of acknowledged and of proposed changes, and a checksum of all that was sent.
-async fn life(number: u64) -> (usize, usize, u64) {
+async fn simulate(number: u64) -> (usize, usize, u64) {
     let mut world = World::new(number).await;
     for _ in 0..100 {
         world.step().await;
@@ -202,18 +204,18 @@ async fn life(number: u64) -> (usize, usize, u64) {
             "an acknowledged change is lost or twice"
         );
     }
-    world.finish().await;
+    world.finish_voter_change().await;
     // A change of voters may end only now, so the current voters count.
     let has_all = |id: &NodeId| world.changes(id.0[0]).starts_with(&changes);
-    let all_have_all = || {
+    let is_replicated = || {
         let voters = world.leader().map(|leader| world.nodes[&leader].state().voters);
         voters.is_some_and(|sets| sets.len() == 1 && sets[0].keys().all(has_all))
     };
-    if !support::holds(all_have_all).await {
+    if !support::becomes_true(is_replicated).await {
         panic!("not every voter gets everything: {}", world.report());
     }
     for number in 1..=NODES {
-        assert_eq!(world.network.seen(number).failed, None, "node {number}");
+        assert_eq!(world.network.events(number).failure, None, "node {number}");
         let (part, whole) = (world.changes(number), &changes);
         assert!(whole.starts_with(&part) || part.starts_with(whole), "node {number} has another order");
     }
@@ -228,23 +230,23 @@ fn run(number: u64) -> (usize, usize, u64) {
     // Tokio wakes the tasks that wait for the same event in a random order.
     #[cfg(tokio_unstable)]
     runtime.rng_seed(tokio::runtime::RngSeed::from_bytes(&number.to_le_bytes()));
-    runtime.enable_all().start_paused(true).build().unwrap().block_on(life(number))
+    runtime.enable_all().start_paused(true).build().unwrap().block_on(simulate(number))
 }
 
 #[test]
-fn what_was_acknowledged_is_there_in_the_end() {
+fn acknowledged_changes_survive_random_faults() {
     let seeds = match std::env::var("SEED") {
-        Ok(one) => {
-            let one: u64 = one.parse().unwrap();
-            one..one + 1
+        Ok(seed) => {
+            let seed: u64 = seed.parse().unwrap();
+            seed..seed + 1
         }
-        Err(_) => 0..std::env::var("SEEDS").map_or(40, |many| many.parse().unwrap()),
+        Err(_) => 0..std::env::var("SEEDS").map_or(40, |count| count.parse().unwrap()),
     };
     let (mut acknowledged, mut proposed) = (0, 0);
     for (number, outcome) in on_all_processors(seeds, |number| std::panic::catch_unwind(|| run(number))) {
-        let (some, all, _) = outcome.unwrap_or_else(|_| panic!("seed {number}"));
-        acknowledged += some;
-        proposed += all;
+        let (run_acknowledged, run_proposed, _) = outcome.unwrap_or_else(|_| panic!("seed {number}"));
+        acknowledged += run_acknowledged;
+        proposed += run_proposed;
     }
     println!("{acknowledged} of {proposed} changes were acknowledged");
     assert!(acknowledged * 4 > proposed);
@@ -254,7 +256,7 @@ fn what_was_acknowledged_is_there_in_the_end() {
 /// `RUSTFLAGS="--cfg tokio_unstable" cargo test --test consensus soak`.
 #[cfg(tokio_unstable)]
 #[test]
-fn the_same_seed_is_the_same_life() {
+fn same_seed_gives_same_run() {
     for number in 0..5 {
         assert_eq!(run(number), run(number), "seed {number}");
     }

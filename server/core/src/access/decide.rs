@@ -6,15 +6,15 @@ use core::hash::Hasher;
 use siphasher::sip::SipHasher13;
 
 use super::{
-    need::{Need, Reach, Right},
-    rules::{ANONYMOUS, AccountLimits, ROOT, SERVICE, Space, implicit_rights, parent},
-    sight::Sight,
+    need::{Need, PathAccess, Right},
+    path_filter::PathFilter,
+    rules::{ANONYMOUS, AccountLimits, ROOT_ACCOUNT, SERVICE_PREFIX, Space, implicit_rights, parent},
     state::{AccessMode, AccessState},
 };
 use crate::types::{Secret, WallTime};
 
 /// Bytes of a session's secret that stay random.
-const RANDOM: usize = 12;
+const RANDOM_BYTES: usize = 12;
 
 /// Credentials that a caller has proved to an agent.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -24,9 +24,9 @@ pub struct Credentials {
     /// Address of the caller.
     pub address: Arc<str>,
     /// Whether the caller is root or the agent's own user, on the agent's machine.
-    pub owner: bool,
+    pub is_owner: bool,
     /// Whether the caller used a Unix socket.
-    pub socket: bool,
+    pub is_unix_socket: bool,
     /// Whether the caller showed a certificate or an access key.
     pub proven: bool,
     /// Whether the caller's site identified it only by the user of a TCP connection.
@@ -39,7 +39,7 @@ impl Credentials {
     /// Whether the caller has `root` whatever the rules say, so that nobody is locked out (A5).
     #[must_use]
     pub fn is_superuser(&self) -> bool {
-        self.owner && self.socket
+        self.is_owner && self.is_unix_socket
     }
 }
 
@@ -62,8 +62,8 @@ impl Subject {
     /// the owner of the agent who is known only by its user or its service.
     #[must_use]
     pub fn mode(&self, mode: AccessMode, credentials: &Credentials) -> AccessMode {
-        let is_local = ["os:", SERVICE].iter().any(|kind| self.credential.starts_with(kind));
-        let is_owner = credentials.owner && (is_local || !credentials.proven || self.superuser);
+        let is_local = ["os:", SERVICE_PREFIX].iter().any(|kind| self.credential.starts_with(kind));
+        let is_owner = credentials.is_owner && (is_local || !credentials.proven || self.superuser);
         if mode == AccessMode::Guarded && *self.account != *ANONYMOUS && !is_owner {
             AccessMode::Enforced
         } else {
@@ -89,7 +89,7 @@ pub enum KeyError {
     ForeignCertificate,
     /// The caller is not a service, and uses plain text on an API with TLS.
     #[error("this port speaks TLS: only the services of this node may call it in plain text, with their keys")]
-    NoService,
+    NotService,
 }
 
 /// Ties the random secret of a new session to an account. The primary checks the whole secret, so its holder cannot
@@ -97,9 +97,9 @@ pub enum KeyError {
 #[must_use]
 pub fn bind_secret(Secret(mut bytes): Secret, account: &str) -> Secret {
     let mut hasher = SipHasher13::new();
-    hasher.write(&bytes[..RANDOM]);
+    hasher.write(&bytes[..RANDOM_BYTES]);
     hasher.write(account.as_bytes());
-    bytes[RANDOM..].copy_from_slice(&(hasher.finish() as u32).to_be_bytes());
+    bytes[RANDOM_BYTES..].copy_from_slice(&(hasher.finish() as u32).to_be_bytes());
     Secret(bytes)
 }
 
@@ -115,28 +115,35 @@ impl AccessState {
                 Some(None) => return Err(KeyError::Unknown),
                 Some(Some(key)) if key.expires <= now => return Err(KeyError::Expired),
                 Some(Some(key)) => Some(&key.account),
-                None => self.rules.account_of(credential).or(credential.starts_with(SERVICE).then_some(credential)),
+                None => {
+                    self.rules.account_of(credential).or(credential.starts_with(SERVICE_PREFIX).then_some(credential))
+                }
             };
             if let Some(account) = account {
-                let weak = credentials.weak || credential.starts_with("os:") && !credentials.socket;
+                let weak = credentials.weak || credential.starts_with("os:") && !credentials.is_unix_socket;
                 return Ok(Subject { account: account.clone(), credential: credential.clone(), superuser, weak });
             }
         }
         let credential = credentials.shows.first().cloned().unwrap_or_default();
-        Ok(Subject { account: if superuser { ROOT } else { ANONYMOUS }.into(), credential, superuser, weak: false })
+        Ok(Subject {
+            account: if superuser { ROOT_ACCOUNT } else { ANONYMOUS }.into(),
+            credential,
+            superuser,
+            weak: false,
+        })
     }
 
-    /// Returns whether an agent in this mode refuses a call that lacks `lack`.
+    /// Returns whether an agent in this mode refuses a call that lacks `unmet`.
     #[must_use]
-    pub fn refuses(&self, mode: AccessMode, credentials: &Credentials, subject: &Subject, lack: &Need) -> bool {
+    pub fn refuses(&self, mode: AccessMode, credentials: &Credentials, subject: &Subject, unmet: &Need) -> bool {
         // Once there are accounts, the removal of one must not make its certificate stronger.
-        let is_trusted = credentials.owner || credentials.proven && self.rules.accounts().is_empty();
+        let is_trusted = credentials.is_owner || credentials.proven && self.rules.accounts().is_empty();
         // The token of a proxy does not count as a wrong key until the rules are enforced.
-        let mode = if *lack == Need::Key { mode } else { subject.mode(mode, credentials) };
+        let mode = if *unmet == Need::Key { mode } else { subject.mode(mode, credentials) };
         credentials.strict
             || match mode {
                 AccessMode::Open => false,
-                AccessMode::Guarded => lack.is_guarded() && !is_trusted,
+                AccessMode::Guarded => unmet.is_guarded() && !is_trusted,
                 AccessMode::Enforced => true,
             }
     }
@@ -144,39 +151,42 @@ impl AccessState {
     /// Returns the part of a need that a caller lacks; none if the caller has everything. A missing path is named by
     /// its space.
     #[must_use]
-    pub fn lacks(&self, subject: &Subject, need: &Need) -> Option<Need> {
-        let has = match need {
+    pub fn unmet_need(&self, subject: &Subject, need: &Need) -> Option<Need> {
+        let is_met = match need {
             Need::Key => false,
             // A session keeps working if its client got an account after opening it.
             Need::Session(secret) => {
                 [&*subject.account, ANONYMOUS].iter().any(|name| bind_secret(*secret, name) == *secret)
             }
             _ if self.is_root(subject) => true,
-            Need::Right(right) => self.has(subject, right),
+            Need::Right(right) => self.has_right(subject, right),
             Need::AnyOperate => self
-                .listed(subject)
+                .listed_rights(subject)
                 .any(|right| matches!(right, Right::Operate | Right::OperateService(_) | Right::Root)),
-            Need::AnyDefine => self.listed(subject).any(|right| matches!(right, Right::Define(_))),
-            Need::Path(path, wanted) => {
+            Need::AnyDefine => self.listed_rights(subject).any(|right| matches!(right, Right::Define(_))),
+            Need::Path(path, required) => {
                 let (path, space) = self.rules.space_of(path.as_str())?;
-                return (self.reach(subject, space) < *wanted).then(|| Need::Path(path.clone(), *wanted));
+                return (self.space_access(subject, space) < *required).then(|| Need::Path(path.clone(), *required));
             }
             Need::Prefix(prefix) => {
                 let (path, _) = self.rules.space_of(parent(prefix)?)?;
-                return self.sight(subject).hides_all(prefix).then(|| Need::Path(path.clone(), Reach::See));
+                return self.path_filter(subject).hides_all(prefix).then(|| Need::Path(path.clone(), PathAccess::See));
             }
             Need::UseAll(prefix) => {
-                let around = parent(prefix).and_then(|parent| self.rules.space_of(parent));
+                let enclosing = parent(prefix).and_then(|parent| self.rules.space_of(parent));
                 let inside = self.rules.spaces.iter().filter(|(path, _)| path.as_str().starts_with(prefix));
-                around.into_iter().chain(inside).all(|(_, space)| self.reach(subject, space) >= Reach::Use)
+                enclosing
+                    .into_iter()
+                    .chain(inside)
+                    .all(|(_, space)| self.space_access(subject, space) >= PathAccess::Use)
             }
             Need::Enclosing(path) => {
-                let around = parent(path.as_str()).and_then(|parent| self.rules.space_of(parent));
-                around.is_some_and(|(_, space)| *space.owner == *subject.account)
+                let enclosing = parent(path.as_str()).and_then(|parent| self.rules.space_of(parent));
+                enclosing.is_some_and(|(_, space)| *space.owner == *subject.account)
             }
-            Need::Service(name) => self.covers(subject, name),
+            Need::Service(name) => self.covers_service(subject, name),
         };
-        (!has).then(|| need.clone())
+        (!is_met).then(|| need.clone())
     }
 
     /// Whether the account of a session is certain to be refused. The agents' own sessions have no account, and a
@@ -184,25 +194,27 @@ impl AccessState {
     #[must_use]
     pub fn refuses_account(&self, account: &Arc<str>, need: &Need) -> bool {
         let subject = Subject { account: account.clone(), ..Subject::default() };
-        let is_judged = self.mode == AccessMode::Enforced && !["", ANONYMOUS, ROOT].contains(&&**account);
-        is_judged && self.lacks(&subject, need).is_some()
+        let is_enforced = self.mode == AccessMode::Enforced && !["", ANONYMOUS, ROOT_ACCOUNT].contains(&&**account);
+        is_enforced && self.unmet_need(&subject, need).is_some()
     }
 
     /// The paths that a caller may see.
     #[must_use]
-    pub fn sight(&self, subject: &Subject) -> Sight {
+    pub fn path_filter(&self, subject: &Subject) -> PathFilter {
         if self.is_root(subject) {
-            return Sight::default();
+            return PathFilter::default();
         }
-        Sight::of(self.rules.spaces.iter().map(|(path, space)| (path, self.reach(subject, space) >= Reach::See)))
+        PathFilter::from_spaces(
+            self.rules.spaces.iter().map(|(path, space)| (path, self.space_access(subject, space) >= PathAccess::See)),
+        )
     }
 
     /// The rights of a caller.
     #[must_use]
     pub fn rights(&self, subject: &Subject) -> BTreeSet<Right> {
-        let plain = [Right::See, Right::Use, Right::Operate, Right::Root];
-        let all = plain.iter().chain(self.listed(subject));
-        all.filter(|right| self.is_root(subject) || self.has(subject, right)).cloned().collect()
+        let basic = [Right::See, Right::Use, Right::Operate, Right::Root];
+        let candidates = basic.iter().chain(self.listed_rights(subject));
+        candidates.filter(|right| self.is_root(subject) || self.has_right(subject, right)).cloned().collect()
     }
 
     /// The limits of an account.
@@ -214,38 +226,42 @@ impl AccessState {
     /// Whether a caller has `root`.
     #[must_use]
     pub fn is_root(&self, subject: &Subject) -> bool {
-        subject.superuser || !subject.weak && self.listed(subject).any(|right| *right == Right::Root)
+        subject.superuser || !subject.weak && self.listed_rights(subject).any(|right| *right == Right::Root)
     }
 
     /// The rights that the rules list for the account and for everybody.
-    fn listed<'a>(&'a self, subject: &Subject) -> impl Iterator<Item = &'a Right> + use<'a> {
-        let own = self.rules.accounts().get(&subject.account);
-        let implicit = if own.is_none() { implicit_rights(&subject.account) } else { &[] };
-        own.into_iter().chain(self.rules.accounts().get(ANONYMOUS)).flat_map(|account| &account.may).chain(implicit)
+    fn listed_rights<'a>(&'a self, subject: &Subject) -> impl Iterator<Item = &'a Right> + use<'a> {
+        let entry = self.rules.accounts().get(&subject.account);
+        let implicit = if entry.is_none() { implicit_rights(&subject.account) } else { &[] };
+        entry.into_iter().chain(self.rules.accounts().get(ANONYMOUS)).flat_map(|account| &account.may).chain(implicit)
     }
 
     /// Whether a caller without `root` has a right.
-    fn has(&self, subject: &Subject, wanted: &Right) -> bool {
-        self.listed(subject).any(|right| match (right, wanted) {
+    fn has_right(&self, subject: &Subject, required: &Right) -> bool {
+        self.listed_rights(subject).any(|right| match (right, required) {
             (Right::Root, Right::Root | Right::Define(_)) => false,
             (Right::Root, _) | (Right::Operate, Right::OperateService(_)) => true,
-            _ => right == wanted,
+            _ => right == required,
         })
     }
 
-    fn reach(&self, subject: &Subject, space: &Space) -> Reach {
+    fn space_access(&self, subject: &Subject, space: &Space) -> PathAccess {
         let account = self.rules.accounts().get(&subject.account);
         let is_member = account.is_some_and(|account| account.groups.contains(&space.group));
-        if is_member || *space.owner == *subject.account { Reach::Use } else { space.others }
+        if is_member || *space.owner == *subject.account { PathAccess::Use } else { space.others }
     }
 
     /// Whether a caller without `root` has all the access that a service has.
-    fn covers(&self, subject: &Subject, service: &str) -> bool {
-        let credential = format!("{SERVICE}{service}");
+    fn covers_service(&self, subject: &Subject, service: &str) -> bool {
+        let credential = format!("{SERVICE_PREFIX}{service}");
         let account = self.rules.account_of(&credential).cloned().unwrap_or_else(|| credential.into());
         let service = Subject { account, ..Subject::default() };
-        self.listed(&service).all(|right| self.has(subject, right))
+        self.listed_rights(&service).all(|right| self.has_right(subject, right))
             && self.limits(&service.account).are_within(&self.limits(&subject.account))
-            && self.rules.spaces.values().all(|space| self.reach(subject, space) >= self.reach(&service, space))
+            && self
+                .rules
+                .spaces
+                .values()
+                .all(|space| self.space_access(subject, space) >= self.space_access(&service, space))
     }
 }

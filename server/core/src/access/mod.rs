@@ -10,14 +10,14 @@
 
 mod decide;
 mod need;
+mod path_filter;
 mod rules;
-mod sight;
 mod state;
 #[cfg(test)]
 mod tests;
 
 pub use decide::{Credentials, KeyError, Subject, bind_secret};
-pub use need::{Need, Reach, Right};
+pub use need::{Need, PathAccess, Right};
+pub use path_filter::PathFilter;
 pub use rules::{ANONYMOUS, AccessRules, Account, AccountLimits, MAX_ENTRIES, Space};
-pub use sight::Sight;
 pub use state::{AccessKey, AccessMode, AccessState, Author, Trial};

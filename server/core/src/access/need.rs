@@ -58,7 +58,7 @@ impl fmt::Display for Right {
 
 /// Access level of an account in a space.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
-pub enum Reach {
+pub enum PathAccess {
     /// Neither read nor write.
     #[default]
     Nothing,
@@ -68,7 +68,7 @@ pub enum Reach {
     Use,
 }
 
-impl fmt::Display for Reach {
+impl fmt::Display for PathAccess {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Nothing => "nothing",
@@ -88,7 +88,7 @@ pub enum Need {
     /// The right to define services of at least one user.
     AnyDefine,
     /// This level of access to the space of a path.
-    Path(Path, Reach),
+    Path(Path, PathAccess),
     /// Read access to at least some of the paths that begin with this text.
     Prefix(String),
     /// Write access to every path with this prefix.
@@ -104,12 +104,12 @@ pub enum Need {
 }
 
 /// Prefix of the text of [`Need::Right`].
-const RIGHT: &str = "the right ";
+const RIGHT_PREFIX: &str = "the right ";
 
 impl Need {
     /// Returns the access to its path that an action requires. A renewal or release requires none (A7).
     #[must_use]
-    pub fn of_act(act: &Act) -> Option<Self> {
+    pub fn for_act(act: &Act) -> Option<Self> {
         let path = match act {
             Act::Acquire(claim) => &claim.path,
             Act::Bind { path, .. } | Act::Proclaim { path, .. } | Act::Enter { path, .. } | Act::Abort { path, .. } => {
@@ -119,13 +119,13 @@ impl Need {
             Act::Open(_) | Act::Renew | Act::Close | Act::Sync | Act::EndSession { .. } => return None,
             Act::Unbind { .. } | Act::Release { .. } | Act::Leave { .. } | Act::HolderEnded { .. } => return None,
         };
-        Some(Self::Path(path.clone(), Reach::Use))
+        Some(Self::Path(path.clone(), PathAccess::Use))
     }
 
     /// The right that the text of a need names, if it names one.
     #[must_use]
-    pub fn right_in(text: &str) -> Option<Right> {
-        text.strip_prefix(RIGHT)?.parse().ok()
+    pub fn parse_right(text: &str) -> Option<Right> {
+        text.strip_prefix(RIGHT_PREFIX)?.parse().ok()
     }
 
     /// Whether the mode `guarded` checks this need for a caller without an account.
@@ -141,10 +141,10 @@ impl Need {
 impl fmt::Display for Need {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Right(right) => write!(f, "{RIGHT}{right}"),
+            Self::Right(right) => write!(f, "{RIGHT_PREFIX}{right}"),
             Self::AnyOperate => f.write_str("a right to operate services"),
             Self::AnyDefine => f.write_str("a right to define services"),
-            Self::Path(path, Reach::Use) => write!(f, "write access to {path}"),
+            Self::Path(path, PathAccess::Use) => write!(f, "write access to {path}"),
             Self::Path(path, _) => write!(f, "read access to {path}"),
             Self::Prefix(prefix) => write!(f, "read access to {prefix}"),
             Self::UseAll(prefix) if prefix.is_empty() => f.write_str("write access to all paths"),

@@ -9,23 +9,23 @@ use alloc::{
 };
 use core::fmt;
 
-use super::need::{Reach, Right};
+use super::need::{PathAccess, Right};
 use crate::types::{Path, ServiceName};
 
 /// The account of callers that the rules do not know.
 pub const ANONYMOUS: &str = "anonymous";
 /// The account of root and of the agent's own user on a Unix socket, unless the rules name another one.
-pub(super) const ROOT: &str = "root";
+pub(super) const ROOT_ACCOUNT: &str = "root";
 /// Prefix of the credentials and accounts of services.
-pub(super) const SERVICE: &str = "service:";
+pub(super) const SERVICE_PREFIX: &str = "service:";
 /// Maximum number of accounts, of spaces, and of keys.
 pub const MAX_ENTRIES: usize = 2000;
 /// Maximum length of a name, in bytes.
-const MAX_NAME: usize = 64;
+const MAX_NAME_BYTES: usize = 64;
 /// Maximum length of a credential, in bytes.
-const MAX_CREDENTIAL: usize = 512;
+const MAX_CREDENTIAL_BYTES: usize = 512;
 /// Error text that describes a valid name.
-const NAME: &str = "use 1 to 64 letters, digits, '.', '_', '-' or '@'";
+const NAME_HINT: &str = "use 1 to 64 letters, digits, '.', '_', '-' or '@'";
 
 /// A person or a program.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
@@ -61,10 +61,10 @@ impl AccountLimits {
     /// Returns whether no limit is looser than that of `other`.
     #[must_use]
     pub fn are_within(&self, other: &Self) -> bool {
-        let all = |&Self { sessions, names, values, value_bytes, watches, requests_per_second }: &Self| {
+        let as_list = |&Self { sessions, names, values, value_bytes, watches, requests_per_second }: &Self| {
             [sessions, names, values, watches, requests_per_second].map(u64::from).into_iter().chain([value_bytes])
         };
-        all(self).zip(all(other)).all(|(own, limit)| limit == 0 || (1..=limit).contains(&own))
+        as_list(self).zip(as_list(other)).all(|(own, limit)| limit == 0 || (1..=limit).contains(&own))
     }
 }
 
@@ -76,7 +76,7 @@ pub struct Space {
     /// The group that may use the space; empty for none.
     pub group: String,
     /// Access level of other accounts.
-    pub others: Reach,
+    pub others: PathAccess,
 }
 
 /// All accounts and spaces.
@@ -84,19 +84,19 @@ pub struct Space {
 pub struct AccessRules {
     accounts: BTreeMap<Arc<str>, Account>,
     /// The account of each credential.
-    shown: BTreeMap<String, Arc<str>>,
+    by_credential: BTreeMap<String, Arc<str>>,
     /// The spaces by their paths.
     pub spaces: BTreeMap<Path, Space>,
 }
 
 impl Space {
     /// Returns this space, limited to the access that the enclosing space gives.
-    pub(super) fn within(&self, around: &Self) -> Self {
-        if around.others == Reach::Use {
+    pub(super) fn limited_by(&self, enclosing: &Self) -> Self {
+        if enclosing.others == PathAccess::Use {
             return self.clone();
         }
-        let group = if self.group == around.group { self.group.clone() } else { String::new() };
-        Self { owner: around.owner.clone(), group, others: self.others.min(around.others) }
+        let group = if self.group == enclosing.group { self.group.clone() } else { String::new() };
+        Self { owner: enclosing.owner.clone(), group, others: self.others.min(enclosing.others) }
     }
 }
 
@@ -110,7 +110,7 @@ impl AccessRules {
     /// The account that a credential identifies.
     #[must_use]
     pub fn account_of(&self, credential: &str) -> Option<&Arc<str>> {
-        self.shown.get(credential)
+        self.by_credential.get(credential)
     }
 
     /// Adds an account. Returns false, and changes nothing, if the name is taken.
@@ -120,22 +120,22 @@ impl AccessRules {
         }
         let name = Arc::<str>::from(name);
         for credential in &account.shows {
-            self.shown.entry(credential.clone()).or_insert_with(|| name.clone());
+            self.by_credential.entry(credential.clone()).or_insert_with(|| name.clone());
         }
         self.accounts.insert(name, account);
         true
     }
 
     /// Gives a caller a right, for a draft of rules. An anonymous caller with a credential gets an account of its own.
-    pub fn draft(&mut self, account: &str, credential: &str, right: Right) {
+    pub fn add_draft_right(&mut self, account: &str, credential: &str, right: Right) {
         let name = match self.account_of(credential) {
             Some(name) => name.to_string(),
             None if account == ANONYMOUS && is_credential(credential) => {
-                let name = self.free_name(credential);
+                let name = self.unused_name(credential);
                 self.add(&name, Account { shows: [credential.into()].into(), ..Account::default() });
                 name
             }
-            None if account == ANONYMOUS && is_too_strong_for_all(&right) => return,
+            None if account == ANONYMOUS && is_privileged(&right) => return,
             None => account.into(),
         };
         self.add(&name, Account { may: implicit_rights(&name).iter().cloned().collect(), ..Account::default() });
@@ -144,13 +144,13 @@ impl AccessRules {
         }
     }
 
-    fn free_name(&self, credential: &str) -> String {
+    fn unused_name(&self, credential: &str) -> String {
         let last = credential.rsplit([':', '/']).next().unwrap_or_default();
-        let base: String = last.chars().filter(|letter| is_letter(*letter)).take(32).collect();
+        let base: String = last.chars().filter(|character| is_name_char(*character)).take(32).collect();
         let numbered = (2..).map(|number| format!("{base}-{number}"));
         let mut names = core::iter::once(base.clone()).chain(numbered);
         // The account "root" exists without being listed, and must not go to a certificate that happens to have this name.
-        let is_reserved = |name: &str| name == ANONYMOUS || name == ROOT && credential != "os:root";
+        let is_reserved = |name: &str| name == ANONYMOUS || name == ROOT_ACCOUNT && credential != "os:root";
         let is_free = |name: &String| is_name(name) && !is_reserved(name) && !self.accounts.contains_key(name.as_str());
         names.find(is_free).unwrap_or_default()
     }
@@ -163,28 +163,28 @@ impl AccessRules {
 
     /// Validates the rules, and returns all errors.
     #[must_use]
-    pub fn faults(&self) -> Vec<String> {
+    pub fn errors(&self) -> Vec<String> {
         if self.accounts.len().max(self.spaces.len()) > MAX_ENTRIES {
             return [format!("at most {MAX_ENTRIES} accounts and {MAX_ENTRIES} spaces are allowed")].into();
         }
         let accounts = self.accounts.iter();
-        let accounts =
-            accounts.filter_map(|(name, one)| Some(format!("account {name:?}: {}", self.account_fault(name, one)?)));
-        accounts.chain(self.spaces.iter().filter_map(|(path, space)| self.space_fault(path, space))).collect()
+        let accounts = accounts
+            .filter_map(|(name, account)| Some(format!("account {name:?}: {}", self.account_error(name, account)?)));
+        accounts.chain(self.spaces.iter().filter_map(|(path, space)| self.space_error(path, space))).collect()
     }
 
-    fn account_fault(&self, name: &str, account: &Account) -> Option<String> {
+    fn account_error(&self, name: &str, account: &Account) -> Option<String> {
         if !is_name(name) && !is_service(name) {
-            return Some(format!("not a valid name: {NAME}"));
+            return Some(format!("not a valid name: {NAME_HINT}"));
         }
         if name == ANONYMOUS && !(account.shows.is_empty() && account.groups.is_empty()) {
             return Some("it can have neither credentials nor groups".into());
         }
-        if name == ANONYMOUS && account.may.iter().any(is_too_strong_for_all) {
+        if name == ANONYMOUS && account.may.iter().any(is_privileged) {
             return Some("everybody has its rights, so it can have neither root nor define".into());
         }
         if let Some(group) = account.groups.iter().find(|group| !is_name(group)) {
-            return Some(format!("{group:?} is not a valid group: {NAME}"));
+            return Some(format!("{group:?} is not a valid group: {NAME_HINT}"));
         }
         account.shows.iter().find_map(|credential| match self.account_of(credential) {
             _ if !is_credential(credential) => Some(format!(
@@ -198,17 +198,17 @@ impl AccessRules {
 
     /// Validates a space under these rules, and returns the error, if any.
     #[must_use]
-    pub fn space_fault(&self, path: &Path, Space { owner, group, .. }: &Space) -> Option<String> {
-        let is_account = self.accounts.contains_key(owner.as_str()) || is_service(owner) || owner == ROOT;
-        let fault = match self.account_of(owner).filter(|account| ***account != **owner) {
+    pub fn space_error(&self, path: &Path, Space { owner, group, .. }: &Space) -> Option<String> {
+        let is_account = self.accounts.contains_key(owner.as_str()) || is_service(owner) || owner == ROOT_ACCOUNT;
+        let error = match self.account_of(owner).filter(|account| ***account != **owner) {
             Some(account) => format!("{owner} identifies account {account:?}: name that account as the owner"),
             None if !is_account || owner == ANONYMOUS => {
                 format!("the owner {owner:?} is neither an account nor service:NAME")
             }
-            None if !group.is_empty() && !is_name(group) => format!("{group:?} is not a valid group: {NAME}"),
+            None if !group.is_empty() && !is_name(group) => format!("{group:?} is not a valid group: {NAME_HINT}"),
             None => return None,
         };
-        Some(format!("space {:?}: {fault}", path.as_str()))
+        Some(format!("space {:?}: {error}", path.as_str()))
     }
 }
 
@@ -223,28 +223,28 @@ pub(super) fn parent(path: &str) -> Option<&str> {
 
 /// The rights of an account that the rules do not list.
 pub(super) fn implicit_rights(account: &str) -> &'static [Right] {
-    if account.starts_with(SERVICE) { &[Right::See, Right::Use] } else { &[] }
+    if account.starts_with(SERVICE_PREFIX) { &[Right::See, Right::Use] } else { &[] }
 }
 
-fn is_too_strong_for_all(right: &Right) -> bool {
+fn is_privileged(right: &Right) -> bool {
     matches!(right, Right::Root | Right::Define(_))
 }
 
-fn is_letter(letter: char) -> bool {
-    letter.is_ascii_alphanumeric() || "._-@".contains(letter)
+fn is_name_char(character: char) -> bool {
+    character.is_ascii_alphanumeric() || "._-@".contains(character)
 }
 
 pub(super) fn is_name(text: &str) -> bool {
-    (1..=MAX_NAME).contains(&text.len()) && text.chars().all(is_letter)
+    (1..=MAX_NAME_BYTES).contains(&text.len()) && text.chars().all(is_name_char)
 }
 
 fn is_service(text: &str) -> bool {
-    text.strip_prefix(SERVICE).is_some_and(|name| ServiceName::new(name).is_ok())
+    text.strip_prefix(SERVICE_PREFIX).is_some_and(|name| ServiceName::new(name).is_ok())
 }
 
 fn is_credential(text: &str) -> bool {
-    let is_plain =
-        text.len() <= MAX_CREDENTIAL && !text.chars().any(|letter| letter.is_control() || letter.is_whitespace());
+    let is_plain = text.len() <= MAX_CREDENTIAL_BYTES
+        && !text.chars().any(|character| character.is_control() || character.is_whitespace());
     match text.split_once(':').filter(|(_, rest)| is_plain && !rest.is_empty()) {
         Some(("os" | "uri" | "account", _)) => true,
         Some(("dns", name)) => !name.chars().any(char::is_uppercase),
@@ -254,16 +254,16 @@ fn is_credential(text: &str) -> bool {
     }
 }
 
-fn list<T: ToString>(items: &BTreeSet<T>) -> String {
+fn join<T: ToString>(items: &BTreeSet<T>) -> String {
     items.iter().map(ToString::to_string).collect::<Vec<_>>().join(" ")
 }
 
 impl fmt::Display for Account {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "may {}", if self.may.is_empty() { "nothing".into() } else { list(&self.may) })?;
-        for (what, items) in [("shows", &self.shows), ("groups", &self.groups)] {
+        write!(f, "may {}", if self.may.is_empty() { "nothing".into() } else { join(&self.may) })?;
+        for (label, items) in [("shows", &self.shows), ("groups", &self.groups)] {
             if !items.is_empty() {
-                write!(f, ", {what} {}", list(items))?;
+                write!(f, ", {label} {}", join(items))?;
             }
         }
         if self.limits == AccountLimits::default() { Ok(()) } else { f.write_str(", with limits") }

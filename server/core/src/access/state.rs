@@ -22,7 +22,7 @@ pub enum AccessMode {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct Trial {
     /// The mode to revert to.
-    pub before: AccessMode,
+    pub previous: AccessMode,
     /// The end, by the clock of the agent that started the trial.
     pub end: WallTime,
     /// The length. It bounds the trial when clocks differ.
@@ -81,35 +81,36 @@ impl AccessState {
     pub fn set_mode(&mut self, mode: AccessMode, now: WallTime, length: Duration) {
         if mode != self.mode {
             let end = WallTime(now.0.saturating_add(length.as_millis() as u64));
-            self.trial = (mode == AccessMode::Enforced).then_some(Trial { before: self.mode, end, length });
+            self.trial = (mode == AccessMode::Enforced).then_some(Trial { previous: self.mode, end, length });
             self.mode = mode;
         }
     }
 
     /// Adds the entries that a backup has and this state lacks. Nobody loses an account (A5), and restored values are
-    /// in their spaces (A8). A backup of this cluster (`own`) adds only spaces, so that revoked access stays revoked.
-    pub fn restore(&mut self, backup: &Self, own: bool) {
-        let before = self.clone();
+    /// in their spaces (A8). A backup of this cluster (`same_cluster`) adds only spaces, so that revoked access stays revoked.
+    pub fn restore(&mut self, backup: &Self, same_cluster: bool) {
+        let previous = self.clone();
         for (path, space) in &backup.rules.spaces {
-            let around = before.rules.space_of(path.as_str()).filter(|_| own);
-            let space = around.map_or_else(|| space.clone(), |(_, around)| space.within(around));
+            let enclosing = previous.rules.space_of(path.as_str()).filter(|_| same_cluster);
+            let space = enclosing.map_or_else(|| space.clone(), |(_, enclosing)| space.limited_by(enclosing));
             self.rules.spaces.entry(path.clone()).or_insert(space);
         }
-        if !own {
+        if !same_cluster {
             // Everybody has the rights of `anonymous`.
-            let is_wanted = |name: &str| name != ANONYMOUS || before.mode != AccessMode::Enforced;
+            let is_wanted = |name: &str| name != ANONYMOUS || previous.mode != AccessMode::Enforced;
             for (name, account) in backup.rules.accounts().iter().filter(|(name, _)| is_wanted(name)) {
                 let mut account = account.clone();
                 account.shows.retain(|credential| self.rules.account_of(credential).is_none());
                 self.rules.add(name, account);
             }
             // A local account of the same name is another account (A13).
-            for (id, key) in backup.keys.iter().filter(|(_, key)| !before.rules.accounts().contains_key(&key.account)) {
+            for (id, key) in backup.keys.iter().filter(|(_, key)| !previous.rules.accounts().contains_key(&key.account))
+            {
                 self.keys.entry(id.clone()).or_insert_with(|| key.clone());
             }
-            self.mode = self.mode.max(backup.trial.map_or(backup.mode, |trial| trial.before));
+            self.mode = self.mode.max(backup.trial.map_or(backup.mode, |trial| trial.previous));
         }
-        self.revision += u64::from(*self != before);
+        self.revision += u64::from(*self != previous);
     }
 
     /// The differences to a later state, as text.
@@ -122,22 +123,22 @@ impl AccessState {
             (true, Some(_), None) => changes.push(format!("mode {} confirmed", next.mode)),
             (true, ..) => {}
         }
-        differences("account", self.rules.accounts(), next.rules.accounts(), &mut changes);
-        differences("space", &self.rules.spaces, &next.rules.spaces, &mut changes);
-        differences("key", &self.keys, &next.keys, &mut changes);
+        describe_changes("account", self.rules.accounts(), next.rules.accounts(), &mut changes);
+        describe_changes("space", &self.rules.spaces, &next.rules.spaces, &mut changes);
+        describe_changes("key", &self.keys, &next.keys, &mut changes);
         changes
     }
 }
 
-fn differences<K: Ord + Display, V: PartialEq + Display>(
-    what: &str,
+fn describe_changes<K: Ord + Display, V: PartialEq + Display>(
+    kind: &str,
     old: &BTreeMap<K, V>,
     new: &BTreeMap<K, V>,
     out: &mut Vec<String>,
 ) {
-    out.extend(old.keys().filter(|name| !new.contains_key(name)).map(|name| format!("{what} {name} removed")));
+    out.extend(old.keys().filter(|name| !new.contains_key(name)).map(|name| format!("{kind} {name} removed")));
     for (name, entry) in new.iter().filter(|(name, entry)| old.get(name) != Some(entry)) {
-        out.push(format!("{what} {name} {}: {entry}", if old.contains_key(name) { "changed" } else { "added" }));
+        out.push(format!("{kind} {name} {}: {entry}", if old.contains_key(name) { "changed" } else { "added" }));
     }
 }
 

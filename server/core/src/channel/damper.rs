@@ -22,14 +22,14 @@ use crate::types::{Duration, Instant, Loss, Network, NodeName};
 /// Cap of the part that grows with the outage.
 const OUTAGE_CAP: Duration = Duration::from_secs(30);
 /// The first hold after a repeated reset or restart.
-const RESET_STEP: Duration = Duration::from_secs(1);
+const FIRST_RESET_HOLD: Duration = Duration::from_secs(1);
 /// Longest hold after failures that do not count against the peer. All returning peers are connected before the first
 /// is trusted, so nodes that share a view join together (V6).
-pub const BRIEF: Duration = Duration::from_millis(300);
+pub const URGENT_HOLD: Duration = Duration::from_millis(300);
 /// Minimum time that a channel must stay good before its failures are forgotten.
-const FORGET: Duration = Duration::from_secs(600);
+const FORGET_AFTER: Duration = Duration::from_secs(600);
 /// Maximum number of remembered pairs of peer and network. The pair with the oldest failure is dropped first.
-const LIMIT: usize = 16_384;
+const MAX_RECORDS: usize = 16_384;
 
 /// Failures of all channels.
 #[derive(Clone, Debug)]
@@ -37,18 +37,18 @@ pub struct Damper {
     min: Duration,
     max: Duration,
     urgent: bool,
-    records: BTreeMap<(NodeName, Network), Record>,
+    records: BTreeMap<(NodeName, Network), FailureRecord>,
 }
 
 /// Failures of one channel.
 #[derive(Clone, Debug)]
-pub struct Record {
+pub struct FailureRecord {
     /// Number of recent failures that count against the peer.
     pub failures: u32,
     /// Cause of the last failure.
     pub loss: Loss,
     /// Time of the last failure.
-    pub failed: Instant,
+    pub failed_at: Instant,
     hold: Duration,
 }
 
@@ -74,21 +74,28 @@ impl Damper {
 
     /// Records the failure of a channel that was up since `up`. Of several channels on one network, only the last
     /// counts. Returns the hold that would apply if the channel came back now.
-    pub fn on_down(&mut self, now: Instant, peer: &NodeName, network: &Network, loss: Loss, up: Instant) -> Duration {
+    pub fn on_down(
+        &mut self,
+        now: Instant,
+        peer: &NodeName,
+        network: &Network,
+        loss: Loss,
+        up_since: Instant,
+    ) -> Duration {
         let key = (peer.clone(), network.clone());
-        let before = self.records.get(&key);
-        let forgotten = before.is_none_or(|record| now.since(up) >= (record.hold * 10).max(FORGET));
-        let failures = match before {
+        let previous = self.records.get(&key);
+        let forgotten = previous.is_none_or(|record| now.since(up_since) >= (record.hold * 10).max(FORGET_AFTER));
+        let failures = match previous {
             _ if self.urgent => 0,
             Some(record) if !forgotten => record.failures.saturating_add(1),
             _ => 1,
         };
-        let record = Record { failures, loss, failed: now, hold: Duration::ZERO };
+        let record = FailureRecord { failures, loss, failed_at: now, hold: Duration::ZERO };
         let hold = self.hold(&record, now, false);
-        self.records.insert(key, Record { hold, ..record });
-        if self.records.len() > LIMIT
+        self.records.insert(key, FailureRecord { hold, ..record });
+        if self.records.len() > MAX_RECORDS
             && let Some(oldest) =
-                self.records.iter().min_by_key(|(_, record)| record.failed).map(|(key, _)| key.clone())
+                self.records.iter().min_by_key(|(_, record)| record.failed_at).map(|(key, _)| key.clone())
         {
             self.records.remove(&oldest);
         }
@@ -106,18 +113,18 @@ impl Damper {
         hold
     }
 
-    fn hold(&self, record: &Record, now: Instant, restarted: bool) -> Duration {
+    fn hold(&self, record: &FailureRecord, now: Instant, restarted: bool) -> Duration {
         let silent = matches!(record.loss, Loss::Silent(_) | Loss::PeerSilent);
         let doublings = record.failures.saturating_sub(1).min(20);
         let hold = if silent && !restarted {
-            let outage = now.since(record.failed);
+            let outage = now.since(record.failed_at);
             (outage + outage / 2).min(OUTAGE_CAP).max(self.min) * 2u32.pow(doublings)
         } else if doublings == 0 {
             Duration::ZERO
         } else {
-            RESET_STEP * 2u32.pow(doublings - 1)
+            FIRST_RESET_HOLD * 2u32.pow(doublings - 1)
         };
-        if record.failures == 0 { hold.min(BRIEF) } else { hold.min(self.max) }
+        if record.failures == 0 { hold.min(URGENT_HOLD) } else { hold.min(self.max) }
     }
 
     /// Forgets the failures of a peer, because another machine has taken its name.
@@ -126,7 +133,7 @@ impl Damper {
     }
 
     /// The failure history of a channel.
-    pub fn record(&self, peer: &NodeName, network: &Network) -> Option<&Record> {
+    pub fn record(&self, peer: &NodeName, network: &Network) -> Option<&FailureRecord> {
         self.records.get(&(peer.clone(), network.clone()))
     }
 }
@@ -144,27 +151,27 @@ mod tests {
         let (peer, network) = (NodeName::new("p").unwrap(), Network::new("default").unwrap());
         let mut now = Instant::ZERO;
         core::array::from_fn(|_| {
-            let was_up = now;
+            let up_since = now;
             now = now + up;
-            damper.on_down(now, &peer, &network, loss, was_up);
+            damper.on_down(now, &peer, &network, loss, up_since);
             now = now + down;
             damper.on_up(now, &peer, &network, false)
         })
     }
 
     #[test]
-    fn v6_a_path_that_falls_silent_in_turn_never_counts_in_between() {
+    fn v6_repeated_silence_doubles_the_hold() {
         assert_eq!(flap(Loss::Silent(S), S * 20, S * 20), [S * 30, S * 60, S * 120, S * 240]);
         assert_eq!(flap(Loss::Silent(S), S * 4, S), [S * 5, S * 10, S * 20, S * 40]);
     }
 
     #[test]
-    fn a_first_reset_costs_nothing_and_then_more_and_more() {
+    fn first_reset_has_no_hold_and_later_holds_double() {
         assert_eq!(flap(Loss::Reset, S * 3, S), [Duration::ZERO, S, S * 2, S * 4]);
     }
 
     #[test]
-    fn q5_failures_while_peers_are_needed_count_against_nobody() {
+    fn q5_failures_are_not_counted_while_urgent() {
         let mut damper = Damper::new(S * 5, S * 600);
         let (peer, network) = (NodeName::new("p").unwrap(), Network::new("default").unwrap());
         let mut now = Instant::ZERO;
@@ -175,24 +182,24 @@ mod tests {
         };
         assert_eq!([flap(&mut damper), flap(&mut damper), flap(&mut damper)], [S * 5, S * 10, S * 20]);
         assert!(damper.set_urgent(true));
-        assert_eq!([flap(&mut damper), flap(&mut damper)], [super::BRIEF; 2]);
+        assert_eq!([flap(&mut damper), flap(&mut damper)], [super::URGENT_HOLD; 2]);
         assert!(damper.set_urgent(false));
         assert_eq!([flap(&mut damper), flap(&mut damper)], [S * 5, S * 10], "from then on they count anew");
     }
 
     /// A peer that returns after the others have regained quorum still counts as lost together with them.
     #[test]
-    fn q5_an_outage_that_began_while_peers_were_needed_is_excused_to_its_end() {
+    fn q5_outage_during_urgency_keeps_the_short_hold() {
         let mut damper = Damper::new(S * 5, S * 600);
         let (peer, network) = (NodeName::new("p").unwrap(), Network::new("default").unwrap());
         damper.on_down(Instant::ZERO + S, &peer, &network, Loss::Silent(S), Instant::ZERO);
         damper.set_urgent(true);
         damper.set_urgent(false);
-        assert_eq!(damper.on_up(Instant::ZERO + S * 60, &peer, &network, false), super::BRIEF);
+        assert_eq!(damper.on_up(Instant::ZERO + S * 60, &peer, &network, false), super::URGENT_HOLD);
     }
 
     #[test]
-    fn good_conduct_is_rewarded() {
+    fn long_uptime_clears_failures() {
         assert_eq!(flap(Loss::Reset, S * 1000, S), [Duration::ZERO; 4]);
     }
 }

@@ -8,9 +8,9 @@ use rand_pcg::Pcg32;
 use crate::types::{Address, ConnId, Duration, Instant, NodeName};
 
 /// First pause after a failed attempt.
-const FIRST: Duration = Duration::from_millis(100);
+const FIRST_BACKOFF: Duration = Duration::from_millis(100);
 /// Longest pause while peers are needed urgently.
-const URGENT: Duration = Duration::from_millis(200);
+const MAX_URGENT_BACKOFF: Duration = Duration::from_millis(200);
 
 /// The addresses to dial.
 #[derive(Clone, Debug)]
@@ -28,10 +28,10 @@ pub struct Dialer {
 #[derive(Clone, Debug)]
 struct Target {
     /// The expected peer; `None` if it is unknown.
-    owner: Option<NodeName>,
+    peer: Option<NodeName>,
     attempts: u32,
     due: Instant,
-    busy: Option<ConnId>,
+    conn: Option<ConnId>,
     /// Whether the address is still to be dialled. If not, the target is removed when its connection ends.
     wanted: bool,
 }
@@ -47,33 +47,33 @@ impl Dialer {
     pub fn set_targets(&mut self, now: Instant, wanted: &BTreeMap<Address, Option<NodeName>>) {
         self.targets.retain(|address, target| {
             target.wanted = wanted.contains_key(address);
-            target.wanted || target.busy.is_some()
+            target.wanted || target.conn.is_some()
         });
-        for (address, owner) in wanted {
-            let other_first = owner.as_ref().is_some_and(|owner| *owner < self.me);
+        for (address, peer) in wanted {
+            let other_first = peer.as_ref().is_some_and(|peer| *peer < self.me);
             let target = self.targets.entry(address.clone()).or_insert(Target {
-                owner: None,
+                peer: None,
                 attempts: 0,
                 due: if other_first { now + self.grace } else { now },
-                busy: None,
+                conn: None,
                 wanted: true,
             });
-            target.owner.clone_from(owner);
+            target.peer.clone_from(peer);
         }
     }
 
-    /// Returns the addresses that are due and that `covered` does not rule out, each with the connection to open.
-    pub fn due(
+    /// Returns the addresses that are due and that `is_covered` does not rule out, each with the connection to open.
+    pub fn take_due(
         &mut self,
         now: Instant,
-        covered: impl Fn(&Address, Option<&NodeName>) -> bool,
+        is_covered: impl Fn(&Address, Option<&NodeName>) -> bool,
     ) -> Vec<(ConnId, Address)> {
         let mut dials = Vec::new();
         for (address, target) in &mut self.targets {
-            if target.busy.is_none() && target.due <= now && !covered(address, target.owner.as_ref()) {
+            if target.conn.is_none() && target.due <= now && !is_covered(address, target.peer.as_ref()) {
                 self.next_conn += 2;
                 let conn = ConnId(self.next_conn);
-                target.busy = Some(conn);
+                target.conn = Some(conn);
                 dials.push((conn, address.clone()));
             }
         }
@@ -84,18 +84,18 @@ impl Dialer {
     pub fn set_urgent(&mut self, now: Instant, urgent: bool) {
         self.urgent = urgent;
         if urgent {
-            self.targets.values_mut().for_each(|target| target.due = target.due.min(now + URGENT));
+            self.targets.values_mut().for_each(|target| target.due = target.due.min(now + MAX_URGENT_BACKOFF));
         }
     }
 
-    /// Handles a failed connection. Retries after a pause that grows with each attempt, and is at least `pause`.
-    pub fn on_failed(&mut self, now: Instant, address: &Address, pause: Duration) {
-        let chance = self.rng.next_u32() % 256;
-        let longest = if self.urgent { self.redial_max.min(URGENT) } else { self.redial_max };
+    /// Handles a failed connection. Retries after a pause that grows with each attempt, and is at least `min_backoff`.
+    pub fn on_failed(&mut self, now: Instant, address: &Address, min_backoff: Duration) {
+        let jitter = self.rng.next_u32() % 256;
+        let max_backoff = if self.urgent { self.redial_max.min(MAX_URGENT_BACKOFF) } else { self.redial_max };
         let Some(target) = self.release(address) else { return };
-        let backoff = (FIRST * 2u32.pow(target.attempts.min(10))).min(longest).max(pause);
+        let backoff = (FIRST_BACKOFF * 2u32.pow(target.attempts.min(10))).min(max_backoff).max(min_backoff);
         target.attempts = target.attempts.saturating_add(1);
-        target.due = now + backoff - backoff / 4 * chance / 256;
+        target.due = now + backoff - backoff / 4 * jitter / 256;
     }
 
     /// Handles the end of a connection that worked. Retries at once.
@@ -112,21 +112,21 @@ impl Dialer {
             self.targets.remove(address);
         }
         let target = self.targets.get_mut(address)?;
-        target.busy = None;
+        target.conn = None;
         Some(target)
     }
 
     /// Makes the addresses of `owner` due at once, because this peer was just heard of.
-    pub fn nudge(&mut self, now: Instant, owner: &NodeName) {
-        for target in self.targets.values_mut().filter(|target| target.owner.as_ref() == Some(owner)) {
+    pub fn reset_backoff(&mut self, now: Instant, peer: &NodeName) {
+        for target in self.targets.values_mut().filter(|target| target.peer.as_ref() == Some(peer)) {
             target.attempts = 0;
             target.due = target.due.min(now);
         }
     }
 
     /// The expected peer at an address.
-    pub fn owner(&self, address: &Address) -> Option<&NodeName> {
-        self.targets.get(address)?.owner.as_ref()
+    pub fn expected_peer(&self, address: &Address) -> Option<&NodeName> {
+        self.targets.get(address)?.peer.as_ref()
     }
 
     /// Returns the number of targets.
@@ -148,18 +148,18 @@ mod tests {
     const GRACE: Duration = Duration::from_millis(100);
 
     /// Returns the dialer of `me` with one target, and the address of that target.
-    fn dialer(me: &str, owner: Option<NodeName>) -> (Dialer, Address) {
+    fn dialer(me: &str, peer: Option<NodeName>) -> (Dialer, Address) {
         let mut dialer =
             Dialer::new(NodeName::new(me).unwrap(), GRACE, Duration::from_secs(5), Pcg32::seed_from_u64(1));
-        dialer.set_targets(Instant::ZERO, &BTreeMap::from([(Address::new("a:1"), owner)]));
+        dialer.set_targets(Instant::ZERO, &BTreeMap::from([(Address::new("a:1"), peer)]));
         (dialer, Address::new("a:1"))
     }
 
     #[test]
-    fn of_two_that_need_each_other_one_dials_first() {
+    fn lower_name_dials_first() {
         let dials_to = |me: &str, other: &str, after: Duration| {
             let (mut dialer, _) = dialer(me, NodeName::new(other).ok());
-            dialer.due(Instant::ZERO + after, |_, _| false).len()
+            dialer.take_due(Instant::ZERO + after, |_, _| false).len()
         };
         assert_eq!(dials_to("a", "b", Duration::ZERO), 1);
         assert_eq!(dials_to("b", "a", Duration::ZERO), 0);
@@ -167,33 +167,33 @@ mod tests {
     }
 
     #[test]
-    fn pauses_grow_and_are_bounded() {
+    fn backoff_grows_and_is_bounded() {
         let (mut dialer, address) = dialer("me", None);
         let mut now = Instant::ZERO;
         for attempt in 0..12 {
-            assert_eq!(dialer.due(now, |_, _| false).len(), 1);
+            assert_eq!(dialer.take_due(now, |_, _| false).len(), 1);
             dialer.on_failed(now, &address, Duration::ZERO);
-            let backoff = (super::FIRST * 2u32.pow(attempt)).min(dialer.redial_max);
-            assert!(dialer.due(now + backoff / 4 * 3, |_, _| false).is_empty(), "attempt {attempt}");
+            let backoff = (super::FIRST_BACKOFF * 2u32.pow(attempt)).min(dialer.redial_max);
+            assert!(dialer.take_due(now + backoff / 4 * 3, |_, _| false).is_empty(), "attempt {attempt}");
             now = now + backoff;
         }
     }
 
     #[test]
-    fn q5_no_address_waits_for_long_while_peers_are_needed() {
+    fn q5_backoff_is_short_while_urgent() {
         let (mut dialer, address) = dialer("me", None);
         let mut now = Instant::ZERO;
         for _ in 0..10 {
-            assert_eq!(dialer.due(now, |_, _| false).len(), 1);
+            assert_eq!(dialer.take_due(now, |_, _| false).len(), 1);
             dialer.on_failed(now, &address, Duration::ZERO);
             now = now + Duration::from_secs(5);
         }
         dialer.on_failed(now, &address, Duration::ZERO);
-        assert!(dialer.due(now + super::URGENT, |_, _| false).is_empty());
+        assert!(dialer.take_due(now + super::MAX_URGENT_BACKOFF, |_, _| false).is_empty());
         dialer.set_urgent(now, true);
         for _ in 0..10 {
-            now = now + super::URGENT;
-            assert_eq!(dialer.due(now, |_, _| false).len(), 1);
+            now = now + super::MAX_URGENT_BACKOFF;
+            assert_eq!(dialer.take_due(now, |_, _| false).len(), 1);
             dialer.on_failed(now, &address, Duration::ZERO);
         }
     }
@@ -201,8 +201,8 @@ mod tests {
     #[test]
     fn a_busy_or_covered_address_is_not_dialled() {
         let (mut dialer, address) = dialer("me", None);
-        assert!(dialer.due(Instant::ZERO, |_, _| true).is_empty());
-        assert_eq!(dialer.due(Instant::ZERO, |_, _| false), [(ConnId(2), address)]);
-        assert!(dialer.due(Instant::ZERO, |_, _| false).is_empty());
+        assert!(dialer.take_due(Instant::ZERO, |_, _| true).is_empty());
+        assert_eq!(dialer.take_due(Instant::ZERO, |_, _| false), [(ConnId(2), address)]);
+        assert!(dialer.take_due(Instant::ZERO, |_, _| false).is_empty());
     }
 }

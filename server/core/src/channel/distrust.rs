@@ -6,33 +6,33 @@
 use crate::types::Duration;
 
 /// Highest score.
-const MOST: u32 = 8;
+const MAX_LEVEL: u32 = 8;
 /// Number of punctual timers that lower the score by one.
-const CALM: u32 = 10;
+const PUNCTUAL_PER_LEVEL: u32 = 10;
 
 /// How far a node distrusts its own timers.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Distrust {
     level: u32,
-    calm: u32,
+    punctual: u32,
 }
 
 impl Distrust {
     /// Records that a timer of the given period fired `late`. Returns whether the score rose.
     pub fn on_timer(&mut self, late: Duration, period: Duration) -> bool {
         if late < period {
-            self.calm += 1;
-            if self.calm >= CALM {
-                self.calm = 0;
+            self.punctual += 1;
+            if self.punctual >= PUNCTUAL_PER_LEVEL {
+                self.punctual = 0;
                 self.level = self.level.saturating_sub(1);
             }
             return false;
         }
-        self.calm = 0;
-        let before = self.level;
-        let missed = u32::try_from(late.as_nanos() / period.as_nanos().max(1)).unwrap_or(MOST);
-        self.level = (self.level + missed.min(2)).min(MOST);
-        self.level > before
+        self.punctual = 0;
+        let previous = self.level;
+        let missed = u32::try_from(late.as_nanos() / period.as_nanos().max(1)).unwrap_or(MAX_LEVEL);
+        self.level = (self.level + missed.min(2)).min(MAX_LEVEL);
+        self.level > previous
     }
 
     /// The score, 0 to 8.
@@ -41,8 +41,8 @@ impl Distrust {
     }
 
     /// Returns a timeout, extended according to the score.
-    pub fn widen(self, limit: Duration) -> Duration {
-        limit * (self.level + 1)
+    pub fn extend(self, timeout: Duration) -> Duration {
+        timeout * (self.level + 1)
     }
 }
 
@@ -52,12 +52,12 @@ mod tests {
     use crate::types::Duration;
 
     #[test]
-    fn late_timers_widen_the_limits_and_calm_narrows_them_again() {
+    fn late_timers_extend_timeouts_until_timers_are_punctual() {
         let period = Duration::from_millis(100);
         let mut distrust = Distrust::default();
         assert!(!distrust.on_timer(period / 2, period));
         assert!(distrust.on_timer(period * 30, period));
-        assert_eq!(distrust.widen(Duration::from_secs(1)), Duration::from_secs(3));
+        assert_eq!(distrust.extend(Duration::from_secs(1)), Duration::from_secs(3));
         for _ in 0..20 {
             distrust.on_timer(Duration::ZERO, period);
         }

@@ -12,7 +12,7 @@ use crate::{
 #[derive(Clone, PartialEq, Debug)]
 pub enum Effect {
     /// An unknown node answers at an address that a member once had.
-    Stranger {
+    UnknownNode {
         /// The name that it gave.
         peer: NodeName,
         /// The address.
@@ -45,7 +45,7 @@ pub enum Effect {
         dialled: Option<Address>,
     },
     /// The round trip to a peer takes longer than leases allow.
-    Far {
+    HighLatency {
         /// The peer.
         peer: NodeName,
         /// The round-trip time.
@@ -54,7 +54,7 @@ pub enum Effect {
         lease: Duration,
     },
     /// An address was found to lead back to this node.
-    Myself {
+    OwnAddress {
         /// The address.
         address: Address,
     },
@@ -85,7 +85,7 @@ pub enum Effect {
     /// No channel to an address could be opened.
     Unreachable {
         /// The expected peer.
-        owner: NodeName,
+        peer: NodeName,
         /// The address.
         address: Address,
         /// The failure.
@@ -99,7 +99,7 @@ pub enum Effect {
         peer: NodeName,
     },
     /// The hold of a channel was shortened. The channel will be trusted at this time, if it stays good.
-    Expected {
+    TrustExpected {
         /// The peer.
         peer: NodeName,
         /// The time.
@@ -115,7 +115,7 @@ pub enum Effect {
         fresh: bool,
     },
     /// A peer started or stopped needing the link.
-    PeerWants {
+    PeerWantsLink {
         /// The peer.
         peer: NodeName,
         /// Whether the peer needs the link.
@@ -188,11 +188,11 @@ pub enum Effect {
         level: u32,
     },
     /// A peer sent a frame that is invalid in the present state.
-    Nonsense {
+    InvalidFrame {
         /// The connection.
         conn: ConnId,
         /// The invalid message.
-        what: &'static str,
+        reason: &'static str,
     },
 }
 

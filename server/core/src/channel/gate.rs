@@ -13,7 +13,7 @@ use crate::{
 };
 
 /// Maximum number of nodes whose last start is remembered (L1).
-const PAST: usize = 16_384;
+const MAX_KNOWN_NODES: usize = 16_384;
 
 /// State that the checks of the handshake use.
 #[derive(Clone, Debug)]
@@ -31,14 +31,14 @@ pub struct Gate {
     /// Whether this node is leaving.
     pub leaving: bool,
     /// Whether this node has quorum.
-    pub granted: bool,
+    pub has_quorum: bool,
     /// The dialled addresses that come from the configuration. Any node may answer there, unless the address is that of a lost member,
     /// whose name is given.
     pub seeds: BTreeMap<Address, Option<NodeName>>,
     /// The nodes to which links are needed.
     pub wanted: BTreeSet<NodeId>,
     /// The last start of each node that was in a view with this one.
-    past: BTreeMap<NodeName, Past>,
+    last_starts: BTreeMap<NodeName, KnownStart>,
     /// The last start of each data folder, from before this node started.
     pub stored_starts: BTreeMap<NodeId, Boot>,
     /// The newest known seat of each site, by the site's id.
@@ -47,7 +47,7 @@ pub struct Gate {
 
 /// A start of a node.
 #[derive(Clone, Copy, Debug)]
-struct Past {
+struct KnownStart {
     id: NodeId,
     boot: Boot,
     /// Incarnation of the last view that contained the node. The node has promised at least this one.
@@ -57,7 +57,7 @@ struct Past {
 impl Gate {
     /// The gate of a node.
     pub fn new(cluster: Arc<str>, me: Identity) -> Self {
-        let (evicted, past, seats) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
+        let (evicted, start, seats) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
         let (features_used, seeds, wanted, stored_starts) = <_>::default();
         Self {
             cluster,
@@ -69,23 +69,23 @@ impl Gate {
             view: None,
             features_used,
             leaving: false,
-            granted: false,
-            past,
+            has_quorum: false,
+            last_starts: start,
             stored_starts,
             seats,
         }
     }
 
     /// Records a newly installed view, and the starts of its members. Returns the previous view.
-    pub fn enter(&mut self, view: &Arc<ViewRecord>) -> Option<Arc<ViewRecord>> {
+    pub fn on_view(&mut self, view: &Arc<ViewRecord>) -> Option<Arc<ViewRecord>> {
         for Identity { name, id, boot } in view.members.iter().map(|member| &member.identity) {
-            let now = Past { id: *id, boot: *boot, view: view.id.incarnation };
-            if let Some(known) = self.past.get_mut(name) {
-                if known.boot <= now.boot {
-                    *known = now;
+            let start = KnownStart { id: *id, boot: *boot, view: view.id.incarnation };
+            if let Some(known) = self.last_starts.get_mut(name) {
+                if known.boot <= start.boot {
+                    *known = start;
                 }
-            } else if self.past.len() < PAST {
-                self.past.insert(name.clone(), now);
+            } else if self.last_starts.len() < MAX_KNOWN_NODES {
+                self.last_starts.insert(name.clone(), start);
             }
         }
         self.view.replace(view.clone())
@@ -93,46 +93,46 @@ impl Gate {
 
     /// Returns the newest known start of a node that connects with an older start. Returns none without quorum, since
     /// the old start may be needed then. Also returns none for a seat, which takes its start from its site.
-    pub fn newest(&self, hello: &Hello, why: Refusal) -> Option<u64> {
-        let known = self.last_start(&hello.identity).filter(|_| self.granted && why == Refusal::StaleBoot);
-        known.filter(|_| hello.seat.is_none()).map(|past| past.boot.count)
+    pub fn newest_start(&self, hello: &Hello, reason: Refusal) -> Option<u64> {
+        let known = self.last_start(&hello.identity).filter(|_| self.has_quorum && reason == Refusal::StaleBoot);
+        known.filter(|_| hello.seat.is_none()).map(|start| start.boot.count)
     }
 
-    fn last_start(&self, &Identity { ref name, id, .. }: &Identity) -> Option<Past> {
-        let stored = || self.stored_starts.get(&id).map(|&boot| Past { id, boot, view: Incarnation::default() });
-        self.past.get(name).copied().or_else(stored)
+    fn last_start(&self, &Identity { ref name, id, .. }: &Identity) -> Option<KnownStart> {
+        let stored = || self.stored_starts.get(&id).map(|&boot| KnownStart { id, boot, view: Incarnation::default() });
+        self.last_starts.get(name).copied().or_else(stored)
     }
 
     /// Whether the node that answers at a dialled address is a stranger. Addresses of lost members are given to other machines,
     /// and such a machine never asked to join. A node that is to join finds the cluster through its own seeds.
-    pub fn is_stranger(&self, hello: &Hello, address: &Address) -> bool {
+    pub fn is_unknown_node(&self, hello: &Hello, address: &Address) -> bool {
         let peer = &hello.identity;
-        let was_member = self.past.get(&peer.name).is_some_and(|past| past.id == peer.id);
+        let was_member = self.last_starts.get(&peer.name).is_some_and(|start| start.id == peer.id);
         let is_of_cluster = hello.uid.is_some() && hello.uid == self.uid;
-        let is_sought = self.seeds.get(address).is_some_and(|lost| lost.as_ref().is_none_or(|name| *name == peer.name));
-        !(is_of_cluster || was_member || self.wanted.contains(&peer.id) || is_sought)
+        let is_seed = self.seeds.get(address).is_some_and(|lost| lost.as_ref().is_none_or(|name| *name == peer.name));
+        !(is_of_cluster || was_member || self.wanted.contains(&peer.id) || is_seed)
     }
 
     /// Records the epoch of an accepted seat.
     pub fn on_seat(&mut self, hello: &Hello) {
         let id = hello.identity.id;
-        if let Some(epoch) = hello.seat.filter(|_| self.seats.len() < PAST || self.seats.contains_key(&id)) {
+        if let Some(epoch) = hello.seat.filter(|_| self.seats.len() < MAX_KNOWN_NODES || self.seats.contains_key(&id)) {
             self.seats.insert(id, epoch);
         }
     }
 
     /// Returns the newest known seat of the sender's site.
-    fn seat(&self, hello: &Hello) -> Option<Epoch> {
+    fn newest_seat(&self, hello: &Hello) -> Option<Epoch> {
         self.seats.get(&hello.identity.id).copied()
     }
 
     /// Checks the identity of the other end. `live` is the identity on an open channel to a node of this name, and
-    /// `answers` is whether that node has just sent a heartbeat.
-    pub fn check(&self, hello: &Hello, live: Option<&Identity>, answers: bool) -> Result<(), (Refusal, String)> {
+    /// `is_responsive` is whether that node has just sent a heartbeat.
+    pub fn check(&self, hello: &Hello, live: Option<&Identity>, is_responsive: bool) -> Result<(), (Refusal, String)> {
         let peer = &hello.identity;
         if hello.min_version > MAX_VERSION || hello.max_version < MIN_VERSION {
-            let (least, most) = (hello.min_version, hello.max_version);
-            let text = format!("no common protocol version: {least} to {most} against {MIN_VERSION} to {MAX_VERSION}");
+            let (min, max) = (hello.min_version, hello.max_version);
+            let text = format!("no common protocol version: {min} to {max} against {MIN_VERSION} to {MAX_VERSION}");
             return Err((Refusal::ProtocolVersion, text));
         }
         if hello.cluster != self.cluster {
@@ -157,9 +157,9 @@ impl Gate {
             );
             return Err((Refusal::ForeignCluster, text));
         }
-        let lacking = self.features_used.without(hello.features);
-        if !lacking.is_empty() {
-            let text = format!("the cluster uses {lacking}, which {} does not support: upgrade it", peer.name);
+        let missing = self.features_used.without(hello.features);
+        if !missing.is_empty() {
+            let text = format!("the cluster uses {missing}, which {} does not support: upgrade it", peer.name);
             return Err((Refusal::ProtocolVersion, text));
         }
         if *peer == self.me {
@@ -173,7 +173,7 @@ impl Gate {
         if self.leaving {
             return Err((Refusal::Leaving, format!("{} is leaving the cluster", self.me.name)));
         }
-        if let (Some(old), Some(new)) = (hello.seat, self.seat(hello))
+        if let (Some(old), Some(new)) = (hello.seat, self.newest_seat(hello))
             && old < new
         {
             let text =
@@ -182,20 +182,20 @@ impl Gate {
         }
         let holder = if peer.name == self.me.name { Some(&self.me) } else { live.or_else(member) };
         holder.map_or(Ok(()), |holder| check_name(peer, holder))?;
-        let runs = if peer.name == self.me.name { Some(&self.me) } else { live.filter(|_| answers) };
-        if runs.is_some_and(|runs| runs.id == peer.id && runs.boot != peer.boot) {
+        let running = if peer.name == self.me.name { Some(&self.me) } else { live.filter(|_| is_responsive) };
+        if running.is_some_and(|running| running.id == peer.id && running.boot != peer.boot) {
             let text =
                 format!("{} is already running with a copy of this data folder: stop one of the two agents", peer.name);
             return Err((Refusal::NameTaken, text));
         }
-        let moved = self.seat(hello).is_some_and(|known| hello.seat > Some(known));
-        self.last_start(peer).map_or(Ok(()), |known| check_past(hello, known, moved))
+        let has_moved = self.newest_seat(hello).is_some_and(|known| hello.seat > Some(known));
+        self.last_start(peer).map_or(Ok(()), |known| check_start(hello, known, has_moved))
     }
 }
 
 /// Refuses a node that returns in an earlier state: its data folder is an old copy, or was created with a slow clock. A
-/// seat that has `moved` has the state of its site.
-fn check_past(hello: &Hello, known: Past, moved: bool) -> Result<(), (Refusal, String)> {
+/// seat that has `has_moved` has the state of its site.
+fn check_start(hello: &Hello, known: KnownStart, has_moved: bool) -> Result<(), (Refusal, String)> {
     let peer = &hello.identity;
     let (name, old, new) = (&peer.name, peer.boot.count, known.boot.count);
     if old < new || old == new && peer.boot.id != known.boot.id {
@@ -204,7 +204,7 @@ fn check_past(hello: &Hello, known: Past, moved: bool) -> Result<(), (Refusal, S
     }
     // A copy of the folder that was made since the last start passes the check above. The same start is exempt here: it
     // may have promised more since it sent this hello, because networks are slow.
-    let is_later = peer.id == known.id && (peer.boot != known.boot || moved);
+    let is_later = peer.id == known.id && (peer.boot != known.boot || has_moved);
     if is_later && Incarnation::default() < hello.promised && hello.promised < known.view {
         let (promised, view) = (hello.promised.0, known.view.0);
         let text =
@@ -270,15 +270,15 @@ mod tests {
 
     fn gate() -> Gate {
         let mut gate = Gate::new(Arc::from("c"), identity("me", 1, 1));
-        enter(&mut gate, 1, &[identity("peer", 2, 5)]);
+        install_view(&mut gate, 1, &[identity("peer", 2, 5)]);
         gate.evicted.insert(NodeName::new("bad").unwrap(), "broken disk".to_string());
         gate
     }
 
-    fn enter(gate: &mut Gate, incarnation: u64, members: &[Identity]) {
+    fn install_view(gate: &mut Gate, incarnation: u64, members: &[Identity]) {
         let id = ViewId { incarnation: Incarnation(incarnation), controller: NodeName::new("me").unwrap() };
         let members = members.iter().map(|identity| Member { identity: identity.clone(), since: Incarnation(1) });
-        gate.enter(&Arc::new(ViewRecord::plain(id, members.collect(), vec![])));
+        gate.on_view(&Arc::new(ViewRecord::plain(id, members.collect(), vec![])));
     }
 
     fn refusal_by(gate: &Gate, hello: &Hello) -> Option<Refusal> {
@@ -290,7 +290,7 @@ mod tests {
     }
 
     #[test]
-    fn each_misfit_has_its_own_reason() {
+    fn each_mismatch_has_its_own_refusal() {
         let good = hello(identity("new", 3, 1));
         assert_eq!(refusal(&good), None);
         assert_eq!(
@@ -323,29 +323,32 @@ mod tests {
     }
 
     #[test]
-    fn a_stranger_is_let_in_only_at_a_configured_address() {
+    fn unknown_node_is_accepted_only_at_a_configured_address() {
         let (mut gate, address) = (gate(), Address::new("lost:1"));
         gate.uid = Some(ClusterUid([1; 16]));
-        let (stranger, namesake) = (hello(identity("new", 3, 1)), hello(identity("peer", 7, 1)));
-        assert!(gate.is_stranger(&stranger, &address) && gate.is_stranger(&namesake, &address));
-        assert!(!gate.is_stranger(&hello(identity("peer", 2, 6)), &address), "a member that has restarted");
-        assert!(!gate.is_stranger(&Hello { uid: gate.uid, ..stranger.clone() }, &address), "a node of this cluster");
-        gate.wanted.insert(namesake.identity.id);
-        assert!(!gate.is_stranger(&namesake, &address), "it has joined through another member");
+        let (unknown, same_name) = (hello(identity("new", 3, 1)), hello(identity("peer", 7, 1)));
+        assert!(gate.is_unknown_node(&unknown, &address) && gate.is_unknown_node(&same_name, &address));
+        assert!(!gate.is_unknown_node(&hello(identity("peer", 2, 6)), &address), "a member that has restarted");
+        assert!(!gate.is_unknown_node(&Hello { uid: gate.uid, ..unknown.clone() }, &address), "a node of this cluster");
+        gate.wanted.insert(same_name.identity.id);
+        assert!(!gate.is_unknown_node(&same_name, &address), "it has joined through another member");
         gate.wanted.clear();
-        gate.seeds.insert(address.clone(), Some(namesake.identity.name.clone()));
-        assert!(gate.is_stranger(&stranger, &address) && !gate.is_stranger(&namesake, &address), "a seed that is lost");
+        gate.seeds.insert(address.clone(), Some(same_name.identity.name.clone()));
+        assert!(
+            gate.is_unknown_node(&unknown, &address) && !gate.is_unknown_node(&same_name, &address),
+            "a seed that is lost"
+        );
         gate.seeds.insert(address.clone(), None);
-        assert!(!gate.is_stranger(&stranger, &address));
+        assert!(!gate.is_unknown_node(&unknown, &address));
     }
 
     #[test]
     fn g3_a_node_that_lacks_a_feature_in_use_is_refused() {
-        let (able, mut gate) = (hello(identity("new", 3, 1)), gate());
-        let earlier = Hello { features: Features::default(), ..able.clone() };
+        let (current, mut gate) = (hello(identity("new", 3, 1)), gate());
+        let earlier = Hello { features: Features::default(), ..current.clone() };
         assert_eq!(refusal(&earlier), None, "no feature is in use");
         gate.features_used = Features::known();
-        assert_eq!((refusal_by(&gate, &able), refusal_by(&gate, &earlier)), (None, Some(Refusal::ProtocolVersion)));
+        assert_eq!((refusal_by(&gate, &current), refusal_by(&gate, &earlier)), (None, Some(Refusal::ProtocolVersion)));
     }
 
     #[test]
@@ -360,16 +363,16 @@ mod tests {
     }
 
     #[test]
-    fn u5_an_old_data_folder_is_refused_also_when_its_node_is_out() {
+    fn u5_old_data_folder_is_refused_after_its_node_left() {
         let mut gate = gate();
-        enter(&mut gate, 2, &[]);
+        install_view(&mut gate, 2, &[]);
         let check = |gate: &Gate, id, count| {
             let hello = hello(identity("peer", id, count));
             let reason = refusal_by(gate, &hello);
-            (reason, reason.and_then(|reason| gate.newest(&hello, reason)))
+            (reason, reason.and_then(|reason| gate.newest_start(&hello, reason)))
         };
         assert_eq!(check(&gate, 2, 4), (Some(Refusal::StaleBoot), None), "without quorum it may be needed");
-        gate.granted = true;
+        gate.has_quorum = true;
         assert_eq!(check(&gate, 2, 4), (Some(Refusal::StaleBoot), Some(5)));
         assert_eq!(check(&gate, 7, 4), (Some(Refusal::StaleBoot), Some(5)), "a new folder of a clock that is behind");
         assert_eq!((check(&gate, 2, 6), check(&gate, 7, 6)), ((None, None), (None, None)));
@@ -378,8 +381,8 @@ mod tests {
     #[test]
     fn u5_a_copy_that_is_older_than_a_promise_is_refused_whatever_its_start() {
         let mut gate = gate();
-        gate.granted = true;
-        enter(&mut gate, 7, &[identity("peer", 2, 5)]);
+        gate.has_quorum = true;
+        install_view(&mut gate, 7, &[identity("peer", 2, 5)]);
         gate.view = None;
         let check = |id, count, promised| {
             refusal_by(&gate, &Hello { promised: Incarnation(promised), ..hello(identity("peer", id, count)) })
@@ -390,21 +393,21 @@ mod tests {
     }
 
     #[test]
-    fn h1_an_earlier_seat_of_a_site_is_refused_and_told_no_newer_start() {
+    fn h1_earlier_seat_is_refused_without_newest_start() {
         let mut gate = gate();
-        gate.granted = true;
+        gate.has_quorum = true;
         let seat = |epoch| Hello { seat: Some(Epoch(epoch)), ..hello(identity("peer", 2, 5)) };
         assert_eq!(refusal_by(&gate, &seat(3)), None);
         gate.on_seat(&seat(3));
         assert_eq!((refusal_by(&gate, &seat(3)), refusal_by(&gate, &seat(4))), (None, None));
         assert_eq!(refusal_by(&gate, &seat(2)), Some(Refusal::StaleBoot));
-        assert_eq!(gate.newest(&seat(2), Refusal::StaleBoot), None);
+        assert_eq!(gate.newest_start(&seat(2), Refusal::StaleBoot), None);
     }
 
     #[test]
     fn h9_a_seat_that_has_forgotten_a_promise_is_refused() {
         let mut gate = gate();
-        enter(&mut gate, 7, &[identity("peer", 2, 5)]);
+        install_view(&mut gate, 7, &[identity("peer", 2, 5)]);
         let seat = |epoch, promised| {
             let promised = Incarnation(promised);
             Hello { seat: Some(Epoch(epoch)), promised, ..hello(identity("peer", 2, 5)) }
@@ -416,9 +419,10 @@ mod tests {
     }
 
     #[test]
-    fn u5_a_copy_does_not_take_the_place_of_a_node_that_runs() {
-        let (runs, copy) = (identity("peer", 2, 5), hello(identity("peer", 2, 6)));
-        let refusal = |answers| gate().check(&copy, Some(&runs), answers).err().map(|(reason, _)| reason);
+    fn u5_copy_of_a_running_node_is_refused() {
+        let (running, copy) = (identity("peer", 2, 5), hello(identity("peer", 2, 6)));
+        let refusal =
+            |is_responsive| gate().check(&copy, Some(&running), is_responsive).err().map(|(reason, _)| reason);
         assert_eq!((refusal(true), refusal(false)), (Some(Refusal::NameTaken), None));
     }
 }

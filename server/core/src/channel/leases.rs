@@ -10,7 +10,7 @@ pub struct Leases {
     /// A lease, and the members that share it.
     pub lease: Option<Lease>,
     /// The grant that this node votes for.
-    pub support: Option<Support>,
+    pub vote: Option<LeaseVote>,
 }
 
 /// A right to act that may be shared.
@@ -21,21 +21,21 @@ pub struct Lease {
     /// When the lease ends.
     pub until: Instant,
     /// The members that share it.
-    pub audience: Arc<BTreeSet<NodeName>>,
+    pub recipients: Arc<BTreeSet<NodeName>>,
     /// Whether members also pass the lease on to each other. Extensions are then sent at once, since each hop would
     /// otherwise delay them by up to one heartbeat.
-    pub hops: bool,
+    pub is_forwarded: bool,
 }
 
 /// The lease vote of this node, renewed with each heartbeat.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
-pub struct Support {
+pub struct LeaseVote {
     /// The grant.
     pub epoch: Epoch,
     /// The voter sets that leases under this grant need.
     pub voter_sets: Arc<VoterSets>,
     /// The nodes that count the vote.
-    pub audience: Arc<BTreeSet<NodeName>>,
+    pub recipients: Arc<BTreeSet<NodeName>>,
     /// Validity of the vote from each heartbeat, on a path without delay.
     pub length: Duration,
 }

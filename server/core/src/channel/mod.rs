@@ -23,8 +23,8 @@ mod gate;
 mod handshake;
 mod lease_exchange;
 mod leases;
+mod liveness;
 mod periodic;
-mod pulse;
 mod relay;
 mod seats;
 mod status;
@@ -38,11 +38,11 @@ use alloc::{
 
 use rand_pcg::Pcg32;
 
-pub use clock::at_least;
+pub use clock::shorten_for_drift;
 pub use effect::Effect;
 pub use gate::Gate;
-pub use leases::{Lease, Leases, Support};
-pub use pulse::{Pulse, Word};
+pub use leases::{Lease, LeaseVote, Leases};
+pub use liveness::{BeatOptions, Liveness};
 pub use table::ChannelId;
 
 use crate::{
@@ -54,10 +54,10 @@ use damper::Damper;
 use dialer::Dialer;
 use distrust::Distrust;
 use effect::Out;
-use table::{Channel, Stage, Table};
+use table::{Channel, ChannelTable, Stage};
 
 /// Maximum number of channels that are not greeted yet. Further connections are closed at once (L1).
-const GREETING_LIMIT: usize = 1024;
+const MAX_HANDSHAKES: usize = 1024;
 
 /// All channels of a node.
 #[derive(Clone, Debug)]
@@ -73,12 +73,12 @@ pub struct Channels {
     pub gate: Gate,
     /// Index of the last entry of the log that this node has applied, for its heartbeats.
     pub applied: u64,
-    table: Table,
+    table: ChannelTable,
     dialer: Dialer,
     damper: Damper,
     distrust: Distrust,
     wanted: BTreeMap<NodeName, bool>,
-    peer_distrust: BTreeSet<NodeName>,
+    distrusting_peers: BTreeSet<NodeName>,
     next_beat: Option<Instant>,
     leases: Leases,
     /// Whether a dial has ended without any answer, not even a refusal.
@@ -110,12 +110,12 @@ impl Channels {
             open_timeout: settings.open_timeout(),
             gate: Gate::new(settings.cluster.clone(), settings.identity.clone()),
             applied: 0,
-            table: Table::default(),
+            table: ChannelTable::default(),
             dialer: Dialer::new(settings.identity.name.clone(), settings.heartbeat, settings.redial_max, rng),
             damper: Damper::new(settings.damping_min, settings.damping_max),
             distrust: Distrust::default(),
             wanted: BTreeMap::new(),
-            peer_distrust: BTreeSet::new(),
+            distrusting_peers: BTreeSet::new(),
             next_beat: None,
             was_unanswered: false,
             leases: Leases::default(),
@@ -142,32 +142,32 @@ impl Channels {
     /// Replaces the peers whose links this node needs. The flag says whether this node must notice silence of the peer
     /// soon. Heartbeats carry this to the peers, at once if a link is newly needed, watched or no longer needed.
     pub fn set_wanted(&mut self, now: Instant, wanted: BTreeMap<NodeName, bool>, out: Out<'_>) {
-        let before = core::mem::replace(&mut self.wanted, wanted);
-        let is_news = |name: &&NodeName| {
-            let (before, wanted) = (before.get(*name), self.wanted.get(*name));
-            before.is_some() != wanted.is_some() || (wanted == Some(&true) && before != wanted)
+        let previous = core::mem::replace(&mut self.wanted, wanted);
+        let has_changed = |name: &&NodeName| {
+            let (previous, wanted) = (previous.get(*name), self.wanted.get(*name));
+            previous.is_some() != wanted.is_some() || (wanted == Some(&true) && previous != wanted)
         };
-        let names: BTreeSet<&NodeName> = before.keys().chain(self.wanted.keys()).filter(is_news).collect();
-        for id in names.into_iter().flat_map(|name| self.table.of_peer(name)).collect::<Vec<_>>() {
+        let names: BTreeSet<&NodeName> = previous.keys().chain(self.wanted.keys()).filter(has_changed).collect();
+        for id in names.into_iter().flat_map(|name| self.table.ids_of(name)).collect::<Vec<_>>() {
             if let Some(peer) = self.table.get_mut(&id).and_then(Channel::peer_mut)
                 && self.wanted.get(&peer.hello.identity.name) == Some(&true)
-                && peer.pulse.hurry(now, self.heartbeat)
+                && peer.liveness.speed_up(now, self.heartbeat)
             {
-                freshen(&id, peer, false, out);
+                set_fresh(&id, peer, false, out);
             }
-            self.beat(now, &id, out);
+            self.send_beat(now, &id, out);
         }
     }
 
     /// Dials the addresses of a peer at once, because the peer was just heard of.
-    pub fn nudge(&mut self, now: Instant, peer: &NodeName, out: Out<'_>) {
-        self.dialer.nudge(now, peer);
+    pub fn dial_now(&mut self, now: Instant, peer: &NodeName, out: Out<'_>) {
+        self.dialer.reset_backoff(now, peer);
         self.dial(now, out);
     }
 
     /// Handles a connection that a peer opened.
     pub fn on_accepted(&mut self, now: Instant, conn: ConnId, network: Network, remote: Address, out: Out<'_>) {
-        if self.table.greeting() >= GREETING_LIMIT {
+        if self.table.handshakes() >= MAX_HANDSHAKES {
             out.push(Effect::Close { conn });
             return;
         }
@@ -185,9 +185,9 @@ impl Channels {
     }
 
     /// Handles a connection that ended, or could not be opened.
-    pub fn on_gone(&mut self, now: Instant, conn: ConnId, loss: Loss, out: Out<'_>) {
+    pub fn on_disconnected(&mut self, now: Instant, conn: ConnId, loss: Loss, out: Out<'_>) {
         let id = ChannelId::Direct(conn);
-        if !self.outlive(now, &id, out) {
+        if !self.keep_disconnected(now, &id, out) {
             self.fail(now, &id, loss, out);
         }
     }
@@ -205,7 +205,7 @@ impl Channels {
     /// Handles a frame that arrived on a connection.
     pub fn on_frame(&mut self, now: Instant, conn: ConnId, frame: Frame, out: Out<'_>) {
         let id = ChannelId::Direct(conn);
-        if self.table.get(&id).is_none_or(Channel::is_cut) {
+        if self.table.get(&id).is_none_or(Channel::is_disconnected) {
             return;
         }
         match frame {
@@ -230,7 +230,7 @@ impl Channels {
                     None => self.on_early_frame(id, "a link frame before the handshake", out),
                 }
             }
-            Frame::Relay { .. } => nonsense(id, "a relay inside a relay", out),
+            Frame::Relay { .. } => report_invalid(id, "a relay inside a relay", out),
         }
     }
 
@@ -239,39 +239,39 @@ impl Channels {
             return self.on_early_frame(id, "a heartbeat before the handshake", out);
         };
         peer.applied = beat.applied;
-        let was_prompted = peer.pulse.prompted();
-        let answered = peer.pulse.on_beat(now, beat);
+        let was_prompted = peer.liveness.is_watched();
+        let is_new_echo = peer.liveness.on_beat(now, beat);
         let name = peer.hello.identity.name.clone();
-        let first = answered && peer.up.is_none();
-        let is_newest = peer.pulse.heard() == beat.seq;
-        if answered {
-            freshen(id, peer, true, out);
+        let is_first_echo = is_new_echo && peer.up_since.is_none();
+        let is_newest = peer.liveness.last_received() == beat.seq;
+        if is_new_echo {
+            set_fresh(id, peer, true, out);
         }
-        if core::mem::replace(&mut peer.wants, beat.wanted) != beat.wanted {
-            out.push(Effect::PeerWants { peer: name.clone(), wanted: beat.wanted });
+        if core::mem::replace(&mut peer.wants_link, beat.wanted) != beat.wanted {
+            out.push(Effect::PeerWantsLink { peer: name.clone(), wanted: beat.wanted });
         }
         if beat.distrust {
-            self.peer_distrust.insert(name);
+            self.distrusting_peers.insert(name);
         } else {
-            self.peer_distrust.remove(&name);
+            self.distrusting_peers.remove(&name);
         }
-        if first {
-            self.rise(now, id, out);
+        if is_first_echo {
+            self.mark_up(now, id, out);
         }
         if is_newest {
             self.on_leases(id, beat, out);
         }
-        if first || beat.echo == 0 || (beat.prompt && !was_prompted) {
-            self.beat(now, id, out);
+        if is_first_echo || beat.echo == 0 || (beat.prompt && !was_prompted) {
+            self.send_beat(now, id, out);
         }
     }
 
     /// Marks a channel as up, after its first heartbeat was answered.
-    fn rise(&mut self, now: Instant, id: &ChannelId, out: Out<'_>) {
+    fn mark_up(&mut self, now: Instant, id: &ChannelId, out: Out<'_>) {
         let Some(identity) = self.table.get(id).and_then(Channel::peer).map(|peer| &peer.hello.identity) else {
             return;
         };
-        let last = self.table.last(&identity.name);
+        let last = self.table.last_boot(&identity.name);
         let restarted = last.is_some_and(|(_, boot)| boot != identity.boot);
         if last.is_some_and(|(folder, _)| folder != identity.id) {
             self.damper.forget(&identity.name);
@@ -285,24 +285,24 @@ impl Channels {
             Some(network) => self.damper.on_up(now, &name, network, restarted),
             None => Duration::MAX,
         };
-        peer.up = Some(now);
+        peer.up_since = Some(now);
         peer.fresh = true;
         peer.hold = hold;
         peer.trusted_from = network.is_some().then(|| now + hold);
-        let (wanted, trusted_from) = (peer.wants, peer.trusted_from);
-        self.table.note_last(&hello.identity);
+        let (wanted, trusted_from) = (peer.wants_link, peer.trusted_from);
+        self.table.record_boot(&hello.identity);
         out.push(Effect::Up { id: id.clone(), hello, network, trusted_from });
-        out.push(Effect::PeerWants { peer: name.clone(), wanted });
-        self.trust(now, id, out);
+        out.push(Effect::PeerWantsLink { peer: name.clone(), wanted });
+        self.trust_if_due(now, id, out);
         if matches!(id, ChannelId::Direct(_)) {
-            for cut in self.table.cut(&name) {
-                self.part(now, &cut, Loss::Closed, out);
+            for disconnected in self.table.disconnected(&name) {
+                self.remove_channel(now, &disconnected, Loss::Closed, out);
             }
         }
     }
 
     /// Marks a channel as trusted when its hold is over.
-    fn trust(&mut self, now: Instant, id: &ChannelId, out: Out<'_>) {
+    fn trust_if_due(&mut self, now: Instant, id: &ChannelId, out: Out<'_>) {
         let Some(peer) = self.table.get_mut(id).and_then(Channel::peer_mut) else { return };
         if !peer.trusted && peer.trusted_from.is_some_and(|from| from <= now) {
             peer.trusted = true;
@@ -320,24 +320,24 @@ impl Channels {
                     let remote = self.table.get(id).and_then(|channel| channel.remote.clone());
                     out.push(Effect::RefusedBy { remote, reason: Refusal::Evicted, text });
                 }
-                self.part(now, id, Loss::Closed, out);
+                self.remove_channel(now, id, Loss::Closed, out);
             }
         }
-        hang_up(id, out);
+        close_connection(id, out);
     }
 
     /// Closes a channel on purpose.
     pub fn close(&mut self, now: Instant, id: &ChannelId, goodbye: Goodbye, out: Out<'_>) {
         if self.table.get(id).is_some() {
             self.send(id, Frame::Close(goodbye), out);
-            self.part(now, id, Loss::Closed, out);
-            hang_up(id, out);
+            self.remove_channel(now, id, Loss::Closed, out);
+            close_connection(id, out);
         }
     }
 
     /// Closes all channels to a peer on purpose.
     pub fn close_peer(&mut self, now: Instant, peer: &NodeName, goodbye: Goodbye, out: Out<'_>) {
-        for id in self.table.of_peer(peer) {
+        for id in self.table.ids_of(peer) {
             self.close(now, &id, goodbye, out);
         }
     }
@@ -354,39 +354,39 @@ impl Channels {
         self.was_unanswered |= loss == Loss::Unreachable;
         let Some(channel) = self.table.get(id) else { return };
         // The handshake succeeded, but no heartbeat was answered. The first heartbeat is large.
-        let is_mute =
-            channel.peer().is_some_and(|peer| peer.up.is_none()) && matches!(loss, Loss::Silent(_) | Loss::PeerSilent);
+        let is_unanswered = channel.peer().is_some_and(|peer| peer.up_since.is_none())
+            && matches!(loss, Loss::Silent(_) | Loss::PeerSilent);
         let greeted = channel.peer().is_some();
-        if let Some(remote) = channel.remote.as_ref().filter(|_| channel.dialled && (is_mute || !greeted)) {
-            if let Some(owner) = self.dialer.owner(remote) {
-                let loss = if is_mute { Loss::Truncated } else { loss };
-                out.push(Effect::Unreachable { owner: owner.clone(), address: remote.clone(), loss });
+        if let Some(remote) = channel.remote.as_ref().filter(|_| channel.dialled && (is_unanswered || !greeted)) {
+            if let Some(expected) = self.dialer.expected_peer(remote) {
+                let loss = if is_unanswered { Loss::Truncated } else { loss };
+                out.push(Effect::Unreachable { peer: expected.clone(), address: remote.clone(), loss });
             }
             if !greeted {
                 self.dialer.on_failed(now, remote, Duration::ZERO);
             }
         }
-        self.part(now, id, loss, out);
-        hang_up(id, out);
+        self.remove_channel(now, id, loss, out);
+        close_connection(id, out);
     }
 
     /// Removes a channel from the table, and reports it as down if it was up.
-    fn part(&mut self, now: Instant, id: &ChannelId, loss: Loss, out: Out<'_>) {
+    fn remove_channel(&mut self, now: Instant, id: &ChannelId, loss: Loss, out: Out<'_>) {
         let Some(channel) = self.table.remove(id) else { return };
         let Stage::Greeted(peer) = channel.stage else { return };
         if let (true, Some(remote)) = (channel.dialled, &channel.remote) {
-            if peer.up.is_some() {
+            if peer.up_since.is_some() {
                 self.dialer.on_ended(now, remote);
             } else {
                 self.dialer.on_failed(now, remote, Duration::ZERO);
             }
         }
-        let Some(up) = peer.up else { return };
+        let Some(up_since) = peer.up_since else { return };
         let name = &peer.hello.identity.name;
         let hold = match &channel.network {
             // A network has not failed while another channel to the peer is up there.
             Some(network) if !matches!(loss, Loss::Left | Loss::Closed) && !self.table.is_up(name, network) => {
-                self.damper.on_down(now, name, network, loss, up)
+                self.damper.on_down(now, name, network, loss, up_since)
             }
             _ => Duration::ZERO,
         };
@@ -401,22 +401,22 @@ impl Channels {
 }
 
 /// Records whether answers arrive in time on a channel that is up.
-fn freshen(id: &ChannelId, peer: &mut table::Peer, fresh: bool, out: Out<'_>) {
-    if peer.up.is_some() && core::mem::replace(&mut peer.fresh, fresh) != fresh {
+fn set_fresh(id: &ChannelId, peer: &mut table::Peer, fresh: bool, out: Out<'_>) {
+    if peer.up_since.is_some() && core::mem::replace(&mut peer.fresh, fresh) != fresh {
         out.push(Effect::Fresh { id: id.clone(), peer: peer.hello.identity.name.clone(), fresh });
     }
 }
 
 /// Closes the connection of a channel. A relayed channel has no connection of its own.
-fn hang_up(id: &ChannelId, out: Out<'_>) {
+fn close_connection(id: &ChannelId, out: Out<'_>) {
     if let ChannelId::Direct(conn) = id {
         out.push(Effect::Close { conn: *conn });
     }
 }
 
-fn nonsense(id: &ChannelId, what: &'static str, out: Out<'_>) {
+fn report_invalid(id: &ChannelId, reason: &'static str, out: Out<'_>) {
     if let ChannelId::Direct(conn) = id {
-        out.push(Effect::Nonsense { conn: *conn, what });
+        out.push(Effect::InvalidFrame { conn: *conn, reason });
     }
 }
 
@@ -443,7 +443,7 @@ mod tests {
 
     /// Both ends dialled, and the other end closes one of the two connections.
     #[test]
-    fn v6_of_two_channels_on_one_network_only_the_loss_of_the_last_is_a_failure() {
+    fn v6_only_loss_of_last_channel_on_a_network_is_a_failure() {
         let (mut channels, peer, start) = (channels("me"), channels("peer"), Instant::ZERO);
         let (network, mut out) = (Network::new("default").unwrap(), Vec::new());
         for conn in [ConnId(1), ConnId(3)] {
@@ -463,9 +463,9 @@ mod tests {
             };
             channels.on_frame(start, conn, Frame::Beat(beat), &mut out);
         }
-        channels.on_gone(start + S, ConnId(1), Loss::Reset, &mut out);
+        channels.on_disconnected(start + S, ConnId(1), Loss::Reset, &mut out);
         assert!(channels.damper.record(&peer.me.name, &network).is_none());
-        channels.on_gone(start + S * 3, ConnId(3), Loss::Silent(S), &mut out);
+        channels.on_disconnected(start + S * 3, ConnId(3), Loss::Silent(S), &mut out);
         let record = channels.damper.record(&peer.me.name, &network).unwrap();
         assert_eq!((record.failures, record.loss), (1, Loss::Silent(S)));
     }

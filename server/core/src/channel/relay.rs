@@ -8,7 +8,7 @@ use alloc::boxed::Box;
 use super::{
     Channels,
     effect::Out,
-    nonsense,
+    report_invalid,
     table::{Channel, ChannelId, Stage},
 };
 use crate::{
@@ -40,31 +40,31 @@ impl Channels {
         out: Out<'_>,
     ) {
         let Some(neighbour) = self.table.get(&ChannelId::Direct(conn)).and_then(Channel::peer) else {
-            return nonsense(&ChannelId::Direct(conn), "a relay before the handshake", out);
+            return report_invalid(&ChannelId::Direct(conn), "a relay before the handshake", out);
         };
         let neighbour = neighbour.hello.identity.name.clone();
         if *destination != self.me.name {
             if source == neighbour
                 && !matches!(frame, Frame::Relay { .. })
-                && let Some(onward) = self.table.best_direct(destination)
+                && let Some(next_hop) = self.table.best_direct(destination)
             {
                 let frame = Frame::Relay { source, destination: destination.clone(), frame: Box::new(frame) };
-                out.push(super::Effect::Send { conn: onward, frame });
+                out.push(super::Effect::Send { conn: next_hop, frame });
             }
             return;
         }
         let id = ChannelId::Relayed { via: neighbour, peer: source };
         if self.table.get(&id).is_none() {
-            if !matches!(frame, Frame::Hello(_)) || self.table.greeting() >= super::GREETING_LIMIT {
+            if !matches!(frame, Frame::Hello(_)) || self.table.handshakes() >= super::MAX_HANDSHAKES {
                 return;
             }
             self.table.insert(id.clone(), Channel::accepted(now, None, None));
         } else if matches!(frame, Frame::Hello(_)) {
             // The other end restarted the channel, so this end does the same.
-            self.part(now, &id, crate::types::Loss::Reset, out);
+            self.remove_channel(now, &id, crate::types::Loss::Reset, out);
             self.table.insert(id.clone(), Channel::accepted(now, None, None));
         }
-        if !self.table.get(&id).is_some_and(Channel::is_cut) {
+        if !self.table.get(&id).is_some_and(Channel::is_disconnected) {
             self.on_channel_frame(now, &id, frame, out);
         }
     }
@@ -72,7 +72,7 @@ impl Channels {
     /// Sends a frame on a channel, direct or relayed.
     pub fn send(&mut self, id: &ChannelId, frame: Frame, out: Out<'_>) {
         match id {
-            ChannelId::Direct(_) if self.table.get(id).is_some_and(Channel::is_cut) => {}
+            ChannelId::Direct(_) if self.table.get(id).is_some_and(Channel::is_disconnected) => {}
             ChannelId::Direct(conn) => out.push(super::Effect::Send { conn: *conn, frame }),
             ChannelId::Relayed { via, peer } => {
                 let Some(conn) = self.table.best_direct(via) else { return };

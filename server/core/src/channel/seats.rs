@@ -3,9 +3,9 @@
 //! channel stays without a connection until another channel to the same seat is up, or the silence timeout expires.
 
 use super::{
-    Channels,
+    Channels, close_connection,
     effect::Out,
-    freshen, hang_up,
+    set_fresh,
     table::{Channel, ChannelId},
 };
 use crate::{
@@ -16,14 +16,14 @@ use crate::{
 impl Channels {
     /// Handles the loss of a channel's connection. Returns whether the channel stays, because it is up and leads to a
     /// seat.
-    pub(super) fn outlive(&mut self, now: Instant, id: &ChannelId, out: Out<'_>) -> bool {
+    pub(super) fn keep_disconnected(&mut self, now: Instant, id: &ChannelId, out: Out<'_>) -> bool {
         let Some(channel) = self.table.get_mut(id) else { return false };
         let remote = channel.remote.clone().filter(|_| channel.dialled);
-        let Some(peer) = channel.peer_mut().filter(|peer| peer.up.is_some() && peer.hello.seat.is_some()) else {
+        let Some(peer) = channel.peer_mut().filter(|peer| peer.up_since.is_some() && peer.hello.seat.is_some()) else {
             return false;
         };
-        if !core::mem::replace(&mut peer.cut, true) {
-            freshen(id, peer, false, out);
+        if !core::mem::replace(&mut peer.disconnected, true) {
+            set_fresh(id, peer, false, out);
             if let Some(remote) = remote {
                 self.dialer.on_ended(now, &remote);
             }
@@ -35,8 +35,8 @@ impl Channels {
     pub(super) fn replace_seat(&mut self, now: Instant, hello: &Hello, out: Out<'_>) {
         self.gate.on_seat(hello);
         for old in self.table.older_seats(hello) {
-            if self.outlive(now, &old, out) {
-                hang_up(&old, out);
+            if self.keep_disconnected(now, &old, out) {
+                close_connection(&old, out);
             } else {
                 self.fail(now, &old, Loss::Restarted, out);
             }
@@ -46,7 +46,7 @@ impl Channels {
 
 impl Channel {
     /// Whether the channel has lost its connection.
-    pub(super) fn is_cut(&self) -> bool {
-        self.peer().is_some_and(|peer| peer.cut)
+    pub(super) fn is_disconnected(&self) -> bool {
+        self.peer().is_some_and(|peer| peer.disconnected)
     }
 }

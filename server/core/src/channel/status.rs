@@ -10,23 +10,25 @@ use crate::{
 
 impl Channels {
     /// Returns the score for this node's distrust of its timers.
-    pub fn distrust(&self) -> u32 {
+    pub fn distrust_level(&self) -> u32 {
         self.distrust.level()
     }
 
     /// Whether a peer says that it distrusts its timers.
     pub fn peer_distrusts(&self, peer: &NodeName) -> bool {
-        self.peer_distrust.contains(peer)
+        self.distrusting_peers.contains(peer)
     }
 
     /// Returns the earliest time from which a channel to a peer is trusted; none if no direct channel is up.
     pub fn trusted_from(&self, peer: &NodeName) -> Option<Instant> {
-        self.table.to(peer).filter_map(|(.., greeted)| greeted.trusted_from).min()
+        self.table.channels_to(peer).filter_map(|(.., greeted)| greeted.trusted_from).min()
     }
 
     /// Returns whether a peer answers heartbeats in time, even on a channel that is not trusted yet.
     pub fn is_connected(&self, peer: &NodeName) -> bool {
-        self.table.to(peer).any(|(.., greeted)| greeted.up.is_some() && greeted.fresh && !greeted.cut)
+        self.table
+            .channels_to(peer)
+            .any(|(.., greeted)| greeted.up_since.is_some() && greeted.fresh && !greeted.disconnected)
     }
 
     /// Returns the numbers of channels and of dial targets.
@@ -43,14 +45,14 @@ impl Channels {
         endpoints: &[(Network, Address)],
         active: Option<&ChannelId>,
     ) -> Vec<ChannelStatus> {
-        let open = self.table.to(peer).map(|(id, channel, greeted)| ChannelStatus {
+        let open = self.table.channels_to(peer).map(|(id, channel, greeted)| ChannelStatus {
             relay: id.relay().cloned(),
-            state: if greeted.up.is_some() { ChannelState::Up } else { ChannelState::Greeted },
-            rtt: greeted.pulse.rtt(),
-            loss: greeted.pulse.loss(),
+            state: if greeted.up_since.is_some() { ChannelState::Up } else { ChannelState::Greeted },
+            rtt: greeted.liveness.rtt(),
+            loss: greeted.liveness.loss(),
             active: active == Some(id),
             trusted: greeted.trusted,
-            hold: greeted.trusted_from.map_or(Duration::ZERO, |from| from.since(now)),
+            remaining_damping: greeted.trusted_from.map_or(Duration::ZERO, |from| from.since(now)),
             ..self.down_status(peer, channel.network.as_ref(), channel.remote.as_ref())
         });
         let mut channels: Vec<ChannelStatus> = open.collect();
@@ -75,7 +77,7 @@ impl Channels {
             loss: 1.0,
             active: false,
             trusted: false,
-            hold: Duration::ZERO,
+            remaining_damping: Duration::ZERO,
             failures: record.map_or(0, |record| record.failures),
             last_failure: record.map(|record| alloc::format!("{}", record.loss)),
         }

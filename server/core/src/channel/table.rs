@@ -7,7 +7,7 @@ use alloc::{
     vec::Vec,
 };
 
-use super::pulse::Pulse;
+use super::liveness::Liveness;
 use crate::{
     types::{Address, Boot, ConnId, Duration, Epoch, Identity, Instant, Network, NodeId, NodeName},
     wire::Hello,
@@ -69,9 +69,9 @@ pub struct Peer {
     /// The peer's handshake message.
     pub hello: Arc<Hello>,
     /// Heartbeats.
-    pub pulse: Pulse,
+    pub liveness: Liveness,
     /// Since when heartbeats have been answered.
-    pub up: Option<Instant>,
+    pub up_since: Option<Instant>,
     /// Whether answers come in time.
     pub fresh: bool,
     /// How long the channel must stay good before it is trusted.
@@ -81,17 +81,17 @@ pub struct Peer {
     /// Whether the channel is trusted.
     pub trusted: bool,
     /// Whether the connection is lost, and the peer may return on another connection.
-    pub cut: bool,
+    pub disconnected: bool,
     /// Index of the last entry of the log that the peer has applied.
     pub applied: u64,
     /// Whether the peer needs the link.
-    pub wants: bool,
+    pub wants_link: bool,
     /// Whether a round-trip time that is too long for leases was already reported.
-    pub far: bool,
+    pub latency_reported: bool,
     /// The grant and the end of the last lease that this channel carried.
-    pub told: (Epoch, Instant),
+    pub sent_lease: (Epoch, Instant),
     /// The grant, and the number of its voter sets, in the last lease vote that this channel carried.
-    pub supported: (Epoch, u64),
+    pub sent_vote: (Epoch, u64),
 }
 
 impl Peer {
@@ -99,18 +99,18 @@ impl Peer {
     pub fn new(now: Instant, hello: Arc<Hello>) -> Self {
         Self {
             hello,
-            pulse: Pulse::new(now),
-            up: None,
+            liveness: Liveness::new(now),
+            up_since: None,
             fresh: false,
             hold: Duration::ZERO,
             trusted_from: None,
             trusted: false,
-            cut: false,
+            disconnected: false,
             applied: 0,
-            wants: false,
-            far: false,
-            told: (Epoch::default(), Instant::ZERO),
-            supported: (Epoch::default(), 0),
+            wants_link: false,
+            latency_reported: false,
+            sent_lease: (Epoch::default(), Instant::ZERO),
+            sent_vote: (Epoch::default(), 0),
         }
     }
 }
@@ -145,26 +145,26 @@ impl Channel {
 
 /// All channels.
 #[derive(Clone, Debug, Default)]
-pub struct Table {
+pub struct ChannelTable {
     channels: BTreeMap<ChannelId, Channel>,
     /// The greeted channels, by peer.
     by_peer: BTreeMap<NodeName, BTreeSet<ChannelId>>,
     /// Number of channels that are not greeted.
-    greeting: usize,
-    last: BTreeMap<NodeName, (NodeId, Boot)>,
+    handshakes: usize,
+    last_boot: BTreeMap<NodeName, (NodeId, Boot)>,
 }
 
-impl Table {
+impl ChannelTable {
     /// Adds a channel that has not been greeted, under an id that is not in use.
     pub fn insert(&mut self, id: ChannelId, channel: Channel) {
-        self.greeting += 1;
+        self.handshakes += 1;
         self.channels.insert(id, channel);
     }
 
     /// Marks a channel as greeted, with the hello of the other end.
-    pub fn greet(&mut self, now: Instant, id: &ChannelId, hello: Arc<Hello>) -> Option<&Channel> {
+    pub fn mark_greeted(&mut self, now: Instant, id: &ChannelId, hello: Arc<Hello>) -> Option<&Channel> {
         let channel = self.channels.get_mut(id).filter(|channel| channel.peer().is_none())?;
-        self.greeting -= 1;
+        self.handshakes -= 1;
         self.by_peer.entry(hello.identity.name.clone()).or_default().insert(id.clone());
         channel.stage = Stage::Greeted(Box::new(Peer::new(now, hello)));
         channel.since = now;
@@ -194,7 +194,7 @@ impl Table {
                     }
                 }
             }
-            None => self.greeting -= 1,
+            None => self.handshakes -= 1,
         }
         Some(channel)
     }
@@ -215,17 +215,17 @@ impl Table {
     }
 
     /// Returns the number of channels that are not greeted.
-    pub fn greeting(&self) -> usize {
-        self.greeting
+    pub fn handshakes(&self) -> usize {
+        self.handshakes
     }
 
     /// The channels to a peer, direct ones first.
-    pub fn of_peer(&self, name: &NodeName) -> Vec<ChannelId> {
-        self.to(name).map(|(id, ..)| id.clone()).collect()
+    pub fn ids_of(&self, name: &NodeName) -> Vec<ChannelId> {
+        self.channels_to(name).map(|(id, ..)| id.clone()).collect()
     }
 
     /// The greeted channels to a peer, direct ones first.
-    pub fn to(&self, name: &NodeName) -> impl Iterator<Item = (&ChannelId, &Channel, &Peer)> {
+    pub fn channels_to(&self, name: &NodeName) -> impl Iterator<Item = (&ChannelId, &Channel, &Peer)> {
         let ids = self.by_peer.get(name).into_iter().flatten();
         ids.filter_map(|id| {
             let channel = self.channels.get(id)?;
@@ -234,40 +234,41 @@ impl Table {
     }
 
     /// The identity on the open channels to a name; the latest boot if there are several.
-    pub fn live(&self, name: &NodeName) -> Option<&Identity> {
-        self.to(name).map(|(.., peer)| &peer.hello.identity).max_by_key(|identity| identity.boot)
+    pub fn connected_identity(&self, name: &NodeName) -> Option<&Identity> {
+        self.channels_to(name).map(|(.., peer)| &peer.hello.identity).max_by_key(|identity| identity.boot)
     }
 
     /// Whether a heartbeat from a node of that name arrived on a direct channel within this time.
-    pub fn answers(&self, now: Instant, name: &NodeName, within: Duration) -> bool {
-        self.to(name).any(|(id, _, peer)| matches!(id, ChannelId::Direct(_)) && peer.pulse.heard_within(now, within))
+    pub fn is_responsive(&self, now: Instant, name: &NodeName, within: Duration) -> bool {
+        self.channels_to(name)
+            .any(|(id, _, peer)| matches!(id, ChannelId::Direct(_)) && peer.liveness.received_within(now, within))
     }
 
     /// The channels to earlier boots of a node.
     pub fn older_boots(&self, identity: &Identity) -> Vec<ChannelId> {
-        let older = self.to(&identity.name).filter(|(.., peer)| peer.hello.identity.boot < identity.boot);
+        let older = self.channels_to(&identity.name).filter(|(.., peer)| peer.hello.identity.boot < identity.boot);
         older.map(|(id, ..)| id.clone()).collect()
     }
 
     /// The channels to earlier seats of a site.
     pub fn older_seats(&self, hello: &Hello) -> Vec<ChannelId> {
         let is_older = |peer: &Peer| peer.hello.identity == hello.identity && peer.hello.seat < hello.seat;
-        self.to(&hello.identity.name).filter(|(.., peer)| is_older(peer)).map(|(id, ..)| id.clone()).collect()
+        self.channels_to(&hello.identity.name).filter(|(.., peer)| is_older(peer)).map(|(id, ..)| id.clone()).collect()
     }
 
     /// The channels to a peer whose connections are gone.
-    pub fn cut(&self, name: &NodeName) -> Vec<ChannelId> {
-        self.to(name).filter(|(.., peer)| peer.cut).map(|(id, ..)| id.clone()).collect()
+    pub fn disconnected(&self, name: &NodeName) -> Vec<ChannelId> {
+        self.channels_to(name).filter(|(.., peer)| peer.disconnected).map(|(id, ..)| id.clone()).collect()
     }
 
     /// Returns the data folder and the boot that the last channel to a node of this name led to.
-    pub fn last(&self, name: &NodeName) -> Option<(NodeId, Boot)> {
-        self.last.get(name).copied()
+    pub fn last_boot(&self, name: &NodeName) -> Option<(NodeId, Boot)> {
+        self.last_boot.get(name).copied()
     }
 
     /// Records that a channel to this boot is up.
-    pub fn note_last(&mut self, identity: &Identity) {
-        self.last.insert(identity.name.clone(), (identity.id, identity.boot));
+    pub fn record_boot(&mut self, identity: &Identity) {
+        self.last_boot.insert(identity.name.clone(), (identity.id, identity.boot));
     }
 
     /// Whether a direct channel to a peer is up.
@@ -277,15 +278,16 @@ impl Table {
 
     /// Whether a channel to a peer is up on a network.
     pub fn is_up(&self, name: &NodeName, network: &Network) -> bool {
-        self.to(name).any(|(_, channel, peer)| peer.up.is_some() && channel.network.as_ref() == Some(network))
+        self.channels_to(name)
+            .any(|(_, channel, peer)| peer.up_since.is_some() && channel.network.as_ref() == Some(network))
     }
 
     /// A direct channel to a peer that is up, fresh ones first.
     pub fn best_direct(&self, name: &NodeName) -> Option<ConnId> {
         let mut best = None;
-        for (id, _, peer) in self.to(name) {
+        for (id, _, peer) in self.channels_to(name) {
             let ChannelId::Direct(conn) = id else { break };
-            if peer.up.is_some() && !peer.cut {
+            if peer.up_since.is_some() && !peer.disconnected {
                 if peer.fresh {
                     return Some(*conn);
                 }
@@ -302,45 +304,50 @@ impl Table {
 
     /// Whether a channel already uses this address, so dialling is useless: a channel to the owner, or to any node if
     /// the owner is unknown.
-    pub fn covers(&self, address: &Address, owner: Option<&NodeName>) -> bool {
-        let leads_there = |(_, channel, peer): (&ChannelId, &Channel, &Peer)| {
+    pub fn covers(&self, address: &Address, expected: Option<&NodeName>) -> bool {
+        let uses_address = |(_, channel, peer): (&ChannelId, &Channel, &Peer)| {
             let dialled = channel.dialled && channel.remote.as_ref() == Some(address);
-            let endpoint = |network| peer.hello.endpoints.iter().any(|(on, at)| on == network && at == address);
-            !peer.cut && (dialled || channel.network.as_ref().is_some_and(endpoint))
+            let endpoint = |network| {
+                peer.hello
+                    .endpoints
+                    .iter()
+                    .any(|(own_network, own_address)| own_network == network && own_address == address)
+            };
+            !peer.disconnected && (dialled || channel.network.as_ref().is_some_and(endpoint))
         };
-        match owner {
-            Some(owner) => self.to(owner).any(leads_there),
-            None => self.by_peer.keys().any(|name| self.to(name).any(leads_there)),
+        match expected {
+            Some(expected) => self.channels_to(expected).any(uses_address),
+            None => self.by_peer.keys().any(|name| self.channels_to(name).any(uses_address)),
         }
     }
 
     /// Returns the duplicates to close: all but the oldest of the channels that lead to one peer on one network and
     /// have been up for `grace`. Considers only peers whose name is greater than `me`.
     pub fn duplicates(&self, now: Instant, grace: Duration, me: &NodeName) -> Vec<ChannelId> {
-        let mut extra = Vec::new();
+        let mut duplicates = Vec::new();
         for name in self.by_peer.iter().filter(|(name, ids)| ids.len() > 1 && *name > me).map(|(name, _)| name) {
-            let mut kept: BTreeMap<&Network, (Instant, &ChannelId)> = BTreeMap::new();
-            for (id, channel, peer) in self.to(name) {
+            let mut oldest_by_network: BTreeMap<&Network, (Instant, &ChannelId)> = BTreeMap::new();
+            for (id, channel, peer) in self.channels_to(name) {
                 let Some(network) = &channel.network else { continue };
-                let Some(up) = peer.up.filter(|up| now.since(*up) >= grace) else { continue };
-                match kept.get_mut(network) {
+                let Some(up) = peer.up_since.filter(|up| now.since(*up) >= grace) else { continue };
+                match oldest_by_network.get_mut(network) {
                     None => {
-                        kept.insert(network, (up, id));
+                        oldest_by_network.insert(network, (up, id));
                     }
-                    Some(oldest) if up < oldest.0 => extra.push(core::mem::replace(oldest, (up, id)).1.clone()),
-                    Some(_) => extra.push(id.clone()),
+                    Some(oldest) if up < oldest.0 => duplicates.push(core::mem::replace(oldest, (up, id)).1.clone()),
+                    Some(_) => duplicates.push(id.clone()),
                 }
             }
         }
-        extra
+        duplicates
     }
 
     /// Subtracts a pause of this node from a channel's silence.
-    pub fn forgive(&mut self, id: &ChannelId, span: Duration) {
+    pub fn discount_pause(&mut self, id: &ChannelId, span: Duration) {
         if let Some(channel) = self.channels.get_mut(id) {
             channel.since = channel.since + span;
             if let Some(peer) = channel.peer_mut() {
-                peer.pulse.forgive(span);
+                peer.liveness.discount_pause(span);
             }
         }
     }

@@ -2,21 +2,21 @@
 
 use alloc::{sync::Arc, vec::Vec};
 
-use super::state::{End, News};
+use super::state::{EndCause, StateChange};
 use crate::{
     types::{Epoch, Instant, NodeName, Revision},
-    wire::{Answer, Talk},
+    wire::{Answer, CoordinationMessage},
 };
 
 /// An effect of coordination.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Effect {
     /// Send a message to a peer.
-    Say {
+    Send {
         /// The peer.
         peer: NodeName,
         /// The message.
-        talk: Talk,
+        message: CoordinationMessage,
     },
     /// Reply to a caller: its request was answered, or it lost what the request acquired.
     Reply {
@@ -42,7 +42,7 @@ pub enum Reply {
     /// The answer.
     Answer(Answer),
     /// The caller lost what the request acquired. This is the last reply.
-    Lost(End),
+    Lost(EndCause),
 }
 
 /// An update for watchers, with their new position.
@@ -53,12 +53,12 @@ pub struct Update {
     /// The revision up to which watchers are current after this update.
     pub revision: Revision,
     /// The changes; none if the whole state was replaced and must be read again.
-    pub news: Option<Arc<[News]>>,
+    pub changes: Option<Arc<[StateChange]>>,
 }
 
 /// The event at which a request receives its last reply.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
-pub enum Patience {
+pub enum WaitUntil {
     /// When the request is answered.
     Answer,
     /// When the request is granted, or all participants are at the barrier.
@@ -67,8 +67,8 @@ pub enum Patience {
     Lost,
 }
 
-pub(super) fn say(peer: &NodeName, talk: Talk) -> Effect {
-    Effect::Say { peer: peer.clone(), talk }
+pub(super) fn send_to(peer: &NodeName, message: CoordinationMessage) -> Effect {
+    Effect::Send { peer: peer.clone(), message }
 }
 
 pub(super) type Out<'a> = &'a mut Vec<Effect>;

@@ -2,20 +2,20 @@
 
 use alloc::{collections::VecDeque, vec::Vec};
 
-use super::state::{News, What};
+use super::state::{StateChange, StateEvent};
 use crate::types::Revision;
 
 /// Maximum number of stored changes.
-const KEPT: usize = 16_384;
+const MAX_CHANGES: usize = 16_384;
 /// Approximate limit for the bytes of the values in the stored changes.
-const KEPT_BYTES: usize = 16 * 1024 * 1024;
+const MAX_BYTES: usize = 16 * 1024 * 1024;
 
 /// The stored changes.
 #[derive(Clone, Hash, Debug, Default)]
 pub struct History {
     /// All changes after this revision are stored.
     since: Revision,
-    news: VecDeque<News>,
+    changes: VecDeque<StateChange>,
     bytes: usize,
 }
 
@@ -26,13 +26,13 @@ impl History {
     }
 
     /// Adds the changes of one entry.
-    pub fn extend(&mut self, news: &[News]) {
-        for one in news {
-            self.bytes += bytes(one);
-            self.news.push_back(one.clone());
+    pub fn extend(&mut self, changes: &[StateChange]) {
+        for change in changes {
+            self.bytes += bytes(change);
+            self.changes.push_back(change.clone());
         }
-        while self.news.len() > KEPT || self.bytes > KEPT_BYTES {
-            let Some(first) = self.news.pop_front() else { return };
+        while self.changes.len() > MAX_CHANGES || self.bytes > MAX_BYTES {
+            let Some(first) = self.changes.pop_front() else { return };
             self.since = self.since.max(first.revision);
             self.bytes -= bytes(&first);
         }
@@ -40,49 +40,49 @@ impl History {
 
     /// The changes after this revision, in order; none if they were dropped.
     #[must_use]
-    pub fn after_revision(&self, revision: Revision) -> Option<Vec<News>> {
+    pub fn after_revision(&self, revision: Revision) -> Option<Vec<StateChange>> {
         if revision < self.since {
             return None;
         }
-        let first = self.news.partition_point(|news| news.revision <= revision);
-        Some(self.news.range(first..).cloned().collect())
+        let first = self.changes.partition_point(|change| change.revision <= revision);
+        Some(self.changes.range(first..).cloned().collect())
     }
 }
 
-fn bytes(news: &News) -> usize {
-    match &news.what {
-        What::Bound(binding) | What::Unbound { binding, .. } => 192 + binding.value.len(),
+fn bytes(change: &StateChange) -> usize {
+    match &change.event {
+        StateEvent::Bound(binding) | StateEvent::Unbound { binding, .. } => 192 + binding.value.len(),
         _ => 128,
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{History, KEPT};
+    use super::{History, MAX_CHANGES};
     use crate::{
-        coordination::state::{End, News, What},
+        coordination::state::{EndCause, StateChange, StateEvent},
         types::{Revision, SessionId},
     };
 
-    fn news(revision: u64) -> News {
-        let what = What::Ended { session: SessionId::default(), label: "".into(), end: End::Closed };
-        News { revision: Revision(revision), what }
+    fn change(revision: u64) -> StateChange {
+        let event = StateEvent::Ended { session: SessionId::default(), label: "".into(), end: EndCause::Closed };
+        StateChange { revision: Revision(revision), event }
     }
 
     #[test]
-    fn e1_what_follows_a_revision_is_told_whole_or_not_at_all() {
+    fn e1_changes_after_a_revision_are_complete_or_none() {
         let mut history = History::after(Revision(3));
-        history.extend(&[news(4), news(6)]);
+        history.extend(&[change(4), change(6)]);
         assert!(history.after_revision(Revision(2)).is_none());
         assert_eq!(history.after_revision(Revision(3)).unwrap().len(), 2);
-        assert_eq!(history.after_revision(Revision(5)).unwrap(), [news(6)]);
+        assert_eq!(history.after_revision(Revision(5)).unwrap(), [change(6)]);
         assert_eq!(history.after_revision(Revision(9)).unwrap(), []);
-        let two: alloc::vec::Vec<News> =
-            (7..KEPT as u64 + 6).flat_map(|revision| [news(revision), news(revision)]).collect();
-        history.extend(&two);
-        history.extend(&[news(KEPT as u64 + 6)]);
-        assert!(history.news.len() <= KEPT);
-        let first = history.news[0].revision;
+        let pairs: alloc::vec::Vec<StateChange> =
+            (7..MAX_CHANGES as u64 + 6).flat_map(|revision| [change(revision), change(revision)]).collect();
+        history.extend(&pairs);
+        history.extend(&[change(MAX_CHANGES as u64 + 6)]);
+        assert!(history.changes.len() <= MAX_CHANGES);
+        let first = history.changes[0].revision;
         assert!(history.after_revision(Revision(first.0 - 1)).is_none(), "half of it is gone");
         assert!(history.after_revision(first).is_some());
     }

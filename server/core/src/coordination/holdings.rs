@@ -39,6 +39,6 @@ impl Coordination {
         for entry in replica.log.entries_after(replica.state.revision()) {
             state.apply(entry, None);
         }
-        Some((replica.follows(), state.holdings(&self.me)?))
+        Some((replica.log_epoch(), state.holdings(&self.me)?))
     }
 }

@@ -8,13 +8,13 @@ use crate::{
 };
 
 /// Maximum number of applied entries to retain (L1).
-const KEPT: usize = 65_536;
+const MAX_ENTRIES: usize = 65_536;
 /// Approximate maximum size of the retained entries, in bytes.
-const KEPT_BYTES: usize = 64 * 1024 * 1024;
+const MAX_BYTES: usize = 64 * 1024 * 1024;
 /// Maximum number of entries in a batch.
-const BATCH: usize = 1024;
+const MAX_BATCH_ENTRIES: usize = 1024;
 /// Approximate maximum size of a batch, in bytes. One entry is always sent.
-const BATCH_BYTES: usize = 256 * 1024;
+const MAX_BATCH_BYTES: usize = 256 * 1024;
 
 /// Entries in order, without a gap.
 #[derive(Clone, Hash, Debug, Default)]
@@ -48,8 +48,8 @@ impl Log {
 
     /// Returns an entry, if the log still has it.
     pub fn get(&self, revision: Revision) -> Option<&Arc<Entry>> {
-        let at = revision.0.checked_sub(self.base.0.0 + 1)?;
-        self.entries.get(usize::try_from(at).ok()?)
+        let index = revision.0.checked_sub(self.base.0.0 + 1)?;
+        self.entries.get(usize::try_from(index).ok()?)
     }
 
     /// Returns the retained entries after this revision.
@@ -75,7 +75,7 @@ impl Log {
 
     /// Drops the oldest entries, up to `applied` at most, while the log exceeds its limits.
     pub fn prune(&mut self, applied: Revision) {
-        while self.entries.len() > KEPT || self.bytes > KEPT_BYTES {
+        while self.entries.len() > MAX_ENTRIES || self.bytes > MAX_BYTES {
             let Some(first) = self.entries.front().filter(|first| first.revision <= applied).cloned() else { return };
             self.entries.pop_front();
             self.base = (first.revision, first.epoch);
@@ -90,9 +90,10 @@ impl Log {
         }
         let (mut batch, mut size) = (Vec::new(), 0);
         let first = (after.0 - self.base.0.0) as usize;
-        for entry in self.entries.iter().skip(first).take(BATCH).take_while(|entry| entry.revision <= last) {
+        for entry in self.entries.iter().skip(first).take(MAX_BATCH_ENTRIES).take_while(|entry| entry.revision <= last)
+        {
             size += bytes(entry);
-            if size > BATCH_BYTES && !batch.is_empty() {
+            if size > MAX_BATCH_BYTES && !batch.is_empty() {
                 break;
             }
             batch.push(entry.clone());
@@ -103,7 +104,7 @@ impl Log {
 
 /// Returns the approximate size of an entry, in bytes.
 fn bytes(entry: &Entry) -> usize {
-    let texts = match &entry.kind {
+    let payload = match &entry.kind {
         EntryKind::Begin(begin) => begin.members.len() * 128,
         EntryKind::Request { request, .. } => match &request.act {
             Act::Bind { value, .. } | Act::Proclaim { value, .. } => value.len(),
@@ -116,14 +117,14 @@ fn bytes(entry: &Entry) -> usize {
         | EntryKind::Overdue { .. }
         | EntryKind::HoldOffOver => 0,
     };
-    256 + texts
+    256 + payload
 }
 
 #[cfg(test)]
 mod tests {
     use alloc::sync::Arc;
 
-    use super::{KEPT, Log};
+    use super::{Log, MAX_ENTRIES};
     use crate::{
         types::{Epoch, Revision, SessionId},
         wire::{Entry, EntryKind},
@@ -135,9 +136,9 @@ mod tests {
     }
 
     #[test]
-    fn l1_applied_entries_go_when_there_are_too_many() {
+    fn l1_applied_entries_are_pruned_over_the_limit() {
         let mut log = Log::after(Revision(5), Epoch(1));
-        for revision in 6..=KEPT as u64 + 105 {
+        for revision in 6..=MAX_ENTRIES as u64 + 105 {
             log.push(entry(revision, 2));
         }
         log.prune(Revision(50));
@@ -153,7 +154,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_taken_back_is_gone() {
+    fn truncate_removes_later_entries() {
         let mut log = Log::after(Revision(0), Epoch(0));
         (1..=3).for_each(|revision| log.push(entry(revision, revision)));
         log.truncate(Revision(2));

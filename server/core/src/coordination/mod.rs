@@ -5,52 +5,52 @@
 //!                                                     -->               messages
 //! ```
 //!
-//! The primary leads (`lead`). It decides each request by its own state, appends changes to the log, and sends them to
-//! all members (`follow`). An entry is committed when a majority of the voters holds it in memory. Only then is the
+//! The primary leads (`leader`). It decides each request by its own state, appends changes to the log, and sends them to
+//! all members (`follower`). An entry is committed when a majority of the voters holds it in memory. Only then is the
 //! request answered, and the other members apply the entry and notify their watchers (S2). No disk is involved.
 //!
 //! The primary of a new grant first asks the members of its view how far their replicas go (`recall`), and takes the
 //! longest one. From then on the members accept no entry of an earlier grant, so two primaries never write to one log.
 //! A member without a replica, or with a diverged one, receives the whole state.
 //!
-//! Clients may send requests to any member (`asks`). Requests wait there while there is no primary, and take effect
+//! Clients may send requests to any member (`requests`). Requests wait there while there is no primary, and take effect
 //! only once.
 
-mod asks;
-mod clocks;
 mod effect;
-mod follow;
+mod follower;
 mod history;
 mod holdings;
-mod lead;
+mod leader;
 mod log;
-mod longest;
+mod longest_ttl;
 mod recall;
 mod replica;
+mod requests;
 mod rules;
 mod saved;
 pub mod state;
+mod timers;
 
 use alloc::{collections::VecDeque, sync::Arc, vec::Vec};
 
-pub use effect::{Effect, Patience, Reply, Update};
+pub use effect::{Effect, Reply, Update, WaitUntil};
 pub use holdings::Holdings;
-pub use lead::Leads;
+pub use leader::LeaderConfig;
 pub use saved::{LogChange, LogMark, SavedLog};
-pub use state::{AbortReason, End, News, Record, State, What};
+pub use state::{AbortReason, EndCause, Record, State, StateChange, StateEvent};
 
 use crate::{
     access::AccessState,
     quorum::tally::Configs,
     settings::{Limits, Settings},
     types::{ClusterUid, Duration, Epoch, Grant, Identity, Incarnation, Instant, Path, Revision, SessionId, Token},
-    wire::{Answer, Denial, Done, Entry, EntryKind, LimitKind, Memory, Request, Talk},
+    wire::{Answer, CoordinationMessage, Denial, Done, Entry, EntryKind, LimitKind, Memory, Request},
 };
-use asks::Asks;
 use effect::Out;
-use follow::Incoming;
-use lead::Lead;
+use follower::IncomingSnapshot;
+use leader::Leader;
 use replica::Replica;
+use requests::PendingRequests;
 use state::Applied;
 
 /// The coordination layer of a node.
@@ -61,7 +61,7 @@ pub struct Coordination {
     /// How long a new primary waits for replicas of missing voters.
     grace: Duration,
     /// The highest incarnation that earlier starts had promised.
-    started: Incarnation,
+    promised_at_start: Incarnation,
     /// Longest time that a session lasts after its last keep-alive, according to the cluster database.
     longest_ttl: Duration,
     /// The access rules in the cluster database.
@@ -74,24 +74,24 @@ pub struct Coordination {
     promised: Epoch,
     replica: Option<Replica>,
     /// Results of applied entries that are not committed yet.
-    unpublished: VecDeque<Unpublished>,
+    unpublished: VecDeque<UnpublishedResult>,
     /// The latest grant whose first entry was published.
-    begun: Epoch,
+    published_epoch: Epoch,
     /// A snapshot of the state that is being received.
-    incoming: Option<Incoming>,
-    lead: Option<Lead>,
-    asks: Asks,
+    incoming: Option<IncomingSnapshot>,
+    leader: Option<Leader>,
+    requests: PendingRequests,
     /// Whether this node and the others are the seats of sites.
     is_seat: bool,
 }
 
 /// The result of an entry, to be published when the entry is committed.
 #[derive(Clone, Hash, Debug)]
-struct Unpublished {
+struct UnpublishedResult {
     revision: Revision,
     epoch: Epoch,
-    own: Option<(u64, Result<Done, Denial>)>,
-    news: Vec<News>,
+    own_outcome: Option<(u64, Result<Done, Denial>)>,
+    changes: Vec<StateChange>,
 }
 
 impl Coordination {
@@ -102,7 +102,7 @@ impl Coordination {
             me: settings.identity.clone(),
             limits: settings.limits.clone(),
             grace: settings.voter_grace,
-            started,
+            promised_at_start: started,
             longest_ttl: Duration::ZERO,
             rules: Arc::default(),
             cluster,
@@ -110,10 +110,10 @@ impl Coordination {
             promised: Epoch::default(),
             replica: None,
             unpublished: VecDeque::new(),
-            begun: Epoch::default(),
+            published_epoch: Epoch::default(),
             incoming: None,
-            lead: None,
-            asks: Asks::after(settings.first_number()),
+            leader: None,
+            requests: PendingRequests::after(settings.first_number()),
             is_seat: settings.seat.is_some(),
         }
     }
@@ -123,61 +123,61 @@ impl Coordination {
         self.grace = grace;
     }
 
-    /// Handles a new grant, or the end of the grant. `leads` is set if this node is the primary.
-    pub fn on_grant(&mut self, now: Instant, grant: Option<&Grant>, leads: Option<Leads>, out: Out<'_>) {
-        let same = self.grant.as_ref() == grant;
-        if let (true, Some(lead), Some(leads)) = (same, &mut self.lead, &leads) {
-            lead.set_configs(leads.configs.clone());
-            self.progress(now, out);
+    /// Handles a new grant, or the end of the grant. `config` is set if this node is the primary.
+    pub fn on_grant(&mut self, now: Instant, grant: Option<&Grant>, config: Option<LeaderConfig>, out: Out<'_>) {
+        let is_same = self.grant.as_ref() == grant;
+        if let (true, Some(leader), Some(config)) = (is_same, &mut self.leader, &config) {
+            leader.set_configs(config.configs.clone());
+            self.advance_commit(now, out);
             return;
         }
-        if same && self.lead.is_some() == leads.is_some() {
+        if is_same && self.leader.is_some() == config.is_some() {
             return;
         }
-        self.lead = None;
+        self.leader = None;
         self.incoming = None;
         self.grant = grant.cloned();
         if let Some(replica) = &mut self.replica {
-            replica.clocks.halt(now);
+            replica.timers.pause(now);
         }
-        if let (Some(grant), Some(leads)) = (grant, leads)
+        if let (Some(grant), Some(config)) = (grant, config)
             && grant.epoch >= self.promised
         {
             self.promised = grant.epoch;
-            self.begin_lead(now, grant.clone(), leads, out);
+            self.start_leading(now, grant.clone(), config, out);
         }
     }
 
     /// Handles this node's joining of a cluster. If the cluster differs from the previous one, the old state is
     /// discarded.
     pub fn on_cluster(&mut self, cluster: ClusterUid, out: Out<'_>) {
-        if self.cluster.replace(cluster).is_some_and(|before| before != cluster) {
-            (self.replica, self.lead, self.incoming) = (None, None, None);
+        if self.cluster.replace(cluster).is_some_and(|previous| previous != cluster) {
+            (self.replica, self.leader, self.incoming) = (None, None, None);
             self.unpublished.clear();
-            self.begun = Epoch::default();
-            self.asks.miss(&uncertain(Epoch::default(), Revision::default()), out);
+            self.published_epoch = Epoch::default();
+            self.requests.fail_all(&uncertain(Epoch::default(), Revision::default()), out);
             let (origin, revision) = <_>::default();
-            out.push(Effect::Publish(Update { origin, revision, news: None }));
+            out.push(Effect::Publish(Update { origin, revision, changes: None }));
         }
     }
 
     /// Handles a link that came up. Earlier messages may be lost.
     pub fn on_link_up(&mut self, now: Instant, peer: &Identity, out: Out<'_>) {
-        self.greet(peer, out);
+        self.recall_member(peer, out);
         if self.grant.as_ref().is_some_and(|grant| grant.primary == *peer) {
-            self.asks.resend();
-            self.dispatch(now, out);
+            self.requests.resend();
+            self.forward_requests(now, out);
         }
     }
 
     /// Handles the gain or loss of quorum. Without quorum no keep-alive is accepted, so the timers pause.
-    pub fn on_quorum(&mut self, now: Instant, has: bool) {
+    pub fn on_quorum(&mut self, now: Instant, has_quorum: bool) {
         let served = self.is_served();
         let Some(replica) = &mut self.replica else { return };
-        match has {
-            true if served => replica.clocks.go_on(now),
+        match has_quorum {
+            true if served => replica.timers.resume(now),
             true => {}
-            false => replica.clocks.halt(now),
+            false => replica.timers.pause(now),
         }
     }
 
@@ -185,43 +185,45 @@ impl Coordination {
     /// quorum.
     pub fn on_timer(&mut self, now: Instant, settled: bool, out: Out<'_>) {
         self.tick(now, settled, out);
-        self.dispatch(now, out);
+        self.forward_requests(now, out);
     }
 
     /// Extends the timers by a span that this node was late, since it may have missed keep-alives.
     pub fn on_late(&mut self, span: Duration) {
         if let Some(replica) = &mut self.replica {
-            replica.clocks.put_off(span);
+            replica.timers.extend(span);
         }
     }
 
     /// Handles the request of a caller.
-    pub fn ask(&mut self, now: Instant, ticket: u64, request: Request, patience: Patience, out: Out<'_>) {
-        if self.asks.len() >= self.limits.requests {
+    pub fn submit(&mut self, now: Instant, ticket: u64, request: Request, until: WaitUntil, out: Out<'_>) {
+        if self.requests.len() >= self.limits.requests {
             let outcome = Err(Denial::Limit { what: LimitKind::Requests, limit: self.limits.requests as u64 });
             let answer = Answer { epoch: self.promised, revision: self.committed(), outcome };
-            return out.push(asks::last(ticket, Reply::Answer(answer)));
+            return out.push(requests::last_reply(ticket, Reply::Answer(answer)));
         }
-        self.asks.ask(ticket, request, patience);
-        self.dispatch(now, out);
+        self.requests.push(ticket, request, until);
+        self.forward_requests(now, out);
     }
 
     /// Forgets a request whose caller has stopped waiting. The request may still take effect.
-    pub fn forget_ask(&mut self, ticket: u64) {
-        self.asks.forget(ticket);
+    pub fn forget_request(&mut self, ticket: u64) {
+        self.requests.forget(ticket);
     }
 
     /// Handles a message from a peer's coordination layer.
-    pub fn on_talk(&mut self, now: Instant, from: &Identity, talk: Talk, out: Out<'_>) {
-        match talk {
-            Talk::Recall { epoch } => self.on_recall(from, epoch, out),
-            Talk::Recalled { epoch, memory } => self.on_recalled(now, from, epoch, memory, out),
-            Talk::Fetch { epoch, after } => self.on_fetch(now, from, epoch, after, out),
-            Talk::Entries(batch) => self.on_entries(now, from, &batch, out),
-            Talk::Held { epoch, revision } => self.on_held(now, from, epoch, revision, out),
-            Talk::Snapshot(piece) => self.on_piece(now, from, &piece, out),
-            Talk::Ask { epoch, least, requests } => self.on_ask(now, from, epoch, least, requests, out),
-            Talk::Answers { epoch, denials } => self.on_denials(from, epoch, denials, out),
+    pub fn on_message(&mut self, now: Instant, from: &Identity, message: CoordinationMessage, out: Out<'_>) {
+        match message {
+            CoordinationMessage::Recall { epoch } => self.on_recall(from, epoch, out),
+            CoordinationMessage::Recalled { epoch, memory } => self.on_recalled(now, from, epoch, memory, out),
+            CoordinationMessage::Fetch { epoch, after } => self.on_fetch(now, from, epoch, after, out),
+            CoordinationMessage::Entries(batch) => self.on_entries(now, from, &batch, out),
+            CoordinationMessage::Held { epoch, revision } => self.on_held(now, from, epoch, revision, out),
+            CoordinationMessage::Snapshot(piece) => self.on_piece(now, from, &piece, out),
+            CoordinationMessage::Ask { epoch, first_pending, requests } => {
+                self.on_requests(now, from, epoch, first_pending, requests, out)
+            }
+            CoordinationMessage::Answers { epoch, denials } => self.on_denials(from, epoch, denials, out),
         }
     }
 
@@ -236,38 +238,38 @@ impl Coordination {
     /// The committed changes after this revision of the state that began with `origin`, in order; none if they are not
     /// known any more.
     #[must_use]
-    pub fn news_after(&self, origin: Epoch, revision: Revision) -> Option<Vec<News>> {
+    pub fn changes_after(&self, origin: Epoch, revision: Revision) -> Option<Vec<StateChange>> {
         let replica = self.replica.as_ref().filter(|replica| !replica.replaced && replica.state.origin() == origin)?;
         replica.history.after_revision(revision)
     }
 
     /// Returns the remaining time of a session, as known here.
     #[must_use]
-    pub fn left(&self, now: Instant, session: SessionId) -> Option<Duration> {
-        self.replica.as_ref()?.clocks.left(now, &clocks::Key::Session(session))
+    pub fn remaining_ttl(&self, now: Instant, session: SessionId) -> Option<Duration> {
+        self.replica.as_ref()?.timers.remaining(now, &timers::TimerKey::Session(session))
     }
 
     /// How long a name, or every name, is reserved for former holders, as known here.
     #[must_use]
-    pub fn reserved(&self, now: Instant, path: Option<&Path>) -> Option<Duration> {
-        let Replica { state, clocks, .. } = self.replica.as_ref()?;
+    pub fn remaining_reservation(&self, now: Instant, path: Option<&Path>) -> Option<Duration> {
+        let Replica { state, timers, .. } = self.replica.as_ref()?;
         let key = match path {
-            _ if state.is_held_off() => clocks::Key::HoldOff,
-            Some(path) => clocks::Key::Delay(path.clone(), state.name(path.as_str())?.delayed?.since),
+            _ if state.is_held_off() => timers::TimerKey::HoldOff,
+            Some(path) => timers::TimerKey::Delay(path.clone(), state.name(path.as_str())?.delayed?.since),
             None => return None,
         };
         // The expiry of a timer takes a moment to reach the log.
-        Some(clocks.left(now, &key).unwrap_or_default())
+        Some(timers.remaining(now, &key).unwrap_or_default())
     }
 
     /// Checks that these names are held under these tokens. Returns none unless this node serves as the primary.
     #[must_use]
     pub fn check_held(&self, names: &[(Path, Token)]) -> Option<Result<Epoch, Path>> {
-        let epoch = self.lead.as_ref()?.serves()?;
+        let epoch = self.leader.as_ref()?.serving_epoch()?;
         let state = &self.replica.as_ref()?.state;
         let is_held = |path: &Path, token| {
             let name = state.name(path.as_str());
-            name.is_some_and(|name| name.holders.values().any(|holder| holder.token.is_shown_by(token)))
+            name.is_some_and(|name| name.holders.values().any(|holder| holder.token.is_matched_by(token)))
         };
         let missing = names.iter().find(|(path, token)| !is_held(path, *token));
         Some(missing.map_or(Ok(epoch), |(path, _)| Err(path.clone())))
@@ -276,27 +278,27 @@ impl Coordination {
     /// Whether requests are executed, here or at the primary.
     #[must_use]
     pub fn is_served(&self) -> bool {
-        let follows = self.replica.as_ref().map(Replica::follows);
+        let follows = self.replica.as_ref().map(Replica::log_epoch);
         self.grant.as_ref().is_some_and(|grant| follows == Some(grant.epoch))
     }
 
     /// Whether a majority of each of these voter sets is known to hold every answered entry.
     #[must_use]
     pub fn is_held_by(&self, configs: &Configs) -> bool {
-        self.lead.as_ref().is_some_and(|lead| lead.is_held_by(configs, self.committed()))
+        self.leader.as_ref().is_some_and(|leader| leader.is_held_by(configs, self.committed()))
     }
 
     /// Returns the latest grant whose first entry was published to this node's callers and watchers. They already know
     /// all changes of earlier grants.
     #[must_use]
-    pub fn told_of(&self) -> Epoch {
-        self.begun
+    pub fn published_epoch(&self) -> Epoch {
+        self.published_epoch
     }
 
     /// The numbers of waiting requests and timers, for their limits (L1).
     #[must_use]
     pub fn load(&self) -> [(&'static str, usize); 2] {
-        [("requests", self.asks.len()), ("clocks", self.replica.as_ref().map_or(0, |replica| replica.clocks.len()))]
+        [("requests", self.requests.len()), ("clocks", self.replica.as_ref().map_or(0, |replica| replica.timers.len()))]
     }
 
     fn committed(&self) -> Revision {
@@ -305,93 +307,95 @@ impl Coordination {
 
     /// Returns this node's summary of its replica, for a new primary.
     fn memory(&self) -> Memory {
-        Memory { started: self.started, head: self.replica.as_ref().map(Replica::head) }
+        Memory { started: self.promised_at_start, head: self.replica.as_ref().map(Replica::head) }
     }
 
     /// Notes the result of an applied entry.
-    fn note(&mut self, entry: &Entry, applied: Applied) {
-        let own = match &entry.kind {
+    fn queue_result(&mut self, entry: &Entry, applied: Applied) {
+        let own_outcome = match &entry.kind {
             EntryKind::Request { from: (name, number), .. } if *name == self.me.name => {
                 Some((*number, applied.outcome))
             }
             _ => None,
         };
-        self.unpublished.push_back(Unpublished {
+        self.unpublished.push_back(UnpublishedResult {
             revision: entry.revision,
             epoch: entry.epoch,
-            own,
-            news: applied.news,
+            own_outcome,
+            changes: applied.changes,
         });
     }
 
     /// Publishes all committed changes that are not published yet, and answers their requests.
-    fn conclude(&mut self, now: Instant, out: Out<'_>) {
+    fn publish_committed(&mut self, now: Instant, out: Out<'_>) {
         let committed = self.committed();
-        let mut all = Vec::new();
+        let mut published = Vec::new();
         while self.unpublished.front().is_some_and(|first| first.revision <= committed) {
-            let Some(Unpublished { revision, epoch, own, news }) = self.unpublished.pop_front() else { break };
-            self.asks.release(self.begun, revision, out);
-            if let Some((number, outcome)) = own {
-                self.asks.on_answer(number, Answer { epoch, revision, outcome }, out);
+            let Some(UnpublishedResult { revision, epoch, own_outcome, changes }) = self.unpublished.pop_front() else {
+                break;
+            };
+            self.requests.deliver_deferred(self.published_epoch, revision, out);
+            if let Some((number, outcome)) = own_outcome {
+                self.requests.on_answer(number, Answer { epoch, revision, outcome }, out);
             }
-            for one in news {
+            for change in changes {
                 let state = self.replica.as_ref().map(|replica| &replica.state);
-                let is_over = |session| state.is_some_and(|state| state.session(session).is_none());
-                self.asks.on_news(epoch, &one, is_over, out);
-                if let What::Begun { epoch, .. } = one.what {
-                    if self.is_seat && epoch == self.begun {
-                        self.asks.on_next_seat();
+                let has_ended = |session| state.is_some_and(|state| state.session(session).is_none());
+                self.requests.on_change(epoch, &change, has_ended, out);
+                if let StateEvent::GrantBegan { epoch, .. } = change.event {
+                    if self.is_seat && epoch == self.published_epoch {
+                        self.requests.on_next_seat();
                     }
-                    self.asks.on_begin(epoch);
-                    self.begun = self.begun.max(epoch);
+                    self.requests.on_begin(epoch);
+                    self.published_epoch = self.published_epoch.max(epoch);
                 }
-                all.push(one);
+                published.push(change);
             }
         }
         let Some(replica) = &mut self.replica else { return };
-        replica.history.extend(&all);
-        let fresh = replica.replaced && replica.is_committed();
-        replica.replaced &= !fresh;
-        if fresh {
-            self.begun = self.begun.max(replica.state.epoch());
+        replica.history.extend(&published);
+        let is_reset = replica.replaced && replica.is_committed();
+        replica.replaced &= !is_reset;
+        if is_reset {
+            self.published_epoch = self.published_epoch.max(replica.state.epoch());
         }
-        self.asks.release(self.begun, committed.next(), out);
-        if fresh || !replica.replaced && !all.is_empty() {
+        self.requests.deliver_deferred(self.published_epoch, committed.next(), out);
+        if is_reset || !replica.replaced && !published.is_empty() {
             let origin = replica.state.origin();
             let revision = replica.state.revision().min(committed);
-            let news = (!fresh).then(|| all.into());
-            out.push(Effect::Publish(Update { origin, revision, news }));
+            let changes = (!is_reset).then(|| published.into());
+            out.push(Effect::Publish(Update { origin, revision, changes }));
         }
-        self.dispatch(now, out);
+        self.forward_requests(now, out);
     }
 
     /// Sends answers that waited until everything before them was committed and published.
-    fn release(&mut self, out: Out<'_>) {
+    fn deliver_deferred(&mut self, out: Out<'_>) {
         let next = self.committed().next();
-        let untold = self.unpublished.front().map_or(next, |first| first.revision.min(next));
-        self.asks.release(self.begun, untold, out);
+        let first_unpublished = self.unpublished.front().map_or(next, |first| first.revision.min(next));
+        self.requests.deliver_deferred(self.published_epoch, first_unpublished, out);
     }
 
     /// Replaces the replica. Waiting callers learn that the results of their requests are unknown.
-    fn replace(&mut self, replica: Replica, out: Out<'_>) {
+    fn replace_replica(&mut self, replica: Replica, out: Out<'_>) {
         let (epoch, revision) = (replica.state.epoch(), replica.state.revision());
         self.unpublished.clear();
         self.replica = Some(replica);
-        self.asks.miss(&uncertain(epoch, revision), out);
+        self.requests.fail_all(&uncertain(epoch, revision), out);
     }
 
     /// Sends the open requests of this node to the primary.
-    fn dispatch(&mut self, now: Instant, out: Out<'_>) {
+    fn forward_requests(&mut self, now: Instant, out: Out<'_>) {
         let Some(grant) = self.grant.as_ref().filter(|_| self.is_served()) else { return };
         let epoch = grant.epoch;
         if grant.primary == self.me {
             return self.execute_own(now, epoch, out);
         }
-        let holder = grant.primary.name.clone();
-        let requests = self.asks.take(epoch, true);
+        let primary = grant.primary.name.clone();
+        let requests = self.requests.take_unsent(epoch, true);
         if !requests.is_empty() {
-            let least = self.asks.least();
-            out.push(effect::say(&holder, Talk::Ask { epoch, least, requests }));
+            let first_pending = self.requests.first_pending();
+            out.push(effect::send_to(&primary, CoordinationMessage::Ask { epoch, first_pending, requests }));
         }
     }
 

@@ -18,7 +18,7 @@ use crate::{
 
 /// The choice of a replica.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Verdict {
+pub enum ReplicaChoice {
     /// More members must answer first.
     Wait,
     /// Take the replica of this member.
@@ -35,34 +35,35 @@ pub fn decide(
     me: &Identity,
     members: &[Participant],
     memories: &BTreeMap<Identity, Memory>,
-) -> Verdict {
+) -> ReplicaChoice {
     let replicas = memories.iter().filter_map(|(identity, memory)| Some((identity, memory.head.as_ref()?)));
     let best = replicas.max_by_key(|(identity, head)| (head.epoch, head.end, *identity == me));
-    let began = best.and_then(|(_, head)| head.begin.as_ref());
+    let begin = best.and_then(|(_, head)| head.begin.as_ref());
     // Members with a replica, and members that were in no view as late as that grant's, would know of a later grant.
-    let knows =
-        |memory: &Memory| memory.head.is_some() || began.is_some_and(|began| memory.started < began.view.incarnation);
-    let knows = |member: &&Participant| memories.get(&member.identity).is_some_and(knows);
-    let known: BTreeSet<NodeId> = members.iter().filter(knows).map(|member| member.identity.id).collect();
-    let gone = |member: &&Participant| !memories.contains_key(&member.identity);
-    let before = began.into_iter().flat_map(|began| began.members.iter());
-    let gone: BTreeSet<NodeId> = before.filter(gone).map(|member| member.identity.id).collect();
+    let is_informed =
+        |memory: &Memory| memory.head.is_some() || begin.is_some_and(|begin| memory.started < begin.view.incarnation);
+    let is_informed = |member: &&Participant| memories.get(&member.identity).is_some_and(is_informed);
+    let informed: BTreeSet<NodeId> = members.iter().filter(is_informed).map(|member| member.identity.id).collect();
+    let missing = |member: &&Participant| !memories.contains_key(&member.identity);
+    let previous_members = begin.into_iter().flat_map(|begin| begin.members.iter());
+    let missing: BTreeSet<NodeId> = previous_members.filter(missing).map(|member| member.identity.id).collect();
     if let Some((identity, _)) = best
-        && is_minority(configs, |id| !known.contains(id))
-        && is_minority(configs, |id| gone.contains(id))
+        && is_minority(configs, |id| !informed.contains(id))
+        && is_minority(configs, |id| missing.contains(id))
     {
-        return Verdict::Take(identity.clone());
+        return ReplicaChoice::Take(identity.clone());
     }
-    let all = members.iter().all(|member| memories.contains_key(&member.identity));
-    let is_here = |id: &NodeId| members.iter().any(|member| member.identity.id == *id);
-    let forgetful = |id: &NodeId| !known.contains(id) && (is_here(id) || replaced.contains(id));
-    if all && !is_minority(configs, forgetful) { Verdict::Lost } else { Verdict::Wait }
+    let all_answered = members.iter().all(|member| memories.contains_key(&member.identity));
+    let is_member = |id: &NodeId| members.iter().any(|member| member.identity.id == *id);
+    let has_lost_state = |id: &NodeId| !informed.contains(id) && (is_member(id) || replaced.contains(id));
+    if all_answered && !is_minority(configs, has_lost_state) { ReplicaChoice::Lost } else { ReplicaChoice::Wait }
 }
 
 /// Whether the selected nodes are a minority in every voter set.
-fn is_minority(configs: &Configs, these: impl Fn(&NodeId) -> bool) -> bool {
-    let few = |set: &BTreeSet<NodeId>| set.iter().filter(|id| these(id)).count() < majority(set.len());
-    !configs.is_empty() && configs.iter().all(few)
+fn is_minority(configs: &Configs, is_selected: impl Fn(&NodeId) -> bool) -> bool {
+    let is_below_majority =
+        |set: &BTreeSet<NodeId>| set.iter().filter(|id| is_selected(id)).count() < majority(set.len());
+    !configs.is_empty() && configs.iter().all(is_below_majority)
 }
 
 #[cfg(test)]
@@ -73,7 +74,7 @@ mod tests {
         vec::Vec,
     };
 
-    use super::{Verdict, decide};
+    use super::{ReplicaChoice, decide};
     use crate::{
         quorum::tally::Configs,
         types::{Boot, Duration, Epoch, Identity, Incarnation, NodeId, NodeName, Revision, ViewId},
@@ -100,37 +101,43 @@ mod tests {
     }
 
     /// The decision for these answers; members may be missing.
-    fn decided(configs: &Configs, answers: &[(Participant, Option<Option<Head>>)]) -> Verdict {
-        decided_without(&[], configs, answers)
+    fn choose(configs: &Configs, answers: &[(Participant, Option<Option<Head>>)]) -> ReplicaChoice {
+        choose_without(&[], configs, answers)
     }
 
-    /// Like `decided`, but other nodes have taken the names of the `replaced` voters.
-    fn decided_without(replaced: &[u8], configs: &Configs, answers: &[(Participant, Option<Option<Head>>)]) -> Verdict {
+    /// Like `choose`, but other nodes have taken the names of the `replaced` voters.
+    fn choose_without(
+        replaced: &[u8],
+        configs: &Configs,
+        answers: &[(Participant, Option<Option<Head>>)],
+    ) -> ReplicaChoice {
         let replaced: BTreeSet<NodeId> = replaced.iter().map(|number| NodeId([*number; 16])).collect();
         let members: Vec<Participant> = answers.iter().map(|(member, _)| member.clone()).collect();
-        let memory = |who: &Participant, head| Memory { started: Incarnation(who.identity.boot.count), head };
-        let memories: BTreeMap<_, _> =
-            answers.iter().filter_map(|(who, head)| Some((who.identity.clone(), memory(who, head.clone()?)))).collect();
+        let memory = |node: &Participant, head| Memory { started: Incarnation(node.identity.boot.count), head };
+        let memories: BTreeMap<_, _> = answers
+            .iter()
+            .filter_map(|(node, head)| Some((node.identity.clone(), memory(node, head.clone()?))))
+            .collect();
         decide(configs, &replaced, &members[0].identity, &members, &memories)
     }
 
-    fn take(member: &Participant) -> Verdict {
-        Verdict::Take(member.identity.clone())
+    fn take(member: &Participant) -> ReplicaChoice {
+        ReplicaChoice::Take(member.identity.clone())
     }
 
     #[test]
-    fn s2_a_majority_with_memory_leaves_out_nothing() {
+    fn s2_majority_with_replicas_picks_latest_then_longest() {
         let three = [node(1, 1), node(2, 1), node(3, 1)];
         let [a, b, c] = three.clone();
         let answer = |epoch, end| Some(head(epoch, end, 1, &three));
         let short = [(a.clone(), answer(3, 10)), (b.clone(), None), (c.clone(), None)];
-        assert_eq!(decided(&voters(3), &short), Verdict::Wait);
+        assert_eq!(choose(&voters(3), &short), ReplicaChoice::Wait);
         let two = [(a.clone(), answer(3, 10)), (b.clone(), answer(3, 12)), (c.clone(), None)];
-        assert_eq!(decided(&voters(3), &two), take(&b), "the longest");
+        assert_eq!(choose(&voters(3), &two), take(&b), "the longest");
         let later = [(a.clone(), answer(4, 2)), (b.clone(), answer(3, 12)), (c, None)];
-        assert_eq!(decided(&voters(3), &later), take(&a), "the latest before the longest");
+        assert_eq!(choose(&voters(3), &later), take(&a), "the latest before the longest");
         let equal = [(a.clone(), answer(3, 12)), (b, answer(3, 12))];
-        assert_eq!(decided(&voters(3), &equal), take(&a), "its own, when that is as good");
+        assert_eq!(choose(&voters(3), &equal), take(&a), "its own, when that is as good");
     }
 
     #[test]
@@ -138,44 +145,44 @@ mod tests {
         let all = [node(1, 1), node(2, 1), node(3, 1), node(8, 1), node(9, 1)];
         let [a, b, _, s, t] = all.clone();
         let answer = |end| Some(head(3, end, 1, &all));
-        let one = [(a.clone(), answer(10)), (s, answer(11)), (t.clone(), answer(9))];
-        assert_eq!(decided(&voters(3), &one), Verdict::Wait);
+        let one_voter = [(a.clone(), answer(10)), (s, answer(11)), (t.clone(), answer(9))];
+        assert_eq!(choose(&voters(3), &one_voter), ReplicaChoice::Wait);
         let two = [(a, answer(10)), (b, answer(10)), (t.clone(), answer(11))];
-        assert_eq!(decided(&voters(3), &two), take(&t), "but may have the longest replica");
+        assert_eq!(choose(&voters(3), &two), take(&t), "but may have the longest replica");
     }
 
     #[test]
-    fn a_majority_without_memory_is_the_end_of_it() {
+    fn majority_without_replicas_loses_the_state() {
         let three = [node(1, 1), node(2, 1), node(3, 1)];
         let restarted = [(node(1, 5), Some(None)), (node(2, 5), Some(None))];
-        assert_eq!(decided(&voters(3), &restarted), Verdict::Lost);
-        let kept = Some(head(3, 10, 1, &three));
-        let one = [(node(1, 5), Some(None)), (node(2, 1), kept.clone())];
-        assert_eq!(decided(&voters(3), &one), Verdict::Wait, "the third may come with its replica");
-        let all = [(node(1, 5), Some(None)), (node(3, 6), Some(None)), (node(2, 1), kept)];
-        assert_eq!(decided(&voters(3), &all), Verdict::Lost, "those two may have done without it");
-        assert_eq!(decided(&voters(1), &[(node(1, 5), Some(None))]), Verdict::Lost);
+        assert_eq!(choose(&voters(3), &restarted), ReplicaChoice::Lost);
+        let replica = Some(head(3, 10, 1, &three));
+        let one_voter = [(node(1, 5), Some(None)), (node(2, 1), replica.clone())];
+        assert_eq!(choose(&voters(3), &one_voter), ReplicaChoice::Wait, "the third may come with its replica");
+        let all = [(node(1, 5), Some(None)), (node(3, 6), Some(None)), (node(2, 1), replica)];
+        assert_eq!(choose(&voters(3), &all), ReplicaChoice::Lost, "those two may have done without it");
+        assert_eq!(choose(&voters(1), &[(node(1, 5), Some(None))]), ReplicaChoice::Lost);
         let fresh = [(node(1, 1), Some(None)), (node(2, 1), Some(None)), (node(3, 1), None)];
-        assert_eq!(decided(&voters(3), &fresh), Verdict::Wait, "all that are here are asked first");
+        assert_eq!(choose(&voters(3), &fresh), ReplicaChoice::Wait, "all that are here are asked first");
     }
 
     #[test]
-    fn nobody_waits_for_a_voter_whose_data_folder_is_no_more() {
-        let kept = Some(head(3, 10, 1, &[node(1, 1), node(2, 1), node(3, 1)]));
-        let restarted = [(node(2, 1), kept.clone()), (node(1, 5), Some(None)), (node(4, 0), Some(None))];
-        assert_eq!(decided(&voters(3), &restarted), Verdict::Wait, "the third may come with its replica");
-        assert_eq!(decided_without(&[3], &voters(3), &restarted), Verdict::Lost);
-        let two = [(node(2, 1), kept.clone()), (node(1, 1), kept), (node(4, 0), Some(None))];
-        assert_eq!(decided_without(&[3], &voters(3), &two), take(&node(2, 1)), "the others have all");
+    fn replaced_voter_is_not_awaited() {
+        let replica = Some(head(3, 10, 1, &[node(1, 1), node(2, 1), node(3, 1)]));
+        let restarted = [(node(2, 1), replica.clone()), (node(1, 5), Some(None)), (node(4, 0), Some(None))];
+        assert_eq!(choose(&voters(3), &restarted), ReplicaChoice::Wait, "the third may come with its replica");
+        assert_eq!(choose_without(&[3], &voters(3), &restarted), ReplicaChoice::Lost);
+        let two = [(node(2, 1), replica.clone()), (node(1, 1), replica), (node(4, 0), Some(None))];
+        assert_eq!(choose_without(&[3], &voters(3), &two), take(&node(2, 1)), "the others have all");
     }
 
     #[test]
-    fn s2_one_of_two_that_were_left_of_three_has_all() {
+    fn s2_replica_of_one_of_two_remaining_voters_suffices() {
         let two = head(3, 10, 4, &[node(2, 1), node(3, 1)]);
         let answers = [(node(3, 1), Some(two.clone())), (node(2, 7), Some(None))];
-        assert_eq!(decided(&voters(3), &answers), Verdict::Wait, "a grant of the others may have come later");
+        assert_eq!(choose(&voters(3), &answers), ReplicaChoice::Wait, "a grant of the others may have come later");
         let late = [(node(3, 1), Some(two)), (node(2, 7), Some(None)), (node(1, 2), Some(None))];
-        assert_eq!(decided(&voters(3), &late), take(&node(3, 1)), "one of them has been there and knows of none");
+        assert_eq!(choose(&voters(3), &late), take(&node(3, 1)), "one of them has been there and knows of none");
     }
 
     #[test]
@@ -185,8 +192,8 @@ mod tests {
         let all: Vec<Participant> = (1..=6).map(|number| node(number, 1)).collect();
         let answer = |end| Some(head(3, end, 1, &all));
         let mut answers = vec![(node(1, 1), answer(10)), (node(2, 1), answer(10))];
-        assert_eq!(decided(&configs, &answers), Verdict::Wait);
+        assert_eq!(choose(&configs, &answers), ReplicaChoice::Wait);
         answers.extend([(node(4, 1), answer(8)), (node(5, 1), answer(8))]);
-        assert_eq!(decided(&configs, &answers), take(&node(1, 1)));
+        assert_eq!(choose(&configs, &answers), take(&node(1, 1)));
     }
 }

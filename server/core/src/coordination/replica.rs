@@ -4,10 +4,10 @@
 use alloc::{sync::Arc, vec::Vec};
 
 use super::{
-    clocks::{Clocks, Key},
     history::History,
     log::Log,
-    state::{Applied, Record, State, What},
+    state::{Applied, Record, State, StateEvent},
+    timers::{TimerKey, Timers},
 };
 use crate::{
     settings::Limits,
@@ -22,7 +22,7 @@ pub struct Replica {
     pub log: Log,
     /// The last revision that a majority is known to hold.
     pub committed: Revision,
-    pub clocks: Clocks,
+    pub timers: Timers,
     pub history: History,
     /// Whether watchers do not know yet that the replica was replaced.
     pub replaced: bool,
@@ -36,7 +36,7 @@ impl Replica {
             log: Log::after(revision, epoch),
             history: History::after(revision),
             committed,
-            clocks: Clocks::default(),
+            timers: Timers::default(),
             replaced: true,
             state,
         }
@@ -53,14 +53,14 @@ impl Replica {
             }
         }
         let mut replica = Self::new(state, committed);
-        clocks.into_iter().for_each(|clock| replica.clocks.start(now, clock));
+        clocks.into_iter().for_each(|clock| replica.timers.start(now, clock));
         replica
     }
 
     /// Returns the replica as records, each timer with its remaining time.
     pub fn records(&self, now: Instant) -> Vec<Record> {
         let mut records = self.state.records();
-        records.extend(self.clocks.running(now, &self.state).into_iter().map(Record::Clock));
+        records.extend(self.timers.running(now, &self.state).into_iter().map(Record::Clock));
         records
     }
 
@@ -73,30 +73,30 @@ impl Replica {
             end,
             committed: self.committed,
             applied: self.state.revision(),
-            begin: self.begin(),
+            begin: self.latest_begin(),
         }
     }
 
     /// Returns the first entry of the latest grant in the log.
-    fn begin(&self) -> Option<Begin> {
-        let (mut at, applied) = (self.log.end().0, self.state.revision());
-        while at > applied {
-            if let Some(EntryKind::Begin(begin)) = self.log.get(at).map(|entry| &entry.kind) {
+    fn latest_begin(&self) -> Option<Begin> {
+        let (mut revision, applied) = (self.log.end().0, self.state.revision());
+        while revision > applied {
+            if let Some(EntryKind::Begin(begin)) = self.log.get(revision).map(|entry| &entry.kind) {
                 return Some(begin.clone());
             }
-            at = Revision(at.0 - 1);
+            revision = Revision(revision.0 - 1);
         }
         self.state.begin().cloned()
     }
 
     /// The epoch whose log this replica follows. The log contains the first entry of that grant.
-    pub fn follows(&self) -> Epoch {
+    pub fn log_epoch(&self) -> Epoch {
         self.log.end().1
     }
 
     /// Takes an entry from the primary. Known entries stay, and a diverging tail is removed. Returns false if the
     /// diverging part is already applied.
-    pub fn take(&mut self, entry: &Arc<Entry>) -> bool {
+    pub fn append(&mut self, entry: &Arc<Entry>) -> bool {
         match self.log.get(entry.revision) {
             Some(known) if known.epoch == entry.epoch => return true,
             Some(_) if entry.revision <= self.state.revision() => return false,
@@ -110,7 +110,7 @@ impl Replica {
     }
 
     /// Applies and returns the next committed entry, if any.
-    pub fn next(&mut self, now: Instant) -> Option<(Arc<Entry>, Applied)> {
+    pub fn apply_next(&mut self, now: Instant) -> Option<(Arc<Entry>, Applied)> {
         let revision = self.state.revision().next();
         let entry = self.log.get(revision).filter(|_| revision <= self.committed).cloned()?;
         let applied = self.apply(now, &entry, None);
@@ -130,43 +130,43 @@ impl Replica {
 
     /// Applies the whole log, committed or not, at a new primary.
     pub fn apply_all(&mut self, now: Instant) -> Vec<(Arc<Entry>, Applied)> {
-        let mut all = Vec::new();
+        let mut results = Vec::new();
         while let Some(entry) = self.log.get(self.state.revision().next()).cloned() {
             let applied = self.apply(now, &entry, None);
-            all.push((entry, applied));
+            results.push((entry, applied));
         }
-        all
+        results
     }
 
     fn apply(&mut self, now: Instant, entry: &Entry, limits: Option<&Limits>) -> Applied {
         let applied = self.state.apply(entry, limits);
         if matches!(entry.kind, EntryKind::Begin(_)) {
-            self.clocks.go_on(now);
+            self.timers.resume(now);
         }
         for clock in &applied.clocks {
-            self.clocks.start(now, clock.clone());
+            self.timers.start(now, clock.clone());
         }
-        for news in &applied.news {
-            if let What::Ended { session, .. } = &news.what {
-                self.clocks.stop(&Key::Session(*session));
+        for change in &applied.changes {
+            if let StateEvent::Ended { session, .. } = &change.event {
+                self.timers.stop(&TimerKey::Session(*session));
             }
         }
         applied
     }
 
     /// Returns the entry for an expired timer, unless the timer is obsolete.
-    pub fn expired(&self, key: Key) -> Option<EntryKind> {
+    pub fn expiry_entry(&self, key: TimerKey) -> Option<EntryKind> {
         match key {
-            Key::Session(id) => self.state.session(id).map(|_| EntryKind::Expire(id)),
-            Key::Delay(path, since) => {
+            TimerKey::Session(id) => self.state.session(id).map(|_| EntryKind::Expire(id)),
+            TimerKey::Delay(path, since) => {
                 let delayed = self.state.name(path.as_str()).and_then(|name| name.delayed);
                 delayed.filter(|delay| delay.since == since).map(|_| EntryKind::DelayOver { path, since })
             }
-            Key::Barrier(path, generation) => {
-                let known = self.state.barrier(path.as_str()).filter(|barrier| barrier.generation == generation);
-                known.map(|_| EntryKind::Overdue { path, generation })
+            TimerKey::Barrier(path, generation) => {
+                let current = self.state.barrier(path.as_str()).filter(|barrier| barrier.generation == generation);
+                current.map(|_| EntryKind::Overdue { path, generation })
             }
-            Key::HoldOff => self.state.is_held_off().then_some(EntryKind::HoldOffOver),
+            TimerKey::HoldOff => self.state.is_held_off().then_some(EntryKind::HoldOffOver),
         }
     }
 
@@ -190,10 +190,10 @@ mod tests {
     fn s2_a_member_applies_only_committed_entries() {
         let mut replica = Replica::new(State::default(), Revision(0));
         for revision in [1, 2].map(Revision) {
-            assert!(replica.take(&Arc::new(Entry { revision, epoch: Epoch(1), kind: EntryKind::HoldOffOver })));
+            assert!(replica.append(&Arc::new(Entry { revision, epoch: Epoch(1), kind: EntryKind::HoldOffOver })));
         }
         replica.committed = Revision(1);
-        let mut next = || replica.next(Instant::ZERO).map(|(entry, _)| entry.revision);
+        let mut next = || replica.apply_next(Instant::ZERO).map(|(entry, _)| entry.revision);
         assert_eq!([next(), next()], [Some(Revision(1)), None]);
     }
 }

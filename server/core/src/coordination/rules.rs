@@ -3,9 +3,9 @@
 
 use alloc::{sync::Arc, vec::Vec};
 
-use super::{Coordination, State, effect::Out, lead::Lead};
+use super::{Coordination, State, effect::Out, leader::Leader};
 use crate::{
-    access::{AccessState, Need, Reach, Right},
+    access::{AccessState, Need, PathAccess, Right},
     types::Instant,
     wire::{Act, EntryKind, Request},
 };
@@ -15,12 +15,14 @@ impl Coordination {
     pub fn on_rules(&mut self, now: Instant, rules: Arc<AccessState>, out: Out<'_>) {
         self.rules = rules;
         self.log_rules(now);
-        self.progress(now, out);
+        self.advance_commit(now, out);
     }
 
     /// If this node is the primary: appends the revision unless the log has it, and ends the waits that the rules forbid.
     pub(super) fn log_rules(&mut self, now: Instant) {
-        let (Some(epoch), Some(replica)) = (self.lead.as_ref().and_then(Lead::serves), &self.replica) else { return };
+        let (Some(epoch), Some(replica)) = (self.leader.as_ref().and_then(Leader::serving_epoch), &self.replica) else {
+            return;
+        };
         let (logged, revision) = (replica.state.rules_revision(), self.rules.revision);
         if logged > revision {
             return;
@@ -32,7 +34,7 @@ impl Coordination {
             let Some(replica) = &mut self.replica else { return };
             let (entry, applied) = replica.propose(now, epoch, kind, &self.limits);
             if applied.outcome.is_ok() {
-                self.note(&entry, applied);
+                self.queue_result(&entry, applied);
             }
         }
     }
@@ -44,7 +46,7 @@ fn forbidden_waits(state: &State, rules: &AccessState) -> Vec<Request> {
     let mut requests = Vec::new();
     for (path, name) in state.names_from("") {
         for session in name.queue.values().rev().filter_map(|waiter| state.session(waiter.session)) {
-            let needs = [Need::Right(Right::Use), Need::Path(path.clone(), Reach::Use)];
+            let needs = [Need::Right(Right::Use), Need::Path(path.clone(), PathAccess::Use)];
             if needs.iter().any(|need| rules.refuses_account(&session.account, need)) {
                 let act = Act::Release { path: path.clone(), kind: name.kind, token: None };
                 requests.push(Request { session: Some((session.id, session.secret)), id: None, act, permission: None });

@@ -11,7 +11,7 @@ use crate::{
 
 /// Minimum number of entries that are appended before the whole log is written again. A log with more records allows one entry for each
 /// record.
-const SINGLE: usize = 1024;
+const MIN_APPENDS: usize = 1024;
 
 /// The log of a seat.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -34,18 +34,18 @@ pub struct LogMark {
     /// The grant that made this entry.
     pub epoch: Epoch,
     /// How many more entries may be stored one by one.
-    pub room: usize,
+    pub appends_left: usize,
 }
 
 /// A change of a stored log.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum LogChange {
     /// Delete the log.
-    Gone,
+    Delete,
     /// Replace the log: it is a different log, or has so many entries that a rewrite is shorter.
-    Whole(SavedLog),
+    Replace(SavedLog),
     /// Append these entries.
-    More(Vec<Arc<Entry>>),
+    Append(Vec<Arc<Entry>>),
 }
 
 impl SavedLog {
@@ -54,8 +54,8 @@ impl SavedLog {
     pub fn mark(&self) -> Option<LogMark> {
         let Some(Record::Head { origin, epoch, revision, .. }) = self.records.first() else { return None };
         let (end, epoch) = self.entries.last().map_or((*revision, *epoch), |last| (last.revision, last.epoch));
-        let room = SINGLE.max(self.records.len()).saturating_sub(self.entries.len());
-        Some(LogMark { origin: *origin, end, epoch, room })
+        let appends_left = MIN_APPENDS.max(self.records.len()).saturating_sub(self.entries.len());
+        Some(LogMark { origin: *origin, end, epoch, appends_left })
     }
 }
 
@@ -63,22 +63,22 @@ impl LogChange {
     /// Applies the change to a stored log.
     pub fn apply(self, log: &mut Option<SavedLog>) {
         match self {
-            Self::Gone => *log = None,
-            Self::Whole(whole) => *log = Some(whole),
-            Self::More(entries) => log.get_or_insert_default().entries.extend(entries),
+            Self::Delete => *log = None,
+            Self::Replace(saved) => *log = Some(saved),
+            Self::Append(entries) => log.get_or_insert_default().entries.extend(entries),
         }
     }
 
-    /// Returns the position of a log after this change, given its position `before`.
+    /// Returns the position of a log after this change, given its position `previous`.
     #[must_use]
-    pub fn mark(&self, before: Option<LogMark>) -> Option<LogMark> {
+    pub fn mark(&self, previous: Option<LogMark>) -> Option<LogMark> {
         match self {
-            Self::Gone => None,
-            Self::Whole(whole) => whole.mark(),
-            Self::More(entries) => before.map(|before| {
+            Self::Delete => None,
+            Self::Replace(saved) => saved.mark(),
+            Self::Append(entries) => previous.map(|previous| {
                 let (end, epoch) =
-                    entries.last().map_or((before.end, before.epoch), |last| (last.revision, last.epoch));
-                LogMark { end, epoch, room: before.room.saturating_sub(entries.len()), ..before }
+                    entries.last().map_or((previous.end, previous.epoch), |last| (last.revision, last.epoch));
+                LogMark { end, epoch, appends_left: previous.appends_left.saturating_sub(entries.len()), ..previous }
             }),
         }
     }
@@ -87,7 +87,7 @@ impl LogChange {
 impl Coordination {
     /// Whether the local log differs from the stored log, or extends it.
     #[must_use]
-    pub fn differs(&self, stored: Option<&LogMark>) -> bool {
+    pub fn differs_from(&self, stored: Option<&LogMark>) -> bool {
         match (&self.replica, stored) {
             (None, None) => false,
             (Some(replica), Some(stored)) => {
@@ -100,17 +100,17 @@ impl Coordination {
     /// Returns the change that brings the stored log up to date.
     #[must_use]
     pub fn change_since(&self, now: Instant, stored: Option<LogMark>) -> LogChange {
-        let Some(replica) = &self.replica else { return LogChange::Gone };
+        let Some(replica) = &self.replica else { return LogChange::Delete };
         let (origin, (end, _)) = (replica.state.origin(), replica.log.end());
-        let goes_on = |stored: &LogMark| {
+        let can_append = |stored: &LogMark| {
             let is_same = stored.origin == origin && replica.log.epoch(stored.end) == Some(stored.epoch);
-            is_same && end.0 - stored.end.0 <= stored.room as u64
+            is_same && end.0 - stored.end.0 <= stored.appends_left as u64
         };
-        match stored.filter(goes_on) {
-            Some(stored) => LogChange::More(replica.log.entries_after(stored.end).cloned().collect()),
+        match stored.filter(can_append) {
+            Some(stored) => LogChange::Append(replica.log.entries_after(stored.end).cloned().collect()),
             None => {
                 let entries = replica.log.entries_after(replica.state.revision()).cloned().collect();
-                LogChange::Whole(SavedLog { committed: replica.committed, records: replica.records(now), entries })
+                LogChange::Replace(SavedLog { committed: replica.committed, records: replica.records(now), entries })
             }
         }
     }
@@ -120,8 +120,8 @@ impl Coordination {
         let Some(saved) = saved else { return };
         let mut replica = Replica::restore(now, saved.records, saved.committed);
         saved.entries.iter().for_each(|entry| replica.log.push(entry.clone()));
-        replica.clocks.halt(now);
-        self.begun = replica.follows();
+        replica.timers.pause(now);
+        self.published_epoch = replica.log_epoch();
         self.replica = Some(replica);
     }
 }

@@ -13,7 +13,7 @@ use alloc::{
 };
 use core::fmt;
 
-pub use self::{groups::GroupIndex, usage::Usage, validation::Fault};
+pub use self::{groups::GroupIndex, usage::Usage, validation::CatalogError};
 use super::fencing::FenceState;
 use crate::types::{
     NodeId, NodeName, ServiceName, Slot,
@@ -24,7 +24,7 @@ use crate::types::{
 /// Maximum number of services of a cluster (L1).
 pub const MAX_SERVICES: usize = 1000;
 /// Maximum total number of instances of the services with a fixed count (L1).
-pub const MAX_ALL_INSTANCES: usize = 10_000;
+pub const MAX_TOTAL_INSTANCES: usize = 10_000;
 /// Maximum number of nodes that are drained at once (L1).
 pub const MAX_DRAINED: usize = 1000;
 /// Maximum total size of all definitions, in bytes (L1).
@@ -32,7 +32,7 @@ pub const MAX_CATALOG_BYTES: usize = 8 * 1024 * 1024;
 
 /// The site and the time at which the record of a ticket began.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-pub struct Origin {
+pub struct TicketOrigin {
     /// The id of the site.
     pub site_id: NodeId,
     /// The revision of the catalog.
@@ -51,14 +51,14 @@ pub struct Catalog {
     /// Nodes on which no service is to run, and why.
     pub drained: BTreeMap<NodeName, String>,
     /// Finished tasks, each with the version of the definition that it ran.
-    pub finished: BTreeMap<Finished, u64>,
+    pub finished: BTreeMap<FinishedInstance, u64>,
     /// The scopes in maintenance, each with the reason. Their instances are not started, stopped or checked.
     pub maintained: BTreeMap<Scope, String>,
     /// Instances that keep running in maintenance, even without their agents. No other node starts such an instance
     /// until it is known to have ended, or an agent checks it again.
-    pub kept: Units,
-    /// The origins of the entries of `kept` that are tickets.
-    pub origins: BTreeMap<(Slot, NodeName), Origin>,
+    pub unsupervised: Units,
+    /// The origins of the entries of `unsupervised` that are tickets.
+    pub origins: BTreeMap<(Slot, NodeName), TicketOrigin>,
     /// The definition of each service before its last change. Version 0 means that no instance can have it.
     pub previous: BTreeMap<ServiceName, Arc<Service>>,
     /// Fence devices, duties and proofs.
@@ -79,7 +79,7 @@ pub enum Scope {
 }
 
 /// A finished instance of a task, with its node if the task runs on every node.
-pub type Finished = (Slot, Option<NodeName>);
+pub type FinishedInstance = (Slot, Option<NodeName>);
 
 /// Reason why a service must not run.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
@@ -95,26 +95,26 @@ pub enum Intent {
 pub enum Edit {
     /// Add a service, or replace its definition.
     Put(Arc<Service>),
-    /// Replace a definition while its instances keep running. Both [`Service::may_become`] and the way the service is
+    /// Replace a definition while its instances keep running. Both [`Service::can_update_in_place`] and the way the service is
     /// run allow that.
-    Refine(Arc<Service>),
+    UpdateInPlace(Arc<Service>),
     /// Return a service to an earlier definition and its version, so instances that still have this version keep
     /// running.
     Revert(Arc<Service>),
     /// Keep this definition as the previous one, since instances still have it.
-    Retain(Arc<Service>),
+    KeepPrevious(Arc<Service>),
     /// Replace the fence devices.
     Fencing(Arc<FenceConfig>),
     /// Remove a service.
     Remove(ServiceName),
     /// Stop or disable a service; with none, let it run.
-    Intend(ServiceName, Option<Intent>),
+    SetIntent(ServiceName, Option<Intent>),
     /// Drain a node for this reason; with none, let it run services again.
     Drain(NodeName, Option<String>),
     /// Begin maintenance for this reason, or end it.
     Maintain(Scope, Option<String>),
     /// An operator confirms that no unsupervised instance on this node runs any more.
-    Confirm(NodeName),
+    ConfirmStopped(NodeName),
 }
 
 impl Scope {
@@ -144,19 +144,19 @@ impl Edit {
     #[must_use]
     pub fn summary(&self) -> String {
         match self {
-            Self::Put(service) | Self::Refine(service) => alloc::format!("{} defined", service.name),
+            Self::Put(service) | Self::UpdateInPlace(service) => alloc::format!("{} defined", service.name),
             Self::Revert(service) => alloc::format!("{} returned to its previous definition", service.name),
-            Self::Retain(service) => alloc::format!("{} keeps its definition for a rollback", service.name),
+            Self::KeepPrevious(service) => alloc::format!("{} keeps its definition for a rollback", service.name),
             Self::Fencing(config) => alloc::format!("fence devices set: {}", config.devices.len()),
             Self::Remove(name) => alloc::format!("{name} removed"),
-            Self::Intend(name, None) => alloc::format!("{name} set to run"),
-            Self::Intend(name, Some(Intent::Stopped)) => alloc::format!("{name} stopped"),
-            Self::Intend(name, Some(Intent::Disabled(why))) => alloc::format!("{name} disabled: {why}"),
-            Self::Drain(node, Some(why)) => alloc::format!("{node} drained: {why}"),
+            Self::SetIntent(name, None) => alloc::format!("{name} set to run"),
+            Self::SetIntent(name, Some(Intent::Stopped)) => alloc::format!("{name} stopped"),
+            Self::SetIntent(name, Some(Intent::Disabled(reason))) => alloc::format!("{name} disabled: {reason}"),
+            Self::Drain(node, Some(reason)) => alloc::format!("{node} drained: {reason}"),
             Self::Drain(node, None) => alloc::format!("{node} no longer drained"),
-            Self::Maintain(scope, Some(why)) => alloc::format!("{scope} in maintenance: {why}"),
+            Self::Maintain(scope, Some(reason)) => alloc::format!("{scope} in maintenance: {reason}"),
             Self::Maintain(scope, None) => alloc::format!("{scope} no longer in maintenance"),
-            Self::Confirm(node) => alloc::format!("{node} confirmed as stopped after maintenance"),
+            Self::ConfirmStopped(node) => alloc::format!("{node} confirmed as stopped after maintenance"),
         }
     }
 }
@@ -165,20 +165,21 @@ impl Catalog {
     /// Restores the catalog of a backup. Instances of unchanged services continue. All other services receive a new
     /// version, since versions may have been used twice.
     pub fn restore(&mut self, backup: &Self) {
-        let Self { revision, mut services, finished, kept, origins, mut fencing, .. } = core::mem::take(self);
+        let Self { revision, mut services, finished, unsupervised, origins, mut fencing, .. } = core::mem::take(self);
         // The fence devices describe the current cabling. The devices of a backup may switch the wrong machines.
         if fencing.config.devices.is_empty() {
             fencing.configure(backup.fencing.config.clone());
             fencing.distrusted.clone_from(&backup.fencing.distrusted);
         }
-        services.retain(|name, service| backup.services.get(name).is_some_and(|other| service.is_defined_as(other)));
+        services
+            .retain(|name, service| backup.services.get(name).is_some_and(|other| service.has_same_definition(other)));
         let changed = backup.services.values().filter(|service| !services.contains_key(&service.name));
         let changed: Vec<Edit> = changed.cloned().map(Edit::Put).collect();
         *self = Self {
             revision: revision.max(backup.revision),
             services,
             finished,
-            kept,
+            unsupervised,
             origins,
             fencing,
             ..backup.clone()
@@ -188,9 +189,9 @@ impl Catalog {
         self.apply(changed);
         // Tasks that had finished by then do not run again.
         for (finished, version) in &backup.finished {
-            let of = |catalog: &Self| catalog.services.get(&finished.0.service).map(|service| service.version);
-            if let Some(now) = of(self).filter(|_| of(backup) == Some(*version)) {
-                self.finish(finished.clone(), now);
+            let version_in = |catalog: &Self| catalog.services.get(&finished.0.service).map(|service| service.version);
+            if let Some(current) = version_in(self).filter(|_| version_in(backup) == Some(*version)) {
+                self.finish(finished.clone(), current);
             }
         }
     }
@@ -202,12 +203,12 @@ impl Catalog {
         for edit in edits {
             match edit {
                 Edit::Put(service) => self.put(&service, self.revision),
-                Edit::Refine(service) => {
+                Edit::UpdateInPlace(service) => {
                     let version = self.services.get(&service.name).map_or(self.revision, |known| known.version);
                     self.put(&service, version);
                 }
                 Edit::Revert(service) => self.put(&service, service.version),
-                Edit::Retain(service) => drop(self.previous.insert(service.name.clone(), service)),
+                Edit::KeepPrevious(service) => drop(self.previous.insert(service.name.clone(), service)),
                 Edit::Fencing(config) => self.fencing.configure(config),
                 Edit::Remove(name) => {
                     self.previous.remove(&name);
@@ -216,17 +217,17 @@ impl Catalog {
                     self.intents.remove(&name);
                     self.maintained.remove(&Scope::Service(name));
                 }
-                Edit::Intend(name, Some(intent)) => drop(self.intents.insert(name, intent)),
-                Edit::Intend(name, None) => drop(self.intents.remove(&name)),
-                Edit::Drain(node, Some(why)) => drop(self.drained.insert(node, why)),
+                Edit::SetIntent(name, Some(intent)) => drop(self.intents.insert(name, intent)),
+                Edit::SetIntent(name, None) => drop(self.intents.remove(&name)),
+                Edit::Drain(node, Some(reason)) => drop(self.drained.insert(node, reason)),
                 Edit::Drain(node, None) => drop(self.drained.remove(&node)),
-                Edit::Maintain(scope, Some(why)) => drop(self.maintained.insert(scope, why)),
+                Edit::Maintain(scope, Some(reason)) => drop(self.maintained.insert(scope, reason)),
                 Edit::Maintain(scope, None) => drop(self.maintained.remove(&scope)),
-                Edit::Confirm(node) => {
-                    let is_kept = |slot: &Slot| self.kept.contains(&(slot.clone(), node.clone()));
-                    self.fencing.duties.retain(|slot, duty| duty.holder.name != node || !is_kept(slot));
-                    self.kept.retain(|(_, at)| *at != node);
-                    self.origins.retain(|(_, at), _| *at != node);
+                Edit::ConfirmStopped(node) => {
+                    let is_unsupervised = |slot: &Slot| self.unsupervised.contains(&(slot.clone(), node.clone()));
+                    self.fencing.duties.retain(|slot, duty| duty.holder.name != node || !is_unsupervised(slot));
+                    self.unsupervised.retain(|(_, host)| *host != node);
+                    self.origins.retain(|(_, host), _| *host != node);
                 }
             }
         }
@@ -236,22 +237,25 @@ impl Catalog {
         unprobed.retain(|name| self.needs_all_probes(name));
         self.fencing.unprobed = unprobed;
         // A stopped task runs again when it is started.
-        let counts = |((slot, _), version): &(Finished, u64)| self.may_finish(&slot.service, *version);
-        self.finished = finished.into_iter().filter(counts).collect();
+        let is_valid = |((slot, _), version): &(FinishedInstance, u64)| self.can_finish(&slot.service, *version);
+        self.finished = finished.into_iter().filter(is_valid).collect();
     }
 
     fn put(&mut self, service: &Service, version: u64) {
         if !self.services.contains_key(&service.name) {
             self.fencing.unprobed.insert(service.name.clone());
         }
-        let known = self.services.get(&service.name).map(|old| old.resource.fingerprint);
+        let old_fingerprint = self.services.get(&service.name).map(|old| old.resource.fingerprint);
         // Without a duty or a suspect, no leftover instance can hold the resource that this service takes over.
-        let may_succeed = !self.fencing.duties.is_empty() || !self.fencing.suspects.is_empty() || service.is_storage();
-        if known != Some(service.resource.fingerprint) && may_succeed {
+        let may_take_over =
+            !self.fencing.duties.is_empty() || !self.fencing.suspects.is_empty() || service.is_storage();
+        if old_fingerprint != Some(service.resource.fingerprint) && may_take_over {
             self.fencing.acquisitions.insert(service.name.clone(), self.revision);
         }
         let new = Arc::new(Service { version, revision: self.revision, ..service.clone() });
-        if let Some(old) = self.services.insert(service.name.clone(), new).filter(|old| !old.is_defined_as(service)) {
+        if let Some(old) =
+            self.services.insert(service.name.clone(), new).filter(|old| !old.has_same_definition(service))
+        {
             self.previous.insert(service.name.clone(), old);
         }
     }
@@ -274,7 +278,7 @@ impl Catalog {
     /// Returns whether an operator may move the resource of a service by hand now.
     #[must_use]
     pub fn is_unmanaged(&self, name: &ServiceName) -> bool {
-        self.is_maintained(name, &NodeName::least())
+        self.is_maintained(name, &NodeName::lowest())
             || self.fencing.holders(name).any(|node| self.is_maintained(name, node))
     }
 
@@ -295,20 +299,24 @@ impl Catalog {
         let nodes = nodes
             .iter()
             .filter(|node| self.maintained.contains_key(&Scope::Node((*node).clone())) && !self.is_wanted(name));
-        let waits = |service: &&Arc<Service>| {
+        let is_waiting = |service: &&Arc<Service>| {
             self.needs_all_probes(&service.name)
                 && self.fencing.holders(&service.name).next().is_none()
-                && self.group_chain(service).any(|one| one.name == *name || one.requires.contains(name))
+                && self.group_chain(service).any(|member| member.name == *name || member.requires.contains(name))
         };
         nodes
-            .flat_map(|node| self.services.values().filter(waits).map(|one| (one.name.clone(), node.clone())))
+            .flat_map(|node| {
+                self.services.values().filter(is_waiting).map(|member| (member.name.clone(), node.clone()))
+            })
             .collect()
     }
 
     /// Returns the instances whose failover needs a proof, because a timeout is not enough.
     pub fn proof_slots(&self) -> impl Iterator<Item = Slot> {
-        let services =
-            self.services.values().filter(|one| one.failover == Failover::Manual || self.requires_fencing(one));
+        let services = self
+            .services
+            .values()
+            .filter(|candidate| candidate.failover == Failover::Manual || self.requires_fencing(candidate));
         services.flat_map(|service| {
             let count = if let Count::Exactly(count) = service.placement.count { count } else { 0 };
             (0..count).map(|index| Slot { service: service.name.clone(), index })
@@ -316,33 +324,33 @@ impl Catalog {
     }
 
     /// Returns the instances that need a proof, and that a node may run although no duty records it.
-    pub fn doubtful_slots(&self, node: &NodeName) -> impl Iterator<Item = Slot> {
-        self.proof_slots().filter(move |slot| self.fencing.doubtful_nodes(&slot.service).any(|one| one == node))
+    pub fn unaccounted_slots(&self, node: &NodeName) -> impl Iterator<Item = Slot> {
+        self.proof_slots().filter(move |slot| self.fencing.unaccounted_nodes(&slot.service).any(|other| other == node))
     }
 
     /// Records that a task has finished with this version. This is not an operator's decision, so the revision stays.
-    pub fn finish(&mut self, finished: Finished, version: u64) {
-        if self.finished.len() < MAX_ALL_INSTANCES && self.may_finish(&finished.0.service, version) {
+    pub fn finish(&mut self, finished: FinishedInstance, version: u64) {
+        if self.finished.len() < MAX_TOTAL_INSTANCES && self.can_finish(&finished.0.service, version) {
             self.finished.insert(finished, version);
         }
     }
 
     /// Records that an instance keeps running in maintenance, or that it has ended or is supervised again. This is not
     /// an operator's decision, so the revision stays.
-    pub fn keep(&mut self, unit: (Slot, NodeName), kept: bool, origin: Option<Origin>) {
-        if !kept {
-            self.kept.remove(&unit);
+    pub fn set_unsupervised(&mut self, unit: (Slot, NodeName), unsupervised: bool, origin: Option<TicketOrigin>) {
+        if !unsupervised {
+            self.unsupervised.remove(&unit);
             self.origins.remove(&unit);
-        } else if self.kept.len() < MAX_ALL_INSTANCES && !self.kept.contains(&unit) {
+        } else if self.unsupervised.len() < MAX_TOTAL_INSTANCES && !self.unsupervised.contains(&unit) {
             self.origins.extend(origin.map(|origin| (unit.clone(), origin)));
-            self.kept.insert(unit);
+            self.unsupervised.insert(unit);
         }
     }
 
-    /// Returns whether the member with this id knows the remaining state of an entry of `kept`. A site that was formed
+    /// Returns whether the member with this id knows the remaining state of an entry of `unsupervised`. A site that was formed
     /// anew does not.
     #[must_use]
-    pub fn is_heir(&self, unit: &(Slot, NodeName), id: NodeId) -> bool {
+    pub fn is_origin_site(&self, unit: &(Slot, NodeName), id: NodeId) -> bool {
         self.origins.get(unit).is_none_or(|origin| origin.site_id == id)
     }
 
@@ -351,7 +359,7 @@ impl Catalog {
     #[must_use]
     pub fn maintenance_covers(&self, name: &ServiceName, other: &ServiceName) -> bool {
         self.services.get(name).zip(self.services.get(other)).is_some_and(|(member, own)| {
-            self.follows(name, other) || self.requires_fencing(member) && self.share_a_node(member, own)
+            self.is_same_or_later_member(name, other) || self.requires_fencing(member) && self.share_a_node(member, own)
         })
     }
 
@@ -370,7 +378,7 @@ impl Catalog {
                 || self.maintained.keys().any(covers))
     }
 
-    fn may_finish(&self, name: &ServiceName, version: u64) -> bool {
+    fn can_finish(&self, name: &ServiceName, version: u64) -> bool {
         self.is_wanted(name)
             && self.services.get(name).is_some_and(|service| service.task && service.version == version)
     }
@@ -382,7 +390,7 @@ impl Catalog {
             && self
                 .services
                 .get(&slot.service)
-                .is_some_and(|service| self.finished.get(&service.finished(slot, node)) == Some(&service.version))
+                .is_some_and(|service| self.finished.get(&service.finished_key(slot, node)) == Some(&service.version))
     }
 
     /// Whether a service is to run.
@@ -407,7 +415,8 @@ impl Catalog {
             return *level;
         }
         let Some(service) = self.services.get(name) else { return 0 };
-        let needed = service.needs().map(|on| self.level(on, levels) + 1).max().unwrap_or_default();
+        let needed =
+            service.dependencies().map(|dependency| self.level(dependency, levels) + 1).max().unwrap_or_default();
         let level = needed.max(service.level);
         levels.insert(name.clone(), level);
         level
@@ -436,7 +445,7 @@ pub(crate) mod tests {
             revision: 0,
             task: false,
             after: vec![],
-            requires: requires.iter().map(|on| name(on)).collect(),
+            requires: requires.iter().map(|dependency| name(dependency)).collect(),
             level: 0,
             ticket: None,
             site_needs: vec![],
@@ -476,8 +485,8 @@ pub(crate) mod tests {
         catalog
     }
 
-    fn said(services: Vec<Service>) -> Vec<alloc::string::String> {
-        catalog(services).faults().iter().map(ToString::to_string).collect()
+    fn error_texts(services: Vec<Service>) -> Vec<alloc::string::String> {
+        catalog(services).errors().iter().map(ToString::to_string).collect()
     }
 
     #[test]
@@ -487,34 +496,37 @@ pub(crate) mod tests {
         let mut side = service("side", &[]);
         side.after = vec![name("db")];
         let catalog = catalog(vec![service("db", &[]), service("web", &["db"]), top, side]);
-        assert_eq!(catalog.faults(), []);
+        assert_eq!(catalog.errors(), []);
         let levels = catalog.levels();
-        let of = |text| levels[&name(text)];
-        assert_eq!([of("db"), of("web"), of("top"), of("side")], [0, 1, 7, 1]);
+        let level_of = |text| levels[&name(text)];
+        assert_eq!([level_of("db"), level_of("web"), level_of("top"), level_of("side")], [0, 1, 7, 1]);
     }
 
     #[test]
-    fn what_is_wrong_is_named() {
+    fn errors_name_the_service_and_the_cause() {
         let mut low = service("low", &["mid"]);
         low.level = 1;
-        let said_of = said(vec![service("db", &[]), service("mid", &["db"]), low]);
-        assert_eq!(said_of, ["service low has level 1, but depends on mid, so its level is at least 2"]);
-        let circle = said(vec![service("a", &["b"]), service("b", &["c"]), service("c", &["a"])]);
-        assert_eq!(circle, ["services depend on each other in a circle: a -> b -> c -> a"]);
-        assert_eq!(said(vec![service("a", &["x"])]), ["service a names x, which does not exist"]);
+        let errors = error_texts(vec![service("db", &[]), service("mid", &["db"]), low]);
+        assert_eq!(errors, ["service low has level 1, but depends on mid, so its level is at least 2"]);
+        let cycle = error_texts(vec![service("a", &["b"]), service("b", &["c"]), service("c", &["a"])]);
+        assert_eq!(cycle, ["services depend on each other in a circle: a -> b -> c -> a"]);
+        assert_eq!(error_texts(vec![service("a", &["x"])]), ["service a names x, which does not exist"]);
         let mut bad = service("a", &[]);
         bad.without_quorum = WithoutQuorum::CarryOn;
         bad.grace = Duration::from_secs(3600);
-        assert_eq!(catalog(vec![bad.clone()]).faults_within(Duration::from_secs(4000)).len(), 1);
-        let whys = said(vec![bad]);
-        assert_eq!(whys.len(), 2);
-        assert!(whys[0].ends_with("at most 3600 s together are allowed, because failover waits that long"), "{whys:?}");
+        assert_eq!(catalog(vec![bad.clone()]).errors_within(Duration::from_secs(4000)).len(), 1);
+        let reasons = error_texts(vec![bad]);
+        assert_eq!(reasons.len(), 2);
+        assert!(
+            reasons[0].ends_with("at most 3600 s together are allowed, because failover waits that long"),
+            "{reasons:?}"
+        );
     }
 
     #[test]
     fn a_change_gives_a_new_version_and_a_removal_forgets_all() {
         let mut catalog = catalog(vec![service("a", &[]), service("b", &[])]);
-        catalog.apply([Edit::Intend(name("a"), Some(Intent::Stopped))]);
+        catalog.apply([Edit::SetIntent(name("a"), Some(Intent::Stopped))]);
         assert!(!catalog.is_wanted(&name("a")) && catalog.is_wanted(&name("b")));
         assert_eq!(catalog.services[&name("a")].version, 1, "an intent is no new version");
         catalog.apply([Edit::Put(Arc::new(service("b", &[])))]);
@@ -524,9 +536,9 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn instances_go_on_when_only_the_description_changes() {
+    fn update_in_place_keeps_the_version() {
         let mut catalog = catalog(vec![service("a", &[])]);
-        catalog.apply([Edit::Refine(Arc::new(service("a", &[])))]);
+        catalog.apply([Edit::UpdateInPlace(Arc::new(service("a", &[])))]);
         let a = &catalog.services[&name("a")];
         assert_eq!((a.version, a.revision, catalog.revision), (1, 2, 2));
     }
@@ -542,36 +554,36 @@ pub(crate) mod tests {
         assert!(catalog.finished.is_empty(), "another version, and no task");
         finish(&mut catalog, 1);
         assert!(catalog.is_finished(&slot, &node) && catalog.revision == 1);
-        catalog.apply([Edit::Refine(Arc::new(task()))]);
+        catalog.apply([Edit::UpdateInPlace(Arc::new(task()))]);
         assert!(catalog.is_finished(&slot, &node));
         catalog.apply([Edit::Put(Arc::new(task()))]);
         assert!(!catalog.is_finished(&slot, &node));
         finish(&mut catalog, 3);
         assert!(catalog.is_finished(&slot, &node));
-        catalog.apply([Edit::Intend(name("t"), Some(Intent::Stopped))]);
-        catalog.apply([Edit::Intend(name("t"), None)]);
+        catalog.apply([Edit::SetIntent(name("t"), Some(Intent::Stopped))]);
+        catalog.apply([Edit::SetIntent(name("t"), None)]);
         assert!(!catalog.is_finished(&slot, &node));
     }
 
     #[test]
-    fn u1_a_restore_disturbs_only_what_it_defines_otherwise() {
+    fn u1_restore_gives_new_versions_only_to_changed_services() {
         let task = |text| Service { task: true, ..service(text, &[]) };
         let (slot, node) = (|text| Slot { service: name(text), index: 0 }, NodeName::new("n1").unwrap());
-        let mut now = catalog(vec![service("same", &[]), service("other", &[]), task("before"), task("since")]);
-        now.finish((slot("before"), None), 1);
-        let backup = now.clone();
-        now.finish((slot("since"), None), 1);
+        let mut current = catalog(vec![service("same", &[]), service("other", &[]), task("before"), task("since")]);
+        current.finish((slot("before"), None), 1);
+        let backup = current.clone();
+        current.finish((slot("since"), None), 1);
         let changed = Service { level: 3, ..service("other", &[]) };
-        now.apply([Edit::Put(Arc::new(changed)), Edit::Put(Arc::new(service("new", &[])))]);
+        current.apply([Edit::Put(Arc::new(changed)), Edit::Put(Arc::new(service("new", &[])))]);
         let mut empty = Catalog::default();
-        for catalog in [&mut now, &mut empty] {
+        for catalog in [&mut current, &mut empty] {
             catalog.restore(&backup);
             assert_eq!(catalog.services.len(), 4);
             assert!(catalog.is_finished(&slot("before"), &node), "in another cluster, too");
         }
-        let version = |text| now.services[&name(text)].version;
+        let version = |text| current.services[&name(text)].version;
         assert_eq!((version("same"), version("other")), (1, 3));
-        assert!(now.is_finished(&slot("since"), &node), "it is known to have ended");
+        assert!(current.is_finished(&slot("since"), &node), "it is known to have ended");
         assert_eq!(empty.services[&name("same")].version, 2, "version 1 may have been given to something else");
     }
 }

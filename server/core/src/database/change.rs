@@ -5,7 +5,7 @@ use alloc::{sync::Arc, vec::Vec};
 use crate::{
     access::AccessState,
     database::{
-        catalog::{Edit, Finished},
+        catalog::{Edit, FinishedInstance},
         fencing::FenceChange,
     },
     types::{Duration, Epoch, Features, Identity, NodeName, Slot, ViewId, ViewRecord, VoterPolicy, WallTime},
@@ -53,18 +53,18 @@ pub enum ChangeKind {
     /// A task has finished.
     Finished {
         /// The instance, and its node if the task runs on every node.
-        finished: Finished,
+        finished: FinishedInstance,
         /// The version of its service.
         version: u64,
     },
     /// An instance starts or stops running unsupervised: in maintenance, even without its agent.
-    Kept {
+    Unsupervised {
         /// The instance and its node.
         unit: (Slot, NodeName),
         /// Whether the instance runs unsupervised.
-        kept: bool,
+        unsupervised: bool,
         /// The origin of the record, if the instance is a ticket.
-        origin: Option<super::catalog::Origin>,
+        origin: Option<super::catalog::TicketOrigin>,
     },
     /// Changes duties and proofs.
     Fencing {

@@ -17,7 +17,7 @@ use crate::types::{
 };
 
 /// A node that is fenced twice within this time stays off.
-const REPEAT_MILLIS: u64 = 600_000;
+const REFENCE_WINDOW_MILLIS: u64 = 600_000;
 /// Maximum number of nodes whose last proof is stored (L1).
 const MAX_PROOFS: usize = 1000;
 /// Maximum number of names that a message lists.
@@ -44,7 +44,7 @@ pub struct FenceState {
     /// Devices that may be miswired for a node. They give no proof for that node.
     pub distrusted: BTreeSet<(DeviceName, NodeName)>,
     /// Devices that were asked to switch a node off, and not yet to switch it on.
-    pub outlets: BTreeSet<(DeviceName, NodeName)>,
+    pub power_offs: BTreeSet<(DeviceName, NodeName)>,
     /// The agents whose nodes an operator wants switched off as a test.
     pub tests: BTreeSet<Identity>,
     /// The number of the level that the test uses, from 1; 0 for the first level that works.
@@ -131,7 +131,7 @@ pub enum FenceChange {
     /// Sets whether a device gives proof for a node.
     Trust(DeviceName, NodeName, bool),
     /// Sets whether a device may have switched a node off.
-    Outlet(DeviceName, NodeName, bool),
+    PowerOff(DeviceName, NodeName, bool),
     /// Begins a test, with its [`FenceState::test_level`].
     BeginTest(Identity, u32),
     /// Abandons a test.
@@ -147,7 +147,7 @@ pub enum FenceChange {
 }
 
 /// Returns the first few names, with commas.
-pub fn listed<T: fmt::Display>(names: impl IntoIterator<Item = T>) -> String {
+pub fn format_names<T: fmt::Display>(names: impl IntoIterator<Item = T>) -> String {
     let mut names = names.into_iter();
     let first = names.by_ref().take(MAX_LISTED).map(|name| name.to_string()).collect::<Vec<_>>().join(", ");
     match names.count() {
@@ -159,7 +159,7 @@ pub fn listed<T: fmt::Display>(names: impl IntoIterator<Item = T>) -> String {
 impl fmt::Display for Proof {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Devices(level) => write!(f, "switched off by {}", listed(level)),
+            Self::Devices(level) => write!(f, "switched off by {}", format_names(level)),
             Self::Watchdog => f.write_str("the time of its watchdog is over"),
             Self::Node => f.write_str("the node reports that nothing is left"),
             Self::Operator => f.write_str("confirmed by an operator"),
@@ -173,12 +173,14 @@ impl FenceState {
     pub(super) fn configure(&mut self, config: Arc<FenceConfig>) {
         for (name, node) in core::mem::take(&mut self.distrusted) {
             let (old, new) = (self.config.levels_of(&node).concat(), config.levels_of(&node).concat());
-            let inherits = |one: &DeviceName| if new.contains(&name) { *one == name } else { !old.contains(one) };
-            let mut heirs: Vec<_> = new.iter().filter(|one| inherits(one)).collect();
-            heirs.extend(heirs.is_empty().then_some(&name));
-            self.distrusted.extend(heirs.into_iter().map(|one| (one.clone(), node.clone())));
+            let inherits =
+                |device: &DeviceName| if new.contains(&name) { *device == name } else { !old.contains(device) };
+            let mut successors: Vec<_> = new.iter().filter(|device| inherits(device)).collect();
+            successors.extend(successors.is_empty().then_some(&name));
+            self.distrusted.extend(successors.into_iter().map(|device| (device.clone(), node.clone())));
         }
-        self.outlets.retain(|(name, node)| config.devices.get(name).is_some_and(|one| one.nodes.contains(node)));
+        self.power_offs
+            .retain(|(name, node)| config.devices.get(name).is_some_and(|device| device.nodes.contains(node)));
         self.config = config;
     }
 
@@ -189,21 +191,24 @@ impl FenceState {
     }
 
     /// Returns the nodes that may run a service although no duty says so.
-    pub fn doubtful_nodes<'a>(&'a self, service: &'a ServiceName) -> impl Iterator<Item = &'a NodeName> {
+    pub fn unaccounted_nodes<'a>(&'a self, service: &'a ServiceName) -> impl Iterator<Item = &'a NodeName> {
         self.former_nodes.iter().chain(self.suspect_nodes(service))
     }
 
     /// Returns the nodes on which a probe has found a resource, or must still probe for it.
     pub fn suspect_nodes<'a>(&'a self, service: &'a ServiceName) -> impl Iterator<Item = &'a NodeName> {
-        let suspects = self.suspects.range((service.clone(), NodeName::least())..);
+        let suspects = self.suspects.range((service.clone(), NodeName::lowest())..);
         suspects.take_while(move |(name, _)| name == service).map(|(_, node)| node)
     }
 
     /// Returns the changes that clear a node as a suspect and as a former node.
     #[must_use]
-    pub fn clearances(&self, node: &NodeName) -> Vec<FenceChange> {
-        let suspects =
-            self.suspects.iter().filter(|(_, at)| at == node).map(|pair| FenceChange::Suspect(pair.clone(), false));
+    pub fn clearing_changes(&self, node: &NodeName) -> Vec<FenceChange> {
+        let suspects = self
+            .suspects
+            .iter()
+            .filter(|(_, other)| other == node)
+            .map(|pair| FenceChange::Suspect(pair.clone(), false));
         suspects.chain(self.former_nodes.get(node).cloned().map(FenceChange::ClearFormerNode)).collect()
     }
 
@@ -220,13 +225,13 @@ impl FenceState {
             .duties
             .values()
             .any(|duty| duty.holder.name == *node && matches!(duty.kind, DutyKind::Fencing | DutyKind::FailedStop));
-        has_duty && self.usable_levels(node).is_empty() || self.suspects.iter().any(|(_, at)| at == node)
+        has_duty && self.usable_levels(node).is_empty() || self.suspects.iter().any(|(_, other)| other == node)
     }
 
     /// Returns whether a device was asked to switch a node off, and not yet to switch it on.
     #[must_use]
-    pub fn has_called_device(&self, node: &NodeName) -> bool {
-        self.outlets.iter().any(|(_, at)| at == node)
+    pub fn has_power_off(&self, node: &NodeName) -> bool {
+        self.power_offs.iter().any(|(_, other)| other == node)
     }
 
     /// Returns the levels that may fence a node: the trusted levels. A test on which no instance depends uses its own
@@ -245,9 +250,13 @@ impl FenceState {
     }
 
     /// Returns the changes that end the selected duties, one for each holder.
-    pub fn releases(&self, proof: Option<&Proof>, selects: impl Fn(&Slot, &Duty) -> bool) -> Vec<FenceChange> {
+    pub fn release_changes(
+        &self,
+        proof: Option<&Proof>,
+        is_selected: impl Fn(&Slot, &Duty) -> bool,
+    ) -> Vec<FenceChange> {
         let mut holders: BTreeMap<&Identity, Vec<(Slot, u64)>> = BTreeMap::new();
-        for (slot, duty) in self.duties.iter().filter(|(slot, duty)| selects(slot, duty)) {
+        for (slot, duty) in self.duties.iter().filter(|(slot, duty)| is_selected(slot, duty)) {
             holders.entry(&duty.holder).or_default().push((slot.clone(), duty.serial));
         }
         let release = |(holder, slots): (&Identity, _)| FenceChange::Release {
@@ -258,22 +267,22 @@ impl FenceState {
         holders.into_iter().map(release).collect()
     }
 
-    /// Applies a change, and returns its line for the history. A proof also holds for instances in maintenance (`kept`).
+    /// Applies a change, and returns its line for the history. A proof also holds for instances in maintenance (`maintained_units`).
     ///
     /// The report of a node in maintenance does not hold for them, since its operator may start them again.
     pub fn apply(
         &mut self,
         now: WallTime,
         change: FenceChange,
-        kept: &mut Units,
+        maintained_units: &mut Units,
         is_maintained: impl Fn(&NodeName) -> bool,
     ) -> Option<String> {
         match change {
             FenceChange::Begin(slot, duty) => {
                 self.unprobed.remove(&slot.service);
-                let known = self.duties.get(&slot);
-                if known.is_none_or(|known| known.holder.name == duty.holder.name) {
-                    let removal = known.and_then(|known| known.removal).or(duty.removal);
+                let existing = self.duties.get(&slot);
+                if existing.is_none_or(|existing| existing.holder.name == duty.holder.name) {
+                    let removal = existing.and_then(|existing| existing.removal).or(duty.removal);
                     self.duties.insert(slot, Duty { removal, ..duty });
                 }
                 None
@@ -285,11 +294,11 @@ impl FenceState {
                 for (slot, _) in &slots {
                     self.duties.remove(slot);
                     if proof.as_ref().is_some_and(|proof| *proof != Proof::Node || !is_maintained(&holder.name)) {
-                        kept.remove(&(slot.clone(), holder.name.clone()));
+                        maintained_units.remove(&(slot.clone(), holder.name.clone()));
                     }
                 }
                 if matches!(proof, Some(Proof::Devices(_))) && !slots.is_empty() {
-                    kept.retain(|(_, node)| *node != holder.name);
+                    maintained_units.retain(|(_, node)| *node != holder.name);
                 }
                 self.record_proof(now, &holder, &slots, proof?)
             }
@@ -303,12 +312,12 @@ impl FenceState {
                 self.tests.retain(|target| target.name != node);
                 self.distrusted.insert((device, node)).then_some(line)
             }
-            FenceChange::Outlet(device, node, true) => {
-                self.outlets.insert((device, node));
+            FenceChange::PowerOff(device, node, true) => {
+                self.power_offs.insert((device, node));
                 None
             }
-            FenceChange::Outlet(device, node, false) => {
-                self.outlets.remove(&(device, node));
+            FenceChange::PowerOff(device, node, false) => {
+                self.power_offs.remove(&(device, node));
                 None
             }
             // Two tests at once could not show which device has switched off which node.
@@ -355,18 +364,19 @@ impl FenceState {
         // A watchdog guards only instances with a duty, and an agent that has not probed knows only its own instances.
         let is_guarded =
             |service: &ServiceName| proof == Proof::Watchdog && slots.iter().any(|(slot, _)| slot.service == *service);
-        self.suspects.retain(|(service, at)| at != node || !is_off && !is_guarded(service));
-        let before = self.proofs.get(node).and_then(|record| record.last_off);
-        let counts = is_off && !is_test;
-        let stays_off = counts && before.is_some_and(|before| time.0.abs_diff(before.0) < REPEAT_MILLIS);
+        self.suspects.retain(|(service, other)| other != node || !is_off && !is_guarded(service));
+        let previous_off = self.proofs.get(node).and_then(|record| record.last_off);
+        let is_real_off = is_off && !is_test;
+        let stays_off = is_real_off
+            && previous_off.is_some_and(|previous_off| time.0.abs_diff(previous_off.0) < REFENCE_WINDOW_MILLIS);
         let mut line = format!("{node}: {proof}");
         if !slots.is_empty() {
-            line += &format!("; {} may start elsewhere", listed(slots.iter().map(|(slot, _)| slot)));
+            line += &format!("; {} may start elsewhere", format_names(slots.iter().map(|(slot, _)| slot)));
         }
         if stays_off {
             line += "; it stays off, since it was fenced twice in 10 minutes";
         }
-        let (last_off, power_on) = (counts.then_some(time).or(before), is_off && !stays_off);
+        let (last_off, power_on) = (is_real_off.then_some(time).or(previous_off), is_off && !stays_off);
         self.proofs.insert(node.clone(), ProofRecord { holder: holder.clone(), proof, time, last_off, power_on });
         if self.proofs.len() > MAX_PROOFS {
             let oldest = self.proofs.iter().min_by_key(|(_, record)| record.time)?.0.clone();

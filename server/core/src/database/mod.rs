@@ -11,7 +11,7 @@ use alloc::{format, sync::Arc, vec::Vec};
 
 use catalog::{Catalog, Edit};
 pub use change::{Applied, Change, ChangeKind};
-use record::ACCESS;
+use record::ACCESS_PREFIX;
 pub use record::{History, MAX_HISTORY_BYTES, MAX_NAMES, MAX_RECORDS, MAX_REFUSALS, Record, RecordKind};
 
 use crate::{
@@ -24,7 +24,7 @@ use crate::{
 /// How far the epochs of a restored database are above those of its backup. No cluster grants so many in between.
 pub const EPOCHS_SKIPPED: u64 = 1_000_000_000;
 /// A clock that shows less than this, the year 2001, is not set.
-const PLAUSIBLE_MILLIS: u64 = 1_000_000_000_000;
+const MIN_CLOCK_MILLIS: u64 = 1_000_000_000_000;
 /// Maximum difference between the clocks of two machines that counts as skew.
 const CLOCK_SKEW_SECONDS: u64 = 1000;
 /// A number that is ahead of the clock by less than this counts as recent, and not as skew.
@@ -38,7 +38,7 @@ const MAX_DELAY_MILLIS: u64 = 10_000;
 #[must_use]
 pub fn delay_before_skip(known: Epoch, now: WallTime) -> Duration {
     let millis = known.0.saturating_add(1).saturating_mul(1000).saturating_sub(now.0);
-    Duration::from_millis(if now.0 >= PLAUSIBLE_MILLIS && millis <= MAX_DELAY_MILLIS { millis } else { 0 })
+    Duration::from_millis(if now.0 >= MIN_CLOCK_MILLIS && millis <= MAX_DELAY_MILLIS { millis } else { 0 })
 }
 
 /// Returns whether an epoch indicates a restore or a forced cluster within the last `age`. Only these take epochs from
@@ -46,7 +46,7 @@ pub fn delay_before_skip(known: Epoch, now: WallTime) -> Duration {
 #[must_use]
 pub fn was_skipped_within(epoch: Epoch, now: WallTime, age: Duration) -> bool {
     let first = (now.0 / 1000).saturating_sub(age.as_secs() + 1);
-    now.0 >= PLAUSIBLE_MILLIS && (first..=(now.0 + MAX_DELAY_MILLIS) / 1000).contains(&epoch.0)
+    now.0 >= MIN_CLOCK_MILLIS && (first..=(now.0 + MAX_DELAY_MILLIS) / 1000).contains(&epoch.0)
 }
 
 /// Returns a number above any that another copy of a counter may have reached from `known`, at a rate below
@@ -56,12 +56,12 @@ pub fn was_skipped_within(epoch: Epoch, now: WallTime, age: Duration) -> bool {
 #[must_use]
 pub fn skip_numbers(known: u64, now: WallTime, per_second: u64) -> u64 {
     let clock = now.0.saturating_mul(per_second) / 1000;
-    match (now.0 >= PLAUSIBLE_MILLIS, known.checked_sub(clock)) {
+    match (now.0 >= MIN_CLOCK_MILLIS, known.checked_sub(clock)) {
         (true, None) => clock,
         // A forced cluster can find a very recent restore in the unapplied part of its log.
-        (true, Some(lead)) if lead / per_second < RECENT_SECONDS => known + RECENT_SECONDS * per_second,
+        (true, Some(ahead)) if ahead / per_second < RECENT_SECONDS => known + RECENT_SECONDS * per_second,
         // The clock must overtake the number soon, or the next disaster would lower it.
-        (true, Some(lead)) if lead / per_second < CLOCK_SKEW_SECONDS => known + CLOCK_SKEW_SECONDS * per_second,
+        (true, Some(ahead)) if ahead / per_second < CLOCK_SKEW_SECONDS => known + CLOCK_SKEW_SECONDS * per_second,
         _ => known.saturating_add(EPOCHS_SKIPPED),
     }
 }
@@ -120,11 +120,11 @@ impl Database {
                 return self.record_grant(wall, Grant { epoch: self.epoch.next(), view, primary }, views);
             }
             ChangeKind::Policy(policy) => {
-                self.note_by(wall, RecordKind::Policy(policy.clone()), author);
+                self.append_record_by(wall, RecordKind::Policy(policy.clone()), author);
                 self.rules.policy = policy;
             }
             ChangeKind::VoterGrace(grace) => {
-                self.note_by(wall, RecordKind::VoterGrace(grace), author);
+                self.append_record_by(wall, RecordKind::VoterGrace(grace), author);
                 self.rules.voter_grace = grace;
             }
             ChangeKind::Evictions(entries) => entries.into_iter().for_each(|entry| self.evict(wall, entry)),
@@ -133,7 +133,7 @@ impl Database {
             }
             ChangeKind::Catalog { edits, .. } => {
                 let summaries = edits.iter().take(MAX_NAMES).map(Edit::summary).collect();
-                self.note_by(wall, RecordKind::Catalog(summaries), author);
+                self.append_record_by(wall, RecordKind::Catalog(summaries), author);
                 Arc::make_mut(&mut self.rules.catalog).apply(edits);
             }
             ChangeKind::Access(next) if next.revision != self.rules.access.revision + 1 => {
@@ -141,30 +141,41 @@ impl Database {
             }
             ChangeKind::Access(next) => {
                 for changes in self.rules.access.changes_to(&next).chunks(MAX_NAMES) {
-                    self.note_by(wall, RecordKind::Action(format!("{ACCESS}{}", changes.join("; "))), author.clone());
+                    self.append_record_by(
+                        wall,
+                        RecordKind::Action(format!("{ACCESS_PREFIX}{}", changes.join("; "))),
+                        author.clone(),
+                    );
                 }
                 self.rules.access = next;
             }
             ChangeKind::Features(features) => {
-                for one in features.without(self.rules.features).each() {
-                    self.note_by(wall, RecordKind::Action(format!("feature {one} started")), author.clone());
+                for feature in features.without(self.rules.features).iter() {
+                    self.append_record_by(
+                        wall,
+                        RecordKind::Action(format!("feature {feature} started")),
+                        author.clone(),
+                    );
                 }
                 self.rules.features = self.rules.features | features;
             }
             ChangeKind::Finished { finished, version } => {
                 Arc::make_mut(&mut self.rules.catalog).finish(finished, version);
             }
-            ChangeKind::Kept { unit, kept, origin } => Arc::make_mut(&mut self.rules.catalog).keep(unit, kept, origin),
+            ChangeKind::Unsupervised { unit, unsupervised: kept, origin } => {
+                Arc::make_mut(&mut self.rules.catalog).set_unsupervised(unit, kept, origin)
+            }
             // The node of a proof may have returned with a later grant (F3).
             ChangeKind::Fencing { epoch, .. } if epoch != self.epoch => {
                 return Applied::Stale { revision: self.rules.catalog.revision };
             }
             ChangeKind::Fencing { changes, .. } => {
                 for change in changes {
-                    let Catalog { fencing, kept, maintained, .. } = Arc::make_mut(&mut self.rules.catalog);
+                    let Catalog { fencing, unsupervised: kept, maintained, .. } =
+                        Arc::make_mut(&mut self.rules.catalog);
                     let is_maintained = |node: &NodeName| maintained.contains_key(&catalog::Scope::Node(node.clone()));
                     if let Some(line) = fencing.apply(wall, change, kept, is_maintained) {
-                        self.note_by(wall, RecordKind::Action(format!("fencing: {line}")), author.clone());
+                        self.append_record_by(wall, RecordKind::Action(format!("fencing: {line}")), author.clone());
                     }
                 }
                 Arc::make_mut(&mut self.rules.catalog).update_removals();
@@ -183,7 +194,7 @@ impl Database {
         for view in views {
             self.history.push_view(epoch, &view);
         }
-        self.note(wall, RecordKind::Granted { view: grant.view.clone(), primary: grant.primary.name.clone() });
+        self.append_record(wall, RecordKind::Granted { view: grant.view.clone(), primary: grant.primary.name.clone() });
         self.grant = Some(grant);
         Applied::Granted { epoch }
     }
@@ -192,33 +203,33 @@ impl Database {
         if self.rules.evictions.merge(entry.clone()) {
             let Eviction { name, evicted, reason, .. } = entry;
             let kind = if evicted { RecordKind::Evicted { name, reason } } else { RecordKind::Readmitted { name } };
-            self.note(wall, kind);
+            self.append_record(wall, kind);
         }
     }
 
     /// Adds an event to the history.
-    pub fn note(&mut self, wall: WallTime, kind: RecordKind) {
-        self.note_by(wall, kind, None);
+    pub fn append_record(&mut self, wall: WallTime, kind: RecordKind) {
+        self.append_record_by(wall, kind, None);
     }
 
     /// Adds a caller's action or refused call to the matching history.
-    pub fn note_by(&mut self, wall: WallTime, kind: RecordKind, author: Option<Author>) {
+    pub fn append_record_by(&mut self, wall: WallTime, kind: RecordKind, author: Option<Author>) {
         let history = if matches!(kind, RecordKind::Refused { .. }) { &mut self.refusals } else { &mut self.history };
         history.push_by(wall, self.epoch, kind, author);
     }
 
     /// Restores a backup, and keeps the history. With a backup of this cluster (`own`) the current history continues
     /// that of the backup. Otherwise the history of the backup comes first, then the current history.
-    pub fn restore(&mut self, wall: WallTime, backup: Self, made: WallTime, own: bool) {
-        let former_nodes = (!own && backup.uses_proofs()).then(|| backup.known_nodes());
+    pub fn restore(&mut self, wall: WallTime, backup: Self, made: WallTime, is_own: bool) {
+        let former_nodes = (!is_own && backup.uses_proofs()).then(|| backup.known_nodes());
         let Self { epoch, rules, history, .. } = backup;
         let Rules { policy, voter_grace, evictions, longest_ttl, catalog, access, .. } = rules;
         self.revision += 1;
-        if !own {
-            let since = core::mem::replace(&mut self.history, history);
-            self.history.append(since);
+        if !is_own {
+            let recent = core::mem::replace(&mut self.history, history);
+            self.history.append(recent);
         }
-        match (self.rules.features.contains(Features::VALUE_HISTORY), own) {
+        match (self.rules.features.contains(Features::VALUE_HISTORY), is_own) {
             // Earlier releases ignore the clock, and all voters must reach the same epoch.
             (false, _) => self.skip_epochs(epoch, WallTime(0)),
             (true, false) => self.continue_at(self.epoch.next().max(Epoch(skip_numbers(epoch.0, wall, 1)))),
@@ -228,21 +239,21 @@ impl Database {
         self.rules.policy = policy;
         self.rules.voter_grace = voter_grace;
         self.rules.longest_ttl = self.rules.longest_ttl.max(longest_ttl);
-        let present = Arc::make_mut(&mut self.rules.catalog);
-        let maintained = present.maintained.clone();
-        present.restore(&catalog);
+        let current = Arc::make_mut(&mut self.rules.catalog);
+        let maintained = current.maintained.clone();
+        current.restore(&catalog);
         // Earlier releases end the maintenance, and all voters must reach the same state.
         if self.rules.features.contains(Features::FENCING) {
             let room = catalog::MAX_DRAINED.saturating_sub(maintained.len());
-            present.maintained =
-                core::mem::take(&mut present.maintained).into_iter().take(room).chain(maintained).collect();
-            present.fencing.former_nodes.extend(former_nodes.into_iter().flatten());
+            current.maintained =
+                core::mem::take(&mut current.maintained).into_iter().take(room).chain(maintained).collect();
+            current.fencing.former_nodes.extend(former_nodes.into_iter().flatten());
         }
-        Arc::make_mut(&mut self.rules.access).restore(&access, own);
+        Arc::make_mut(&mut self.rules.access).restore(&access, is_own);
         for entry in evictions.all() {
             self.rules.evictions.merge(entry);
         }
-        self.note(wall, RecordKind::Restored { made, epoch });
+        self.append_record(wall, RecordKind::Restored { made, epoch });
     }
 
     /// Skips all epochs that may have been granted without this copy knowing (Q2): after a restore, and when an
@@ -280,30 +291,30 @@ mod tests {
         }
     }
 
-    fn pin(database: &mut Database) {
+    fn pin_voters(database: &mut Database) {
         let policy = VoterPolicy::Pinned { names: [name("n1")].into() };
         database.apply(Change { wall: WallTime(2), kind: ChangeKind::Policy(policy) });
     }
 
     #[test]
-    fn q2_a_restore_never_leads_to_an_epoch_that_was_granted() {
+    fn q2_restore_never_reuses_an_epoch() {
         let mut database = Database::default();
         grant(&mut database);
-        pin(&mut database);
+        pin_voters(&mut database);
         let backup = database.clone();
-        let since = (0..5).map(|_| grant(&mut database)).last().unwrap();
+        let last_epoch = (0..5).map(|_| grant(&mut database)).last().unwrap();
         database.restore(WallTime(3), backup.clone(), WallTime(2), true);
-        assert!(grant(&mut database) > since);
+        assert!(grant(&mut database) > last_epoch);
         // Restored into a new cluster, the epoch exceeds all that the old cluster may have granted since the backup.
         let mut fresh = Database::default();
         grant(&mut fresh);
         fresh.restore(WallTime(3), backup, WallTime(2), false);
         assert!(grant(&mut fresh) > Epoch(EPOCHS_SKIPPED));
-        assert!(fresh.rules.least_epoch > since);
+        assert!(fresh.rules.least_epoch > last_epoch);
     }
 
     #[test]
-    fn d4_epochs_rise_through_every_short_series_of_backups_restores_and_losses() {
+    fn d4_epochs_rise_across_backups_restores_and_losses() {
         let mut empty = Database::default();
         empty.rules.features = super::Features::VALUE_HISTORY;
         for series in 0..4_u64.pow(5) {
@@ -330,9 +341,9 @@ mod tests {
     }
 
     #[test]
-    fn a_restore_brings_the_rules_back_and_forgets_nothing_that_happened() {
+    fn restore_resets_rules_and_keeps_history() {
         let mut database = Database::default();
-        pin(&mut database);
+        pin_voters(&mut database);
         let backup = database.clone();
         database.apply(Change { wall: WallTime(3), kind: ChangeKind::Policy(VoterPolicy::default()) });
         for own in [true, false] {
@@ -348,36 +359,36 @@ mod tests {
     }
 
     #[test]
-    fn s1_how_long_sessions_last_is_told_by_the_newest_primary() {
+    fn s1_only_newest_primary_lowers_longest_ttl() {
         let mut database = Database::default();
-        let say = |database: &mut Database, ttl, epoch| {
+        let set_ttl = |database: &mut Database, ttl, epoch| {
             let kind = ChangeKind::LongestTtl { ttl: Duration::from_secs(ttl), epoch };
             database.apply(Change { wall: WallTime(1), kind });
             database.rules.longest_ttl.as_secs()
         };
         let before = grant(&mut database);
-        assert_eq!(say(&mut database, 60, before), 60);
-        assert_eq!(say(&mut database, 10, before), 10);
-        assert_eq!(say(&mut database, 60, before), 60);
+        assert_eq!(set_ttl(&mut database, 60, before), 60);
+        assert_eq!(set_ttl(&mut database, 10, before), 10);
+        assert_eq!(set_ttl(&mut database, 60, before), 60);
         let newest = grant(&mut database);
-        assert_eq!(say(&mut database, 10, before), 60, "it may not know of sessions that were opened since");
-        assert_eq!(say(&mut database, 70, before), 70);
-        assert_eq!(say(&mut database, 10, newest), 10);
+        assert_eq!(set_ttl(&mut database, 10, before), 60, "it may not know of sessions that were opened since");
+        assert_eq!(set_ttl(&mut database, 70, before), 70);
+        assert_eq!(set_ttl(&mut database, 10, newest), 10);
     }
 
     #[test]
     fn a14_a_flood_of_refusals_displaces_no_other_history() {
         let mut database = Database::default();
-        pin(&mut database);
+        pin_voters(&mut database);
         let history = database.history.clone();
         for _ in 0..2 * super::MAX_RECORDS {
-            database.note(WallTime(1), RecordKind::Refused { text: String::from("x"), count: 1 });
+            database.append_record(WallTime(1), RecordKind::Refused { text: String::from("x"), count: 1 });
         }
         assert_eq!((database.history, database.refusals.iter().count()), (history, super::MAX_REFUSALS));
     }
 
     #[test]
-    fn an_eviction_is_written_down_once() {
+    fn repeated_eviction_is_recorded_once() {
         let mut database = Database::default();
         let entry = Eviction { name: name("n3"), stamp: 1, evicted: true, reason: String::from("disk") };
         for _ in 0..2 {

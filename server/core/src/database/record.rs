@@ -23,9 +23,9 @@ const RECORD_BYTES: usize = 64;
 /// Maximum number of names, and of causes, in one record.
 pub const MAX_NAMES: usize = 64;
 /// Prefix of the text of an action that changed the access rules.
-pub(super) const ACCESS: &str = "access: ";
+pub(super) const ACCESS_PREFIX: &str = "access: ";
 /// Maximum length of a cause, in bytes.
-const MAX_CAUSE: usize = 256;
+const MAX_CAUSE_BYTES: usize = 256;
 
 /// An entry of the history.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -111,7 +111,7 @@ impl RecordKind {
     /// Whether the record describes a change of the access rules.
     #[must_use]
     pub fn changes_access(&self) -> bool {
-        matches!(self, Self::Action(text) if text.starts_with(ACCESS))
+        matches!(self, Self::Action(text) if text.starts_with(ACCESS_PREFIX))
     }
 }
 
@@ -169,14 +169,14 @@ impl History {
 
     /// Adds a record of something that a caller asked for.
     pub fn push_by(&mut self, time: WallTime, epoch: Epoch, kind: RecordKind, author: Option<Author>) {
-        let most = if matches!(kind, RecordKind::Refused { .. }) { MAX_REFUSALS } else { MAX_RECORDS };
+        let max_records = if matches!(kind, RecordKind::Refused { .. }) { MAX_REFUSALS } else { MAX_RECORDS };
         let record = Record { number: self.next, time, epoch, kind, author };
         self.next += 1;
         self.bytes += record.bytes();
         self.records.push_back(record);
-        while self.records.len() > most || self.bytes > MAX_HISTORY_BYTES {
-            let at = self.oldest_of_largest_source(self.records.len() > most);
-            let Some(oldest) = self.records.remove(at) else { return };
+        while self.records.len() > max_records || self.bytes > MAX_HISTORY_BYTES {
+            let index = self.oldest_of_largest_source(self.records.len() > max_records);
+            let Some(oldest) = self.records.remove(index) else { return };
             self.bytes -= oldest.bytes();
         }
     }
@@ -185,12 +185,12 @@ impl History {
     /// (A15). Each account is a source. The notes of agents form one source, and all other records form another.
     fn oldest_of_largest_source(&self, by_count: bool) -> usize {
         let mut sources: BTreeMap<_, (usize, Reverse<usize>)> = BTreeMap::new();
-        for (at, record) in self.records.iter().enumerate() {
+        for (index, record) in self.records.iter().enumerate() {
             let account = record.author.as_ref().map(|author| &*author.account);
             let source = (account, account.is_none() && matches!(record.kind, RecordKind::Action(_)));
-            sources.entry(source).or_insert((0, Reverse(at))).0 += if by_count { 1 } else { record.bytes() };
+            sources.entry(source).or_insert((0, Reverse(index))).0 += if by_count { 1 } else { record.bytes() };
         }
-        sources.into_values().max().map_or(0, |(_, Reverse(at))| at)
+        sources.into_values().max().map_or(0, |(_, Reverse(index))| index)
     }
 
     /// Returns whether any record was dropped.
@@ -208,23 +208,24 @@ impl History {
 
     /// Adds a view, unless it is known.
     pub fn push_view(&mut self, epoch: Epoch, view: &ViewRecord) {
-        let known = |record: &Record| matches!(&record.kind, RecordKind::View { id, .. } if *id == view.id);
-        if self.records.iter().rev().any(known) {
+        let is_same_view = |record: &Record| matches!(&record.kind, RecordKind::View { id, .. } if *id == view.id);
+        if self.records.iter().rev().any(is_same_view) {
             return;
         }
         let names = |came: bool| {
-            let is = |kind| matches!(kind, CauseKind::Joined | CauseKind::Restarted | CauseKind::Returned) == came;
+            let is_selected =
+                |kind| matches!(kind, CauseKind::Joined | CauseKind::Restarted | CauseKind::Returned) == came;
             let changed =
-                view.causes.iter().filter(move |cause| cause.kind != CauseKind::Interrupted && is(cause.kind));
+                view.causes.iter().filter(move |cause| cause.kind != CauseKind::Interrupted && is_selected(cause.kind));
             changed.map(|cause| cause.name.clone()).take(MAX_NAMES).collect()
         };
-        let clip = |mut text: String| {
-            while text.len() > MAX_CAUSE {
+        let truncate = |mut text: String| {
+            while text.len() > MAX_CAUSE_BYTES {
                 text.pop();
             }
             text
         };
-        let causes = view.causes.iter().take(MAX_NAMES).map(|cause| clip(cause.to_string())).collect();
+        let causes = view.causes.iter().take(MAX_NAMES).map(|cause| truncate(cause.to_string())).collect();
         let members = view.members.len() as u32;
         let kind = RecordKind::View { id: view.id.clone(), members, came: names(true), went: names(false), causes };
         self.push(view.committed, epoch, kind);
@@ -236,8 +237,8 @@ mod tests {
     use super::{History, MAX_HISTORY_BYTES, MAX_RECORDS, RecordKind};
     use crate::types::{Epoch, NodeName, WallTime};
 
-    fn evicted(reason: usize) -> RecordKind {
-        RecordKind::Evicted { name: NodeName::new("n1").unwrap(), reason: "x".repeat(reason) }
+    fn evicted(reason_bytes: usize) -> RecordKind {
+        RecordKind::Evicted { name: NodeName::new("n1").unwrap(), reason: "x".repeat(reason_bytes) }
     }
 
     #[test]
@@ -253,7 +254,7 @@ mod tests {
     }
 
     #[test]
-    fn l1_the_oldest_records_go_by_number_and_by_size() {
+    fn l1_oldest_records_are_dropped_by_count_and_size() {
         let mut history = History::default();
         for _ in 0..MAX_RECORDS + 10 {
             history.push(WallTime(0), Epoch(1), evicted(0));
@@ -263,7 +264,7 @@ mod tests {
             history.push(WallTime(0), Epoch(1), evicted(MAX_HISTORY_BYTES / 10));
         }
         assert_eq!(history.iter().count(), 9);
-        let kept = History::restore(history.next(), history.iter().cloned().collect());
-        assert_eq!(kept, history);
+        let restored = History::restore(history.next(), history.iter().cloned().collect());
+        assert_eq!(restored, history);
     }
 }

@@ -9,7 +9,7 @@ use super::{Database, RecordKind};
 use crate::types::{Features, NodeName, WallTime};
 
 /// A node that left longer than this before the last record is taken to be gone for good.
-const ABSENCE_MILLIS: u64 = 7 * 24 * 3600 * 1000;
+const MAX_ABSENCE_MILLIS: u64 = 7 * 24 * 3600 * 1000;
 
 impl Database {
     /// Returns whether a successor of this cluster must wait for its nodes.
@@ -30,7 +30,7 @@ impl Database {
             }
         }
         let end = self.history.iter().next_back().map_or(0, |record| record.time.0);
-        departures.retain(|_, time| time.is_none_or(|time| end.saturating_sub(time.0) < ABSENCE_MILLIS));
+        departures.retain(|_, time| time.is_none_or(|time| end.saturating_sub(time.0) < MAX_ABSENCE_MILLIS));
         departures.into_keys()
     }
 

@@ -10,16 +10,16 @@ use core::ops::Bound;
 use crate::types::{Address, Duration, Instant};
 
 /// Number of addresses that are tried in a turn.
-const PROBES: usize = 4;
+const PROBES_PER_TURN: usize = 4;
 /// Length of a turn, after which other addresses are tried.
-const TURN: Duration = Duration::from_secs(2);
+const TURN_DURATION: Duration = Duration::from_secs(2);
 
 /// The addresses of the current turn.
 #[derive(Clone, Debug, Default)]
 pub struct Probes {
     chosen: BTreeSet<Address>,
     last: Option<Address>,
-    until: Instant,
+    turn_end: Instant,
     /// Position of the first address to try, as a fraction of 2^32.
     start: u32,
 }
@@ -27,18 +27,18 @@ pub struct Probes {
 impl Probes {
     /// Creates the state before the first turn. `start` says where that turn begins.
     pub fn new(start: u32) -> Self {
-        Self { chosen: BTreeSet::new(), last: None, until: Instant::ZERO, start }
+        Self { chosen: BTreeSet::new(), last: None, turn_end: Instant::ZERO, start }
     }
 
     /// The addresses of this turn. Addresses that are not `unknown` any more have had their turn, and are not replaced
     /// before the turn ends.
     pub fn choose(&mut self, now: Instant, unknown: &BTreeSet<Address>) -> &BTreeSet<Address> {
-        if now >= self.until {
+        if now >= self.turn_end {
             self.chosen.clear();
-            self.until = now + TURN;
+            self.turn_end = now + TURN_DURATION;
         }
-        let most = PROBES.min(self.chosen.len() + unknown.difference(&self.chosen).count());
-        while self.chosen.len() < most {
+        let count = PROBES_PER_TURN.min(self.chosen.len() + unknown.difference(&self.chosen).count());
+        while self.chosen.len() < count {
             let Some(next) = self.next(unknown) else { break };
             self.chosen.insert(next.clone());
             self.last = Some(next);
@@ -60,7 +60,7 @@ impl Probes {
 mod tests {
     use alloc::{collections::BTreeSet, format};
 
-    use super::{PROBES, Probes, TURN};
+    use super::{PROBES_PER_TURN, Probes, TURN_DURATION};
     use crate::types::{Address, Instant};
 
     fn addresses(count: usize) -> BTreeSet<Address> {
@@ -68,30 +68,30 @@ mod tests {
     }
 
     #[test]
-    fn few_are_all_tried_at_once() {
+    fn few_addresses_are_probed_in_one_turn() {
         let unknown = addresses(3);
         assert_eq!(*Probes::new(u32::MAX).choose(Instant::ZERO, &unknown), unknown);
     }
 
     #[test]
-    fn all_have_their_turn_wherever_it_begins() {
+    fn every_address_is_probed_from_any_start() {
         let unknown = addresses(10);
         for start in [0, 1 << 30, u32::MAX] {
             let mut probes = Probes::new(start);
-            let turns = (0..3).map(|turn| probes.choose(Instant::ZERO + TURN * turn, &unknown).clone());
+            let turns = (0..3).map(|turn| probes.choose(Instant::ZERO + TURN_DURATION * turn, &unknown).clone());
             assert_eq!(turns.flatten().collect::<BTreeSet<_>>(), unknown);
         }
     }
 
     #[test]
-    fn whoever_is_met_is_not_replaced_before_the_turn_is_over() {
+    fn identified_address_is_not_replaced_within_its_turn() {
         let mut unknown = addresses(10);
         let mut probes = Probes::new(0);
-        assert_eq!(probes.choose(Instant::ZERO, &unknown).len(), PROBES);
+        assert_eq!(probes.choose(Instant::ZERO, &unknown).len(), PROBES_PER_TURN);
         unknown.pop_first();
         let chosen = probes.choose(Instant::ZERO, &unknown);
-        assert_eq!(chosen.intersection(&unknown).count(), PROBES - 1);
-        let chosen = probes.choose(Instant::ZERO + TURN, &unknown);
-        assert_eq!(chosen.intersection(&unknown).count(), PROBES);
+        assert_eq!(chosen.intersection(&unknown).count(), PROBES_PER_TURN - 1);
+        let chosen = probes.choose(Instant::ZERO + TURN_DURATION, &unknown);
+        assert_eq!(chosen.intersection(&unknown).count(), PROBES_PER_TURN);
     }
 }

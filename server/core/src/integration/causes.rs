@@ -6,18 +6,18 @@ use super::Integration;
 use crate::types::{Cause, CauseKind, Identity, NodeName, Sighting};
 
 /// Maximum number of sightings listed for one node.
-const SIGHTINGS: usize = 8;
+const MAX_SIGHTINGS: usize = 8;
 /// Maximum number of causes spelled out in a summary.
-const SPELLED_OUT: usize = 4;
+const MAX_SUMMARY_CAUSES: usize = 4;
 
 impl Integration {
     /// The differences between the view and the map, for each node.
     pub(super) fn causes(&self) -> Vec<Cause> {
         let removed = self.members().filter(|identity| !self.map.has(&identity.name));
-        let mut causes: Vec<Cause> = removed.map(|identity| self.cause_of_going(&identity.name)).collect();
+        let mut causes: Vec<Cause> = removed.map(|identity| self.removal_cause(&identity.name)).collect();
         for identity in self.map.iter() {
             if !self.current.as_ref().is_some_and(|view| view.contains(identity)) {
-                causes.push(cause(self.kind_of_coming(identity), &identity.name));
+                causes.push(cause(self.join_kind(identity), &identity.name));
             }
         }
         if causes.is_empty() {
@@ -28,7 +28,7 @@ impl Integration {
         causes
     }
 
-    fn cause_of_going(&self, name: &NodeName) -> Cause {
+    fn removal_cause(&self, name: &NodeName) -> Cause {
         if let Some(reason) = self.evictions.reason(name) {
             return Cause { detail: String::from(reason), ..cause(CauseKind::Evicted, name) };
         }
@@ -53,11 +53,11 @@ impl Integration {
                 }));
             }
         }
-        sightings.truncate(SIGHTINGS);
+        sightings.truncate(MAX_SIGHTINGS);
         sightings
     }
 
-    fn kind_of_coming(&self, identity: &Identity) -> CauseKind {
+    fn join_kind(&self, identity: &Identity) -> CauseKind {
         if self.history.iter().any(|view| view.contains(identity)) {
             return CauseKind::Returned;
         }
@@ -72,10 +72,10 @@ fn cause(kind: CauseKind, name: &NodeName) -> Cause {
 
 /// One sentence that sums up the causes.
 pub fn summary(causes: &[Cause]) -> String {
-    let spelled: Vec<String> = causes.iter().take(SPELLED_OUT).map(|cause| format!("{cause}")).collect();
-    let mut text = spelled.join("; ");
-    if causes.len() > SPELLED_OUT {
-        text.push_str(&format!("; and {} more", causes.len() - SPELLED_OUT));
+    let texts: Vec<String> = causes.iter().take(MAX_SUMMARY_CAUSES).map(|cause| format!("{cause}")).collect();
+    let mut text = texts.join("; ");
+    if causes.len() > MAX_SUMMARY_CAUSES {
+        text.push_str(&format!("; and {} more", causes.len() - MAX_SUMMARY_CAUSES));
     }
     text
 }

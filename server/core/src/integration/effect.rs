@@ -35,12 +35,12 @@ pub enum Effect {
     /// The set of features that the cluster uses has grown to this.
     FeaturesUsed(Features),
     /// The needed links, with the addresses of their peers and the nodes that may relay.
-    Want {
+    NeededLinks {
         /// The peers.
-        links: BTreeMap<NodeName, Want>,
+        links: BTreeMap<NodeName, NeededLink>,
     },
     /// A report shows a new peer: dial it at once.
-    Nudge {
+    DialNow {
         /// The peer.
         peer: NodeName,
     },
@@ -83,11 +83,11 @@ pub enum Effect {
         members: Vec<NodeName>,
     },
     /// A transition was aborted.
-    GivenUp {
+    Aborted {
         /// The proposed view.
         id: ViewId,
         /// The reason as text.
-        why: String,
+        reason: String,
     },
     /// Arm the timer for processing the collected reports.
     ArmBatch {
@@ -114,7 +114,7 @@ pub enum Effect {
     /// A limit was reached.
     LimitReached {
         /// The name of the limit.
-        what: &'static str,
+        name: &'static str,
         /// Its value.
         limit: usize,
     },
@@ -129,7 +129,7 @@ impl Effect {
 
 /// A link that is needed.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Want {
+pub struct NeededLink {
     /// The last known identity of the peer.
     pub identity: Identity,
     /// The addresses of the peer.
@@ -137,7 +137,7 @@ pub struct Want {
     /// Neighbours that may relay to the peer.
     pub relays: Vec<NodeName>,
     /// Whether silence of the peer must be noticed soon.
-    pub prompt: bool,
+    pub is_watched: bool,
 }
 
 pub(super) type Out<'a> = &'a mut Vec<Effect>;

@@ -13,7 +13,7 @@ use crate::{
 };
 
 /// Maximum number of names with an entry. When it is reached, the readmission with the lowest stamp is dropped (L1).
-pub const LIMIT: usize = 4096;
+pub const MAX_ENTRIES: usize = 4096;
 
 /// The newest eviction or readmission of each name.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
@@ -23,7 +23,7 @@ pub struct Evictions {
 
 /// Reason why an eviction or a readmission was refused.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum NotTaken {
+pub enum EvictionError {
     /// The name is already in the requested state.
     WrongState,
     /// Too many names.
@@ -37,23 +37,23 @@ impl Evictions {
     }
 
     /// Evicts a name or lifts its eviction.
-    pub fn change(&mut self, name: &NodeName, evicted: bool, reason: String) -> Result<Eviction, NotTaken> {
+    pub fn change(&mut self, name: &NodeName, evicted: bool, reason: String) -> Result<Eviction, EvictionError> {
         let known = self.entries.get(name);
         if known.is_some_and(|entry| entry.evicted) == evicted {
-            return Err(NotTaken::WrongState);
+            return Err(EvictionError::WrongState);
         }
         let stamp = known.map_or(1, |entry| entry.stamp + 1);
         let entry = Eviction { name: name.clone(), stamp, evicted, reason };
-        if self.merge(entry.clone()) { Ok(entry) } else { Err(NotTaken::TooMany) }
+        if self.merge(entry.clone()) { Ok(entry) } else { Err(EvictionError::TooMany) }
     }
 
     /// Merges an entry from elsewhere. Returns whether it is new.
     pub fn merge(&mut self, entry: Eviction) -> bool {
-        if !self.lacks(&entry) {
+        if !self.accepts(&entry) {
             return false;
         }
-        if !self.entries.contains_key(&entry.name) && self.entries.len() >= LIMIT {
-            let Some(name) = self.oldest_lifted() else { return false };
+        if !self.entries.contains_key(&entry.name) && self.entries.len() >= MAX_ENTRIES {
+            let Some(name) = self.oldest_readmission() else { return false };
             self.entries.remove(&name);
         }
         self.entries.insert(entry.name.clone(), entry);
@@ -62,20 +62,20 @@ impl Evictions {
 
     /// Whether an entry is newer than the known entry for its name, and fits. Of two entries with the same stamp the
     /// eviction wins, then the greater reason, so all nodes keep the same entry.
-    pub fn lacks(&self, entry: &Eviction) -> bool {
+    pub fn accepts(&self, entry: &Eviction) -> bool {
         match self.entries.get(&entry.name) {
             Some(known) => (known.stamp, known.evicted, &known.reason) < (entry.stamp, entry.evicted, &entry.reason),
-            None => self.entries.len() < LIMIT || self.oldest_lifted().is_some(),
+            None => self.entries.len() < MAX_ENTRIES || self.oldest_readmission().is_some(),
         }
     }
 
-    fn oldest_lifted(&self) -> Option<NodeName> {
+    fn oldest_readmission(&self) -> Option<NodeName> {
         let lifted = self.entries.values().filter(|entry| !entry.evicted).min_by_key(|entry| entry.stamp);
         lifted.map(|entry| entry.name.clone())
     }
 
     /// The names that are evicted, each with the reason.
-    pub fn in_force(&self) -> BTreeMap<NodeName, String> {
+    pub fn reasons(&self) -> BTreeMap<NodeName, String> {
         let evicted = self.entries.values().filter(|entry| entry.evicted);
         evicted.map(|entry| (entry.name.clone(), entry.reason.clone())).collect()
     }
@@ -120,30 +120,30 @@ impl Integration {
         evicted: bool,
         reason: String,
         out: Out<'_>,
-    ) -> Result<u64, NotTaken> {
+    ) -> Result<u64, EvictionError> {
         let entry = self.evictions.change(name, evicted, reason)?;
-        self.spread(now, &[entry], out);
-        Ok(self.writes)
+        self.apply_evictions(now, &[entry], out);
+        Ok(self.last_write)
     }
 
     /// Merges entries from other nodes, and forwards the new entries.
-    pub fn on_evictions(&mut self, now: Now, news: Vec<Eviction>, out: Out<'_>) {
-        let news: Vec<Eviction> = news.into_iter().filter(|entry| self.evictions.merge(entry.clone())).collect();
-        if !news.is_empty() {
-            self.spread(now, &news, out);
+    pub fn on_evictions(&mut self, now: Now, entries: Vec<Eviction>, out: Out<'_>) {
+        let entries: Vec<Eviction> = entries.into_iter().filter(|entry| self.evictions.merge(entry.clone())).collect();
+        if !entries.is_empty() {
+            self.apply_evictions(now, &entries, out);
         }
     }
 
     /// Persists new entries, enforces them and forwards them.
-    fn spread(&mut self, now: Now, news: &[Eviction], out: Out<'_>) {
+    fn apply_evictions(&mut self, now: Now, entries: &[Eviction], out: Out<'_>) {
         self.persist(out);
         for (name, _) in self.peers.iter().filter(|(_, peer)| peer.up) {
-            out.push(Effect::send(name, Payload::Evictions(news.to_vec())));
+            out.push(Effect::send(name, Payload::Evictions(entries.to_vec())));
         }
-        for entry in news {
+        for entry in entries {
             out.push(Effect::Changed { name: entry.name.clone() });
         }
-        out.push(Effect::Refuse { evicted: self.evictions.in_force() });
+        out.push(Effect::Refuse { evicted: self.evictions.reasons() });
         self.arm_batch(now, out);
     }
 }
@@ -152,7 +152,7 @@ impl Integration {
 mod tests {
     use alloc::{format, string::String};
 
-    use super::{Evictions, LIMIT, NotTaken};
+    use super::{EvictionError, Evictions, MAX_ENTRIES};
     use crate::{types::NodeName, wire::Eviction};
 
     fn name(i: usize) -> NodeName {
@@ -160,26 +160,26 @@ mod tests {
     }
 
     #[test]
-    fn the_higher_stamp_wins_wherever_it_came_first() {
+    fn higher_stamp_wins_in_any_order() {
         let mut evictions = Evictions::default();
         let first = evictions.change(&name(1), true, String::new()).unwrap();
         let lifted = evictions.change(&name(1), false, String::new()).unwrap();
         assert!(!evictions.merge(first));
         assert!(evictions.names().is_empty());
-        assert_eq!(evictions.change(&name(1), false, String::new()), Err(NotTaken::WrongState));
+        assert_eq!(evictions.change(&name(1), false, String::new()), Err(EvictionError::WrongState));
         assert!(!evictions.merge(lifted));
     }
 
     #[test]
-    fn l1_liftings_give_way_and_evictions_do_not() {
+    fn l1_full_table_drops_only_readmissions() {
         let mut evictions = Evictions::default();
-        for i in 0..LIMIT {
+        for i in 0..MAX_ENTRIES {
             evictions.change(&name(i), true, String::new()).unwrap();
         }
-        let more = Eviction { name: name(LIMIT), stamp: 1, evicted: true, reason: String::new() };
+        let more = Eviction { name: name(MAX_ENTRIES), stamp: 1, evicted: true, reason: String::new() };
         assert!(!evictions.merge(more.clone()));
         evictions.change(&name(7), false, String::new()).unwrap();
         assert!(evictions.merge(more));
-        assert_eq!(evictions.entries.len(), LIMIT);
+        assert_eq!(evictions.entries.len(), MAX_ENTRIES);
     }
 }

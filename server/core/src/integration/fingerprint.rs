@@ -21,44 +21,44 @@ impl Hash for Integration {
             form_until,
             peers,
             reports,
-            marks,
+            reach_states: marks,
             unconnected,
             evictions,
             unresponsive,
-            expected,
+            trusted_at: expected,
             urgent,
             silences_until,
-            sought,
+            discovered: sought,
             watched,
             current,
             in_view,
             stable,
             promised,
-            resuming,
+            resume_deadline: resuming,
             last_report: _,
             history,
-            foreign,
-            foreign_news: _,
+            foreign_views: foreign,
+            foreign_version: _,
             overlay: _,
-            looked_at,
+            last_map_inputs: looked_at,
             map,
-            order,
+            ranking: order,
             stage,
-            passed_over,
-            token: _,
-            writes,
-            durable,
-            batch_due,
-            flooded: _,
-            looks: _,
+            skipped: passed_over,
+            timer_token: _,
+            last_write: writes,
+            durable_write: durable,
+            batch_armed: batch_due,
+            last_flood: _,
+            beats_since_check: _,
             leaving,
             departed,
         } = self;
-        let looked = looked_at.as_ref() == Some(&self.map_inputs());
+        let is_map_current = looked_at.as_ref() == Some(&self.map_inputs());
         (me, peers, reports, marks, unconnected, evictions, unresponsive, sought, watched).hash(state);
         (cluster, founding, suffrage, features_used).hash(state);
         (form_until, expected, urgent, silences_until, batch_due, leaving, departed).hash(state);
         (current, in_view, stable, promised, writes, durable, history, foreign).hash(state);
-        (looked, map, order, stage, passed_over, resuming).hash(state);
+        (is_map_current, map, order, stage, passed_over, resuming).hash(state);
     }
 }

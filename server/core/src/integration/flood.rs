@@ -11,7 +11,7 @@ use alloc::{collections::BTreeSet, sync::Arc, vec::Vec};
 use super::{
     Effect, Integration, Peer,
     effect::Out,
-    reports::{self, Taken},
+    reports::{self, InsertOutcome},
 };
 use crate::{
     types::{Identity, NodeName, Now, ViewId, ViewRecord},
@@ -19,28 +19,35 @@ use crate::{
 };
 
 /// Maximum number of other nodes' views that are stored to interpret their reports (L1).
-const FOREIGN_VIEWS: usize = 256;
+const MAX_FOREIGN_VIEWS: usize = 256;
 
 impl Integration {
     /// Builds a summary of this node's view and known reports.
-    pub(super) fn summary(&self, ask: bool) -> Payload {
-        Payload::Summary { view: self.view_id(), stamps: self.reports.stamps(), ask }
+    pub(super) fn summary(&self, wants_reply: bool) -> Payload {
+        Payload::Summary { view: self.view_id(), stamps: self.reports.stamps(), wants_reply }
     }
 
     /// Handles a peer's summary. Sends the peer the reports that it lacks, and the views to which they refer.
-    pub(super) fn on_summary(&self, from: &NodeName, view: Option<&ViewId>, stamps: &[Stamp], ask: bool, out: Out<'_>) {
+    pub(super) fn on_summary(
+        &self,
+        from: &NodeName,
+        view: Option<&ViewId>,
+        stamps: &[Stamp],
+        wants_reply: bool,
+        out: Out<'_>,
+    ) {
         let mut send = |payload: Payload| out.push(Effect::send(from, payload));
-        let news = self.reports.newer_than(stamps);
-        for reports in news.chunks(reports::CHUNK) {
+        let missing = self.reports.newer_than(stamps);
+        for reports in missing.chunks(reports::REPORTS_PER_MESSAGE) {
             send(Payload::Reports(reports.to_vec()));
         }
-        let spoken_of: BTreeSet<&ViewId> = news.iter().filter_map(|report| report.view.as_ref()).collect();
-        let foreign = spoken_of.into_iter().filter_map(|id| self.foreign.get(id));
+        let referenced: BTreeSet<&ViewId> = missing.iter().filter_map(|report| report.view.as_ref()).collect();
+        let foreign = referenced.into_iter().filter_map(|id| self.foreign_views.get(id));
         let current = self.current.iter().filter(|current| view != Some(&current.id));
         for view in foreign.chain(current) {
             send(Payload::Views([view.clone()].into()));
         }
-        if ask {
+        if wants_reply {
             send(self.summary(false));
         }
     }
@@ -55,16 +62,16 @@ impl Integration {
                 self.use_features(now, report.features_used, out);
             }
             let origin = report.origin.clone();
-            match self.reports.take(report, Some(from)) {
-                Taken::Old => {}
-                Taken::Full => out.push(Effect::LimitReached { what: "max_nodes", limit: self.reports.len() }),
-                Taken::News { before } => {
+            match self.reports.insert(report, Some(from)) {
+                InsertOutcome::Outdated => {}
+                InsertOutcome::Full => out.push(Effect::LimitReached { name: "max_nodes", limit: self.reports.len() }),
+                InsertOutcome::New { previous } => {
                     let name = origin.name.clone();
-                    self.note_silences(now, before.as_deref(), &name);
+                    self.record_silences(now, previous.as_deref(), &name);
                     self.unconnected.remove(&name);
-                    let known = self.peers.get(&name).is_some_and(|peer| peer.up);
-                    if !known && before.is_none_or(|before| before.origin != origin) {
-                        out.push(Effect::Nudge { peer: name.clone() });
+                    let is_linked = self.peers.get(&name).is_some_and(|peer| peer.up);
+                    if !is_linked && previous.is_none_or(|previous| previous.origin != origin) {
+                        out.push(Effect::DialNow { peer: name.clone() });
                     }
                     out.push(Effect::Changed { name });
                     self.arm_batch(now, out);
@@ -77,51 +84,52 @@ impl Integration {
     pub(super) fn on_views(&mut self, now: Now, from: &NodeName, views: Vec<Arc<ViewRecord>>, out: Out<'_>) {
         for view in views {
             let known = self.current.as_ref().is_some_and(|current| current.id == view.id)
-                || self.foreign.contains_key(&view.id);
-            let spoken_of = self.reports.iter().any(|report| report.view.as_ref() == Some(&view.id));
-            if known || !spoken_of {
+                || self.foreign_views.contains_key(&view.id);
+            let is_referenced = self.reports.iter().any(|report| report.view.as_ref() == Some(&view.id));
+            if known || !is_referenced {
                 continue;
             }
             for member in &view.members {
-                self.reports.enter(&member.identity.name);
+                self.reports.intern(&member.identity.name);
             }
-            self.foreign.insert(view.id.clone(), view.clone());
-            self.foreign_news += 1;
+            self.foreign_views.insert(view.id.clone(), view.clone());
+            self.foreign_version += 1;
             for (name, peer) in &self.peers {
-                if peer.up && peer.close && name != from {
+                if peer.up && peer.gets_all && name != from {
                     out.push(Effect::send(name, Payload::Views([view.clone()].into())));
                 }
             }
             self.arm_batch(now, out);
         }
-        self.foreign.retain(|id, _| self.reports.iter().any(|report| report.view.as_ref() == Some(id)));
-        while self.foreign.len() > FOREIGN_VIEWS {
-            self.foreign.pop_first();
+        self.foreign_views.retain(|id, _| self.reports.iter().any(|report| report.view.as_ref() == Some(id)));
+        while self.foreign_views.len() > MAX_FOREIGN_VIEWS {
+            self.foreign_views.pop_first();
         }
     }
 
     /// Passes on new reports and views.
     pub(super) fn flood(&mut self, now: Now, out: Out<'_>) {
-        let fresh = self.reports.drain_fresh();
+        let fresh = self.reports.take_unforwarded();
         if fresh.is_empty() {
             return;
         }
-        self.flooded = (now.at, fresh.len() as u32);
+        self.last_flood = (now.at, fresh.len() as u32);
         for (name, peer) in self.peers.iter_mut().filter(|(_, peer)| peer.up) {
-            let theirs = |(report, from): &(Arc<Report>, Vec<NodeName>)| {
-                let is_mine = report.origin.name == self.me.name;
-                (peer.close || is_mine) && !from.contains(name) && report.origin != peer.identity
+            let is_for_peer = |(report, from): &(Arc<Report>, Vec<NodeName>)| {
+                let is_own = report.origin.name == self.me.name;
+                (peer.gets_all || is_own) && !from.contains(name) && report.origin != peer.identity
             };
-            let news: Vec<_> = fresh.iter().filter(|news| theirs(news)).map(|(report, _)| report.clone()).collect();
-            for chunk in news.chunks(reports::CHUNK) {
+            let updates: Vec<_> =
+                fresh.iter().filter(|updates| is_for_peer(updates)).map(|(report, _)| report.clone()).collect();
+            for chunk in updates.chunks(reports::REPORTS_PER_MESSAGE) {
                 out.push(Effect::send(name, Payload::Reports(chunk.to_vec())));
             }
             // A node outside the view needs the view to interpret the reports that refer to it.
-            let strange = |view: &&Arc<ViewRecord>| !peer.told && !view.contains(&peer.identity);
-            if let Some(view) = self.current.as_ref().filter(strange)
-                && news.iter().any(|report| report.view.as_ref() == Some(&view.id))
+            let needs_view = |view: &&Arc<ViewRecord>| !peer.has_view && !view.contains(&peer.identity);
+            if let Some(view) = self.current.as_ref().filter(needs_view)
+                && updates.iter().any(|report| report.view.as_ref() == Some(&view.id))
             {
-                peer.told = true;
+                peer.has_view = true;
                 out.push(Effect::send(name, Payload::Views([view.clone()].into())));
             }
         }
@@ -129,19 +137,19 @@ impl Integration {
 
     /// Whether a peer must receive all updates. Members that watch each other forward updates to all others, so other
     /// links need not. A node outside the view must receive everything.
-    pub(super) fn is_close(&self, peer: &Identity) -> bool {
+    pub(super) fn needs_all_updates(&self, peer: &Identity) -> bool {
         self.current.as_ref().is_none_or(|view| !view.contains(peer)) || self.watches(&peer.name)
     }
 
     /// Recomputes the neighbours that receive all updates. New neighbours exchange summaries.
-    pub(super) fn draw_close(&mut self, out: Out<'_>) {
-        let close = |peer: &Peer| self.is_close(&peer.identity);
-        let changed = |(_, peer): &(&NodeName, &Peer)| peer.up && close(peer) != peer.close;
+    pub(super) fn update_flood_peers(&mut self, out: Out<'_>) {
+        let needs_all = |peer: &Peer| self.needs_all_updates(&peer.identity);
+        let changed = |(_, peer): &(&NodeName, &Peer)| peer.up && needs_all(peer) != peer.gets_all;
         let changed: Vec<NodeName> = self.peers.iter().filter(changed).map(|(name, _)| name.clone()).collect();
         for name in changed {
             let Some(peer) = self.peers.get_mut(&name) else { continue };
-            peer.close = !peer.close;
-            if peer.close {
+            peer.gets_all = !peer.gets_all;
+            if peer.gets_all {
                 out.push(Effect::Send { peer: name, payload: self.summary(true) });
             }
         }
@@ -154,7 +162,7 @@ mod tests {
 
     use super::{Effect, Identity, Integration, NodeName, Peer, ViewId, ViewRecord};
     use crate::{
-        integration::overlay::{Overlay, WATCHED},
+        integration::overlay::{MAX_WATCHERS, Overlay},
         settings::Settings,
         types::{Boot, Incarnation, Instant, Member, NodeId, Now, WallTime},
         wire::Payload,
@@ -170,7 +178,10 @@ mod tests {
         let mut node =
             Integration::new(&Settings::new("c", identity(0), vec![]), Incarnation(0), vec![], None, <_>::default());
         for other in (1..=links).map(identity) {
-            node.peers.insert(other.name.clone(), Peer { close: node.is_close(&other), ..Peer::new(other, true) });
+            node.peers.insert(
+                other.name.clone(),
+                Peer { gets_all: node.needs_all_updates(&other), ..Peer::new(other, true) },
+            );
         }
         node
     }
@@ -181,46 +192,46 @@ mod tests {
         let member = |identity| Member { identity, since: Incarnation(1) };
         let view = ViewRecord::plain(id, (0..members).map(identity).map(member).collect(), vec![]);
         for member in &view.members {
-            node.reports.enter(&member.identity.name);
+            node.reports.intern(&member.identity.name);
         }
         node.overlay = Overlay::of_view(node.reports.roster(), &view);
         node.current = Some(Arc::new(view));
         let mut out = Vec::new();
-        node.draw_close(&mut out);
-        let asked = |effect| match effect {
-            Effect::Send { peer, payload: Payload::Summary { ask: true, .. } } => peer,
+        node.update_flood_peers(&mut out);
+        let recipient = |effect| match effect {
+            Effect::Send { peer, payload: Payload::Summary { wants_reply: true, .. } } => peer,
             other => panic!("{other:?}"),
         };
-        out.into_iter().map(asked).collect()
+        out.into_iter().map(recipient).collect()
     }
 
-    fn close(node: &Integration) -> BTreeSet<NodeName> {
-        node.peers.iter().filter(|(_, peer)| peer.close).map(|(name, _)| name.clone()).collect()
+    fn flood_peers(node: &Integration) -> BTreeSet<NodeName> {
+        node.peers.iter().filter(|(_, peer)| peer.gets_all).map(|(name, _)| name.clone()).collect()
     }
 
     #[test]
-    fn v8_who_has_links_to_everybody_passes_news_on_to_a_few() {
+    fn v8_fully_linked_node_floods_to_few_peers() {
         let mut node = node(40);
-        assert_eq!(close(&node).len(), 40, "while it forms, to all");
+        assert_eq!(flood_peers(&node).len(), 40, "while it forms, to all");
         assert!(install(&mut node, 36).is_empty());
-        let strangers: BTreeSet<_> = (36..=40).map(|number| identity(number).name).collect();
-        let close = close(&node);
-        assert!(close.is_superset(&strangers), "who is not in the view has to learn what is known");
-        assert!(close.len() <= WATCHED + strangers.len(), "{close:?}");
+        let outsiders: BTreeSet<_> = (36..=40).map(|number| identity(number).name).collect();
+        let close = flood_peers(&node);
+        assert!(close.is_superset(&outsiders), "who is not in the view has to learn what is known");
+        assert!(close.len() <= MAX_WATCHERS + outsiders.len(), "{close:?}");
     }
 
     #[test]
-    fn v5_who_comes_to_be_close_is_asked_what_it_knows() {
+    fn v5_new_flood_peer_gets_summary_request() {
         let mut node = node(35);
         install(&mut node, 36);
-        let before = close(&node);
-        let asked: BTreeSet<_> = install(&mut node, 12).into_iter().collect();
-        assert!(!asked.is_empty());
-        assert_eq!(asked, close(&node).difference(&before).cloned().collect());
+        let before = flood_peers(&node);
+        let recipients: BTreeSet<_> = install(&mut node, 12).into_iter().collect();
+        assert!(!recipients.is_empty());
+        assert_eq!(recipients, flood_peers(&node).difference(&before).cloned().collect());
     }
 
     #[test]
-    fn v5_who_is_asked_sends_what_the_other_lacks_and_says_what_it_knows() {
+    fn v5_summary_request_returns_missing_reports_and_summary() {
         let mut node = node(1);
         node.refresh_report(Now { at: Instant::ZERO, wall: WallTime(0) });
         let mut out = Vec::new();
@@ -229,8 +240,8 @@ mod tests {
             .iter()
             .map(|effect| match effect {
                 Effect::Send { payload: Payload::Reports(reports), .. } => format!("{} report", reports.len()),
-                Effect::Send { payload: Payload::Summary { stamps, ask, .. }, .. } => {
-                    format!("knows {}, asks {ask}", stamps.len())
+                Effect::Send { payload: Payload::Summary { stamps, wants_reply, .. }, .. } => {
+                    format!("knows {}, asks {wants_reply}", stamps.len())
                 }
                 other => format!("{other:?}"),
             })

@@ -28,7 +28,7 @@ use super::{
     overlay::Overlay,
     rank::Rank,
     reports::Reports,
-    roster::{Lists, Roster, Set},
+    roster::{AdjacencyLists, NodeSet, Roster},
 };
 use crate::types::{Identity, Incarnation, NodeName, ViewId, ViewRecord};
 
@@ -41,8 +41,8 @@ pub struct Map {
 impl Map {
     /// The member of that name.
     pub fn get(&self, name: &NodeName) -> Option<&Identity> {
-        let at = self.members.binary_search_by(|identity| identity.name.cmp(name)).ok()?;
-        self.members.get(at)
+        let index = self.members.binary_search_by(|identity| identity.name.cmp(name)).ok()?;
+        self.members.get(index)
     }
 
     /// Whether there is a member of that name.
@@ -68,19 +68,19 @@ impl Map {
 
 /// The relation of a node outside the base view to the group.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Entry {
+enum JoinDecision {
     /// The node joins.
-    Comes,
+    Join,
     /// The node does not join now. It may join soon together with the members of its view, or these may outnumber the
     /// group that it would join.
-    Waits,
+    Wait,
     /// The node does not join. The nodes of a block are then decided individually.
-    Alone,
+    Refuse,
 }
 
 /// Paths between nodes and their possible watchers.
 #[derive(Clone, Copy, Default, Debug)]
-struct Paths {
+struct PathCounts {
     all: usize,
     /// Good in both directions.
     good: usize,
@@ -93,23 +93,23 @@ struct Paths {
 /// Whether a node may join when `reached` of `all` watchers reach it: two thirds, or half if all others can reach it
 /// through a common neighbour. In that case they have checked its identity, and would have refused a node that must
 /// stay out (U5).
-fn suffice(reached: usize, relayed: usize, all: usize) -> bool {
+fn is_enough(reached: usize, relayed: usize, all: usize) -> bool {
     reached > 0 && (reached * 3 >= all * 2 || reached * 2 >= all && reached + relayed >= all)
 }
 
-impl Paths {
-    fn entry(self) -> Entry {
-        let most = |count: usize| count > 0 && count * 3 >= self.all * 2;
+impl PathCounts {
+    fn decision(self) -> JoinDecision {
+        let is_two_thirds = |count: usize| count > 0 && count * 3 >= self.all * 2;
         match self {
-            Self { all, good, relayed, .. } if suffice(good, relayed, all) => Entry::Comes,
-            Self { good, pending, .. } if most(good + pending) => Entry::Waits,
-            _ => Entry::Alone,
+            Self { all, good, relayed, .. } if is_enough(good, relayed, all) => JoinDecision::Join,
+            Self { good, pending, .. } if is_two_thirds(good + pending) => JoinDecision::Wait,
+            _ => JoinDecision::Refuse,
         }
     }
 }
 
 /// The reports and views from which the map is computed.
-pub struct Picture<'a> {
+pub struct Topology<'a> {
     /// This node.
     me: &'a Identity,
     /// The reports of all nodes, its own included.
@@ -119,16 +119,16 @@ pub struct Picture<'a> {
     /// Views of other nodes.
     views: &'a BTreeMap<ViewId, Arc<ViewRecord>>,
     /// The views of other nodes that their controllers have reported. All members have installed these views.
-    led: Vec<&'a Arc<ViewRecord>>,
+    stable_views: Vec<&'a Arc<ViewRecord>>,
     /// The overlay of the current view.
     overlay: &'a Overlay,
     /// Evicted nodes.
-    evicted: Set,
+    evicted: NodeSet,
     /// The incarnation since which each node, with its reported boot, is in this node's cluster; `None` if it is not.
     since: Vec<Option<Incarnation>>,
 }
 
-impl<'a> Picture<'a> {
+impl<'a> Topology<'a> {
     /// Collects the facts.
     pub fn new(
         me: &'a Identity,
@@ -149,16 +149,16 @@ impl<'a> Picture<'a> {
                 let report = reports.at(*number as usize).filter(|report| report.origin == member.identity);
                 // For a node that has moved on to a later view, its own report says since when it belongs to its
                 // cluster.
-                let still = report.filter(|report| report.view.as_ref().is_none_or(|said| *said <= view.id));
-                since[*number as usize] = still.map(|_| member.since);
+                let unmoved = report.filter(|report| report.view.as_ref().is_none_or(|reported| *reported <= view.id));
+                since[*number as usize] = unmoved.map(|_| member.since);
             }
         }
-        let controller = |view: &&Arc<ViewRecord>| {
+        let is_reported = |view: &&Arc<ViewRecord>| {
             let report = reports.get(&view.id.controller);
             report.is_some_and(|report| report.view.as_ref() == Some(&view.id))
         };
-        let led = views.values().filter(controller).collect();
-        Self { me, reports, current, views, led, overlay, evicted, since }
+        let stable_views = views.values().filter(is_reported).collect();
+        Self { me, reports, current, views, stable_views, overlay, evicted, since }
     }
 
     fn roster(&self) -> &'a Roster {
@@ -172,37 +172,37 @@ impl<'a> Picture<'a> {
 
     /// The nodes that are connected by reported links, including this one. Between members, links without a verdict
     /// count as well, since watchers change with each view.
-    pub fn connected(&self) -> Set {
-        let mut neighbours = self.undecided();
+    pub fn connected(&self) -> NodeSet {
+        let mut neighbours = self.undecided_pairs();
         for origin in self.reports.numbers() {
             for other in self.reports.reached(origin) {
                 let reported = self.reports.at(other).is_some();
-                if reported && !self.evicted[other] && !self.reports.denied(other, origin) {
+                if reported && !self.evicted[other] && !self.reports.is_denied(other, origin) {
                     neighbours.push((origin as u32, other as u32));
                     neighbours.push((other as u32, origin as u32));
                 }
             }
         }
-        let neighbours = Lists::collect(self.roster().len(), &neighbours);
-        let mut seen = vec![false; self.roster().len()];
-        let Some(me) = self.roster().number(&self.me.name) else { return seen };
-        seen[me] = true;
-        let mut open = vec![me];
-        while let Some(number) = open.pop() {
+        let neighbours = AdjacencyLists::collect(self.roster().len(), &neighbours);
+        let mut visited = vec![false; self.roster().len()];
+        let Some(me) = self.roster().number(&self.me.name) else { return visited };
+        visited[me] = true;
+        let mut stack = vec![me];
+        while let Some(number) = stack.pop() {
             for other in neighbours.get(number).iter().map(|&other| other as usize) {
-                if !self.evicted[other] && !core::mem::replace(&mut seen[other], true) {
-                    open.push(other);
+                if !self.evicted[other] && !core::mem::replace(&mut visited[other], true) {
+                    stack.push(other);
                 }
             }
         }
-        seen
+        visited
     }
 
     /// Returns the pairs of members of this node's view that watch each other, where neither permanently denies
     /// reaching the other.
-    fn undecided(&self) -> Vec<(u32, u32)> {
+    fn undecided_pairs(&self) -> Vec<(u32, u32)> {
         let present = self.present_members(self.current, self.overlay);
-        let is_open = |a: usize, b: usize| present[a] && present[b] && self.reports.pending(a, b);
+        let is_open = |a: usize, b: usize| present[a] && present[b] && self.reports.is_pending(a, b);
         let open =
             |a: usize| self.overlay.watchers(a).filter(move |&b| is_open(a, b)).map(move |b| (a as u32, b as u32));
         members(&present).flat_map(open).collect()
@@ -210,7 +210,7 @@ impl<'a> Picture<'a> {
 
     /// Returns the members of a view that have reported with the boot that the view lists. `overlay` belongs to that
     /// view.
-    fn present_members(&self, view: Option<&Arc<ViewRecord>>, overlay: &Overlay) -> Set {
+    fn present_members(&self, view: Option<&Arc<ViewRecord>>, overlay: &Overlay) -> NodeSet {
         let mut present = vec![false; self.roster().len()];
         for (member, &number) in view.iter().flat_map(|view| &view.members).zip(overlay.numbers()) {
             let report = self.reports.at(number as usize);
@@ -223,10 +223,10 @@ impl<'a> Picture<'a> {
     /// controller or this node knows.
     fn view_of(&self, number: usize) -> Option<&Arc<ViewRecord>> {
         let report = self.reports.at(number)?;
-        let has = |view: &&Arc<ViewRecord>| view.contains(&report.origin);
-        let said = report.view.as_ref().and_then(|said| self.views.get(said));
-        let led = self.led.iter().copied().filter(has).max_by(|a, b| a.id.cmp(&b.id));
-        let known = said.into_iter().chain(self.current.filter(has)).chain(led);
+        let lists_node = |view: &&Arc<ViewRecord>| view.contains(&report.origin);
+        let reported = report.view.as_ref().and_then(|reported| self.views.get(reported));
+        let stable_views = self.stable_views.iter().copied().filter(lists_node).max_by(|a, b| a.id.cmp(&b.id));
+        let known = reported.into_iter().chain(self.current.filter(lists_node)).chain(stable_views);
         known.max_by(|a, b| a.id.cmp(&b.id))
     }
 
@@ -243,7 +243,7 @@ impl<'a> Picture<'a> {
     }
 
     /// The map of this node, and its members' names in order of their rank.
-    pub fn propose(&self, connected: &Set) -> (Map, Vec<NodeName>) {
+    pub fn propose(&self, connected: &NodeSet) -> (Map, Vec<NodeName>) {
         let mut group = self.own_group(connected);
         if let Some(me) = self.roster().number(&self.me.name) {
             group[me] = true;
@@ -260,32 +260,32 @@ impl<'a> Picture<'a> {
     }
 
     /// The group this node is in; empty when it is in none.
-    fn own_group(&self, connected: &Set) -> Set {
-        let nobody = vec![false; self.roster().len()];
-        let mut left = connected.clone();
+    fn own_group(&self, connected: &NodeSet) -> NodeSet {
+        let empty = vec![false; self.roster().len()];
+        let mut remaining = connected.clone();
         for number in members(connected).filter(|&number| self.reports.at(number).is_some()) {
             if self.reports.at(number).is_some_and(|report| report.leaving) {
-                left[number] = false;
+                remaining[number] = false;
             }
             for other in self.reports.unresponsive(number) {
-                left[other] = false;
+                remaining[other] = false;
             }
         }
-        let Some(me) = self.roster().number(&self.me.name).filter(|&me| left[me]) else { return nobody };
-        while let Some(best) = members(&left).min_by_key(|&number| self.rank(number)) {
-            let found = self.group(best, &left);
-            if found[me] {
-                return found;
+        let Some(me) = self.roster().number(&self.me.name).filter(|&me| remaining[me]) else { return empty };
+        while let Some(best) = members(&remaining).min_by_key(|&number| self.rank(number)) {
+            let group = self.group(best, &remaining);
+            if group[me] {
+                return group;
             }
-            for number in members(&found) {
-                left[number] = false;
+            for number in members(&group) {
+                remaining[number] = false;
             }
         }
-        nobody
+        empty
     }
 
-    /// The group among `left` whose base view is the view of `best`; never empty.
-    fn group(&self, best: usize, left: &Set) -> Set {
+    /// The group among `remaining` whose base view is the view of `best`; never empty.
+    fn group(&self, best: usize, remaining: &NodeSet) -> NodeSet {
         let base = self.view_of(best);
         let is_current = matches!((base, self.current), (Some(base), Some(current)) if base.id == current.id);
         let computed;
@@ -302,20 +302,24 @@ impl<'a> Picture<'a> {
         };
         let mut in_base = self.present_members(base, overlay);
         match base {
-            Some(base) => self.drop_those_gone(&mut in_base, base, best),
+            Some(base) => self.drop_moved_members(&mut in_base, base, best),
             None => in_base[best] = true,
         }
-        let blocks = self.blocks(&in_base, overlay, left);
+        let blocks = self.block_decisions(&in_base, overlay, remaining);
         let belongs = |number: usize| {
             if in_base[number] {
-                return self.stays(number, overlay, left);
+                return self.keeps_member(number, overlay, remaining);
             }
-            blocks.get(&number).copied().unwrap_or_else(|| self.paths([number].iter(), overlay, left).entry())
-                == Entry::Comes
+            blocks
+                .get(&number)
+                .copied()
+                .unwrap_or_else(|| self.count_paths([number].iter(), overlay, remaining).decision())
+                == JoinDecision::Join
         };
-        let mut group: Set = left.iter().enumerate().map(|(number, &left)| left && belongs(number)).collect();
+        let mut group: NodeSet =
+            remaining.iter().enumerate().map(|(number, &remaining)| remaining && belongs(number)).collect();
         let newcomers = members(&group).filter(|&number| !in_base[number]).collect();
-        self.drop_misfits(&mut group, newcomers, &blocks);
+        self.drop_unfit_newcomers(&mut group, newcomers, &blocks);
         if !group.contains(&true) {
             group[best] = true;
         }
@@ -325,60 +329,70 @@ impl<'a> Picture<'a> {
     /// Removes members that went on from the base view to a later view without its best-ranked node. They join again
     /// like any other node. Otherwise a node that was cut off just long enough to give up the others would be taken
     /// back at once, and would leave again with the next outage.
-    fn drop_those_gone(&self, in_base: &mut Set, base: &ViewRecord, best: usize) {
+    fn drop_moved_members(&self, in_base: &mut NodeSet, base: &ViewRecord, best: usize) {
         let Some(best) = self.reports.at(best).map(|report| &report.origin) else { return };
         let is_gone = |view: &Arc<ViewRecord>| view.id > base.id && !view.contains(best);
-        for (number, within) in in_base.iter_mut().enumerate().filter(|(_, within)| **within) {
-            *within = !self.view_of(number).is_some_and(is_gone);
+        for (number, is_member) in in_base.iter_mut().enumerate().filter(|(_, is_member)| **is_member) {
+            *is_member = !self.view_of(number).is_some_and(is_gone);
         }
     }
 
     /// Whether a member stays: at least a third of its watchers reach it. A member that answers but is still on hold
     /// stays, since a new member may have watchers that remember an outage.
-    fn stays(&self, number: usize, overlay: &Overlay, left: &Set) -> bool {
-        let sure = |watcher: &usize| !self.is_held(*watcher, number);
-        let (reached, decided) = self.tally(number, overlay.watchers(number).filter(sure), left);
+    fn keeps_member(&self, number: usize, overlay: &Overlay, remaining: &NodeSet) -> bool {
+        let is_not_held = |watcher: &usize| !self.is_held(*watcher, number);
+        let (reached, decided) = self.count_verdicts(number, overlay.watchers(number).filter(is_not_held), remaining);
         reached * 3 >= decided
     }
 
     /// The decision for nodes that share another view, by number. Nodes without an entry are decided individually.
-    fn blocks(&self, in_base: &Set, overlay: &Overlay, left: &Set) -> BTreeMap<usize, Entry> {
+    fn block_decisions(
+        &self,
+        in_base: &NodeSet,
+        overlay: &Overlay,
+        remaining: &NodeSet,
+    ) -> BTreeMap<usize, JoinDecision> {
         let mut views: BTreeMap<&ViewId, (&Arc<ViewRecord>, Vec<usize>)> = BTreeMap::new();
-        for number in members(left).filter(|&number| !in_base[number]) {
+        for number in members(remaining).filter(|&number| !in_base[number]) {
             let Some((view, report)) = self.view_of(number).zip(self.reports.at(number)) else { continue };
             if view.members.len() > 1 && view.contains(&report.origin) {
                 views.entry(&view.id).or_insert((view, Vec::new())).1.push(number);
             }
         }
-        let present = members(in_base).filter(|&number| left[number]).count();
+        let present = members(in_base).filter(|&number| remaining[number]).count();
         let mut blocks = BTreeMap::new();
         for (view, mut block) in views.into_values().filter(|(_, block)| block.len() > 1) {
-            let own = Overlay::of_view(self.roster(), view);
-            block.retain(|&number| self.stays(number, &own, left));
-            let entry = match self.paths(block.iter(), overlay, left).entry() {
+            let block_overlay = Overlay::of_view(self.roster(), view);
+            block.retain(|&number| self.keeps_member(number, &block_overlay, remaining));
+            let decision = match self.count_paths(block.iter(), overlay, remaining).decision() {
                 // A smaller group does not take a node away from a larger block.
-                Entry::Alone if block.len() > present => Entry::Waits,
-                entry => entry,
+                JoinDecision::Refuse if block.len() > present => JoinDecision::Wait,
+                decision => decision,
             };
-            if block.len() > 1 && entry != Entry::Alone {
-                blocks.extend(block.into_iter().map(|number| (number, entry)));
+            if block.len() > 1 && decision != JoinDecision::Refuse {
+                blocks.extend(block.into_iter().map(|number| (number, decision)));
             }
         }
         blocks
     }
 
     /// The paths between nodes and their possible watchers.
-    fn paths<'n>(&self, nodes: impl Iterator<Item = &'n usize>, overlay: &Overlay, left: &Set) -> Paths {
-        let mut paths = Paths::default();
+    fn count_paths<'n>(
+        &self,
+        nodes: impl Iterator<Item = &'n usize>,
+        overlay: &Overlay,
+        remaining: &NodeSet,
+    ) -> PathCounts {
+        let mut paths = PathCounts::default();
         for &number in nodes {
-            let watchers = overlay.would_be_watchers(self.roster(), number);
-            for watcher in watchers.into_iter().filter(|&watcher| left[watcher]) {
+            let watchers = overlay.future_watchers(self.roster(), number);
+            for watcher in watchers.into_iter().filter(|&watcher| remaining[watcher]) {
                 let good = self.reach_each_other(number, watcher);
                 paths.all += 1;
                 paths.good += usize::from(good);
-                let pending = !good && self.reports.pending(number, watcher);
+                let pending = !good && self.reports.is_pending(number, watcher);
                 paths.pending += usize::from(pending);
-                paths.relayed += usize::from(!good && !pending && self.reports.relayed(number, watcher));
+                paths.relayed += usize::from(!good && !pending && self.reports.is_relayed(number, watcher));
             }
         }
         paths
@@ -388,34 +402,41 @@ impl<'a> Picture<'a> {
     /// future watchers with a verdict, two thirds must reach it, or one third if it joins with its block. No member may
     /// fall below its third because of newcomers that do not reach it. The node that fits worst stays out, with its
     /// block if it is merely on hold, and the others are checked again.
-    fn drop_misfits(&self, group: &mut Set, mut newcomers: Vec<usize>, blocks: &BTreeMap<usize, Entry>) {
+    fn drop_unfit_newcomers(
+        &self,
+        group: &mut NodeSet,
+        mut newcomers: Vec<usize>,
+        blocks: &BTreeMap<usize, JoinDecision>,
+    ) {
         while !newcomers.is_empty() {
             let overlay = Overlay::new(self.roster(), members(group).map(|number| number as u32).collect());
-            let tally = |number: usize| self.tally(number, overlay.watchers(number), group);
+            let tally = |number: usize| self.count_verdicts(number, overlay.watchers(number), group);
             let in_danger = |&number: &usize| {
                 let (reached, decided) = tally(number);
                 reached * 3 < decided && !newcomers.contains(&number)
             };
             let endangered: Vec<usize> = members(group).filter(in_danger).collect();
             let endangers = |number: usize| {
-                let by = |&member: &usize| overlay.watchers(member).any(|watcher| watcher == number);
-                endangered.iter().any(|member| by(member) && self.reports.denied(number, *member))
+                let is_watcher_of = |&member: &usize| overlay.watchers(member).any(|watcher| watcher == number);
+                endangered.iter().any(|member| is_watcher_of(member) && self.reports.is_denied(number, *member))
             };
             let misfit = |&number: &usize| {
                 let (reached, decided) = tally(number);
                 let relayed = |watcher: &usize| {
-                    self.reports.denied(*watcher, number) && self.reports.relayed(*watcher, number) && group[*watcher]
+                    self.reports.is_denied(*watcher, number)
+                        && self.reports.is_relayed(*watcher, number)
+                        && group[*watcher]
                 };
                 let fits = if blocks.contains_key(&number) {
                     reached * 3 >= decided
                 } else {
-                    decided == 0 || suffice(reached, overlay.watchers(number).filter(relayed).count(), decided)
+                    decided == 0 || is_enough(reached, overlay.watchers(number).filter(relayed).count(), decided)
                 };
                 let misfit = !fits || endangers(number);
                 misfit.then(|| (reached * 1000 / decided.max(1), Reverse(self.rank(number)), number))
             };
             let Some((.., worst)) = newcomers.iter().filter_map(misfit).min() else { break };
-            let held_back = overlay.watchers(worst).all(|watcher| self.reports.pending(worst, watcher));
+            let held_back = overlay.watchers(worst).all(|watcher| self.reports.is_pending(worst, watcher));
             let waits = held_back && blocks.contains_key(&worst);
             let view = |number: usize| self.view_of(number).map(|view| &view.id);
             let is_out = |number: usize| number == worst || waits && view(number) == view(worst);
@@ -426,7 +447,7 @@ impl<'a> Picture<'a> {
 
     /// Whether two nodes do not reach each other only because of a damping hold.
     fn is_held(&self, a: usize, b: usize) -> bool {
-        self.reports.denied(a, b) && self.reports.pending(a, b)
+        self.reports.is_denied(a, b) && self.reports.is_pending(a, b)
     }
 
     fn reach_each_other(&self, a: usize, b: usize) -> bool {
@@ -434,10 +455,15 @@ impl<'a> Picture<'a> {
     }
 
     /// Counts the connected watchers that reach a node, and those that have a verdict.
-    fn tally(&self, number: usize, watchers: impl Iterator<Item = usize>, left: &Set) -> (usize, usize) {
+    fn count_verdicts(
+        &self,
+        number: usize,
+        watchers: impl Iterator<Item = usize>,
+        remaining: &NodeSet,
+    ) -> (usize, usize) {
         let (mut reached, mut decided) = (0, 0);
-        for watcher in watchers.filter(|&watcher| left[watcher]) {
-            let denied = self.reports.denied(watcher, number);
+        for watcher in watchers.filter(|&watcher| remaining[watcher]) {
+            let denied = self.reports.is_denied(watcher, number);
             let reaches = !denied && self.reports.reaches(watcher, number);
             reached += usize::from(reaches);
             decided += usize::from(reaches || denied);
@@ -447,6 +473,6 @@ impl<'a> Picture<'a> {
 }
 
 /// The numbers in a set.
-pub fn members(set: &Set) -> impl Iterator<Item = usize> {
-    set.iter().enumerate().filter(|(_, within)| **within).map(|(number, _)| number)
+pub fn members(set: &NodeSet) -> impl Iterator<Item = usize> {
+    set.iter().enumerate().filter(|(_, is_member)| **is_member).map(|(number, _)| number)
 }

@@ -20,8 +20,8 @@ mod rank;
 mod reports;
 mod roster;
 mod saved;
-mod subjects;
 mod transition;
+mod watching;
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
@@ -29,8 +29,8 @@ use alloc::{
     vec::Vec,
 };
 
-pub use effect::{Effect, Want};
-pub use evictions::{Evictions, NotTaken};
+pub use effect::{Effect, NeededLink};
+pub use evictions::{EvictionError, Evictions};
 pub use saved::{SavedViews, ViewMark};
 
 use crate::{
@@ -43,30 +43,30 @@ use crate::{
     wire::{Eviction, Hello, Payload, Report, Unreached},
 };
 use effect::Out;
-use map::{Map, Picture};
+use map::{Map, Topology};
 use overlay::Overlay;
 use reports::Reports;
-use subjects::Mark;
 use transition::Stage;
+use watching::ReachState;
 
 /// Time for which updates are collected before they are forwarded and evaluated.
-const BATCH: Duration = Duration::from_millis(10);
+const BATCH_DELAY: Duration = Duration::from_millis(10);
 /// Batch time of a node without a view. No node waits for its updates, and there are many updates while many nodes
 /// start at once.
-const FORMING_BATCH: Duration = Duration::from_millis(100);
+const FORMING_BATCH_DELAY: Duration = Duration::from_millis(100);
 /// Extension of that batch time for each report that was just forwarded. When many nodes have updates, most are
 /// outdated by the next batch, and arrive from several sides.
-const CROWDED: Duration = Duration::from_millis(4);
+const DELAY_PER_REPORT: Duration = Duration::from_millis(4);
 /// Maximum extension of the batch time.
-const CROWDED_MAX: Duration = Duration::from_millis(200);
+const MAX_EXTRA_DELAY: Duration = Duration::from_millis(200);
 /// Maximum age of the last forwarding for it to extend the batch time.
-const RECENTLY: Duration = Duration::from_secs(1);
+const RECENT_FLOOD_AGE: Duration = Duration::from_secs(1);
 /// Time for which an unreachable node is remembered.
-const FORGET: Duration = Duration::from_secs(60);
+const FORGET_TIMEOUT: Duration = Duration::from_secs(60);
 /// Minimum exclusion time of a node that did not answer a transition, or could not make its promise durable.
-const UNRESPONSIVE: Duration = Duration::from_secs(30);
+const EXCLUSION_TIME: Duration = Duration::from_secs(30);
 /// Heartbeats between two checks for changes that result from time alone.
-const LOOK_EVERY: u32 = 5;
+const CHECK_INTERVAL_BEATS: u32 = 5;
 
 /// The state of a peer, as the link layer reports it.
 #[derive(Clone, Hash, Debug)]
@@ -78,15 +78,15 @@ struct Peer {
     stale: bool,
     losses: Vec<(Option<Network>, Loss)>,
     /// Whether the peer was recently sent this node's view.
-    told: bool,
+    has_view: bool,
     /// Whether the peer receives all updates, and not only this node's own.
-    close: bool,
+    gets_all: bool,
 }
 
 impl Peer {
     /// Creates the state of a newly known peer.
     fn new(identity: Identity, up: bool) -> Self {
-        Self { identity, up, trusted: false, stale: false, losses: Vec::new(), told: false, close: false }
+        Self { identity, up, trusted: false, stale: false, losses: Vec::new(), has_view: false, gets_all: false }
     }
 }
 
@@ -108,18 +108,18 @@ pub struct Integration {
 
     peers: BTreeMap<NodeName, Peer>,
     reports: Reports,
-    marks: BTreeMap<NodeName, Mark>,
+    reach_states: BTreeMap<NodeName, ReachState>,
     unconnected: BTreeMap<NodeName, Instant>,
     evictions: Evictions,
     /// Nodes that did not answer a transition, and since when. Includes this node if its disk did not answer.
     unresponsive: BTreeMap<NodeName, Instant>,
     /// Peers that will soon count as reached, and when.
-    expected: BTreeMap<NodeName, Instant>,
+    trusted_at: BTreeMap<NodeName, Instant>,
     /// Whether peers are needed urgently. If so, members that did not answer are excluded only briefly.
     urgent: bool,
     /// End of the time in which further nodes of a simultaneous outage may be reported as silent.
     silences_until: Instant,
-    sought: BTreeSet<NodeName>,
+    discovered: BTreeSet<NodeName>,
     /// The peers whose silence is noticed soon.
     watched: BTreeSet<NodeName>,
 
@@ -128,28 +128,28 @@ pub struct Integration {
     stable: bool,
     promised: Incarnation,
     /// Deadline up to which a seat that has moved waits for the reports of all members.
-    resuming: Option<Instant>,
+    resume_deadline: Option<Instant>,
     /// All reports of this node have higher numbers than this.
     last_report: u64,
     history: History,
-    foreign: BTreeMap<ViewId, Arc<ViewRecord>>,
-    foreign_news: u64,
+    foreign_views: BTreeMap<ViewId, Arc<ViewRecord>>,
+    foreign_version: u64,
     overlay: Overlay,
 
     /// The inputs of the last map.
-    looked_at: Option<MapInputs>,
+    last_map_inputs: Option<MapInputs>,
     map: Map,
-    order: Vec<NodeName>,
+    ranking: Vec<NodeName>,
     stage: Stage,
-    passed_over: BTreeSet<NodeName>,
-    token: u64,
+    skipped: BTreeSet<NodeName>,
+    timer_token: u64,
     /// The numbers of the newest write, and of the newest durable write.
-    writes: u64,
-    durable: u64,
-    batch_due: bool,
+    last_write: u64,
+    durable_write: u64,
+    batch_armed: bool,
     /// Time of the last forwarding of reports, and their number.
-    flooded: (Instant, u32),
-    looks: u32,
+    last_flood: (Instant, u32),
+    beats_since_check: u32,
     leaving: bool,
     departed: bool,
 }
@@ -173,36 +173,36 @@ impl Integration {
             form_until: Instant::ZERO,
             peers: BTreeMap::new(),
             reports: Reports::new(settings.max_nodes),
-            marks: BTreeMap::new(),
+            reach_states: BTreeMap::new(),
             unconnected: BTreeMap::new(),
             evictions: Evictions::new(evictions),
             unresponsive: BTreeMap::new(),
-            expected: BTreeMap::new(),
+            trusted_at: BTreeMap::new(),
             urgent: false,
             silences_until: Instant::ZERO,
-            sought: BTreeSet::new(),
+            discovered: BTreeSet::new(),
             watched: BTreeSet::new(),
             current: None,
             in_view: false,
             stable: false,
             promised,
-            resuming: None,
+            resume_deadline: None,
             last_report: settings.first_number(),
             history: History::new(settings.history),
-            foreign: BTreeMap::new(),
-            foreign_news: 0,
+            foreign_views: BTreeMap::new(),
+            foreign_version: 0,
             overlay: Overlay::default(),
-            looked_at: None,
+            last_map_inputs: None,
             map: Map::default(),
-            order: Vec::new(),
+            ranking: Vec::new(),
             stage: Stage::Idle,
-            passed_over: BTreeSet::new(),
-            token: 0,
-            writes: 0,
-            durable: 0,
-            batch_due: false,
-            flooded: (Instant::ZERO, 0),
-            looks: 0,
+            skipped: BTreeSet::new(),
+            timer_token: 0,
+            last_write: 0,
+            durable_write: 0,
+            batch_armed: false,
+            last_flood: (Instant::ZERO, 0),
+            beats_since_check: 0,
             leaving: false,
             departed: false,
         }
@@ -211,7 +211,7 @@ impl Integration {
     /// Handles the start of the node.
     pub fn on_start(&mut self, now: Now, out: Out<'_>) {
         self.form_until = now.at + self.settings.form_time;
-        out.push(Effect::Refuse { evicted: self.evictions.in_force() });
+        out.push(Effect::Refuse { evicted: self.evictions.reasons() });
         self.arm_batch(now, out);
     }
 
@@ -219,11 +219,13 @@ impl Integration {
     pub fn on_link_up(&mut self, now: Now, hello: &Hello, out: Out<'_>) {
         let identity = hello.identity.clone();
         let name = identity.name.clone();
-        let close = self.is_close(&identity);
+        let gets_all = self.needs_all_updates(&identity);
         // A seat that has moved counted as reached throughout the move.
-        let trusted = self.peers.get(&name).is_some_and(|before| before.trusted && before.identity == hello.identity);
-        let peer = Peer { close, trusted, ..Peer::new(identity, true) };
-        let restarted = self.peers.insert(name.clone(), peer).is_some_and(|before| before.identity != hello.identity);
+        let trusted =
+            self.peers.get(&name).is_some_and(|previous| previous.trusted && previous.identity == hello.identity);
+        let peer = Peer { gets_all, trusted, ..Peer::new(identity, true) };
+        let restarted =
+            self.peers.insert(name.clone(), peer).is_some_and(|previous| previous.identity != hello.identity);
         if restarted || self.urgent {
             self.unresponsive.remove(&name);
         }
@@ -232,7 +234,7 @@ impl Integration {
         if !self.evictions.is_empty() {
             out.push(Effect::send(&name, Payload::Evictions(self.evictions.all())));
         }
-        self.resume_with(&name, out);
+        self.resend_transition(&name, out);
         self.arm_batch(now, out);
     }
 
@@ -243,7 +245,7 @@ impl Integration {
             state.trusted = false;
             state.losses = losses;
         }
-        self.marks.insert(peer.clone(), Mark::Over);
+        self.reach_states.insert(peer.clone(), ReachState::Unreached);
         self.arm_batch(now, out);
     }
 
@@ -261,9 +263,9 @@ impl Integration {
             state.losses = losses;
         }
         if trusted {
-            self.marks.remove(peer);
+            self.reach_states.remove(peer);
         } else {
-            self.marks.insert(peer.clone(), Mark::Over);
+            self.reach_states.insert(peer.clone(), ReachState::Unreached);
         }
         self.arm_batch(now, out);
     }
@@ -280,7 +282,7 @@ impl Integration {
 
     /// Records when a peer is expected to count as reached. A transition may wait for it.
     pub fn on_link_expected(&mut self, peer: NodeName, at: Instant) {
-        self.expected.insert(peer, at);
+        self.trusted_at.insert(peer, at);
     }
 
     /// Records that a needed peer could not be reached.
@@ -295,8 +297,8 @@ impl Integration {
     }
 
     /// Sets the peers from discovery that are not in the view and need a link.
-    pub fn set_sought(&mut self, sought: BTreeSet<NodeName>) {
-        self.sought = sought;
+    pub fn set_discovered(&mut self, discovered: BTreeSet<NodeName>) {
+        self.discovered = discovered;
     }
 
     /// Sets the cluster that this node has joined. It is persisted with the next write, and reported to all nodes.
@@ -337,10 +339,12 @@ impl Integration {
             return;
         }
         match payload {
-            Payload::Summary { view, stamps, ask } => self.on_summary(&from.name, view.as_ref(), &stamps, ask, out),
+            Payload::Summary { view, stamps, wants_reply } => {
+                self.on_summary(&from.name, view.as_ref(), &stamps, wants_reply, out)
+            }
             Payload::Reports(reports) => self.on_reports(now, &from.name, reports, out),
             Payload::Views(views) => self.on_views(now, &from.name, views, out),
-            Payload::Evictions(news) => self.on_evictions(now, news, out),
+            Payload::Evictions(entries) => self.on_evictions(now, entries, out),
             Payload::Prepare(proposal) => self.on_prepare(now, from, proposal, out),
             Payload::Promise { id, head } => self.on_promise(now, &from.name, &id, head, out),
             Payload::Reject { id, reason, promised } => self.on_reject(now, &from.name, &id, reason, promised, out),
@@ -362,15 +366,15 @@ impl Integration {
 
     /// Notes a report of newly silent nodes, after which more may follow. When nodes fall silent together, all their
     /// watchers notice this within one heartbeat.
-    fn note_silences(&mut self, now: Now, before: Option<&Report>, name: &NodeName) {
+    fn record_silences(&mut self, now: Now, previous: Option<&Report>, name: &NodeName) {
         let Some(report) = self.reports.get(name) else { return };
         let missed_before = |missed: &NodeName| {
             let others = self.reports.iter().filter(|other| other.origin.name != *name);
-            before.into_iter().chain(others.map(AsRef::as_ref)).any(|other| names_unreached(other, missed))
+            previous.into_iter().chain(others.map(AsRef::as_ref)).any(|other| lists_unreached(other, missed))
         };
         let fell_silent = |unreached: &Unreached| {
             unreached.losses.iter().any(|(_, loss)| matches!(loss, Loss::Silent(_) | Loss::PeerSilent))
-                && before.is_some()
+                && previous.is_some()
                 && !missed_before(&unreached.name)
         };
         if report.unreached.iter().any(fell_silent) {
@@ -379,31 +383,36 @@ impl Integration {
     }
 
     fn arm_batch(&mut self, now: Now, out: Out<'_>) {
-        if !self.batch_due {
-            self.batch_due = true;
-            let pause = if self.current.is_none() { FORMING_BATCH + self.crowd(now) } else { BATCH };
-            out.push(Effect::ArmBatch { at: now.at + pause });
+        if !self.batch_armed {
+            self.batch_armed = true;
+            let delay =
+                if self.current.is_none() { FORMING_BATCH_DELAY + self.extra_batch_delay(now) } else { BATCH_DELAY };
+            out.push(Effect::ArmBatch { at: now.at + delay });
         }
     }
 
     /// Returns the extension of a forming node's batch time, for when many other nodes have updates too.
-    fn crowd(&self, now: Now) -> Duration {
-        let (last, reports) = self.flooded;
-        if now.at.since(last) < RECENTLY { (CROWDED * reports).min(CROWDED_MAX) } else { Duration::ZERO }
+    fn extra_batch_delay(&self, now: Now) -> Duration {
+        let (last, reports) = self.last_flood;
+        if now.at.since(last) < RECENT_FLOOD_AGE {
+            (DELAY_PER_REPORT * reports).min(MAX_EXTRA_DELAY)
+        } else {
+            Duration::ZERO
+        }
     }
 
     /// Forwards the collected updates, and recomputes the map.
     pub fn on_batch(&mut self, now: Now, out: Out<'_>) {
-        self.batch_due = false;
+        self.batch_armed = false;
         if self.departed {
             return;
         }
-        self.mark_the_unreached(now);
+        self.update_reach_states(now);
         self.refresh_report(now);
         self.flood(now, out);
-        self.look(now, out);
-        self.want(now, out);
-        self.draw_close(out);
+        self.update_map(now, out);
+        self.update_needed_links(now, out);
+        self.update_flood_peers(out);
         if self.leaving {
             self.check_departure(out);
         }
@@ -411,76 +420,78 @@ impl Integration {
 
     /// Extends this node's timeouts by the span that its own timers ran late.
     pub fn on_late(&mut self, late: Duration) {
-        for mark in self.marks.values_mut() {
-            mark.forgive(late);
+        for state in self.reach_states.values_mut() {
+            state.extend(late);
         }
     }
 
     /// Called once per heartbeat. Checks from time to time for changes that result from time alone.
     pub fn on_timer(&mut self, now: Now, out: Out<'_>) {
-        self.looks += 1;
-        if self.looks < LOOK_EVERY && !self.urgent {
+        self.beats_since_check += 1;
+        if self.beats_since_check < CHECK_INTERVAL_BEATS && !self.urgent {
             return;
         }
-        self.looks = 0;
-        self.peers.values_mut().for_each(|peer| peer.told = false);
-        self.expected.retain(|_, at| now.at.since(*at) < self.settings.settle_time);
-        let kept_out = self.unresponsive.len();
-        let writing = |name: &NodeName| *name == self.me.name && self.durable < self.writes;
+        self.beats_since_check = 0;
+        self.peers.values_mut().for_each(|peer| peer.has_view = false);
+        self.trusted_at.retain(|_, at| now.at.since(*at) < self.settings.settle_time);
+        let excluded = self.unresponsive.len();
+        let is_writing = |name: &NodeName| *name == self.me.name && self.durable_write < self.last_write;
         // If the other nodes are enough, they regain quorum before this time is over, and the node stays excluded.
-        let least = if self.urgent { (self.settings.phase_timeout * 2).min(UNRESPONSIVE) } else { UNRESPONSIVE };
-        self.unresponsive.retain(|name, since| now.at.since(*since) < least || writing(name));
-        if self.resuming.is_some() || self.has_overdue_marks(now) || self.unresponsive.len() < kept_out {
+        let exclusion =
+            if self.urgent { (self.settings.phase_timeout * 2).min(EXCLUSION_TIME) } else { EXCLUSION_TIME };
+        self.unresponsive.retain(|name, since| now.at.since(*since) < exclusion || is_writing(name));
+        if self.resume_deadline.is_some() || self.has_overdue_peers(now) || self.unresponsive.len() < excluded {
             self.arm_batch(now, out);
         }
-        self.forget_the_lost(now, out);
+        self.forget_lost_nodes(now, out);
     }
 
-    fn picture(&self) -> Picture<'_> {
+    fn topology(&self) -> Topology<'_> {
         let (reports, current) = (&self.reports, self.current.as_ref());
-        Picture::new(&self.me, reports, current, &self.foreign, &self.evictions, &self.overlay)
+        Topology::new(&self.me, reports, current, &self.foreign_views, &self.evictions, &self.overlay)
     }
 
     /// The present inputs of a map.
     fn map_inputs(&self) -> MapInputs {
-        (self.reports.version(), self.foreign_news, self.writes, self.view_id())
+        (self.reports.version(), self.foreign_version, self.last_write, self.view_id())
     }
 
     /// Recomputes the map, and acts on it.
-    fn look(&mut self, now: Now, out: Out<'_>) {
+    fn update_map(&mut self, now: Now, out: Out<'_>) {
         let inputs = self.map_inputs();
-        let proposes = self.is_informed(now) && !self.leaving;
-        if self.looked_at.as_ref() == Some(&inputs) {
-            if proposes {
-                self.consider(now, false, out);
+        let may_propose = self.may_propose(now) && !self.leaving;
+        if self.last_map_inputs.as_ref() == Some(&inputs) {
+            if may_propose {
+                self.update_transition(now, false, out);
             }
             return;
         }
-        self.looked_at = Some(inputs);
-        let picture = self.picture();
-        let connected = picture.connected();
-        let (map, order) = picture.propose(&connected);
+        self.last_map_inputs = Some(inputs);
+        let topology = self.topology();
+        let connected = topology.connected();
+        let (map, ranking) = topology.propose(&connected);
         self.unconnected.retain(|name, _| !self.reports.roster().number(name).is_some_and(|number| connected[number]));
         for number in self.reports.numbers().filter(|&number| !connected[number]) {
             self.unconnected.entry(self.reports.roster().name(number).clone()).or_insert(now.at);
         }
         let changed = self.map != map;
-        self.order = order;
+        self.ranking = ranking;
         if changed {
             self.map = map;
-            self.passed_over.clear();
+            self.skipped.clear();
         }
-        if proposes {
-            self.consider(now, changed, out);
+        if may_propose {
+            self.update_transition(now, changed, out);
         }
     }
 
     /// Forgets nodes that were unreachable for long and belong to no known view.
-    fn forget_the_lost(&mut self, now: Now, out: Out<'_>) {
+    fn forget_lost_nodes(&mut self, now: Now, out: Out<'_>) {
         let in_view = |name: &NodeName| self.current.as_ref().is_some_and(|view| view.member(name).is_some());
         let linked = |name: &NodeName| self.peers.get(name).is_some_and(|peer| peer.up);
-        let gone =
-            |(name, since): &(&NodeName, &Instant)| now.at.since(**since) > FORGET && !in_view(name) && !linked(name);
+        let gone = |(name, since): &(&NodeName, &Instant)| {
+            now.at.since(**since) > FORGET_TIMEOUT && !in_view(name) && !linked(name)
+        };
         let gone: Vec<NodeName> = self.unconnected.iter().filter(gone).map(|(name, _)| name.clone()).collect();
         if gone.is_empty() {
             return;
@@ -488,7 +499,7 @@ impl Integration {
         for name in gone {
             self.unconnected.remove(&name);
             self.peers.remove(&name);
-            self.marks.remove(&name);
+            self.reach_states.remove(&name);
             self.reports.forget(now.at, &name);
             out.push(Effect::Changed { name });
         }
@@ -498,8 +509,8 @@ impl Integration {
     /// Reassigns the numbers of nodes, so that the numbers of forgotten nodes are free again.
     fn renumber(&mut self) {
         self.reports.renumber();
-        for member in self.foreign.values().chain(&self.current).flat_map(|view| &view.members) {
-            self.reports.enter(&member.identity.name);
+        for member in self.foreign_views.values().chain(&self.current).flat_map(|view| &view.members) {
+            self.reports.intern(&member.identity.name);
         }
         if let Some(view) = &self.current {
             self.overlay = Overlay::of_view(self.reports.roster(), view);
@@ -548,7 +559,7 @@ impl Integration {
     }
 
     /// Returns the number of nodes that have reported.
-    pub fn known(&self) -> usize {
+    pub fn report_count(&self) -> usize {
         self.reports.len()
     }
 
@@ -559,7 +570,7 @@ impl Integration {
 
     /// Whether one of two nodes reports that it has no direct link to the other.
     pub fn is_broken(&self, a: &NodeName, b: &NodeName) -> bool {
-        let denies = |from, to| self.report(from).is_some_and(|report| names_unreached(report, to));
+        let denies = |from, to| self.report(from).is_some_and(|report| lists_unreached(report, to));
         denies(a, b) || denies(b, a)
     }
 
@@ -574,6 +585,6 @@ impl Integration {
     }
 }
 
-fn names_unreached(report: &Report, name: &NodeName) -> bool {
+fn lists_unreached(report: &Report, name: &NodeName) -> bool {
     report.unreached.binary_search_by(|unreached| unreached.name.cmp(name)).is_ok()
 }

@@ -11,19 +11,19 @@
 
 use alloc::{vec, vec::Vec};
 
-use super::roster::{Lists, RINGS, Roster, Set};
+use super::roster::{AdjacencyLists, NodeSet, RINGS, Roster};
 use crate::types::{Member, ViewRecord};
 
 /// Maximum number of members that a member of a large cluster watches: two in each ring.
-pub const WATCHED: usize = 2 * RINGS;
+pub const MAX_WATCHERS: usize = 2 * RINGS;
 
 /// The overlay of one set of members.
 #[derive(Clone, Debug, Default)]
 pub struct Overlay {
     numbers: Vec<u32>,
-    members: Set,
+    members: NodeSet,
     /// Members that watch each other.
-    watchers: Lists,
+    watchers: AdjacencyLists,
 }
 
 impl Overlay {
@@ -33,8 +33,8 @@ impl Overlay {
         for &number in &numbers {
             members[number as usize] = true;
         }
-        let pairs = if numbers.len() <= WATCHED + 1 { everyone(&numbers) } else { neighbours(roster, &members) };
-        Self { watchers: Lists::collect(roster.len(), &pairs), numbers, members }
+        let pairs = if numbers.len() <= MAX_WATCHERS + 1 { all_pairs(&numbers) } else { ring_pairs(roster, &members) };
+        Self { watchers: AdjacencyLists::collect(roster.len(), &pairs), numbers, members }
     }
 
     /// Builds the overlay of a view's members, in their order. All members must have numbers.
@@ -61,18 +61,18 @@ impl Overlay {
     }
 
     /// The possible watchers of a node that is not a member: its neighbours in each ring.
-    pub fn would_be_watchers(&self, roster: &Roster, outsider: usize) -> Vec<usize> {
-        if self.numbers.len() <= WATCHED {
+    pub fn future_watchers(&self, roster: &Roster, outsider: usize) -> Vec<usize> {
+        if self.numbers.len() <= MAX_WATCHERS {
             return self.numbers.iter().map(|&number| number as usize).collect();
         }
-        let mut watchers = Vec::with_capacity(WATCHED);
+        let mut watchers = Vec::with_capacity(MAX_WATCHERS);
         for number in 0..RINGS {
             let ring = roster.ring(number);
-            let (before, after) = ring.split_at(roster.place(number, outsider));
+            let (before, after) = ring.split_at(roster.ring_position(number, outsider));
             let member = |number: &u32| self.has(*number as usize);
-            let back = before.iter().rev().chain(after.iter().rev()).copied().find(member);
-            let on = after.iter().chain(before).copied().find(member);
-            for watcher in back.into_iter().chain(on).map(|number| number as usize) {
+            let predecessor = before.iter().rev().chain(after.iter().rev()).copied().find(member);
+            let successor = after.iter().chain(before).copied().find(member);
+            for watcher in predecessor.into_iter().chain(successor).map(|number| number as usize) {
                 if !watchers.contains(&watcher) {
                     watchers.push(watcher);
                 }
@@ -82,14 +82,14 @@ impl Overlay {
     }
 }
 
-fn everyone(numbers: &[u32]) -> Vec<(u32, u32)> {
+fn all_pairs(numbers: &[u32]) -> Vec<(u32, u32)> {
     let others =
         |&watcher: &u32| numbers.iter().filter(move |&&other| other != watcher).map(move |&other| (watcher, other));
     numbers.iter().flat_map(others).collect()
 }
 
 /// Returns all pairs of members that are adjacent in a ring, once in each direction.
-fn neighbours(roster: &Roster, members: &Set) -> Vec<(u32, u32)> {
+fn ring_pairs(roster: &Roster, members: &NodeSet) -> Vec<(u32, u32)> {
     let mut pairs = Vec::new();
     for number in 0..RINGS {
         let ring: Vec<u32> = roster.ring(number).iter().copied().filter(|&other| members[other as usize]).collect();
@@ -105,12 +105,12 @@ fn neighbours(roster: &Roster, members: &Set) -> Vec<(u32, u32)> {
 mod tests {
     use alloc::{collections::BTreeSet, format, vec::Vec};
 
-    use super::{Overlay, WATCHED};
+    use super::{MAX_WATCHERS, Overlay};
     use crate::{integration::roster::Roster, types::NodeName};
 
     fn overlay(n: usize) -> (Roster, Overlay) {
         let mut roster = Roster::default();
-        let numbers = (0..n).map(|i| roster.enter(&NodeName::new(&format!("n{i}")).unwrap()) as u32).collect();
+        let numbers = (0..n).map(|i| roster.intern(&NodeName::new(&format!("n{i}")).unwrap()) as u32).collect();
         let overlay = Overlay::new(&roster, numbers);
         (roster, overlay)
     }
@@ -124,35 +124,38 @@ mod tests {
     }
 
     #[test]
-    fn in_a_larger_cluster_a_few_watch_each_other() {
+    fn large_cluster_has_few_mutual_watchers() {
         for n in [10, 11, 40, 300] {
             let (_, overlay) = overlay(n);
             for member in 0..n {
                 let watchers: BTreeSet<_> = overlay.watchers(member).collect();
                 assert_eq!(watchers.len(), overlay.watchers(member).count(), "distinct");
-                assert!((3..=WATCHED).contains(&watchers.len()) && !watchers.contains(&member), "{n}: {watchers:?}");
+                assert!(
+                    (3..=MAX_WATCHERS).contains(&watchers.len()) && !watchers.contains(&member),
+                    "{n}: {watchers:?}"
+                );
                 assert!(watchers.iter().all(|&other| overlay.watchers(other).any(|watcher| watcher == member)));
             }
         }
     }
 
     #[test]
-    fn who_would_watch_an_outsider_watches_it_once_it_is_a_member() {
+    fn future_watchers_match_watchers_after_join() {
         for n in [8, 9, 10, 40] {
             let (mut roster, before) = overlay(n);
-            let outsider = roster.enter(&NodeName::new("outsider").unwrap());
-            let would_be: BTreeSet<_> = before.would_be_watchers(&roster, outsider).into_iter().collect();
+            let outsider = roster.intern(&NodeName::new("outsider").unwrap());
+            let predicted: BTreeSet<_> = before.future_watchers(&roster, outsider).into_iter().collect();
             let after = Overlay::new(&roster, (0..=n as u32).collect());
             let watchers: BTreeSet<_> = after.watchers(outsider).collect();
-            assert_eq!(watchers, would_be, "{n}");
+            assert_eq!(watchers, predicted, "{n}");
         }
     }
 
     #[test]
-    fn v8_one_member_more_changes_the_neighbours_of_a_few() {
+    fn v8_new_member_changes_few_neighbours() {
         let ((_, before), (_, after)) = (overlay(300), overlay(301));
         let watchers = |overlay: &Overlay, member| overlay.watchers(member).collect::<Vec<_>>();
         let changed = (0..300).filter(|&member| watchers(&before, member) != watchers(&after, member)).count();
-        assert!(changed <= 2 * WATCHED, "{changed}");
+        assert!(changed <= 2 * MAX_WATCHERS, "{changed}");
     }
 }

@@ -50,7 +50,7 @@ mod tests {
     use crate::types::{Incarnation, Suffrage};
 
     #[test]
-    fn voters_first_then_the_longest_in_the_cluster_then_by_name_and_newcomers_last() {
+    fn rank_orders_by_tier_vote_seniority_and_name() {
         let non_voter = Suffrage::NonVoter;
         let mut ranks = [
             Rank::unknown(0),

@@ -10,18 +10,18 @@ use crate::{
 };
 
 /// Maximum number of reports in one message.
-pub const CHUNK: usize = 256;
+pub const REPORTS_PER_MESSAGE: usize = 256;
 
 /// The result for a received report.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Taken {
+pub enum InsertOutcome {
     /// The report is new.
-    News {
+    New {
         /// The earlier report of the same node.
-        before: Option<Arc<Report>>,
+        previous: Option<Arc<Report>>,
     },
     /// The report, or a newer one of the same node, was known.
-    Old,
+    Outdated,
     /// Too many nodes are known.
     Full,
 }
@@ -30,10 +30,10 @@ pub enum Taken {
 #[derive(Clone, Debug, Default)]
 pub struct Reports {
     roster: Roster,
-    newest: Vec<Entry>,
+    newest: Vec<ReportEntry>,
     count: usize,
     /// The reports to forward, each with the neighbours that sent it.
-    fresh: BTreeMap<NodeName, Vec<NodeName>>,
+    unforwarded: BTreeMap<NodeName, Vec<NodeName>>,
     /// The last stamps of forgotten nodes, so that none of their older reports counts as new.
     forgotten: BTreeMap<NodeName, (Boot, u64, Instant)>,
     limit: usize,
@@ -42,7 +42,7 @@ pub struct Reports {
 
 /// The known facts about a node: its report, if any, and the nodes in it as numbers.
 #[derive(Clone, Debug, Default)]
-struct Entry {
+struct ReportEntry {
     report: Option<Arc<Report>>,
     reached: Vec<u32>,
     unreached: Vec<u32>,
@@ -57,7 +57,7 @@ struct Entry {
 /// so both are left out.
 impl Hash for Reports {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        let Self { roster: _, newest: _, count, fresh, forgotten, limit: _, version: _ } = self;
+        let Self { roster: _, newest: _, count, unforwarded: fresh, forgotten, limit: _, version: _ } = self;
         (count, fresh, forgotten).hash(state);
         self.iter().for_each(|report| report.hash(state));
     }
@@ -70,62 +70,62 @@ impl Reports {
     }
 
     /// Stores a report from a neighbour, or from this node itself.
-    pub fn take(&mut self, report: Arc<Report>, from: Option<&NodeName>) -> Taken {
+    pub fn insert(&mut self, report: Arc<Report>, from: Option<&NodeName>) -> InsertOutcome {
         let name = &report.origin.name;
         let stamp = (report.origin.boot, report.number);
-        let before = self.get(name);
-        let known = before.map(|known| (known.origin.boot, known.number));
+        let previous = self.get(name);
+        let known = previous.map(|known| (known.origin.boot, known.number));
         // A forgotten node may return with its last report still being the newest.
         let outdated = self.forgotten.get(name).is_some_and(|(boot, number, _)| stamp < (*boot, *number));
-        if known.is_some_and(|known| stamp <= known) || before.is_none() && outdated {
+        if known.is_some_and(|known| stamp <= known) || previous.is_none() && outdated {
             if let (true, Some(from)) = (known == Some(stamp), from)
-                && let Some(senders) = self.fresh.get_mut(name)
+                && let Some(senders) = self.unforwarded.get_mut(name)
             {
                 senders.push(from.clone());
             }
-            return Taken::Old;
+            return InsertOutcome::Outdated;
         }
-        let before = before.cloned();
-        if before.is_none() {
+        let previous = previous.cloned();
+        if previous.is_none() {
             if self.count >= self.limit {
-                return Taken::Full;
+                return InsertOutcome::Full;
             }
             self.count += 1;
         }
         self.version += 1;
         self.forgotten.remove(name);
-        self.fresh.insert(name.clone(), from.into_iter().cloned().collect());
+        self.unforwarded.insert(name.clone(), from.into_iter().cloned().collect());
         self.set(report);
-        Taken::News { before }
+        InsertOutcome::New { previous }
     }
 
     fn set(&mut self, report: Arc<Report>) {
-        let number = self.enter(&report.origin.name);
-        let reached = report.reached.iter().filter_map(|name| self.mention(name)).collect();
-        let mut unreached = |counts: fn(&Unreached) -> bool| -> Vec<u32> {
-            let counted = report.unreached.iter().filter(|unreached| counts(unreached));
-            counted.filter_map(|unreached| self.mention(&unreached.name)).collect()
+        let number = self.intern(&report.origin.name);
+        let reached = report.reached.iter().filter_map(|name| self.intern_mentioned(name)).collect();
+        let mut unreached = |is_selected: fn(&Unreached) -> bool| -> Vec<u32> {
+            let selected = report.unreached.iter().filter(|unreached| is_selected(unreached));
+            selected.filter_map(|unreached| self.intern_mentioned(&unreached.name)).collect()
         };
         let (held, relayed) = (unreached(|unreached| unreached.held), unreached(|unreached| unreached.relayed));
         let unreached = unreached(|_| true);
-        let unresponsive = report.unresponsive.iter().filter_map(|name| self.mention(name)).collect();
-        self.newest[number] = Entry { report: Some(report), reached, unreached, held, relayed, unresponsive };
+        let unresponsive = report.unresponsive.iter().filter_map(|name| self.intern_mentioned(name)).collect();
+        self.newest[number] = ReportEntry { report: Some(report), reached, unreached, held, relayed, unresponsive };
     }
 
     /// Returns the number of a node, and assigns one if needed.
-    pub fn enter(&mut self, name: &NodeName) -> usize {
-        let number = self.roster.enter(name);
+    pub fn intern(&mut self, name: &NodeName) -> usize {
+        let number = self.roster.intern(name);
         if number == self.newest.len() {
-            self.newest.push(Entry::default());
+            self.newest.push(ReportEntry::default());
         }
         number
     }
 
-    /// Like `enter`, for a node that another node's report mentions. There is room for a few such nodes for each node
+    /// Like `intern`, for a node that another node's report mentions. There is room for a few such nodes for each node
     /// that may report (L1).
-    fn mention(&mut self, name: &NodeName) -> Option<u32> {
+    fn intern_mentioned(&mut self, name: &NodeName) -> Option<u32> {
         let known = self.roster.number(name);
-        let number = known.or_else(|| (self.roster.len() < self.limit * 4).then(|| self.enter(name)))?;
+        let number = known.or_else(|| (self.roster.len() < self.limit * 4).then(|| self.intern(name)))?;
         Some(number as u32)
     }
 
@@ -180,17 +180,17 @@ impl Reports {
     }
 
     /// Whether one of two nodes says that it does not reach the other.
-    pub fn denied(&self, a: usize, b: usize) -> bool {
+    pub fn is_denied(&self, a: usize, b: usize) -> bool {
         self.newest[a].unreached.contains(&(b as u32)) || self.newest[b].unreached.contains(&(a as u32))
     }
 
     /// Whether two nodes that do not reach each other can communicate through a common neighbour.
-    pub fn relayed(&self, a: usize, b: usize) -> bool {
+    pub fn is_relayed(&self, a: usize, b: usize) -> bool {
         self.newest[a].relayed.contains(&(b as u32)) || self.newest[b].relayed.contains(&(a as u32))
     }
 
     /// Whether two nodes that do not reach each other may do so soon: neither permanently denies it.
-    pub fn pending(&self, a: usize, b: usize) -> bool {
+    pub fn is_pending(&self, a: usize, b: usize) -> bool {
         let denies = |from: usize, to: usize| {
             let (entry, to) = (&self.newest[from], to as u32);
             entry.unreached.contains(&to) && !entry.held.contains(&to)
@@ -214,9 +214,9 @@ impl Reports {
     }
 
     /// Takes the reports to pass on, each with the neighbours from which it came.
-    pub fn drain_fresh(&mut self) -> Vec<(Arc<Report>, Vec<NodeName>)> {
-        let fresh = core::mem::take(&mut self.fresh);
-        fresh.into_iter().filter_map(|(name, from)| Some((self.get(&name)?.clone(), from))).collect()
+    pub fn take_unforwarded(&mut self) -> Vec<(Arc<Report>, Vec<NodeName>)> {
+        let unforwarded = core::mem::take(&mut self.unforwarded);
+        unforwarded.into_iter().filter_map(|(name, from)| Some((self.get(&name)?.clone(), from))).collect()
     }
 
     /// Forgets a node.
@@ -225,7 +225,7 @@ impl Reports {
         if let Some(report) = core::mem::take(&mut self.newest[number]).report {
             self.version += 1;
             self.count -= 1;
-            self.fresh.remove(name);
+            self.unforwarded.remove(name);
             self.forgotten.insert(name.clone(), (report.origin.boot, report.number, now));
             if self.forgotten.len() > self.limit
                 && let Some(oldest) =
@@ -255,7 +255,7 @@ fn stamp(report: &Report) -> Stamp {
 mod tests {
     use alloc::{format, sync::Arc, vec};
 
-    use super::{Reports, Taken};
+    use super::{InsertOutcome, Reports};
     use crate::{
         types::{Boot, Identity, Instant, NodeId, NodeName, Suffrage},
         wire::Report,
@@ -282,57 +282,58 @@ mod tests {
     }
 
     #[test]
-    fn only_news_is_taken_and_passed_on() {
+    fn only_newer_reports_are_stored_and_forwarded() {
         let mut reports = Reports::new(8);
-        assert_eq!(reports.take(report("a", 1, 5), None), Taken::News { before: None });
-        assert_eq!(reports.take(report("a", 1, 5), None), Taken::Old);
-        assert_eq!(reports.take(report("a", 1, 4), None), Taken::Old);
-        let taken = reports.take(report("a", 2, 1), None);
-        assert_eq!(taken, Taken::News { before: Some(report("a", 1, 5)) }, "a new boot counts anew");
-        assert_eq!(reports.drain_fresh().len(), 1);
-        assert!(reports.drain_fresh().is_empty());
+        assert_eq!(reports.insert(report("a", 1, 5), None), InsertOutcome::New { previous: None });
+        assert_eq!(reports.insert(report("a", 1, 5), None), InsertOutcome::Outdated);
+        assert_eq!(reports.insert(report("a", 1, 4), None), InsertOutcome::Outdated);
+        let outcome = reports.insert(report("a", 2, 1), None);
+        assert_eq!(outcome, InsertOutcome::New { previous: Some(report("a", 1, 5)) }, "a new boot counts anew");
+        assert_eq!(reports.take_unforwarded().len(), 1);
+        assert!(reports.take_unforwarded().is_empty());
     }
 
     #[test]
-    fn who_tells_what_it_knows_is_sent_what_it_lacks() {
-        let (mut one, mut other) = (Reports::new(8), Reports::new(8));
+    fn stamps_select_missing_and_newer_reports() {
+        let (mut first, mut other) = (Reports::new(8), Reports::new(8));
         for report in [report("a", 1, 5), report("b", 2, 1), report("c", 1, 1)] {
-            one.take(report, None);
+            first.insert(report, None);
         }
         for report in [report("a", 1, 5), report("b", 1, 9), report("d", 1, 1)] {
-            other.take(report, None);
+            other.insert(report, None);
         }
         let names = |reports: vec::Vec<Arc<Report>>| -> vec::Vec<_> {
             reports.iter().map(|report| format!("{:?} {}", report.origin, report.number)).collect()
         };
-        assert_eq!(names(one.newer_than(&other.stamps())), ["b#2 1", "c#1 1"]);
-        assert_eq!(names(other.newer_than(&one.stamps())), ["d#1 1"]);
+        assert_eq!(names(first.newer_than(&other.stamps())), ["b#2 1", "c#1 1"]);
+        assert_eq!(names(other.newer_than(&first.stamps())), ["d#1 1"]);
     }
 
     #[test]
-    fn what_came_from_several_neighbours_goes_back_to_none_of_them() {
+    fn all_senders_of_a_report_are_recorded() {
         let mut reports = Reports::new(8);
         let name = |text| NodeName::new(text).unwrap();
-        reports.take(report("a", 1, 5), Some(&name("b")));
-        reports.take(report("a", 1, 5), Some(&name("c")));
-        reports.take(report("a", 1, 4), Some(&name("d")));
-        assert_eq!(reports.drain_fresh()[0].1, [name("b"), name("c")]);
+        reports.insert(report("a", 1, 5), Some(&name("b")));
+        reports.insert(report("a", 1, 5), Some(&name("c")));
+        reports.insert(report("a", 1, 4), Some(&name("d")));
+        assert_eq!(reports.take_unforwarded()[0].1, [name("b"), name("c")]);
     }
 
     #[test]
-    fn who_was_forgotten_comes_back_with_its_last_report_or_a_newer_one() {
+    fn forgotten_node_returns_only_with_its_last_or_a_newer_report() {
         let mut reports = Reports::new(8);
-        reports.take(report("a", 1, 5), None);
+        reports.insert(report("a", 1, 5), None);
         reports.forget(Instant::ZERO, &NodeName::new("a").unwrap());
-        assert_eq!(reports.take(report("a", 1, 4), None), Taken::Old);
-        assert_eq!(reports.take(report("a", 1, 5), None), Taken::News { before: None });
-        assert_eq!(reports.take(report("a", 1, 5), None), Taken::Old);
+        assert_eq!(reports.insert(report("a", 1, 4), None), InsertOutcome::Outdated);
+        assert_eq!(reports.insert(report("a", 1, 5), None), InsertOutcome::New { previous: None });
+        assert_eq!(reports.insert(report("a", 1, 5), None), InsertOutcome::Outdated);
     }
 
     #[test]
-    fn l1_no_more_nodes_than_allowed() {
+    fn l1_report_count_is_limited() {
         let mut reports = Reports::new(8);
-        let taken = (0..20).filter(|i| reports.take(report(&format!("n{i}"), 1, 1), None) != Taken::Full).count();
-        assert_eq!(taken, 8);
+        let stored =
+            (0..20).filter(|i| reports.insert(report(&format!("n{i}"), 1, 1), None) != InsertOutcome::Full).count();
+        assert_eq!(stored, 8);
     }
 }

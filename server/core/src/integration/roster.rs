@@ -14,7 +14,7 @@ use crate::types::NodeName;
 pub const RINGS: usize = 4;
 
 /// A set of nodes: whether each number is in it.
-pub type Set = Vec<bool>;
+pub type NodeSet = Vec<bool>;
 
 /// The nodes that reports and views mention, numbered in order of first appearance.
 #[derive(Clone, Debug, Default)]
@@ -33,35 +33,35 @@ pub struct Roster {
 
 /// One list for each number, stored consecutively.
 #[derive(Clone, Debug, Default)]
-pub struct Lists {
+pub struct AdjacencyLists {
     ends: Vec<u32>,
-    all: Vec<u32>,
+    items: Vec<u32>,
 }
 
-impl Lists {
+impl AdjacencyLists {
     /// The list of a number.
     pub fn get(&self, number: usize) -> &[u32] {
         let Some(&end) = self.ends.get(number) else { return &[] };
         let start = if number == 0 { 0 } else { self.ends[number - 1] };
-        &self.all[start as usize..end as usize]
+        &self.items[start as usize..end as usize]
     }
 
     /// Builds the lists from `(of, item)` pairs. The items of each list keep the given order.
     pub fn collect(size: usize, pairs: &[(u32, u32)]) -> Self {
         let mut ends = vec![0; size];
-        for &(of, _) in pairs {
-            ends[of as usize] += 1;
+        for &(owner, _) in pairs {
+            ends[owner as usize] += 1;
         }
         let mut end = 0;
         for count in &mut ends {
             end += core::mem::replace(count, end);
         }
-        let mut all = vec![0; pairs.len()];
-        for &(of, item) in pairs {
-            all[ends[of as usize] as usize] = item;
-            ends[of as usize] += 1;
+        let mut items = vec![0; pairs.len()];
+        for &(owner, item) in pairs {
+            items[ends[owner as usize] as usize] = item;
+            ends[owner as usize] += 1;
         }
-        Self { ends, all }
+        Self { ends, items }
     }
 }
 
@@ -73,7 +73,7 @@ fn hash(ring: usize, name: &NodeName) -> u64 {
 
 impl Roster {
     /// Returns the number of a name, and assigns one if needed.
-    pub fn enter(&mut self, name: &NodeName) -> usize {
+    pub fn intern(&mut self, name: &NodeName) -> usize {
         if let Some(&number) = self.numbers.get(name) {
             return number as usize;
         }
@@ -82,14 +82,14 @@ impl Roster {
         self.names.push(name.clone());
         self.hashes.push(core::array::from_fn(|ring| hash(ring, name)));
         for ring in 0..RINGS {
-            let at = self.place(ring, number);
-            self.rings[ring].insert(at, number as u32);
+            let index = self.ring_position(ring, number);
+            self.rings[ring].insert(index, number as u32);
         }
         let ordinal = self.sorted.partition_point(|&other| self.names[other as usize] < *name);
         self.sorted.insert(ordinal, number as u32);
         self.ordinals.push(0);
-        for (place, &number) in self.sorted.iter().enumerate().skip(ordinal) {
-            self.ordinals[number as usize] = place as u32;
+        for (position, &number) in self.sorted.iter().enumerate().skip(ordinal) {
+            self.ordinals[number as usize] = position as u32;
         }
         number
     }
@@ -125,7 +125,7 @@ impl Roster {
     }
 
     /// The number of nodes before a node in a ring.
-    pub fn place(&self, ring: usize, number: usize) -> usize {
+    pub fn ring_position(&self, ring: usize, number: usize) -> usize {
         let key = |number: usize| (self.hashes[number][ring], &self.names[number]);
         self.rings[ring].partition_point(|&other| key(other as usize) < key(number))
     }
@@ -139,23 +139,23 @@ mod tests {
     use crate::types::NodeName;
 
     #[test]
-    fn the_order_of_meeting_does_not_show() {
+    fn insertion_order_does_not_affect_rings() {
         let names: Vec<NodeName> = (0..40).map(|i| NodeName::new(&format!("n{}", i * 7 % 40)).unwrap()).collect();
-        let (mut there, mut back) = (Roster::default(), Roster::default());
+        let (mut forward, mut backward) = (Roster::default(), Roster::default());
         for name in &names {
-            there.enter(name);
+            forward.intern(name);
         }
         for name in names.iter().rev().chain(&names) {
-            back.enter(name);
+            backward.intern(name);
         }
-        assert_eq!((there.len(), back.len()), (40, 40));
-        let named = |roster: &Roster, ring: usize| -> Vec<NodeName> {
+        assert_eq!((forward.len(), backward.len()), (40, 40));
+        let ring_names = |roster: &Roster, ring: usize| -> Vec<NodeName> {
             roster.ring(ring).iter().map(|&number| roster.name(number as usize).clone()).collect()
         };
         for ring in 0..super::RINGS {
-            assert_eq!(named(&there, ring), named(&back, ring));
+            assert_eq!(ring_names(&forward, ring), ring_names(&backward, ring));
         }
-        let sorted: Vec<_> = there.sorted().map(|number| there.name(number)).collect();
-        assert!(sorted.is_sorted() && there.sorted().enumerate().all(|(i, n)| there.ordinal(n) as usize == i));
+        let sorted: Vec<_> = forward.sorted().map(|number| forward.name(number)).collect();
+        assert!(sorted.is_sorted() && forward.sorted().enumerate().all(|(i, n)| forward.ordinal(n) as usize == i));
     }
 }

@@ -43,9 +43,9 @@ impl Integration {
     pub fn resume(&mut self, now: Now, saved: SavedViews, out: Out<'_>) {
         let SavedViews { mark: ViewMark { view, stable }, views } = saved;
         let (last, earlier): (Vec<_>, Vec<_>) = views.into_iter().partition(|known| Some(&known.id) == view.as_ref());
-        self.take_history(earlier, out);
+        self.merge_history(earlier, out);
         let Some(view) = last.into_iter().next() else { return };
-        self.resuming = Some(now.at + self.settings.detect_timeout * 2);
+        self.resume_deadline = Some(now.at + self.settings.detect_timeout * 2);
         // A later promise only limits the next view, so it must not prevent the installation of this view.
         let promised = core::mem::replace(&mut self.promised, view.id.incarnation);
         self.install(now, &view, out);
@@ -59,18 +59,18 @@ impl Integration {
     }
 
     /// Whether this node may propose a view: it has heard of all members, or had the time to.
-    pub(super) fn is_informed(&mut self, now: Now) -> bool {
-        let Some(until) = self.resuming else { return true };
+    pub(super) fn may_propose(&mut self, now: Now) -> bool {
+        let Some(deadline) = self.resume_deadline else { return true };
         let members = self.current.iter().flat_map(|view| &view.members).map(|member| &member.identity);
         let mut members = members.filter(|identity| **identity != self.me);
-        let is_unheard =
+        let lacks_report =
             |member: &Identity| self.reports.get(&member.name).is_none_or(|report| report.origin != *member);
         // The others may have moved on to a later view without this node.
         let view = self.view_mark().view;
         let is_current = self.reports.iter().all(|report| report.view <= view);
-        let waits = now.at < until && is_current && members.any(is_unheard);
+        let waits = now.at < deadline && is_current && members.any(lacks_report);
         if !waits {
-            self.resuming = None;
+            self.resume_deadline = None;
         }
         !waits
     }

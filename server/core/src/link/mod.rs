@@ -15,14 +15,14 @@
 //! unless its channels fall silent.
 
 mod effect;
-mod pipe;
+mod peer_link;
 mod window;
 
 use alloc::{collections::BTreeMap, sync::Arc, vec::Vec};
 
 pub use effect::Effect;
 use effect::Out;
-pub use pipe::Link;
+pub use peer_link::Link;
 
 use crate::{
     channel::ChannelId,
@@ -32,11 +32,11 @@ use crate::{
 };
 
 /// Time after which an unneeded link is closed.
-const LINGER: Duration = Duration::from_secs(10);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Time that a needed link waits for a direct channel before a relay is tried, and between two tries.
-const RELAY_PATIENCE: Duration = Duration::from_millis(500);
+const RELAY_DELAY: Duration = Duration::from_millis(500);
 /// Time for which a link that is down and not needed is remembered.
-const FORGET: Duration = Duration::from_secs(60);
+const FORGET_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// All links of a node.
 #[derive(Clone, Debug)]
@@ -65,7 +65,7 @@ impl Links {
     }
 
     /// Whether any peer is reached over this network; over any network, if none is given.
-    pub fn reach_over(&self, network: Option<&Network>) -> bool {
+    pub fn reaches_over(&self, network: Option<&Network>) -> bool {
         self.links.values().any(|link| link.reaches_over(network))
     }
 
@@ -107,7 +107,7 @@ impl Links {
     /// Records that no connection to a peer could be opened.
     pub fn on_unreachable(&mut self, peer: &NodeName, network: Option<Network>, loss: Loss) {
         if let Some(link) = self.links.get_mut(peer) {
-            link.note_loss(network, loss);
+            link.record_loss(network, loss);
         }
     }
 
@@ -122,7 +122,7 @@ impl Links {
     /// Records whether answers arrive in time on a channel.
     pub fn on_channel_fresh(&mut self, now: Instant, id: &ChannelId, peer: &NodeName, fresh: bool, out: Out<'_>) {
         if let Some(link) = self.links.get_mut(peer) {
-            link.freshen_channel(now, id, fresh, out);
+            link.set_channel_fresh(now, id, fresh, out);
         }
     }
 
@@ -164,23 +164,23 @@ impl Links {
     pub fn on_timer(&mut self, now: Instant, out: Out<'_>) {
         for (name, relays) in &self.wanted {
             let Some(link) = self.links.get_mut(name) else { continue };
-            link.try_relay(now, RELAY_PATIENCE, relays, out);
+            link.try_relay(now, RELAY_DELAY, relays, out);
         }
         for (name, link) in &mut self.links {
             link.on_timer(now, out);
-            let idle = !self.wanted.contains_key(name) && !link.peer_wants && now.since(link.idle_since) > LINGER;
-            if idle || link.has_idle_relay(now, RELAY_PATIENCE) {
+            let idle = !self.wanted.contains_key(name) && !link.peer_wants && now.since(link.idle_since) > IDLE_TIMEOUT;
+            if idle || link.has_idle_relay(now, RELAY_DELAY) {
                 link.close_channels(!idle, out);
             }
         }
         let wanted = &self.wanted;
         self.links.retain(|name, link| {
-            wanted.contains_key(name) || link.state() != LinkState::Down || now.since(link.since()) <= FORGET
+            wanted.contains_key(name) || link.state() != LinkState::Down || now.since(link.since()) <= FORGET_TIMEOUT
         });
     }
 
     /// Creates a link for a needed peer that has none yet, so that relays are tried for it.
-    pub fn expect(&mut self, now: Instant, hello: Arc<Hello>) {
+    pub fn ensure_link(&mut self, now: Instant, hello: Arc<Hello>) {
         let name = hello.identity.name.clone();
         self.links.entry(name).or_insert_with(|| Link::new(now, hello));
     }

@@ -12,27 +12,27 @@ use crate::{
 };
 
 /// Maximum number of unacknowledged messages. The link fails when there are more (L1).
-pub const SEND_LIMIT: usize = 4096;
+pub const MAX_UNACKED: usize = 4096;
 /// Maximum number of messages that are buffered while an earlier message is missing. The peer retransmits later
 /// messages (L1).
-pub const EARLY_LIMIT: usize = 1024;
+pub const MAX_OUT_OF_ORDER: usize = 1024;
 /// Maximum number of messages that are retransmitted at once. The first attempt sends one message as a probe. The
 /// number doubles whenever exactly these messages were missing (as in the slow start of TCP, RFC 5681), so a busy
 /// stream does not become busier.
-const BURST: usize = 256;
+const MAX_BURST: usize = 256;
 /// Minimum timeout for an acknowledgement.
-const LEAST_WAIT: Duration = Duration::from_millis(300);
+const MIN_ACK_TIMEOUT: Duration = Duration::from_millis(300);
 /// Maximum timeout for an acknowledgement.
-const MOST_WAIT: Duration = Duration::from_secs(3);
+const MAX_ACK_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The sending end of one session.
 #[derive(Clone, Debug, Default)]
 pub struct Outbox {
-    waiting: VecDeque<Waiting>,
+    unacked: VecDeque<SentMessage>,
     last: u64,
-    answer: Option<Duration>,
+    smoothed_rtt: Option<Duration>,
     /// Number of consecutive retransmissions without an acknowledgement.
-    vain: u32,
+    retries: u32,
     /// Number of messages in the next retransmission.
     burst: usize,
     /// Total number of retransmitted messages.
@@ -40,68 +40,68 @@ pub struct Outbox {
 }
 
 #[derive(Clone, Debug)]
-struct Waiting {
+struct SentMessage {
     seq: u64,
     payload: Payload,
-    sent: Instant,
-    again: bool,
+    sent_at: Instant,
+    retransmitted: bool,
 }
 
 impl Outbox {
     /// Queues a message and returns its number; `None` when the queue is full.
     pub fn push(&mut self, now: Instant, payload: Payload) -> Option<u64> {
-        if self.waiting.len() >= SEND_LIMIT {
+        if self.unacked.len() >= MAX_UNACKED {
             return None;
         }
         self.last += 1;
-        self.waiting.push_back(Waiting { seq: self.last, payload, sent: now, again: false });
+        self.unacked.push_back(SentMessage { seq: self.last, payload, sent_at: now, retransmitted: false });
         Some(self.last)
     }
 
     /// Handles the peer's acknowledgement of all messages up to `ack`.
     pub fn on_ack(&mut self, now: Instant, ack: u64) {
-        while let Some(first) = self.waiting.front()
+        while let Some(first) = self.unacked.front()
             && first.seq <= ack
         {
-            self.vain = 0;
-            if first.again {
-                self.burst = (self.burst * 2).min(BURST);
+            self.retries = 0;
+            if first.retransmitted {
+                self.burst = (self.burst * 2).min(MAX_BURST);
             } else {
                 self.burst = 1;
-                let sample = now.since(first.sent);
-                self.answer = Some(self.answer.map_or(sample, |answer| (answer * 7 + sample) / 8));
+                let sample = now.since(first.sent_at);
+                self.smoothed_rtt = Some(self.smoothed_rtt.map_or(sample, |rtt| (rtt * 7 + sample) / 8));
             }
-            self.waiting.pop_front();
+            self.unacked.pop_front();
         }
     }
 
-    /// Returns the messages to retransmit because their acknowledgement is overdue, or all with `everything`. Each
+    /// Returns the messages to retransmit because their acknowledgement is overdue, or all with `all`. Each
     /// unanswered retransmission doubles the timeout (Karn and Partridge, "Improving round-trip time estimates in
     /// reliable transport protocols", 1987).
-    pub fn overdue(&mut self, now: Instant, everything: bool) -> Vec<(u64, Payload)> {
-        let wait = (self.answer.unwrap_or_default() * 2).max(LEAST_WAIT) * 2u32.pow(self.vain.min(4));
-        let due = self.waiting.front().is_some_and(|first| now.since(first.sent) > wait.min(MOST_WAIT));
-        let burst = match (everything, due) {
-            (true, _) => SEND_LIMIT,
+    pub fn overdue(&mut self, now: Instant, all: bool) -> Vec<(u64, Payload)> {
+        let timeout = (self.smoothed_rtt.unwrap_or_default() * 2).max(MIN_ACK_TIMEOUT) * 2u32.pow(self.retries.min(4));
+        let due = self.unacked.front().is_some_and(|first| now.since(first.sent_at) > timeout.min(MAX_ACK_TIMEOUT));
+        let burst = match (all, due) {
+            (true, _) => MAX_UNACKED,
             (false, true) => {
-                self.vain += 1;
+                self.retries += 1;
                 self.burst.max(1)
             }
             (false, false) => 0,
         };
-        let mut again = Vec::new();
-        for waiting in self.waiting.iter_mut().take(burst) {
-            waiting.sent = now;
-            waiting.again = true;
-            again.push((waiting.seq, waiting.payload.clone()));
+        let mut resent = Vec::new();
+        for message in self.unacked.iter_mut().take(burst) {
+            message.sent_at = now;
+            message.retransmitted = true;
+            resent.push((message.seq, message.payload.clone()));
         }
-        self.retransmitted += again.len() as u64;
-        again
+        self.retransmitted += resent.len() as u64;
+        resent
     }
 
     /// Returns the number of unacknowledged messages.
     pub fn len(&self) -> usize {
-        self.waiting.len()
+        self.unacked.len()
     }
 
     /// Number of the last message.
@@ -114,7 +114,7 @@ impl Outbox {
 #[derive(Clone, Debug, Default)]
 pub struct Inbox {
     delivered: u64,
-    early: BTreeMap<u64, Payload>,
+    out_of_order: BTreeMap<u64, Payload>,
     /// Whether an acknowledgement should be sent to the peer.
     pub ack_due: bool,
 }
@@ -127,14 +127,14 @@ impl Inbox {
             return Vec::new();
         }
         if seq > self.delivered + 1 {
-            if self.early.len() < EARLY_LIMIT && seq <= self.delivered + SEND_LIMIT as u64 {
-                self.early.insert(seq, payload);
+            if self.out_of_order.len() < MAX_OUT_OF_ORDER && seq <= self.delivered + MAX_UNACKED as u64 {
+                self.out_of_order.insert(seq, payload);
             }
             return Vec::new();
         }
         let mut ready = Vec::from([(seq, payload)]);
         self.delivered = seq;
-        while let Some(payload) = self.early.remove(&(self.delivered + 1)) {
+        while let Some(payload) = self.out_of_order.remove(&(self.delivered + 1)) {
             self.delivered += 1;
             ready.push((self.delivered, payload));
         }
@@ -151,7 +151,7 @@ impl Inbox {
 mod tests {
     use alloc::{vec, vec::Vec};
 
-    use super::{EARLY_LIMIT, Inbox, Outbox, SEND_LIMIT};
+    use super::{Inbox, MAX_OUT_OF_ORDER, MAX_UNACKED, Outbox};
     use crate::{
         types::{Duration, Instant},
         wire::Payload,
@@ -180,14 +180,14 @@ mod tests {
         for seq in 2..10_000 {
             inbox.on_data(seq, payload());
         }
-        assert_eq!(inbox.early.len(), EARLY_LIMIT);
+        assert_eq!(inbox.out_of_order.len(), MAX_OUT_OF_ORDER);
         let mut outbox = Outbox::default();
-        let taken = (0..10_000).filter(|_| outbox.push(Instant::ZERO, payload()).is_some()).count();
-        assert_eq!(taken, SEND_LIMIT);
+        let accepted = (0..10_000).filter(|_| outbox.push(Instant::ZERO, payload()).is_some()).count();
+        assert_eq!(accepted, MAX_UNACKED);
     }
 
     #[test]
-    fn what_is_not_acknowledged_in_time_is_sent_again() {
+    fn unacknowledged_message_is_retransmitted() {
         let mut outbox = Outbox::default();
         let at = |millis| Instant::ZERO + Duration::from_millis(millis);
         for _ in 0..5 {
@@ -204,13 +204,13 @@ mod tests {
     }
 
     #[test]
-    fn a_peer_that_is_merely_busy_is_not_made_busier() {
+    fn busy_peer_gets_few_retransmissions() {
         let mut outbox = Outbox::default();
         for _ in 0..1000 {
             outbox.push(Instant::ZERO, payload());
         }
         let beats = (1..=100).map(|beat| Instant::ZERO + Duration::from_millis(100 * beat));
-        let again: usize = beats.map(|now| outbox.overdue(now, false).len()).sum();
-        assert!(again <= 6, "{again} in ten seconds");
+        let resent: usize = beats.map(|now| outbox.overdue(now, false).len()).sum();
+        assert!(resent <= 6, "{resent} in ten seconds");
     }
 }

@@ -3,12 +3,15 @@
 use alloc::{collections::BTreeSet, string::String, sync::Arc, vec::Vec};
 
 use crate::{
-    coordination::{Patience, Reply, Update},
+    coordination::{Reply, Update, WaitUntil},
     quorum::{
-        Lack, NotRefounded, Unanswered,
+        DeliveryError, NoQuorumReason, NotRefounded,
         consensus::{Fact, Order},
     },
-    recovery::{self, About, Call, Directive, FenceFact, NotDirected, ProcessFact, ProcessOrder, TicketRights},
+    recovery::{
+        self, Directive, DirectiveError, FenceEvent, ParticipantCall, ParticipantSpec, ProcessEvent, ProcessOrder,
+        TicketRights,
+    },
     types::{
         Address, ClusterUid, ConnId, Duration, Epoch, Features, Identity, Incarnation, Instant, Loss, Network,
         NodeName, ViewId, ViewRecord,
@@ -18,7 +21,7 @@ use crate::{
 
 /// Data that must survive a power failure. It is written as a whole.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct Durable {
+pub struct DurableState {
     /// Highest incarnation ever promised. It rises before anything relies on it (V2).
     pub promised: Incarnation,
     /// Evictions and readmissions.
@@ -93,7 +96,7 @@ pub enum Event {
     /// A report from the consensus library.
     Consensus(Fact),
     /// A report about an instance's processes.
-    Process(ProcessFact),
+    Process(ProcessEvent),
 }
 
 /// A request from an operator or a program.
@@ -122,26 +125,26 @@ pub enum Command {
         /// Comes back in the [`Outcome`].
         ticket: u64,
     },
-    /// A request about sessions, names or barriers; answered by [`Effect::Coordinated`].
+    /// A request about sessions, names or barriers; answered by [`Effect::CoordinationReply`].
     Coordinate {
         /// Comes back with each reply.
         ticket: u64,
         /// The request.
         request: Request,
         /// Selects the last reply that the caller waits for.
-        patience: Patience,
+        wait_for: WaitUntil,
     },
     /// The caller has stopped waiting.
-    Forget {
+    Cancel {
         /// Ticket of the request.
         ticket: u64,
     },
     /// A participant joins recovery. It receives orders by [`Effect::Call`].
-    Join {
+    Register {
         /// Identifies the program on this node.
         id: u64,
         /// Its properties.
-        about: About,
+        spec: ParticipantSpec,
     },
     /// A participant has completed its order.
     Acknowledge {
@@ -153,11 +156,11 @@ pub enum Command {
         phase: Phase,
     },
     /// A participant leaves recovery.
-    Part {
+    Unregister {
         /// The program.
         id: u64,
     },
-    /// Give recovery a directive, at the node that leads it; answered by [`Effect::Directed`].
+    /// Give recovery a directive, at the node that leads it; answered by [`Effect::DirectiveResult`].
     Direct {
         /// Comes back with the outcome.
         ticket: u64,
@@ -169,9 +172,9 @@ pub enum Command {
     /// The site of this seat has this state.
     Site(crate::wire::SiteState),
     /// A result of fencing work.
-    Fencing(FenceFact),
-    /// Carry a request to another node; answered by [`Effect::Answered`].
-    Ask {
+    Fencing(FenceEvent),
+    /// Carry a request to another node; answered by [`Effect::Response`].
+    SendRequest {
         /// Comes back with the answer.
         ticket: u64,
         /// The receiver; the leader of the log if none is given.
@@ -180,7 +183,7 @@ pub enum Command {
         body: Vec<u8>,
     },
     /// Return the answer to a request from [`Effect::Serve`].
-    Answer {
+    SendResponse {
         /// The node that asked.
         to: NodeName,
         /// Number of the request.
@@ -198,7 +201,7 @@ pub enum Outcome {
     /// The node is already in the requested state: evicted, or not evicted.
     WrongState,
     /// A node cannot evict itself. It must leave instead.
-    Myself,
+    SelfEviction,
     /// Too many evictions are stored.
     TooMany,
     /// This node is moving to the new cluster with this uid. The move is done when the node reports this uid.
@@ -211,7 +214,7 @@ pub enum Outcome {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum Timer {
     /// Time for heartbeats and the other periodic work.
-    Beat,
+    Heartbeat,
     /// The silence timeout of a channel expires, unless an answer arrives first.
     Silence,
     /// Time to send the collected updates, and to recompute the map.
@@ -261,12 +264,12 @@ pub enum Effect {
         /// Number of the write, rising.
         number: u64,
         /// The data.
-        durable: Durable,
+        durable: DurableState,
     },
     /// Publish an update to watchers.
     Publish(Publication),
     /// Write a line into the log.
-    Note(Note),
+    Log(LogEvent),
     /// A command is done.
     Reply {
         /// The command's ticket.
@@ -286,14 +289,14 @@ pub enum Effect {
         body: Vec<u8>,
     },
     /// The leader has answered a request, or will not answer it.
-    Answered {
+    Response {
         /// Ticket of the request.
         ticket: u64,
         /// The answer.
-        answer: Result<Vec<u8>, Unanswered>,
+        result: Result<Vec<u8>, DeliveryError>,
     },
     /// A reply to a request about sessions, names or barriers.
-    Coordinated {
+    CoordinationReply {
         /// Ticket of the request.
         ticket: u64,
         /// The reply.
@@ -308,14 +311,14 @@ pub enum Effect {
         /// The program.
         id: u64,
         /// The order.
-        call: Call,
+        call: ParticipantCall,
     },
     /// The result of a directive.
-    Directed {
+    DirectiveResult {
         /// Ticket of the directive.
         ticket: u64,
         /// Whether the directive was accepted.
-        outcome: Result<(), NotDirected>,
+        outcome: Result<(), DirectiveError>,
     },
     /// The cluster uses these features, which this node does not support. The agent must stop.
     Unsupported(Features),
@@ -365,12 +368,12 @@ pub enum Publication {
         /// The epoch and the view of the grant; none without quorum.
         granted: Option<(Epoch, ViewId)>,
         /// The reason why there is no quorum.
-        lack: Option<Lack>,
+        lack: Option<NoQuorumReason>,
     },
     /// Committed changes of sessions, names or barriers.
     Coordination(Update),
     /// An instance of this node or the stage of recovery changed.
-    Recovery(recovery::News),
+    Recovery(recovery::RecoveryUpdate),
     /// The status of a node or a link has changed.
     NodeChanged {
         /// The node.
@@ -380,7 +383,7 @@ pub enum Publication {
 
 /// A message for the log file.
 #[derive(Clone, PartialEq, Debug)]
-pub enum Note {
+pub enum LogEvent {
     /// An unknown node answers at an address that a member once had. It is not admitted.
     Stranger {
         /// The name that it gave.
@@ -446,7 +449,7 @@ pub enum Note {
         level: u32,
     },
     /// The round trip to a peer takes longer than leases allow.
-    Far {
+    SlowPeer {
         /// The peer.
         peer: NodeName,
         /// The round-trip time.
@@ -467,11 +470,11 @@ pub enum Note {
         why: String,
     },
     /// A peer sent an invalid message, which was dropped.
-    Nonsense {
+    InvalidMessage {
         /// The connection.
         conn: ConnId,
         /// A description as text.
-        what: &'static str,
+        description: &'static str,
     },
     /// A link delivered a message. The simulator checks that each message arrives once and in order.
     Delivered {
@@ -485,7 +488,7 @@ pub enum Note {
     /// A limit was reached. Anything beyond it was dropped.
     LimitReached {
         /// The name of the limit.
-        what: &'static str,
+        name: &'static str,
         /// Its value.
         limit: usize,
     },

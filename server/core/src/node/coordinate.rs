@@ -2,7 +2,7 @@
 
 use alloc::{sync::Arc, vec::Vec};
 
-use super::{Effect, Node, Publication, Step, Timer, recover::OWN};
+use super::{Effect, LayerEffect, Node, Publication, Timer, recover::OWN_TICKET_BIT};
 use crate::{
     coordination::{self, Coordination, State},
     settings::Limits,
@@ -12,56 +12,59 @@ use crate::{
 };
 
 impl Node {
-    pub(super) fn coordination(&mut self, act: impl FnOnce(&mut Coordination, &mut Vec<coordination::Effect>)) {
+    pub(super) fn coordination(&mut self, action: impl FnOnce(&mut Coordination, &mut Vec<coordination::Effect>)) {
         let mut effects = Vec::new();
-        act(&mut self.coordination, &mut effects);
-        self.pending.extend(effects.into_iter().map(Step::Coordination));
+        action(&mut self.coordination, &mut effects);
+        self.pending.extend(effects.into_iter().map(LayerEffect::Coordination));
     }
 
-    pub(super) fn after_coordination(&mut self, now: Now, effect: coordination::Effect, out: &mut Vec<Effect>) {
+    pub(super) fn on_coordination_effect(&mut self, now: Now, effect: coordination::Effect, out: &mut Vec<Effect>) {
         match effect {
-            coordination::Effect::Say { peer, talk } => self.link(|links, out| {
-                links.send(now.at, &peer, Payload::Coordination(talk), out);
+            coordination::Effect::Send { peer, message } => self.link(|links, out| {
+                links.send(now.at, &peer, Payload::Coordination(message), out);
             }),
-            coordination::Effect::Reply { ticket, reply, last } if ticket & OWN != 0 => {
-                self.recovery(now, out, |recovery, out| recovery.on_reply(now.at, ticket & !OWN, reply, last, out));
+            coordination::Effect::Reply { ticket, reply, last } if ticket & OWN_TICKET_BIT != 0 => {
+                self.recovery(now, out, |recovery, out| {
+                    recovery.on_reply(now.at, ticket & !OWN_TICKET_BIT, reply, last, out)
+                });
             }
             coordination::Effect::Reply { ticket, reply, last } => {
-                out.push(Effect::Coordinated { ticket, reply, last });
+                out.push(Effect::CoordinationReply { ticket, reply, last });
             }
             coordination::Effect::Publish(update) => {
                 if self.settings.seat.is_some() {
-                    self.note_holdings();
+                    self.sync_holdings();
                 }
                 out.push(Effect::Publish(Publication::Coordination(update)));
-                self.note_names(now, out);
-                self.note_tickets(now, out);
+                self.sync_names_epoch(now, out);
+                self.sync_tickets(now, out);
             }
             coordination::Effect::ArmRound { at } => out.push(Effect::Arm { timer: Timer::Round, at }),
         }
     }
 
     /// Passes a new grant, or new voters, to coordination and recovery.
-    pub(super) fn ground(&mut self, now: Now, out: &mut Vec<Effect>) {
-        let ground = self.quorum.ground();
-        if self.ground != ground {
-            self.ground = ground;
-            self.want(now.at);
+    pub(super) fn propagate_grant(&mut self, now: Now, out: &mut Vec<Effect>) {
+        let summary = self.quorum.summary();
+        if self.quorum_summary != summary {
+            self.quorum_summary = summary;
+            self.update_needed_links(now.at);
             let grant = self.quorum.grant().cloned();
-            let alone = self.quorum.alone_since().filter(|_| self.quorum.is_primary());
-            let leads = alone.map(|alone| coordination::Leads {
-                configs: self.quorum.configs(),
-                replaced: self.quorum.replaced(),
+            let exclusive_since = self.quorum.exclusive_since().filter(|_| self.quorum.is_primary());
+            let leads = exclusive_since.map(|exclusive_since| coordination::LeaderConfig {
+                configs: self.quorum.voter_configs(),
+                replaced: self.quorum.replaced_voters(),
                 members: self.participants(),
-                alone,
+                exclusive_since,
             });
-            let sites = self.quorum.is_primary().then(|| (self.sites(), self.quorum.recorded_grants().clone()));
+            let sites =
+                self.quorum.is_primary().then(|| (self.placement_hosts(), self.quorum.recorded_grants().clone()));
             self.coordination(|coordination, out| coordination.on_grant(now.at, grant.as_ref(), leads, out));
             // Services that may not continue stop first: the new grant must not rely on them.
-            self.note_right(now);
+            self.sync_lease(now);
             self.recovery(now, out, |recovery, out| recovery.on_timer(now.at, out));
             self.recovery(now, out, |recovery, out| recovery.on_grant(now.at, grant.as_ref(), sites, out));
-            self.settle(now, out);
+            self.drain_effects(now, out);
         }
     }
 
@@ -84,26 +87,26 @@ impl Node {
     /// Returns the local state of sessions, names and barriers, and the committed revision; none before this node has a
     /// copy.
     #[must_use]
-    pub fn coordinated(&self) -> Option<(&State, Revision)> {
+    pub fn coordination_state(&self) -> Option<(&State, Revision)> {
         self.coordination.state()
     }
 
     /// The changes after a revision of the state that began with `origin`; none if they are not known any more.
     #[must_use]
-    pub fn news_after(&self, origin: Epoch, revision: Revision) -> Option<Vec<coordination::News>> {
-        self.coordination.news_after(origin, revision)
+    pub fn changes_after(&self, origin: Epoch, revision: Revision) -> Option<Vec<coordination::StateChange>> {
+        self.coordination.changes_after(origin, revision)
     }
 
     /// Returns the remaining time of a session, as known here.
     #[must_use]
-    pub fn session_left(&self, now: Now, session: SessionId) -> Option<Duration> {
-        self.coordination.left(now.at, session)
+    pub fn session_remaining(&self, now: Now, session: SessionId) -> Option<Duration> {
+        self.coordination.remaining_ttl(now.at, session)
     }
 
     /// Returns how long a name is reserved, or all names if none is given, since a former holder may still rely on it.
     #[must_use]
-    pub fn reserved(&self, now: Now, path: Option<&Path>) -> Option<Duration> {
-        self.coordination.reserved(now.at, path)
+    pub fn reserved_for(&self, now: Now, path: Option<&Path>) -> Option<Duration> {
+        self.coordination.remaining_reservation(now.at, path)
     }
 
     /// Checks that each name is held under its token. Returns the epoch of the grant, or a name that is not held.
@@ -111,7 +114,7 @@ impl Node {
     #[must_use]
     pub fn check_held(&self, now: Now, names: &[(Path, Token)]) -> Option<Result<Epoch, Path>> {
         let (epoch, ..) = self.quorum.granted(now)?;
-        let is_current = |held: &Result<Epoch, Path>| held.as_ref().ok().is_none_or(|under| *under == epoch);
+        let is_current = |held: &Result<Epoch, Path>| held.as_ref().ok().is_none_or(|held_epoch| *held_epoch == epoch);
         self.coordination.check_held(names).filter(|held| self.quorum.is_primary() && is_current(held))
     }
 
@@ -123,7 +126,7 @@ impl Node {
 
     /// Whether requests about sessions, names and barriers are carried out now.
     #[must_use]
-    pub fn is_served(&self) -> bool {
+    pub fn is_serving(&self) -> bool {
         self.coordination.is_served()
     }
 }

@@ -10,7 +10,7 @@ use crate::{
 };
 
 /// Extra time that a leaving node stays while its vote is needed, until other voters are in force.
-const LAST_VOTE: Duration = Duration::from_secs(10);
+const VOTE_HANDOVER_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Progress of this node's departure.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -51,7 +51,7 @@ pub enum DepartureVerdict {
 impl Node {
     /// Returns the effect on quorum if this node went now. `unfit` are members that cannot vote, although they are in the view.
     #[must_use]
-    pub fn judge_departure(
+    pub fn departure_verdict(
         &self,
         now: Now,
         name: &NodeName,
@@ -72,10 +72,10 @@ impl Node {
         let (mut failing, mut leaving) = (unfit.clone(), self.quorum.resigned().clone());
         let staying = || self.integration.members().map(|member| &member.name).filter(|name| !leaving.contains(*name));
         let matters = staying().any(|member| member == name) && staying().any(|member| member != name);
-        if !matters || !self.explain_quorum(now, &BTreeSet::new(), &leaving).kept {
+        if !matters || !self.explain_quorum(now, &BTreeSet::new(), &leaving).has_quorum {
             return DepartureVerdict::Harmless;
         }
-        if !self.is_settled() || self.quorum.voters_change() {
+        if !self.is_settled() || self.quorum.is_changing_voters() {
             return DepartureVerdict::Undecided;
         }
         match kind {
@@ -83,43 +83,46 @@ impl Node {
             DepartureKind::Eviction => failing.insert(name.clone()),
         };
         match self.explain_quorum(now, &failing, &leaving) {
-            after if after.kept => DepartureVerdict::KeepsQuorum(after),
-            after => DepartureVerdict::EndsQuorum(after),
+            explanation if explanation.has_quorum => DepartureVerdict::KeepsQuorum(explanation),
+            explanation => DepartureVerdict::EndsQuorum(explanation),
         }
     }
 
     /// Returns for how long a departure may wait for the stops of services and for a successor.
     #[must_use]
     pub fn handover_time(&self) -> Duration {
-        self.recovery.patience().unwrap_or_default() + self.quorum.patience()
+        self.recovery.leave_timeout().unwrap_or_default() + self.quorum.handover_timeout()
     }
 
     /// Starts the departure. The node leaves once nothing depends on it, or the handover has timed out.
     pub(super) fn on_leave(&mut self, now: Now, out: &mut Vec<Effect>) {
         if self.departure == Departure::Staying {
-            let (until, limit) = (now.at + self.quorum.patience(), now.at + self.handover_time());
+            let (until, limit) = (now.at + self.quorum.handover_timeout(), now.at + self.handover_time());
             self.departure = Departure::HandingOver { until, limit };
             self.recovery(now, out, |recovery, out| recovery.on_leave(now.at, out));
-            self.told(|quorum, told, out| quorum.resign(now, told, out));
+            self.quorum_with_reports(|quorum, report_of, out| quorum.resign(now, report_of, out));
         }
-        self.depart(now);
+        self.advance_departure(now);
     }
 
     /// Continues the departure when the handover is done or has timed out.
-    pub(super) fn depart(&mut self, now: Now) {
+    pub(super) fn advance_departure(&mut self, now: Now) {
         if let Departure::HandingOver { until, limit } = &mut self.departure
-            && self.recovery.patience().is_some()
+            && self.recovery.leave_timeout().is_some()
         {
-            *until = (now.at + self.quorum.patience()).min(*limit);
+            *until = (now.at + self.quorum.handover_timeout()).min(*limit);
         }
-        let told = |name: &NodeName| self.integration.report(name).cloned();
+        let report_of = |name: &NodeName| self.integration.report(name).cloned();
         // Without quorum no other node can take over the vote. Quorum may return soon.
-        let works = !self.is_idle(now);
+        let is_available = !self.is_unavailable(now);
         // In a shutdown of the cluster, nobody stays to take anything over.
-        let is_free = || self.recovery.shutdown_time().is_some() || self.quorum.is_free(now, &told, works);
-        let is_needed = |until: Instant| works && self.quorum.is_needed(now, &told) && now.at < until + LAST_VOTE;
+        let is_free =
+            || self.recovery.shutdown_time().is_some() || self.quorum.can_leave(now, &report_of, is_available);
+        let is_needed = |until: Instant| {
+            is_available && self.quorum.is_vote_needed(now, &report_of) && now.at < until + VOTE_HANDOVER_TIMEOUT
+        };
         if let Departure::HandingOver { until, .. } = self.departure
-            && (self.recovery.patience().is_none() && is_free() || until <= now.at && !is_needed(until))
+            && (self.recovery.leave_timeout().is_none() && is_free() || until <= now.at && !is_needed(until))
         {
             self.departure = Departure::Leaving;
             self.channels.gate.leaving = true;

@@ -14,9 +14,9 @@ impl Node {
     /// started.
     pub(super) fn on_features_used(&mut self, used: Features, out: &mut Vec<Effect>) {
         self.channels.gate.features_used = used;
-        let lacking = used.without(self.settings.profile.features);
-        if !lacking.is_empty() {
-            out.push(Effect::Unsupported(lacking));
+        let missing = used.without(self.settings.profile.features);
+        if !missing.is_empty() {
+            out.push(Effect::Unsupported(missing));
         }
     }
 
@@ -29,17 +29,17 @@ impl Node {
     /// The members of the view, each with the features that it supports. A member without a report supports none.
     #[must_use]
     pub fn member_features(&self) -> Vec<(NodeName, Features)> {
-        self.of_members(|profile| profile.features)
+        self.map_profiles(|profile| profile.features)
     }
 
     /// Returns the members of the view, each with its ability to hold the seat of the site.
     #[must_use]
     pub fn member_seats(&self) -> Vec<(NodeName, SeatAbility)> {
-        self.of_members(|profile| profile.seat)
+        self.map_profiles(|profile| profile.seat)
     }
 
-    fn of_members<T: Default>(&self, property: impl Fn(&Profile) -> T) -> Vec<(NodeName, T)> {
-        let of = |name: &NodeName| self.profile_of(name).map(|profile| property(profile)).unwrap_or_default();
-        self.integration.members().map(|member| (member.name.clone(), of(&member.name))).collect()
+    fn map_profiles<T: Default>(&self, property: impl Fn(&Profile) -> T) -> Vec<(NodeName, T)> {
+        let property_of = |name: &NodeName| self.profile_of(name).map(|profile| property(profile)).unwrap_or_default();
+        self.integration.members().map(|member| (member.name.clone(), property_of(&member.name))).collect()
     }
 }

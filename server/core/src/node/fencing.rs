@@ -26,12 +26,16 @@ impl Node {
     }
 
     /// Does the fencing work of one heartbeat.
-    pub(super) fn fence(&mut self, now: Now, out: &mut Vec<Effect>) {
-        let (conditions, can_record, mut record) = (self.conditions(now), self.quorum.can_record(), None);
+    pub(super) fn run_fencing(&mut self, now: Now, out: &mut Vec<Effect>) {
+        let (conditions, can_record, mut record) = (self.fencing_conditions(now), self.quorum.can_record(), None);
         let duties = conditions.duties;
         let state = &self.recovery.catalog().fencing;
-        for peer in
-            self.channels.long_holds().into_iter().filter(|peer| state.needs_return_of(peer)).collect::<Vec<_>>()
+        for peer in self
+            .channels
+            .peers_with_long_hold()
+            .into_iter()
+            .filter(|peer| state.needs_return_of(peer))
+            .collect::<Vec<_>>()
         {
             self.channel(|channels, out| channels.limit_hold(now.at, &peer, out));
         }
@@ -41,21 +45,21 @@ impl Node {
             (Some(_), DutySupport::OnDemand) => ChangeKind::Features(Features::FENCING),
             (Some(record), DutySupport::InUse) => record,
         };
-        self.quorum(|quorum, out| quorum.record_services(now, record, out));
+        self.quorum(|quorum, out| quorum.record_change(now, record, out));
     }
 
-    fn conditions(&self, now: Now) -> Conditions {
+    fn fencing_conditions(&self, now: Now) -> Conditions {
         let duties = self.duty_support(now);
         let Some(Absences { leaving, targets, mut lost }) =
             self.recovery.absences().filter(|_| self.settings.seat.is_none())
         else {
             return Conditions { duties, ..Conditions::default() };
         };
-        let lasts_without = |failing: &BTreeSet<NodeName>| self.explain_quorum(now, failing, &leaving).kept;
+        let has_quorum_without = |failing: &BTreeSet<NodeName>| self.explain_quorum(now, failing, &leaving).has_quorum;
         let mut expendable = BTreeSet::new();
         for target in targets {
             expendable.insert(target);
-            if !lasts_without(&expendable) {
+            if !has_quorum_without(&expendable) {
                 expendable.pop_last();
             }
         }
@@ -68,10 +72,10 @@ impl Node {
             has_quorum: self.is_settled() && epoch == self.recovery.revision().map(|(epoch, _)| epoch),
             absent_voters: (!self.recovery.catalog().fencing.unprobed.is_empty()).then(|| self.absent_voters(now)),
             duties,
-            quorum_ends: !leaving.is_empty() && !lasts_without(&BTreeSet::new()),
+            quorum_ends: !leaving.is_empty() && !has_quorum_without(&BTreeSet::new()),
             expendable,
-            strangers: lost,
-            joiners,
+            never_seen: lost,
+            rejoining: joiners,
         }
     }
 

@@ -2,41 +2,44 @@
 
 use alloc::vec::Vec;
 
-use super::{Effect, Node, Publication, Step, Timer};
+use super::{Effect, LayerEffect, Node, Publication, Timer};
 use crate::{
-    quorum::{self, Lack, Quorum},
+    quorum::{self, NoQuorumReason, Quorum},
     types::{NodeName, Now},
     wire::Payload,
 };
 
 impl Node {
-    pub(super) fn quorum<T>(&mut self, act: impl FnOnce(&mut Quorum, &mut Vec<quorum::Effect>) -> T) -> T {
+    pub(super) fn quorum<T>(&mut self, action: impl FnOnce(&mut Quorum, &mut Vec<quorum::Effect>) -> T) -> T {
         let mut effects = Vec::new();
-        let result = act(&mut self.quorum, &mut effects);
-        self.pending.extend(effects.into_iter().map(Step::Quorum));
+        let result = action(&mut self.quorum, &mut effects);
+        self.pending.extend(effects.into_iter().map(LayerEffect::Quorum));
         result
     }
 
     /// Like `quorum`, with access to the reports of the members.
-    pub(super) fn told(&mut self, act: impl FnOnce(&mut Quorum, quorum::ReportOf<'_>, &mut Vec<quorum::Effect>)) {
+    pub(super) fn quorum_with_reports(
+        &mut self,
+        action: impl FnOnce(&mut Quorum, quorum::ReportOf<'_>, &mut Vec<quorum::Effect>),
+    ) {
         let mut effects = Vec::new();
         let integration = &self.integration;
-        act(&mut self.quorum, &|name| integration.report(name).cloned(), &mut effects);
-        self.pending.extend(effects.into_iter().map(Step::Quorum));
+        action(&mut self.quorum, &|name| integration.report(name).cloned(), &mut effects);
+        self.pending.extend(effects.into_iter().map(LayerEffect::Quorum));
     }
 
     /// Has the cluster database record the data of other layers: evictions, the longest session time, finished tasks,
     /// and instances in maintenance.
-    pub(super) fn record(&mut self, now: Now) {
+    pub(super) fn record_in_database(&mut self, now: Now) {
         let mut effects = Vec::new();
-        if let Some(ttl) = self.coordination.longest_ttl_asked() {
+        if let Some(ttl) = self.coordination.requested_longest_ttl() {
             self.quorum.record_longest_ttl(now, ttl, &mut effects);
         }
         self.quorum.record_evictions(now, self.integration.evictions(), &mut effects);
-        if let Some(change) = self.recovery.unrecorded() {
-            self.quorum.record_services(now, change, &mut effects);
+        if let Some(change) = self.recovery.next_record() {
+            self.quorum.record_change(now, change, &mut effects);
         }
-        self.pending.extend(effects.into_iter().map(Step::Quorum));
+        self.pending.extend(effects.into_iter().map(LayerEffect::Quorum));
     }
 
     /// Sends messages of quorum. Lost messages are repeated when the link is up again, except requests.
@@ -49,7 +52,7 @@ impl Node {
         }
     }
 
-    pub(super) fn after_quorum(&mut self, now: Now, effect: quorum::Effect, out: &mut Vec<Effect>) {
+    pub(super) fn on_quorum_effect(&mut self, now: Now, effect: quorum::Effect, out: &mut Vec<Effect>) {
         use quorum::Effect as Q;
         match effect {
             Q::Send { peer, payload } => self.send_for_quorum(now, &peer, payload),
@@ -60,13 +63,15 @@ impl Node {
                 self.coordination(|coordination, out| coordination.on_cluster(cluster, out));
                 self.integration(|integration, out| integration.set_cluster(now, cluster, out));
             }
-            Q::Founding(cluster) => self.integration(|integration, out| integration.set_founding(now, cluster, out)),
+            Q::Bootstrapping(cluster) => {
+                self.integration(|integration, out| integration.set_founding(now, cluster, out))
+            }
             Q::Suffrage(suffrage) => {
                 self.integration(|integration, out| integration.set_suffrage(now, suffrage, out));
             }
-            Q::Want(kin) => {
-                self.kin = kin;
-                self.want(now.at);
+            Q::NeededLinks(voters) => {
+                self.voter_peers = voters;
+                self.update_needed_links(now.at);
             }
             Q::Evictions(entries) => {
                 self.integration(|integration, out| integration.on_evictions(now, entries, out));
@@ -87,53 +92,53 @@ impl Node {
             }
             Q::Arm { at } => out.push(Effect::Arm { timer: Timer::Quorum, at }),
             Q::Serve { from, number, body } => out.push(Effect::Serve { from, number, body }),
-            Q::Answered { ticket, answer } => out.push(Effect::Answered { ticket, answer }),
+            Q::Response { ticket, result } => out.push(Effect::Response { ticket, result }),
         }
     }
 
     /// Whether the session timers run here. They pause without quorum and while the primary is silent, since no
     /// keep-alive is accepted then.
-    fn time_counts(&self) -> bool {
-        let hears = |name: &NodeName| {
-            let mine = *name == self.settings.identity.name;
+    fn should_run_timers(&self) -> bool {
+        let is_responsive = |name: &NodeName| {
+            let is_me = *name == self.settings.identity.name;
             // A seat that has moved is not the primary any more, though its grant is still in force.
-            if mine { self.quorum.is_primary() } else { self.links.get(name).is_some_and(|link| link.is_fresh()) }
+            if is_me { self.quorum.is_primary() } else { self.links.get(name).is_some_and(|link| link.is_fresh()) }
         };
-        self.granted.is_some() && self.quorum.grant().is_some_and(|grant| hears(&grant.primary.name))
+        self.granted.is_some() && self.quorum.grant().is_some_and(|grant| is_responsive(&grant.primary.name))
     }
 
-    fn note_time(&mut self, now: Now) {
-        let counts = self.time_counts();
-        if core::mem::replace(&mut self.counts, counts) != counts {
-            self.coordination.on_quorum(now.at, counts);
+    fn update_session_timers(&mut self, now: Now) {
+        let running = self.should_run_timers();
+        if core::mem::replace(&mut self.session_timers_run, running) != running {
+            self.coordination.on_quorum(now.at, running);
         }
     }
 
     /// Publishes when this node gains or loses quorum.
     pub(super) fn publish_quorum(&mut self, now: Now, out: &mut Vec<Effect>) {
-        self.note_time(now);
+        self.update_session_timers(now);
         let granted = self.quorum.granted(now).map(|(epoch, view, _)| (epoch, view.clone()));
-        self.channels.gate.granted = granted.is_some();
+        self.channels.gate.has_quorum = granted.is_some();
         if self.granted != granted {
             let lack = if granted.is_none() { self.quorum.status(now).lack } else { None };
-            if lack == Some(Lack::Renewing) {
+            if lack == Some(NoQuorumReason::Renewing) {
                 // Publish nothing yet: the right either continues under the next epoch before it would have ended, or
                 // is lost at that time.
                 return;
             }
             self.granted = granted.clone();
-            self.note_time(now);
+            self.update_session_timers(now);
             out.push(Effect::Publish(Publication::Quorum { granted, lack }));
             if self.granted.is_none() {
                 // The primary of an expired grant must not continue when its timers fire.
-                self.ground(now, out);
+                self.propagate_grant(now, out);
             }
-            self.note_right(now);
+            self.sync_lease(now);
             let is_over = self.granted.is_none();
             self.recovery(now, out, |recovery, out| {
-                if is_over { recovery.on_lapse(now.at, out) } else { recovery.on_timer(now.at, out) }
+                if is_over { recovery.on_right_expired(now.at, out) } else { recovery.on_timer(now.at, out) }
             });
-            self.settle(now, out);
+            self.drain_effects(now, out);
         }
     }
 }

@@ -13,13 +13,13 @@ mod departure;
 mod features;
 mod fencing;
 mod grant;
+mod needed_links;
 mod networks;
 mod readiness;
 mod recover;
 mod seat;
 mod status;
 mod urgency;
-mod wants;
 
 use alloc::{
     collections::{BTreeMap, BTreeSet, VecDeque},
@@ -33,11 +33,11 @@ use rand_core::{RngCore, SeedableRng};
 use rand_pcg::Pcg32;
 
 use departure::Departure;
-use networks::Sight;
-use readiness::Progress;
-use seat::Saved;
+use networks::NetworkMonitor;
+use readiness::ReadinessState;
+use seat::SavedSeat;
 
-pub use api::{Command, Durable, Effect, Event, Note, Outcome, Publication, Timer};
+pub use api::{Command, DurableState, Effect, Event, LogEvent, Outcome, Publication, Timer};
 pub use departure::{DepartureKind, DepartureVerdict};
 pub use readiness::{NotReady, Readiness, StaleReason};
 
@@ -45,9 +45,9 @@ use crate::{
     channel::{self, ChannelId, Channels},
     coordination::{self, Coordination},
     discovery::Discovery,
-    integration::{self, Integration, Want},
+    integration::{self, Integration, NeededLink},
     link::{self, Links},
-    quorum::{self, Ground, Quorum},
+    quorum::{self, Quorum, QuorumSummary},
     recovery::Recovery,
     settings::{Settings, SettingsError},
     types::{Address, Duration, Epoch, Instant, Loss, Network, NodeName, Now, ViewId, ViewRecord},
@@ -55,7 +55,7 @@ use crate::{
 };
 
 /// Interval at which the addresses to dial are recomputed if nothing else causes it.
-const RETARGET: Duration = Duration::from_secs(1);
+const RETARGET_INTERVAL: Duration = Duration::from_secs(1);
 /// Time after its start in which a node yields to a forced cluster. A node that has run for longer was not lost, and
 /// may be in use.
 const SUPERSEDED_WITHIN: Duration = Duration::from_secs(60);
@@ -72,39 +72,39 @@ pub struct Node {
     coordination: Coordination,
     recovery: Recovery,
     /// The grant and the voters that coordination and recovery know.
-    ground: Ground,
+    quorum_summary: QuorumSummary,
     /// The links that integration needs, the voters that quorum needs links to, and all needed links.
-    needs: BTreeMap<NodeName, Want>,
-    kin: BTreeSet<NodeName>,
-    wants: BTreeMap<NodeName, Want>,
+    integration_links: BTreeMap<NodeName, NeededLink>,
+    voter_peers: BTreeSet<NodeName>,
+    needed_links: BTreeMap<NodeName, NeededLink>,
     departure: Departure,
-    progress: Progress,
-    pending: VecDeque<Step>,
+    readiness_state: ReadinessState,
+    pending: VecDeque<LayerEffect>,
     changed: BTreeSet<NodeName>,
-    replies: Vec<(u64, u64)>,
+    pending_replies: Vec<(u64, u64)>,
     /// The latest grant up to whose start recovery knows the changes of names.
-    named: Epoch,
+    names_epoch: Epoch,
     /// The observed state of this node's networks.
-    sight: Sight,
+    network_monitor: NetworkMonitor,
     /// The last published quorum.
     granted: Option<(Epoch, ViewId)>,
     /// Start time of the node.
-    start: Instant,
+    started_at: Instant,
     /// Time of the last event.
-    handled: Instant,
+    last_event_at: Instant,
     /// Whether the session timers run here.
-    counts: bool,
+    session_timers_run: bool,
     /// Time since which this node has lacked quorum or working coordination.
-    idle: Option<Instant>,
-    durable: u64,
-    retargeted: Instant,
+    unavailable_since: Option<Instant>,
+    durable_write: u64,
+    retargeted_at: Instant,
     /// The stored state from which this seat resumes.
-    saved: Option<Saved>,
+    saved: Option<SavedSeat>,
 }
 
 /// An effect of a layer, queued for the adjacent layer.
 #[derive(Clone, Debug)]
-enum Step {
+enum LayerEffect {
     Channel(channel::Effect),
     Link(link::Effect),
     Integration(integration::Effect),
@@ -117,7 +117,7 @@ impl Node {
     ///
     /// # Errors
     /// [`SettingsError`] when a setting is out of range.
-    pub fn new(settings: Settings, durable: Durable, seed: u64) -> Result<Self, SettingsError> {
+    pub fn new(settings: Settings, durable: DurableState, seed: u64) -> Result<Self, SettingsError> {
         settings.check()?;
         let networks = settings.endpoints.iter().map(|(network, _)| network.clone()).collect();
         let own = settings.endpoints.iter().map(|(_, address)| address.clone());
@@ -141,24 +141,24 @@ impl Node {
             quorum: Quorum::new(&settings, durable.cluster),
             recovery: Recovery::new(&settings),
             coordination: Coordination::new(&settings, durable.cluster, durable.promised),
-            ground: Ground::default(),
-            needs: BTreeMap::new(),
-            kin: BTreeSet::new(),
-            wants: BTreeMap::new(),
+            quorum_summary: QuorumSummary::default(),
+            integration_links: BTreeMap::new(),
+            voter_peers: BTreeSet::new(),
+            needed_links: BTreeMap::new(),
             departure: Departure::Staying,
-            progress: Progress::default(),
+            readiness_state: ReadinessState::default(),
             pending: VecDeque::new(),
             changed: BTreeSet::new(),
-            replies: Vec::new(),
-            named: Epoch::default(),
-            sight: Sight::default(),
+            pending_replies: Vec::new(),
+            names_epoch: Epoch::default(),
+            network_monitor: NetworkMonitor::default(),
             granted: None,
-            start: Instant::ZERO,
-            handled: Instant::ZERO,
-            counts: false,
-            idle: None,
-            durable: 0,
-            retargeted: Instant::ZERO,
+            started_at: Instant::ZERO,
+            last_event_at: Instant::ZERO,
+            session_timers_run: false,
+            unavailable_since: None,
+            durable_write: 0,
+            retargeted_at: Instant::ZERO,
             saved: None,
             settings,
         })
@@ -168,7 +168,7 @@ impl Node {
     pub fn handle(&mut self, now: Now, event: Event, out: &mut Vec<Effect>) {
         // After a pause longer than a lease, waiting messages must not be handled under an expired lease. After a
         // shorter pause, waiting votes may extend the lease.
-        if now.at.since(core::mem::replace(&mut self.handled, now.at)) > self.settings.lease {
+        if now.at.since(core::mem::replace(&mut self.last_event_at, now.at)) > self.settings.lease {
             self.publish_quorum(now, out);
         }
         match event {
@@ -178,7 +178,7 @@ impl Node {
             }
             Event::Connected { conn } => self.channel(|channels, out| channels.on_connected(now.at, conn, out)),
             Event::DialFailed { conn, loss } | Event::Closed { conn, loss } => {
-                self.channel(|channels, out| channels.on_gone(now.at, conn, loss, out));
+                self.channel(|channels, out| channels.on_disconnected(now.at, conn, loss, out));
             }
             Event::Frame { conn, frame } => self.channel(|channels, out| channels.on_frame(now.at, conn, frame, out)),
             Event::Timer(timer) => self.on_timer(now, timer, out),
@@ -186,58 +186,62 @@ impl Node {
             Event::Discovered { source, addresses } => self.on_discovered(now, source, addresses, out),
             Event::Carrier { dead } => self.on_carrier(now, dead, out),
             Event::Command(command) => self.on_command(now, command, out),
-            Event::Process(fact) => self.recovery(now, out, |recovery, out| recovery.on_fact(now.at, fact, out)),
-            Event::Consensus(fact) => self.quorum(|quorum, out| quorum.on_fact(now, fact, out)),
+            Event::Process(fact) => {
+                self.recovery(now, out, |recovery, out| recovery.on_process_event(now.at, fact, out))
+            }
+            Event::Consensus(fact) => self.quorum(|quorum, out| quorum.on_consensus_event(now, fact, out)),
         }
-        self.settle(now, out);
+        self.drain_effects(now, out);
         self.publish_quorum(now, out);
-        self.ground(now, out);
+        self.propagate_grant(now, out);
     }
 
     fn on_start(&mut self, now: Now, out: &mut Vec<Effect>) {
-        self.start = now.at;
+        self.started_at = now.at;
         self.integration(|integration, out| integration.on_start(now, out));
         self.quorum.on_start(now);
-        self.continue_seat(now, out);
-        out.push(Effect::Arm { timer: Timer::Beat, at: now.at + self.settings.heartbeat });
+        self.resume_seat(now, out);
+        out.push(Effect::Arm { timer: Timer::Heartbeat, at: now.at + self.settings.heartbeat });
     }
 
     fn on_timer(&mut self, now: Now, timer: Timer, out: &mut Vec<Effect>) {
         match timer {
-            Timer::Beat => {
-                out.push(Effect::Arm { timer: Timer::Beat, at: now.at + self.settings.heartbeat });
-                let coming = self.quorum.coming();
-                self.quorum.note_held(coming.is_some_and(|coming| self.coordination.is_held_by(&coming)));
+            Timer::Heartbeat => {
+                out.push(Effect::Arm { timer: Timer::Heartbeat, at: now.at + self.settings.heartbeat });
+                let future_voters = self.quorum.future_voters();
+                self.quorum.set_log_replicated(
+                    future_voters.is_some_and(|future_voters| self.coordination.is_held_by(&future_voters)),
+                );
                 // Quorum runs before the channels: lease updates are sent as heartbeats, which then need not be sent
                 // again.
-                self.told(|quorum, told, out| quorum.on_timer(now, told, out));
-                self.fence(now, out);
-                self.record(now);
-                self.settle(now, out);
+                self.quorum_with_reports(|quorum, report_of, out| quorum.on_timer(now, report_of, out));
+                self.run_fencing(now, out);
+                self.record_in_database(now);
+                self.drain_effects(now, out);
                 // The layers above must not act for a grant that has just ended.
-                self.ground(now, out);
-                self.note_urgency(now);
+                self.propagate_grant(now, out);
+                self.update_urgency(now);
                 self.channel(|channels, out| channels.on_timer(now.at, out));
                 self.link(|links, out| links.on_timer(now.at, out));
                 self.integration(|integration, out| integration.on_timer(now, out));
                 // A grant for a minority can get into the log while the majority continues with its state (S2).
                 let settled = self.is_settled() && self.quorum.granted(now).is_some();
                 self.coordination(|coordination, out| coordination.on_timer(now.at, settled, out));
-                self.note_right(now);
-                self.note_networks(now, out);
-                self.note_reserved();
-                self.note_tickets(now, out);
-                if self.is_idle(now) {
-                    self.recovery(now, out, |recovery, out| recovery.stop_alone(now.at, out));
+                self.sync_lease(now);
+                self.sync_networks(now, out);
+                self.sync_reserved();
+                self.sync_tickets(now, out);
+                if self.is_unavailable(now) {
+                    self.recovery(now, out, |recovery, out| recovery.stop_without_primary(now.at, out));
                 }
                 self.recovery(now, out, |recovery, out| recovery.on_timer(now.at, out));
                 if self.recovery.shutdown_time().is_some_and(|time| time <= now.at) {
                     self.on_leave(now, out);
                 }
-                self.depart(now);
-                if now.at.since(self.retargeted) >= RETARGET {
-                    self.retargeted = now.at;
-                    self.retarget(now.at);
+                self.advance_departure(now);
+                if now.at.since(self.retargeted_at) >= RETARGET_INTERVAL {
+                    self.retargeted_at = now.at;
+                    self.update_targets(now.at);
                 }
             }
             Timer::Silence => self.channel(|channels, out| channels.on_silence(now.at, out)),
@@ -246,23 +250,23 @@ impl Node {
                 self.integration(|integration, out| integration.on_transition_timer(now, token, out));
             }
             Timer::Leave => self.integration(Integration::on_leave_timeout),
-            Timer::Quorum => self.quorum(|quorum, out| quorum.on_due(now, out)),
+            Timer::Quorum => self.quorum(|quorum, out| quorum.on_deadline(now, out)),
             Timer::Round => self.coordination(|coordination, out| coordination.on_round(now.at, out)),
         }
     }
 
     fn on_persisted(&mut self, now: Now, number: u64, out: &mut Vec<Effect>) {
-        self.durable = self.durable.max(number);
-        let done = self.replies.extract_if(.., |(_, write)| *write <= self.durable);
+        self.durable_write = self.durable_write.max(number);
+        let done = self.pending_replies.extract_if(.., |(_, write)| *write <= self.durable_write);
         out.extend(done.map(|(ticket, _)| reply(ticket, Outcome::Done)));
         self.integration(|integration, out| integration.on_persisted(now, number, out));
     }
 
     fn on_discovered(&mut self, now: Now, source: String, addresses: Vec<Address>, out: &mut Vec<Effect>) {
-        if !self.discovery.on_found(source, addresses) {
-            out.push(Effect::Note(Note::LimitReached { what: "discovered addresses", limit: 4096 }));
+        if !self.discovery.set_source(source, addresses) {
+            out.push(Effect::Log(LogEvent::LimitReached { name: "discovered addresses", limit: 4096 }));
         }
-        self.retarget(now.at);
+        self.update_targets(now.at);
     }
 
     fn on_command(&mut self, now: Now, command: Command, out: &mut Vec<Effect>) {
@@ -272,118 +276,124 @@ impl Node {
                 let result = self.quorum(|quorum, out| quorum.refound(now, out));
                 out.push(reply(ticket, result.map_or_else(Outcome::NotRefounded, Outcome::Refounded)));
             }
-            Command::Coordinate { ticket, request, patience } => {
-                self.coordination(|coordination, out| coordination.ask(now.at, ticket, request, patience, out));
+            Command::Coordinate { ticket, request, wait_for } => {
+                self.coordination(|coordination, out| coordination.submit(now.at, ticket, request, wait_for, out));
             }
-            Command::Forget { ticket } => self.coordination.forget_ask(ticket),
-            Command::Join { id, about } => self.on_join(now, id, about, out),
+            Command::Cancel { ticket } => self.coordination.forget_request(ticket),
+            Command::Register { id, spec } => self.on_register(now, id, spec, out),
             Command::Acknowledge { id, epoch, phase } => {
-                self.recovery(now, out, |recovery, out| recovery.on_done(now.at, id, epoch, phase, out));
+                self.recovery(now, out, |recovery, out| recovery.on_participant_done(now.at, id, epoch, phase, out));
             }
-            Command::Part { id } => self.recovery(now, out, |recovery, out| recovery.on_part(now.at, id, out)),
+            Command::Unregister { id } => {
+                self.recovery(now, out, |recovery, out| recovery.on_participant_leave(now.at, id, out))
+            }
             Command::Direct { ticket, directive } => self.direct(now, ticket, directive, out),
             Command::Fencing(fact) => {
-                self.recovery(now, out, |recovery, out| recovery.on_fence_fact(now.at, fact, out))
+                self.recovery(now, out, |recovery, out| recovery.on_fence_event(now.at, fact, out))
             }
             Command::Tickets(rights) => self.recovery.on_ticket_rights(rights),
             Command::Site(state) => self.recovery(now, out, |recovery, out| recovery.on_site_state(now.at, state, out)),
-            Command::Ask { ticket, to, body } => self.quorum(|quorum, out| quorum.ask(ticket, to, body, out)),
-            Command::Answer { to, number, body } => self.quorum(|quorum, out| quorum.answer(to, number, body, out)),
+            Command::SendRequest { ticket, to, body } => {
+                self.quorum(|quorum, out| quorum.send_request(ticket, to, body, out))
+            }
+            Command::SendResponse { to, number, body } => {
+                self.quorum(|quorum, out| quorum.send_response(to, number, body, out))
+            }
             Command::Evict { name, reason, ticket } if name != self.settings.identity.name => {
                 self.evict(now, &name, true, reason, ticket, out);
             }
-            Command::Evict { ticket, .. } => out.push(reply(ticket, Outcome::Myself)),
+            Command::Evict { ticket, .. } => out.push(reply(ticket, Outcome::SelfEviction)),
             Command::Readmit { name, ticket } => self.evict(now, &name, false, String::new(), ticket, out),
         }
     }
 
     fn evict(&mut self, now: Now, name: &NodeName, evicted: bool, reason: String, ticket: u64, out: &mut Vec<Effect>) {
-        let mut steps = Vec::new();
-        match self.integration.evict(now, name, evicted, reason, &mut steps) {
-            Ok(write) => self.replies.push((ticket, write)),
-            Err(integration::NotTaken::WrongState) => out.push(reply(ticket, Outcome::WrongState)),
-            Err(integration::NotTaken::TooMany) => out.push(reply(ticket, Outcome::TooMany)),
+        let mut effects = Vec::new();
+        match self.integration.evict(now, name, evicted, reason, &mut effects) {
+            Ok(write) => self.pending_replies.push((ticket, write)),
+            Err(integration::EvictionError::WrongState) => out.push(reply(ticket, Outcome::WrongState)),
+            Err(integration::EvictionError::TooMany) => out.push(reply(ticket, Outcome::TooMany)),
         }
-        self.pending.extend(steps.into_iter().map(Step::Integration));
+        self.pending.extend(effects.into_iter().map(LayerEffect::Integration));
     }
 
     /// Carries effects from layer to layer until none is left.
-    fn settle(&mut self, now: Now, out: &mut Vec<Effect>) {
+    fn drain_effects(&mut self, now: Now, out: &mut Vec<Effect>) {
         while let Some(step) = self.pending.pop_front() {
             match step {
-                Step::Channel(effect) => self.after_channels(now, effect, out),
-                Step::Link(effect) => self.after_links(now, effect, out),
-                Step::Integration(effect) => self.after_integration(now, effect, out),
-                Step::Quorum(effect) => self.after_quorum(now, effect, out),
-                Step::Coordination(effect) => self.after_coordination(now, effect, out),
+                LayerEffect::Channel(effect) => self.on_channel_effect(now, effect, out),
+                LayerEffect::Link(effect) => self.on_link_effect(now, effect, out),
+                LayerEffect::Integration(effect) => self.on_integration_effect(now, effect, out),
+                LayerEffect::Quorum(effect) => self.on_quorum_effect(now, effect, out),
+                LayerEffect::Coordination(effect) => self.on_coordination_effect(now, effect, out),
             }
         }
         let changed = core::mem::take(&mut self.changed);
         out.extend(changed.into_iter().map(|name| Effect::Publish(Publication::NodeChanged { name })));
     }
 
-    fn channel(&mut self, act: impl FnOnce(&mut Channels, &mut Vec<channel::Effect>)) {
+    fn channel(&mut self, action: impl FnOnce(&mut Channels, &mut Vec<channel::Effect>)) {
         let mut effects = Vec::new();
-        act(&mut self.channels, &mut effects);
-        self.pending.extend(effects.into_iter().map(Step::Channel));
+        action(&mut self.channels, &mut effects);
+        self.pending.extend(effects.into_iter().map(LayerEffect::Channel));
     }
 
-    fn link(&mut self, act: impl FnOnce(&mut Links, &mut Vec<link::Effect>)) {
+    fn link(&mut self, action: impl FnOnce(&mut Links, &mut Vec<link::Effect>)) {
         let mut effects = Vec::new();
-        act(&mut self.links, &mut effects);
-        self.pending.extend(effects.into_iter().map(Step::Link));
+        action(&mut self.links, &mut effects);
+        self.pending.extend(effects.into_iter().map(LayerEffect::Link));
     }
 
-    fn integration(&mut self, act: impl FnOnce(&mut Integration, &mut Vec<integration::Effect>)) {
+    fn integration(&mut self, action: impl FnOnce(&mut Integration, &mut Vec<integration::Effect>)) {
         let mut effects = Vec::new();
-        act(&mut self.integration, &mut effects);
-        self.pending.extend(effects.into_iter().map(Step::Integration));
+        action(&mut self.integration, &mut effects);
+        self.pending.extend(effects.into_iter().map(LayerEffect::Integration));
     }
 
-    fn after_channels(&mut self, now: Now, effect: channel::Effect, out: &mut Vec<Effect>) {
+    fn on_channel_effect(&mut self, now: Now, effect: channel::Effect, out: &mut Vec<Effect>) {
         match effect {
             channel::Effect::Dial { conn, address } => out.push(Effect::Dial { conn, address }),
             channel::Effect::Send { conn, frame } => out.push(Effect::Send { conn, frame }),
             channel::Effect::Close { conn } => out.push(Effect::Close { conn }),
             channel::Effect::Greeted { hello, dialled } => {
-                self.discovery.on_greeted(&hello, dialled);
+                self.discovery.on_hello(&hello, dialled);
                 self.changed.insert(hello.identity.name.clone());
-                self.retarget(now.at);
+                self.update_targets(now.at);
             }
-            channel::Effect::Myself { address } => {
-                self.discovery.on_myself(address);
-                self.retarget(now.at);
+            channel::Effect::OwnAddress { address } => {
+                self.discovery.on_own_address(address);
+                self.update_targets(now.at);
             }
             channel::Effect::Up { id, hello, network, trusted_from } => {
-                let (peer, path) = (hello.identity.clone(), path(&id, network.as_ref()));
-                out.push(Effect::Note(Note::ChannelUp { peer, path }));
+                let (peer, path) = (hello.identity.clone(), describe_path(&id, network.as_ref()));
+                out.push(Effect::Log(LogEvent::ChannelUp { peer, path }));
                 self.link(|links, out| {
                     links.on_channel_up(now.at, id, &hello, network.as_ref(), trusted_from, out);
                 });
             }
             channel::Effect::Down { id, peer, network, loss, hold } => {
-                let (name, path) = (peer.name.clone(), path(&id, network.as_ref()));
-                out.push(Effect::Note(Note::ChannelDown { peer, path, loss, hold }));
+                let (name, path) = (peer.name.clone(), describe_path(&id, network.as_ref()));
+                out.push(Effect::Log(LogEvent::ChannelDown { peer, path, loss, hold }));
                 self.link(|links, out| links.on_channel_down(now.at, &id, &name, loss, out));
             }
-            channel::Effect::Unreachable { owner, address, loss } => self.on_unreachable(&owner, &address, loss),
+            channel::Effect::Unreachable { peer: owner, address, loss } => self.on_unreachable(&owner, &address, loss),
             channel::Effect::Trusted { id, peer } => {
                 self.link(|links, out| links.on_channel_trusted(&id, &peer, out));
             }
-            channel::Effect::Expected { peer, at } => self.integration.on_link_expected(peer, at),
+            channel::Effect::TrustExpected { peer, at } => self.integration.on_link_expected(peer, at),
             channel::Effect::Fresh { id, peer, fresh } => {
                 self.link(|links, out| links.on_channel_fresh(now.at, &id, &peer, fresh, out));
             }
-            channel::Effect::PeerWants { peer, wanted } => self.links.on_peer_wants(now.at, &peer, wanted),
+            channel::Effect::PeerWantsLink { peer, wanted } => self.links.on_peer_wants(now.at, &peer, wanted),
             channel::Effect::Deliver { id, peer, frame } => {
                 self.link(|links, out| links.on_frame(now.at, &id, &peer, frame, out));
             }
             channel::Effect::Refused { peer, remote, reason, text } => {
-                out.push(Effect::Note(Note::Refused { peer, remote, reason, text }));
+                out.push(Effect::Log(LogEvent::Refused { peer, remote, reason, text }));
             }
-            channel::Effect::Stranger { peer, remote } => out.push(Effect::Note(Note::Stranger { peer, remote })),
+            channel::Effect::UnknownNode { peer, remote } => out.push(Effect::Log(LogEvent::Stranger { peer, remote })),
             channel::Effect::RefusedBy { remote, reason, text } => {
-                out.push(Effect::Note(Note::RefusedBy { remote, reason, text }));
+                out.push(Effect::Log(LogEvent::RefusedBy { remote, reason, text }));
             }
             // A node with quorum is up to date, and so are the members that share its quorum.
             channel::Effect::Outdated { newest } if self.quorum.granted(now).is_none() => {
@@ -391,7 +401,7 @@ impl Node {
             }
             // Two clusters of clusters would both grant each ticket (H3).
             channel::Effect::Superseded
-                if self.settings.seat.is_some() || now.at.since(self.start) < SUPERSEDED_WITHIN =>
+                if self.settings.seat.is_some() || now.at.since(self.started_at) < SUPERSEDED_WITHIN =>
             {
                 out.push(Effect::Superseded);
             }
@@ -404,14 +414,18 @@ impl Node {
             channel::Effect::Distrust { late, level } => {
                 self.integration.on_late(late);
                 self.coordination.on_late(late);
-                out.push(Effect::Note(Note::Distrust { late, level }));
+                out.push(Effect::Log(LogEvent::Distrust { late, level }));
             }
-            channel::Effect::Far { peer, rtt, lease } => out.push(Effect::Note(Note::Far { peer, rtt, lease })),
-            channel::Effect::Nonsense { conn, what } => out.push(Effect::Note(Note::Nonsense { conn, what })),
+            channel::Effect::HighLatency { peer, rtt, lease } => {
+                out.push(Effect::Log(LogEvent::SlowPeer { peer, rtt, lease }))
+            }
+            channel::Effect::InvalidFrame { conn, reason: description } => {
+                out.push(Effect::Log(LogEvent::InvalidMessage { conn, description }))
+            }
         }
     }
 
-    fn after_links(&mut self, now: Now, effect: link::Effect, out: &mut Vec<Effect>) {
+    fn on_link_effect(&mut self, now: Now, effect: link::Effect, out: &mut Vec<Effect>) {
         match effect {
             link::Effect::Send { id, frame } => self.channel(|channels, out| channels.send(&id, frame, out)),
             link::Effect::OpenRelay { via, peer } => {
@@ -421,7 +435,7 @@ impl Node {
                 self.channel(|channels, out| channels.close(now.at, &id, goodbye, out));
             }
             link::Effect::Up { hello } => {
-                out.push(Effect::Note(Note::LinkUp { peer: hello.identity.clone() }));
+                out.push(Effect::Log(LogEvent::LinkUp { peer: hello.identity.clone() }));
                 self.integration(|integration, out| integration.on_link_up(now, &hello, out));
                 self.quorum(|quorum, out| quorum.on_link_up(now, &hello.identity, out));
                 self.coordination(|coordination, out| coordination.on_link_up(now.at, &hello.identity, out));
@@ -429,7 +443,7 @@ impl Node {
             }
             link::Effect::Down { peer, losses, moved } => {
                 let loss = losses.first().map_or(Loss::Reset, |(_, loss)| *loss);
-                out.push(Effect::Note(Note::LinkDown { peer: peer.clone(), loss }));
+                out.push(Effect::Log(LogEvent::LinkDown { peer: peer.clone(), loss }));
                 if !moved {
                     self.integration(|integration, out| integration.on_link_down(now, &peer.name, losses, out));
                 }
@@ -446,14 +460,14 @@ impl Node {
             }
             link::Effect::Expected { peer, at } => self.integration.on_link_expected(peer, at),
             link::Effect::Deliver { peer, session, seq, payload } => {
-                out.push(Effect::Note(Note::Delivered { peer: peer.clone(), session, seq }));
+                out.push(Effect::Log(LogEvent::Delivered { peer: peer.clone(), session, seq }));
                 use crate::wire::Payload as P;
                 match payload {
-                    P::Coordination(talk) => {
-                        self.coordination(|coordination, out| coordination.on_talk(now.at, &peer, talk, out));
+                    P::Coordination(message) => {
+                        self.coordination(|coordination, out| coordination.on_message(now.at, &peer, message, out));
                     }
-                    P::Recovery(talk) => {
-                        self.recovery(now, out, |recovery, out| recovery.on_talk(now.at, &peer.name, talk, out));
+                    P::Recovery(message) => {
+                        self.recovery(now, out, |recovery, out| recovery.on_message(now.at, &peer.name, message, out));
                     }
                     P::Quorum(_) | P::Consensus(_) | P::Request { .. } | P::Answer { .. } => {
                         self.quorum(|quorum, out| quorum.on_message(now, &peer, payload, out));
@@ -467,7 +481,7 @@ impl Node {
         }
     }
 
-    fn after_integration(&mut self, now: Now, effect: integration::Effect, out: &mut Vec<Effect>) {
+    fn on_integration_effect(&mut self, now: Now, effect: integration::Effect, out: &mut Vec<Effect>) {
         use integration::Effect as I;
         match effect {
             I::Send { peer, payload } => self.link(|links, out| {
@@ -475,24 +489,27 @@ impl Node {
             }),
             I::Persist { number, promised, evictions, cluster, features_used } => {
                 self.channels.set_promised(promised);
-                out.push(Effect::Persist { number, durable: Durable { promised, evictions, cluster, features_used } });
+                out.push(Effect::Persist {
+                    number,
+                    durable: DurableState { promised, evictions, cluster, features_used },
+                });
             }
             I::FeaturesUsed(features) => self.on_features_used(features, out),
-            I::Want { links } => {
-                self.needs = links;
-                self.want(now.at);
+            I::NeededLinks { links } => {
+                self.integration_links = links;
+                self.update_needed_links(now.at);
             }
-            I::Nudge { peer } => self.channel(|channels, out| channels.nudge(now.at, &peer, out)),
+            I::DialNow { peer } => self.channel(|channels, out| channels.dial_now(now.at, &peer, out)),
             I::Refuse { evicted } => {
                 for name in evicted.keys() {
                     self.channel(|channels, out| channels.close_peer(now.at, name, Goodbye::Evicted, out));
-                    self.discovery.on_settled(name);
+                    self.discovery.stop_searching(name);
                 }
                 self.channels.gate.evicted = evicted;
             }
             I::TransitionStarted { left, controller, summary } => {
                 out.push(Effect::Publish(Publication::TransitionStarted { left, controller, summary }));
-                self.quorum(|quorum, out| quorum.on_left(now, out));
+                self.quorum(|quorum, out| quorum.on_transition(now, out));
                 self.recovery(now, out, |recovery, out| recovery.on_transition(now.at, out));
             }
             I::View { view, installed } => {
@@ -510,29 +527,31 @@ impl Node {
             I::Changed { name } => {
                 self.changed.insert(name);
             }
-            I::MapChanged { members } => out.push(Effect::Note(Note::MapChanged { members })),
-            I::GivenUp { id, why } => out.push(Effect::Note(Note::TransitionGivenUp { id, why })),
+            I::MapChanged { members } => out.push(Effect::Log(LogEvent::MapChanged { members })),
+            I::Aborted { id, reason } => out.push(Effect::Log(LogEvent::TransitionGivenUp { id, why: reason })),
             I::ArmBatch { at } => out.push(Effect::Arm { timer: Timer::Batch, at }),
             I::ArmTransition { token, at } => out.push(Effect::Arm { timer: Timer::Transition(token), at }),
             I::ArmLeave { at } => out.push(Effect::Arm { timer: Timer::Leave, at }),
             I::Departed { confirmed } => {
-                let mut steps = Vec::new();
-                self.channels.close_all(now.at, &mut steps);
-                for step in steps {
-                    self.after_channels(now, step, out);
+                let mut effects = Vec::new();
+                self.channels.close_all(now.at, &mut effects);
+                for channel_effect in effects {
+                    self.on_channel_effect(now, channel_effect, out);
                 }
                 self.pending.clear();
                 out.push(Effect::Departed { confirmed });
             }
-            I::LimitReached { what, limit } => out.push(Effect::Note(Note::LimitReached { what, limit })),
+            I::LimitReached { name: limit_name, limit } => {
+                out.push(Effect::Log(LogEvent::LimitReached { name: limit_name, limit }))
+            }
         }
     }
 
     /// Handles an installed view: its members own their names, and lost members are searched for.
     fn on_view(&mut self, now: Instant, view: &Arc<ViewRecord>) {
-        let before = self.channels.gate.enter(view);
-        let before = before.iter().flat_map(|before| &before.members).map(|member| &member.identity.name);
-        for name in before.filter(|name| view.member(name).is_none()) {
+        let previous = self.channels.gate.on_view(view);
+        let previous = previous.iter().flat_map(|previous| &previous.members).map(|member| &member.identity.name);
+        for name in previous.filter(|name| view.member(name).is_none()) {
             if let Some(report) = self.integration.report(name).filter(|report| !report.leaving) {
                 let link = self.links.get(name);
                 let endpoints = link.map_or(&report.endpoints, |link| &link.hello().endpoints);
@@ -542,10 +561,10 @@ impl Node {
             self.changed.insert(name.clone());
         }
         for member in &view.members {
-            self.discovery.on_settled(&member.identity.name);
+            self.discovery.stop_searching(&member.identity.name);
             self.changed.insert(member.identity.name.clone());
         }
-        self.retarget(now);
+        self.update_targets(now);
     }
 
     /// Returns the boot and the number of a node's newest known report. All members eventually have the same reports.
@@ -556,21 +575,21 @@ impl Node {
 
     /// The numbers of channels, dial targets, links, reports, requests and timers, for their limits (L1).
     #[must_use]
-    pub fn load(&self) -> [(&'static str, usize); 6] {
+    pub fn table_sizes(&self) -> [(&'static str, usize); 6] {
         let (channels, targets) = self.channels.sizes();
         let [requests, clocks] = self.coordination.load();
         [
             ("channels", channels),
             ("targets", targets),
             ("links", self.links.count()),
-            ("reports", self.integration.known()),
+            ("reports", self.integration.report_count()),
             requests,
             clocks,
         ]
     }
 }
 
-fn path(id: &ChannelId, network: Option<&Network>) -> String {
+fn describe_path(id: &ChannelId, network: Option<&Network>) -> String {
     match (id.relay(), network) {
         (Some(via), _) => format!("relayed by {via}"),
         (None, Some(network)) => format!("{network}"),

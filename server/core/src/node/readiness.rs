@@ -3,19 +3,19 @@
 
 use super::{Departure, Node};
 use crate::{
-    quorum::Lack,
+    quorum::NoQuorumReason,
     status::ViewState,
     types::{Duration, Epoch, Instant, NodeName, Now},
 };
 
 /// Time for which a node may lack quorum or a current copy before its data counts as stale. A change of the grant
 /// takes less.
-const GRACE: Duration = Duration::from_millis(500);
+const STALE_GRACE: Duration = Duration::from_millis(500);
 /// Age at which a voter's copy of the database is no longer current.
 const MAX_LAG: Duration = Duration::from_secs(2);
 /// Time that a node waits for silent seeds, or for direct links to the voters. It cannot distinguish a late network
 /// from machines that do not exist yet, or from a path that was broken before.
-const SEARCH: Duration = Duration::from_secs(30);
+const SEARCH_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The reason why the data of a node may be out of date.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
@@ -82,14 +82,14 @@ impl Default for Readiness {
 
 /// The earlier observations that readiness depends on.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Progress {
+pub(super) struct ReadinessState {
     /// Last time at which the data was current.
     current_at: Option<Instant>,
     /// Time since which the data has been current under a grant of the present view.
     settled_since: Option<Instant>,
     /// Whether this start of the node has been ready in a formed cluster.
     has_joined: bool,
-    replication: Replication,
+    replication: ReplicationLag,
     /// Last time at which the node had current data without a vote; none once its copy of the database is that recent.
     non_voter_at: Option<Instant>,
     /// Whether the node was in a minority or in no cluster at the last heartbeat.
@@ -105,15 +105,15 @@ pub(super) struct Progress {
 
 /// The age of this node's copy of the log.
 #[derive(Clone, Debug, Default)]
-struct Replication {
+struct ReplicationLag {
     /// An index that this node lacks, and the time at which others had applied it.
     target: Option<(u64, Instant)>,
     /// This node has all entries that others had applied at this time.
     complete_at: Instant,
 }
 
-impl Replication {
-    fn note(&mut self, now: Instant, own: u64, highest: u64) {
+impl ReplicationLag {
+    fn update(&mut self, now: Instant, own: u64, highest: u64) {
         if own >= highest {
             *self = Self { target: None, complete_at: now };
             return;
@@ -124,39 +124,42 @@ impl Replication {
         self.target.get_or_insert((highest, now));
     }
 
-    fn lags(&self, now: Instant) -> bool {
+    fn is_lagging(&self, now: Instant) -> bool {
         self.target.is_some() && now.since(self.complete_at) >= MAX_LAG
     }
 }
 
-impl Progress {
+impl ReadinessState {
     /// Returns the current lag, unless the data was current a moment ago.
     fn stale(&mut self, now: Instant, lag: Option<StaleReason>) -> Option<StaleReason> {
         if lag.is_none() {
             self.current_at = Some(now);
         }
-        lag.filter(|_| self.current_at.is_none_or(|at| now.since(at) >= GRACE))
+        lag.filter(|_| self.current_at.is_none_or(|at| now.since(at) >= STALE_GRACE))
     }
 }
 
 impl Node {
     /// Updates the observations that readiness depends on. Call it at each heartbeat, with the index of the last log
     /// entry that this node has applied.
-    pub fn note_progress(&mut self, now: Now, index: u64) {
+    pub fn update_progress(&mut self, now: Now, index: u64) {
         self.channels.applied = index;
-        let highest = if self.quorum.votes() { self.channels.highest_applied() } else { 0 };
-        self.progress.replication.note(now.at, index, highest);
-        let complete_at = self.progress.replication.complete_at;
-        self.progress.non_voter_at.take_if(|at| self.quorum.votes() && complete_at > *at);
-        self.progress.is_cut_off = self.quorum.granted(now).is_none()
-            && matches!(self.quorum.status(now).lack, Some(Lack::Minority { .. } | Lack::Unformed { .. }));
+        let highest = if self.quorum.is_voter() { self.channels.highest_applied() } else { 0 };
+        self.readiness_state.replication.update(now.at, index, highest);
+        let complete_at = self.readiness_state.replication.complete_at;
+        self.readiness_state.non_voter_at.take_if(|at| self.quorum.is_voter() && complete_at > *at);
+        self.readiness_state.is_cut_off = self.quorum.granted(now).is_none()
+            && matches!(
+                self.quorum.status(now).lack,
+                Some(NoQuorumReason::Minority { .. } | NoQuorumReason::Unformed { .. })
+            );
     }
 
     /// Whether this node has become a voter, and its own copy of the database is still older than the data that it has
     /// read from the leader.
     #[must_use]
     pub fn is_catching_up(&self) -> bool {
-        self.quorum.votes() && self.progress.non_voter_at.is_some()
+        self.quorum.is_voter() && self.readiness_state.non_voter_at.is_some()
     }
 
     /// Whether this node is the only voter, and other members are about to get its data and vote.
@@ -170,45 +173,46 @@ impl Node {
     pub fn readiness(&mut self, now: Now, applied: Option<Epoch>) -> Readiness {
         let is_formed = self.quorum.cluster().is_some() || self.is_cluster_reported();
         let lag = if is_formed { self.lag(now, applied) } else { self.lag_without_quorum() };
-        let stale = self.progress.stale(now.at, lag);
-        if is_formed && lag.is_none() && !self.quorum.votes() {
-            self.progress.non_voter_at = Some(now.at);
+        let stale = self.readiness_state.stale(now.at, lag);
+        if is_formed && lag.is_none() && !self.quorum.is_voter() {
+            self.readiness_state.non_voter_at = Some(now.at);
         }
-        if is_formed && !self.progress.has_joined {
-            self.progress.has_joined = self.has_joined(now, lag.is_none());
+        if is_formed && !self.readiness_state.has_joined {
+            self.readiness_state.has_joined = self.has_joined(now, lag.is_none());
         }
         let not_ready = match stale {
             _ if self.departure != Departure::Staying => Some(NotReady::Leaving),
             _ if self.integration.view().1 == ViewState::Forming => Some(NotReady::NoView),
             _ if !is_formed => self.is_searching(now.at).then_some(NotReady::Searching),
             Some(reason) => Some(NotReady::Stale(reason)),
-            None => (!self.progress.has_joined).then_some(NotReady::Joining),
+            None => (!self.readiness_state.has_joined).then_some(NotReady::Joining),
         };
-        Readiness { stale, not_ready, is_cut_off: stale.is_some() && self.progress.is_cut_off }
+        Readiness { stale, not_ready, is_cut_off: stale.is_some() && self.readiness_state.is_cut_off }
     }
 
     /// Whether the report of any node names a cluster. This is how a node with a new disk learns that a cluster exists.
     fn is_cluster_reported(&mut self) -> bool {
         let version = self.integration.reports_version();
-        if self.progress.reports_version.replace(version) != Some(version) {
-            self.progress.is_cluster_reported = self.integration.reports().any(|report| report.cluster.is_some());
+        if self.readiness_state.reports_version.replace(version) != Some(version) {
+            self.readiness_state.is_cluster_reported =
+                self.integration.reports().any(|report| report.cluster.is_some());
         }
-        self.progress.is_cluster_reported
+        self.readiness_state.is_cluster_reported
     }
 
     fn is_searching(&mut self, now: Instant) -> bool {
         let is_alone = self.integration.view().0.is_none_or(|view| view.members.len() < 2);
-        let waited = now.since(*self.progress.first_view_at.get_or_insert(now));
+        let waited = now.since(*self.readiness_state.first_view_at.get_or_insert(now));
         let may_have_peers = self.channels.may_have_peers() || self.discovery.has_empty_source();
-        self.progress.has_searched |= !is_alone || !may_have_peers || waited >= SEARCH;
-        !self.progress.has_searched
+        self.readiness_state.has_searched |= !is_alone || !may_have_peers || waited >= SEARCH_TIMEOUT;
+        !self.readiness_state.has_searched
     }
 
     fn lag(&self, now: Now, applied: Option<Epoch>) -> Option<StaleReason> {
         let Some((epoch, ..)) = self.quorum.granted(now) else {
             return Some(if self.quorum.cluster().is_some() { StaleReason::NoQuorum } else { StaleReason::NotJoined });
         };
-        if self.quorum.votes() && (applied < Some(epoch) || self.progress.replication.lags(now.at)) {
+        if self.quorum.is_voter() && (applied < Some(epoch) || self.readiness_state.replication.is_lagging(now.at)) {
             return Some(StaleReason::Database);
         }
         (!self.coordination.is_served() || self.coordination.state().is_none()).then_some(StaleReason::Coordination)
@@ -222,33 +226,34 @@ impl Node {
     }
 
     fn has_joined(&mut self, now: Now, is_current: bool) -> bool {
-        let since = (is_current && self.is_settled()).then(|| self.progress.settled_since.unwrap_or(now.at));
-        self.progress.settled_since = since;
+        let since = (is_current && self.is_settled()).then(|| self.readiness_state.settled_since.unwrap_or(now.at));
+        self.readiness_state.settled_since = since;
         let report_of = |name: &NodeName| self.integration.report(name).cloned();
         since.is_some_and(|since| {
-            !self.quorum.awaits_vote(now, since, &report_of) && (self.reaches_voters() || now.at.since(since) >= SEARCH)
+            !self.quorum.awaits_vote(now, since, &report_of)
+                && (self.reaches_voters() || now.at.since(since) >= SEARCH_TIMEOUT)
         })
     }
 
     /// Whether this node, if it votes, has a direct link to each other voter of the view. A relay is not enough, since
     /// the relaying node may be the next to stop.
     fn reaches_voters(&self) -> bool {
-        self.kin.iter().all(|voter| self.integration.is_trusted(voter))
+        self.voter_peers.iter().all(|voter| self.integration.is_trusted(voter))
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{Duration, GRACE, Instant, Progress, Replication, StaleReason::NoQuorum};
+    use super::{Duration, Instant, ReadinessState, ReplicationLag, STALE_GRACE, StaleReason::NoQuorum};
 
     #[test]
-    fn c3_a_copy_lags_by_its_age_and_not_by_its_distance() {
+    fn c3_lag_is_measured_in_time_not_entries() {
         let lags_at = |own: fn(u64) -> u64| {
-            let mut replication = Replication::default();
+            let mut replication = ReplicationLag::default();
             let lags = |tick: &u64| {
                 let now = Instant::ZERO + Duration::from_millis(100 * tick);
-                replication.note(now, own(*tick), 1000 * tick);
-                replication.lags(now)
+                replication.update(now, own(*tick), 1000 * tick);
+                replication.is_lagging(now)
             };
             (0..100).filter(lags).collect::<alloc::vec::Vec<_>>()
         };
@@ -259,10 +264,10 @@ mod tests {
 
     #[test]
     fn c3_data_is_stale_from_the_start_and_again_after_the_grace() {
-        let (mut progress, start) = (Progress::default(), Instant::ZERO);
-        assert_eq!(progress.stale(start, Some(NoQuorum)), Some(NoQuorum));
-        assert_eq!(progress.stale(start, None), None);
-        assert_eq!(progress.stale(start + (GRACE - Duration::from_millis(1)), Some(NoQuorum)), None);
-        assert_eq!(progress.stale(start + GRACE, Some(NoQuorum)), Some(NoQuorum));
+        let (mut state, start) = (ReadinessState::default(), Instant::ZERO);
+        assert_eq!(state.stale(start, Some(NoQuorum)), Some(NoQuorum));
+        assert_eq!(state.stale(start, None), None);
+        assert_eq!(state.stale(start + (STALE_GRACE - Duration::from_millis(1)), Some(NoQuorum)), None);
+        assert_eq!(state.stale(start + STALE_GRACE, Some(NoQuorum)), Some(NoQuorum));
     }
 }

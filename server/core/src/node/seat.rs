@@ -6,14 +6,14 @@ use super::{Effect, Node};
 use crate::{
     coordination::{LogChange, LogMark, SavedLog},
     integration::{SavedViews, ViewMark},
-    seat::Kept,
+    seat::SeatState,
     settings::{Settings, SettingsError},
     types::{Address, Epoch, NodeName, Now},
 };
 
 /// The stored state of a seat, held until the node starts.
 #[derive(Clone, Debug)]
-pub(super) struct Saved {
+pub(super) struct SavedSeat {
     views: SavedViews,
     log: Option<SavedLog>,
     peers: BTreeMap<NodeName, Vec<Address>>,
@@ -25,43 +25,43 @@ impl Node {
     ///
     /// # Errors
     /// [`SettingsError`] when a setting is out of range.
-    pub fn resume(settings: Settings, kept: Kept, seed: u64) -> Result<Self, SettingsError> {
-        let Kept { durable, halted, log, views, peers } = kept;
+    pub fn resume(settings: Settings, stored: SeatState, seed: u64) -> Result<Self, SettingsError> {
+        let SeatState { durable, halted, log, views, peers } = stored;
         let mut node = Self::new(settings, durable, seed)?;
         node.quorum.resume(halted);
-        node.saved = Some(Saved { views, log, peers });
+        node.saved = Some(SavedSeat { views, log, peers });
         Ok(node)
     }
 
     /// Starts the seat from its stored state. The members of its view are searched for at once.
-    pub(super) fn continue_seat(&mut self, now: Now, out: &mut Vec<Effect>) {
-        let Some(Saved { views, log, peers }) = self.saved.take() else { return };
+    pub(super) fn resume_seat(&mut self, now: Now, out: &mut Vec<Effect>) {
+        let Some(SavedSeat { views, log, peers }) = self.saved.take() else { return };
         self.integration(|integration, out| integration.resume(now, views, out));
         self.coordination.resume(now.at, log);
-        self.settle(now, out);
+        self.drain_effects(now, out);
         if let Some((epoch, holdings)) = self.coordination.logged_holdings() {
             self.recovery.resume(epoch, &holdings);
         }
-        self.note_names(now, out);
+        self.sync_names_epoch(now, out);
         peers.into_iter().for_each(|(name, addresses)| self.discovery.on_lost(name, addresses, true));
-        self.retarget(now.at);
+        self.update_targets(now.at);
     }
 
     /// Returns the latest grant under which this node never acts again, and the node's view.
     #[must_use]
     pub fn commitment(&self) -> (Epoch, ViewMark) {
-        (self.quorum.halted(), self.integration.view_mark())
+        (self.quorum.halted_epoch(), self.integration.view_mark())
     }
 
     /// Whether the coordination log differs from the stored log.
     #[must_use]
     pub fn log_differs(&self, stored: Option<&LogMark>) -> bool {
-        self.coordination.differs(stored)
+        self.coordination.differs_from(stored)
     }
 
     /// Returns a version that changes with each report of a node.
     #[must_use]
-    pub fn heard(&self) -> u64 {
+    pub fn reports_version(&self) -> u64 {
         self.integration.reports_version()
     }
 

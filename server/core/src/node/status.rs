@@ -5,7 +5,7 @@ use alloc::{collections::BTreeSet, sync::Arc, vec::Vec};
 use super::Node;
 use crate::{
     quorum::{self, Candidate, Explanation, NotRefounded, QuorumStatus, connectivity, tally::Configs},
-    status::{LinkStatus, NodeStatus, Standing, ViewStatus},
+    status::{LinkStatus, MembershipState, NodeStatus, ViewStatus},
     types::{ClusterUid, Duration, Epoch, History, NodeName, Now, Profile, ViewId, Voter, service::LossTimes},
 };
 
@@ -26,7 +26,9 @@ impl Node {
         let mut names: BTreeSet<NodeName> = reported.chain(linked).chain(evicted).collect();
         names.insert(self.settings.identity.name.clone());
         let mut nodes: Vec<NodeStatus> = names.iter().filter_map(|name| self.node(now, name)).collect();
-        nodes.sort_by(|a, b| (a.standing != Standing::Member, &a.name).cmp(&(b.standing != Standing::Member, &b.name)));
+        nodes.sort_by(|a, b| {
+            (a.membership != MembershipState::Member, &a.name).cmp(&(b.membership != MembershipState::Member, &b.name))
+        });
         nodes
     }
 
@@ -35,36 +37,36 @@ impl Node {
     pub fn node(&self, now: Now, name: &NodeName) -> Option<NodeStatus> {
         let report = self.integration.report(name);
         let link = self.links.get(name);
-        let myself = *name == self.settings.identity.name;
+        let is_me = *name == self.settings.identity.name;
         let evicted = self.integration.evictions().has(name);
         let (view, _) = self.integration.view();
         let member = view.and_then(|view| view.member(name));
-        let (identity, endpoints) = match (myself, report, link) {
+        let (identity, endpoints) = match (is_me, report, link) {
             (true, ..) => (Some(self.settings.identity.clone()), self.settings.endpoints.clone()),
             (false, Some(report), _) => (Some(report.origin.clone()), report.endpoints.clone()),
             (false, None, Some(link)) => (Some(link.peer().clone()), link.hello().endpoints.clone()),
             (false, None, None) if evicted => (None, Vec::new()),
             (false, None, None) => return None,
         };
-        let leaving = if myself { self.integration.is_leaving() } else { report.is_some_and(|report| report.leaving) };
-        let standing = match (evicted, leaving, member.is_some()) {
-            (true, ..) => Standing::Evicted,
-            (_, true, _) => Standing::Leaving,
-            (_, _, true) => Standing::Member,
-            _ => Standing::Outsider,
+        let leaving = if is_me { self.integration.is_leaving() } else { report.is_some_and(|report| report.leaving) };
+        let membership = match (evicted, leaving, member.is_some()) {
+            (true, ..) => MembershipState::Evicted,
+            (_, true, _) => MembershipState::Leaving,
+            (_, _, true) => MembershipState::Member,
+            _ => MembershipState::Outsider,
         };
-        let own_view = view.filter(|view| myself || view.member(name).is_some()).map(|view| view.id.clone());
+        let own_view = view.filter(|view| is_me || view.member(name).is_some()).map(|view| view.id.clone());
         Some(NodeStatus {
             name: name.clone(),
             since: member.map(|member| member.since).or_else(|| report.and_then(|report| report.since)),
             view: report.and_then(|report| report.view.clone()).max(own_view),
             identity,
-            standing,
+            membership,
             endpoints,
-            distrust: if myself { self.channels.distrust() > 0 } else { self.channels.peer_distrusts(name) },
-            link: if myself { None } else { self.link_status(now, name) },
+            distrust: if is_me { self.channels.distrust_level() > 0 } else { self.channels.peer_distrusts(name) },
+            link: if is_me { None } else { self.link_status(now, name) },
             profile: self.profile_of(name).cloned().unwrap_or_default(),
-            suffrage: if myself {
+            suffrage: if is_me {
                 self.quorum.suffrage()
             } else {
                 report.map(|report| report.suffrage).unwrap_or_default()
@@ -98,9 +100,9 @@ impl Node {
     /// Returns the epoch of which this node is the primary, and the guaranteed remaining time. No other node is a
     /// primary during that time.
     #[must_use]
-    pub fn reign(&self, now: Now) -> Option<(Epoch, Duration)> {
-        let (epoch, _, left) = self.quorum.granted(now).filter(|_| self.quorum.is_primary())?;
-        Some((epoch, left))
+    pub fn primary_lease(&self, now: Now) -> Option<(Epoch, Duration)> {
+        let (epoch, _, remaining) = self.quorum.granted(now).filter(|_| self.quorum.is_primary())?;
+        Some((epoch, remaining))
     }
 
     /// Whether the newest grant that this node knows names it as the primary, whether or not it may act now.
@@ -111,8 +113,8 @@ impl Node {
 
     /// Returns the voter sets whose majorities this node's lease needs: two sets while the voters change.
     #[must_use]
-    pub fn rests_on(&self) -> Option<&Configs> {
-        self.quorum.rests_on()
+    pub fn lease_voter_sets(&self) -> Option<&Configs> {
+        self.quorum.lease_voter_sets()
     }
 
     /// The status of quorum.
@@ -123,8 +125,8 @@ impl Node {
 
     /// Whether this node has a copy of the cluster database that is kept up to date: it votes, and has caught up.
     #[must_use]
-    pub fn keeps_database(&self) -> bool {
-        self.quorum.keeps_database() && !self.is_catching_up()
+    pub fn has_current_database(&self) -> bool {
+        self.quorum.has_database() && !self.is_catching_up()
     }
 
     /// Returns whether this node has a copy of the cluster database, with or without a vote.
@@ -161,7 +163,7 @@ impl Node {
 
     /// Whether this node leads the log.
     #[must_use]
-    pub fn leads(&self) -> bool {
+    pub fn is_leader(&self) -> bool {
         self.quorum.leader().as_ref() == Some(&self.settings.identity.name)
     }
 
@@ -169,17 +171,18 @@ impl Node {
     #[must_use]
     pub fn explain_quorum(&self, now: Now, failing: &BTreeSet<NodeName>, leaving: &BTreeSet<NodeName>) -> Explanation {
         let reports = self.integration.members().filter_map(|member| self.integration.report(&member.name));
-        let known: Vec<Candidate> = reports.filter_map(|report| Candidate::of(report)).collect();
+        let candidates: Vec<Candidate> = reports.filter_map(|report| Candidate::from_report(report)).collect();
         let status = self.quorum.status(now);
-        let explanation = quorum::explain(&status, &known, failing, leaving);
+        let explanation = quorum::explain(&status, &candidates, failing, leaving);
         let names = self.integration.members().map(|member| member.name.clone());
         let remaining: Vec<NodeName> =
             names.filter(|name| !failing.contains(name) && !leaving.contains(name)).collect();
-        let cut_off = connectivity::cut_off(&explanation.left, &remaining, |a, b| self.integration.is_broken(a, b));
+        let cut_off =
+            connectivity::cut_off_voters(&explanation.remaining, &remaining, |a, b| self.integration.is_broken(a, b));
         if cut_off.is_empty() {
             return explanation;
         }
-        quorum::explain(&status, &known, &failing.iter().chain(cut_off).cloned().collect(), leaving)
+        quorum::explain(&status, &candidates, &failing.iter().chain(cut_off).cloned().collect(), leaving)
     }
 
     /// The voters, as far as known, and the index of the log entry that made them voters.
@@ -191,6 +194,6 @@ impl Node {
     /// Returns the score for this node's distrust of its timers, 0 to 8.
     #[must_use]
     pub fn distrust(&self) -> u32 {
-        self.channels.distrust()
+        self.channels.distrust_level()
     }
 }

@@ -2,31 +2,32 @@
 
 use super::Node;
 use crate::{
-    quorum::Lack,
+    quorum::NoQuorumReason,
     types::{Duration, Now},
 };
 
 /// Time for which quorum may be missing before peers are needed urgently. A remaining majority regains quorum sooner.
 /// So a flapping peer is not readmitted just because its own loss cost the others quorum for a moment (V6).
-const PATIENCE: Duration = Duration::from_secs(2);
+const URGENCY_DELAY: Duration = Duration::from_secs(2);
 
 impl Node {
     /// Notifies the lower layers when the cluster has not worked here for a while, and when it works again (Q5). The
     /// cluster works when there is quorum and coordination has its state: a majority that lost the state needs the
     /// nodes that have it. Nodes that cannot get quorum never become urgent.
-    pub(super) fn note_urgency(&mut self, now: Now) {
-        let expected = self.quorum.cluster().is_some() || self.settings.profile.bootstrap_expect > 0;
-        let works = self.quorum.granted(now).is_some() && self.coordination.is_served();
-        self.idle = if expected && !works { self.idle.or(Some(now.at)) } else { None };
+    pub(super) fn update_urgency(&mut self, now: Now) {
+        let expects_quorum = self.quorum.cluster().is_some() || self.settings.profile.bootstrap_expect > 0;
+        let is_available = self.quorum.granted(now).is_some() && self.coordination.is_served();
+        self.unavailable_since =
+            if expects_quorum && !is_available { self.unavailable_since.or(Some(now.at)) } else { None };
         // A view without a majority has no quorum to wait for.
-        let is_minority = || matches!(self.quorum.status(now).lack, Some(Lack::Minority { .. }));
-        let urgent = self.is_idle(now) || self.idle.is_some() && is_minority();
+        let is_minority = || matches!(self.quorum.status(now).lack, Some(NoQuorumReason::Minority { .. }));
+        let urgent = self.is_unavailable(now) || self.unavailable_since.is_some() && is_minority();
         self.channel(|channels, out| channels.set_urgent(now.at, urgent, out));
         self.integration.set_urgent(urgent);
     }
 
     /// Whether the cluster has not worked here for a while.
-    pub(super) fn is_idle(&self, now: Now) -> bool {
-        self.idle.is_some_and(|since| now.at.since(since) >= PATIENCE)
+    pub(super) fn is_unavailable(&self, now: Now) -> bool {
+        self.unavailable_since.is_some_and(|since| now.at.since(since) >= URGENCY_DELAY)
     }
 }

@@ -4,24 +4,28 @@
 use alloc::vec::Vec;
 
 /// Returns the voters outside the largest group in which all can communicate. `members` are all nodes that remain.
-pub fn cut_off<'a, T: PartialEq>(voters: &'a [T], members: &[T], is_broken: impl Fn(&T, &T) -> bool) -> Vec<&'a T> {
+pub fn cut_off_voters<'a, T: PartialEq>(
+    voters: &'a [T],
+    members: &[T],
+    is_broken: impl Fn(&T, &T) -> bool,
+) -> Vec<&'a T> {
     let relays = |via: &T, a: &T, b: &T| via != a && via != b && !is_broken(a, via) && !is_broken(via, b);
-    let can_talk = |a: &T, b: &T| a == b || !is_broken(a, b) || members.iter().any(|via| relays(via, a, b));
-    let group = largest_group(&voters.iter().collect::<Vec<_>>(), &can_talk);
+    let can_communicate = |a: &T, b: &T| a == b || !is_broken(a, b) || members.iter().any(|via| relays(via, a, b));
+    let group = largest_group(&voters.iter().collect::<Vec<_>>(), &can_communicate);
     voters.iter().filter(|voter| !group.contains(voter)).collect()
 }
 
 /// Returns the largest group in which all nodes can communicate. The search is exponential in the number of voters with
 /// a broken link, but a cluster has few voters.
-fn largest_group<'a, T>(nodes: &[&'a T], can_talk: &impl Fn(&T, &T) -> bool) -> Vec<&'a T> {
+fn largest_group<'a, T>(nodes: &[&'a T], can_communicate: &impl Fn(&T, &T) -> bool) -> Vec<&'a T> {
     let Some((first, rest)) = nodes.split_first() else { return Vec::new() };
-    let peers: Vec<&T> = rest.iter().copied().filter(|other| can_talk(first, other)).collect();
-    let mut with = largest_group(&peers, can_talk);
+    let peers: Vec<&T> = rest.iter().copied().filter(|other| can_communicate(first, other)).collect();
+    let mut with = largest_group(&peers, can_communicate);
     with.push(first);
     if peers.len() == rest.len() {
         return with;
     }
-    let without = largest_group(rest, can_talk);
+    let without = largest_group(rest, can_communicate);
     if without.len() > with.len() { without } else { with }
 }
 
@@ -29,11 +33,11 @@ fn largest_group<'a, T>(nodes: &[&'a T], can_talk: &impl Fn(&T, &T) -> bool) -> 
 mod tests {
     use alloc::vec::Vec;
 
-    use super::cut_off;
+    use super::cut_off_voters;
 
     fn outside(voters: &[u8], members: &[u8], broken: &[(u8, u8)]) -> Vec<u8> {
         let is_broken = |a: &u8, b: &u8| broken.contains(&(*a, *b)) || broken.contains(&(*b, *a));
-        cut_off(voters, members, is_broken).into_iter().copied().collect()
+        cut_off_voters(voters, members, is_broken).into_iter().copied().collect()
     }
 
     #[test]

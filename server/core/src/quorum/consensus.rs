@@ -21,7 +21,7 @@ use crate::{
 pub enum Order {
     /// Start an empty log with these voters. No effect if a log exists, unless its founding has a higher uid and this
     /// node's vote cannot have elected a leader in it.
-    Found {
+    Bootstrap {
         /// The cluster.
         cluster: ClusterUid,
         /// Its voters.
@@ -33,7 +33,7 @@ pub enum Order {
         cluster: ClusterUid,
     },
     /// Delete the log, the votes and the applied state.
-    Forget,
+    DeleteLog,
     /// Start a new log with the applied state. This node is its only voter.
     Refound {
         /// The cluster from now on.

@@ -8,7 +8,7 @@ use crate::{
     channel::Leases,
     database::catalog::Catalog,
     types::{ClusterUid, Duration, Features, Instant, NodeName, Suffrage},
-    wire::{Eviction, Payload, Word},
+    wire::{Eviction, Payload, QuorumMessage},
 };
 
 /// An effect of quorum.
@@ -28,11 +28,11 @@ pub enum Effect {
     /// This node has joined a cluster. Persist this, and report it to all nodes.
     Adopt(ClusterUid),
     /// This node helps to form a cluster that it has not joined yet. Report this to all nodes.
-    Founding(Option<ClusterUid>),
+    Bootstrapping(Option<ClusterUid>),
     /// Report to all nodes whether this node votes.
     Suffrage(Suffrage),
     /// Links to these peers are needed, and their silence must be noticed soon.
-    Want(BTreeSet<NodeName>),
+    NeededLinks(BTreeSet<NodeName>),
     /// Arm the timer of the quorum layer.
     Arm {
         /// The time.
@@ -60,24 +60,24 @@ pub enum Effect {
         body: Vec<u8>,
     },
     /// A request was answered, or will not be.
-    Answered {
+    Response {
         /// Ticket of the request.
         ticket: u64,
         /// The answer.
-        answer: Result<Vec<u8>, Unanswered>,
+        result: Result<Vec<u8>, DeliveryError>,
     },
 }
 
 /// Returns the effect that sends a quorum message to a peer.
-pub fn say(peer: &NodeName, word: Word) -> Effect {
-    Effect::Send { peer: peer.clone(), payload: Payload::Quorum(word) }
+pub fn send(peer: &NodeName, message: QuorumMessage) -> Effect {
+    Effect::Send { peer: peer.clone(), payload: Payload::Quorum(message) }
 }
 
 pub(super) type Out<'a> = &'a mut Vec<Effect>;
 
 /// Reason why a request has no answer.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Unanswered {
+pub enum DeliveryError {
     /// It was not sent: no leader is known, there is no link to that node, or too many requests are open.
     Unsent,
     /// The link was lost, so the request may or may not have been executed.

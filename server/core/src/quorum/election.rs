@@ -10,57 +10,57 @@ use alloc::{collections::BTreeSet, vec::Vec};
 use super::{
     Quorum,
     consensus::Order,
-    effect::{Effect, Out, say},
+    effect::{Effect, Out, send},
     electorate::ReportOf,
-    tally::is_backed,
+    tally::has_majority,
 };
 use crate::{
     types::{Candidacy, Duration, Identity, Instant, NodeId, NodeName, Now, SeatAbility, ViewRecord},
-    wire::Word,
+    wire::QuorumMessage,
 };
 
 /// Interval between the campaigns of two voters, in heartbeats.
-const TURN: u32 = 4;
+const STAGGER_BEATS: u32 = 4;
 /// Longest pause between two attempts to be elected, in heartbeats.
-const CALMEST: u32 = 16;
+const MAX_BACKOFF_BEATS: u32 = 16;
 /// Time for which a view may be without a grant of its own, in heartbeats, before the reported leader is doubted.
-const DOUBT: u32 = 20;
+const LEADER_TIMEOUT_BEATS: u32 = 20;
 /// Timeout of a hand-over, in heartbeats. After it the leader continues to lead.
-const PATIENCE: u32 = 5;
+const HANDOVER_TIMEOUT_BEATS: u32 = 5;
 
 /// The election in the present view.
 #[derive(Clone, Hash, Debug, Default)]
 pub struct Election {
     /// Time since which there has been no leader among the members.
-    vacant: Option<Instant>,
+    leaderless_since: Option<Instant>,
     /// The chosen successor, and the deadline of the hand-over. Set at most once in each view.
     handover: Option<(NodeName, Instant)>,
     /// Members that gave up the lead in this view.
     resigned: BTreeSet<NodeName>,
     /// The last known leader, with its term.
-    seen: Option<(u64, Identity)>,
+    last_leader: Option<(u64, Identity)>,
     /// Earliest time of this node's next campaign, and the pause after that.
-    again: Option<(Instant, Duration)>,
+    next_campaign: Option<(Instant, Duration)>,
 }
 
 impl Election {
     /// Resets the election for a new view. Keeps only the last known leader, and whether this node is about to leave.
     pub fn on_view(&mut self, me: &NodeName) {
         let resigned = self.resigned.take(me).into_iter().collect();
-        *self = Self { seen: self.seen.take(), resigned, ..Self::default() };
+        *self = Self { last_leader: self.last_leader.take(), resigned, ..Self::default() };
     }
 
     /// Whether a member still leads in a term. A member that has restarted since then does not.
     fn still_leads(&mut self, term: u64, member: &Identity) -> bool {
-        if self.seen.as_ref().is_none_or(|(seen, leader)| *seen != term || leader.id != member.id) {
-            self.seen = Some((term, member.clone()));
+        if self.last_leader.as_ref().is_none_or(|(known_term, leader)| *known_term != term || leader.id != member.id) {
+            self.last_leader = Some((term, member.clone()));
         }
-        self.seen.as_ref().is_some_and(|(_, leader)| leader == member)
+        self.last_leader.as_ref().is_some_and(|(_, leader)| leader == member)
     }
 
     /// Whether a member was the leader of a term.
     fn has_led(&self, term: u64, member: &Identity) -> bool {
-        self.seen.as_ref().is_some_and(|(seen, leader)| *seen == term && leader == member)
+        self.last_leader.as_ref().is_some_and(|(known_term, leader)| *known_term == term && leader == member)
     }
 
     /// Records that a member gives up the lead in this view.
@@ -77,8 +77,8 @@ impl Election {
     /// can only be handed over under a grant of the present view.
     pub fn is_handing_over(&self, now: Now, view: &ViewRecord, me: &Identity) -> bool {
         let waits = |(to, until): &(NodeName, Instant)| *until > now.at && view.member(to).is_some();
-        let gives = view.id.controller != me.name || self.resigned.contains(&me.name) || self.handover.is_some();
-        gives && self.handover.as_ref().is_none_or(waits)
+        let yields = view.id.controller != me.name || self.resigned.contains(&me.name) || self.handover.is_some();
+        yields && self.handover.as_ref().is_none_or(waits)
     }
 }
 
@@ -88,57 +88,59 @@ fn seat_of(member: &Identity, report_of: ReportOf<'_>) -> SeatAbility {
 
 impl Quorum {
     /// The voters of the view in the order in which they are to lead. In a site, those that can hold its seat come first.
-    fn succession(&self, report_of: ReportOf<'_>) -> Vec<&Identity> {
+    fn leader_order(&self, report_of: ReportOf<'_>) -> Vec<&Identity> {
         // A former voter may not see this in its own log.
         let votes = |identity: &&Identity| self.known_voters.contains(identity.id);
         let members = self.view.iter().flat_map(|view| &view.members).map(|member| &member.identity).filter(votes);
         let mut order: Vec<&Identity> = members.collect();
         let has_seat = order.iter().any(|identity| matches!(seat_of(identity, report_of), SeatAbility::Able(_)));
-        let last = |identity: &&Identity| {
+        let sort_key = |identity: &&Identity| {
             let witness =
                 report_of(&identity.name).is_some_and(|report| report.profile.candidacy == Candidacy::Witness);
-            let loses_seat = has_seat && seat_of(identity, report_of).is_lacking();
+            let loses_seat = has_seat && seat_of(identity, report_of).is_unable();
             (self.election.resigned.contains(&identity.name), loses_seat, witness)
         };
-        order.sort_by_key(last);
+        order.sort_by_key(sort_key);
         order
     }
 
     /// Campaigns or hands over the lead, when it is this node's turn.
     pub(super) fn elect(&mut self, now: Now, report_of: ReportOf<'_>, out: Out<'_>) {
-        let (Some(view), Some(stable)) = (self.view.clone(), self.stable) else { return };
-        let order = self.succession(report_of);
+        let (Some(view), Some(stable)) = (self.view.clone(), self.stable_since) else { return };
+        let order = self.leader_order(report_of);
         let first = order.first().map(|identity| (*identity).clone());
-        let turn = order.iter().position(|identity| **identity == self.me);
+        let position = order.iter().position(|identity| **identity == self.me);
         let leader =
             order.iter().find(|identity| self.state.leader == Some(identity.id)).map(|leader| (*leader).clone());
         if self.state.leading {
-            (self.election.vacant, self.election.again) = (None, None);
-            self.election.seen = Some((self.state.term, self.me.clone()));
+            (self.election.leaderless_since, self.election.next_campaign) = (None, None);
+            self.election.last_leader = Some((self.state.term, self.me.clone()));
             let gains_seat = |first: &Identity| {
-                seat_of(&self.me, report_of).is_lacking() && matches!(seat_of(first, report_of), SeatAbility::Able(_))
+                seat_of(&self.me, report_of).is_unable() && matches!(seat_of(first, report_of), SeatAbility::Able(_))
             };
-            let takes = |first: &Identity| view.id.controller == first.name || self.is_resigned() || gains_seat(first);
-            return self.hand_over(now, first.filter(|first| *first != self.me && takes(first)), out);
+            let should_lead =
+                |first: &Identity| view.id.controller == first.name || self.is_resigned() || gains_seat(first);
+            return self.hand_over(now, first.filter(|first| *first != self.me && should_lead(first)), out);
         }
-        let served = self.right.grant().is_some_and(|grant| grant.view == view.id);
-        let doubted = !served && now.at.since(stable) > self.heartbeat * DOUBT;
-        let here = |id: &NodeId| order.iter().any(|identity| identity.id == *id);
-        let hopeful = !self.leaving && is_backed(&self.state.configs(), here) && self.may_begin(report_of);
+        let has_grant = self.right.grant().is_some_and(|grant| grant.view == view.id);
+        let is_timed_out = !has_grant && now.at.since(stable) > self.heartbeat * LEADER_TIMEOUT_BEATS;
+        let is_present = |id: &NodeId| order.iter().any(|identity| identity.id == *id);
+        let can_win = !self.leaving && has_majority(&self.state.configs(), is_present) && self.may_elect(report_of);
         let leads = leader.is_some_and(|leader| self.election.still_leads(self.state.term, &leader));
-        if leads && !doubted {
-            (self.election.vacant, self.election.again) = (None, None);
+        if leads && !is_timed_out {
+            (self.election.leaderless_since, self.election.next_campaign) = (None, None);
             return;
         }
-        let vacant = *self.election.vacant.get_or_insert(now.at);
-        let Some(turn) = turn.filter(|_| hopeful) else { return };
-        let (again, pause) = self.election.again.unwrap_or((now.at, self.heartbeat));
+        let leaderless_since = *self.election.leaderless_since.get_or_insert(now.at);
+        let Some(position) = position.filter(|_| can_win) else { return };
+        let (next_campaign, backoff) = self.election.next_campaign.unwrap_or((now.at, self.heartbeat));
         let is_expected = self.election.has_led(self.state.term, &self.me) && !self.is_resigned();
-        let wait = if is_expected { Duration::ZERO } else { self.heartbeat * TURN * turn as u32 };
-        if now.at.since(vacant) >= wait && again <= now.at {
+        let wait = if is_expected { Duration::ZERO } else { self.heartbeat * STAGGER_BEATS * position as u32 };
+        if now.at.since(leaderless_since) >= wait && next_campaign <= now.at {
             // An attempt ends those under way, of this node and of others. On a busy machine one attempt takes longer
             // than a heartbeat, so the pauses grow, and the first choice has the shortest.
-            self.election.again = Some((now.at + pause * (turn as u32 + 1), (pause * 2).min(self.heartbeat * CALMEST)));
+            self.election.next_campaign =
+                Some((now.at + backoff * (position as u32 + 1), (backoff * 2).min(self.heartbeat * MAX_BACKOFF_BEATS)));
             out.push(Effect::Consensus(Order::Campaign));
         }
     }
@@ -151,7 +153,7 @@ impl Quorum {
             return;
         };
         if self.election.handover.is_none() {
-            self.election.handover = Some((first.name, now.at + self.heartbeat * PATIENCE));
+            self.election.handover = Some((first.name, now.at + self.heartbeat * HANDOVER_TIMEOUT_BEATS));
             out.push(Effect::Consensus(Order::Transfer { to: first.id }));
         }
     }
@@ -161,9 +163,9 @@ impl Quorum {
     }
 
     /// Notifies all members if this node is about to leave.
-    pub(super) fn tell_resigned(&self, out: Out<'_>) {
+    pub(super) fn announce_resignation(&self, out: Out<'_>) {
         if self.is_resigned() {
-            out.extend(self.others().map(|peer| say(&peer.name, Word::Resigned)));
+            out.extend(self.other_members().map(|peer| send(&peer.name, QuorumMessage::Resigned)));
         }
     }
 
@@ -171,35 +173,36 @@ impl Quorum {
     /// the next grant begins.
     pub fn resign(&mut self, now: Now, report_of: ReportOf<'_>, out: Out<'_>) {
         self.election.on_resigned(&self.me.name.clone());
-        self.tell_resigned(out);
+        self.announce_resignation(out);
         self.bid = None;
         self.election.handover = None;
         self.elect(now, report_of, out);
-        self.settle(now, out);
+        self.reconcile(now, out);
     }
 
     /// Whether nothing depends on this node any more: it does not lead, no other node must take over its vote, and no
     /// lease needs the vote.
     #[must_use]
-    pub fn is_free(&self, now: Now, report_of: ReportOf<'_>, works: bool) -> bool {
-        let votes = works && self.awaits_voters(now, report_of) || self.still_counts(now);
+    pub fn can_leave(&self, now: Now, report_of: ReportOf<'_>, is_available: bool) -> bool {
+        let votes = is_available && self.awaits_voters(now, report_of) || self.supports_old_leases(now);
         !self.state.leading && self.own_grant.is_none() && !votes
     }
 
     /// Whether quorum would end if this node left now, but not if it waited for the new voters.
     #[must_use]
-    pub fn is_needed(&self, now: Now, report_of: ReportOf<'_>) -> bool {
-        let others: BTreeSet<NodeId> = self.others().map(|peer| peer.id).collect();
-        let waits = self.awaits_voters(now, report_of) && !is_backed(&self.state.configs(), |id| others.contains(id));
-        waits || self.still_counts(now)
+    pub fn is_vote_needed(&self, now: Now, report_of: ReportOf<'_>) -> bool {
+        let others: BTreeSet<NodeId> = self.other_members().map(|peer| peer.id).collect();
+        let waits =
+            self.awaits_voters(now, report_of) && !has_majority(&self.state.configs(), |id| others.contains(id));
+        waits || self.supports_old_leases(now)
     }
 
     /// Whether leases would end without this node although it is no longer a voter. Leases also need the old voters
     /// until all nodes use the new set.
-    fn still_counts(&self, now: Now) -> bool {
+    fn supports_old_leases(&self, now: Now) -> bool {
         let Some(grant) = self.right.grant().filter(|_| !self.known_voters.contains(self.me.id)) else { return false };
-        let with_it = self.votes.last_until(grant.epoch, Some(self.me.id));
-        with_it > now.at && self.votes.others_until(grant.epoch) <= now.at
+        let with_own_vote = self.votes.majority_until(grant.epoch, Some(self.me.id));
+        with_own_vote > now.at && self.votes.others_majority_until(grant.epoch) <= now.at
     }
 
     /// Whether this node votes, and the other members are about to change the voters.
@@ -216,19 +219,19 @@ impl Quorum {
     /// support.
     #[must_use]
     pub fn awaits_vote(&self, now: Now, since: Instant, report_of: ReportOf<'_>) -> bool {
-        if self.voters_change() || self.votes() {
-            return self.voters_change();
+        if self.is_changing_voters() || self.is_voter() {
+            return self.is_changing_voters();
         }
-        let is_asked = self.right.grant().is_some_and(|grant| grant.epoch == self.asked);
+        let is_requested = self.right.grant().is_some_and(|grant| grant.epoch == self.requested_support);
         let wanted = self.wanted_voters(now, &self.known_voters.list, report_of);
         let is_wanted = wanted.iter().any(|voter| voter.id == self.me.id);
-        is_wanted && (is_asked || now.at.since(since) < self.patience())
+        is_wanted && (is_requested || now.at.since(since) < self.handover_timeout())
     }
 
     /// Whether quorum still depends on this node alone, although other members are to vote.
     #[must_use]
     pub fn awaits_copies(&self, now: Now, report_of: ReportOf<'_>) -> bool {
-        self.rests_on().is_some_and(|sets| sets.iter().any(|set| set.iter().eq([&self.me.id])))
+        self.lease_voter_sets().is_some_and(|sets| sets.iter().any(|set| set.iter().eq([&self.me.id])))
             && self.wanted_voters(now, &self.known_voters.list, report_of).len() > 1
     }
 
@@ -241,7 +244,7 @@ impl Quorum {
     /// Returns how long a departing node tries to hand over. Other nodes first take over the vote, which takes as long
     /// as the longest vote is valid, and then the lead.
     #[must_use]
-    pub fn patience(&self) -> Duration {
-        self.longest_vote + self.heartbeat * PATIENCE * 3
+    pub fn handover_timeout(&self) -> Duration {
+        self.max_vote_time + self.heartbeat * HANDOVER_TIMEOUT_BEATS * 3
     }
 }

@@ -3,8 +3,8 @@
 use alloc::{collections::BTreeSet, string::String, vec::Vec};
 
 use super::{
-    Candidate, Lack, QuorumStatus,
-    electorate::{Absence, succeed},
+    Candidate, NoQuorumReason, QuorumStatus,
+    electorate::{Absence, next_voters},
     tally::majority,
 };
 use crate::types::{NodeName, Voter, VoterPolicy};
@@ -13,11 +13,11 @@ use crate::types::{NodeName, Voter, VoterPolicy};
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Explanation {
     /// Whether the remaining nodes would have quorum.
-    pub kept: bool,
+    pub has_quorum: bool,
     /// The resulting voters, by name.
     pub voters: Vec<NodeName>,
     /// The remaining voters.
-    pub left: Vec<NodeName>,
+    pub remaining: Vec<NodeName>,
     /// Number of voters that must remain.
     pub needed: usize,
     /// Number of further voters that may fail.
@@ -52,26 +52,26 @@ pub enum Advice {
 #[must_use]
 pub fn explain(
     status: &QuorumStatus,
-    known: &[Candidate],
+    candidates: &[Candidate],
     failing: &BTreeSet<NodeName>,
     leaving: &BTreeSet<NodeName>,
 ) -> Explanation {
-    let voters = after_leaving(status, known, leaving);
-    let here = |voter: &&Voter| known.iter().any(|candidate| candidate.voter == **voter);
-    let gone = |voter: &&Voter| failing.contains(&voter.name) || leaving.contains(&voter.name);
-    let left: Vec<&Voter> = voters.iter().filter(here).filter(|voter| !gone(voter)).collect();
+    let voters = voters_after_leaving(status, candidates, leaving);
+    let is_present = |voter: &&Voter| candidates.iter().any(|candidate| candidate.voter == **voter);
+    let is_gone = |voter: &&Voter| failing.contains(&voter.name) || leaving.contains(&voter.name);
+    let remaining: Vec<&Voter> = voters.iter().filter(is_present).filter(|voter| !is_gone(voter)).collect();
     let needed = majority(voters.len());
-    let kept = !voters.is_empty() && left.len() >= needed;
+    let has_quorum = !voters.is_empty() && remaining.len() >= needed;
     let mut advice = Vec::new();
     if voters.is_empty() {
         advice.push(Advice::NotFormed);
-    } else if let Some(Lack::Minority { missing, for_good: true }) = &status.lack {
+    } else if let Some(NoQuorumReason::Minority { missing, for_good: true }) = &status.lack {
         advice.push(Advice::ForceNewCluster(missing.clone()));
     } else {
-        advise(&voters, known, &left, needed, &mut advice);
+        advise(&voters, candidates, &remaining, needed, &mut advice);
     }
-    let spare = left.len().saturating_sub(needed);
-    Explanation { kept, left: sorted_names(left), voters: sorted_names(&voters), needed, spare, advice }
+    let spare = remaining.len().saturating_sub(needed);
+    Explanation { has_quorum, remaining: sorted_names(remaining), voters: sorted_names(&voters), needed, spare, advice }
 }
 
 /// Returns the names of voters, in order and without duplicates.
@@ -80,26 +80,28 @@ fn sorted_names<'a>(voters: impl IntoIterator<Item = &'a Voter>) -> Vec<NodeName
 }
 
 /// Returns the voters after the departures. A leaving voter first hands over its vote, if another node may vote.
-fn after_leaving(status: &QuorumStatus, known: &[Candidate], leaving: &BTreeSet<NodeName>) -> Vec<Voter> {
+fn voters_after_leaving(status: &QuorumStatus, candidates: &[Candidate], leaving: &BTreeSet<NodeName>) -> Vec<Voter> {
     let leaves = status.voters.iter().any(|voter| leaving.contains(&voter.name));
-    let VoterPolicy::Auto { most } = status.policy else { return status.voters.clone() };
+    let VoterPolicy::Auto { most: max_voters } = status.policy else { return status.voters.clone() };
     if !leaves {
         return status.voters.clone();
     }
-    let stay = known.iter().filter(|candidate| !leaving.contains(&candidate.voter.name)).cloned().collect::<Vec<_>>();
+    let staying =
+        candidates.iter().filter(|candidate| !leaving.contains(&candidate.voter.name)).cloned().collect::<Vec<_>>();
     let absence = |voter: &Voter| if leaving.contains(&voter.name) { Absence::Left } else { Absence::Failed };
-    succeed(&status.voters, &stay, most as usize, absence)
+    next_voters(&status.voters, &staying, max_voters as usize, absence)
 }
 
-fn advise(voters: &[Voter], known: &[Candidate], left: &[&Voter], needed: usize, out: &mut Vec<Advice>) {
-    let absent = sorted_names(voters.iter().filter(|voter| !known.iter().any(|candidate| candidate.voter == **voter)));
+fn advise(voters: &[Voter], candidates: &[Candidate], remaining: &[&Voter], needed: usize, out: &mut Vec<Advice>) {
+    let absent =
+        sorted_names(voters.iter().filter(|voter| !candidates.iter().any(|candidate| candidate.voter == **voter)));
     if !absent.is_empty() {
         out.push(Advice::Absent(absent));
     }
-    if left.len() <= needed {
-        let others = known.iter().filter(|candidate| !voters.contains(&candidate.voter));
+    if remaining.len() <= needed {
+        let others = candidates.iter().filter(|candidate| !voters.contains(&candidate.voter));
         let others: Vec<NodeName> = others.map(|candidate| candidate.voter.name.clone()).collect();
-        match (known.len(), others.is_empty()) {
+        match (candidates.len(), others.is_empty()) {
             (0..=2, _) => out.push(Advice::AddWitness),
             (_, false) => out.push(Advice::AddVoters(others)),
             (_, true) => out.push(Advice::AddNodes),
@@ -108,13 +110,13 @@ fn advise(voters: &[Voter], known: &[Candidate], left: &[&Voter], needed: usize,
     if voters.len().is_multiple_of(2) {
         out.push(Advice::Even(voters.len()));
     }
-    let zones: BTreeSet<&String> = known.iter().filter_map(|candidate| candidate.zone.as_ref()).collect();
+    let zones: BTreeSet<&String> = candidates.iter().filter_map(|candidate| candidate.zone.as_ref()).collect();
     for zone in zones {
         let outside = |voter: &&&Voter| {
-            let candidate = known.iter().find(|candidate| candidate.voter == ***voter);
+            let candidate = candidates.iter().find(|candidate| candidate.voter == ***voter);
             candidate.and_then(|candidate| candidate.zone.as_ref()) != Some(zone)
         };
-        if left.iter().filter(outside).count() < needed && left.len() >= needed {
+        if remaining.iter().filter(outside).count() < needed && remaining.len() >= needed {
             out.push(Advice::Zone(zone.clone()));
         }
     }
@@ -140,7 +142,7 @@ mod tests {
         numbers.iter().map(|number| voter(*number).name).collect()
     }
 
-    fn of(voters: &[u8], known: &[Candidate], failing: &[u8], leaving: &[u8]) -> Explanation {
+    fn dry_run(voters: &[u8], known: &[Candidate], failing: &[u8], leaving: &[u8]) -> Explanation {
         let status = QuorumStatus {
             granted: None,
             lack: None,
@@ -154,37 +156,40 @@ mod tests {
         explain(&status, known, &names(failing), &names(leaving))
     }
 
-    fn plain(numbers: core::ops::RangeInclusive<u8>) -> Vec<Candidate> {
+    fn candidates(numbers: core::ops::RangeInclusive<u8>) -> Vec<Candidate> {
         numbers.map(|number| candidate(number, "")).collect()
     }
 
     #[test]
-    fn a_majority_of_the_voters_must_be_left() {
-        let one = of(&[1, 2, 3], &plain(1..=3), &[3], &[]);
-        assert_eq!((one.kept, one.needed, one.spare), (true, 2, 0));
-        assert_eq!(one.advice, [Advice::AddNodes], "after that no voter may fail");
-        assert!(!of(&[1, 2, 3], &plain(1..=3), &[2, 3], &[]).kept);
-        assert!(of(&[1, 2, 3], &plain(1..=9), &[4, 5, 6, 7, 8, 9], &[]).kept, "non-voters do not matter");
-        assert_eq!(of(&[], &plain(1..=3), &[], &[]).advice, [Advice::NotFormed]);
+    fn quorum_needs_a_majority_of_the_voters() {
+        let explanation = dry_run(&[1, 2, 3], &candidates(1..=3), &[3], &[]);
+        assert_eq!((explanation.has_quorum, explanation.needed, explanation.spare), (true, 2, 0));
+        assert_eq!(explanation.advice, [Advice::AddNodes], "after that no voter may fail");
+        assert!(!dry_run(&[1, 2, 3], &candidates(1..=3), &[2, 3], &[]).has_quorum);
+        assert!(
+            dry_run(&[1, 2, 3], &candidates(1..=9), &[4, 5, 6, 7, 8, 9], &[]).has_quorum,
+            "non-voters do not matter"
+        );
+        assert_eq!(dry_run(&[], &candidates(1..=3), &[], &[]).advice, [Advice::NotFormed]);
     }
 
     #[test]
-    fn who_leaves_is_replaced_and_who_fails_is_not() {
-        let five = plain(1..=5);
-        assert!(!of(&[1, 2, 3], &five, &[2, 3], &[]).kept);
-        let left = of(&[1, 2, 3], &five, &[], &[2, 3]);
-        assert!(left.kept && left.voters.len() == 3, "{left:?}");
-        assert!(!of(&[1, 2, 3], &plain(1..=3), &[], &[2, 3]).kept, "nobody can take their places");
+    fn leaving_voter_is_replaced_and_failing_voter_is_not() {
+        let five = candidates(1..=5);
+        assert!(!dry_run(&[1, 2, 3], &five, &[2, 3], &[]).has_quorum);
+        let explanation = dry_run(&[1, 2, 3], &five, &[], &[2, 3]);
+        assert!(explanation.has_quorum && explanation.voters.len() == 3, "{explanation:?}");
+        assert!(!dry_run(&[1, 2, 3], &candidates(1..=3), &[], &[2, 3]).has_quorum, "nobody can take their places");
     }
 
     #[test]
-    fn what_would_help_is_said() {
-        assert_eq!(of(&[1, 2], &plain(1..=2), &[], &[]).advice, [Advice::AddWitness, Advice::Even(2)]);
+    fn advice_names_witness_absent_voters_and_zones() {
+        assert_eq!(dry_run(&[1, 2], &candidates(1..=2), &[], &[]).advice, [Advice::AddWitness, Advice::Even(2)]);
         assert_eq!(
-            of(&[1, 2, 3], &plain(1..=2), &[], &[]).advice,
+            dry_run(&[1, 2, 3], &candidates(1..=2), &[], &[]).advice,
             [Advice::Absent(vec![voter(3).name]), Advice::AddWitness,]
         );
         let zoned = [candidate(1, "a"), candidate(2, "a"), candidate(3, "b")];
-        assert_eq!(of(&[1, 2, 3], &zoned, &[], &[]).advice, [Advice::Zone("a".to_string())]);
+        assert_eq!(dry_run(&[1, 2, 3], &zoned, &[], &[]).advice, [Advice::Zone("a".to_string())]);
     }
 }

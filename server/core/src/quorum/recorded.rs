@@ -12,7 +12,7 @@ use crate::{
 };
 
 /// Maximum number of remembered grants, and of remembered proposals.
-const MOST: usize = 32;
+const MAX_GRANTS: usize = 32;
 
 /// The views of the grants that this node has proposed.
 #[derive(Clone, Hash, Debug, Default)]
@@ -24,12 +24,12 @@ pub struct RecordedGrants {
 
 impl RecordedGrants {
     pub(super) fn on_proposal(&mut self, number: u64, view: &Arc<ViewRecord>) {
-        insert(&mut self.proposals, number, view.clone());
+        insert_bounded(&mut self.proposals, number, view.clone());
     }
 
     pub(super) fn on_done(&mut self, number: u64, applied: Option<&Applied>) {
         if let (Some(view), Some(Applied::Granted { epoch })) = (self.proposals.remove(&number), applied) {
-            insert(&mut self.views, *epoch, view);
+            insert_bounded(&mut self.views, *epoch, view);
         }
     }
 
@@ -45,9 +45,9 @@ impl RecordedGrants {
     }
 }
 
-fn insert<K: Ord>(views: &mut BTreeMap<K, Arc<ViewRecord>>, key: K, view: Arc<ViewRecord>) {
+fn insert_bounded<K: Ord>(views: &mut BTreeMap<K, Arc<ViewRecord>>, key: K, view: Arc<ViewRecord>) {
     views.insert(key, view);
-    if views.len() > MOST {
+    if views.len() > MAX_GRANTS {
         views.pop_first();
     }
 }
@@ -55,13 +55,15 @@ fn insert<K: Ord>(views: &mut BTreeMap<K, Arc<ViewRecord>>, key: K, view: Arc<Vi
 #[cfg(test)]
 impl RecordedGrants {
     /// Returns grants with these epochs and members.
-    pub(crate) fn of(grants: &[(u64, &[&crate::types::Identity])]) -> Self {
+    pub(crate) fn from_grants(grants: &[(u64, &[&crate::types::Identity])]) -> Self {
         use crate::types::{Incarnation, Member, ViewId};
         let mut recorded = Self::default();
         for (epoch, members) in grants {
             let id = ViewId { incarnation: Incarnation(*epoch), controller: members[0].name.clone() };
-            let members: alloc::vec::Vec<_> =
-                members.iter().map(|one| Member { identity: (*one).clone(), since: id.incarnation }).collect();
+            let members: alloc::vec::Vec<_> = members
+                .iter()
+                .map(|identity| Member { identity: (*identity).clone(), since: id.incarnation })
+                .collect();
             recorded.on_proposal(*epoch, &Arc::new(ViewRecord::plain(id, members.into(), alloc::vec![])));
             recorded.on_done(*epoch, Some(&Applied::Granted { epoch: Epoch(*epoch) }));
         }

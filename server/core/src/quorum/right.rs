@@ -12,10 +12,10 @@ use crate::{
 };
 
 /// In clusters up to this size, all members have prompt links to each other.
-pub const DIRECT: usize = 9;
+pub const MAX_FULL_MESH: usize = 9;
 
 /// How long this node remembers the end of the leases and votes that it gave.
-pub const REMEMBERED: Duration = Duration::from_secs(10);
+pub const ISSUED_RETENTION: Duration = Duration::from_secs(10);
 
 /// The right of this node to act.
 #[derive(Clone, Hash, Debug, Default)]
@@ -29,44 +29,44 @@ pub struct Right {
     /// This node never acts again under this grant or an earlier one.
     halted: Epoch,
     /// Deadline for the next grant to begin, after the right was given up in its favour.
-    renewal: Instant,
+    renewal_deadline: Instant,
     /// The node is leaving, and does not act any more.
-    left: bool,
+    has_left: bool,
     /// The members that share the right: the members of the grant's view that are also in the current view.
-    audience: Arc<BTreeSet<NodeName>>,
+    recipients: Arc<BTreeSet<NodeName>>,
     /// A lease that arrived before its grant was known.
-    early: Option<(Epoch, Instant)>,
+    early_lease: Option<(Epoch, Instant)>,
     /// Until when each peer may act on leases and votes from this node. This also covers the nodes that took a lease
     /// from the peer. The key is an identity, so different starts of one node are distinguished.
-    given: BTreeMap<Identity, Instant>,
+    issued: BTreeMap<Identity, Instant>,
     /// Until when any node may act on leases and votes of an earlier start of this node.
-    forgotten: Instant,
+    previous_boot_until: Instant,
 }
 
 /// How long other nodes may act on leases and votes of a node, including its earlier starts.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
-pub struct Given {
+pub struct IssuedLeases {
     /// Nodes outside a view.
     pub outside: Duration,
     /// Members of the view.
     pub within: Duration,
-    /// How long all nodes outside the view have already been unable to act on them; at most [`REMEMBERED`].
-    pub over: Duration,
+    /// How long all nodes outside the view have already been unable to act on them; at most [`ISSUED_RETENTION`].
+    pub expired_for: Duration,
 }
 
 impl Right {
     /// Handles the start of the node. Leases and votes of its earlier starts may be valid until `forgotten`.
-    pub fn on_start(&mut self, forgotten: Instant) {
-        self.forgotten = forgotten;
+    pub fn on_start(&mut self, previous_boot: Instant) {
+        self.previous_boot_until = previous_boot;
     }
 
     /// The grant, unless this node has stopped acting under it.
     pub fn grant(&self) -> Option<&Grant> {
-        self.grant.as_ref().filter(|grant| grant.epoch > self.halted && !self.left)
+        self.grant.as_ref().filter(|grant| grant.epoch > self.halted && !self.has_left)
     }
 
     /// The newest known grant, whether or not this node acts under it.
-    pub fn known(&self) -> Option<&Grant> {
+    pub fn latest_grant(&self) -> Option<&Grant> {
         self.grant.as_ref()
     }
 
@@ -76,49 +76,49 @@ impl Right {
     }
 
     /// Returns the grant and the end of the right, while the right lasts.
-    pub fn held(&self, now: Instant) -> Option<(&Grant, Instant)> {
+    pub fn current(&self, now: Instant) -> Option<(&Grant, Instant)> {
         self.grant().filter(|_| self.until > now).map(|grant| (grant, self.until))
     }
 
     /// Returns the deadline for the next grant, if this node gave up its right in favour of that grant.
-    pub fn renewing(&self, now: Instant) -> Option<Instant> {
-        Some(self.renewal).filter(|until| *until > now && !self.left && self.held(now).is_none())
+    pub fn renewal_deadline(&self, now: Instant) -> Option<Instant> {
+        Some(self.renewal_deadline).filter(|until| *until > now && !self.has_left && self.current(now).is_none())
     }
 
     /// Adopts a grant that is in force, and whose view this node has installed.
-    pub fn enter(&mut self, grant: &Grant, view: &ViewRecord, present: &ViewRecord) {
-        if self.grant.as_ref().is_none_or(|known| known.epoch < grant.epoch) && grant.epoch > self.halted {
+    pub fn adopt_grant(&mut self, grant: &Grant, view: &ViewRecord, current_view: &ViewRecord) {
+        if self.grant.as_ref().is_none_or(|latest| latest.epoch < grant.epoch) && grant.epoch > self.halted {
             self.members =
                 view.members.iter().map(|member| (member.identity.name.clone(), member.identity.clone())).collect();
             self.grant = Some(grant.clone());
             self.halted = Epoch(grant.epoch.0.saturating_sub(1)).max(self.halted);
-            let early = self.early.take().filter(|(epoch, _)| *epoch == grant.epoch);
+            let early = self.early_lease.take().filter(|(epoch, _)| *epoch == grant.epoch);
             self.until = early.map_or(Instant::ZERO, |(_, until)| until);
-            self.look(present);
+            self.on_view(current_view);
         }
     }
 
     /// Handles a newly installed view. Nodes outside it receive no more leases or votes.
-    pub fn look(&mut self, view: &ViewRecord) {
-        let shared = |(name, identity): &(&NodeName, &Identity)| {
+    pub fn on_view(&mut self, view: &ViewRecord) {
+        let is_in_view = |(name, identity): &(&NodeName, &Identity)| {
             view.member(name).is_some_and(|member| member.identity == **identity)
         };
-        self.audience = Arc::new(self.members.iter().filter(shared).map(|(name, _)| name.clone()).collect());
+        self.recipients = Arc::new(self.members.iter().filter(is_in_view).map(|(name, _)| name.clone()).collect());
     }
 
     /// Returns the members of the grant's view that are not in `view`.
-    pub fn missing<'a>(&'a self, view: &'a ViewRecord) -> impl Iterator<Item = &'a NodeName> {
+    pub fn missing_members<'a>(&'a self, view: &'a ViewRecord) -> impl Iterator<Item = &'a NodeName> {
         self.members.keys().filter(|name| view.member(name).is_none())
     }
 
     /// The members with which the right is shared.
-    pub fn audience(&self) -> &Arc<BTreeSet<NodeName>> {
-        &self.audience
+    pub fn recipients(&self) -> &Arc<BTreeSet<NodeName>> {
+        &self.recipients
     }
 
     /// Whether some members have no prompt links to each other.
-    pub fn is_wide(&self) -> bool {
-        self.members.len() > DIRECT
+    pub fn is_large_cluster(&self) -> bool {
+        self.members.len() > MAX_FULL_MESH
     }
 
     /// Extends the right under this grant to at least `until`.
@@ -126,7 +126,7 @@ impl Right {
         match &self.grant {
             Some(grant) if grant.epoch == epoch && epoch > self.halted => self.until = self.until.max(until),
             Some(grant) if grant.epoch >= epoch => {}
-            _ => self.early = Some((epoch, until)).max(self.early),
+            _ => self.early_lease = Some((epoch, until)).max(self.early_lease),
         }
     }
 
@@ -136,46 +136,49 @@ impl Right {
     }
 
     /// Stops acting under all grants before `next`, in favour of that grant. Callers are asked to wait for it, for at
-    /// most `patience`.
-    pub fn give_way(&mut self, now: Instant, next: Epoch, patience: Duration) {
-        if self.held(now).is_some() {
-            self.renewal = now + patience;
+    /// most `timeout`.
+    pub fn yield_to(&mut self, now: Instant, next: Epoch, timeout: Duration) {
+        if self.current(now).is_some() {
+            self.renewal_deadline = now + timeout;
         }
         self.halt(Epoch(next.0.saturating_sub(1)));
     }
 
     /// Stops acting for good, because the node leaves.
     pub fn leave(&mut self) {
-        self.left = true;
+        self.has_left = true;
     }
 
     /// Records that a peer was given a lease or a vote that is valid up to `until`.
-    pub fn on_given(&mut self, now: Instant, peer: &Identity, until: Instant) {
-        let end = self.given.entry(peer.clone()).or_default();
+    pub fn on_issued(&mut self, now: Instant, peer: &Identity, until: Instant) {
+        let end = self.issued.entry(peer.clone()).or_default();
         *end = until.max(*end);
-        self.given.retain(|_, end| *end + REMEMBERED > now);
+        self.issued.retain(|_, end| *end + ISSUED_RETENTION > now);
     }
 
     /// How long other nodes may act on leases and votes of this node. Of the nodes outside the view, only those that
     /// `departed` on purpose have certainly stopped.
-    pub fn given(&self, now: Instant, view: &ViewRecord, departed: &BTreeSet<NodeName>) -> Given {
-        let forgotten = self.forgotten.since(now);
+    pub fn issued(&self, now: Instant, view: &ViewRecord, departed: &BTreeSet<NodeName>) -> IssuedLeases {
+        let previous_boot = self.previous_boot_until.since(now);
         let longest = |within: bool| {
-            let peers = self.given.iter().filter(|(peer, _)| view.contains(peer) == within);
+            let peers = self.issued.iter().filter(|(peer, _)| view.contains(peer) == within);
             peers.map(|(_, until)| until.since(now)).max().unwrap_or_default()
         };
-        let outside =
-            if self.missing(view).all(|name| departed.contains(name)) { Duration::ZERO } else { longest(false) };
-        let ends = self.given.iter().filter(|(peer, _)| !view.contains(peer)).map(|(_, until)| *until);
-        let over = now.since(ends.max().unwrap_or_default().max(self.forgotten)).min(REMEMBERED);
-        Given { outside: outside.max(forgotten), within: longest(true).max(forgotten), over }
+        let outside = if self.missing_members(view).all(|name| departed.contains(name)) {
+            Duration::ZERO
+        } else {
+            longest(false)
+        };
+        let ends = self.issued.iter().filter(|(peer, _)| !view.contains(peer)).map(|(_, until)| *until);
+        let expired_for = now.since(ends.max().unwrap_or_default().max(self.previous_boot_until)).min(ISSUED_RETENTION);
+        IssuedLeases { outside: outside.max(previous_boot), within: longest(true).max(previous_boot), expired_for }
     }
 
     /// The lease for heartbeats.
     pub fn lease(&self, now: Instant) -> Option<channel::Lease> {
-        let (grant, until) = self.held(now)?;
-        let (audience, hops) = (self.audience.clone(), self.is_wide());
-        Some(channel::Lease { epoch: grant.epoch, until, audience, hops })
+        let (grant, until) = self.current(now)?;
+        let (recipients, hops) = (self.recipients.clone(), self.is_large_cluster());
+        Some(channel::Lease { epoch: grant.epoch, until, recipients, is_forwarded: hops })
     }
 }
 
@@ -183,23 +186,23 @@ impl Right {
 mod tests {
     use alloc::{collections::BTreeSet, vec::Vec};
 
-    use super::{REMEMBERED, Right};
+    use super::{ISSUED_RETENTION, Right};
     use crate::types::{Boot, Duration, Identity, Incarnation, Instant, Members, NodeId, NodeName, ViewId, ViewRecord};
 
     /// The names of a lost node stay reserved for their delay minus this time, so this time must never be too long.
     #[test]
-    fn s1_a_lost_node_has_had_time_to_stop_only_since_its_last_lease_ended() {
+    fn s1_stop_time_of_lost_node_counts_from_last_lease_end() {
         let at = |millis| Instant::ZERO + Duration::from_millis(millis);
         let name = NodeName::new("n1").unwrap();
         let lost = Identity { name: name.clone(), id: NodeId([1; 16]), boot: Boot { count: 1, id: [1; 16] } };
         let view =
             ViewRecord::plain(ViewId { incarnation: Incarnation(1), controller: name }, Members::default(), Vec::new());
         let mut right = Right::default();
-        right.on_given(at(1000), &lost, at(1400));
-        let over = |millis| right.given(at(millis), &view, &BTreeSet::new()).over;
+        right.on_issued(at(1000), &lost, at(1400));
+        let expired_for = |millis| right.issued(at(millis), &view, &BTreeSet::new()).expired_for;
         assert_eq!(
-            [1200, 1400, 2000, 60_000].map(over),
-            [0, 0, 600, REMEMBERED.as_millis() as u64].map(Duration::from_millis)
+            [1200, 1400, 2000, 60_000].map(expired_for),
+            [0, 0, 600, ISSUED_RETENTION.as_millis() as u64].map(Duration::from_millis)
         );
     }
 }

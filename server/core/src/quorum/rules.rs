@@ -15,7 +15,7 @@ use crate::{
 };
 
 /// Maximum number of evictions in one log entry.
-const BATCH: usize = 32;
+const MAX_EVICTIONS_PER_ENTRY: usize = 32;
 
 impl Quorum {
     /// Handles a change of the cluster-wide rules by an applied log entry.
@@ -35,7 +35,7 @@ impl Quorum {
         let (new, old): (&Catalog, &Catalog) = (&rules.catalog, &self.rules.catalog);
         if new.revision != old.revision
             || new.finished.len() != old.finished.len()
-            || new.kept != old.kept
+            || new.unsupervised != old.unsupervised
             || new.fencing != old.fencing
         {
             out.push(Effect::Catalog(rules.catalog.clone()));
@@ -46,7 +46,7 @@ impl Quorum {
         }
         // A grant whose epoch may have been granted before a restore lasts only until a new grant replaces it.
         if let Some(own) = &mut self.own_grant {
-            own.outbid |= own.grant.epoch < rules.least_epoch;
+            own.is_outdated |= own.grant.epoch < rules.least_epoch;
         }
         self.rules = rules;
     }
@@ -58,10 +58,10 @@ impl Quorum {
 
     /// Records the evictions that the database lacks, if this node is the leader. Evictions also work without quorum.
     pub fn record_evictions(&mut self, now: Now, evictions: &Evictions, out: Out<'_>) {
-        let news = evictions.iter().filter(|entry| self.rules.evictions.lacks(entry));
-        let news: Vec<Eviction> = news.take(BATCH).cloned().collect();
-        if !news.is_empty() {
-            self.record_services(now, ChangeKind::Evictions(news), out);
+        let missing = evictions.iter().filter(|entry| self.rules.evictions.accepts(entry));
+        let missing: Vec<Eviction> = missing.take(MAX_EVICTIONS_PER_ENTRY).cloned().collect();
+        if !missing.is_empty() {
+            self.record_change(now, ChangeKind::Evictions(missing), out);
         }
     }
 
@@ -69,22 +69,22 @@ impl Quorum {
     pub fn record_longest_ttl(&mut self, now: Now, ttl: Duration, out: Out<'_>) {
         if let Some(own) = self.own_grant.as_ref().filter(|_| ttl != self.rules.longest_ttl) {
             let kind = ChangeKind::LongestTtl { ttl, epoch: own.grant.epoch };
-            self.record_services(now, kind, out);
+            self.record_change(now, kind, out);
         }
     }
 
     /// Returns whether this node can propose a record now.
     #[must_use]
     pub fn can_record(&self) -> bool {
-        self.recording.is_none() && self.state.leading && self.own_grant.is_some()
+        self.pending_record.is_none() && self.state.leading && self.own_grant.is_some()
     }
 
     /// Proposes a change that must outlast this grant, if this node is the leader. Only one proposal is in flight
     /// at a time.
-    pub fn record_services(&mut self, now: Now, kind: ChangeKind, out: Out<'_>) {
+    pub fn record_change(&mut self, now: Now, kind: ChangeKind, out: Out<'_>) {
         if self.can_record() {
             let number = self.next_number();
-            self.recording =
+            self.pending_record =
                 Some((number, if let ChangeKind::Fencing { epoch, .. } = kind { Some(epoch) } else { None }));
             let change = Change { wall: now.wall, kind };
             out.push(Effect::Consensus(Order::Propose { number, change }));
@@ -96,7 +96,7 @@ impl Quorum {
     /// The proposal for an earlier view can reach the log after the current grant. The log then refuses all fencing
     /// records of that grant, so the primary needs a new grant.
     pub(super) fn on_recorded(&mut self, now: Now, number: u64, applied: Option<&Applied>) -> bool {
-        let Some((_, epoch)) = self.recording.take_if(|(known, _)| *known == number) else { return false };
+        let Some((_, epoch)) = self.pending_record.take_if(|(pending, _)| *pending == number) else { return false };
         if let (Some(epoch), Some(Applied::Stale { .. })) = (epoch, applied) {
             self.on_outdated(now, epoch);
         }

@@ -4,7 +4,7 @@ use alloc::{collections::BTreeSet, vec::Vec};
 
 use super::{
     Quorum,
-    tally::{Configs, is_backed},
+    tally::{Configs, has_majority},
 };
 use crate::types::{
     ClusterUid, Duration, Epoch, Grant, Identity, Instant, NodeName, Now, Suffrage, ViewId, ViewRecord, Voter,
@@ -13,7 +13,7 @@ use crate::types::{
 
 /// Reason why a node has no quorum.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Lack {
+pub enum NoQuorumReason {
     /// The node leaves the cluster.
     Leaving,
     /// The cluster was never formed.
@@ -42,7 +42,7 @@ pub struct QuorumStatus {
     /// The epoch and view for which this node has quorum, and the guaranteed remaining time.
     pub granted: Option<(Epoch, ViewId, Duration)>,
     /// Reason why this node has no quorum.
-    pub lack: Option<Lack>,
+    pub lack: Option<NoQuorumReason>,
     /// The newest grant known here.
     pub grant: Option<Grant>,
     /// Id of the cluster.
@@ -60,24 +60,25 @@ pub struct QuorumStatus {
 impl Quorum {
     /// Returns the epoch and view for which this node has quorum, and the remaining time.
     pub fn granted(&self, now: Now) -> Option<(Epoch, &ViewId, Duration)> {
-        if let Some((grant, until)) = self.right.held(now.at) {
+        if let Some((grant, until)) = self.right.current(now.at) {
             return Some((grant.epoch, &grant.view, until.since(now.at)));
         }
         // A node that votes alone has quorum even after it was suspended, since no other node can have had it.
         let grant = self.right.grant()?;
-        let alone = self.votes.last_until(grant.epoch, self.supports()) == Instant::from_nanos(u64::MAX);
-        alone.then_some((grant.epoch, &grant.view, self.lease))
+        let is_sole_voter =
+            self.votes.majority_until(grant.epoch, self.own_voter_id()) == Instant::from_nanos(u64::MAX);
+        is_sole_voter.then_some((grant.epoch, &grant.view, self.lease))
     }
 
     /// The primary of the newest known grant.
     pub fn last_primary(&self) -> Option<&Identity> {
-        self.right.known().map(|grant| &grant.primary)
+        self.right.latest_grant().map(|grant| &grant.primary)
     }
 
     /// Returns the voter sets whose majorities this node's lease depends on: two sets while the voters change.
-    pub fn rests_on(&self) -> Option<&Configs> {
-        let epoch = self.right.known()?.epoch;
-        self.votes.voter_sets(epoch).map(|known| &known.sets)
+    pub fn lease_voter_sets(&self) -> Option<&Configs> {
+        let epoch = self.right.latest_grant()?.epoch;
+        self.votes.voter_sets(epoch).map(|voter_sets| &voter_sets.sets)
     }
 
     /// Returns the id of the cluster that this node has joined.
@@ -86,7 +87,7 @@ impl Quorum {
     }
 
     /// Whether this node has a copy of the database that is kept up to date.
-    pub fn keeps_database(&self) -> bool {
+    pub fn has_database(&self) -> bool {
         self.suffrage != Suffrage::NonVoter && self.state.cluster.is_some() && self.state.cluster == self.cluster
     }
 
@@ -96,12 +97,12 @@ impl Quorum {
     }
 
     /// Whether leases depend on two voter sets.
-    pub fn voters_change(&self) -> bool {
-        self.rests_on().is_some_and(|sets| sets.len() > 1)
+    pub fn is_changing_voters(&self) -> bool {
+        self.lease_voter_sets().is_some_and(|sets| sets.len() > 1)
     }
 
     /// Whether this node is a voter or a witness.
-    pub fn votes(&self) -> bool {
+    pub fn is_voter(&self) -> bool {
         self.suffrage != Suffrage::NonVoter
     }
 
@@ -112,11 +113,11 @@ impl Quorum {
 
     /// The status of quorum at this node.
     pub fn status(&self, now: Now) -> QuorumStatus {
-        let granted = self.granted(now).map(|(epoch, view, left)| (epoch, view.clone(), left));
+        let granted = self.granted(now).map(|(epoch, view, remaining)| (epoch, view.clone(), remaining));
         QuorumStatus {
-            lack: granted.is_none().then(|| self.lack(now)),
+            lack: granted.is_none().then(|| self.no_quorum_reason(now)),
             granted,
-            grant: self.right.known().cloned(),
+            grant: self.right.latest_grant().cloned(),
             cluster: self.cluster,
             leader: self.leader(),
             voters: self.known_voters.list.clone(),
@@ -125,24 +126,24 @@ impl Quorum {
         }
     }
 
-    fn lack(&self, now: Now) -> Lack {
+    fn no_quorum_reason(&self, now: Now) -> NoQuorumReason {
         if self.leaving {
-            return Lack::Leaving;
+            return NoQuorumReason::Leaving;
         }
-        if self.right.renewing(now.at).is_some() {
-            return Lack::Renewing;
+        if self.right.renewal_deadline(now.at).is_some() {
+            return NoQuorumReason::Renewing;
         }
-        let (Some(view), Some(_)) = (&self.view, self.stable) else { return Lack::Transition };
-        match self.lack_of_voters(view) {
+        let (Some(view), Some(_)) = (&self.view, self.stable_since) else { return NoQuorumReason::Transition };
+        match self.check_voter_majority(view) {
             // A node with a new disk joins only a cluster that has quorum, but it knows the voters from reports.
-            lack @ Lack::Minority { for_good: true, .. } => lack,
-            _ if self.cluster.is_none() => Lack::Unformed { expected: self.profile.bootstrap_expect },
-            lack => lack,
+            reason @ NoQuorumReason::Minority { for_good: true, .. } => reason,
+            _ if self.cluster.is_none() => NoQuorumReason::Unformed { expected: self.profile.bootstrap_expect },
+            reason => reason,
         }
     }
 
-    pub(super) fn lack_of_voters(&self, view: &ViewRecord) -> Lack {
-        let here: BTreeSet<_> = view.members.iter().map(|member| member.identity.id).collect();
+    pub(super) fn check_voter_majority(&self, view: &ViewRecord) -> NoQuorumReason {
+        let member_ids: BTreeSet<_> = view.members.iter().map(|member| member.identity.id).collect();
         // The voters in force: two sets during a change, as far as this node keeps the log. Voters reported by others
         // may be newer.
         let in_force = if self.suffrage == Suffrage::NonVoter { Vec::new() } else { self.state.all_voters() };
@@ -150,15 +151,15 @@ impl Quorum {
         configs.extend(
             (!self.known_voters.list.is_empty()).then(|| self.known_voters.list.iter().map(|voter| voter.id).collect()),
         );
-        if configs.is_empty() || is_backed(&configs, |id| here.contains(id)) {
-            return Lack::Pending;
+        if configs.is_empty() || has_majority(&configs, |id| member_ids.contains(id)) {
+            return NoQuorumReason::Pending;
         }
-        let missing = in_force.iter().chain(&self.known_voters.list).filter(|voter| !here.contains(&voter.id));
+        let missing = in_force.iter().chain(&self.known_voters.list).filter(|voter| !member_ids.contains(&voter.id));
         let missing: BTreeSet<NodeName> = missing.map(|voter| voter.name.clone()).collect();
-        let is_replaced = |voter: &&Voter| view.member(&voter.name).is_some() && !here.contains(&voter.id);
+        let is_replaced = |voter: &&Voter| view.member(&voter.name).is_some() && !member_ids.contains(&voter.id);
         let replaced = in_force.iter().chain(&self.known_voters.list).filter(is_replaced);
         let replaced: BTreeSet<_> = replaced.map(|voter| voter.id).collect();
-        let for_good = !is_backed(&configs, |id| !replaced.contains(id));
-        Lack::Minority { missing: missing.into_iter().collect(), for_good }
+        let for_good = !has_majority(&configs, |id| !replaced.contains(id));
+        NoQuorumReason::Minority { missing: missing.into_iter().collect(), for_good }
     }
 }

@@ -13,18 +13,18 @@ use alloc::{collections::BTreeMap, sync::Arc, vec::Vec};
 
 use super::{
     Quorum,
-    effect::{Out, say},
-    right::{DIRECT, Given},
-    tally::over_at,
+    effect::{Out, send},
+    right::{IssuedLeases, MAX_FULL_MESH},
+    tally::majority_expiry,
 };
 use crate::{
-    channel::at_least,
+    channel::shorten_for_drift,
     types::{Duration, Epoch, Grant, Identity, Instant, NodeId, NodeName, Now, ViewRecord, VoterSets},
-    wire::Word,
+    wire::QuorumMessage,
 };
 
 /// Returns the longest time that a span on another node's clock can last on the local clock, which may run faster.
-fn at_most(span: Duration) -> Duration {
+fn with_max_drift(span: Duration) -> Duration {
     span + span / 49
 }
 
@@ -38,9 +38,9 @@ pub struct Switch {
     /// leases and votes: first nodes outside the view, then members.
     ready: BTreeMap<NodeName, (Instant, Instant)>,
     /// Whether the primary has reported the switch as complete.
-    complete: bool,
+    is_complete: bool,
     /// No node acts under an earlier grant any more.
-    begun: bool,
+    has_started: bool,
 }
 
 impl Switch {
@@ -50,8 +50,8 @@ impl Switch {
     }
 
     /// Returns when the grant begins, if that is known.
-    fn begins(&self, now: Instant) -> Option<Instant> {
-        if self.complete {
+    fn start_time(&self, now: Instant) -> Option<Instant> {
+        if self.is_complete {
             return Some(now);
         }
         if self.ready.len() == self.view.members.len() {
@@ -63,18 +63,18 @@ impl Switch {
             let member = self.view.members.iter().find(|member| member.identity.id == *id)?;
             self.ready.get(&member.identity.name).map(|(outside, within)| *outside.max(within))
         };
-        over_at(&self.voter_sets.sets, end)
+        majority_expiry(&self.voter_sets.sets, end)
     }
 
     /// Returns when the switch continues without an event.
-    pub fn due(&self, now: Instant) -> Option<Instant> {
-        if self.begun { None } else { self.begins(now) }
+    pub fn deadline(&self, now: Instant) -> Option<Instant> {
+        if self.has_started { None } else { self.start_time(now) }
     }
 }
 
 impl Quorum {
     /// Stops acting under earlier grants in favour of the next grant, and notifies the other members.
-    pub(super) fn give_way(
+    pub(super) fn begin_switch(
         &mut self,
         now: Now,
         grant: Grant,
@@ -84,53 +84,53 @@ impl Quorum {
     ) {
         // Other nodes may wait, by their own clocks, until the longest vote has expired. The votes for the next grant
         // then come at once.
-        let patience = at_most(at_most(self.longest_vote)) + self.heartbeat;
-        self.right.give_way(now.at, grant.epoch, patience);
+        let timeout = with_max_drift(with_max_drift(self.max_vote_time)) + self.heartbeat;
+        self.right.yield_to(now.at, grant.epoch, timeout);
         self.own_grant = self.own_grant.take().filter(|own| own.grant.epoch >= grant.epoch);
-        let (complete, begun, ready) = (false, false, BTreeMap::new());
-        let switch = Switch { grant, view, voter_sets, ready, complete, begun };
-        let whom: Vec<NodeName> = self.listeners(&switch).map(|member| member.name.clone()).collect();
+        let (is_complete, has_started, ready) = (false, false, BTreeMap::new());
+        let switch = Switch { grant, view, voter_sets, ready, is_complete, has_started };
+        let recipients: Vec<NodeName> = self.switch_recipients(&switch).map(|member| member.name.clone()).collect();
         self.switch = Some(switch);
-        self.note_ready(now, &self.me.clone(), self.given(now));
-        for name in whom {
-            self.say_next(now, &name, out);
+        self.mark_ready(now, &self.me.clone(), self.issued_leases(now));
+        for name in recipients {
+            self.send_next(now, &name, out);
         }
     }
 
     /// Returns the members to notify that this node has switched: all members, or in larger clusters only the voters
     /// and the primary. The primary notifies the others.
-    fn listeners<'a>(&'a self, switch: &'a Switch) -> impl Iterator<Item = &'a Identity> {
-        let all = switch.view.members.len() <= DIRECT || switch.grant.primary == self.me;
-        let votes = |identity: &Identity| switch.voter_sets.sets.iter().any(|set| set.contains(&identity.id));
+    fn switch_recipients<'a>(&'a self, switch: &'a Switch) -> impl Iterator<Item = &'a Identity> {
+        let notifies_all = switch.view.members.len() <= MAX_FULL_MESH || switch.grant.primary == self.me;
+        let is_voter = |identity: &Identity| switch.voter_sets.sets.iter().any(|set| set.contains(&identity.id));
         let members =
             switch.view.members.iter().map(|member| &member.identity).filter(|identity| **identity != self.me);
-        members.filter(move |identity| all || votes(identity) || **identity == switch.grant.primary)
+        members.filter(move |identity| notifies_all || is_voter(identity) || **identity == switch.grant.primary)
     }
 
-    fn given(&self, now: Now) -> Given {
+    fn issued_leases(&self, now: Now) -> IssuedLeases {
         let view = self.switch.as_ref().map(|switch| &switch.view);
-        view.map(|view| self.right.given(now.at, view, &self.departed)).unwrap_or_default()
+        view.map(|view| self.right.issued(now.at, view, &self.departed)).unwrap_or_default()
     }
 
-    fn say_next(&self, now: Now, peer: &NodeName, out: Out<'_>) {
+    fn send_next(&self, now: Now, peer: &NodeName, out: Out<'_>) {
         let Some(switch) = &self.switch else { return };
-        let Given { outside, within, over } = self.given(now);
+        let IssuedLeases { outside, within, expired_for: over } = self.issued_leases(now);
         let (grant, voter_sets) = (switch.grant.clone(), switch.voter_sets.clone());
-        out.push(say(peer, Word::Next { grant, voter_sets, outside, within, over }));
+        out.push(send(peer, QuorumMessage::Next { grant, voter_sets, outside, within, over }));
     }
 
     /// Repeats `Next` to a peer whose link has come up, since earlier messages may be lost.
-    pub(super) fn repeat_next(&self, now: Now, peer: &Identity, out: Out<'_>) {
+    pub(super) fn resend_next(&self, now: Now, peer: &Identity, out: Out<'_>) {
         if self.switch.as_ref().is_some_and(|switch| switch.view.contains(peer)) {
-            self.say_next(now, &peer.name, out);
+            self.send_next(now, &peer.name, out);
         }
     }
 
-    fn note_ready(&mut self, now: Now, member: &Identity, given: Given) {
+    fn mark_ready(&mut self, now: Now, member: &Identity, issued: IssuedLeases) {
         if let Some(switch) = self.switch.as_mut().filter(|switch| switch.view.contains(member)) {
-            let ended = now.at - at_least(given.over);
-            let outside = if given.outside.is_zero() { ended } else { now.at + at_most(given.outside) };
-            let ends = (outside, now.at + at_most(given.within));
+            let ended = now.at - shorten_for_drift(issued.expired_for);
+            let outside = if issued.outside.is_zero() { ended } else { now.at + with_max_drift(issued.outside) };
+            let ends = (outside, now.at + with_max_drift(issued.within));
             switch.ready.entry(member.name.clone()).or_insert(ends);
         }
     }
@@ -142,25 +142,25 @@ impl Quorum {
         from: &Identity,
         grant: Grant,
         voter_sets: Arc<VoterSets>,
-        given: Given,
+        issued: IssuedLeases,
         out: Out<'_>,
     ) {
-        let known = self.switch.as_ref().map(Switch::epoch).unwrap_or_default().max(self.right.halted());
-        if grant.epoch < known || grant.epoch <= self.right.halted() {
+        let latest = self.switch.as_ref().map(Switch::epoch).unwrap_or_default().max(self.right.halted());
+        if grant.epoch < latest || grant.epoch <= self.right.halted() {
             if grant.primary == *from {
-                out.push(say(&from.name, Word::Outdated { epoch: known }));
+                out.push(send(&from.name, QuorumMessage::Outdated { epoch: latest }));
             }
             return;
         }
         if self.switch.as_ref().is_none_or(|switch| switch.grant != grant) {
-            let mut views = self.view.iter().chain(&self.earlier);
+            let mut views = self.view.iter().chain(&self.previous_view);
             let Some(view) = views.find(|view| view.id == grant.view).cloned() else { return };
             if !view.contains(&self.me) {
                 return;
             }
-            self.give_way(now, grant, view, voter_sets, out);
+            self.begin_switch(now, grant, view, voter_sets, out);
         }
-        self.note_ready(now, from, given);
+        self.mark_ready(now, from, issued);
     }
 
     /// Handles `Complete`: the primary of the next grant reports that the switch is complete.
@@ -169,28 +169,30 @@ impl Quorum {
             && switch.grant.epoch == epoch
             && switch.grant.primary == *from
         {
-            switch.complete = true;
+            switch.is_complete = true;
         }
     }
 
     /// Starts the next grant as soon as no member acts under an earlier one.
-    pub(super) fn go_over(&mut self, now: Now, out: Out<'_>) {
-        let Some(switch) = self.switch.as_mut().filter(|switch| !switch.begun) else { return };
-        if switch.begins(now.at).is_none_or(|at| at > now.at) {
+    pub(super) fn finish_switch(&mut self, now: Now, out: Out<'_>) {
+        let Some(switch) = self.switch.as_mut().filter(|switch| !switch.has_started) else { return };
+        if switch.start_time(now.at).is_none_or(|at| at > now.at) {
             return;
         }
-        switch.begun = true;
+        switch.has_started = true;
         let Switch { grant, view, voter_sets, ready, .. } = switch.clone();
         let ended = ready.values().map(|(outside, _)| *outside).max().filter(|_| ready.len() == view.members.len());
-        let wide = view.members.len() > DIRECT;
-        if wide && grant.primary == self.me {
-            let voters = |identity: &&Identity| voter_sets.sets.iter().any(|set| set.contains(&identity.id));
+        let is_large_cluster = view.members.len() > MAX_FULL_MESH;
+        if is_large_cluster && grant.primary == self.me {
+            let is_voter = |identity: &&Identity| voter_sets.sets.iter().any(|set| set.contains(&identity.id));
             let epoch = grant.epoch;
-            out.extend(self.others().filter(voters).map(|voter| say(&voter.name, Word::Complete { epoch })));
+            out.extend(
+                self.other_members().filter(is_voter).map(|voter| send(&voter.name, QuorumMessage::Complete { epoch })),
+            );
         }
-        self.votes.rest_on(grant.epoch, &voter_sets);
-        let present = self.view.clone().unwrap_or_else(|| view.clone());
-        self.right.enter(&grant, &view, &present);
+        self.votes.update_voter_sets(grant.epoch, &voter_sets);
+        let current_view = self.view.clone().unwrap_or_else(|| view.clone());
+        self.right.adopt_grant(&grant, &view, &current_view);
         if grant.primary == self.me && self.right.grant() == Some(&grant) {
             self.begin_own_grant(grant, ended.unwrap_or(now.at));
         }

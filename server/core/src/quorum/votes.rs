@@ -7,7 +7,7 @@
 
 use alloc::{collections::BTreeMap, sync::Arc};
 
-use super::tally::backed_until;
+use super::tally::majority_value;
 use crate::types::{Epoch, Instant, NodeId, VoterSets};
 
 /// The newest vote of another voter.
@@ -21,7 +21,7 @@ struct Vote {
 /// The lease votes that this node has received, and the voter sets on which leases depend.
 #[derive(Clone, Hash, Debug, Default)]
 pub struct Votes {
-    heard: BTreeMap<NodeId, Vote>,
+    received: BTreeMap<NodeId, Vote>,
     /// The newest known voter sets of the newest known grant.
     voter_sets: Option<(Epoch, Arc<VoterSets>)>,
 }
@@ -29,47 +29,47 @@ pub struct Votes {
 impl Votes {
     /// Records that a voter supports a grant until `until`.
     pub fn on_vote(&mut self, now: Instant, voter: NodeId, epoch: Epoch, until: Instant, voter_sets: &Arc<VoterSets>) {
-        self.rest_on(epoch, voter_sets);
-        self.heard.retain(|_, vote| vote.until > now);
-        match self.heard.get_mut(&voter) {
-            Some(known) if known.epoch > epoch => {}
-            Some(known) if known.epoch == epoch => {
-                known.until = known.until.max(until);
-                if known.voter_sets.number < voter_sets.number {
-                    known.voter_sets = voter_sets.clone();
+        self.update_voter_sets(epoch, voter_sets);
+        self.received.retain(|_, vote| vote.until > now);
+        match self.received.get_mut(&voter) {
+            Some(previous) if previous.epoch > epoch => {}
+            Some(previous) if previous.epoch == epoch => {
+                previous.until = previous.until.max(until);
+                if previous.voter_sets.number < voter_sets.number {
+                    previous.voter_sets = voter_sets.clone();
                 }
             }
             _ => {
-                self.heard.insert(voter, Vote { epoch, until, voter_sets: voter_sets.clone() });
+                self.received.insert(voter, Vote { epoch, until, voter_sets: voter_sets.clone() });
             }
         }
     }
 
     /// Sets the voter sets on which the leases of this grant depend, unless newer sets are known.
-    pub fn rest_on(&mut self, epoch: Epoch, voter_sets: &Arc<VoterSets>) {
+    pub fn update_voter_sets(&mut self, epoch: Epoch, voter_sets: &Arc<VoterSets>) {
         let order = |(epoch, voter_sets): &(Epoch, Arc<VoterSets>)| (*epoch, voter_sets.number);
-        if self.voter_sets.as_ref().is_none_or(|known| order(known) < (epoch, voter_sets.number)) {
+        if self.voter_sets.as_ref().is_none_or(|current| order(current) < (epoch, voter_sets.number)) {
             self.voter_sets = Some((epoch, voter_sets.clone()));
         }
     }
 
     /// Returns the voter sets on which the leases of this grant depend.
     pub fn voter_sets(&self, epoch: Epoch) -> Option<&Arc<VoterSets>> {
-        self.voter_sets.as_ref().filter(|(known, _)| *known == epoch).map(|(_, voter_sets)| voter_sets)
+        self.voter_sets.as_ref().filter(|(current, _)| *current == epoch).map(|(_, voter_sets)| voter_sets)
     }
 
     /// Returns until when a majority supports this grant. `me`, if given, supports it without a time limit.
-    pub fn last_until(&self, epoch: Epoch, me: Option<NodeId>) -> Instant {
+    pub fn majority_until(&self, epoch: Epoch, me: Option<NodeId>) -> Instant {
         let Some(voter_sets) = self.voter_sets(epoch) else { return Instant::ZERO };
-        backed_until(&voter_sets.sets, |id| self.until(id, epoch, me))
+        majority_value(&voter_sets.sets, |id| self.until(id, epoch, me))
     }
 
     /// Returns until when a majority of other voters supports this grant. Only voters known to use its newest voter
     /// sets count.
-    pub fn others_until(&self, epoch: Epoch) -> Instant {
+    pub fn others_majority_until(&self, epoch: Epoch) -> Instant {
         let Some(voter_sets) = self.voter_sets(epoch) else { return Instant::ZERO };
-        let knows = |id: &NodeId| self.knows(id, epoch, voter_sets.number);
-        backed_until(&voter_sets.sets, |id| if knows(id) { self.until(id, epoch, None) } else { Instant::ZERO })
+        let knows = |id: &NodeId| self.has_voted_with(id, epoch, voter_sets.number);
+        majority_value(&voter_sets.sets, |id| if knows(id) { self.until(id, epoch, None) } else { Instant::ZERO })
     }
 
     /// Returns until when a voter supports this grant.
@@ -77,12 +77,12 @@ impl Votes {
         if me == Some(*voter) {
             return Instant::from_nanos(u64::MAX);
         }
-        self.heard.get(voter).filter(|vote| vote.epoch == epoch).map(|vote| vote.until).unwrap_or_default()
+        self.received.get(voter).filter(|vote| vote.epoch == epoch).map(|vote| vote.until).unwrap_or_default()
     }
 
     /// Whether a voter has voted with voter sets of at least this number.
-    pub fn knows(&self, voter: &NodeId, epoch: Epoch, number: u64) -> bool {
-        self.heard.get(voter).is_some_and(|vote| vote.epoch == epoch && vote.voter_sets.number >= number)
+    pub fn has_voted_with(&self, voter: &NodeId, epoch: Epoch, number: u64) -> bool {
+        self.received.get(voter).is_some_and(|vote| vote.epoch == epoch && vote.voter_sets.number >= number)
     }
 }
 
@@ -107,33 +107,33 @@ mod tests {
     }
 
     #[test]
-    fn q4_a_right_lasts_while_any_majority_votes() {
+    fn q4_lease_holds_while_any_majority_votes() {
         let mut votes = Votes::default();
         let voters = voter_sets(1, &[&[1, 2, 3, 4, 5]]);
         for (voter, until) in [(2, 300), (3, 400), (4, 500), (5, 50)] {
             votes.on_vote(at(0), id(voter), Epoch(7), at(until), &voters);
         }
-        assert_eq!(votes.last_until(Epoch(7), Some(id(1))), at(400), "two others and this node");
-        assert_eq!(votes.last_until(Epoch(7), None), at(300), "this node does not vote");
-        assert_eq!(votes.last_until(Epoch(8), Some(id(1))), Instant::ZERO, "nobody voted for that");
+        assert_eq!(votes.majority_until(Epoch(7), Some(id(1))), at(400), "two others and this node");
+        assert_eq!(votes.majority_until(Epoch(7), None), at(300), "this node does not vote");
+        assert_eq!(votes.majority_until(Epoch(8), Some(id(1))), Instant::ZERO, "nobody voted for that");
     }
 
     #[test]
-    fn q1_who_hears_of_new_voters_needs_their_majority_too() {
+    fn q1_new_voter_set_needs_its_own_majority() {
         let mut votes = Votes::default();
         let (old, both) = (voter_sets(1, &[&[1, 2, 3]]), voter_sets(2, &[&[1, 2, 3], &[3, 4, 5]]));
         votes.on_vote(at(0), id(2), Epoch(1), at(400), &old);
-        assert_eq!(votes.last_until(Epoch(1), Some(id(1))), at(400));
+        assert_eq!(votes.majority_until(Epoch(1), Some(id(1))), at(400));
         votes.on_vote(at(10), id(2), Epoch(1), at(410), &both);
-        assert_eq!(votes.last_until(Epoch(1), Some(id(1))), Instant::ZERO);
+        assert_eq!(votes.majority_until(Epoch(1), Some(id(1))), Instant::ZERO);
         votes.on_vote(at(10), id(3), Epoch(1), at(300), &old);
         votes.on_vote(at(10), id(4), Epoch(1), at(350), &old);
-        assert_eq!(votes.last_until(Epoch(1), Some(id(1))), at(300), "the newest voter sets stay in force");
-        assert!(votes.knows(&id(2), Epoch(1), 2) && !votes.knows(&id(3), Epoch(1), 2));
+        assert_eq!(votes.majority_until(Epoch(1), Some(id(1))), at(300), "the newest voter sets stay in force");
+        assert!(votes.has_voted_with(&id(2), Epoch(1), 2) && !votes.has_voted_with(&id(3), Epoch(1), 2));
     }
 
     #[test]
-    fn q4_a_voter_before_counts_until_others_go_by_the_new_ones() {
+    fn q4_old_voter_counts_until_others_use_new_sets() {
         let mut votes = Votes::default();
         let both = voter_sets(2, &[&[1, 2, 3, 4, 5], &[2, 3, 4, 5, 6]]);
         let new = voter_sets(3, &[&[2, 3, 4, 5, 6]]);
@@ -141,12 +141,12 @@ mod tests {
             [2, 3, 6].into_iter().for_each(|voter| votes.on_vote(at(0), id(voter), Epoch(7), at(400), voter_sets));
         };
         vote(&mut votes, &both);
-        assert_eq!(votes.last_until(Epoch(7), Some(id(1))), at(400));
-        assert_eq!(votes.others_until(Epoch(7)), Instant::ZERO, "4 and 5 have failed");
-        votes.rest_on(Epoch(7), &new);
-        assert_eq!(votes.others_until(Epoch(7)), Instant::ZERO, "the others have not heard of it");
+        assert_eq!(votes.majority_until(Epoch(7), Some(id(1))), at(400));
+        assert_eq!(votes.others_majority_until(Epoch(7)), Instant::ZERO, "4 and 5 have failed");
+        votes.update_voter_sets(Epoch(7), &new);
+        assert_eq!(votes.others_majority_until(Epoch(7)), Instant::ZERO, "the others have not heard of it");
         vote(&mut votes, &new);
-        assert_eq!(votes.others_until(Epoch(7)), at(400));
+        assert_eq!(votes.others_majority_until(Epoch(7)), at(400));
     }
 
     #[test]
@@ -155,7 +155,7 @@ mod tests {
         let voters = voter_sets(1, &[&[1, 2, 3]]);
         votes.on_vote(at(0), id(2), Epoch(2), at(400), &voters);
         votes.on_vote(at(0), id(2), Epoch(1), at(900), &voters);
-        assert_eq!(votes.last_until(Epoch(2), Some(id(1))), at(400));
-        assert_eq!(votes.last_until(Epoch(1), Some(id(1))), Instant::ZERO);
+        assert_eq!(votes.majority_until(Epoch(2), Some(id(1))), at(400));
+        assert_eq!(votes.majority_until(Epoch(1), Some(id(1))), Instant::ZERO);
     }
 }

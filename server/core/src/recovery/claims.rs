@@ -19,7 +19,7 @@ use alloc::{
     vec::Vec,
 };
 
-use super::effect::{Effect, Out, request};
+use super::effect::{Effect, Out, session_request};
 use crate::{
     coordination::{Holdings, Reply},
     types::{Duration, Epoch, Identity, Path, Secret, ServiceName, SessionId, Slot, Token},
@@ -27,7 +27,7 @@ use crate::{
 };
 
 /// Path prefix of the names of instances. Clients acquire no names below it.
-const PREFIX: &str = "_quorate/services";
+const PATH_PREFIX: &str = "_quorate/services";
 
 /// The names of this node's instances.
 #[derive(Clone, Hash, Debug)]
@@ -37,12 +37,12 @@ pub struct Claims {
     /// Time for which the holder of such a name may keep running after all names were lost.
     ttl: Duration,
     session: Option<SessionId>,
-    next: u64,
+    last_id: u64,
     /// Open requests by id. No request is made twice at once.
-    asked: BTreeMap<u64, Asked>,
-    tickets: BTreeMap<Asked, u64>,
+    pending: BTreeMap<u64, ClaimRequest>,
+    pending_ids: BTreeMap<ClaimRequest, u64>,
     /// Ids of the open claims that have had no reply yet.
-    unheard: BTreeSet<u64>,
+    unacknowledged: BTreeSet<u64>,
     /// The wanted names, and how long each stays reserved when this node is gone.
     wanted: BTreeMap<Slot, Duration>,
     held: BTreeMap<Slot, Token>,
@@ -55,15 +55,15 @@ pub struct Claims {
     releasing: BTreeSet<Slot>,
     /// Names inherited from an earlier seat, with the tokens of the names that it held. Each stays until an instance
     /// needs it.
-    left: BTreeMap<Slot, Option<Token>>,
+    inherited: BTreeMap<Slot, Option<Token>>,
     /// Names of instances that an earlier seat has started, until the primary confirms them.
     unconfirmed: BTreeSet<Slot>,
     /// The grant under which the unconfirmed names are valid.
-    resumed: Epoch,
+    resumed_epoch: Epoch,
 }
 
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
-enum Asked {
+enum ClaimRequest {
     /// Opens the session, and waits for its end.
     Open,
     Acquire(Slot),
@@ -89,24 +89,24 @@ impl Claims {
             secret,
             ttl,
             session: None,
-            next: 0,
-            asked: BTreeMap::new(),
-            tickets: BTreeMap::new(),
-            unheard: BTreeSet::new(),
+            last_id: 0,
+            pending: BTreeMap::new(),
+            pending_ids: BTreeMap::new(),
+            unacknowledged: BTreeSet::new(),
             wanted: BTreeMap::new(),
             held: BTreeMap::new(),
             doubtful: BTreeMap::new(),
             claimed: BTreeSet::new(),
             releasing: BTreeSet::new(),
-            left: BTreeMap::new(),
+            inherited: BTreeMap::new(),
             unconfirmed: BTreeSet::new(),
-            resumed: Epoch::default(),
+            resumed_epoch: Epoch::default(),
         }
     }
 
     /// Resumes the session and the names of an earlier seat, from the log of this grant.
     pub fn resume(&mut self, epoch: Epoch, holdings: &Holdings) {
-        (self.session, self.resumed) = (Some(holdings.session), epoch);
+        (self.session, self.resumed_epoch) = (Some(holdings.session), epoch);
         self.on_holdings(holdings);
     }
 
@@ -118,7 +118,7 @@ impl Claims {
         for (path, token) in &holdings.names {
             if let Some(slot) = slot(path).filter(|slot| !self.claimed.contains(slot)) {
                 self.claimed.insert(slot.clone());
-                self.left.insert(slot, *token);
+                self.inherited.insert(slot, *token);
             }
         }
     }
@@ -126,17 +126,17 @@ impl Claims {
     /// Takes over a running instance that an earlier seat has started. If that seat held the name, this seat holds it
     /// too.
     pub fn take_over(&mut self, slot: &Slot, delay: Duration, out: Out<'_>) {
-        let Some(token) = self.left.get(slot).copied().flatten() else { return };
-        self.left.remove(slot);
+        let Some(token) = self.inherited.get(slot).copied().flatten() else { return };
+        self.inherited.remove(slot);
         self.wanted.insert(slot.clone(), delay);
         self.held.insert(slot.clone(), token);
         self.unconfirmed.insert(slot.clone());
-        self.ask_for(slot, out);
+        self.request_name(slot, out);
     }
 
     /// Names that an earlier seat has left, and that no instance has needed yet.
-    pub fn left(&self) -> impl Iterator<Item = &Slot> {
-        self.left.keys()
+    pub fn inherited(&self) -> impl Iterator<Item = &Slot> {
+        self.inherited.keys()
     }
 
     /// The token of an instance, if it holds its name.
@@ -146,21 +146,21 @@ impl Claims {
 
     /// Returns the request that frees the name of an instance at once, for use after both the instance and this agent
     /// have ended.
-    pub fn ended(&self, slot: &Slot) -> Option<Request> {
+    pub fn holder_ended_request(&self, slot: &Slot) -> Option<Request> {
         let (session, token, path) = (self.session?, self.token(slot)?, path(slot)?);
-        Some(request((session, self.secret), Act::HolderEnded { path, token }))
+        Some(session_request((session, self.secret), Act::HolderEnded { path, token }))
     }
 
     /// Whether this node knows for each name if it is held under this grant.
-    pub fn is_sure(&self, epoch: Epoch) -> bool {
-        self.doubtful.is_empty() && (self.unconfirmed.is_empty() || epoch == self.resumed)
+    pub fn is_confirmed(&self, epoch: Epoch) -> bool {
+        self.doubtful.is_empty() && (self.unconfirmed.is_empty() || epoch == self.resumed_epoch)
     }
 
     /// Claims the name of an instance that is to run on this node.
     pub fn claim(&mut self, slot: &Slot, delay: Duration, out: Out<'_>) {
-        self.left.remove(slot);
+        self.inherited.remove(slot);
         if self.wanted.insert(slot.clone(), delay).is_none() {
-            self.ask_for(slot, out);
+            self.request_name(slot, out);
         }
     }
 
@@ -170,54 +170,54 @@ impl Claims {
         self.held.remove(slot);
         self.doubtful.remove(slot);
         self.unconfirmed.remove(slot);
-        self.left.remove(slot);
+        self.inherited.remove(slot);
         // No claim is sent while a release is under way, since the release could arrive later and undo the claim.
         if self.claimed.contains(slot) && self.releasing.insert(slot.clone()) {
-            self.ask_release(slot, out);
+            self.request_release(slot, out);
         }
     }
 
     /// Sends all requests that are needed and not open yet.
-    pub fn ask(&mut self, out: Out<'_>) {
-        if let Some(session) = self.session.filter(|_| !self.tickets.contains_key(&Asked::Open)) {
-            self.send(Asked::Open, request((session, self.secret), Act::Renew), true, out);
+    pub fn send_requests(&mut self, out: Out<'_>) {
+        if let Some(session) = self.session.filter(|_| !self.pending_ids.contains_key(&ClaimRequest::Open)) {
+            self.send(ClaimRequest::Open, session_request((session, self.secret), Act::Renew), true, out);
         }
         let slots: BTreeSet<Slot> = self.wanted.keys().chain(&self.releasing).cloned().collect();
         for slot in slots {
-            self.ask_for(&slot, out);
+            self.request_name(&slot, out);
         }
     }
 
     /// Requests the name of an instance, unless a request is open.
-    fn ask_for(&mut self, slot: &Slot, out: Out<'_>) {
+    fn request_name(&mut self, slot: &Slot, out: Out<'_>) {
         let Some(session) = self.session else {
-            if !self.wanted.is_empty() && !self.tickets.contains_key(&Asked::Open) {
+            if !self.wanted.is_empty() && !self.pending_ids.contains_key(&ClaimRequest::Open) {
                 let request = Request { session: None, id: None, act: Act::Open(self.opening()), permission: None };
-                self.send(Asked::Open, request, true, out);
+                self.send(ClaimRequest::Open, request, true, out);
             }
             return;
         };
         if self.releasing.contains(slot) {
-            if !self.tickets.contains_key(&Asked::Release(slot.clone())) {
-                self.ask_release(slot, out);
+            if !self.pending_ids.contains_key(&ClaimRequest::Release(slot.clone())) {
+                self.request_release(slot, out);
             }
             return;
         }
         let is_known = self.held.contains_key(slot) && !self.unconfirmed.contains(slot);
         let Some(delay) = self.wanted.get(slot).copied().filter(|_| !is_known) else { return };
-        let asked = Asked::Acquire(slot.clone());
-        let Some(path) = path(slot).filter(|_| !self.tickets.contains_key(&asked)) else { return };
+        let key = ClaimRequest::Acquire(slot.clone());
+        let Some(path) = path(slot).filter(|_| !self.pending_ids.contains_key(&key)) else { return };
         let value = Arc::from(self.me.name.as_str().as_bytes());
         let (kind, mode) = (NameKind::Lock, Mode::Exclusive);
         let act = Act::Acquire(Claim { path, kind, mode, value, wait: true, delay });
-        self.send(asked, request((session, self.secret), act), true, out);
+        self.send(key, session_request((session, self.secret), act), true, out);
     }
 
     /// Requests the release of a name, but only after the claim has had a reply. Otherwise the release could overtake
     /// the claim when another grant begins.
-    fn ask_release(&mut self, slot: &Slot, out: Out<'_>) {
-        let claim = self.tickets.get(&Asked::Acquire(slot.clone()));
-        if claim.is_some_and(|ticket| self.unheard.contains(ticket)) {
+    fn request_release(&mut self, slot: &Slot, out: Out<'_>) {
+        let claim = self.pending_ids.get(&ClaimRequest::Acquire(slot.clone()));
+        if claim.is_some_and(|request_id| self.unacknowledged.contains(request_id)) {
             return;
         }
         let (Some(session), Some(path)) = (self.session, path(slot)) else {
@@ -225,18 +225,18 @@ impl Claims {
             return;
         };
         let act = Act::Release { path, kind: NameKind::Lock, token: None };
-        self.send(Asked::Release(slot.clone()), request((session, self.secret), act), false, out);
+        self.send(ClaimRequest::Release(slot.clone()), session_request((session, self.secret), act), false, out);
     }
 
-    fn send(&mut self, asked: Asked, request: Request, to_the_end: bool, out: Out<'_>) {
-        self.next += 1;
-        if let Asked::Acquire(slot) = &asked {
-            self.unheard.insert(self.next);
+    fn send(&mut self, key: ClaimRequest, request: Request, until_end: bool, out: Out<'_>) {
+        self.last_id += 1;
+        if let ClaimRequest::Acquire(slot) = &key {
+            self.unacknowledged.insert(self.last_id);
             self.claimed.insert(slot.clone());
         }
-        self.tickets.insert(asked.clone(), self.next);
-        self.asked.insert(self.next, asked);
-        out.push(Effect::Ask { ticket: self.next, request, to_the_end });
+        self.pending_ids.insert(key.clone(), self.last_id);
+        self.pending.insert(self.last_id, key);
+        out.push(Effect::Request { request_id: self.last_id, request, until_end });
     }
 
     fn opening(&self) -> Opening {
@@ -252,44 +252,46 @@ impl Claims {
         }
     }
 
-    /// Handles a reply. Refused requests are repeated with the next [`ask`](Self::ask).
-    pub fn on_reply(&mut self, ticket: u64, reply: Reply, last: bool, out: Out<'_>) -> Outcome {
-        let Some(asked) = self.asked.get(&ticket).cloned() else { return Outcome::Nothing };
-        self.unheard.remove(&ticket);
-        if last {
-            self.asked.remove(&ticket);
-            self.tickets.remove(&asked);
+    /// Handles a reply. Refused requests are repeated with the next [`send_requests`](Self::send_requests).
+    pub fn on_reply(&mut self, request_id: u64, reply: Reply, is_last: bool, out: Out<'_>) -> Outcome {
+        let Some(kind) = self.pending.get(&request_id).cloned() else { return Outcome::Nothing };
+        self.unacknowledged.remove(&request_id);
+        if is_last {
+            self.pending.remove(&request_id);
+            self.pending_ids.remove(&kind);
         }
-        let about = match &asked {
-            Asked::Acquire(slot) | Asked::Release(slot) => Some(slot.clone()),
-            Asked::Open => None,
+        let subject = match &kind {
+            ClaimRequest::Acquire(slot) | ClaimRequest::Release(slot) => Some(slot.clone()),
+            ClaimRequest::Open => None,
         };
-        let outcome = match (asked, reply) {
-            (Asked::Open, Reply::Answer(Answer { outcome: Ok(Done::Opened { session, .. }), .. })) => {
+        let outcome = match (kind, reply) {
+            (ClaimRequest::Open, Reply::Answer(Answer { outcome: Ok(Done::Opened { session, .. }), .. })) => {
                 self.session = Some(session);
                 Outcome::Nothing
             }
-            (Asked::Open, Reply::Lost(_)) => self.lose_all(),
-            (Asked::Acquire(slot), Reply::Answer(Answer { outcome: Ok(Done::Held { token }), .. })) => {
+            (ClaimRequest::Open, Reply::Lost(_)) => self.lose_all(),
+            (ClaimRequest::Acquire(slot), Reply::Answer(Answer { outcome: Ok(Done::Held { token }), .. })) => {
                 if self.wanted.contains_key(&slot) && !self.releasing.contains(&slot) {
                     self.unconfirmed.remove(&slot);
                     match self.held.insert(slot.clone(), token).or(self.doubtful.remove(&slot)) {
-                        Some(before) if before != token => Outcome::Lost(Vec::from([slot])),
+                        Some(previous) if previous != token => Outcome::Lost(Vec::from([slot])),
                         _ => Outcome::Held(slot, token),
                     }
                 } else {
                     Outcome::Nothing
                 }
             }
-            (Asked::Acquire(slot), Reply::Lost(_)) => self.lose(slot),
-            (Asked::Acquire(slot), Reply::Answer(Answer { outcome: Ok(Done::Queued { .. }), .. })) => self.lose(slot),
-            (Asked::Acquire(slot), Reply::Answer(Answer { outcome: Err(Denial::Uncertain), .. })) => {
+            (ClaimRequest::Acquire(slot), Reply::Lost(_)) => self.lose(slot),
+            (ClaimRequest::Acquire(slot), Reply::Answer(Answer { outcome: Ok(Done::Queued { .. }), .. })) => {
+                self.lose(slot)
+            }
+            (ClaimRequest::Acquire(slot), Reply::Answer(Answer { outcome: Err(Denial::Uncertain), .. })) => {
                 self.unconfirmed.remove(&slot);
                 let held = self.held.remove(&slot);
                 self.doubtful.extend(held.map(|token| (slot, token)));
                 Outcome::Nothing
             }
-            (Asked::Release(slot), Reply::Answer(Answer { outcome: Ok(_) | Err(Denial::NotHeld), .. })) => {
+            (ClaimRequest::Release(slot), Reply::Answer(Answer { outcome: Ok(_) | Err(Denial::NotHeld), .. })) => {
                 self.releasing.remove(&slot);
                 self.claimed.remove(&slot);
                 Outcome::Nothing
@@ -297,9 +299,9 @@ impl Claims {
             (_, Reply::Answer(Answer { outcome: Err(denial), .. })) if denial.ends_session() => self.lose_all(),
             _ => return Outcome::Nothing,
         };
-        match about.filter(|_| self.session.is_some()) {
-            Some(slot) => self.ask_for(&slot, out),
-            None => self.ask(out),
+        match subject.filter(|_| self.session.is_some()) {
+            Some(slot) => self.request_name(&slot, out),
+            None => self.send_requests(out),
         }
         outcome
     }
@@ -315,12 +317,12 @@ impl Claims {
     /// Drops all names after the session has ended. Late replies to its requests do not affect the next session.
     fn lose_all(&mut self) -> Outcome {
         self.session = None;
-        self.asked.clear();
-        self.tickets.clear();
-        self.unheard.clear();
+        self.pending.clear();
+        self.pending_ids.clear();
+        self.unacknowledged.clear();
         self.claimed.clear();
         self.releasing.clear();
-        self.left.clear();
+        self.inherited.clear();
         self.unconfirmed.clear();
         let mut held = core::mem::take(&mut self.held);
         held.append(&mut self.doubtful);
@@ -332,12 +334,12 @@ impl Claims {
 #[must_use]
 pub fn path(slot: &Slot) -> Option<Path> {
     let Slot { service, index } = slot;
-    Path::new(&[PREFIX, service.as_str(), &index.to_string()].join("/")).ok()
+    Path::new(&[PATH_PREFIX, service.as_str(), &index.to_string()].join("/")).ok()
 }
 
 /// The instance that a name protects.
 fn slot(path: &Path) -> Option<Slot> {
-    let (service, index) = path.as_str().strip_prefix(PREFIX)?.strip_prefix('/')?.split_once('/')?;
+    let (service, index) = path.as_str().strip_prefix(PATH_PREFIX)?.strip_prefix('/')?.split_once('/')?;
     Some(Slot { service: ServiceName::new(service).ok()?, index: index.parse().ok()? })
 }
 
@@ -347,7 +349,7 @@ mod tests {
 
     use super::{Claims, Effect, Outcome};
     use crate::{
-        coordination::{End, Reply},
+        coordination::{EndCause, Reply},
         database::catalog::tests::name,
         types::{Boot, Duration, Epoch, Identity, NodeId, NodeName, Revision, Secret, SessionId, Slot, Token},
         wire::{Act, Answer, Denial, Done},
@@ -363,7 +365,7 @@ mod tests {
     }
 
     #[test]
-    fn a_late_reply_to_an_earlier_session_does_not_end_the_present_one() {
+    fn late_reply_to_old_session_keeps_current_session() {
         let me = Identity { name: NodeName::new("n1").unwrap(), id: NodeId::default(), boot: Boot::default() };
         let (mut claims, mut out) = (Claims::new(me, Secret([1; 16]), Duration::from_secs(5)), Vec::new());
         let [db, web] = ["db", "web"].map(|text| Slot { service: name(text), index: 0 });
@@ -374,7 +376,7 @@ mod tests {
         claims.on_reply(1, opened(1), false, &mut out);
         claims.on_reply(2, held.clone(), false, &mut out);
         claims.release(&db, &mut out);
-        claims.on_reply(1, Reply::Lost(End::Expired), true, &mut out);
+        claims.on_reply(1, Reply::Lost(EndCause::Expired), true, &mut out);
         // The next session, and its claim.
         claims.claim(&web, Duration::ZERO, &mut out);
         claims.on_reply(4, opened(2), false, &mut out);
@@ -382,7 +384,7 @@ mod tests {
         assert_eq!(claims.on_reply(5, held, false, &mut out), Outcome::Held(web.clone(), token));
         out.clear();
         claims.release(&web, &mut out);
-        let [Effect::Ask { request, .. }] = &out[..] else { panic!("its name is not given back: {out:?}") };
+        let [Effect::Request { request, .. }] = &out[..] else { panic!("its name is not given back: {out:?}") };
         assert!(matches!(request.act, Act::Release { .. }), "{request:?}");
     }
 }

@@ -22,7 +22,7 @@ pub enum Directive {
 
 /// Reason why a directive is refused.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum NotDirected {
+pub enum DirectiveError {
     /// This node is not the primary.
     NotLeader,
     /// There is no such service or instance.

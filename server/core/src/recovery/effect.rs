@@ -4,39 +4,39 @@ use alloc::{string::String, sync::Arc, vec::Vec};
 
 use crate::{
     types::{Duration, Epoch, NodeName, ServiceName, Slot, Token, service::Service},
-    wire::{Act, Phase, RecoveryTalk, Request, Stage, UnitReport},
+    wire::{Act, Phase, RecoveryMessage, Request, Stage, UnitReport},
 };
 
 /// An effect of recovery.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Effect {
     /// Send a message to a peer.
-    Say {
+    Send {
         /// The peer.
         peer: NodeName,
         /// The message.
-        talk: RecoveryTalk,
+        message: RecoveryMessage,
     },
     /// Send a request of this node itself to the coordination layer.
-    Ask {
+    Request {
         /// Request id, returned with each reply.
-        ticket: u64,
+        request_id: u64,
         /// The request.
         request: Request,
         /// Whether to also report the end of the session or name that the request acquires.
-        to_the_end: bool,
+        until_end: bool,
     },
     /// Execute an order for the processes of an instance.
     Order(ProcessOrder),
     /// Send an order to a participant.
-    Tell {
+    CallParticipant {
         /// The participant.
         id: u64,
         /// The order.
-        call: Call,
+        call: ParticipantCall,
     },
     /// Publish an update to watchers.
-    Publish(News),
+    Publish(RecoveryUpdate),
 }
 
 /// An order for an instance's processes. Each start of an instance is a run, and orders for earlier runs are void.
@@ -71,7 +71,7 @@ pub enum ProcessOrder {
         requires_fencing: bool,
     },
     /// Stop a resource that a probe has found.
-    Clean {
+    StopStray {
         /// The instance.
         slot: Slot,
         /// The run.
@@ -111,7 +111,7 @@ pub enum ProcessOrder {
         /// The run.
         run: u64,
         /// Time limit for the stop.
-        within: Duration,
+        timeout: Duration,
     },
     /// Pause the instance with a signal, so that it can continue later.
     Freeze {
@@ -137,7 +137,7 @@ pub enum ProcessOrder {
         run: u64,
     },
     /// The definition has changed. The instance continues with the new one.
-    Define {
+    Redefine {
         /// The instance.
         slot: Slot,
         /// The run.
@@ -156,13 +156,13 @@ pub enum ProcessOrder {
 
 /// An event of an instance's processes.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct ProcessFact {
+pub struct ProcessEvent {
     /// The instance.
     pub slot: Slot,
     /// The run.
     pub run: u64,
     /// The event.
-    pub kind: ProcessFactKind,
+    pub kind: ProcessEventKind,
 }
 
 /// The result of a probe.
@@ -178,7 +178,7 @@ pub enum ProbeResult {
 
 /// The kind of the event.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum ProcessFactKind {
+pub enum ProcessEventKind {
     /// The instance is ready.
     Ready,
     /// A check says that the instance is not ready yet; the reason as text.
@@ -186,24 +186,24 @@ pub enum ProcessFactKind {
     /// The services of a ticket do not work in this site; the reason as text. `Ready` ends this state.
     Degraded(String),
     /// The instance asks for this much more time to become ready.
-    Extended(Duration),
+    TimeoutExtended(Duration),
     /// The instance is unhealthy and must be restarted.
-    Unwell(String),
+    Unhealthy(String),
     /// All processes of the instance have ended; the reason as text.
-    Gone(String),
+    Exited(String),
     /// The instance was not started and cannot run on this node; the reason as text.
-    Unfit(String),
+    CannotRun(String),
     /// The instance has ended or was not started, because its right to run had expired or its orders were void. This is
     /// not a failure.
-    Lapsed,
+    RightExpired,
     /// The main process did not end within its stop timeout, and was killed. The end of the instance follows.
     Killed,
     /// The stop has failed, and an operator has confirmed that nothing is left. The end of the instance follows.
-    Confirmed,
+    StopConfirmed,
     /// The instance cannot be killed; the reason as text.
     Stuck(String),
     /// The runner has received the last [`ProcessOrder::Keep`]: whether the instance keeps running without its agent.
-    Kept(bool),
+    KeepAcknowledged(bool),
     /// Whether the health check has yet to pass for the first time. A rolling change waits for the first pass.
     HealthPending(bool),
     /// A probe has ended with a result.
@@ -232,13 +232,13 @@ pub enum ProcessFactKind {
         /// Whether the instance is ready.
         ready: bool,
         /// Whether the instance keeps running in maintenance.
-        kept: bool,
+        in_maintenance: bool,
     },
 }
 
 /// The properties of a participant.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
-pub struct About {
+pub struct ParticipantSpec {
     /// A name for display.
     pub name: Arc<str>,
     /// Its level.
@@ -246,14 +246,14 @@ pub struct About {
     /// Services that must be ready before it recovers.
     pub requires: Vec<ServiceName>,
     /// Time limit for each phase.
-    pub deadline: Duration,
+    pub phase_timeout: Duration,
     /// Whether the cluster continues without the participant after this time, or waits.
     pub isolate: bool,
 }
 
 /// An order for a participant.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Call {
+pub enum ParticipantCall {
     /// Execute a phase, and report when it is done.
     Phase {
         /// The epoch of the grant; for a first `Prepare` the epoch before.
@@ -285,13 +285,13 @@ pub enum FailureKind {
 
 /// An update for watchers.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum News {
+pub enum RecoveryUpdate {
     /// An instance of this node changed.
     Unit(UnitReport),
     /// An instance of this node has had a failure.
     Failure(FailureKind, UnitReport),
     /// An instance of this node is gone.
-    Over(Slot),
+    Removed(Slot),
     /// Recovery has reached another stage, as reported to this node.
     Stage {
         /// The epoch of the grant.
@@ -304,6 +304,6 @@ pub enum News {
 pub(super) type Out<'a> = &'a mut Vec<Effect>;
 
 /// Builds a request for one of this node's own sessions.
-pub(super) fn request(session: (crate::types::SessionId, crate::types::Secret), act: Act) -> Request {
+pub(super) fn session_request(session: (crate::types::SessionId, crate::types::Secret), act: Act) -> Request {
     Request { session: Some(session), id: None, act, permission: None }
 }

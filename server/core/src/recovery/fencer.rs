@@ -17,19 +17,19 @@ use alloc::{
 use self::checks::Checks;
 pub use self::checks::DeviceCheck;
 use crate::{
-    database::fencing::{FenceChange, FenceState, Proof, listed},
+    database::fencing::{FenceChange, FenceState, Proof, format_names},
     types::{DeviceName, Duration, Instant, NodeName, fencing::Level},
     wire::{FenceAction, FenceJob, FenceResult},
 };
 
 /// Number of members that try each level, and that check each device.
-const EXECUTORS: usize = 2;
+const MAX_EXECUTORS: usize = 2;
 /// Initial and maximum pause after all levels have failed.
-const PAUSE: (Duration, Duration) = (Duration::from_secs(5), Duration::from_secs(60));
+const RETRY_BACKOFF: (Duration, Duration) = (Duration::from_secs(5), Duration::from_secs(60));
 /// Number of rounds in which members try to switch a node on. A controller may be busy directly after `off`.
 const POWER_ON_ROUNDS: usize = 3;
 /// Time beyond the timeout of a device after which its executor counts as silent.
-const SLACK: Duration = Duration::from_secs(5);
+const JOB_TIMEOUT_MARGIN: Duration = Duration::from_secs(5);
 /// Maximum number of changes that wait for the cluster database (L1).
 const MAX_CHANGES: usize = 256;
 
@@ -88,7 +88,7 @@ impl Jobs {
     ) -> Option<u64> {
         let device = input.state.config.devices.get(device)?.clone();
         self.last_id += 1;
-        let (id, deadline) = (self.last_id, input.now + device.timeout + SLACK);
+        let (id, deadline) = (self.last_id, input.now + device.timeout + JOB_TIMEOUT_MARGIN);
         self.open
             .insert(id, (executor.clone(), FenceJob { id, device, target: target.clone(), action: *action }, deadline));
         Some(id)
@@ -113,7 +113,7 @@ impl Jobs {
 
 impl Attempt {
     fn tries_per_level(&self) -> usize {
-        self.executors.len().clamp(1, EXECUTORS)
+        self.executors.len().clamp(1, MAX_EXECUTORS)
     }
 
     /// Returns the present level and its executor. Later rounds reach all members.
@@ -127,7 +127,7 @@ impl Attempt {
         self.steps.clear();
         self.failures += 1;
         if self.current().is_none() {
-            self.not_before = now + (PAUSE.0 * (1 << self.rounds.min(8))).min(PAUSE.1);
+            self.not_before = now + (RETRY_BACKOFF.0 * (1 << self.rounds.min(8))).min(RETRY_BACKOFF.1);
             (self.failures, self.rounds) = (0, self.rounds + 1);
         }
     }
@@ -136,7 +136,7 @@ impl Attempt {
 impl Fencer {
     /// Returns the state for a new grant. Checks wait a little, so that they do not slow a failover down.
     pub fn new(now: Instant) -> Self {
-        Self { checks: Checks::starting_at(now + PAUSE.0), ..Self::default() }
+        Self { checks: Checks::starting_at(now + RETRY_BACKOFF.0), ..Self::default() }
     }
 
     /// Forgets all attempts and checks, since the devices have changed.
@@ -156,7 +156,7 @@ impl Fencer {
                 self.jobs.results.insert(*id, result.clone());
             }
         }
-        self.on_sign_of_life(now, from);
+        self.on_member_alive(now, from);
     }
 
     /// Returns the devices that have switched a node off, and say that it is off.
@@ -185,31 +185,32 @@ impl Fencer {
 
     /// Takes one step towards switching these nodes off. Returns whether the jobs have changed.
     pub fn step(&mut self, input: &Input<'_>, targets: &BTreeSet<NodeName>) -> bool {
-        let before = (self.jobs.last_id, self.jobs.open.len());
-        let mut goals = power_ons(input);
+        let jobs_before = (self.jobs.last_id, self.jobs.open.len());
+        let mut goals = power_on_goals(input);
         goals.extend(targets.iter().map(|node| (node.clone(), (false, input.state.usable_levels(node)))));
-        let mut known = core::mem::take(&mut self.attempts);
+        let mut previous = core::mem::take(&mut self.attempts);
         for (node, (switches_on, levels)) in goals {
-            let goes_on = known.get(&node).is_some_and(|one| one.switches_on == switches_on && one.levels == levels);
-            let mut attempt = goes_on.then(|| known.remove(&node)).flatten().unwrap_or_else(|| {
+            let is_unchanged =
+                previous.get(&node).is_some_and(|old| old.switches_on == switches_on && old.levels == levels);
+            let mut attempt = is_unchanged.then(|| previous.remove(&node)).flatten().unwrap_or_else(|| {
                 let executors = self.executors(&input.members, &node).into_iter().cloned().collect();
                 Attempt { switches_on, levels, executors, ..Attempt::default() }
             });
             self.finish_job(input, &node, &mut attempt);
             if switches_on && (attempt.is_done || attempt.rounds >= POWER_ON_ROUNDS || attempt.current().is_none()) {
                 self.record(FenceChange::EndPowerOn(node.clone()));
-                let left_off = open_outlet(input, &node).filter(|_| attempt.levels.is_empty());
+                let left_off = device_left_off(input, &node).filter(|_| attempt.levels.is_empty());
                 for device in attempt.levels.iter().flatten().cloned().chain(left_off) {
-                    self.record(FenceChange::Outlet(device, node.clone(), false));
+                    self.record(FenceChange::PowerOff(device, node.clone(), false));
                 }
             } else {
                 self.start_job(input, &node, &mut attempt);
             }
             self.attempts.insert(node, attempt);
         }
-        known.into_values().for_each(|attempt| self.jobs.cancel(attempt.job));
+        previous.into_values().for_each(|attempt| self.jobs.cancel(attempt.job));
         self.step_checks(input);
-        before != (self.jobs.last_id, self.jobs.open.len())
+        jobs_before != (self.jobs.last_id, self.jobs.open.len())
     }
 
     fn start_job(&mut self, input: &Input<'_>, node: &NodeName, attempt: &mut Attempt) {
@@ -217,7 +218,7 @@ impl Fencer {
         let Some((level, executor)) = attempt.current().filter(|_| is_due) else { return };
         let (level, executor) = (level.clone(), executor.clone());
         if attempt.steps.is_empty() {
-            let (word, actions): (_, &[_]) = if attempt.switches_on {
+            let (power_state, actions): (_, &[_]) = if attempt.switches_on {
                 ("on", &[FenceAction::On])
             } else {
                 ("off", &[FenceAction::Off, FenceAction::Status])
@@ -225,14 +226,14 @@ impl Fencer {
             attempt.steps =
                 actions.iter().flat_map(|action| level.iter().map(|name| (name.clone(), *action))).collect();
             if attempt.rounds == 0 {
-                let note = format!("{node}: {executor} asks {} to switch it {word}", listed(&level));
+                let note = format!("{node}: {executor} asks {} to switch it {power_state}", format_names(&level));
                 self.record(FenceChange::Note(note));
             }
         }
         if let Some((device, FenceAction::Off)) = attempt.steps.front()
-            && !input.state.outlets.contains(&(device.clone(), node.clone()))
+            && !input.state.power_offs.contains(&(device.clone(), node.clone()))
         {
-            self.record(FenceChange::Outlet(device.clone(), node.clone(), true));
+            self.record(FenceChange::PowerOff(device.clone(), node.clone(), true));
             // A test may switch this primary off. The next primary must know of the call.
             if input.state.has_test(node) {
                 return;
@@ -247,12 +248,12 @@ impl Fencer {
         let (Some((device, _)), Some((level, executor))) = (attempt.steps.pop_front(), attempt.current()) else {
             return;
         };
-        let why = match result {
-            FenceResult::Failed(why) => why,
+        let reason = match result {
+            FenceResult::Failed(reason) => reason,
             FenceResult::On if !attempt.switches_on => "`off` succeeded, but `status` says that the node is on".into(),
             FenceResult::On | FenceResult::Off => {
                 if attempt.steps.is_empty() && !attempt.switches_on {
-                    level.iter().for_each(|device| self.checks.suspect(input, device, node));
+                    level.iter().for_each(|device| self.checks.add_suspect(input, device, node));
                 }
                 attempt.is_done = attempt.steps.is_empty();
                 // The failure of a test stays visible after its outlet is on again.
@@ -262,7 +263,7 @@ impl Fencer {
                 return;
             }
         };
-        let failure = format!("{device} failed on {executor}: {why}");
+        let failure = format!("{device} failed on {executor}: {reason}");
         if attempt.rounds == 0 {
             self.record(FenceChange::Note(format!("{node}: {failure}")));
         }
@@ -278,14 +279,15 @@ impl Fencer {
 }
 
 /// Returns a device that an unfinished attempt may have left off, although its node is a member.
-fn open_outlet(Input { state, members, .. }: &Input<'_>, node: &NodeName) -> Option<DeviceName> {
-    let (device, _) = state.outlets.iter().find(|(_, at)| at == node)?;
+fn device_left_off(Input { state, members, .. }: &Input<'_>, node: &NodeName) -> Option<DeviceName> {
+    let (device, _) = state.power_offs.iter().find(|(_, at)| at == node)?;
     (members.contains(&node) && !state.has_test(node)).then(|| device.clone())
 }
 
 /// Returns the nodes that are to be switched on, with the devices that do it.
-fn power_ons(input @ Input { state, .. }: &Input<'_>) -> BTreeMap<NodeName, (bool, Vec<Level>)> {
-    let outlets = state.outlets.iter().filter_map(|(_, node)| Some((node, Level::from([open_outlet(input, node)?]))));
+fn power_on_goals(input @ Input { state, .. }: &Input<'_>) -> BTreeMap<NodeName, (bool, Vec<Level>)> {
+    let outlets =
+        state.power_offs.iter().filter_map(|(_, node)| Some((node, Level::from([device_left_off(input, node)?]))));
     let fenced = state.proofs.iter().filter_map(|(node, record)| match &record.proof {
         Proof::Devices(level) if record.power_on => Some((node, level.clone())),
         _ => None,
@@ -293,10 +295,14 @@ fn power_ons(input @ Input { state, .. }: &Input<'_>) -> BTreeMap<NodeName, (boo
     let goal = |(node, level): (&NodeName, Level)| {
         // `power_on` applies only to a fenced node. For a running node, an attempt without a proof is undone.
         let is_fenced = state.proofs.get(node).is_some_and(|record| matches!(record.proof, Proof::Devices(_)));
-        let may = |name: &DeviceName| {
-            state.config.devices.get(name).is_some_and(|one| (one.power_on || !is_fenced) && one.nodes.contains(node))
+        let may_power_on = |name: &DeviceName| {
+            state
+                .config
+                .devices
+                .get(name)
+                .is_some_and(|device| (device.power_on || !is_fenced) && device.nodes.contains(node))
         };
-        (node.clone(), (true, level.iter().all(may).then_some(level).into_iter().collect()))
+        (node.clone(), (true, level.iter().all(may_power_on).then_some(level).into_iter().collect()))
     };
     outlets.chain(fenced).map(goal).collect()
 }

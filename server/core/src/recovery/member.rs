@@ -18,13 +18,13 @@ use alloc::{
     vec::Vec,
 };
 
-pub use self::fencing::{FenceFact, FenceWork};
+pub use self::fencing::{FenceEvent, FenceWork};
 use super::{
     claims::{self, Claims, Outcome},
-    effect::{Effect, News, Out, ProcessOrder},
+    effect::{Effect, Out, ProcessOrder, RecoveryUpdate},
     participants::Participants,
     tickets::leases::Leases,
-    unit::{State, Unit, Want},
+    unit::{DesiredState, State, Unit},
 };
 use crate::{
     coordination::Reply,
@@ -35,8 +35,8 @@ use crate::{
         service::{Failover, InTransition, LossTimes, Service},
     },
     wire::{
-        NodeOrders, NodeSafety, Orders, RecoveryTalk, Request, SiteState, Stage, StatusReport, TicketLease, UnitOrder,
-        UnitReport,
+        NodeOrders, NodeSafety, Orders, RecoveryMessage, Request, SiteState, Stage, StatusReport, TicketLease,
+        UnitOrder, UnitReport,
     },
 };
 
@@ -47,12 +47,12 @@ const MAX_UNITS: usize = 2 * MAX_SERVICES;
 
 /// Pause between two reports to the primary, for each instance beyond the first few. Each report contains all
 /// instances.
-const PAUSE: Duration = Duration::from_micros(200);
+const REPORT_DELAY_PER_UNIT: Duration = Duration::from_micros(200);
 /// Number of instances that need no pause.
-const FEW: usize = 32;
+const UNITS_WITHOUT_DELAY: usize = 32;
 
 /// Reason that an instance with manual failover reports while it waits after the loss of its node.
-pub(super) const AWAITED: &str = "its node was lost, and an operator must confirm that it has ended there";
+pub(super) const AWAITS_OPERATOR: &str = "its node was lost, and an operator must confirm that it has ended there";
 
 /// Recovery state of a member.
 #[derive(Clone, Hash, Debug)]
@@ -66,33 +66,33 @@ pub struct Member {
     /// The time of the last result of each probe.
     probe_times: BTreeMap<ServiceName, Instant>,
     /// The last serial number of an instance.
-    serials: u64,
+    last_serial: u64,
     /// In a shutdown of the cluster: the last time at which services were still stopping.
     shutdown: Option<Instant>,
     /// The view of this node; none between two views.
     view: Option<ViewId>,
     /// The current grant and its primary; none in a transition.
-    led: Option<(Epoch, NodeName)>,
+    primary: Option<(Epoch, NodeName)>,
     /// Orders with this epoch or an earlier epoch are void.
-    barred: Epoch,
+    void_epoch: Epoch,
     stage: Stage,
     definitions: BTreeMap<ServiceName, Arc<Service>>,
     units: BTreeMap<Slot, Unit>,
     /// Tickets that the cluster has lost, with no time for an orderly stop.
-    lost: Vec<ServiceName>,
+    lost_tickets: Vec<ServiceName>,
     leases: Leases,
     pub(super) participants: Participants,
     pub(super) claims: Claims,
     /// Time by which the reservation of a name outlasts the time for which its instance may keep running.
     margin: Duration,
     /// End of the right to act.
-    right: Instant,
+    right_end: Instant,
     /// End of the right to act, counting only grants for which this node knows which names are held. A grant that began
     /// without this node may have ended its names.
-    named_right: Instant,
+    named_right_end: Instant,
     /// This node knows the state of all names up to the beginning of this grant.
-    named: Epoch,
-    runs: u64,
+    names_epoch: Epoch,
+    last_run: u64,
     /// First run number of this seat. Earlier seats used lower numbers.
     first_run: u64,
     /// Whether this node is the seat of a site, whose services ran before this node took over.
@@ -104,9 +104,9 @@ pub struct Member {
     /// Instances with unpublished changes.
     dirty: BTreeSet<Slot>,
     /// Whether the primary lacks the latest status.
-    unsaid: bool,
+    needs_report: bool,
     /// No report to the primary before this time.
-    quiet_until: Instant,
+    next_report_at: Instant,
 }
 
 impl Member {
@@ -132,41 +132,41 @@ impl Member {
             orders: NodeOrders::default(),
             probing: BTreeMap::new(),
             probe_times: BTreeMap::new(),
-            serials: 0,
+            last_serial: 0,
             shutdown: None,
             view: None,
-            led: None,
-            barred: Epoch::default(),
+            primary: None,
+            void_epoch: Epoch::default(),
             stage: Stage::Prepare,
             definitions: BTreeMap::new(),
             units: BTreeMap::new(),
-            lost: Vec::new(),
+            lost_tickets: Vec::new(),
             leases: Leases::default(),
             participants: Participants::default(),
             claims: Claims::new(me.clone(), settings.secret, ttl),
             margin,
-            right: Instant::ZERO,
-            named_right: Instant::ZERO,
-            named: Epoch::default(),
-            runs: 0,
+            right_end: Instant::ZERO,
+            named_right_end: Instant::ZERO,
+            names_epoch: Epoch::default(),
+            last_run: 0,
             first_run: settings.first_number(),
             is_seat: settings.seat.is_some(),
             leaving: false,
             networks: Networks::new(),
             dirty: BTreeSet::new(),
-            unsaid: false,
-            quiet_until: Instant::ZERO,
+            needs_report: false,
+            next_report_at: Instant::ZERO,
         }
     }
 
     /// Returns the epoch whose orders are valid, or were valid last.
     pub fn epoch(&self) -> Epoch {
-        self.led.as_ref().map_or(self.barred, |(epoch, _)| *epoch)
+        self.primary.as_ref().map_or(self.void_epoch, |(epoch, _)| *epoch)
     }
 
     /// The stage of recovery, according to the last orders; none without a primary.
     pub fn stage(&self) -> Option<(Epoch, Stage)> {
-        self.led.as_ref().map(|(epoch, _)| (*epoch, self.stage))
+        self.primary.as_ref().map(|(epoch, _)| (*epoch, self.stage))
     }
 
     /// The status of the instances on this node.
@@ -184,30 +184,33 @@ impl Member {
     /// Returns until when each run may continue without an extension. Leaves out paused instances, instances that stop
     /// because they lost their name, and instances that still use the right from an earlier seat.
     pub fn rights(&self) -> impl Iterator<Item = (&Slot, u64, Option<Instant>)> {
-        let ends = |slot: &Slot, unit: &Unit| {
-            let named = !unit.service.is_exclusive() || self.claims.token(slot).is_some();
-            matches!(unit.state, State::Stopping { .. }) && named && (unit.is_adoption || !unit.safety.is_stray)
+        let is_stopping = |slot: &Slot, unit: &Unit| {
+            let has_name = !unit.service.is_exclusive() || self.claims.token(slot).is_some();
+            matches!(unit.state, State::Stopping { .. }) && has_name && (unit.is_adoption || !unit.safety.is_stray)
         };
-        let on = self.units.iter().filter(move |(slot, unit)| !unit.inherits && (unit.is_up() || ends(slot, unit)));
-        on.map(|(slot, unit)| (slot, unit.run, unit.needs_right().then(|| self.deadline(unit))))
+        let running = self
+            .units
+            .iter()
+            .filter(move |(slot, unit)| !unit.is_inherited && (unit.is_up() || is_stopping(slot, unit)));
+        running.map(|(slot, unit)| (slot, unit.run, unit.needs_right().then(|| self.deadline(unit))))
     }
 
     /// Returns the request that frees the name of an instance at once, for use after both the instance and this agent
     /// have ended. Returns none if an operator or the next seat decides when the name is free.
-    pub fn ended(&self, slot: &Slot) -> Option<Request> {
+    pub fn holder_ended_request(&self, slot: &Slot) -> Option<Request> {
         let is_free = self.units.get(slot).is_some_and(|unit| unit.service.failover == Failover::Auto);
-        if is_free && !self.is_seat { self.claims.ended(slot) } else { None }
+        if is_free && !self.is_seat { self.claims.holder_ended_request(slot) } else { None }
     }
 
     /// Marks the instances that wait for an operator to free their names. `is_reserved` returns whether a name is
     /// reserved for a former holder.
-    pub fn note_reserved(&mut self, is_reserved: impl Fn(&Path) -> bool) {
+    pub fn mark_reserved(&mut self, is_reserved: impl Fn(&Path) -> bool) {
         let waits = |unit: &Unit| unit.state == State::Claiming && unit.service.failover == Failover::Manual;
         for (slot, unit) in self.units.iter_mut().filter(|(_, unit)| waits(unit)) {
             let path = claims::path(slot).filter(&is_reserved);
-            let why = path.map_or(String::new(), |path| format!("{AWAITED} (see `quorate free {path}`)"));
-            if unit.why != why {
-                unit.say(&why);
+            let reason = path.map_or(String::new(), |path| format!("{AWAITS_OPERATOR} (see `quorate free {path}`)"));
+            if unit.reason != reason {
+                unit.set_reason(&reason);
                 self.dirty.insert(slot.clone());
             }
         }
@@ -221,18 +224,18 @@ impl Member {
     /// Handles the start of a transition, in which the members leave the old view.
     pub fn on_transition(&mut self, now: Instant, out: Out<'_>) {
         self.view = None;
-        self.halt(now, out);
+        self.suspend_orders(now, out);
     }
 
     /// Cancels all orders, and tells participants to stop using shared resources. Called when the old view was left, or
     /// a new grant began.
-    fn halt(&mut self, now: Instant, out: Out<'_>) {
-        self.bar();
-        self.participants.prepare(now, self.barred, out);
+    fn suspend_orders(&mut self, now: Instant, out: Out<'_>) {
+        self.void_orders();
+        self.participants.prepare(now, self.void_epoch, out);
         let live: Vec<Slot> =
             self.units.iter().filter(|(_, unit)| unit.is_live()).map(|(slot, _)| slot.clone()).collect();
         for slot in live {
-            let Some(unit) = self.units.get(&slot).filter(|unit| !unit.kept) else { continue };
+            let Some(unit) = self.units.get(&slot).filter(|unit| !unit.keep_sent) else { continue };
             match unit.service.in_transition {
                 InTransition::Signal if unit.state == State::Ready => {
                     out.push(Effect::Order(ProcessOrder::Signal { slot, run: unit.run }));
@@ -248,14 +251,14 @@ impl Member {
         }
     }
 
-    fn bar(&mut self) {
-        self.barred = self.epoch();
-        self.led = None;
+    fn void_orders(&mut self) {
+        self.void_epoch = self.epoch();
+        self.primary = None;
         self.orders.jobs.clear();
         self.safety.results.clear();
         self.stage = Stage::Prepare;
-        self.units.values_mut().for_each(|unit| (unit.want, unit.may_start) = (Want::Hold, false));
-        self.unsaid = true;
+        self.units.values_mut().for_each(|unit| (unit.desired, unit.may_start) = (DesiredState::Hold, false));
+        self.needs_report = true;
     }
 
     /// Handles the status request of a primary. Its grant begins when all members have the view, so the grant does not
@@ -265,14 +268,14 @@ impl Member {
             return;
         }
         let newer = epoch > self.epoch();
-        if !newer && self.led != Some((epoch, from.clone())) {
+        if !newer && self.primary != Some((epoch, from.clone())) {
             return;
         }
         if newer {
-            if self.led.is_some() {
-                self.halt(now, out);
+            if self.primary.is_some() {
+                self.suspend_orders(now, out);
             }
-            self.led = Some((epoch, from.clone()));
+            self.primary = Some((epoch, from.clone()));
             // All instances get their full time again, except instances that keep failing or fail to stop, even during
             // a retry.
             for unit in self.units.values_mut() {
@@ -282,16 +285,16 @@ impl Member {
                     || unit.is_degraded();
             }
             // Run numbers restart with this node's agent, but never within one grant.
-            self.runs = self.runs.max(self.first_run + (epoch.0 << 20));
+            self.last_run = self.last_run.max(self.first_run + (epoch.0 << 20));
             // The new primary must not rely on instances that their runners have already ended.
             self.check_rights(now, out);
         }
-        self.unsaid = true;
+        self.needs_report = true;
     }
 
     /// Stores the service definitions that later orders refer to.
     pub fn on_definitions(&mut self, from: &NodeName, epoch: Epoch, services: Vec<Arc<Service>>) {
-        if self.led == Some((epoch, from.clone())) {
+        if self.primary == Some((epoch, from.clone())) {
             for service in services {
                 if self.definitions.len() < MAX_DEFINITIONS || self.definitions.contains_key(&service.name) {
                     self.definitions.insert(service.name.clone(), service);
@@ -303,12 +306,12 @@ impl Member {
     /// Handles the orders of the primary.
     pub fn on_orders(&mut self, now: Instant, from: &NodeName, orders: Orders, out: Out<'_>) {
         let Orders { epoch, stage, units, forget, participants, lost, node } = orders;
-        if self.led != Some((epoch, from.clone())) {
+        if self.primary != Some((epoch, from.clone())) {
             return;
         }
         if self.stage != stage {
             self.stage = stage;
-            out.push(Effect::Publish(News::Stage { epoch, stage }));
+            out.push(Effect::Publish(RecoveryUpdate::Stage { epoch, stage }));
         }
         for slot in &forget {
             if self.units.get(slot).is_some_and(|unit| matches!(unit.state, State::Failed(_))) {
@@ -316,9 +319,9 @@ impl Member {
                 self.dirty.insert(slot.clone());
             }
         }
-        if self.lost != lost {
-            self.lost = lost;
-            self.hurry(now, out);
+        if self.lost_tickets != lost {
+            self.lost_tickets = lost;
+            self.shorten_stops(now, out);
         }
         let mut ordered = BTreeSet::new();
         for order in units.into_iter().take(MAX_UNITS) {
@@ -328,28 +331,32 @@ impl Member {
         self.on_node_orders(now, *node, out);
         self.extend_stops(out);
         // The primary sends a definition again with the next orders that need it.
-        let named: BTreeSet<&ServiceName> =
+        let needed: BTreeSet<&ServiceName> =
             ordered.iter().map(|slot| &slot.service).chain(&self.orders.probes).collect();
-        self.definitions.retain(|name, _| named.contains(name));
+        self.definitions.retain(|name, _| needed.contains(name));
         for (slot, unit) in &mut self.units {
-            if unit.why == stops::NO_QUORUM && self.right > now {
-                unit.say(if matches!(unit.state, State::Stopping { .. }) { "its node had lost quorum" } else { "" });
+            if unit.reason == stops::NO_QUORUM && self.right_end > now {
+                unit.set_reason(if matches!(unit.state, State::Stopping { .. }) {
+                    "its node had lost quorum"
+                } else {
+                    ""
+                });
             }
             // The primary decides about a stray instance only when it knows of it.
             let is_unknown = unit.state == State::Stray && !self.orders.strays.contains(slot);
             if is_unknown {
-                unit.want = Want::Hold;
+                unit.desired = DesiredState::Hold;
             } else if !ordered.contains(slot) {
-                (unit.want, unit.keep) = (Want::Stop, false);
+                (unit.desired, unit.keep) = (DesiredState::Stop, false);
             }
         }
-        self.probe(out);
+        self.start_probes(out);
         self.advance_all(now, out);
         for (id, phase) in participants {
             self.participants.order(now, id, epoch, phase, out);
         }
-        self.note_tickets(now);
-        self.unsaid = true;
+        self.update_needed_tickets(now);
+        self.needs_report = true;
     }
 
     fn on_node_orders(&mut self, now: Instant, orders: NodeOrders, out: Out<'_>) {
@@ -375,10 +382,10 @@ impl Member {
     }
 
     /// Notes which tickets the instances on this node need.
-    fn note_tickets(&mut self, now: Instant) {
-        let needing = self.units.values().filter(|unit| unit.want == Want::Run || unit.is_live());
+    fn update_needed_tickets(&mut self, now: Instant) {
+        let needing = self.units.values().filter(|unit| unit.desired == DesiredState::Run || unit.is_live());
         let tickets: Vec<_> = needing.filter_map(|unit| unit.service.ticket.as_ref()).collect();
-        self.leases.need(now, &tickets);
+        self.leases.set_needed(now, &tickets);
     }
 
     /// Handles the response of the primary: for how long the cluster has its tickets.
@@ -386,54 +393,54 @@ impl Member {
         &mut self,
         now: Instant,
         (epoch, from): (Epoch, &NodeName),
-        asked: Instant,
+        requested_at: Instant,
         leases: Vec<TicketLease>,
         out: Out<'_>,
     ) {
-        if self.led == Some((epoch, from.clone())) {
-            self.leases.on_answer(asked, leases);
+        if self.primary == Some((epoch, from.clone())) {
+            self.leases.on_response(requested_at, leases);
             self.advance_all(now, out);
         }
     }
 
     fn on_order(&mut self, order: UnitOrder, out: Out<'_>) {
         let UnitOrder { slot, level, version, revision, generation, start, keep, failback, guard } = order;
-        let defined = self.definitions.get(&slot.service).filter(|service| service.version == version).cloned();
-        let known = self.units.get(&slot).map(|unit| (unit.service.version, unit.generation));
-        match (known, defined) {
-            (Some(known), defined) if known == (version, generation) => {
+        let definition = self.definitions.get(&slot.service).filter(|service| service.version == version).cloned();
+        let current = self.units.get(&slot).map(|unit| (unit.service.version, unit.generation));
+        match (current, definition) {
+            (Some(current), definition) if current == (version, generation) => {
                 let Some(unit) = self.units.get_mut(&slot) else { return };
-                (unit.want, unit.level, unit.may_start, unit.keep) = (Want::Run, level, start, keep);
+                (unit.desired, unit.level, unit.may_start, unit.keep) = (DesiredState::Run, level, start, keep);
                 (unit.guard, unit.safety.failed_change) = (guard, guard.failed_change);
                 if let Some(service) =
-                    defined.filter(|new| new.revision == revision && unit.service.revision != revision)
+                    definition.filter(|new| new.revision == revision && unit.service.revision != revision)
                 {
                     let timeout = service.stop_timeout;
-                    let before = core::mem::replace(&mut unit.service, service.clone());
+                    let previous = core::mem::replace(&mut unit.service, service.clone());
                     if unit.is_live() {
-                        if timeout != before.stop_timeout {
+                        if timeout != previous.stop_timeout {
                             let order = ProcessOrder::StopTimeout { slot: slot.clone(), run: unit.run, timeout };
                             out.push(Effect::Order(order));
                         }
-                        out.push(Effect::Order(ProcessOrder::Define { slot, run: unit.run, service }));
+                        out.push(Effect::Order(ProcessOrder::Redefine { slot, run: unit.run, service }));
                     }
                 }
             }
-            (known, Some(service)) => {
-                let live = known.is_some() && self.units.get(&slot).is_some_and(Unit::is_live);
+            (current, Some(service)) => {
+                let live = current.is_some() && self.units.get(&slot).is_some_and(Unit::is_live);
                 if live {
                     // The primary first orders the earlier instance to stop.
                     if let Some(unit) = self.units.get_mut(&slot) {
-                        unit.want = Want::Stop;
+                        unit.desired = DesiredState::Stop;
                     }
                     return;
                 }
-                if known.is_some_and(|(known, _)| known != version) {
+                if current.is_some_and(|(current, _)| current != version) {
                     // The name was claimed with the time for which the earlier version may keep running.
                     self.claims.release(&slot, out);
                 }
                 let mut unit = Unit::new(service, generation, level);
-                (unit.want, unit.may_start, unit.failback, unit.guard) = (Want::Run, start, failback, guard);
+                (unit.desired, unit.may_start, unit.failback, unit.guard) = (DesiredState::Run, start, failback, guard);
                 self.units.insert(slot.clone(), unit);
                 self.dirty.insert(slot);
             }
@@ -442,18 +449,18 @@ impl Member {
     }
 
     /// Handles a reply from coordination.
-    pub fn on_reply(&mut self, now: Instant, ticket: u64, reply: Reply, last: bool, out: Out<'_>) {
-        match self.claims.on_reply(ticket, reply, last, out) {
+    pub fn on_reply(&mut self, now: Instant, request_id: u64, reply: Reply, is_last: bool, out: Out<'_>) {
+        match self.claims.on_reply(request_id, reply, is_last, out) {
             Outcome::Held(slot, _) => {
                 self.dirty.insert(slot.clone());
-                if let Some(unit) = self.units.get_mut(&slot).filter(|unit| unit.why.starts_with(AWAITED)) {
-                    unit.say("");
+                if let Some(unit) = self.units.get_mut(&slot).filter(|unit| unit.reason.starts_with(AWAITS_OPERATOR)) {
+                    unit.set_reason("");
                 }
                 self.advance(now, &slot, out);
             }
             Outcome::Lost(slots) => {
                 for slot in slots {
-                    self.lose(now, &slot, "the instance lost its lock: the new primary does not know it", out);
+                    self.on_name_lost(now, &slot, "the instance lost its lock: the new primary does not know it", out);
                     self.advance(now, &slot, out);
                 }
             }
@@ -464,110 +471,109 @@ impl Member {
     /// Updates the right to act with its grant and its end; none means that this node has no right now.
     pub fn on_right(&mut self, right: Option<(Epoch, Instant)>) {
         if let Some((epoch, until)) = right {
-            self.right = until;
-            let is_named = epoch == self.named && self.claims.is_sure(epoch);
+            self.right_end = until;
+            let is_named = epoch == self.names_epoch && self.claims.is_confirmed(epoch);
             if is_named {
-                self.named_right = until;
+                self.named_right_end = until;
             }
             for unit in self.units.values_mut() {
-                unit.inherits &= !is_named && unit.service.is_exclusive();
+                unit.is_inherited &= !is_named && unit.service.is_exclusive();
             }
         }
     }
 
     /// Notes that this node knows the state of all names up to the beginning of a grant.
-    pub fn on_named(&mut self, now: Instant, epoch: Epoch, right: Option<(Epoch, Instant)>, out: Out<'_>) {
-        self.named = epoch;
+    pub fn on_names_synced(&mut self, now: Instant, epoch: Epoch, right: Option<(Epoch, Instant)>, out: Out<'_>) {
+        self.names_epoch = epoch;
         self.on_right(right);
         self.advance_all(now, out);
     }
 
     /// Does the periodic work of one heartbeat.
     pub fn on_timer(&mut self, now: Instant, out: Out<'_>) {
-        self.claims.ask(out);
-        self.release_left(out);
-        self.note_tickets(now);
-        self.unsaid |= self.participants.on_timer(now, out);
+        self.claims.send_requests(out);
+        self.release_inherited(out);
+        self.update_needed_tickets(now);
+        self.needs_report |= self.participants.on_timer(now, out);
         self.check_rights(now, out);
         self.check_stops(now, out);
         self.repeat_probes(now, out);
         let slots: Vec<Slot> = self.units.keys().cloned().collect();
         for slot in slots {
-            if let Some(unit) = self.units.get_mut(&slot).filter(|unit| !unit.kept)
+            if let Some(unit) = self.units.get_mut(&slot).filter(|unit| !unit.keep_sent)
                 && let State::Starting(due) = unit.state
                 && due <= now
             {
-                let why = unit.late_start();
-                self.fail_live(now, &slot, &why, out);
+                let reason = unit.start_timeout_reason();
+                self.stop_failed(now, &slot, &reason, out);
             }
-            if let Some(unit) =
-                self.units.get_mut(&slot).filter(|unit| unit.probation_end <= now && !unit.awaits_health)
+            if let Some(unit) = self.units.get_mut(&slot).filter(|unit| unit.recent_until <= now && !unit.awaits_health)
             {
-                self.unsaid |= core::mem::take(&mut unit.safety.is_recent);
+                self.needs_report |= core::mem::take(&mut unit.safety.is_recent);
             }
             self.advance(now, &slot, out);
         }
     }
 
     /// Publishes all changes since the last call, and returns the next message for the primary.
-    pub fn say(&mut self, now: Instant, out: Out<'_>) -> Option<(NodeName, RecoveryTalk)> {
+    pub fn next_message(&mut self, now: Instant, out: Out<'_>) -> Option<(NodeName, RecoveryMessage)> {
         for slot in core::mem::take(&mut self.dirty) {
-            self.unsaid = true;
+            self.needs_report = true;
             out.push(Effect::Publish(match self.units.get(&slot) {
-                Some(unit) => News::Unit(unit.report(&slot, self.claims.token(&slot))),
-                None => News::Over(slot),
+                Some(unit) => RecoveryUpdate::Unit(unit.report(&slot, self.claims.token(&slot))),
+                None => RecoveryUpdate::Removed(slot),
             }));
         }
-        let (epoch, leader) = self.led.as_ref()?;
-        if self.leases.ask(now) {
-            return Some((leader.clone(), RecoveryTalk::TicketRequest { epoch: *epoch, asked: now }));
+        let (epoch, primary) = self.primary.as_ref()?;
+        if self.leases.take_request(now) {
+            return Some((primary.clone(), RecoveryMessage::TicketRequest { epoch: *epoch, sent_at: now }));
         }
-        let (epoch, leader) = self.led.clone().filter(|_| self.unsaid && self.quiet_until <= now)?;
-        self.unsaid = false;
-        let many = u32::try_from(self.units.len().saturating_sub(FEW)).unwrap_or(u32::MAX);
-        self.quiet_until = now + PAUSE.saturating_mul(many);
+        let (epoch, primary) = self.primary.clone().filter(|_| self.needs_report && self.next_report_at <= now)?;
+        self.needs_report = false;
+        let extra_units = u32::try_from(self.units.len().saturating_sub(UNITS_WITHOUT_DELAY)).unwrap_or(u32::MAX);
+        self.next_report_at = now + REPORT_DELAY_PER_UNIT.saturating_mul(extra_units);
         let (leaving, units, participants) = (self.leaving, self.units(), self.participants.reports());
         let networks = self.networks.clone();
         let report =
             StatusReport { epoch, leaving, networks, units, participants, safety: Some(Box::new(self.safety.clone())) };
-        Some((leader, RecoveryTalk::StatusReport(report)))
+        Some((primary, RecoveryMessage::StatusReport(report)))
     }
 
     /// Handles a link to a peer that has come up. Earlier messages may be lost.
     pub fn on_link_up(&mut self, peer: &NodeName) {
-        self.unsaid |= self.led.as_ref().is_some_and(|(_, leader)| leader == peer);
+        self.needs_report |= self.primary.as_ref().is_some_and(|(_, primary)| primary == peer);
     }
 
     /// Adds a participant.
-    pub fn join(&mut self, now: Instant, id: u64, about: super::About, out: Out<'_>) -> bool {
-        self.unsaid = true;
+    pub fn join(&mut self, now: Instant, id: u64, spec: super::ParticipantSpec, out: Out<'_>) -> bool {
+        self.needs_report = true;
         let epoch = self.epoch();
-        self.participants.join(now, id, epoch, about, out)
+        self.participants.join(now, id, epoch, spec, out)
     }
 
     /// Handles a participant that has completed its order, or has left.
-    pub fn on_participant(&mut self, news: bool) {
-        self.unsaid |= news;
+    pub fn on_participant(&mut self, has_changed: bool) {
+        self.needs_report |= has_changed;
     }
 
     /// Marks this node as leaving. Its services must move to other nodes.
     pub fn on_leave(&mut self) {
         self.leaving = true;
-        self.unsaid = true;
+        self.needs_report = true;
     }
 
     /// Updates the state of this node's networks. Returns whether it has changed.
     pub fn on_networks(&mut self, networks: Networks) -> bool {
-        let news = self.networks != networks;
+        let has_changed = self.networks != networks;
         self.networks = networks;
-        self.unsaid |= news;
-        news
+        self.needs_report |= has_changed;
+        has_changed
     }
 
     /// Sets the state of the site that this seat represents.
     pub fn set_site_state(&mut self, state: SiteState) {
         if self.safety.site.as_deref() != Some(&state) {
-            (self.safety.site, self.unsaid) = (Some(Arc::new(state)), true);
+            (self.safety.site, self.needs_report) = (Some(Arc::new(state)), true);
         }
     }
 

@@ -6,7 +6,7 @@
 //! ```
 //!
 //! This layer relies on quorum, whose grants delimit its work, and on coordination, whose names ensure single
-//! instances. The primary leads (`lead`), and every member executes its orders (`member`). The service definitions are
+//! instances. The primary leads (`primary`), and every member executes its orders (`member`). The service definitions are
 //! in the cluster database (`database::catalog`). Only the agent knows how to run a program.
 //!
 //! **Single instances.** An exclusive name protects each single instance. The session that holds the name ends when a
@@ -19,10 +19,10 @@ mod claims;
 mod directive;
 mod effect;
 mod fencer;
-mod lead;
 mod member;
 mod participants;
 mod placement;
+mod primary;
 mod status;
 #[cfg(test)]
 mod tests;
@@ -35,16 +35,19 @@ use alloc::{
     vec::Vec,
 };
 
-pub use directive::{Directive, NotDirected};
-pub use effect::{About, Call, Effect, FailureKind, News, ProbeResult, ProcessFact, ProcessFactKind, ProcessOrder};
-pub use participants::MAX_PARTICIPANTS;
-pub use placement::{Facts, Goal, Obstacle, Site, place};
-pub use status::{Post as PostStatus, Question, RecoveryStatus, Shift, UnitStatus, Wait};
-pub use tickets::{
-    ENDING_TICKETS, OUTDATED_SITE, Survey, TICKET_TOKENS, TICKETS, TicketHolder, TicketName, TicketRight, TicketRights,
-    TicketRun, TicketSurvey,
+pub use directive::{Directive, DirectiveError};
+pub use effect::{
+    Effect, FailureKind, ParticipantCall, ParticipantSpec, ProbeResult, ProcessEvent, ProcessEventKind, ProcessOrder,
+    RecoveryUpdate,
 };
-pub use unit::MAX_WHY;
+pub use participants::MAX_PARTICIPANTS;
+pub use placement::{Goal, Obstacle, PlacementFacts, PlacementHost, place};
+pub use status::{ForecastInput, NodeRecoveryStatus, RecoveryStatus, Shift, UnitStatus, Wait};
+pub use tickets::{
+    ENDING_TICKETS_PREFIX, OUTDATED_SITE, SiteSurvey, TICKET_TOKENS_PREFIX, TICKETS_PREFIX, TicketHolder, TicketName,
+    TicketRight, TicketRights, TicketRun, TicketSurvey,
+};
+pub use unit::MAX_REASON_BYTES;
 
 use crate::{
     coordination::{Holdings, Reply},
@@ -52,35 +55,35 @@ use crate::{
     quorum::RecordedGrants,
     settings::Settings,
     types::{Duration, Epoch, Grant, Instant, Networks, NodeId, NodeName, Path, ServiceName, Slot, ViewId},
-    wire::{Phase, RecoveryTalk, Request, SiteState, Stage, UnitReport},
+    wire::{Phase, RecoveryMessage, Request, SiteState, Stage, UnitReport},
 };
 pub use claims::path as instance_path;
 use effect::Out;
 pub use fencer::DeviceCheck;
-pub use lead::{
+use member::Member;
+pub use member::{FenceEvent, FenceWork};
+pub use primary::{
     Absences, Conditions, DutySupport, FenceStage, NodeFencing, RETURN_TIME, Tickets, failover_times, fence_waits,
     freeze_warning, runner_releases, storage_warning,
 };
-use lead::{Lead, Say};
-use member::Member;
-pub use member::{FenceFact, FenceWork};
+use primary::{Outbox, Primary};
 
 /// Maximum number of messages of a node to itself that are handled in one event.
-const OWN_MESSAGES: usize = 64;
+const MAX_SELF_MESSAGES: usize = 64;
 
 /// The recovery layer of a node.
 #[derive(Clone, Hash, Debug)]
 pub struct Recovery {
     member: Member,
-    lead: Option<Lead>,
+    primary: Option<Primary>,
     /// The primary's state from an earlier grant, kept until this node leads again.
-    former_lead: Option<Lead>,
+    former_primary: Option<Primary>,
     /// The support for duties at the last heartbeat.
     duties: DutySupport,
     catalog: Arc<Catalog>,
     grant: Option<Grant>,
     /// Messages that wait for the next event, because there were too many at once.
-    unsaid: VecDeque<(NodeName, RecoveryTalk)>,
+    backlog: VecDeque<(NodeName, RecoveryMessage)>,
     is_seat: bool,
     /// The first epoch after the last restore.
     least_epoch: Epoch,
@@ -93,15 +96,15 @@ impl Recovery {
     #[must_use]
     pub fn new(settings: &Settings) -> Self {
         let (member, is_seat) = (Member::new(settings), settings.seat.is_some());
-        let (catalog, unsaid, ticket_rights, duties) = <_>::default();
+        let (catalog, backlog, ticket_rights, duties) = <_>::default();
         Self {
             member,
-            lead: None,
-            former_lead: None,
+            primary: None,
+            former_primary: None,
             duties,
             catalog,
             grant: None,
-            unsaid,
+            backlog,
             is_seat,
             least_epoch: Epoch::default(),
             ticket_rights,
@@ -111,7 +114,7 @@ impl Recovery {
     /// Handles the start of a transition, in which the members leave the old view.
     pub fn on_transition(&mut self, now: Instant, out: Out<'_>) {
         self.member.on_transition(now, out);
-        self.speak(now, Say::new(), out);
+        self.flush(now, Outbox::new(), out);
     }
 
     /// Handles a new view. This node then accepts orders only under grants for this view.
@@ -120,37 +123,37 @@ impl Recovery {
     }
 
     /// Handles a change of the current grant; none means that no grant is in force. If this node is the primary,
-    /// `sites` has the members of the grant's view, and the earlier grants.
+    /// `hosts` has the members of the grant's view, and the earlier grants.
     pub fn on_grant(
         &mut self,
         now: Instant,
         grant: Option<&Grant>,
-        sites: Option<(Vec<Site>, RecordedGrants)>,
+        hosts: Option<(Vec<PlacementHost>, RecordedGrants)>,
         out: Out<'_>,
     ) {
-        let same = self.grant.as_ref() == grant && self.lead.is_some() == sites.is_some();
+        let is_unchanged = self.grant.as_ref() == grant && self.primary.is_some() == hosts.is_some();
         self.grant = grant.cloned();
-        if same {
+        if is_unchanged {
             return;
         }
-        self.on_held(None);
-        if let (Some(grant), Some((sites, recorded))) = (grant, sites) {
-            let mut lead = Lead::new(now, grant, self.catalog.clone(), sites, self.is_seat);
-            lead.conditions.duties = self.duties;
-            lead.least_epoch = self.least_epoch;
-            if let Some(former) = self.former_lead.take() {
-                lead.succeed(&former, &recorded);
+        self.set_primary_epoch(None);
+        if let (Some(grant), Some((hosts, recorded))) = (grant, hosts) {
+            let mut primary = Primary::new(now, grant, self.catalog.clone(), hosts, self.is_seat);
+            primary.conditions.duties = self.duties;
+            primary.least_epoch = self.least_epoch;
+            if let Some(former) = self.former_primary.take() {
+                primary.inherit_from(&former, &recorded);
             }
-            let say = lead.request_status();
-            self.lead = Some(lead);
-            self.speak(now, say, out);
+            let outbox = primary.request_status();
+            self.primary = Some(primary);
+            self.flush(now, outbox, out);
         }
     }
 
     /// Sets the epoch in which this node is the primary, if any. Leadership under any other epoch ends.
-    pub fn on_held(&mut self, held: Option<Epoch>) {
-        if self.lead.as_ref().is_some_and(|lead| Some(lead.epoch) != held) {
-            self.former_lead = self.lead.take();
+    pub fn set_primary_epoch(&mut self, epoch: Option<Epoch>) {
+        if self.primary.as_ref().is_some_and(|primary| Some(primary.epoch) != epoch) {
+            self.former_primary = self.primary.take();
         }
     }
 
@@ -158,23 +161,23 @@ impl Recovery {
     /// issued before (D4).
     pub fn set_least_epoch(&mut self, epoch: Epoch) {
         self.least_epoch = epoch;
-        self.lead.iter_mut().for_each(|lead| lead.least_epoch = epoch);
+        self.primary.iter_mut().for_each(|primary| primary.least_epoch = epoch);
     }
 
     /// Handles a change of the catalog in the cluster database.
     pub fn on_catalog(&mut self, now: Instant, catalog: Arc<Catalog>, out: Out<'_>) {
         self.catalog = catalog.clone();
-        if let Some(lead) = &mut self.lead {
-            let say = lead.on_catalog(now, catalog);
-            self.speak(now, say, out);
+        if let Some(primary) = &mut self.primary {
+            let outbox = primary.on_catalog(now, catalog);
+            self.flush(now, outbox, out);
         }
     }
 
     /// Handles a link that has come up. Earlier messages may be lost.
     pub fn on_link_up(&mut self, now: Instant, peer: &NodeName, out: Out<'_>) {
         self.member.on_link_up(peer);
-        let say = self.lead.as_mut().map(|lead| lead.on_link_up(peer)).unwrap_or_default();
-        self.speak(now, say, out);
+        let outbox = self.primary.as_mut().map(|primary| primary.on_link_up(peer)).unwrap_or_default();
+        self.flush(now, outbox, out);
     }
 
     /// Updates the right to act with its grant and its end; none means that this node has no right now.
@@ -184,13 +187,13 @@ impl Recovery {
 
     /// Notes that this node knows the state of all names up to the beginning of this grant: all ends of names under
     /// earlier grants were reported.
-    pub fn on_named(&mut self, now: Instant, epoch: Epoch, right: Option<(Epoch, Instant)>, out: Out<'_>) {
-        self.member.on_named(now, epoch, right, out);
-        self.speak(now, Say::new(), out);
+    pub fn on_names_synced(&mut self, now: Instant, epoch: Epoch, right: Option<(Epoch, Instant)>, out: Out<'_>) {
+        self.member.on_names_synced(now, epoch, right, out);
+        self.flush(now, Outbox::new(), out);
     }
 
     /// Resumes the session and the names of an earlier seat, from the log of this grant. The instances that the site
-    /// runs must follow as [`ProcessFactKind::Adopted`], before any message from peers.
+    /// runs must follow as [`ProcessEventKind::Adopted`], before any message from peers.
     pub fn resume(&mut self, epoch: Epoch, holdings: &Holdings) {
         self.member.claims.resume(epoch, holdings);
     }
@@ -202,15 +205,15 @@ impl Recovery {
 
     /// Notes which names are reserved for former holders, as known here. With manual failover an operator must free
     /// them.
-    pub fn note_reserved(&mut self, is_reserved: impl Fn(&Path) -> bool) {
-        self.member.note_reserved(is_reserved);
+    pub fn mark_reserved(&mut self, is_reserved: impl Fn(&Path) -> bool) {
+        self.member.mark_reserved(is_reserved);
     }
 
     /// Handles an update of the tickets that this cluster holds in the cluster above.
     pub fn on_tickets(&mut self, now: Instant, tickets: &Tickets, out: Out<'_>) {
-        let say = self.lead.as_mut().map(|lead| lead.on_tickets(now, tickets)).unwrap_or_default();
-        if !say.is_empty() {
-            self.speak(now, say, out);
+        let outbox = self.primary.as_mut().map(|primary| primary.on_tickets(now, tickets)).unwrap_or_default();
+        if !outbox.is_empty() {
+            self.flush(now, outbox, out);
         }
     }
 
@@ -227,40 +230,40 @@ impl Recovery {
     /// Sets the state of the site, and reports it at once.
     pub fn on_site_state(&mut self, now: Instant, state: SiteState, out: Out<'_>) {
         self.set_site_state(state);
-        self.speak(now, Say::new(), out);
+        self.flush(now, Outbox::new(), out);
     }
 
     /// Returns the state of the site's tickets; none unless this node is the primary, and all members have reported.
     /// `has_name` tells whether the name of an instance of a service is held or reserved.
     #[must_use]
-    pub fn survey(&self, now: Instant, has_name: impl Fn(&ServiceName) -> bool) -> Option<Survey> {
-        self.lead.as_ref()?.survey(now, has_name)
+    pub fn survey(&self, now: Instant, has_name: impl Fn(&ServiceName) -> bool) -> Option<SiteSurvey> {
+        self.primary.as_ref()?.survey(now, has_name)
     }
 
     /// Updates the state of this node's networks.
     pub fn on_networks(&mut self, now: Instant, networks: Networks, out: Out<'_>) {
         if self.member.on_networks(networks) {
-            self.speak(now, Say::new(), out);
+            self.flush(now, Outbox::new(), out);
         }
     }
 
     /// Handles the expiry of the right to act. Other timers are checked with the next heartbeat, after the messages
     /// that waited while this node was suspended. These messages may show that everything happened in time.
-    pub fn on_lapse(&mut self, now: Instant, out: Out<'_>) {
+    pub fn on_right_expired(&mut self, now: Instant, out: Out<'_>) {
         self.member.check_rights(now, out);
-        self.speak(now, Say::new(), out);
+        self.flush(now, Outbox::new(), out);
     }
 
     /// Does the periodic work of one heartbeat.
     pub fn on_timer(&mut self, now: Instant, out: Out<'_>) {
         self.member.on_timer(now, out);
-        self.speak(now, Say::new(), out);
+        self.flush(now, Outbox::new(), out);
     }
 
     /// Returns the nodes about which the primary needs [`Conditions`].
     #[must_use]
     pub fn absences(&self) -> Option<Absences> {
-        self.lead.as_ref().map(Lead::absences)
+        self.primary.as_ref().map(Primary::absences)
     }
 
     /// Updates the conditions, once a heartbeat. With `can_record`, returns the next record of duties and proofs.
@@ -272,11 +275,11 @@ impl Recovery {
         out: Out<'_>,
     ) -> Option<ChangeKind> {
         self.duties = conditions.duties;
-        let say = self.lead.as_mut()?.on_timer(now, conditions, can_record);
-        if !say.is_empty() {
-            self.speak(now, say, out);
+        let outbox = self.primary.as_mut()?.on_timer(now, conditions, can_record);
+        if !outbox.is_empty() {
+            self.flush(now, outbox, out);
         }
-        self.lead.as_mut().filter(|_| can_record)?.take_fence_record(now)
+        self.primary.as_mut().filter(|_| can_record)?.take_fence_record(now)
     }
 
     /// Returns the fencing work that the agent must be doing now.
@@ -286,15 +289,15 @@ impl Recovery {
     }
 
     /// Handles a result of fencing work.
-    pub fn on_fence_fact(&mut self, now: Instant, fact: FenceFact, out: Out<'_>) {
-        self.member.on_fence_fact(fact);
-        self.speak(now, Say::new(), out);
+    pub fn on_fence_event(&mut self, now: Instant, event: FenceEvent, out: Out<'_>) {
+        self.member.on_fence_event(event);
+        self.flush(now, Outbox::new(), out);
     }
 
     /// Returns the fencing status of all nodes; empty if this node is not the primary.
     #[must_use]
     pub fn fence_status(&self) -> Vec<NodeFencing> {
-        self.lead.as_ref().map(Lead::fence_status).unwrap_or_default()
+        self.primary.as_ref().map(Primary::fence_status).unwrap_or_default()
     }
 
     /// Sets the machine number, which is equal for agents that see the same resources, and the former ids of the data
@@ -304,8 +307,8 @@ impl Recovery {
     }
 
     /// Stops the instances of a leaving node when the cluster does not work.
-    pub fn stop_alone(&mut self, now: Instant, out: Out<'_>) {
-        self.member.stop_alone(now, out);
+    pub fn stop_without_primary(&mut self, now: Instant, out: Out<'_>) {
+        self.member.stop_without_primary(now, out);
     }
 
     /// Returns the time at which the agent leaves, if the cluster shuts down.
@@ -317,129 +320,138 @@ impl Recovery {
     /// Marks this node as leaving. Its services must move to other nodes.
     pub fn on_leave(&mut self, now: Instant, out: Out<'_>) {
         self.member.on_leave();
-        self.speak(now, Say::new(), out);
+        self.flush(now, Outbox::new(), out);
     }
 
     /// Returns how long a departure may have to wait for services; none if it need not wait.
     #[must_use]
-    pub fn patience(&self) -> Option<Duration> {
-        self.member.patience()
+    pub fn leave_timeout(&self) -> Option<Duration> {
+        self.member.leave_timeout()
     }
 
     /// Handles a message from a peer's recovery layer.
-    pub fn on_talk(&mut self, now: Instant, from: &NodeName, talk: RecoveryTalk, out: Out<'_>) {
-        let say = self.hear(now, from, talk, out);
-        self.speak(now, say, out);
+    pub fn on_message(&mut self, now: Instant, from: &NodeName, message: RecoveryMessage, out: Out<'_>) {
+        let outbox = self.handle_message(now, from, message, out);
+        self.flush(now, outbox, out);
     }
 
     /// Handles a reply from coordination to a request of this node.
-    pub fn on_reply(&mut self, now: Instant, ticket: u64, reply: Reply, last: bool, out: Out<'_>) {
-        self.member.on_reply(now, ticket, reply, last, out);
-        self.speak(now, Say::new(), out);
+    pub fn on_reply(&mut self, now: Instant, request_id: u64, reply: Reply, is_last: bool, out: Out<'_>) {
+        self.member.on_reply(now, request_id, reply, is_last, out);
+        self.flush(now, Outbox::new(), out);
     }
 
     /// Handles an event of an instance's processes.
-    pub fn on_fact(&mut self, now: Instant, fact: ProcessFact, out: Out<'_>) {
-        self.member.on_fact(now, fact, out);
-        self.speak(now, Say::new(), out);
+    pub fn on_process_event(&mut self, now: Instant, event: ProcessEvent, out: Out<'_>) {
+        self.member.on_process_event(now, event, out);
+        self.flush(now, Outbox::new(), out);
     }
 
     /// Adds a participant. Returns whether there was room.
-    pub fn on_join(&mut self, now: Instant, id: u64, about: About, out: Out<'_>) -> bool {
-        let joined = self.member.join(now, id, about, out);
-        self.speak(now, Say::new(), out);
+    pub fn on_participant_join(&mut self, now: Instant, id: u64, spec: ParticipantSpec, out: Out<'_>) -> bool {
+        let joined = self.member.join(now, id, spec, out);
+        self.flush(now, Outbox::new(), out);
         joined
     }
 
     /// Handles a participant that has completed its order.
-    pub fn on_done(&mut self, now: Instant, id: u64, epoch: Epoch, phase: Phase, out: Out<'_>) {
-        let news = self.member.participants.on_done(id, epoch, phase);
-        self.member.on_participant(news);
-        self.speak(now, Say::new(), out);
+    pub fn on_participant_done(&mut self, now: Instant, id: u64, epoch: Epoch, phase: Phase, out: Out<'_>) {
+        let has_changed = self.member.participants.on_done(id, epoch, phase);
+        self.member.on_participant(has_changed);
+        self.flush(now, Outbox::new(), out);
     }
 
     /// Removes a participant from recovery.
-    pub fn on_part(&mut self, now: Instant, id: u64, out: Out<'_>) {
-        let news = self.member.participants.leave(id);
-        self.member.on_participant(news);
-        self.speak(now, Say::new(), out);
+    pub fn on_participant_leave(&mut self, now: Instant, id: u64, out: Out<'_>) {
+        let has_changed = self.member.participants.leave(id);
+        self.member.on_participant(has_changed);
+        self.flush(now, Outbox::new(), out);
     }
 
     /// Executes the directive of an operator.
     ///
     /// # Errors
-    /// [`NotDirected`] says why the directive is refused.
-    pub fn direct(&mut self, now: Instant, directive: Directive, out: Out<'_>) -> Result<(), NotDirected> {
-        let lead = self.lead.as_mut().ok_or(NotDirected::NotLeader)?;
-        let check_start = |lead: &Lead, service: &ServiceName| {
-            lead.restart_obstacle(service).map_or(Ok(()), |why| Err(NotDirected::NoStart(why)))
+    /// [`DirectiveError`] says why the directive is refused.
+    pub fn execute(&mut self, now: Instant, directive: Directive, out: Out<'_>) -> Result<(), DirectiveError> {
+        let primary = self.primary.as_mut().ok_or(DirectiveError::NotLeader)?;
+        let check_start = |primary: &Primary, service: &ServiceName| {
+            primary.restart_obstacle(service).map_or(Ok(()), |reason| Err(DirectiveError::NoStart(reason)))
         };
-        let say = match directive {
-            Directive::Restart(service) if lead.catalog.services.contains_key(&service) => {
-                check_start(lead, &service)?;
-                lead.restart(now, &service)
+        let outbox = match directive {
+            Directive::Restart(service) if primary.catalog.services.contains_key(&service) => {
+                check_start(primary, &service)?;
+                primary.restart(now, &service)
             }
-            Directive::Restart(_) => return Err(NotDirected::Unknown),
+            Directive::Restart(_) => return Err(DirectiveError::Unknown),
             Directive::RestartInstance(slot, node) => {
-                check_start(lead, &slot.service)?;
-                lead.restart_instance(now, &slot, node.as_ref())?
+                check_start(primary, &slot.service)?;
+                primary.restart_instance(now, &slot, node.as_ref())?
             }
             Directive::CheckDevices => {
-                lead.fencer.check_now();
-                lead.review(now)
+                primary.fencer.check_now();
+                primary.reconcile(now)
             }
             // A primary that gives no orders yet may be replaced, and the request would be lost with it.
-            Directive::ShutDown if lead.posts.values().any(|post| !post.reported) => {
-                return Err(NotDirected::NotLeader);
+            Directive::ShutDown if primary.members.values().any(|member| !member.has_reported) => {
+                return Err(DirectiveError::NotLeader);
             }
-            Directive::ShutDown => lead.shut_down(now),
+            Directive::ShutDown => primary.shut_down(now),
             Directive::Move(slot, node) => {
-                lead.check_move(&slot, &node)?;
-                check_start(lead, &slot.service)?;
-                lead.relocate(now, slot, node)
+                primary.check_move(&slot, &node)?;
+                check_start(primary, &slot.service)?;
+                primary.relocate(now, slot, node)
             }
         };
-        self.speak(now, say, out);
+        self.flush(now, outbox, out);
         Ok(())
     }
 
-    fn hear(&mut self, now: Instant, from: &NodeName, talk: RecoveryTalk, out: Out<'_>) -> Say {
-        match talk {
-            RecoveryTalk::StatusRequest { epoch, view } => self.member.on_status_request(now, from, epoch, &view, out),
-            RecoveryTalk::Definitions { epoch, services } => self.member.on_definitions(from, epoch, services),
-            RecoveryTalk::Orders(orders) => self.member.on_orders(now, from, orders, out),
-            RecoveryTalk::TicketRequest { epoch, asked } => {
+    fn handle_message(&mut self, now: Instant, from: &NodeName, message: RecoveryMessage, out: Out<'_>) -> Outbox {
+        match message {
+            RecoveryMessage::StatusRequest { epoch, view } => {
+                self.member.on_status_request(now, from, epoch, &view, out)
+            }
+            RecoveryMessage::Definitions { epoch, services } => self.member.on_definitions(from, epoch, services),
+            RecoveryMessage::Orders(orders) => self.member.on_orders(now, from, orders, out),
+            RecoveryMessage::TicketRequest { epoch, sent_at: requested_at } => {
                 let leases = tickets::leases::leases(&self.ticket_rights, now);
-                return Say::from([(from.clone(), RecoveryTalk::TicketLeases { epoch, asked, leases })]);
+                return Outbox::from([(
+                    from.clone(),
+                    RecoveryMessage::TicketLeases { epoch, sent_at: requested_at, leases },
+                )]);
             }
-            RecoveryTalk::TicketLeases { epoch, asked, leases } => {
-                self.member.on_ticket_leases(now, (epoch, from), asked, leases, out);
+            RecoveryMessage::TicketLeases { epoch, sent_at: requested_at, leases } => {
+                self.member.on_ticket_leases(now, (epoch, from), requested_at, leases, out);
             }
-            RecoveryTalk::StatusReport(report) => {
-                return self.lead.as_mut().map(|lead| lead.on_status_report(now, from, report)).unwrap_or_default();
+            RecoveryMessage::StatusReport(report) => {
+                return self
+                    .primary
+                    .as_mut()
+                    .map(|primary| primary.on_status_report(now, from, report))
+                    .unwrap_or_default();
             }
         }
-        Say::new()
+        Outbox::new()
     }
 
     /// Sends the messages of the primary and the report of this member. Messages to this node itself are handled at
     /// once, up to a limit: contradictory decisions must not block the node's other work.
-    fn speak(&mut self, now: Instant, say: Say, out: Out<'_>) {
+    fn flush(&mut self, now: Instant, outbox: Outbox, out: Out<'_>) {
         let me = self.member.name().clone();
-        let mut queue = core::mem::take(&mut self.unsaid);
-        queue.extend(say);
-        let mut own = 0;
-        while own < OWN_MESSAGES {
-            match queue.pop_front().or_else(|| self.member.say(now, out)) {
-                Some((peer, talk)) if peer == me => {
-                    own += 1;
-                    queue.extend(self.hear(now, &me, talk, out));
+        let mut queue = core::mem::take(&mut self.backlog);
+        queue.extend(outbox);
+        let mut self_messages = 0;
+        while self_messages < MAX_SELF_MESSAGES {
+            match queue.pop_front().or_else(|| self.member.next_message(now, out)) {
+                Some((peer, message)) if peer == me => {
+                    self_messages += 1;
+                    queue.extend(self.handle_message(now, &me, message, out));
                 }
-                Some((peer, talk)) => out.push(Effect::Say { peer, talk }),
+                Some((peer, message)) => out.push(Effect::Send { peer, message }),
                 None => return,
             }
         }
-        self.unsaid = queue;
+        self.backlog = queue;
     }
 
     /// Returns until when each run may continue without a renewal; none means no limit. Leaves out runs that are
@@ -451,8 +463,8 @@ impl Recovery {
     /// Returns the request that frees the name of an instance at once, for use after both the instance and this agent
     /// have ended. Returns none if this node does not hold the name.
     #[must_use]
-    pub fn ended(&self, slot: &Slot) -> Option<Request> {
-        self.member.ended(slot)
+    pub fn holder_ended_request(&self, slot: &Slot) -> Option<Request> {
+        self.member.holder_ended_request(slot)
     }
 
     /// The stage of recovery, according to the last orders; none without a primary.
@@ -476,43 +488,43 @@ impl Recovery {
     /// The status of recovery, if this node is the primary.
     #[must_use]
     pub fn status(&self, now: Instant) -> Option<RecoveryStatus> {
-        self.lead.as_ref().map(|lead| lead.status(now))
+        self.primary.as_ref().map(|primary| primary.status(now))
     }
 
     /// For each service, how many instances should run and are not ready; empty if this node is not the primary.
     #[must_use]
     pub fn not_ready(&self) -> BTreeMap<ServiceName, usize> {
-        self.lead.as_ref().map(Lead::not_ready).unwrap_or_default()
+        self.primary.as_ref().map(Primary::not_ready).unwrap_or_default()
     }
 
     /// Returns the services that have failed to stop; none if this node is not the primary.
     #[must_use]
     pub fn failed_stops(&self) -> BTreeSet<ServiceName> {
-        self.lead.as_ref().map(Lead::failed_stops).unwrap_or_default()
+        self.primary.as_ref().map(Primary::failed_stops).unwrap_or_default()
     }
 
     /// The next change that the cluster database must record, if this node is the primary.
     #[must_use]
-    pub fn unrecorded(&self) -> Option<ChangeKind> {
-        self.lead.as_ref().and_then(Lead::unrecorded)
+    pub fn next_record(&self) -> Option<ChangeKind> {
+        self.primary.as_ref().and_then(Primary::next_record)
     }
 
     /// Returns the epoch, and a revision that rises with each change of the primary's status; none if this node is not
     /// the primary.
     #[must_use]
     pub fn revision(&self) -> Option<(Epoch, u64)> {
-        self.lead.as_ref().map(|lead| (lead.epoch, lead.revision))
+        self.primary.as_ref().map(|primary| (primary.epoch, primary.revision))
     }
 
     /// The placement under other conditions; none if this node is not the primary.
     #[must_use]
-    pub fn what_if(&self, question: &Question) -> Option<Vec<Shift>> {
-        self.lead.as_ref().map(|lead| lead.what_if(question))
+    pub fn forecast(&self, question: &ForecastInput) -> Option<Vec<Shift>> {
+        self.primary.as_ref().map(|primary| primary.forecast(question))
     }
 
     /// Returns the instances that would stop if the loss of the nodes in a question ended quorum; none unless this node leads.
     #[must_use]
-    pub fn without_quorum(&self, question: &Question, why: &str) -> Option<Vec<Shift>> {
-        self.lead.as_ref().map(|lead| lead.without_quorum(&question.gone, why))
+    pub fn without_quorum(&self, question: &ForecastInput, reason: &str) -> Option<Vec<Shift>> {
+        self.primary.as_ref().map(|primary| primary.without_quorum(&question.gone, reason))
     }
 }

@@ -24,13 +24,13 @@ use crate::{
 
 /// A member, as placement sees it.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
-pub struct Site {
+pub struct PlacementHost {
     /// Name of the node.
     pub name: NodeName,
     /// Labels of the node, sorted by key.
     pub labels: Vec<(String, String)>,
     /// Whether the node may run services at all: a witness does not.
-    pub runs: bool,
+    pub runs_services: bool,
     /// Whether the node is about to leave.
     pub leaving: bool,
     /// The state of the node's networks.
@@ -42,15 +42,15 @@ pub(super) fn of_service<'a>(
     units: &'a Units,
     service: &'a ServiceName,
 ) -> impl Iterator<Item = &'a (Slot, NodeName)> + Clone {
-    let first = (Slot { service: service.clone(), index: 0 }, NodeName::least());
+    let first = (Slot { service: service.clone(), index: 0 }, NodeName::lowest());
     units.range(first..).take_while(|(slot, _)| slot.service == *service)
 }
 
 /// The facts for placement, in addition to the catalog.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
-pub struct Facts {
+pub struct PlacementFacts {
     /// The members.
-    pub sites: Vec<Site>,
+    pub hosts: Vec<PlacementHost>,
     /// Where instances run now. They stay if they may.
     pub running: Units,
     /// The nodes on which services have failed too often. Each entry says whether the service failed again after that,
@@ -97,15 +97,15 @@ pub struct Goal {
 /// placed after it. A service whose requirement runs nowhere stays unplaced, and takes no place from others (U1). Each
 /// instance gets the suitable node with the lowest cost.
 #[must_use]
-pub fn place(catalog: &Catalog, levels: &BTreeMap<ServiceName, u32>, facts: &Facts) -> Goal {
+pub fn place(catalog: &Catalog, levels: &BTreeMap<ServiceName, u32>, facts: &PlacementFacts) -> Goal {
     let mut order: Vec<&Service> = catalog.services.values().map(AsRef::as_ref).collect();
     order.retain(|service| catalog.is_wanted(&service.name));
     // The services are already sorted by name.
     order.sort_by_cached_key(|service| levels.get(&service.name).copied().unwrap_or_default());
-    let mut shunned: BTreeMap<&ServiceName, Vec<&ServiceName>> = BTreeMap::new();
+    let mut excluded_by: BTreeMap<&ServiceName, Vec<&ServiceName>> = BTreeMap::new();
     for service in catalog.services.values() {
         for other in &service.placement.apart {
-            shunned.entry(other).or_default().push(&service.name);
+            excluded_by.entry(other).or_default().push(&service.name);
         }
     }
     let mut followers: BTreeMap<&ServiceName, Vec<&Service>> = BTreeMap::new();
@@ -115,82 +115,83 @@ pub fn place(catalog: &Catalog, levels: &BTreeMap<ServiceName, u32>, facts: &Fac
         }
     }
     let pending = order.iter().rev().enumerate().map(|(rank, service)| (&service.name, (rank, *service))).collect();
-    let (goal, hosts, load, unable) = (Goal::default(), BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
-    let mut places = Places { catalog, facts, shunned, followers, pending, goal, hosts, load, unable };
+    let (goal, assigned, load, unusable) = (Goal::default(), BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
+    let mut placer =
+        Placer { catalog, facts, excluded_by, followers, pending, goal, assigned, load, unusable_nodes: unusable };
     for service in order {
-        places.pending.remove(&service.name);
-        places.place(service);
-        places.note_unable(service);
+        placer.pending.remove(&service.name);
+        placer.place(service);
+        placer.mark_unusable(service);
     }
-    places.goal
+    placer.goal
 }
 
 /// One criterion for whether a node suits an instance.
-type Suits<'a> = &'a dyn Fn(&Slot, &NodeName) -> bool;
+type Criterion<'a> = &'a dyn Fn(&Slot, &NodeName) -> bool;
 
-struct Places<'a> {
+struct Placer<'a> {
     catalog: &'a Catalog,
-    facts: &'a Facts,
+    facts: &'a PlacementFacts,
     /// For each service, the services that are to be apart from it.
-    shunned: BTreeMap<&'a ServiceName, Vec<&'a ServiceName>>,
+    excluded_by: BTreeMap<&'a ServiceName, Vec<&'a ServiceName>>,
     /// For each service, the services that must be with it.
     followers: BTreeMap<&'a ServiceName, Vec<&'a Service>>,
     /// The services that are not placed yet, with their ranks. The service that is placed last has rank 0.
     pending: BTreeMap<&'a ServiceName, (usize, &'a Service)>,
     goal: Goal,
     /// Where the instances of each service are to run.
-    hosts: BTreeMap<&'a ServiceName, BTreeSet<&'a NodeName>>,
+    assigned: BTreeMap<&'a ServiceName, BTreeSet<&'a NodeName>>,
     /// How many instances are to run on each node.
     load: BTreeMap<&'a NodeName, usize>,
     /// For each service, the nodes where it is placed but cannot run, although it can run elsewhere.
-    unable: BTreeMap<&'a ServiceName, BTreeSet<NodeName>>,
+    unusable_nodes: BTreeMap<&'a ServiceName, BTreeSet<NodeName>>,
 }
 
-impl<'a> Places<'a> {
+impl<'a> Placer<'a> {
     fn place(&mut self, service: &'a Service) {
         match service.placement.count {
             Count::Every => {
                 let slot = Slot { service: service.name.clone(), index: 0 };
                 let mut obstacles = Vec::new();
-                for site in &self.facts.sites {
-                    let obstacle = if self.is_held(&slot, &site.name) {
+                for host in &self.facts.hosts {
+                    let obstacle = if self.is_pinned(&slot, &host.name) {
                         None
                     } else {
-                        self.obstacle(service, core::slice::from_ref(&slot), site)
+                        self.obstacle(service, core::slice::from_ref(&slot), host)
                     };
                     match obstacle {
-                        None => self.take(service, &slot, site),
-                        Some(obstacle) => obstacles.push((site.name.clone(), obstacle)),
+                        None => self.place_on(service, &slot, host),
+                        Some(obstacle) => obstacles.push((host.name.clone(), obstacle)),
                     }
                 }
-                if obstacles.len() == self.facts.sites.len() {
+                if obstacles.len() == self.facts.hosts.len() {
                     self.goal.unplaced.insert(slot, obstacles.into());
                 }
             }
-            Count::Exactly(count) => self.place_some(service, count),
+            Count::Exactly(count) => self.place_counted(service, count),
         }
     }
 
     /// Chooses the nodes first, and then the instance for each node. Running instances count together for their nodes.
     /// Otherwise instances that need not stay could swap places for ever.
-    fn place_some(&mut self, service: &'a Service, count: u32) {
-        let held = self.hold(service, count);
+    fn place_counted(&mut self, service: &'a Service, count: u32) {
+        let pinned = self.pin(service, count);
         let slots = (0..count).map(|index| Slot { service: service.name.clone(), index });
-        let slots: Vec<Slot> = slots.filter(|slot| !held.contains(slot)).collect();
+        let slots: Vec<Slot> = slots.filter(|slot| !pinned.contains(slot)).collect();
         let mut chosen = Vec::new();
         let mut obstacles = Vec::new();
         for _ in 0..slots.len() {
             obstacles.clear();
             let mut candidates = Vec::new();
-            for site in &self.facts.sites {
-                match self.obstacle(service, &slots, site) {
-                    Some(obstacle) => obstacles.push((site.name.clone(), obstacle)),
-                    None => candidates.push(site),
+            for host in &self.facts.hosts {
+                match self.obstacle(service, &slots, host) {
+                    Some(obstacle) => obstacles.push((host.name.clone(), obstacle)),
+                    None => candidates.push(host),
                 }
             }
-            let Some(site) = self.best_site(service, count, candidates) else { break };
-            self.occupy(service, site);
-            chosen.push(&site.name);
+            let Some(host) = self.best_site(service, count, candidates) else { break };
+            self.occupy(service, host);
+            chosen.push(&host.name);
         }
         let obstacles: Arc<[_]> = obstacles.into();
         for slot in self.assign(slots, chosen) {
@@ -199,31 +200,32 @@ impl<'a> Places<'a> {
     }
 
     /// Whether an instance must stay on a node in any case, because it runs or may run there in maintenance.
-    fn is_held(&self, slot: &Slot, node: &NodeName) -> bool {
+    fn is_pinned(&self, slot: &Slot, node: &NodeName) -> bool {
         let at = (slot.clone(), node.clone());
         let is_maintained = self.catalog.is_maintained(&slot.service, node);
-        self.catalog.kept.contains(&at) && !self.facts.movable.contains(&at)
+        self.catalog.unsupervised.contains(&at) && !self.facts.movable.contains(&at)
             || is_maintained && self.facts.running.contains(&at)
     }
 
     /// Keeps instances in maintenance on their nodes, and returns them. An instance whose node is absent, or that has ended
     /// there, runs nowhere else.
-    fn hold(&mut self, service: &'a Service, count: u32) -> BTreeSet<Slot> {
+    fn pin(&mut self, service: &'a Service, count: u32) -> BTreeSet<Slot> {
         let facts = self.facts;
-        let kept = of_service(&self.catalog.kept, &service.name);
-        let all = kept.chain(of_service(&facts.running, &service.name)).filter(|(slot, _)| slot.index < count);
-        let held: Vec<_> = all.filter(|(slot, node)| self.is_held(slot, node)).cloned().collect();
+        let recorded = of_service(&self.catalog.unsupervised, &service.name);
+        let candidates =
+            recorded.chain(of_service(&facts.running, &service.name)).filter(|(slot, _)| slot.index < count);
+        let pinned: Vec<_> = candidates.filter(|(slot, node)| self.is_pinned(slot, node)).cloned().collect();
         let mut slots = BTreeSet::new();
-        for (slot, node) in held {
+        for (slot, node) in pinned {
             if !slots.insert(slot.clone()) {
                 continue;
             }
             let has_ended = self.catalog.is_maintained(&slot.service, &node)
                 && !facts.running.contains(&(slot.clone(), node.clone()));
-            match facts.sites.iter().find(|site| site.name == node) {
+            match facts.hosts.iter().find(|host| host.name == node) {
                 Some(_) if has_ended => drop(self.goal.unplaced.insert(slot, [(node, Obstacle::Maintenance)].into())),
-                Some(site) => self.take(service, &slot, site),
-                None => drop(self.goal.unplaced.insert(slot, [(node, Obstacle::Kept)].into())),
+                Some(host) => self.place_on(service, &slot, host),
+                None => drop(self.goal.unplaced.insert(slot, [(node, Obstacle::Unconfirmed)].into())),
             }
         }
         let slot = |index| Slot { service: service.name.clone(), index };
@@ -239,13 +241,13 @@ impl<'a> Places<'a> {
     /// that runs there, that has finished there, or any other. Returns the instances without a node.
     fn assign(&mut self, mut slots: Vec<Slot>, mut nodes: Vec<&'a NodeName>) -> Vec<Slot> {
         let facts = self.facts;
-        let ways: [Suits<'_>; 4] = [
+        let criteria: [Criterion<'_>; 4] = [
             &|slot, node| facts.moves.get(slot) == Some(node),
             &|slot, node| facts.running.contains(&(slot.clone(), node.clone())),
             &|slot, node| self.catalog.is_finished(slot, node),
             &|_, _| true,
         ];
-        for suits in ways {
+        for suits in criteria {
             slots.retain(|slot| match nodes.iter().position(|node| suits(slot, node)) {
                 Some(at) => {
                     self.goal.units.insert((slot.clone(), nodes.remove(at).clone()));
@@ -257,49 +259,52 @@ impl<'a> Places<'a> {
         slots
     }
 
-    fn occupy(&mut self, service: &'a Service, site: &'a Site) {
-        self.hosts.entry(&service.name).or_default().insert(&site.name);
-        *self.load.entry(&site.name).or_default() += 1;
+    fn occupy(&mut self, service: &'a Service, host: &'a PlacementHost) {
+        self.assigned.entry(&service.name).or_default().insert(&host.name);
+        *self.load.entry(&host.name).or_default() += 1;
     }
 
-    fn take(&mut self, service: &'a Service, slot: &Slot, site: &'a Site) {
-        self.occupy(service, site);
-        self.goal.units.insert((slot.clone(), site.name.clone()));
+    fn place_on(&mut self, service: &'a Service, slot: &Slot, host: &'a PlacementHost) {
+        self.occupy(service, host);
+        self.goal.units.insert((slot.clone(), host.name.clone()));
     }
 
     /// Notes the nodes where a placed service cannot run, because it or one of its requirements is down there.
-    fn note_unable(&mut self, service: &'a Service) {
+    fn mark_unusable(&mut self, service: &'a Service) {
         // If the service may run in maintenance, the services that require it continue, so they do not move (U1).
-        if of_service(&self.catalog.kept, &service.name).next().is_some() {
+        if of_service(&self.catalog.unsupervised, &service.name).next().is_some() {
             return;
         }
-        let is_unable = |unit: &&(Slot, NodeName)| {
-            let is_down = self.facts.down.contains(*unit) || self.misses(service, &unit.1);
+        let is_unusable = |unit: &&(Slot, NodeName)| {
+            let is_down = self.facts.down.contains(*unit) || self.lacks_requirement(service, &unit.1);
             is_down && !self.catalog.is_finished(&unit.0, &unit.1)
         };
         let units = of_service(&self.goal.units, &service.name);
-        let unable: BTreeSet<NodeName> = units.filter(is_unable).map(|(_, node)| node.clone()).collect();
+        let unusable: BTreeSet<NodeName> = units.filter(is_unusable).map(|(_, node)| node.clone()).collect();
         // If the service can run nowhere, the services that require it gain nothing by moving.
-        if unable.len() < of_service(&self.goal.units, &service.name).count() {
-            self.unable.insert(&service.name, unable);
+        if unusable.len() < of_service(&self.goal.units, &service.name).count() {
+            self.unusable_nodes.insert(&service.name, unusable);
         }
     }
 
     /// Whether a requirement of a service is placed on a node but cannot run there, although it can run elsewhere.
-    fn misses(&self, service: &Service, node: &NodeName) -> bool {
-        service.requires.iter().any(|on| self.unable.get(on).is_some_and(|nodes| nodes.contains(node)))
+    fn lacks_requirement(&self, service: &Service, node: &NodeName) -> bool {
+        service
+            .requires
+            .iter()
+            .any(|dependency| self.unusable_nodes.get(dependency).is_some_and(|nodes| nodes.contains(node)))
     }
 
-    fn runs(&self, service: &ServiceName, site: &Site) -> bool {
-        self.hosts.get(service).is_some_and(|hosts| hosts.contains(&site.name))
+    fn is_placed_on(&self, service: &ServiceName, host: &PlacementHost) -> bool {
+        self.assigned.get(service).is_some_and(|nodes| nodes.contains(&host.name))
     }
 
-    fn is_immobile(&self, service: &Service, site: &Site) -> bool {
-        self.facts.immobile.get(&service.name) == Some(&site.name)
+    fn is_immobile(&self, service: &Service, host: &PlacementHost) -> bool {
+        self.facts.immobile.get(&service.name) == Some(&host.name)
     }
 
     /// Returns the services that must run apart from this service, whichever of the two definitions says so.
-    fn rivals<'b>(&'b self, service: &'b Service) -> impl Iterator<Item = &'b ServiceName> {
-        service.placement.apart.iter().chain(self.shunned.get(&service.name).into_iter().flatten().copied())
+    fn anti_affinities<'b>(&'b self, service: &'b Service) -> impl Iterator<Item = &'b ServiceName> {
+        service.placement.apart.iter().chain(self.excluded_by.get(&service.name).into_iter().flatten().copied())
     }
 }

@@ -9,10 +9,10 @@ use alloc::{
 
 use super::{
     Obstacle, claims,
-    directive::NotDirected,
-    lead::{Lead, NodeFencing, is_unmanaged, storage_warning},
-    member::AWAITED,
+    directive::DirectiveError,
+    member::AWAITS_OPERATOR,
     placement::place,
+    primary::{NodeFencing, Primary, is_unmanaged, storage_warning},
 };
 use crate::{
     database::{catalog::Catalog, fencing::DutyKind},
@@ -31,15 +31,15 @@ pub struct RecoveryStatus {
     /// The stage of recovery.
     pub stage: Stage,
     /// Time since recovery began under this grant.
-    pub since: Duration,
+    pub age: Duration,
     /// How long it took until recovery was complete for the first time.
-    pub took: Option<Duration>,
+    pub duration: Option<Duration>,
     /// The catalog's revision.
     pub catalog: u64,
     /// The level of each service.
     pub levels: BTreeMap<ServiceName, u32>,
     /// The members, in order of their names.
-    pub posts: Vec<Post>,
+    pub nodes: Vec<NodeRecoveryStatus>,
     /// Each instance that runs or is to run, and where.
     pub units: Vec<UnitStatus>,
     /// Instances that can run nowhere, with the reason for each node. With very many instances or nodes, some reasons
@@ -65,7 +65,7 @@ pub struct RecoveryStatus {
 
 /// Status of a member.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Post {
+pub struct NodeRecoveryStatus {
     /// Name of the node.
     pub name: NodeName,
     /// The reason for the drain, if the node is drained.
@@ -95,14 +95,14 @@ pub struct Wait {
     /// The node.
     pub node: NodeName,
     /// The instance or participant; neither if the node itself has not answered.
-    pub what: String,
+    pub subject: String,
     /// The current action, as text.
-    pub why: String,
+    pub reason: String,
 }
 
 /// The assumptions of a forecast.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct Question {
+pub struct ForecastInput {
     /// Members that are assumed to be gone.
     pub gone: BTreeSet<NodeName>,
     /// Nodes that are assumed to be drained.
@@ -121,26 +121,26 @@ pub struct Shift {
     /// The node on which the instance would run; none if it would run nowhere.
     pub to: Option<NodeName>,
     /// The reason why the instance restarts, waits, or can run nowhere.
-    pub why: String,
+    pub reason: String,
 }
 
-impl Lead {
+impl Primary {
     /// The status of all services.
     pub(super) fn status(&self, now: Instant) -> RecoveryStatus {
-        let post = |(name, post): (&NodeName, &super::lead::Post)| Post {
+        let node_status = |(name, node_status): (&NodeName, &super::primary::MemberRecord)| NodeRecoveryStatus {
             name: name.clone(),
             drained: self.catalog.drained.get(name).cloned(),
-            participants: post.participants.clone(),
+            participants: node_status.participants.clone(),
         };
         let services = &self.catalog.services;
         RecoveryStatus {
             epoch: self.epoch,
             stage: self.stage,
-            since: now.since(self.since),
-            took: self.recovered.map(|at| at.since(self.since)),
+            age: now.since(self.started_at),
+            duration: self.recovered_at.map(|at| at.since(self.started_at)),
             catalog: self.catalog.revision,
             levels: self.levels.clone(),
-            posts: self.posts.iter().map(post).collect(),
+            nodes: self.members.iter().map(node_status).collect(),
             units: self.unit_statuses(),
             unplaced: self.unplaced(),
             standby: services.keys().filter(|name| self.lacks_ticket(name)).cloned().collect(),
@@ -161,37 +161,37 @@ impl Lead {
     }
 
     fn unplaced(&self) -> Vec<(Slot, Vec<(NodeName, Obstacle)>)> {
-        let mut room = MAX_OBSTACLES;
-        let told = |(slot, obstacles): (&Slot, &Arc<[(NodeName, Obstacle)]>)| {
-            let told: Vec<_> = obstacles.iter().take(room).cloned().collect();
-            room -= told.len();
-            (slot.clone(), told)
+        let mut remaining = MAX_OBSTACLES;
+        let truncated = |(slot, obstacles): (&Slot, &Arc<[(NodeName, Obstacle)]>)| {
+            let truncated: Vec<_> = obstacles.iter().take(remaining).cloned().collect();
+            remaining -= truncated.len();
+            (slot.clone(), truncated)
         };
-        self.goal.unplaced.iter().map(told).collect()
+        self.goal.unplaced.iter().map(truncated).collect()
     }
 
     fn unit_statuses(&self) -> Vec<UnitStatus> {
-        let mut all: BTreeMap<(Slot, NodeName), UnitStatus> = BTreeMap::new();
+        let mut statuses: BTreeMap<(Slot, NodeName), UnitStatus> = BTreeMap::new();
         for (slot, node) in &self.goal.units {
             let unit = UnitStatus { slot: slot.clone(), node: node.clone(), wanted: true, report: None };
-            all.insert((slot.clone(), node.clone()), unit);
+            statuses.insert((slot.clone(), node.clone()), unit);
         }
-        for (name, post) in &self.posts {
+        for (name, post) in &self.members {
             for report in post.units.values() {
                 let (slot, node) = (report.slot.clone(), name.clone());
                 let new = UnitStatus { slot: slot.clone(), node: node.clone(), wanted: false, report: None };
-                all.entry((slot, node)).or_insert(new).report = Some(self.explained(report, name));
+                statuses.entry((slot, node)).or_insert(new).report = Some(self.report_with_reason(report, name));
             }
         }
-        let is_over = |unit: &&mut UnitStatus| unit.wanted && self.catalog.is_finished(&unit.slot, &unit.node);
-        for unit in all.values_mut().filter(is_over) {
+        let is_finished = |unit: &&mut UnitStatus| unit.wanted && self.catalog.is_finished(&unit.slot, &unit.node);
+        for unit in statuses.values_mut().filter(is_finished) {
             unit.report = Some(self.finished_report(&unit.slot));
         }
-        all.into_values().collect()
+        statuses.into_values().collect()
     }
 
     /// Returns a report with the reason that only the primary knows.
-    fn explained(&self, report: &UnitReport, node: &NodeName) -> UnitReport {
+    fn report_with_reason(&self, report: &UnitReport, node: &NodeName) -> UnitReport {
         let slot = &report.slot;
         let duty = self
             .catalog
@@ -199,7 +199,7 @@ impl Lead {
             .duties
             .get(slot)
             .filter(|duty| report.state == UnitState::Claiming && duty.holder.name != *node);
-        let why = match (duty, duty.and_then(|_| claims::path(slot))) {
+        let reason = match (duty, duty.and_then(|_| claims::path(slot))) {
             _ if self.rollouts.queued.contains(&(slot.clone(), node.clone())) => {
                 match self.rollouts.halted.get(&slot.service) {
                     Some(failed) if failed.service == slot.service => {
@@ -210,31 +210,34 @@ impl Lead {
                 }
             }
             (Some(duty), Some(path))
-                if duty.kind == DutyKind::Manual && !self.posts.contains_key(&duty.holder.name) =>
+                if duty.kind == DutyKind::Manual && !self.members.contains_key(&duty.holder.name) =>
             {
-                alloc::format!("{AWAITED} (see `quorate free {path}`)")
+                alloc::format!("{AWAITS_OPERATOR} (see `quorate free {path}`)")
             }
             (Some(duty), _) if duty.kind != DutyKind::Timed => {
                 alloc::format!("it may still run on {}", duty.holder.name)
             }
             _ if report.state == UnitState::Claiming
-                && let Some(why) = self.record_obstacle(slot, node) =>
+                && let Some(reason) = self.record_obstacle(slot, node) =>
             {
-                why
+                reason
             }
             _ if is_unmanaged(&self.catalog, report, node) => {
-                alloc::format!("{}; it stays as it is until `quorate maintenance off`", report.why)
+                alloc::format!("{}; it stays as it is until `quorate maintenance off`", report.reason)
             }
             _ if report.safety.is_stray && report.state == UnitState::Starting => {
-                self.start_obstacle(slot, node).unwrap_or_else(|| report.why.clone())
+                self.start_obstacle(slot, node).unwrap_or_else(|| report.reason.clone())
             }
             _ if report.state == UnitState::Ready && self.catalog.drained.contains_key(node) => {
-                let why = self.restart_obstacle(&slot.service);
-                why.map_or_else(|| report.why.clone(), |why| alloc::format!("it could start nowhere else while {why}"))
+                let reason = self.restart_obstacle(&slot.service);
+                reason.map_or_else(
+                    || report.reason.clone(),
+                    |reason| alloc::format!("it could start nowhere else while {reason}"),
+                )
             }
-            _ => report.why.clone(),
+            _ => report.reason.clone(),
         };
-        UnitReport { why, ..report.clone() }
+        UnitReport { reason, ..report.clone() }
     }
 
     /// The status of a finished task, whether or not its processes have ended.
@@ -248,11 +251,11 @@ impl Lead {
             tries: 0,
             late: false,
             // Nothing is left of the task that needs its agent.
-            kept: true,
+            in_maintenance: true,
             unattended: true,
             token: None,
             ticket: None,
-            why: String::from("task completed"),
+            reason: String::from("task completed"),
             safety: <_>::default(),
         }
     }
@@ -261,20 +264,22 @@ impl Lead {
     /// task counts only after it has failed too often.
     pub(super) fn not_ready(&self) -> BTreeMap<ServiceName, usize> {
         let keeps_failing = |slot: &Slot, tries: u32| {
-            let mut everywhere = self.posts.values().filter_map(|post| post.units.get(slot));
-            everywhere.any(|unit| unit.tries > tries)
+            let mut reports = self.members.values().filter_map(|post| post.units.get(slot));
+            reports.any(|unit| unit.tries > tries)
         };
-        let is_well = |slot: &Slot, node: &NodeName| {
+        let is_healthy = |slot: &Slot, node: &NodeName| {
             let service = self.catalog.services.get(&slot.service);
-            let at_work = || service.is_some_and(|one| one.task && !keeps_failing(slot, one.restart.tries));
-            let state = self.posts.get(node).and_then(|post| post.units.get(slot)).map(|unit| unit.state);
+            let is_running_task = || {
+                service.is_some_and(|service_def| service_def.task && !keeps_failing(slot, service_def.restart.tries))
+            };
+            let state = self.members.get(node).and_then(|post| post.units.get(slot)).map(|unit| unit.state);
             state == Some(UnitState::Ready)
-                || state == Some(UnitState::Starting) && at_work()
+                || state == Some(UnitState::Starting) && is_running_task()
                 || self.catalog.is_finished(slot, node)
         };
         let mut counts: BTreeMap<ServiceName, usize> =
             self.catalog.services.keys().map(|name| (name.clone(), 0)).collect();
-        let placed = self.goal.units.iter().filter(|(slot, node)| !is_well(slot, node)).map(|(slot, _)| slot);
+        let placed = self.goal.units.iter().filter(|(slot, node)| !is_healthy(slot, node)).map(|(slot, _)| slot);
         let unplaced = self.goal.unplaced.keys().filter(|slot| !self.lacks_ticket(&slot.service));
         for slot in placed.chain(unplaced) {
             *counts.entry(slot.service.clone()).or_default() += 1;
@@ -283,28 +288,28 @@ impl Lead {
     }
 
     pub(super) fn failed_stops(&self) -> BTreeSet<ServiceName> {
-        let units = self.posts.values().flat_map(|post| post.units.values());
+        let units = self.members.values().flat_map(|post| post.units.values());
         units.filter(|unit| unit.safety.is_stuck).map(|unit| unit.slot.service.clone()).collect()
     }
 
     fn waits(&self) -> Vec<Wait> {
         let mut waits = Vec::new();
-        for (name, post) in &self.posts {
-            if !post.reported {
-                let (what, why) = (String::new(), String::from("no status report yet"));
-                waits.push(Wait { level: None, node: name.clone(), what, why });
+        for (name, post) in &self.members {
+            if !post.has_reported {
+                let (subject, reason) = (String::new(), String::from("no status report yet"));
+                waits.push(Wait { level: None, node: name.clone(), subject, reason });
             }
-            for program in post.participants.iter().filter(|program| !program.isolated) {
-                waits.extend(self.wait_for(name, program));
+            for participant in post.participants.iter().filter(|participant| !participant.isolated) {
+                waits.extend(self.participant_wait(name, participant));
             }
         }
         if let Stage::Level(level) = self.stage {
             for (slot, node) in self.pending_takeovers().filter(|(slot, _)| self.level_of(&slot.service) == level) {
-                let why = String::from("runs on, and waits for its lock after the maintenance");
-                waits.push(Wait { level: Some(level), node: node.clone(), what: slot.to_string(), why });
+                let reason = String::from("runs on, and waits for its lock after the maintenance");
+                waits.push(Wait { level: Some(level), node: node.clone(), subject: slot.to_string(), reason });
             }
-            let (settled, rolling) = (self.settled(), self.rollouts.active().collect::<BTreeSet<_>>());
-            let open = self
+            let (settled, rolling) = (self.settled_services(), self.rollouts.active().collect::<BTreeSet<_>>());
+            let unfinished = self
                 .goal
                 .units
                 .iter()
@@ -313,77 +318,83 @@ impl Lead {
                         && (!settled.contains(&slot.service) || rolling.contains(&slot.service))
                 })
                 .filter(|(slot, node)| !self.is_finished(slot, node));
-            for (slot, node) in open {
-                let report = self.posts.get(node).and_then(|post| post.units.get(slot));
-                let why = self.start_obstacle(slot, node).or_else(|| Some(doing(&self.explained(report?, node))));
-                let why = why.unwrap_or_else(|| String::from("start requested"));
-                waits.push(Wait { level: Some(level), node: node.clone(), what: slot.to_string(), why });
+            for (slot, node) in unfinished {
+                let report = self.members.get(node).and_then(|post| post.units.get(slot));
+                let reason = self
+                    .start_obstacle(slot, node)
+                    .or_else(|| Some(describe_action(&self.report_with_reason(report?, node))));
+                let reason = reason.unwrap_or_else(|| String::from("start requested"));
+                waits.push(Wait { level: Some(level), node: node.clone(), subject: slot.to_string(), reason });
             }
         }
         waits
     }
 
-    fn wait_for(&self, node: &NodeName, program: &ParticipantReport) -> Option<Wait> {
-        let (level, why) = match (self.stage, program.phase) {
-            (Stage::Prepare, Phase::Prepare) if !program.done => (None, "not confirmed as stopped yet"),
+    fn participant_wait(&self, node: &NodeName, participant: &ParticipantReport) -> Option<Wait> {
+        let (level, reason) = match (self.stage, participant.phase) {
+            (Stage::Prepare, Phase::Prepare) if !participant.done => (None, "not confirmed as stopped yet"),
             (Stage::Level(level), Phase::Prepare | Phase::Recover)
-                if self.program_level(program) == level && !(program.phase == Phase::Recover && program.done) =>
+                if self.participant_level(participant) == level
+                    && !(participant.phase == Phase::Recover && participant.done) =>
             {
                 (Some(level), "recovers")
             }
             (Stage::Resume, Phase::Recover) => (None, "resume requested"),
-            (Stage::Resume, Phase::Resume) if !program.done => (None, "not confirmed as resumed yet"),
+            (Stage::Resume, Phase::Resume) if !participant.done => (None, "not confirmed as resumed yet"),
             _ => return None,
         };
-        Some(Wait { level, node: node.clone(), what: program.name.to_string(), why: String::from(why) })
+        Some(Wait { level, node: node.clone(), subject: participant.name.to_string(), reason: String::from(reason) })
     }
 
     /// Checks that an instance can be moved to a node, and would stay there.
-    pub(super) fn check_move(&self, slot: &Slot, node: &NodeName) -> Result<(), NotDirected> {
-        let service = self.catalog.services.get(&slot.service).ok_or(NotDirected::Unknown)?;
-        if !self.posts.contains_key(node) {
-            return Err(NotDirected::NotMember);
+    pub(super) fn check_move(&self, slot: &Slot, node: &NodeName) -> Result<(), DirectiveError> {
+        let service = self.catalog.services.get(&slot.service).ok_or(DirectiveError::Unknown)?;
+        if !self.members.contains_key(node) {
+            return Err(DirectiveError::NotMember);
         }
         if !self.catalog.is_wanted(&slot.service) {
-            return Err(NotDirected::Stopped);
+            return Err(DirectiveError::Stopped);
         }
         let (mut facts, at) = (self.facts(), (slot.clone(), node.clone()));
         facts.immobile.clear();
         facts.recent_failures.retain(|(_, at)| at != node);
-        facts.failed.retain(|(other, at), _| at != node || !self.catalog.follows(other, &slot.service));
-        if let Some((Trouble::NoNode, why)) = facts.troubles.remove(&(slot.service.clone(), node.clone())) {
-            return Err(NotDirected::Obstacle(Obstacle::Site(why)));
+        facts.failed.retain(|(other, at), _| at != node || !self.catalog.is_same_or_later_member(other, &slot.service));
+        if let Some((Trouble::NoNode, reason)) = facts.troubles.remove(&(slot.service.clone(), node.clone())) {
+            return Err(DirectiveError::Obstacle(Obstacle::Site(reason)));
         }
         facts.moves.insert(slot.clone(), node.clone());
         let goal = place(&self.catalog, &self.levels, &facts);
         match goal.unplaced.get(slot).map(AsRef::as_ref) {
-            Some([(lost, Obstacle::Unfenced | Obstacle::Kept)]) => return Err(NotDirected::Unfenced(lost.clone())),
-            Some([(_, Obstacle::Maintenance)]) => return Err(NotDirected::Obstacle(Obstacle::Maintenance)),
+            Some([(lost, Obstacle::Unfenced | Obstacle::Unconfirmed)]) => {
+                return Err(DirectiveError::Unfenced(lost.clone()));
+            }
+            Some([(_, Obstacle::Maintenance)]) => return Err(DirectiveError::Obstacle(Obstacle::Maintenance)),
             _ => {}
         }
         // The instance would stop, and then wait for a proof (U9).
         let mut doubtful =
-            self.catalog.fencing.doubtful_nodes(&slot.service).filter(|node| !self.posts.contains_key(*node));
-        if let Some(lost) = doubtful.next().filter(|_| self.catalog.proof_slots().any(|one| one == *slot)) {
-            return Err(NotDirected::Unfenced(lost.clone()));
+            self.catalog.fencing.unaccounted_nodes(&slot.service).filter(|node| !self.members.contains_key(*node));
+        if let Some(lost) = doubtful.next().filter(|_| self.catalog.proof_slots().any(|other_slot| other_slot == *slot))
+        {
+            return Err(DirectiveError::Unfenced(lost.clone()));
         }
         let would_return = match self.catalog.first_member(service) {
-            Some(first) if first.name != service.name => NotDirected::Follows(first.name.clone()),
-            _ => NotDirected::WouldReturn,
+            Some(first) if first.name != service.name => DirectiveError::Follows(first.name.clone()),
+            _ => DirectiveError::WouldReturn,
         };
         if !goal.units.contains(&at) {
             // The obstacles on that node, if there were no other choice.
-            facts.sites.iter_mut().filter(|site| site.name != *node).for_each(|site| site.leaving = true);
+            facts.hosts.iter_mut().filter(|site| site.name != *node).for_each(|site| site.leaving = true);
             let goal = place(&self.catalog, &self.levels, &facts);
             let mut obstacles = goal.unplaced.get(slot).into_iter().flat_map(|obstacles| obstacles.iter());
             let unplaced = obstacles.find(|(name, _)| name == node);
             return Err(match unplaced {
-                Some((_, obstacle)) => NotDirected::Obstacle(obstacle.clone()),
+                Some((_, obstacle)) => DirectiveError::Obstacle(obstacle.clone()),
                 None if goal.units.contains(&at) => would_return,
                 None if goal.units.iter().any(|(other, _)| other == slot) => {
-                    NotDirected::Obstacle(Obstacle::Maintenance)
+                    DirectiveError::Obstacle(Obstacle::Maintenance)
                 }
-                None => NotDirected::Unknown,
+                None => DirectiveError::Unknown,
             });
         }
         facts.moves.clear();
@@ -394,7 +405,7 @@ impl Lead {
 }
 
 /// The current action of an instance, as text.
-fn doing(report: &UnitReport) -> String {
+fn describe_action(report: &UnitReport) -> String {
     let state = match report.state {
         UnitState::Waiting => "waits",
         UnitState::Claiming => "waits for its name",
@@ -405,5 +416,5 @@ fn doing(report: &UnitReport) -> String {
         UnitState::Frozen => "is frozen",
         UnitState::Failed => "keeps failing, and is retried",
     };
-    if report.why.is_empty() { String::from(state) } else { alloc::format!("{state}: {}", report.why) }
+    if report.reason.is_empty() { String::from(state) } else { alloc::format!("{state}: {}", report.reason) }
 }

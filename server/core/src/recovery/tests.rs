@@ -10,11 +10,11 @@ use alloc::{
 };
 
 use super::{
-    About, Call, Directive, Effect, NotDirected, ProbeResult, ProcessFact, ProcessFactKind, ProcessOrder, Question,
-    Recovery, Site,
+    Directive, DirectiveError, Effect, ForecastInput, ParticipantCall, ParticipantSpec, PlacementHost, ProbeResult,
+    ProcessEvent, ProcessEventKind, ProcessOrder, Recovery,
 };
 use crate::{
-    coordination::{End, Reply},
+    coordination::{EndCause, Reply},
     database::{
         ChangeKind,
         catalog::{
@@ -28,7 +28,7 @@ use crate::{
         SessionId, Slot, Token, ViewId,
         service::{Count, Failover, InTransition, Service, WithoutQuorum},
     },
-    wire::{Act, Answer, Denial, Done, Phase, RecoveryTalk, Request, Stage, StatusReport, UnitState},
+    wire::{Act, Answer, Denial, Done, Phase, RecoveryMessage, Request, Stage, StatusReport, UnitState},
 };
 
 mod failures;
@@ -57,17 +57,17 @@ struct Cluster {
     hangs: BTreeSet<(NodeName, String)>,
     fails: BTreeSet<(NodeName, String)>,
     /// Services that are slow to stop when ordered.
-    lingers: BTreeSet<String>,
+    slow_stops: BTreeSet<String>,
     /// The resources that probes find.
     strays: BTreeSet<(NodeName, Slot)>,
     /// The nodes that receive messages, but whose own messages are lost.
-    mute: BTreeSet<NodeName>,
+    muted: BTreeSet<NodeName>,
     log: Vec<String>,
     /// Effects to execute, in order.
     queue: VecDeque<(NodeName, Effect)>,
-    busy: bool,
+    is_executing: bool,
     /// The time limit of the last order to stop.
-    within: Duration,
+    stop_timeout: Duration,
 }
 
 fn node(text: &str) -> NodeName {
@@ -83,27 +83,27 @@ fn identity(name: &NodeName) -> Identity {
 }
 
 /// Returns the layer of a node that has just started.
-fn fresh(name: &NodeName) -> Recovery {
+fn new_recovery(name: &NodeName) -> Recovery {
     Recovery::new(&Settings::new("test", identity(name), vec![]))
 }
 
 impl Cluster {
-    fn of(names: &[&str], services: Vec<Service>) -> Self {
-        let made = |text: &&str| (node(text), fresh(&node(text)));
+    fn new(names: &[&str], services: Vec<Service>) -> Self {
+        let new_node = |text: &&str| (node(text), new_recovery(&node(text)));
         let mut cluster = Self {
             now: Instant::ZERO + Duration::from_secs(1),
             up: names.iter().map(|text| node(text)).collect(),
-            nodes: names.iter().map(made).collect(),
+            nodes: names.iter().map(new_node).collect(),
             catalog: Arc::new(catalog(services)),
             ..Self::default()
         };
-        cluster.form();
+        cluster.run_transition();
         cluster
     }
 
     /// Returns a cluster whose log lacks the initial starts.
     fn with_empty_log(names: &[&str], services: Vec<Service>) -> Self {
-        Self { log: Vec::new(), ..Self::of(names, services) }
+        Self { log: Vec::new(), ..Self::new(names, services) }
     }
 
     fn primary(&self) -> NodeName {
@@ -111,41 +111,47 @@ impl Cluster {
     }
 
     /// Moves all running nodes from their view to the next grant, with the first of them as the primary.
-    fn form(&mut self) {
+    fn run_transition(&mut self) {
         for name in self.up.clone() {
-            self.act(&name, |recovery, now, out| recovery.on_transition(now, out));
+            self.with_node(&name, |recovery, now, out| recovery.on_transition(now, out));
         }
-        self.lead();
+        self.grant_next_epoch();
     }
 
-    fn lead(&mut self) {
+    fn grant_next_epoch(&mut self) {
         self.epoch = self.epoch.next();
         let primary = self.primary();
         let view = ViewId { incarnation: Incarnation(self.epoch.0), controller: primary.clone() };
         let grant = Grant { epoch: self.epoch, view, primary: identity(&primary) };
         // The sessions of lost nodes end.
         for path in self.names.keys().cloned().collect::<Vec<_>>() {
-            self.prune(&path);
+            self.drop_lost_holders(&path);
         }
-        let site = |name| Site { name, labels: vec![], runs: true, leaving: false, networks: Networks::new() };
-        let sites: Vec<Site> = self.up.iter().cloned().map(site).collect();
+        let site = |name| PlacementHost {
+            name,
+            labels: vec![],
+            runs_services: true,
+            leaving: false,
+            networks: Networks::new(),
+        };
+        let sites: Vec<PlacementHost> = self.up.iter().cloned().map(site).collect();
         let epoch = self.epoch;
         for name in self.up.clone() {
-            self.act(&name, |recovery, _, _| recovery.on_view(&grant.view));
-            self.act(&name, |recovery, now, out| recovery.on_named(now, epoch, None, out));
-            self.act(&name, |recovery, now, _| recovery.on_right(Some((epoch, now + Duration::from_secs(3600)))));
+            self.with_node(&name, |recovery, _, _| recovery.on_view(&grant.view));
+            self.with_node(&name, |recovery, now, out| recovery.on_names_synced(now, epoch, None, out));
+            self.with_node(&name, |recovery, now, _| recovery.on_right(Some((epoch, now + Duration::from_secs(3600)))));
         }
         for name in self.up.clone() {
             let (grant, catalog) = (grant.clone(), self.catalog.clone());
             let sites = (name == primary).then(|| (sites.clone(), <_>::default()));
-            self.act(&name, |recovery, now, out| {
+            self.with_node(&name, |recovery, now, out| {
                 recovery.on_catalog(now, catalog, out);
                 recovery.on_grant(now, Some(&grant), sites, out);
             });
         }
     }
 
-    fn prune(&mut self, path: &Path) {
+    fn drop_lost_holders(&mut self, path: &Path) {
         let up = self.up.clone();
         let queue = self.names.get_mut(path).unwrap();
         let before = queue.front().cloned();
@@ -154,11 +160,11 @@ impl Cluster {
         if after != before
             && let Some((name, ticket)) = after
         {
-            self.assign(path, &name, ticket);
+            self.grant_name(path, &name, ticket);
         }
     }
 
-    fn kill(&mut self, text: &str) {
+    fn kill_node(&mut self, text: &str) {
         self.up.remove(&node(text));
         self.running.retain(|(name, _), _| *name != node(text));
     }
@@ -166,7 +172,7 @@ impl Cluster {
     /// Kills the process of a service, and returns its node.
     fn crash(&mut self, service: &str) -> String {
         let host = self.host(service).unwrap();
-        self.end(&node(&host), &slot(service), "killed");
+        self.end_process(&node(&host), &slot(service), "killed");
         host
     }
 
@@ -178,59 +184,59 @@ impl Cluster {
     }
 
     /// Advances time, with a heartbeat every 100 ms.
-    fn pass(&mut self, millis: u64) {
+    fn advance(&mut self, millis: u64) {
         for _ in 0..millis / 100 {
             self.now = self.now + Duration::from_millis(100);
             for name in self.up.clone() {
-                self.act(&name, |recovery, now, out| recovery.on_timer(now, out));
+                self.with_node(&name, |recovery, now, out| recovery.on_timer(now, out));
             }
         }
     }
 
     fn edit(&mut self, edits: Vec<Edit>) {
         Arc::make_mut(&mut self.catalog).apply(edits);
-        assert_eq!(self.catalog.faults(), []);
+        assert_eq!(self.catalog.errors(), []);
         let (catalog, primary) = (self.catalog.clone(), self.primary());
-        self.act(&primary, |recovery, now, out| recovery.on_catalog(now, catalog, out));
+        self.with_node(&primary, |recovery, now, out| recovery.on_catalog(now, catalog, out));
     }
 
-    fn direct(&mut self, directive: Directive) -> Result<(), NotDirected> {
+    fn direct(&mut self, directive: Directive) -> Result<(), DirectiveError> {
         let mut outcome = Ok(());
-        self.act(&self.primary(), |recovery, now, out| outcome = recovery.direct(now, directive, out));
+        self.with_node(&self.primary(), |recovery, now, out| outcome = recovery.execute(now, directive, out));
         outcome
     }
 
-    fn act(&mut self, name: &NodeName, act: impl FnOnce(&mut Recovery, Instant, &mut Vec<Effect>)) {
+    fn with_node(&mut self, name: &NodeName, action: impl FnOnce(&mut Recovery, Instant, &mut Vec<Effect>)) {
         let (mut out, now) = (Vec::new(), self.now);
-        act(self.nodes.get_mut(name).unwrap(), now, &mut out);
+        action(self.nodes.get_mut(name).unwrap(), now, &mut out);
         self.queue.extend(out.into_iter().map(|effect| (name.clone(), effect)));
-        if !core::mem::replace(&mut self.busy, true) {
+        if !core::mem::replace(&mut self.is_executing, true) {
             let mut steps = 0;
             while let Some((name, effect)) = self.queue.pop_front() {
                 steps += 1;
                 assert!(steps < 10_000, "it never ends: {name} {effect:?}");
-                self.carry_out(&name, effect);
+                self.execute(&name, effect);
             }
-            self.busy = false;
+            self.is_executing = false;
         }
     }
 
-    fn carry_out(&mut self, at: &NodeName, effect: Effect) {
+    fn execute(&mut self, host: &NodeName, effect: Effect) {
         match effect {
-            Effect::Say { peer, talk } if self.up.contains(&peer) && !self.mute.contains(at) => {
-                self.act(&peer, |recovery, now, out| recovery.on_talk(now, at, talk, out));
+            Effect::Send { peer, message } if self.up.contains(&peer) && !self.muted.contains(host) => {
+                self.with_node(&peer, |recovery, now, out| recovery.on_message(now, host, message, out));
             }
-            Effect::Ask { ticket, request, .. } => self.ask(at, ticket, request),
-            Effect::Order(order) => self.order(at, order),
-            Effect::Tell { id, call } => self.log.push(match call {
-                Call::Phase { phase, .. } => alloc::format!("{at}: program {id} {phase:?}"),
-                Call::Isolated { phase } => alloc::format!("{at}: program {id} isolated in {phase:?}"),
+            Effect::Request { request_id: ticket, request, .. } => self.on_request(host, ticket, request),
+            Effect::Order(order) => self.on_order(host, order),
+            Effect::CallParticipant { id, call } => self.log.push(match call {
+                ParticipantCall::Phase { phase, .. } => alloc::format!("{host}: program {id} {phase:?}"),
+                ParticipantCall::Isolated { phase } => alloc::format!("{host}: program {id} isolated in {phase:?}"),
             }),
-            Effect::Say { .. } | Effect::Publish(_) => {}
+            Effect::Send { .. } | Effect::Publish(_) => {}
         }
     }
 
-    fn ask(&mut self, at: &NodeName, ticket: u64, request: Request) {
+    fn on_request(&mut self, host: &NodeName, ticket: u64, request: Request) {
         self.revision += 1;
         let session = SessionId { epoch: Epoch(1), number: 1 };
         let done = match request.act {
@@ -238,121 +244,125 @@ impl Cluster {
             Act::Renew => Done::Renewed { ttl: Duration::from_secs(5) },
             Act::Acquire(claim) => {
                 let queue = self.names.entry(claim.path.clone()).or_default();
-                if let Some(known) = queue.iter_mut().find(|(name, _)| name == at) {
-                    known.1 = ticket;
+                if let Some(entry) = queue.iter_mut().find(|(name, _)| name == host) {
+                    entry.1 = ticket;
                     let token = self.tokens[&claim.path];
-                    return self.answer(at, ticket, Done::Held { token }, false);
+                    return self.respond(host, ticket, Done::Held { token }, false);
                 }
-                queue.push_back((at.clone(), ticket));
+                queue.push_back((host.clone(), ticket));
                 if queue.len() == 1 {
-                    self.assign(&claim.path, at, ticket);
+                    self.grant_name(&claim.path, host, ticket);
                 }
                 return;
             }
             Act::Release { path, .. } => {
                 let queue = self.names.get_mut(&path).unwrap();
-                let at_queue = queue.iter().position(|(name, _)| name == at).unwrap();
-                let (_, held) = queue.remove(at_queue).unwrap();
-                self.act(at, |recovery, now, out| recovery.on_reply(now, held, Reply::Lost(End::Closed), true, out));
+                let position = queue.iter().position(|(name, _)| name == host).unwrap();
+                let (_, held) = queue.remove(position).unwrap();
+                self.with_node(host, |recovery, now, out| {
+                    recovery.on_reply(now, held, Reply::Lost(EndCause::Closed), true, out)
+                });
                 if let Some((name, ticket)) = self.names[&path].front().cloned() {
-                    self.assign(&path, &name, ticket);
+                    self.grant_name(&path, &name, ticket);
                 }
                 Done::Released
             }
             other => panic!("{other:?}"),
         };
         let last = !matches!(done, Done::Opened { .. } | Done::Renewed { .. });
-        self.answer(at, ticket, done, last);
+        self.respond(host, ticket, done, last);
     }
 
-    fn assign(&mut self, path: &Path, at: &NodeName, ticket: u64) {
+    fn grant_name(&mut self, path: &Path, host: &NodeName, ticket: u64) {
         let token = Token { epoch: self.epoch, counter: self.revision };
         self.tokens.insert(path.clone(), token);
-        self.answer(at, ticket, Done::Held { token }, false);
+        self.respond(host, ticket, Done::Held { token }, false);
     }
 
-    fn answer(&mut self, at: &NodeName, ticket: u64, done: Done, last: bool) {
+    fn respond(&mut self, host: &NodeName, ticket: u64, done: Done, last: bool) {
         let answer = Answer { epoch: self.epoch, revision: Revision(self.revision), outcome: Ok(done) };
-        self.act(at, |recovery, now, out| recovery.on_reply(now, ticket, Reply::Answer(answer), last, out));
+        self.with_node(host, |recovery, now, out| recovery.on_reply(now, ticket, Reply::Answer(answer), last, out));
     }
 
-    fn order(&mut self, at: &NodeName, order: ProcessOrder) {
+    fn on_order(&mut self, host: &NodeName, order: ProcessOrder) {
         match order {
             ProcessOrder::Launch { slot, run, service, token, .. } => {
                 assert_eq!(token.is_some(), service.is_exclusive());
                 self.check_start(&slot, &service);
-                self.log.push(alloc::format!("{at}: start {slot}"));
-                self.running.insert((at.clone(), slot.clone()), (run, false));
-                let key = (at.clone(), slot.service.to_string());
+                self.log.push(alloc::format!("{host}: start {slot}"));
+                self.running.insert((host.clone(), slot.clone()), (run, false));
+                let key = (host.clone(), slot.service.to_string());
                 if self.fails.contains(&key) {
-                    self.end(at, &slot, "exit code 1");
+                    self.end_process(host, &slot, "exit code 1");
                 } else if !self.hangs.contains(&key) {
-                    self.ready(at, &slot);
+                    self.mark_ready(host, &slot);
                 }
             }
-            ProcessOrder::Stop { slot, within, .. } => {
-                self.within = within;
-                self.log.push(alloc::format!("{at}: stop {slot}"));
-                if !self.lingers.contains(slot.service.as_str()) {
-                    self.end(at, &slot, "asked to");
+            ProcessOrder::Stop { slot, timeout: within, .. } => {
+                self.stop_timeout = within;
+                self.log.push(alloc::format!("{host}: stop {slot}"));
+                if !self.slow_stops.contains(slot.service.as_str()) {
+                    self.end_process(host, &slot, "asked to");
                 }
             }
             ProcessOrder::Probe { service, .. } => {
                 let slot = slot(service.name.as_str());
-                if self.hangs.contains(&(at.clone(), alloc::format!("probe of {slot}"))) {
+                if self.hangs.contains(&(host.clone(), alloc::format!("probe of {slot}"))) {
                     return;
                 }
-                let is_present = self.strays.contains(&(at.clone(), slot.clone()));
-                let kind = ProcessFactKind::Probe(if is_present { ProbeResult::Present } else { ProbeResult::Absent });
-                self.act(at, |recovery, now, out| recovery.on_fact(now, ProcessFact { slot, run: 0, kind }, out));
+                let is_present = self.strays.contains(&(host.clone(), slot.clone()));
+                let kind = ProcessEventKind::Probe(if is_present { ProbeResult::Present } else { ProbeResult::Absent });
+                self.with_node(host, |recovery, now, out| {
+                    recovery.on_process_event(now, ProcessEvent { slot, run: 0, kind }, out)
+                });
             }
-            ProcessOrder::Clean { slot, run, .. } => {
-                self.log.push(alloc::format!("{at}: clean {slot}"));
-                self.running.insert((at.clone(), slot.clone()), (run, false));
-                self.end(at, &slot, "asked to");
+            ProcessOrder::StopStray { slot, run, .. } => {
+                self.log.push(alloc::format!("{host}: clean {slot}"));
+                self.running.insert((host.clone(), slot.clone()), (run, false));
+                self.end_process(host, &slot, "asked to");
             }
             ProcessOrder::Dependents { .. }
             | ProcessOrder::StopTimeout { .. }
             | ProcessOrder::RequireFencing { .. } => {}
-            ProcessOrder::Freeze { slot, .. } => self.log.push(alloc::format!("{at}: freeze {slot}")),
-            ProcessOrder::Thaw { slot, .. } => self.log.push(alloc::format!("{at}: thaw {slot}")),
-            ProcessOrder::Signal { slot, .. } => self.log.push(alloc::format!("{at}: signal {slot}")),
-            ProcessOrder::Define { slot, .. } => self.log.push(alloc::format!("{at}: define {slot}")),
-            ProcessOrder::Keep { slot, keep: true, .. } => self.log.push(alloc::format!("{at}: keep {slot}")),
-            ProcessOrder::Keep { slot, .. } => self.log.push(alloc::format!("{at}: attend {slot}")),
+            ProcessOrder::Freeze { slot, .. } => self.log.push(alloc::format!("{host}: freeze {slot}")),
+            ProcessOrder::Thaw { slot, .. } => self.log.push(alloc::format!("{host}: thaw {slot}")),
+            ProcessOrder::Signal { slot, .. } => self.log.push(alloc::format!("{host}: signal {slot}")),
+            ProcessOrder::Redefine { slot, .. } => self.log.push(alloc::format!("{host}: define {slot}")),
+            ProcessOrder::Keep { slot, keep: true, .. } => self.log.push(alloc::format!("{host}: keep {slot}")),
+            ProcessOrder::Keep { slot, .. } => self.log.push(alloc::format!("{host}: attend {slot}")),
         }
     }
 
     /// Checks that no instance starts before its requirements are ready, and that no single instance runs twice.
     fn check_start(&self, slot: &Slot, service: &Service) {
-        for on in &service.requires {
-            let mut units = self.running.iter().filter(|((_, slot), _)| slot.service == *on);
+        for requirement in &service.requires {
+            let mut units = self.running.iter().filter(|((_, slot), _)| slot.service == *requirement);
             let is_ready = units.any(|(_, (_, ready))| *ready);
-            let is_over = self.catalog.finished.keys().any(|(slot, _)| slot.service == *on);
-            assert!(is_ready || is_over, "{slot} starts before {on} is ready: {:?}", self.log);
+            let is_finished = self.catalog.finished.keys().any(|(slot, _)| slot.service == *requirement);
+            assert!(is_ready || is_finished, "{slot} starts before {requirement} is ready: {:?}", self.log);
         }
-        let twice = self.running.keys().any(|(_, other)| other == slot);
-        assert!(!service.is_exclusive() || !twice, "{slot} runs twice: {:?}", self.log);
+        let is_duplicate = self.running.keys().any(|(_, other)| other == slot);
+        assert!(!service.is_exclusive() || !is_duplicate, "{slot} runs twice: {:?}", self.log);
     }
 
-    fn ready(&mut self, at: &NodeName, slot: &Slot) {
-        self.running.get_mut(&(at.clone(), slot.clone())).unwrap().1 = true;
-        self.fact(at, slot, ProcessFactKind::Ready);
+    fn mark_ready(&mut self, host: &NodeName, slot: &Slot) {
+        self.running.get_mut(&(host.clone(), slot.clone())).unwrap().1 = true;
+        self.report_fact(host, slot, ProcessEventKind::Ready);
     }
 
-    fn end(&mut self, at: &NodeName, slot: &Slot, why: &str) {
-        self.end_by(at, slot, ProcessFactKind::Gone(why.to_string()));
+    fn end_process(&mut self, host: &NodeName, slot: &Slot, reason: &str) {
+        self.end_process_with(host, slot, ProcessEventKind::Exited(reason.to_string()));
     }
 
-    fn end_by(&mut self, at: &NodeName, slot: &Slot, kind: ProcessFactKind) {
-        let Some((run, _)) = self.running.remove(&(at.clone(), slot.clone())) else { return };
-        let fact = ProcessFact { slot: slot.clone(), run, kind };
-        self.act(at, |recovery, now, out| recovery.on_fact(now, fact, out));
+    fn end_process_with(&mut self, host: &NodeName, slot: &Slot, kind: ProcessEventKind) {
+        let Some((run, _)) = self.running.remove(&(host.clone(), slot.clone())) else { return };
+        let fact = ProcessEvent { slot: slot.clone(), run, kind };
+        self.with_node(host, |recovery, now, out| recovery.on_process_event(now, fact, out));
     }
 
-    fn fact(&mut self, at: &NodeName, slot: &Slot, kind: ProcessFactKind) {
-        let fact = ProcessFact { slot: slot.clone(), run: self.running[&(at.clone(), slot.clone())].0, kind };
-        self.act(at, |recovery, now, out| recovery.on_fact(now, fact, out));
+    fn report_fact(&mut self, host: &NodeName, slot: &Slot, kind: ProcessEventKind) {
+        let fact = ProcessEvent { slot: slot.clone(), run: self.running[&(host.clone(), slot.clone())].0, kind };
+        self.with_node(host, |recovery, now, out| recovery.on_process_event(now, fact, out));
     }
 
     fn host(&self, service: &str) -> Option<String> {

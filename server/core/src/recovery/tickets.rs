@@ -11,13 +11,13 @@ mod survey;
 
 pub use holder::{TicketHolder, TicketName, TicketRun};
 pub use leases::{TicketRight, TicketRights};
-pub use survey::{Survey, TicketSurvey};
+pub use survey::{SiteSurvey, TicketSurvey};
 
 /// Prefix of the names of the tickets that a site has.
-pub const TICKETS: &str = "_quorate/tickets/";
+pub const TICKETS_PREFIX: &str = "_quorate/tickets/";
 /// Prefix of the names of the tickets that a site returns once their services have stopped.
-pub const ENDING_TICKETS: &str = "_quorate/ending-tickets/";
+pub const ENDING_TICKETS_PREFIX: &str = "_quorate/ending-tickets/";
 /// Name that a site has while another site lacks fencing, and would not wait for a proof. Its value is the name of that site.
 pub const OUTDATED_SITE: &str = "_quorate/outdated-site";
 /// Prefix of the names that keep the token of each ticket for the next seat.
-pub const TICKET_TOKENS: &str = "_quorate/ticket-tokens/";
+pub const TICKET_TOKENS_PREFIX: &str = "_quorate/ticket-tokens/";

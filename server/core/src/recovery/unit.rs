@@ -17,15 +17,15 @@ use crate::{
 };
 
 /// Maximum length of the stored reason of an instance, in bytes.
-pub const MAX_WHY: usize = 256;
-/// The pause after the last of the tries that a definition allows; it doubles each time, up to [`RETRY_MAX`].
-const RETRY: Duration = Duration::from_secs(5);
+pub const MAX_REASON_BYTES: usize = 256;
+/// The pause after the last of the tries that a definition allows; it doubles each time, up to [`MAX_RETRY_PAUSE`].
+const FIRST_RETRY_PAUSE: Duration = Duration::from_secs(5);
 /// Longest pause. After the cause of a failure is gone, the instance runs again within a minute (U3).
-const RETRY_MAX: Duration = Duration::from_secs(30);
+const MAX_RETRY_PAUSE: Duration = Duration::from_secs(30);
 
 /// Time for which an instance must stay ready before a rolling change continues: at its first attempt, and after a
 /// failure.
-const PROBATION: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(30));
+const ROLLOUT_READY_TIME: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(30));
 
 /// The state of a ticket whose services do not work.
 const DEGRADED: State = State::Starting(Instant::from_nanos(u64::MAX));
@@ -40,7 +40,7 @@ pub struct Unit {
     /// The level, as ordered.
     pub level: u32,
     /// The order for the instance.
-    pub want: Want,
+    pub desired: DesiredState,
     /// The state of the instance.
     pub state: State,
     /// Number of the current run. It rises with each start.
@@ -59,23 +59,23 @@ pub struct Unit {
     /// Whether the instance is ordered to keep running in maintenance.
     pub keep: bool,
     /// Whether that order was sent to the runner. This node then does not supervise the instance.
-    pub kept: bool,
+    pub keep_sent: bool,
     /// Whether the runner has confirmed that order. The instance then keeps running regardless of the right to run and
     /// of the agent.
     pub unattended: bool,
     /// Reason why the instance waits, or why it ended last.
-    pub why: String,
+    pub reason: String,
     /// The last result of the readiness check since the instance started.
-    pub unready: String,
+    pub unready_reason: String,
     /// Whether an earlier seat of this site has started the instance, which still has the right to run from that seat.
     /// Only its runner knows how long that right lasts.
-    pub inherits: bool,
+    pub is_inherited: bool,
     /// The conditions of the last order.
     pub guard: Guard,
     /// Details for the primary.
     pub safety: UnitSafety,
     /// The time at which the instance no longer counts as recently ready.
-    pub probation_end: Instant,
+    pub recent_until: Instant,
     /// Whether the health check has yet to pass. The instance counts as recently ready until then.
     pub awaits_health: bool,
     /// A stop that waits for dependents: the end of the wait, and the time that the instance then has to stop.
@@ -83,7 +83,7 @@ pub struct Unit {
     /// The time after which the stop counts as failed.
     pub stop_deadline: Option<Instant>,
     /// The number of further reasons, after the first, that the history has received for the failed stop.
-    pub later_reasons: u8,
+    pub extra_reason_count: u8,
     /// On a leaving node: the time until which its dependencies wait for a retry of its failed stop.
     pub retry_end: Option<Instant>,
     /// Whether the run began as the adoption of a stray resource.
@@ -94,7 +94,7 @@ pub struct Unit {
 
 /// The order for an instance.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-pub enum Want {
+pub enum DesiredState {
     /// No orders: the instance keeps running if it runs, and is not started.
     Hold,
     /// The instance is to run.
@@ -135,18 +135,18 @@ impl Unit {
         Self {
             guard: Guard::default(),
             safety: UnitSafety { loss_time: service.loss_time(), ..UnitSafety::default() },
-            probation_end: Instant::ZERO,
+            recent_until: Instant::ZERO,
             awaits_health: false,
             deferred_stop: None,
             stop_deadline: None,
-            later_reasons: 0,
+            extra_reason_count: 0,
             retry_end: None,
             is_adoption: false,
             dependents: Vec::new(),
             service,
             generation,
             level,
-            want: Want::Hold,
+            desired: DesiredState::Hold,
             state: State::Waiting,
             run: 0,
             may_start: false,
@@ -155,17 +155,17 @@ impl Unit {
             ready_since: None,
             late: false,
             keep: false,
-            kept: false,
+            keep_sent: false,
             unattended: false,
-            why: String::new(),
-            unready: String::new(),
-            inherits: false,
+            reason: String::new(),
+            unready_reason: String::new(),
+            is_inherited: false,
         }
     }
 
     /// Whether any part of the instance may be running.
     pub fn is_live(&self) -> bool {
-        self.state.told().is_live()
+        self.state.reported().is_live()
     }
 
     /// Whether the instance is meant to keep running: it was started, and was not ordered to stop.
@@ -175,9 +175,9 @@ impl Unit {
 
     /// Revokes the readiness of a ticket. The ticket keeps running without a time limit, and recovery does not wait for
     /// it.
-    pub fn degrade(&mut self, why: &str) {
+    pub fn degrade(&mut self, reason: &str) {
         (self.state, self.late) = (DEGRADED, true);
-        self.say(why);
+        self.set_reason(reason);
     }
 
     /// Returns whether the readiness was revoked.
@@ -200,17 +200,18 @@ impl Unit {
     pub fn become_ready(&mut self, now: Instant) {
         self.state = State::Ready;
         self.ready_since.get_or_insert(now);
-        self.probation_end = now + if self.late { PROBATION.1.min(self.service.restart.window) } else { PROBATION.0 };
-        (self.safety.is_recent, self.safety.is_stray) = (self.service.rolls(), false);
+        self.recent_until =
+            now + if self.late { ROLLOUT_READY_TIME.1.min(self.service.restart.window) } else { ROLLOUT_READY_TIME.0 };
+        (self.safety.is_recent, self.safety.is_stray) = (self.service.has_rolling_changes(), false);
         (self.stop_deadline, self.safety.is_stuck, self.safety.is_from_probe) = (None, false, false);
         (self.late, self.failback) = (false, false);
-        self.unready.clear();
-        self.say("");
+        self.unready_reason.clear();
+        self.set_reason("");
     }
 
     /// Returns the failure reason for a start that took too long.
-    pub fn late_start(&mut self) -> String {
-        let last = match core::mem::take(&mut self.unready) {
+    pub fn start_timeout_reason(&mut self) -> String {
+        let last = match core::mem::take(&mut self.unready_reason) {
             last if last.is_empty() => last,
             last => format!(": {last}"),
         };
@@ -220,33 +221,35 @@ impl Unit {
     /// Records a failure, and determines when the instance starts again. Failures count until the instance has been
     /// ready for a while, however long each attempt takes, since an instance that keeps failing here may work
     /// elsewhere.
-    pub fn fail(&mut self, now: Instant, why: &str) {
-        self.fail_after(if self.failback { 0 } else { self.service.restart.tries }, now, why);
+    pub fn fail(&mut self, now: Instant, reason: &str) {
+        self.fail_after(if self.failback { 0 } else { self.service.restart.tries }, now, reason);
     }
 
     /// Records a failure of an instance that moves to another node after `tries` attempts.
-    pub fn fail_after(&mut self, tries: u32, now: Instant, why: &str) {
+    pub fn fail_after(&mut self, tries: u32, now: Instant, reason: &str) {
         let restart = self.service.restart;
         if self.ready_since.take().is_some_and(|since| now.since(since) >= restart.window) {
             self.tries = 0;
         }
-        self.say(why);
-        self.unready.clear();
+        self.set_reason(reason);
+        self.unready_reason.clear();
         self.late = true;
         self.state = match self.tries.checked_sub(tries) {
             None => State::Backoff(now + restart.pause_before(self.tries)),
-            Some(more) => State::Failed(now + RETRY.saturating_mul(1 << more.min(8)).min(RETRY_MAX)),
+            Some(extra_tries) => {
+                State::Failed(now + FIRST_RETRY_PAUSE.saturating_mul(1 << extra_tries.min(8)).min(MAX_RETRY_PAUSE))
+            }
         };
         self.tries = self.tries.saturating_add(1);
     }
 
     /// Stores a reason, as text.
-    pub fn say(&mut self, why: &str) {
-        let mut end = why.len().min(MAX_WHY);
-        while !why.is_char_boundary(end) {
+    pub fn set_reason(&mut self, reason: &str) {
+        let mut end = reason.len().min(MAX_REASON_BYTES);
+        while !reason.is_char_boundary(end) {
             end -= 1;
         }
-        self.why = String::from(&why[..end]);
+        self.reason = String::from(&reason[..end]);
     }
 
     /// The report of the instance for other nodes.
@@ -256,15 +259,15 @@ impl Unit {
             version: self.service.version,
             generation: self.generation,
             level: self.level,
-            state: self.state.told(),
+            state: self.state.reported(),
             tries: self.tries,
             late: self.late,
             // An order that the runner has not received yet does not count: the agent may be gone before it arrives.
-            kept: self.kept || self.unattended,
-            unattended: self.kept && self.unattended && self.safety.watchdog.is_none(),
+            in_maintenance: self.keep_sent || self.unattended,
+            unattended: self.keep_sent && self.unattended && self.safety.watchdog.is_none(),
             token,
             ticket: self.service.ticket.clone(),
-            why: self.why.clone(),
+            reason: self.reason.clone(),
             safety: UnitSafety { asks_for_fencing: self.service.safeguards.fence_on_stop_failure, ..self.safety },
         }
     }
@@ -272,7 +275,7 @@ impl Unit {
 
 impl State {
     /// Returns the state as it is reported to other nodes.
-    pub fn told(self) -> UnitState {
+    pub fn reported(self) -> UnitState {
         match self {
             Self::Waiting => UnitState::Waiting,
             Self::Claiming => UnitState::Claiming,
@@ -297,7 +300,7 @@ mod tests {
     };
 
     #[test]
-    fn pauses_grow_and_it_is_never_given_up() {
+    fn backoff_grows_and_retries_never_end() {
         let mut unit = Unit::new(Arc::new(service("db", &[])), 0, 0);
         let mut now = Instant::ZERO;
         for pause in [100, 200, 400] {
@@ -319,7 +322,7 @@ mod tests {
     }
 
     #[test]
-    fn u2_failures_are_forgotten_although_it_was_started_again_meanwhile() {
+    fn u2_failures_expire_across_a_regular_restart() {
         let mut unit = Unit::new(Arc::new(service("db", &[])), 0, 0);
         let at = |seconds| Instant::ZERO + Duration::from_secs(seconds);
         for _ in 0..4 {

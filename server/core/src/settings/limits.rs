@@ -1,7 +1,7 @@
 //! Limits on the sessions, names and barriers of clients (L1).
 
 /// Maximum size of the value of a name, in bytes.
-pub const MAX_VALUE: usize = 64 * 1024;
+pub const MAX_NAME_VALUE_BYTES: usize = 64 * 1024;
 
 /// Limits for clients. The primary refuses requests that exceed them; entries in the log are never refused.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
@@ -35,7 +35,7 @@ impl Default for Limits {
             client_sessions: 10_000,
             names: 200_000,
             session_names: 10_000,
-            value_bytes: MAX_VALUE,
+            value_bytes: MAX_NAME_VALUE_BYTES,
             state_bytes: 256 * 1024 * 1024,
             holders: 10_000,
             queue: 10_000,

@@ -6,9 +6,9 @@ use core::fmt;
 use super::{Epoch, ids::impl_text};
 
 /// Maximum length of a path, in bytes.
-pub const MAX_PATH: usize = 1024;
+pub const MAX_PATH_BYTES: usize = 1024;
 /// Maximum length in bytes of a text from a client: a session label, a group or a request id.
-pub const MAX_LABEL: usize = 128;
+pub const MAX_LABEL_BYTES: usize = 128;
 
 /// A position in the coordination log. It rises by one with each change, and never falls.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
@@ -53,7 +53,7 @@ impl Token {
 
     /// Returns whether `token` equals this token, or is the result of [`nest`](Self::nest) with this token as `own`.
     #[must_use]
-    pub fn is_shown_by(self, token: Self) -> bool {
+    pub fn is_matched_by(self, token: Self) -> bool {
         token == self || token.epoch.0 >> u32::BITS != 0 && token.counter == self.as_number()
     }
 
@@ -128,8 +128,8 @@ impl Path {
     /// # Errors
     /// [`PathError`] if the text is not a valid path.
     pub fn new(text: &str) -> Result<Self, PathError> {
-        let good = |segment: &str| (1..=255).contains(&segment.len()) && segment != "." && segment != "..";
-        if text.len() <= MAX_PATH && !text.chars().any(char::is_control) && text.split('/').all(good) {
+        let is_valid = |segment: &str| (1..=255).contains(&segment.len()) && segment != "." && segment != "..";
+        if text.len() <= MAX_PATH_BYTES && !text.chars().any(char::is_control) && text.split('/').all(is_valid) {
             Ok(Self(Arc::from(text)))
         } else {
             Err(PathError { text: text.chars().take(80).collect() })
@@ -147,7 +147,7 @@ impl_text!(Path);
 
 #[cfg(test)]
 mod tests {
-    use super::{MAX_PATH, Path, Token};
+    use super::{MAX_PATH_BYTES, Path, Token};
     use crate::types::Epoch;
 
     #[test]
@@ -155,7 +155,7 @@ mod tests {
         for good in ["a", "a/b", "services/web 1/ä", &"x".repeat(255), "...", "a.b"] {
             assert!(Path::new(good).is_ok(), "{good}");
         }
-        let long = alloc::format!("{}{}", "x/".repeat(MAX_PATH / 2), "x");
+        let long = alloc::format!("{}{}", "x/".repeat(MAX_PATH_BYTES / 2), "x");
         for bad in ["", "/", "/a", "a/", "a//b", ".", "a/..", "a\nb", "a\0", &"x".repeat(256), &long] {
             assert!(Path::new(bad).is_err(), "{bad:?}");
         }

@@ -8,7 +8,7 @@ use core::{fmt, ops::BitOr};
 pub struct Features(pub u64);
 
 /// The features of this release and their names. A bit and its name never change, and are never reused.
-const NAMED: [(Features, &str); 5] = [
+const FEATURE_NAMES: [(Features, &str); 5] = [
     (Features::ACCESS_RULES, "access-rules"),
     (Features::TICKETS, "tickets"),
     (Features::VALUE_HISTORY, "value-history"),
@@ -31,13 +31,13 @@ impl Features {
     /// All features of this release.
     #[must_use]
     pub fn known() -> Self {
-        NAMED.into_iter().fold(Self::default(), |all, (feature, _)| all | feature)
+        FEATURE_NAMES.into_iter().fold(Self::default(), |all, (feature, _)| all | feature)
     }
 
     /// The feature of this name, if this release has it.
     #[must_use]
-    pub fn named(name: &str) -> Option<Self> {
-        NAMED.into_iter().find(|(_, known)| *known == name).map(|(feature, _)| feature)
+    pub fn from_name(name: &str) -> Option<Self> {
+        FEATURE_NAMES.into_iter().find(|(_, known)| *known == name).map(|(feature, _)| feature)
     }
 
     /// Whether the set has no feature.
@@ -60,13 +60,13 @@ impl Features {
 
     /// The features that both sets have.
     #[must_use]
-    pub fn shared_with(self, others: Self) -> Self {
+    pub fn intersection(self, others: Self) -> Self {
         Self(self.0 & others.0)
     }
 
     /// Each feature as a set of its own.
-    pub fn each(self) -> impl Iterator<Item = Self> {
-        (0..u64::BITS).map(|bit| Self(1 << bit)).filter(move |one| self.contains(*one))
+    pub fn iter(self) -> impl Iterator<Item = Self> {
+        (0..u64::BITS).map(|bit| Self(1 << bit)).filter(move |single| self.contains(*single))
     }
 }
 
@@ -81,11 +81,11 @@ impl BitOr for Features {
 /// Prints the names, separated by commas. A feature of a later release has its number instead, as in `feature-7`.
 impl fmt::Display for Features {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let name = |one: Self| match NAMED.into_iter().find(|(feature, _)| *feature == one) {
+        let name = |single: Self| match FEATURE_NAMES.into_iter().find(|(feature, _)| *feature == single) {
             Some((_, name)) => String::from(name),
-            None => alloc::format!("feature-{}", one.0.trailing_zeros()),
+            None => alloc::format!("feature-{}", single.0.trailing_zeros()),
         };
-        f.write_str(&self.each().map(name).collect::<Vec<_>>().join(", "))
+        f.write_str(&self.iter().map(name).collect::<Vec<_>>().join(", "))
     }
 }
 
@@ -98,6 +98,6 @@ mod tests {
     #[test]
     fn released_bits_keep_their_names_and_later_ones_have_numbers() {
         assert_eq!(Features(0b111 | 1 << 63).to_string(), "access-rules, tickets, value-history, feature-63");
-        assert_eq!((Features::named("tickets"), Features::named("later")), (Some(Features(2)), None));
+        assert_eq!((Features::from_name("tickets"), Features::from_name("later")), (Some(Features(2)), None));
     }
 }

@@ -49,7 +49,10 @@ pub struct FenceConfig {
 
 impl FenceConfig {
     fn devices_of(&self, node: &NodeName, is_watchdog: bool) -> Vec<&Arc<Device>> {
-        self.devices.values().filter(|one| one.is_watchdog == is_watchdog && one.nodes.contains(node)).collect()
+        self.devices
+            .values()
+            .filter(|device| device.is_watchdog == is_watchdog && device.nodes.contains(node))
+            .collect()
     }
 
     /// Returns the watchdog of a node.

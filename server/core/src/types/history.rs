@@ -14,8 +14,8 @@ pub struct History {
     views: BTreeMap<ViewId, Arc<ViewRecord>>,
     limit: usize,
     member_limit: usize,
-    members: usize,
-    dropped: Option<ViewId>,
+    member_count: usize,
+    last_dropped: Option<ViewId>,
 }
 
 /// The views that a reader must still see after a certain view.
@@ -33,7 +33,7 @@ impl History {
     #[must_use]
     pub fn new(limit: usize) -> Self {
         assert!(limit > 0, "a history keeps at least one view");
-        Self { views: BTreeMap::new(), limit, member_limit: limit * 64, members: 0, dropped: None }
+        Self { views: BTreeMap::new(), limit, member_limit: limit * 64, member_count: 0, last_dropped: None }
     }
 
     /// Adds a view, and drops the oldest views beyond the limits. Returns whether the view was new.
@@ -41,12 +41,12 @@ impl History {
         if self.is_settled(&view.id) {
             return false;
         }
-        self.members += view.members.len();
+        self.member_count += view.members.len();
         self.views.insert(view.id.clone(), view);
-        while self.views.len() > 1 && (self.views.len() > self.limit || self.members > self.member_limit) {
+        while self.views.len() > 1 && (self.views.len() > self.limit || self.member_count > self.member_limit) {
             if let Some((id, old)) = self.views.pop_first() {
-                self.members -= old.members.len();
-                self.dropped = Some(id);
+                self.member_count -= old.members.len();
+                self.last_dropped = Some(id);
             }
         }
         true
@@ -55,7 +55,7 @@ impl History {
     /// Whether a view need not be fetched: it is stored, was dropped, or is too old to be kept.
     #[must_use]
     pub fn is_settled(&self, id: &ViewId) -> bool {
-        self.views.contains_key(id) || self.dropped.as_ref().is_some_and(|dropped| id <= dropped)
+        self.views.contains_key(id) || self.last_dropped.as_ref().is_some_and(|dropped| id <= dropped)
     }
 
     /// Returns a view, if it is stored.
@@ -84,19 +84,19 @@ impl History {
     /// Whether older views were dropped.
     #[must_use]
     pub fn has_dropped(&self) -> bool {
-        self.dropped.is_some()
+        self.last_dropped.is_some()
     }
 
     /// Returns all stored views that lead to `head`, including `head`.
     #[must_use]
-    pub fn closure(&self, head: &ViewId) -> BTreeSet<ViewId> {
+    pub fn ancestors(&self, head: &ViewId) -> BTreeSet<ViewId> {
         let mut seen = BTreeSet::new();
-        let mut open = Vec::from([head]);
-        while let Some(id) = open.pop() {
+        let mut unvisited = Vec::from([head]);
+        while let Some(id) = unvisited.pop() {
             if let Some(view) = self.views.get(id)
                 && seen.insert(id.clone())
             {
-                open.extend(view.parents.iter());
+                unvisited.extend(view.parents.iter());
             }
         }
         seen
@@ -105,7 +105,7 @@ impl History {
     /// The kept views that do not precede `head`: a node whose last view is `head` lacks them.
     #[must_use]
     pub fn missing_from(&self, head: Option<&ViewId>) -> Vec<Arc<ViewRecord>> {
-        let known = head.map(|head| self.closure(head)).unwrap_or_default();
+        let known = head.map(|head| self.ancestors(head)).unwrap_or_default();
         self.views.values().filter(|view| !known.contains(&view.id)).cloned().collect()
     }
 
@@ -154,7 +154,7 @@ mod tests {
     }
 
     #[test]
-    fn l1_the_oldest_views_are_dropped_and_the_reader_is_told() {
+    fn l1_oldest_views_are_dropped_and_resume_reports_it() {
         let mut history = History::new(2);
         for n in 1..=3 {
             history.insert(view(id(n, "a"), if n > 1 { vec![id(n - 1, "a")] } else { vec![] }));

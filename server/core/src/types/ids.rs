@@ -14,13 +14,13 @@ pub struct NameError {
     pub text: String,
 }
 
-fn checked(text: &str) -> Result<Arc<str>, NameError> {
-    let plain = |c: u8| c.is_ascii_lowercase() || c.is_ascii_digit();
+fn parse_name(text: &str) -> Result<Arc<str>, NameError> {
+    let is_alphanumeric = |c: u8| c.is_ascii_lowercase() || c.is_ascii_digit();
     let bytes = text.as_bytes();
-    let shaped = matches!((bytes.first(), bytes.last()), (Some(&a), Some(&z)) if plain(a) && plain(z))
+    let is_valid = matches!((bytes.first(), bytes.last()), (Some(&a), Some(&z)) if is_alphanumeric(a) && is_alphanumeric(z))
         && bytes.len() <= 63
-        && bytes.iter().all(|&c| plain(c) || c == b'-' || c == b'.');
-    if shaped { Ok(Arc::from(text)) } else { Err(NameError { text: text.chars().take(80).collect() }) }
+        && bytes.iter().all(|&c| is_alphanumeric(c) || c == b'-' || c == b'.');
+    if is_valid { Ok(Arc::from(text)) } else { Err(NameError { text: text.chars().take(80).collect() }) }
 }
 
 /// Implements access and formatting for a newtype around `Arc<str>`.
@@ -62,7 +62,7 @@ macro_rules! name {
             /// # Errors
             /// [`NameError`] if the text is not a valid name.
             pub fn new(text: &str) -> Result<Self, NameError> {
-                checked(text).map(Self)
+                parse_name(text).map(Self)
             }
         }
 
@@ -84,7 +84,7 @@ name! {
 
 impl NodeName {
     /// Returns a value that sorts before all names, for the start of a range. It is not a valid name.
-    pub(crate) fn least() -> Self {
+    pub(crate) fn lowest() -> Self {
         Self(Arc::from(""))
     }
 }

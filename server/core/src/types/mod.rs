@@ -13,7 +13,7 @@ pub mod service;
 mod time;
 mod view;
 
-pub use coordination::{MAX_LABEL, MAX_PATH, Path, PathError, Revision, Secret, SessionId, Token};
+pub use coordination::{MAX_LABEL_BYTES, MAX_PATH_BYTES, Path, PathError, Revision, Secret, SessionId, Token};
 pub use features::Features;
 pub use history::{History, Resume};
 pub use ids::{Address, Boot, ConnId, DeviceName, Identity, NameError, Network, NodeId, NodeName, ServiceName, Slot};

@@ -64,8 +64,8 @@ impl ClusterUid {
 
 impl fmt::Display for ClusterUid {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (at, byte) in self.0.iter().enumerate() {
-            if matches!(at, 4 | 6 | 8 | 10) {
+        for (index, byte) in self.0.iter().enumerate() {
+            if matches!(index, 4 | 6 | 8 | 10) {
                 f.write_str("-")?;
             }
             write!(f, "{byte:02x}")?;
@@ -197,7 +197,7 @@ pub enum SeatAbility {
 impl SeatAbility {
     /// Returns whether the node is known to be unable to hold the seat.
     #[must_use]
-    pub fn is_lacking(self) -> bool {
+    pub fn is_unable(self) -> bool {
         matches!(self, Self::Unconfigured | Self::Broken)
     }
 }
@@ -213,8 +213,8 @@ impl Profile {
     /// The value of a label.
     #[must_use]
     pub fn label(&self, key: &str) -> Option<&str> {
-        let at = self.labels.binary_search_by(|(other, _)| other.as_str().cmp(key)).ok()?;
-        Some(&self.labels[at].1)
+        let index = self.labels.binary_search_by(|(other, _)| other.as_str().cmp(key)).ok()?;
+        Some(&self.labels[index].1)
     }
 }
 

@@ -33,10 +33,10 @@ pub struct Storage {
 
 impl Fingerprint {
     /// Returns the fingerprint of a list of strings.
-    pub fn of(words: impl IntoIterator<Item = impl AsRef<str>>) -> Self {
+    pub fn of(parts: impl IntoIterator<Item = impl AsRef<str>>) -> Self {
         let mut hasher = SipHasher13::new();
-        for word in words {
-            hasher.write(word.as_ref().as_bytes());
+        for part in parts {
+            hasher.write(part.as_ref().as_bytes());
             // UTF-8 never has this byte.
             hasher.write(&[0xff]);
         }

@@ -12,15 +12,15 @@ use core::ops::RangeInclusive;
 use super::{Duration, Network, NodeName, ServiceName, Slot, resource::Resource};
 
 /// Allowed range of levels.
-pub const LEVEL: RangeInclusive<u32> = 0..=1000;
+pub const LEVEL_RANGE: RangeInclusive<u32> = 0..=1000;
 /// Maximum number of instances of a service with a fixed number of instances.
 pub const MAX_INSTANCES: u32 = 1000;
 /// Maximum size of the description of how to run a service, in bytes.
-pub const MAX_BODY: usize = 64 * 1024;
+pub const MAX_BODY_BYTES: usize = 64 * 1024;
 /// Maximum number of names in one list of a service.
-pub const MAX_LIST: usize = 64;
+pub const MAX_LIST_LEN: usize = 64;
 /// Allowed times for starting and stopping.
-pub const TIMEOUT: RangeInclusive<Duration> = Duration::from_millis(100)..=Duration::from_secs(3600);
+pub const TIMEOUT_RANGE: RangeInclusive<Duration> = Duration::from_millis(100)..=Duration::from_secs(3600);
 
 /// Longest `grace` and `loss_timeout` together, where a duty covers them.
 pub const MAX_LOSS_TIME: Duration = Duration::from_secs(3600);
@@ -39,25 +39,25 @@ pub type Units = BTreeSet<(Slot, NodeName)>;
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct LossTimes {
     /// Longest `grace` and `loss_timeout` together that the reservation of a name covers. Longer times need a duty.
-    pub most: Duration,
+    pub max: Duration,
     /// Time by which the reservation of a name outlasts the time for which its instance may keep running. Killing takes
     /// this long on a busy machine.
     pub margin: Duration,
-    /// TTL of the session that holds the names of a node's instances. It covers `most` and `margin`.
+    /// TTL of the session that holds the names of a node's instances. It covers `max` and `margin`.
     pub ttl: Duration,
 }
 
 impl LossTimes {
     /// The times for a cluster of machines.
     pub const LOCAL: Self =
-        Self { most: Duration::from_secs(4), margin: Duration::from_millis(250), ttl: Duration::from_secs(5) };
+        Self { max: Duration::from_secs(4), margin: Duration::from_millis(250), ttl: Duration::from_secs(5) };
 
     /// Returns the times for a cluster of clusters that detects a silent site after `detect_timeout`.
     #[must_use]
     pub fn of_sites(detect_timeout: Duration) -> Self {
-        let Self { most, margin, ttl } = Self::LOCAL;
+        let Self { max, margin, ttl } = Self::LOCAL;
         Self {
-            most: most.max(detect_timeout * 4),
+            max: max.max(detect_timeout * 4),
             margin: margin.max(detect_timeout / 4),
             ttl: ttl.max(detect_timeout * 5),
         }
@@ -223,17 +223,17 @@ impl Service {
 
     /// Whether instances can continue with another definition, as far as recovery knows.
     #[must_use]
-    pub fn may_become(&self, other: &Self) -> bool {
-        let of = |service: &Self| {
+    pub fn can_update_in_place(&self, other: &Self) -> bool {
+        let fixed_fields = |service: &Self| {
             let Self { without_quorum, grace, loss_timeout, failover, in_transition, task, .. } = *service;
             (service.is_exclusive(), without_quorum, grace, loss_timeout, failover, in_transition, task)
         };
-        of(self) == of(other) && self.ticket == other.ticket
+        fixed_fields(self) == fixed_fields(other) && self.ticket == other.ticket
     }
 
     /// Whether two definitions are equal, whatever their revisions.
     #[must_use]
-    pub fn is_defined_as(&self, other: &Self) -> bool {
+    pub fn has_same_definition(&self, other: &Self) -> bool {
         *self == Self { version: self.version, revision: self.revision, ..other.clone() }
     }
 
@@ -257,12 +257,12 @@ impl Service {
 
     /// The key under which the catalog records that an instance has finished.
     #[must_use]
-    pub fn finished(&self, slot: &Slot, node: &NodeName) -> (Slot, Option<NodeName>) {
+    pub fn finished_key(&self, slot: &Slot, node: &NodeName) -> (Slot, Option<NodeName>) {
         (slot.clone(), (!self.is_exclusive()).then(|| node.clone()))
     }
 
     /// All services that must be placed and started before this one.
-    pub fn needs(&self) -> impl Iterator<Item = &ServiceName> {
+    pub fn dependencies(&self) -> impl Iterator<Item = &ServiceName> {
         self.requires.iter().chain(&self.after).chain(&self.placement.with)
     }
 
@@ -274,16 +274,16 @@ impl Service {
 
     /// Returns whether changes are rolled out one instance at a time (U8).
     #[must_use]
-    pub fn rolls(&self) -> bool {
+    pub fn has_rolling_changes(&self) -> bool {
         !self.task && !self.is_single()
     }
 
     /// Returns how long a name stays reserved after its holder is gone. By then the instance has ended, or has a duty.
     #[must_use]
-    pub fn delay(&self, margin: Duration, is_seat: bool) -> Duration {
+    pub fn reservation_time(&self, margin: Duration, is_seat: bool) -> Duration {
         match self.failover {
             Failover::Auto if is_seat => self.loss_time() + margin,
-            Failover::Auto => self.loss_time().min(LossTimes::LOCAL.most) + margin,
+            Failover::Auto => self.loss_time().min(LossTimes::LOCAL.max) + margin,
             Failover::Manual => UNTIL_FREED,
         }
     }

@@ -65,8 +65,8 @@ impl Members {
     /// The member of that name.
     #[must_use]
     pub fn get(&self, name: &NodeName) -> Option<&Member> {
-        let at = self.by_name.binary_search_by(|&at| self.list[at as usize].identity.name.cmp(name)).ok()?;
-        self.list.get(self.by_name[at] as usize)
+        let index = self.by_name.binary_search_by(|&index| self.list[index as usize].identity.name.cmp(name)).ok()?;
+        self.list.get(self.by_name[index] as usize)
     }
 }
 

@@ -4,7 +4,7 @@
 use alloc::{collections::BTreeMap, vec::Vec};
 
 use super::{
-    codec::{encode, field, numbers, put_field},
+    codec::{encode, put_field, take_field, take_numbers},
     leases,
     record::Record,
     tables::{Cursor, Result, Table, Tables, TablesMut},
@@ -21,8 +21,8 @@ impl Accounts {
         let Some(row) = tables.get(Table::Meta, KEY)? else { return Self::count(tables) };
         let (mut accounts, mut rest) = (Self::default(), row.as_slice());
         while !rest.is_empty() {
-            let counts = numbers(&mut rest)?;
-            accounts.0.insert(field(&mut rest)?.to_vec(), counts);
+            let counts = take_numbers(&mut rest)?;
+            accounts.0.insert(take_field(&mut rest)?.to_vec(), counts);
         }
         Ok(accounts)
     }
@@ -33,7 +33,7 @@ impl Accounts {
             let record = Record::decode(&path, &row)?;
             accounts.add(&record.writer, record.size(&path));
         }
-        leases::each(tables, |_, lease| accounts.add(lease.charged_account(), 0))?;
+        leases::for_each(tables, |_, lease| accounts.add(lease.charged_account(), 0))?;
         Ok(accounts)
     }
 

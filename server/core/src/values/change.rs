@@ -16,7 +16,7 @@ pub const MAX_CHANGE_BYTES: usize = 2 * 1024 * 1024;
 /// Maximum number of values in the cluster.
 pub const MAX_VALUES: u64 = 1_000_000;
 /// Maximum size of all paths and values, in bytes.
-pub const MAX_VALUES_BYTES: u64 = 2 * 1024 * 1024 * 1024;
+pub const MAX_TOTAL_BYTES: u64 = 2 * 1024 * 1024 * 1024;
 /// Maximum number of leases.
 pub const MAX_LEASES: u64 = 100_000;
 /// Maximum number of stored responses. Beyond it the leader refuses changes, since it must not forget a response early.
@@ -104,7 +104,7 @@ pub struct Edit {
 
 /// The metadata of a value.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
-pub struct Mark {
+pub struct ValueMeta {
     /// The revision at which the value was last created.
     pub created: u64,
     /// The revision at which the value was last changed.
@@ -157,7 +157,7 @@ pub enum Outcome {
 pub enum Limit {
     /// [`MAX_VALUES`].
     Values = 0,
-    /// [`MAX_VALUES_BYTES`].
+    /// [`MAX_TOTAL_BYTES`].
     Bytes = 1,
     /// [`MAX_LEASES`].
     Leases = 2,
@@ -233,15 +233,15 @@ impl Condition {
         path
     }
 
-    pub(super) fn holds(&self, found: Option<Mark>, now: WallTime, has_periods: bool) -> bool {
-        match (self, found) {
-            (Self::Modified { revision, .. }, _) => found.map_or(0, |mark| mark.modified) == *revision,
+    pub(super) fn holds(&self, current: Option<ValueMeta>, now: WallTime, has_periods: bool) -> bool {
+        match (self, current) {
+            (Self::Modified { revision, .. }, _) => current.map_or(0, |meta| meta.modified) == *revision,
             (Self::OlderThan { .. }, None) => true,
-            (Self::OlderThan { period: Some(period), .. }, Some(mark)) if has_periods => {
-                is_other_period(mark.time, now, *period)
+            (Self::OlderThan { period: Some(period), .. }, Some(meta)) if has_periods => {
+                is_other_period(meta.time, now, *period)
             }
             // The clock of an earlier leader may have been ahead, so a time far in the future also counts as long ago.
-            (Self::OlderThan { age, .. }, Some(mark)) => u128::from(mark.time.0.abs_diff(now.0)) >= age.as_millis(),
+            (Self::OlderThan { age, .. }, Some(meta)) => u128::from(meta.time.0.abs_diff(now.0)) >= age.as_millis(),
         }
     }
 }

@@ -11,9 +11,9 @@ pub fn encode<const N: usize>(numbers: [u64; N]) -> Vec<u8> {
 }
 
 /// Takes numbers from the front.
-pub fn numbers<const N: usize>(bytes: &mut &[u8]) -> Result<[u64; N]> {
+pub fn take_numbers<const N: usize>(bytes: &mut &[u8]) -> Result<[u64; N]> {
     let fields = take(bytes, 8 * N as u64)?.as_chunks().0;
-    Ok(core::array::from_fn(|at| u64::from_le_bytes(fields[at])))
+    Ok(core::array::from_fn(|index| u64::from_le_bytes(fields[index])))
 }
 
 /// Takes bytes from the front.
@@ -28,8 +28,8 @@ pub fn put_field(bytes: &mut Vec<u8>, field: &[u8]) {
 }
 
 /// Takes a field with a length prefix from the front.
-pub fn field<'a>(bytes: &mut &'a [u8]) -> Result<&'a [u8]> {
-    let [length] = numbers(bytes)?;
+pub fn take_field<'a>(bytes: &mut &'a [u8]) -> Result<&'a [u8]> {
+    let [length] = take_numbers(bytes)?;
     take(bytes, length)
 }
 
@@ -43,7 +43,7 @@ pub fn split_key(key: &[u8]) -> Result<(u64, &[u8])> {
     Ok((u64::from_be_bytes(*number), rest))
 }
 
-pub fn path(bytes: &[u8]) -> Result<Path> {
-    let text = str::from_utf8(bytes).map_err(|why| damaged(why.to_string()))?;
-    Path::new(text).map_err(|why| damaged(why.to_string()))
+pub fn decode_path(bytes: &[u8]) -> Result<Path> {
+    let text = str::from_utf8(bytes).map_err(|error| damaged(error.to_string()))?;
+    Path::new(text).map_err(|error| damaged(error.to_string()))
 }

@@ -6,9 +6,9 @@
 use alloc::vec::Vec;
 
 use super::{
-    MAX_VALUE_BYTES, OWN,
-    codec::{self, field, numbers, put_field},
-    head::{HEAD, HISTORY, STAGE},
+    INTERNAL_PREFIX, MAX_VALUE_BYTES,
+    codec::{self, put_field, take_field, take_numbers},
+    head::{HEAD_KEY, HISTORY_KEY, STAGE_KEY},
     leases::Lease,
     record::Record,
     tables::{Cursor, Result, Table, Tables, TablesMut, damaged},
@@ -33,7 +33,7 @@ const TABLES: [(u8, Table); 9] = [
     (b'L', Table::StagedLeases),
 ];
 /// The tags of rows of `Meta` that a peer gets before the head.
-const COUNTERS: [(u8, &[u8]); 2] = [(b'g', STAGE), (b'H', HISTORY)];
+const COUNTERS: [(u8, &[u8]); 2] = [(b'g', STAGE_KEY), (b'H', HISTORY_KEY)];
 
 /// Progress of an export from tables that do not change meanwhile.
 #[derive(Debug)]
@@ -72,31 +72,31 @@ impl Export {
             }
             match self.cursor.get_or_insert_with(|| Cursor::new(table, &[])).next(tables)? {
                 None => (self.table, self.cursor) = (self.table + 1, None),
-                Some((key, row)) if !self.is_backup => put(&mut piece, tag, &swap_key(table, &key), &row),
-                Some((path, row)) if table == Table::Values && !path.starts_with(OWN.as_bytes()) => {
+                Some((key, row)) if !self.is_backup => put_row(&mut piece, tag, &convert_key(table, &key), &row),
+                Some((path, row)) if table == Table::Values && !path.starts_with(INTERNAL_PREFIX.as_bytes()) => {
                     let record = Record::decode(&path, &row)?;
                     let whole = Record { tail: record.content(tables)?, content_number: 0, chunk_bytes: 0, ..record };
-                    put(&mut piece, tag, &path, &whole.encode(&path));
+                    put_row(&mut piece, tag, &path, &whole.encode(&path));
                 }
-                Some((id, row)) if table == Table::Leases && !row.is_empty() => put(&mut piece, tag, &id, &row),
+                Some((id, row)) if table == Table::Leases && !row.is_empty() => put_row(&mut piece, tag, &id, &row),
                 Some(_) => {}
             }
         }
         for (tag, key) in COUNTERS.into_iter().filter(|_| !self.is_backup) {
-            tables.get(Table::Meta, key)?.iter().for_each(|row| put(&mut piece, tag, &[], row));
+            tables.get(Table::Meta, key)?.iter().for_each(|row| put_row(&mut piece, tag, &[], row));
         }
-        put(&mut piece, HEAD_TAG, &[], tables.get(Table::Meta, HEAD)?.as_deref().unwrap_or(&[0; 32]));
+        put_row(&mut piece, HEAD_TAG, &[], tables.get(Table::Meta, HEAD_KEY)?.as_deref().unwrap_or(&[0; 32]));
         self.table += 1;
         Ok(Some(piece))
     }
 }
 
 /// Converts a key between a table and a piece, where the numbers of requests are little-endian.
-fn swap_key(table: Table, key: &[u8]) -> Vec<u8> {
+fn convert_key(table: Table, key: &[u8]) -> Vec<u8> {
     if table == Table::Requests { key.iter().rev().copied().collect() } else { key.to_vec() }
 }
 
-fn put(piece: &mut Vec<u8>, tag: u8, key: &[u8], content: &[u8]) {
+fn put_row(piece: &mut Vec<u8>, tag: u8, key: &[u8], content: &[u8]) {
     piece.push(tag);
     put_field(piece, key);
     put_field(piece, content);
@@ -106,7 +106,7 @@ fn put(piece: &mut Vec<u8>, tag: u8, key: &[u8], content: &[u8]) {
 pub fn rows(mut piece: &[u8]) -> impl Iterator<Item = Result<(u8, &[u8], &[u8])>> {
     core::iter::from_fn(move || {
         let tag = *piece.split_off_first()?;
-        Some(field(&mut piece).and_then(|key| Ok((tag, key, field(&mut piece)?))))
+        Some(take_field(&mut piece).and_then(|key| Ok((tag, key, take_field(&mut piece)?))))
     })
 }
 
@@ -122,9 +122,9 @@ pub fn import(tables: &mut dyn TablesMut, piece: &[u8]) -> Result<bool> {
             Record::decode(key, content)?;
         }
         if let Some((_, table)) = TABLES.into_iter().find(|(known, _)| *known == tag) {
-            tables.insert(table, &swap_key(table, key), content)?;
+            tables.insert(table, &convert_key(table, key), content)?;
         } else {
-            let counter = COUNTERS.into_iter().chain([(HEAD_TAG, HEAD)]).find(|(known, _)| *known == tag);
+            let counter = COUNTERS.into_iter().chain([(HEAD_TAG, HEAD_KEY)]).find(|(known, _)| *known == tag);
             tables.insert(Table::Meta, counter.ok_or_else(|| damaged("a piece has an unknown table"))?.1, content)?;
         }
         is_last = tag == HEAD_TAG;
@@ -141,12 +141,12 @@ pub fn check_piece(piece: &[u8]) -> Result<()> {
         let is_valid = match row? {
             (VALUE_TAG, path, row) => {
                 let record = Record::decode(path, row)?;
-                !codec::path(path)?.as_str().starts_with(OWN)
+                !codec::decode_path(path)?.as_str().starts_with(INTERNAL_PREFIX)
                     && record.chunk_bytes == 0
                     && record.tail.len() <= MAX_VALUE_BYTES
             }
             (LEASE_TAG, id, row) => id.len() == 8 && Lease::decode(row).is_ok(),
-            (HEAD_TAG, _, mut row) => numbers::<4>(&mut row).is_ok(),
+            (HEAD_TAG, _, mut row) => take_numbers::<4>(&mut row).is_ok(),
             _ => false,
         };
         if !is_valid {

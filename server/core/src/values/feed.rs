@@ -11,11 +11,11 @@ use alloc::{
     vec::Vec,
 };
 
-use super::{Changed, Page, PathRange, Query, Since};
+use super::{ChangeEvent, ChangesSince, Page, PathRange, Query};
 use crate::types::Path;
 
 /// Maximum number of values in a page.
-const PAGE: u32 = 1000;
+const MAX_PAGE_VALUES: u32 = 1000;
 
 /// A message of a watch.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -28,7 +28,7 @@ pub enum FeedMessage {
         first: bool,
     },
     /// A value was set or deleted.
-    Change(Arc<Changed>),
+    Change(Arc<ChangeEvent>),
     /// Nothing but a cursor.
     Bookmark,
 }
@@ -40,22 +40,22 @@ pub struct Feed {
     /// The only path, if any.
     path: Option<Path>,
     /// The feed has all changes up to this revision.
-    at: u64,
+    revision: u64,
     /// The next page of a snapshot or of a bulk deletion.
     query: Option<Query>,
     /// For each page of the snapshot: the path before it, and its revision. Kept until the changes have reached all
     /// these revisions.
     pages: Vec<(String, u64)>,
     /// Whether the last message had no cursor.
-    is_open: bool,
-    ready: VecDeque<(FeedMessage, Option<u64>)>,
+    lacks_cursor: bool,
+    queue: VecDeque<(FeedMessage, Option<u64>)>,
 }
 
 impl Feed {
     /// Begins a watch of a prefix, or of the path that equals it: after a revision, or with a snapshot.
     #[must_use]
     pub fn new(prefix: String, path: Option<Path>, after: Option<u64>) -> Self {
-        let mut feed = Self { prefix, path, at: after.unwrap_or(0), ..Self::default() };
+        let mut feed = Self { prefix, path, revision: after.unwrap_or(0), ..Self::default() };
         if after.is_none() {
             feed.restart();
         }
@@ -64,18 +64,18 @@ impl Feed {
 
     /// Begins a new snapshot.
     pub fn restart(&mut self) {
-        self.ready.clear();
+        self.queue.clear();
         self.query = Some(Query {
             path: self.path.clone(),
             range: PathRange::under(&self.prefix),
-            count: PAGE,
+            count: MAX_PAGE_VALUES,
             ..Query::default()
         });
     }
 
     /// Takes the next message, with its cursor.
     pub fn pop(&mut self) -> Option<(FeedMessage, Option<u64>)> {
-        self.ready.pop_front()
+        self.queue.pop_front()
     }
 
     /// Returns the page that the feed needs next. Otherwise it needs the changes after [`Self::revision`].
@@ -87,13 +87,13 @@ impl Feed {
     /// Returns the revision up to which the feed has all changes.
     #[must_use]
     pub fn revision(&self) -> u64 {
-        self.at
+        self.revision
     }
 
     /// Returns whether the last message lacks a cursor. The next changes must then be as new as the pages were.
     #[must_use]
-    pub fn is_open(&self) -> bool {
-        self.is_open
+    pub fn lacks_cursor(&self) -> bool {
+        self.lacks_cursor
     }
 
     /// Handles the visible values of [`Self::query`]; none if its revision is compacted.
@@ -108,69 +108,85 @@ impl Feed {
         let last = page.values.last().filter(|_| more);
         self.query = last.map(|(path, _)| Query { after: path.to_string(), revision, ..query.clone() });
         if query.replaced {
-            page.values.into_iter().for_each(|(path, _)| self.offer(Arc::new(Changed { revision, path, value: None })));
+            page.values
+                .into_iter()
+                .for_each(|(path, _)| self.push_if_new(Arc::new(ChangeEvent { revision, path, value: None })));
         } else {
             let first = query.after.is_empty();
             if first {
-                (self.at, self.pages) = (revision, Vec::new());
+                (self.revision, self.pages) = (revision, Vec::new());
             }
             self.pages.push((query.after, revision));
             self.push(FeedMessage::Snapshot { page, first });
         }
         if !more {
-            self.reach(if query.replaced { revision } else { self.at });
+            self.finish_revision(if query.replaced { revision } else { self.revision });
         }
     }
 
-    /// Handles the changes after `from`. No change up to `from` may concern the watch. With `is_quiet`, a bookmark is
+    /// Handles the changes after `from`. No change up to `from` may concern the watch. With `is_bookmark_due`, a bookmark is
     /// due.
-    pub fn on_changes(&mut self, from: u64, since: Since, is_visible: impl Fn(&Path) -> bool, is_quiet: bool) {
+    pub fn on_changes(
+        &mut self,
+        from: u64,
+        since: ChangesSince,
+        is_visible: impl Fn(&Path) -> bool,
+        is_bookmark_due: bool,
+    ) {
         let changes = match since {
-            Since::Changes(changes) => changes,
-            Since::Forgotten => return self.restart(),
-            Since::BulkDeletion(revision) => {
+            ChangesSince::Changes(changes) => changes,
+            ChangesSince::Compacted => return self.restart(),
+            ChangesSince::BulkDeletion(revision) => {
                 let range = PathRange::under(&self.prefix);
-                return self.query =
-                    Some(Query { range, count: PAGE, paths_only: true, revision, replaced: true, ..Query::default() });
+                return self.query = Some(Query {
+                    range,
+                    count: MAX_PAGE_VALUES,
+                    paths_only: true,
+                    revision,
+                    replaced: true,
+                    ..Query::default()
+                });
             }
         };
         // The pages may show revisions that changed only the cluster's own values.
         let is_current = changes.is_empty();
-        self.reach(self.pages.iter().filter(|_| is_current).map(|(_, revision)| *revision).fold(from, u64::max));
-        for transaction in changes.chunk_by(|one, next| one.revision == next.revision) {
+        self.finish_revision(
+            self.pages.iter().filter(|_| is_current).map(|(_, revision)| *revision).fold(from, u64::max),
+        );
+        for transaction in changes.chunk_by(|previous, next| previous.revision == next.revision) {
             transaction
                 .iter()
-                .filter(|changed| is_visible(&changed.path))
-                .for_each(|changed| self.offer(changed.clone()));
-            self.reach(transaction[0].revision);
+                .filter(|change| is_visible(&change.path))
+                .for_each(|change| self.push_if_new(change.clone()));
+            self.finish_revision(transaction[0].revision);
         }
-        if is_quiet && self.ready.is_empty() {
+        if is_bookmark_due && self.queue.is_empty() {
             self.push(FeedMessage::Bookmark);
-            self.reach(self.at);
+            self.finish_revision(self.revision);
         }
     }
 
-    fn offer(&mut self, changed: Arc<Changed>) {
-        let path = changed.path.as_str();
+    fn push_if_new(&mut self, change: Arc<ChangeEvent>) {
+        let path = change.path.as_str();
         let page = self.pages.iter().rfind(|(before, _)| before.as_str() < path);
-        let is_new = page.is_none_or(|(_, revision)| changed.revision > *revision);
-        if is_new && path.starts_with(&self.prefix) && self.path.as_ref().is_none_or(|only| *only == changed.path) {
-            self.push(FeedMessage::Change(changed));
+        let is_new = page.is_none_or(|(_, revision)| change.revision > *revision);
+        if is_new && path.starts_with(&self.prefix) && self.path.as_ref().is_none_or(|only| *only == change.path) {
+            self.push(FeedMessage::Change(change));
         }
     }
 
     fn push(&mut self, message: FeedMessage) {
-        self.is_open = true;
-        self.ready.push_back((message, None));
+        self.lacks_cursor = true;
+        self.queue.push_back((message, None));
     }
 
     /// Ends a revision, and gives the last message its cursor.
-    fn reach(&mut self, revision: u64) {
-        self.at = revision;
-        if self.is_open && self.pages.iter().all(|(_, page)| *page <= revision) {
-            (self.is_open, self.pages) = (false, Vec::new());
-            let last = self.ready.pop_back().map_or(FeedMessage::Bookmark, |(message, _)| message);
-            self.ready.push_back((last, Some(revision)));
+    fn finish_revision(&mut self, revision: u64) {
+        self.revision = revision;
+        if self.lacks_cursor && self.pages.iter().all(|(_, page)| *page <= revision) {
+            (self.lacks_cursor, self.pages) = (false, Vec::new());
+            let last = self.queue.pop_back().map_or(FeedMessage::Bookmark, |(message, _)| message);
+            self.queue.push_back((last, Some(revision)));
         }
     }
 }

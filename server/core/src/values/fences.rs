@@ -48,37 +48,38 @@ impl Scope {
 
 /// The fenced writes under way.
 #[derive(Clone, Debug, Default)]
-pub struct Fences {
+pub struct FencedWrites {
     next: u64,
-    open: BTreeMap<u64, Scope>,
+    pending: BTreeMap<u64, Scope>,
 }
 
 /// The position of a request among the fenced writes.
 #[derive(Clone, Debug, Default)]
-pub struct Turn {
+pub struct QueuePosition {
     number: u64,
     earlier: Vec<u64>,
 }
 
-impl Fences {
+impl FencedWrites {
     /// Adds a request. The caller checks the names of a fenced write in the same step.
-    pub fn enter(&mut self, scope: Scope, is_fenced: bool) -> Turn {
-        let earlier = self.open.iter().filter(|(_, open)| open.overlaps(&scope)).map(|(number, _)| *number).collect();
+    pub fn enter(&mut self, scope: Scope, is_fenced: bool) -> QueuePosition {
+        let earlier =
+            self.pending.iter().filter(|(_, pending)| pending.overlaps(&scope)).map(|(number, _)| *number).collect();
         self.next += 1;
         if is_fenced {
-            self.open.insert(self.next, scope);
+            self.pending.insert(self.next, scope);
         }
-        Turn { number: self.next, earlier }
+        QueuePosition { number: self.next, earlier }
     }
 
     /// Returns whether a request may proceed.
     #[must_use]
-    pub fn is_due(&self, turn: &Turn) -> bool {
-        !turn.earlier.iter().rev().any(|number| self.open.contains_key(number))
+    pub fn can_proceed(&self, position: &QueuePosition) -> bool {
+        !position.earlier.iter().rev().any(|number| self.pending.contains_key(number))
     }
 
     /// Removes a request whose outcome is decided. Returns whether it was a fenced write.
-    pub fn leave(&mut self, turn: &Turn) -> bool {
-        self.open.remove(&turn.number).is_some()
+    pub fn leave(&mut self, position: &QueuePosition) -> bool {
+        self.pending.remove(&position.number).is_some()
     }
 }

@@ -1,18 +1,18 @@
 //! Counters of the value store, which are kept in the table `Meta`.
 
 use super::{
-    codec::{encode, numbers},
+    codec::{encode, take_numbers},
     tables::{Result, StorageError, Table, Tables, TablesMut},
 };
 
 /// Key of the format: 1 as of release 0.3.0, or 2 with history.
-const FORMAT: &[u8] = b"format";
+const FORMAT_KEY: &[u8] = b"format";
 /// Key of the counters of both formats.
-pub const HEAD: &[u8] = b"head";
+pub const HEAD_KEY: &[u8] = b"head";
 /// Key of the further counters of format 2.
-pub const HISTORY: &[u8] = b"history";
+pub const HISTORY_KEY: &[u8] = b"history";
 /// Key of the progress of a restore: its id, the number of the next piece, and the count and bytes of its values.
-pub const STAGE: &[u8] = b"stage";
+pub const STAGE_KEY: &[u8] = b"stage";
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Head {
@@ -37,12 +37,13 @@ pub struct Head {
 
 impl Head {
     pub fn load(tables: &dyn Tables) -> Result<Self> {
-        if let Some([format @ (3..)]) = read(tables, FORMAT)? {
+        if let Some([format @ (3..)]) = read(tables, FORMAT_KEY)? {
             return Err(StorageError::Newer(format));
         }
-        let [applied, revision, count, bytes] = read(tables, HEAD)?.unwrap_or_default();
+        let [applied, revision, count, bytes] = read(tables, HEAD_KEY)?.unwrap_or_default();
         let head = Self { applied, revision, count, bytes, oldest: revision, ..Self::default() };
-        let Some([oldest, history_bytes, last_content, leases, staged_revision, next_request]) = read(tables, HISTORY)?
+        let Some([oldest, history_bytes, last_content, leases, staged_revision, next_request]) =
+            read(tables, HISTORY_KEY)?
         else {
             return Ok(head);
         };
@@ -59,17 +60,17 @@ impl Head {
     }
 
     pub fn store(&self, tables: &mut dyn TablesMut) -> Result<()> {
-        tables.insert(Table::Meta, FORMAT, &encode([if self.has_history { 2 } else { 1 }]))?;
+        tables.insert(Table::Meta, FORMAT_KEY, &encode([if self.has_history { 2 } else { 1 }]))?;
         if self.has_history {
             let Self { oldest, history_bytes, last_content, leases, staged_revision, next_request, .. } = *self;
             let counters = encode([oldest, history_bytes, last_content, leases, staged_revision, next_request]);
-            tables.insert(Table::Meta, HISTORY, &counters)?;
+            tables.insert(Table::Meta, HISTORY_KEY, &counters)?;
         }
-        tables.insert(Table::Meta, HEAD, &encode([self.applied, self.revision, self.count, self.bytes]))
+        tables.insert(Table::Meta, HEAD_KEY, &encode([self.applied, self.revision, self.count, self.bytes]))
     }
 }
 
 /// Reads the numbers of a row of `Meta`.
 pub fn read<const N: usize>(tables: &dyn Tables, key: &[u8]) -> Result<Option<[u64; N]>> {
-    tables.get(Table::Meta, key)?.map(|row| numbers(&mut row.as_slice())).transpose()
+    tables.get(Table::Meta, key)?.map(|row| take_numbers(&mut row.as_slice())).transpose()
 }

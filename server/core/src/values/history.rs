@@ -11,23 +11,23 @@ use super::{
 };
 
 /// Maximum number of rows that one log entry compacts. A chunk of 32 KiB counts as one row.
-const STEP: u64 = 1024;
+const MAX_COMPACTED_ROWS: u64 = 1024;
 /// Bytes that a change takes in addition to its paths and its content.
-const OVERHEAD: u64 = 96;
+const OVERHEAD_BYTES: u64 = 96;
 /// Bytes after the path in a key of `Versions`.
-const SUFFIX: usize = 10;
+const KEY_SUFFIX_BYTES: usize = 10;
 
 fn version_key(path: &[u8], revision: u64) -> Vec<u8> {
     [path, &[0, 0], &revision.to_be_bytes()].concat()
 }
 
-fn size(path: &[u8], before: Option<&Record>) -> u64 {
-    OVERHEAD + 2 * path.len() as u64 + before.map_or(0, |record| record.size(&[]))
+fn size(path: &[u8], previous: Option<&Record>) -> u64 {
+    OVERHEAD_BYTES + 2 * path.len() as u64 + previous.map_or(0, |record| record.size(&[]))
 }
 
 /// Returns the bytes that a change adds to the disk. Chunks stay where they are.
-pub fn new_bytes(path: &[u8], before: Option<&Record>) -> u64 {
-    size(path, before) - before.map_or(0, |record| record.chunk_bytes)
+pub fn new_bytes(path: &[u8], previous: Option<&Record>) -> u64 {
+    size(path, previous) - previous.map_or(0, |record| record.chunk_bytes)
 }
 
 /// Decodes a row of `Changes`.
@@ -35,14 +35,14 @@ pub fn decode(path: &[u8], row: &[u8]) -> Result<Option<Record>> {
     (!row.is_empty()).then(|| Record::decode(path, row)).transpose()
 }
 
-/// Records that the next revision replaces `before`.
-pub fn push(tables: &mut dyn TablesMut, head: &mut Head, path: &[u8], before: Option<&Record>) -> Result<()> {
+/// Records that the next revision replaces `previous`.
+pub fn push(tables: &mut dyn TablesMut, head: &mut Head, path: &[u8], previous: Option<&Record>) -> Result<()> {
     let revision = head.revision + 1;
-    head.history_bytes += size(path, before);
+    head.history_bytes += size(path, previous);
     tables.insert(
         Table::Changes,
         &key(revision, path),
-        &before.map(|record| record.encode(path)).unwrap_or_default(),
+        &previous.map(|record| record.encode(path)).unwrap_or_default(),
     )?;
     tables.insert(Table::Versions, &version_key(path, revision), &[])
 }
@@ -51,7 +51,7 @@ pub fn push(tables: &mut dyn TablesMut, head: &mut Head, path: &[u8], before: Op
 pub fn version_at(tables: &dyn Tables, path: &[u8], revision: u64) -> Result<Option<Record>> {
     let from = version_key(path, revision + 1);
     let next = Cursor::new(Table::Versions, &from).next(tables)?;
-    let Some(later) = next.as_ref().and_then(|(found, _)| found.strip_prefix(&from[..from.len() - 8])) else {
+    let Some(later) = next.as_ref().and_then(|(found_key, _)| found_key.strip_prefix(&from[..from.len() - 8])) else {
         return Record::current(tables, path);
     };
     let row = tables.get(Table::Changes, &[later, path].concat())?;
@@ -61,7 +61,7 @@ pub fn version_at(tables: &dyn Tables, path: &[u8], revision: u64) -> Result<Opt
 /// Returns the first path from `from` on that has a history.
 pub fn first_path(tables: &dyn Tables, from: &[u8]) -> Result<Option<Vec<u8>>> {
     let row = Cursor::new(Table::Versions, from).next(tables)?;
-    Ok(row.map(|(key, _)| key[..key.len().saturating_sub(SUFFIX)].to_vec()))
+    Ok(row.map(|(key, _)| key[..key.len().saturating_sub(KEY_SUFFIX_BYTES)].to_vec()))
 }
 
 /// Returns the revision of the oldest stored change.
@@ -72,18 +72,18 @@ pub fn first_revision(tables: &dyn Tables) -> Result<Option<u64>> {
 /// Removes the oldest changes, and the remains of a revision that an earlier entry removed in part.
 pub fn compact(tables: &mut dyn TablesMut, head: &mut Head, cleanup: &Cleanup) -> Result<()> {
     let (mut cursor, mut work) = (Cursor::new(Table::Changes, &[]), 0);
-    while work < STEP
+    while work < MAX_COMPACTED_ROWS
         && let Some((key, row)) = cursor.next(tables)?
     {
         let (revision, path) = split_key(&key)?;
         if revision > cleanup.revision.max(head.oldest) && head.history_bytes <= cleanup.history_bytes {
             break;
         }
-        let before = decode(path, &row)?;
-        before.iter().try_for_each(|record| record.remove_chunks(tables))?;
+        let previous = decode(path, &row)?;
+        previous.iter().try_for_each(|record| record.remove_chunks(tables))?;
         tables.remove(Table::Changes, &key)?;
         tables.remove(Table::Versions, &version_key(path, revision))?;
-        let size = size(path, before.as_ref());
+        let size = size(path, previous.as_ref());
         head.history_bytes = head.history_bytes.saturating_sub(size);
         head.oldest = head.oldest.max(revision);
         work += 1 + (size >> 15);

@@ -3,7 +3,7 @@
 use alloc::vec::Vec;
 
 use super::{
-    codec::{encode, key, numbers, split_key},
+    codec::{encode, key, split_key, take_numbers},
     tables::{Cursor, Result, Table, Tables},
 };
 use crate::{access::ANONYMOUS, types::Duration};
@@ -26,13 +26,13 @@ impl Lease {
     }
 
     /// Returns a lease, if this account may use it. Every account has the rights of `anonymous`.
-    pub fn of(tables: &dyn Tables, id: u64, account: &[u8]) -> Result<Option<Self>> {
+    pub fn get_for_account(tables: &dyn Tables, id: u64, account: &[u8]) -> Result<Option<Self>> {
         Ok(Self::get(tables, id)?
             .filter(|lease| [&[], ANONYMOUS.as_bytes(), account].contains(&lease.owner.as_slice())))
     }
 
     pub fn decode(mut row: &[u8]) -> Result<Self> {
-        let [millis, implicit] = numbers(&mut row)?;
+        let [millis, implicit] = take_numbers(&mut row)?;
         Ok(Self { ttl: Duration::from_millis(millis), is_implicit: implicit != 0, owner: row.to_vec() })
     }
 
@@ -46,7 +46,7 @@ impl Lease {
     }
 }
 
-pub fn free_id(tables: &dyn Tables, mut seed: u64) -> Result<u64> {
+pub fn unused_id(tables: &dyn Tables, mut seed: u64) -> Result<u64> {
     while Lease::get(tables, FIRST_ID + seed % FIRST_ID)?.is_some() {
         seed = seed.wrapping_add(1);
     }
@@ -59,7 +59,7 @@ pub fn first_path(tables: &dyn Tables, id: u64) -> Result<Option<Vec<u8>>> {
     Ok(row.and_then(|(key, _)| key.strip_prefix(&id.to_be_bytes()).map(<[u8]>::to_vec)))
 }
 
-pub fn each(tables: &dyn Tables, mut visit: impl FnMut(u64, Lease)) -> Result<()> {
+pub fn for_each(tables: &dyn Tables, mut visit: impl FnMut(u64, Lease)) -> Result<()> {
     let mut cursor = Cursor::new(Table::Leases, &[]);
     while let Some((key, row)) = cursor.next(tables)? {
         if let (id, []) = split_key(&key)? {

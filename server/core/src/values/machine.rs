@@ -1,13 +1,13 @@
 //! State machine of the durable values: applies log entries to the tables.
 
 use super::{
-    Cleanup, Leadership, LeaseTimes, Limit, MAX_LEASES, MAX_VALUES, MAX_VALUES_BYTES, Outcome, Poll, Since,
+    ChangesSince, Cleanup, Leadership, LeaseTimes, Limit, MAX_LEASES, MAX_TOTAL_BYTES, MAX_VALUES, Outcome, Poll,
     ValuesChange,
     accounts::Accounts,
     head::{self, Head},
     history,
     leases::Lease,
-    recent::Recent,
+    recent::ChangeCache,
     record::Record,
     requests::Requests,
     schedule::Schedule,
@@ -80,7 +80,7 @@ pub struct Usage {
 pub struct Machine {
     pub(super) head: Head,
     pub(super) accounts: Accounts,
-    pub(super) recent: Recent,
+    pub(super) recent: ChangeCache,
     /// The timers, while this node leads.
     pub(super) schedule: Option<Schedule>,
     pub(super) staged_bytes: u64,
@@ -94,11 +94,11 @@ impl Machine {
     pub fn load(tables: &dyn Tables, cache_bytes: usize) -> Result<Self> {
         let head = Head::load(tables)?;
         let (accounts, [requests, retries]) = (Accounts::load(tables)?, Requests::load(tables, head.next_request)?);
-        let [_, _, _, staged_bytes] = head::read(tables, head::STAGE)?.unwrap_or_default();
+        let [_, _, _, staged_bytes] = head::read(tables, head::STAGE_KEY)?.unwrap_or_default();
         Ok(Self {
             head,
             accounts,
-            recent: Recent::new(head.revision, cache_bytes),
+            recent: ChangeCache::new(head.revision, cache_bytes),
             schedule: None,
             staged_bytes,
             requests,
@@ -134,10 +134,10 @@ impl Machine {
         }
     }
 
-    /// Answers like [`Reader::since`](super::Reader::since), if the changes are in memory.
+    /// Answers like [`Reader::changes_since`](super::Reader::changes_since), if the changes are in memory.
     #[must_use]
-    pub fn since(&self, revision: u64, bytes: usize) -> Option<Since> {
-        self.recent.since(revision, bytes)
+    pub fn changes_since(&self, revision: u64, bytes: usize) -> Option<ChangesSince> {
+        self.recent.changes_since(revision, bytes)
     }
 
     /// Applies an entry. An entry that was already applied changes nothing, and its outcome is [`Outcome::Forgotten`].
@@ -151,9 +151,12 @@ impl Machine {
         }
         match command {
             Command::Change(change) => {
-                let outcome = self.change(tables, entry, change)?;
-                if change.is_retry && self.head.has_history && self.retries.recall(tables, change, true)?.is_none() {
-                    self.retries.remember_retry(tables, entry.time, change, &outcome)?;
+                let outcome = self.apply_change(tables, entry, change)?;
+                if change.is_retry
+                    && self.head.has_history
+                    && self.retries.stored_outcome(tables, change, true)?.is_none()
+                {
+                    self.retries.store_retry(tables, entry.time, change, &outcome)?;
                 }
                 return Ok(outcome);
             }
@@ -165,17 +168,18 @@ impl Machine {
     }
 
     /// Returns the first response to a request, if it is stored.
-    pub fn recall(&self, tables: &dyn Tables, change: &ValuesChange) -> Result<Option<Outcome>> {
+    pub fn stored_outcome(&self, tables: &dyn Tables, change: &ValuesChange) -> Result<Option<Outcome>> {
         // An id may be used again for another request, once the first one is no longer recent.
-        if let Some(first) = self.retries.recall(tables, change, true)?.filter(|first| *first != Outcome::OtherRequest)
+        if let Some(first) =
+            self.retries.stored_outcome(tables, change, true)?.filter(|first| *first != Outcome::OtherRequest)
         {
             return Ok(Some(first));
         }
-        self.requests.recall(tables, change, self.head.has_history)
+        self.requests.stored_outcome(tables, change, self.head.has_history)
     }
 
-    fn change(&mut self, tables: &mut dyn TablesMut, entry: Entry, change: &ValuesChange) -> Result<Outcome> {
-        if let Some(first) = self.recall(tables, change)? {
+    fn apply_change(&mut self, tables: &mut dyn TablesMut, entry: Entry, change: &ValuesChange) -> Result<Outcome> {
+        if let Some(first) = self.stored_outcome(tables, change)? {
             return Ok(first);
         }
         let outcome = match self.refusal(tables, entry, change)? {
@@ -183,9 +187,9 @@ impl Machine {
             None => Transaction::new(self, tables).run(change, entry.time)?,
         };
         if self.head.has_history {
-            self.requests.remember(tables, entry.time, change, &outcome)?;
+            self.requests.store(tables, entry.time, change, &outcome)?;
         } else {
-            self.requests.remember_in_format_1(tables, entry.time, change, &outcome)?;
+            self.requests.store_in_format_1(tables, entry.time, change, &outcome)?;
         }
         Ok(outcome)
     }
@@ -204,20 +208,20 @@ impl Machine {
             return Ok(Some(unmet));
         }
         for id in change.edits.iter().map(|edit| edit.lease).filter(|id| *id != 0).chain(change.revoke) {
-            if Lease::of(tables, id, change.account())?.is_none() {
+            if Lease::get_for_account(tables, id, change.account())?.is_none() {
                 return Ok(Some(Outcome::NoLease(id)));
             }
         }
         if let Some((account, limits)) = &change.writer {
-            let most =
-                [limits.values.into(), limits.value_bytes].map(|limit| if limit == 0 { u64::MAX } else { limit });
-            match excess(tables, change, Some(account.as_bytes()), self.accounts.get(account.as_bytes()), most)? {
-                [true, _] => return Ok(Some(Outcome::AccountValues(most[0]))),
-                [_, true] => return Ok(Some(Outcome::AccountBytes(most[1]))),
+            let max = [limits.values.into(), limits.value_bytes].map(|limit| if limit == 0 { u64::MAX } else { limit });
+            match exceeds_limits(tables, change, Some(account.as_bytes()), self.accounts.get(account.as_bytes()), max)?
+            {
+                [true, _] => return Ok(Some(Outcome::AccountValues(max[0]))),
+                [_, true] => return Ok(Some(Outcome::AccountBytes(max[1]))),
                 _ => {}
             }
         }
-        Ok(if self.head.has_history { self.limit(tables, change)?.map(Outcome::Limit) } else { None })
+        Ok(if self.head.has_history { self.exceeded_limit(tables, change)?.map(Outcome::Limit) } else { None })
     }
 
     /// Returns the outcome of a change whose conditions on values do not hold at this time.
@@ -228,11 +232,11 @@ impl Machine {
         time: WallTime,
     ) -> Result<Option<Outcome>> {
         for condition in &change.conditions {
-            let mark = Record::current(tables, condition.path().as_str().as_bytes())?.map(|record| record.mark);
-            if !condition.holds(mark, time, self.head.has_history) {
+            let meta = Record::current(tables, condition.path().as_str().as_bytes())?.map(|record| record.meta);
+            if !condition.holds(meta, time, self.head.has_history) {
                 return Ok(Some(Outcome::Unmet {
                     path: condition.path().clone(),
-                    modified: mark.map_or(0, |mark| mark.modified),
+                    modified: meta.map_or(0, |meta| meta.modified),
                 }));
             }
         }
@@ -240,17 +244,25 @@ impl Machine {
     }
 
     /// Returns the limit of the cluster that a change would exceed. In format 1, the leader asks this before it proposes the change.
-    pub fn limit(&self, tables: &dyn Tables, change: &ValuesChange) -> Result<Option<Limit>> {
-        Ok(match excess(tables, change, None, [self.head.count, self.head.bytes], [MAX_VALUES, MAX_VALUES_BYTES])? {
-            [true, _] => Some(Limit::Values),
-            [_, true] => Some(Limit::Bytes),
-            _ => (change.grant.is_some() && self.head.leases >= MAX_LEASES).then_some(Limit::Leases),
-        })
+    pub fn exceeded_limit(&self, tables: &dyn Tables, change: &ValuesChange) -> Result<Option<Limit>> {
+        Ok(
+            match exceeds_limits(
+                tables,
+                change,
+                None,
+                [self.head.count, self.head.bytes],
+                [MAX_VALUES, MAX_TOTAL_BYTES],
+            )? {
+                [true, _] => Some(Limit::Values),
+                [_, true] => Some(Limit::Bytes),
+                _ => (change.grant.is_some() && self.head.leases >= MAX_LEASES).then_some(Limit::Leases),
+            },
+        )
     }
 
     fn clean_up(&mut self, tables: &mut dyn TablesMut, cleanup: &Cleanup) -> Result<()> {
         history::compact(tables, &mut self.head, cleanup)?;
-        self.requests.forget_before(tables, cleanup.request)?;
+        self.requests.remove_before(tables, cleanup.request)?;
         for id in &cleanup.leases {
             let revocation = ValuesChange { revoke: Some(*id), ..ValuesChange::default() };
             Transaction::new(self, tables).run(&revocation, WallTime::default())?;
@@ -259,7 +271,7 @@ impl Machine {
     }
 
     fn take_schedule(&mut self, tables: &dyn Tables, term: u64) -> Result<Schedule> {
-        self.schedule.take().filter(|known| known.term == term).map_or_else(|| Schedule::load(tables, term), Ok)
+        self.schedule.take().filter(|schedule| schedule.term == term).map_or_else(|| Schedule::load(tables, term), Ok)
     }
 
     /// Returns the leader's next task. On a full disk the history is dropped, so that deletions free space. While there
@@ -286,21 +298,21 @@ impl Machine {
         id: u64,
         renew: bool,
     ) -> Result<Option<LeaseTimes>> {
-        let Some(lease) = Lease::of(tables, id, account.as_bytes())? else { return Ok(None) };
+        let Some(lease) = Lease::get_for_account(tables, id, account.as_bytes())? else { return Ok(None) };
         let schedule = self.take_schedule(tables, leader.term)?;
         Ok(self.schedule.insert(schedule).lease(leader.now, id, lease.ttl, renew))
     }
 }
 
 /// Returns whether a change would raise the count and the bytes of an account, or of the cluster, above their limits.
-fn excess(
+fn exceeds_limits(
     tables: &dyn Tables,
     change: &ValuesChange,
     account: Option<&[u8]>,
     before: [u64; 2],
-    most: [u64; 2],
+    max: [u64; 2],
 ) -> Result<[bool; 2]> {
-    let exceeds = |after: [u64; 2]| [0, 1].map(|at| after[at] > most[at].max(before[at]));
+    let exceeds = |after: [u64; 2]| [0, 1].map(|index| after[index] > max[index].max(before[index]));
     let lease = u64::from(account.is_some() && change.grant.is_some() && change.edits.is_empty());
     let puts = change.edits.iter().filter(|edit| edit.value.is_some());
     let mut after =

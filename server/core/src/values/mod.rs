@@ -30,20 +30,20 @@ mod tests;
 mod transaction;
 
 pub use change::{
-    Condition, Edit, LeaseGrant, Limit, MAX_CHANGE_BYTES, MAX_EDITS, MAX_LEASES, MAX_REQUESTS, MAX_VALUE_BYTES,
-    MAX_VALUES, MAX_VALUES_BYTES, Mark, Outcome, PathRange, ValuesChange,
+    Condition, Edit, LeaseGrant, Limit, MAX_CHANGE_BYTES, MAX_EDITS, MAX_LEASES, MAX_REQUESTS, MAX_TOTAL_BYTES,
+    MAX_VALUE_BYTES, MAX_VALUES, Outcome, PathRange, ValueMeta, ValuesChange,
 };
 pub use export::{Export, check_piece, import};
 pub use feed::{Feed, FeedMessage};
-pub use fences::{Fences, Scope, Turn};
+pub use fences::{FencedWrites, QueuePosition, Scope};
 pub use machine::{Command, Entry, Machine, Usage};
 pub use read::{Page, Query, Reader, RevisionUnavailable, Value};
-pub use recent::{Changed, Since};
+pub use recent::{ChangeEvent, ChangesSince};
 pub use requests::RETRY_WINDOW;
 pub use schedule::{Cleanup, Leadership, LeaseTimes, Poll};
 pub use tables::{MemoryTables, Row, StorageError, Table, Tables, TablesMut};
 
 /// Prefix of the cluster's own values. They have no history, and only reads of exactly this prefix show them. No backup has them.
-pub const OWN: &str = "_quorate/";
+pub const INTERNAL_PREFIX: &str = "_quorate/";
 /// The first path after the cluster's own values.
-const AFTER_OWN: &str = "_quorate0";
+const INTERNAL_PREFIX_END: &str = "_quorate0";

@@ -3,7 +3,7 @@
 use alloc::{string::String, sync::Arc, vec::Vec};
 
 use super::{
-    AFTER_OWN, Changed, Mark, OWN, PathRange, Since, StorageError,
+    ChangeEvent, ChangesSince, INTERNAL_PREFIX, INTERNAL_PREFIX_END, PathRange, StorageError, ValueMeta,
     codec::{self, key, split_key},
     head::Head,
     history,
@@ -20,7 +20,7 @@ const PAGE_BYTES: u64 = 1024 * 1024;
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Value {
     /// Its metadata.
-    pub mark: Mark,
+    pub meta: ValueMeta,
     /// Its content.
     pub value: Arc<[u8]>,
 }
@@ -65,7 +65,7 @@ pub struct RevisionUnavailable {
 }
 
 /// Callback that receives versions, and returns whether it wants more.
-type Visit<'a> = &'a mut dyn FnMut(&[u8], Record) -> Result<bool, StorageError>;
+type Visitor<'a> = &'a mut dyn FnMut(&[u8], Record) -> Result<bool, StorageError>;
 
 /// Reader of tables that do not change meanwhile. All its errors are storage errors of the tables.
 pub struct Reader<'a> {
@@ -98,8 +98,8 @@ impl<'a> Reader<'a> {
             bytes += if query.paths_only { path.len() as u64 } else { record.size(path) };
             page.more = !page.values.is_empty() && (page.values.len() >= query.count as usize || bytes > PAGE_BYTES);
             if !page.more {
-                let record = if query.paths_only { Record { mark: record.mark, ..Record::default() } } else { record };
-                page.values.push((codec::path(path)?, record.value(self.tables)?));
+                let record = if query.paths_only { Record { meta: record.meta, ..Record::default() } } else { record };
+                page.values.push((codec::decode_path(path)?, record.value(self.tables)?));
             }
             Ok(!page.more)
         };
@@ -122,23 +122,24 @@ impl<'a> Reader<'a> {
     }
 
     /// Visits the paths that exist now, merged with the paths that exist only in the history.
-    fn scan(&self, range: &PathRange, from: &[u8], revision: u64, visit: Visit<'_>) -> Result<(), StorageError> {
+    fn scan(&self, range: &PathRange, from: &[u8], revision: u64, visit: Visitor<'_>) -> Result<(), StorageError> {
         let mut cursor = Cursor::new(Table::Values, from);
         let mut current = cursor.next(self.tables)?;
-        let mut former = if revision < self.head.revision { history::first_path(self.tables, from)? } else { None };
-        while let Some(path) = current.iter().map(|(path, _)| path).chain(&former).min().cloned()
+        let mut history_path =
+            if revision < self.head.revision { history::first_path(self.tables, from)? } else { None };
+        while let Some(path) = current.iter().map(|(path, _)| path).chain(&history_path).min().cloned()
             && range.contains(&path)
         {
-            if path.starts_with(OWN.as_bytes()) && !range.prefix.starts_with(OWN) {
-                return self.scan(range, AFTER_OWN.as_bytes(), revision, visit);
+            if path.starts_with(INTERNAL_PREFIX.as_bytes()) && !range.prefix.starts_with(INTERNAL_PREFIX) {
+                return self.scan(range, INTERNAL_PREFIX_END.as_bytes(), revision, visit);
             }
             let mut record = None;
-            if let Some((_, row)) = current.take_if(|(found, _)| *found == path) {
+            if let Some((_, row)) = current.take_if(|(row_path, _)| *row_path == path) {
                 (record, current) = (Some(Record::decode(&path, &row)?), cursor.next(self.tables)?);
             }
-            if former.as_ref() == Some(&path) {
+            if history_path.as_ref() == Some(&path) {
                 record = self.version_at(&path, revision)?;
-                former = history::first_path(self.tables, &[path.as_slice(), &[1]].concat())?;
+                history_path = history::first_path(self.tables, &[path.as_slice(), &[1]].concat())?;
             }
             if !record.map_or(Ok(true), |record| visit(&path, record))? {
                 break;
@@ -152,12 +153,12 @@ impl<'a> Reader<'a> {
         range: &PathRange,
         from: &[u8],
         revision: u64,
-        visit: Visit<'_>,
+        visit: Visitor<'_>,
     ) -> Result<(), StorageError> {
         let mut cursor = Cursor::new(Table::Changes, &key(revision, from));
         while let Some((key, row)) = cursor.next(self.tables)? {
-            let (found, path) = split_key(&key)?;
-            let is_selected = found == revision && range.contains(path);
+            let (row_revision, path) = split_key(&key)?;
+            let is_selected = row_revision == revision && range.contains(path);
             if !is_selected || !history::decode(path, &row)?.map_or(Ok(true), |record| visit(path, record))? {
                 break;
             }
@@ -166,29 +167,33 @@ impl<'a> Reader<'a> {
     }
 
     /// Returns whole revisions after `revision`: at least one if there is any, and no more once `bytes` is reached.
-    pub fn since(&self, revision: u64, bytes: usize) -> Result<Since, StorageError> {
+    pub fn changes_since(&self, revision: u64, bytes: usize) -> Result<ChangesSince, StorageError> {
         if revision < self.head.oldest {
-            return Ok(Since::Forgotten);
+            return Ok(ChangesSince::Compacted);
         }
         let mut cursor = Cursor::new(Table::Changes, &key(revision.saturating_add(1), &[]));
-        let (mut changes, mut size, mut whole) = (Vec::<Arc<Changed>>::new(), 0, 0);
+        let (mut changes, mut size, mut complete_len) = (Vec::<Arc<ChangeEvent>>::new(), 0, 0);
         while let Some((key, _)) = cursor.next(self.tables)? {
             let (revision, path) = split_key(&key)?;
             if changes.last().is_some_and(|last| last.revision != revision) {
-                whole = changes.len();
+                complete_len = changes.len();
                 if size > bytes {
                     break;
                 }
             }
-            if changes.len() - whole == MAX_CHANGES {
-                changes.truncate(whole);
-                return Ok(if whole == 0 { Since::BulkDeletion(revision) } else { Since::Changes(changes) });
+            if changes.len() - complete_len == MAX_CHANGES {
+                changes.truncate(complete_len);
+                return Ok(if complete_len == 0 {
+                    ChangesSince::BulkDeletion(revision)
+                } else {
+                    ChangesSince::Changes(changes)
+                });
             }
             let value = self.version_at(path, revision)?.map(|record| record.value(self.tables)).transpose()?;
-            let changed = Changed { revision, path: codec::path(path)?, value };
-            size += changed.size();
-            changes.push(Arc::new(changed));
+            let change = ChangeEvent { revision, path: codec::decode_path(path)?, value };
+            size += change.size();
+            changes.push(Arc::new(change));
         }
-        Ok(Since::Changes(changes))
+        Ok(ChangesSince::Changes(changes))
     }
 }

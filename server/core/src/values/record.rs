@@ -10,20 +10,20 @@
 use alloc::{format, string::String, vec::Vec};
 
 use super::{
-    Mark, Value,
-    codec::{encode, key, numbers, take},
+    Value, ValueMeta,
+    codec::{encode, key, take, take_numbers},
     head::Head,
     tables::{Result, Table, Tables, TablesMut, damaged},
 };
 use crate::types::WallTime;
 
-const EXTENDED: u64 = 1 << 55;
+const EXTENSION_FLAG: u64 = 1 << 55;
 /// Sizes of chunks. Each fills a page of a power of two, together with its key and the header of the page.
 const CHUNK_SIZES: [usize; 6] = [32_704, 16_320, 8_128, 4_032, 1_984, 960];
 
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Record {
-    pub mark: Mark,
+    pub meta: ValueMeta,
     /// Number of writes since the creation; 0 in format 1.
     pub version: u64,
     /// Name of the account that wrote this version, or empty.
@@ -41,12 +41,12 @@ impl Record {
     }
 
     pub fn encode(&self, path: &[u8]) -> Vec<u8> {
-        let Mark { created, modified, time, lease } = self.mark;
+        let ValueMeta { created, modified, time, lease } = self.meta;
         let writer = &self.writer[..self.writer.len().min(255)];
         let extension = [self.version, lease, self.content_number, self.chunk_bytes];
-        let (flag, extension) = if extension == [0; 4] { (0, Vec::new()) } else { (EXTENDED, encode(extension)) };
-        let mark = encode([created, modified, (time.0 % EXTENDED) | flag | ((writer.len() as u64) << 56)]);
-        let mut row = [&[0; 4], mark.as_slice(), writer, &extension, &self.tail].concat();
+        let (flag, extension) = if extension == [0; 4] { (0, Vec::new()) } else { (EXTENSION_FLAG, encode(extension)) };
+        let meta = encode([created, modified, (time.0 % EXTENSION_FLAG) | flag | ((writer.len() as u64) << 56)]);
+        let mut row = [&[0; 4], meta.as_slice(), writer, &extension, &self.tail].concat();
         let sum = checksum(path, &row[4..]);
         row[..4].copy_from_slice(&sum);
         row
@@ -56,12 +56,12 @@ impl Record {
         if take(&mut row, 4)? != checksum(path, row) {
             return Err(damaged(format!("checksum mismatch in the value at {:?}", String::from_utf8_lossy(path))));
         }
-        let [created, modified, packed] = numbers(&mut row)?;
+        let [created, modified, packed] = take_numbers(&mut row)?;
         let writer = take(&mut row, packed >> 56)?.to_vec();
         let [version, lease, content_number, chunk_bytes] =
-            if packed & EXTENDED == 0 { [0; 4] } else { numbers(&mut row)? };
-        let mark = Mark { created, modified, time: WallTime(packed % EXTENDED), lease };
-        Ok(Self { mark, version, writer, content_number, chunk_bytes, tail: row.to_vec() })
+            if packed & EXTENSION_FLAG == 0 { [0; 4] } else { take_numbers(&mut row)? };
+        let meta = ValueMeta { created, modified, time: WallTime(packed % EXTENSION_FLAG), lease };
+        Ok(Self { meta, version, writer, content_number, chunk_bytes, tail: row.to_vec() })
     }
 
     /// Returns the bytes of the path and the content.
@@ -70,7 +70,7 @@ impl Record {
     }
 
     /// Sets the content, and writes its chunks to `table`.
-    pub fn split(
+    pub fn set_content(
         &mut self,
         tables: &mut dyn TablesMut,
         table: Table,
@@ -97,7 +97,7 @@ impl Record {
     }
 
     pub fn value(&self, tables: &dyn Tables) -> Result<Value> {
-        Ok(Value { mark: self.mark, value: self.content(tables)?.into() })
+        Ok(Value { meta: self.meta, value: self.content(tables)?.into() })
     }
 
     pub fn remove_chunks(&self, tables: &mut dyn TablesMut) -> Result<()> {
@@ -130,17 +130,17 @@ mod tests {
     #[test]
     fn d2_changed_or_moved_record_is_noticed() {
         for version in [0, 4] {
-            let mark = Mark { created: 1, modified: 2, time: WallTime(3), lease: version };
-            let record = Record { mark, version, writer: b"app".into(), tail: b"value".into(), ..Record::default() };
+            let meta = ValueMeta { created: 1, modified: 2, time: WallTime(3), lease: version };
+            let record = Record { meta, version, writer: b"app".into(), tail: b"value".into(), ..Record::default() };
             let row = record.encode(b"a/b");
             assert_eq!(Record::decode(b"a/b", &row), Ok(record));
             assert!(Record::decode(b"a/c", &row).is_err());
-            for at in 0..row.len() {
+            for index in 0..row.len() {
                 let mut changed = row.clone();
-                changed[at] ^= 1;
+                changed[index] ^= 1;
                 assert!(
-                    Record::decode(b"a/b", &changed).is_err() && Record::decode(b"a/b", &row[..at]).is_err(),
-                    "{at}"
+                    Record::decode(b"a/b", &changed).is_err() && Record::decode(b"a/b", &row[..index]).is_err(),
+                    "{index}"
                 );
             }
         }

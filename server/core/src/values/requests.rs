@@ -12,7 +12,7 @@ use siphasher::sip::SipHasher13;
 
 use super::{
     Condition, Limit, Outcome, ValuesChange,
-    codec::{encode, field, numbers, put_field, split_key},
+    codec::{encode, put_field, split_key, take_field, take_numbers},
     tables::{Cursor, Result, Table, Tables, TablesMut, damaged},
 };
 use crate::types::{Duration, WallTime};
@@ -20,13 +20,13 @@ use crate::types::{Duration, WallTime};
 /// Time after the first attempt within which a retry may make a change.
 pub const RETRY_WINDOW: Duration = Duration::from_secs(60);
 /// Maximum number of requests that one log entry forgets.
-const STEP: u64 = 8192;
+const MAX_REMOVED_REQUESTS: u64 = 8192;
 /// Number of the first row for the outcomes of retries.
-const FIRST_RETRY: u64 = 1 << 63;
+const FIRST_RETRY_ROW: u64 = 1 << 63;
 /// Maximum number of stored outcomes of retries.
 const MAX_RETRIES: u64 = 50_000;
 /// Maximum number of requests that format 1 keeps.
-const FORMAT_1_REQUESTS: u64 = 50_000;
+const MAX_FORMAT_1_REQUESTS: u64 = 50_000;
 
 #[derive(Clone, Debug, Default)]
 pub struct Requests {
@@ -48,17 +48,18 @@ struct Response<'a> {
 
 impl<'a> Response<'a> {
     fn decode(mut row: &'a [u8]) -> Result<Self> {
-        let [time, digest, number, packed] = numbers(&mut row)?;
+        let [time, digest, number, packed] = take_numbers(&mut row)?;
         let kind = (packed >> 32) as u32;
-        let ([lease], account) = if kind == 0 { ([0], &[][..]) } else { (numbers(&mut row)?, field(&mut row)?) };
+        let ([lease], account) =
+            if kind == 0 { ([0], &[][..]) } else { (take_numbers(&mut row)?, take_field(&mut row)?) };
         Ok(Self { time, digest, outcome: (kind, number, packed as u32, lease), account, id: row })
     }
 
     fn outcome(&self, change: &ValuesChange) -> Option<Outcome> {
         Some(match self.outcome {
             (0 | 1, revision, changed, lease) => Outcome::Done { revision, changed, lease },
-            (2, modified, at, _) => {
-                Outcome::Unmet { path: change.conditions.get(at as usize)?.path().clone(), modified }
+            (2, modified, index, _) => {
+                Outcome::Unmet { path: change.conditions.get(index as usize)?.path().clone(), modified }
             }
             (3, ..) => Outcome::NotHeld,
             (4, lease, ..) => Outcome::NoLease(lease),
@@ -71,7 +72,7 @@ impl<'a> Response<'a> {
 }
 
 /// Returns the stored fields of an outcome; none if it is not final.
-fn fields(outcome: &Outcome, change: &ValuesChange) -> Option<(u32, u64, u32, u64)> {
+fn outcome_fields(outcome: &Outcome, change: &ValuesChange) -> Option<(u32, u64, u32, u64)> {
     Some(match outcome {
         Outcome::Done { revision, changed, lease } => (1, *revision, *changed, *lease),
         Outcome::Unmet { path, modified } => {
@@ -89,28 +90,28 @@ fn fields(outcome: &Outcome, change: &ValuesChange) -> Option<(u32, u64, u32, u6
 impl Requests {
     /// Builds the indexes of all recent requests, and of retries. `next` applies if there is no recent request.
     pub fn load(tables: &dyn Tables, next: u64) -> Result<[Self; 2]> {
-        let mut both = [next, FIRST_RETRY].map(|next| Self { next, ..Self::default() });
+        let mut indexes = [next, FIRST_RETRY_ROW].map(|next| Self { next, ..Self::default() });
         let mut cursor = Cursor::new(Table::Requests, &[]);
         while let Some((key, row)) = cursor.next(tables)? {
             let (number, response) = (split_key(&key)?.0, Response::decode(&row)?);
-            let requests = &mut both[usize::from(number >= FIRST_RETRY)];
+            let requests = &mut indexes[usize::from(number >= FIRST_RETRY_ROW)];
             requests.index.insert((hash(response.account, response.id), number as u32));
             requests.next = number + 1;
         }
-        Ok(both.map(|requests| Self { first: requests.next - requests.count(), ..requests }))
+        Ok(indexes.map(|requests| Self { first: requests.next - requests.count(), ..requests }))
     }
 
     /// Stores the outcome of a retry without a time limit. An earlier attempt may wait in a paused machine for any time.
-    pub fn remember_retry(
+    pub fn store_retry(
         &mut self,
         tables: &mut dyn TablesMut,
         time: WallTime,
         change: &ValuesChange,
         outcome: &Outcome,
     ) -> Result<()> {
-        (self.first, self.next) = (self.first.max(FIRST_RETRY), self.next.max(FIRST_RETRY));
-        self.remember(tables, time, change, outcome)?;
-        self.forget_before(tables, self.next - MAX_RETRIES)
+        (self.first, self.next) = (self.first.max(FIRST_RETRY_ROW), self.next.max(FIRST_RETRY_ROW));
+        self.store(tables, time, change, outcome)?;
+        self.remove_before(tables, self.next - MAX_RETRIES)
     }
 
     pub fn count(&self) -> u64 {
@@ -122,7 +123,12 @@ impl Requests {
     }
 
     /// Returns the first response to a request, if it is stored.
-    pub fn recall(&self, tables: &dyn Tables, change: &ValuesChange, by_account: bool) -> Result<Option<Outcome>> {
+    pub fn stored_outcome(
+        &self,
+        tables: &dyn Tables,
+        change: &ValuesChange,
+        by_account: bool,
+    ) -> Result<Option<Outcome>> {
         let account = if by_account { change.account() } else { &[] };
         match self.find(tables, change, account)? {
             // The first attempt may be older than the access rules, or than format 2.
@@ -155,14 +161,14 @@ impl Requests {
 
     /// Stores a final outcome. Failures count too: a delayed duplicate must not succeed after the client has received a
     /// failure.
-    pub fn remember(
+    pub fn store(
         &mut self,
         tables: &mut dyn TablesMut,
         time: WallTime,
         change: &ValuesChange,
         outcome: &Outcome,
     ) -> Result<()> {
-        let (Some(id), Some((kind, number, count, lease))) = (&change.id, fields(outcome, change)) else {
+        let (Some(id), Some((kind, number, count, lease))) = (&change.id, outcome_fields(outcome, change)) else {
             return Ok(());
         };
         let mut row = encode([time.0, digest(change), number, (u64::from(kind) << 32) | u64::from(count), lease]);
@@ -171,7 +177,7 @@ impl Requests {
     }
 
     /// Stores a success and forgets old ones, exactly as release 0.3.0 does.
-    pub fn remember_in_format_1(
+    pub fn store_in_format_1(
         &mut self,
         tables: &mut dyn TablesMut,
         time: WallTime,
@@ -181,8 +187,8 @@ impl Requests {
         let (Some(id), Outcome::Done { revision, changed, .. }) = (&change.id, outcome) else { return Ok(()) };
         self.push(tables, encode([time.0, digest(change), *revision, u64::from(*changed)]), &[], id.as_bytes())?;
         let oldest = time.0.saturating_sub(RETRY_WINDOW.as_millis() as u64);
-        while self.count() > FORMAT_1_REQUESTS || Response::decode(&Self::row(tables, self.first)?)?.time < oldest {
-            self.forget_before(tables, self.first + 1)?;
+        while self.count() > MAX_FORMAT_1_REQUESTS || Response::decode(&Self::row(tables, self.first)?)?.time < oldest {
+            self.remove_before(tables, self.first + 1)?;
         }
         Ok(())
     }
@@ -195,8 +201,8 @@ impl Requests {
         Ok(())
     }
 
-    pub fn forget_before(&mut self, tables: &mut dyn TablesMut, end: u64) -> Result<()> {
-        for number in self.first..end.min(self.next).min(self.first + STEP) {
+    pub fn remove_before(&mut self, tables: &mut dyn TablesMut, end: u64) -> Result<()> {
+        for number in self.first..end.min(self.next).min(self.first + MAX_REMOVED_REQUESTS) {
             let row = Self::row(tables, number)?;
             let response = Response::decode(&row)?;
             self.index.remove(&(hash(response.account, response.id), number as u32));

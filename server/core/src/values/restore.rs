@@ -1,11 +1,11 @@
 //! Restores: a backup is staged beside the values, and then replaces them in one step (D3, D4).
 
 use super::{
-    Machine, OWN,
+    INTERNAL_PREFIX, Machine,
     accounts::Accounts,
-    codec::{encode, key, numbers},
+    codec::{encode, key, take_numbers},
     export::{self, HEAD_TAG, LEASE_TAG, VALUE_TAG},
-    head::{self, STAGE},
+    head::{self, STAGE_KEY},
     leases,
     record::Record,
     tables::{Cursor, Result, Table, TablesMut, damaged},
@@ -15,14 +15,16 @@ use crate::{database::skip_numbers, types::WallTime};
 /// Upper bound on the revisions that a cluster issues in a second.
 const REVISIONS_PER_SECOND: u64 = 1_000_000;
 /// Each staged table, and the table that it replaces.
-const STAGED: [(Table, Table); 3] =
+const STAGED_TABLES: [(Table, Table); 3] =
     [(Table::StagedValues, Table::Values), (Table::StagedChunks, Table::Chunks), (Table::StagedLeases, Table::Leases)];
 
 impl Machine {
     pub(super) fn stage(&mut self, tables: &mut dyn TablesMut, id: u64, number: u64, piece: &[u8]) -> Result<()> {
-        let [mut count, mut bytes] = match head::read(tables, STAGE)? {
-            _ if number == 0 => STAGED.into_iter().try_for_each(|(staged, _)| tables.clear(staged)).map(|()| [0; 2])?,
-            Some([known, next, count, bytes]) if (known, next) == (id, number) => [count, bytes],
+        let [mut count, mut bytes] = match head::read(tables, STAGE_KEY)? {
+            _ if number == 0 => {
+                STAGED_TABLES.into_iter().try_for_each(|(staged, _)| tables.clear(staged)).map(|()| [0; 2])?
+            }
+            Some([staged_id, next, count, bytes]) if (staged_id, next) == (id, number) => [count, bytes],
             _ => return Err(damaged("a piece of a restore is missing")),
         };
         for row in export::rows(piece) {
@@ -31,33 +33,37 @@ impl Machine {
                     (count, bytes) = (count + 1, bytes + self.stage_value(tables, path, Record::decode(path, row)?)?);
                 }
                 (LEASE_TAG, id, lease) if self.head.has_history => tables.insert(Table::StagedLeases, id, lease)?,
-                (HEAD_TAG, _, mut row) if self.head.has_history => [_, self.head.staged_revision] = numbers(&mut row)?,
+                (HEAD_TAG, _, mut row) if self.head.has_history => {
+                    [_, self.head.staged_revision] = take_numbers(&mut row)?
+                }
                 _ => {}
             }
         }
         self.staged_bytes = bytes;
-        tables.insert(Table::Meta, STAGE, &encode([id, number + 1, count, bytes]))
+        tables.insert(Table::Meta, STAGE_KEY, &encode([id, number + 1, count, bytes]))
     }
 
     /// Stages a value, and returns its size.
     fn stage_value(&mut self, tables: &mut dyn TablesMut, path: &[u8], mut record: Record) -> Result<u64> {
         if self.head.has_history {
             let content = core::mem::take(&mut record.tail);
-            record.split(tables, Table::StagedChunks, &mut self.head, &content)?;
+            record.set_content(tables, Table::StagedChunks, &mut self.head, &content)?;
         }
-        if record.mark.lease != 0 {
-            tables.insert(Table::StagedLeases, &key(record.mark.lease, path), &[])?;
+        if record.meta.lease != 0 {
+            tables.insert(Table::StagedLeases, &key(record.meta.lease, path), &[])?;
         }
         tables.insert(Table::StagedValues, path, &record.encode(path))?;
         Ok(record.size(path))
     }
 
     pub(super) fn activate(&mut self, tables: &mut dyn TablesMut, id: u64, own: bool, time: WallTime) -> Result<()> {
-        if head::read(tables, STAGE)? != Some([id]) {
+        if head::read(tables, STAGE_KEY)? != Some([id]) {
             return Err(damaged("the values of a restore are missing"));
         }
-        let mut cursor = Cursor::new(Table::Values, OWN.as_bytes());
-        while let Some((path, row)) = cursor.next(tables)?.filter(|(path, _)| path.starts_with(OWN.as_bytes())) {
+        let mut cursor = Cursor::new(Table::Values, INTERNAL_PREFIX.as_bytes());
+        while let Some((path, row)) =
+            cursor.next(tables)?.filter(|(path, _)| path.starts_with(INTERNAL_PREFIX.as_bytes()))
+        {
             tables.insert(Table::StagedValues, &path, &row)?;
         }
 
@@ -67,7 +73,7 @@ impl Machine {
         while let Some((path, row)) = cursor.next(tables)? {
             let record = Record::decode(&path, &row)?;
             (head.count, head.bytes) = (head.count + 1, head.bytes + record.size(&path));
-            head.revision = head.revision.max(record.mark.modified);
+            head.revision = head.revision.max(record.meta.modified);
         }
         let revision = head.revision.max(core::mem::take(&mut head.staged_revision)) + 1;
         self.continue_at(revision);
@@ -77,11 +83,11 @@ impl Machine {
                 replace_ambiguous_revisions(tables, self.head.revision)?;
             }
         }
-        STAGED.into_iter().try_for_each(|(staged, table)| tables.rename(staged, table))?;
+        STAGED_TABLES.into_iter().try_for_each(|(staged, table)| tables.rename(staged, table))?;
         [Table::Changes, Table::Versions].into_iter().try_for_each(|table| tables.clear(table))?;
-        tables.remove(Table::Meta, STAGE)?;
+        tables.remove(Table::Meta, STAGE_KEY)?;
 
-        leases::each(tables, |_, _| self.head.leases += 1)?;
+        leases::for_each(tables, |_, _| self.head.leases += 1)?;
         (self.accounts, self.schedule, self.staged_bytes) = (Accounts::count(tables)?, None, 0);
         Ok(())
     }
@@ -104,11 +110,11 @@ fn replace_ambiguous_revisions(tables: &mut dyn TablesMut, revision: u64) -> Res
     let mut cursor = Cursor::new(Table::StagedValues, &[]);
     while let Some((path, row)) = cursor.next(tables)? {
         let mut staged = Record::decode(&path, &row)?;
-        let current = Record::current(tables, &path)?.map(|record| record.mark);
-        let was_given = current.is_some_and(|mark| (mark.created..=mark.modified).contains(&staged.mark.modified))
-            || tables.get(Table::Changes, &key(staged.mark.modified, &path))?.is_some();
-        if was_given && current != Some(staged.mark) {
-            staged.mark.modified = revision;
+        let current = Record::current(tables, &path)?.map(|record| record.meta);
+        let was_issued = current.is_some_and(|meta| (meta.created..=meta.modified).contains(&staged.meta.modified))
+            || tables.get(Table::Changes, &key(staged.meta.modified, &path))?.is_some();
+        if was_issued && current != Some(staged.meta) {
+            staged.meta.modified = revision;
             tables.insert(Table::StagedValues, &path, &staged.encode(&path))?;
         }
     }

@@ -13,18 +13,18 @@ use super::{
 };
 use crate::types::{Duration, Instant};
 
-const HISTORY_TIME: Duration = Duration::from_secs(3600);
+const HISTORY_RETENTION: Duration = Duration::from_secs(3600);
 /// Size in bytes that the history may always reach.
-const HISTORY_BYTES: u64 = 32 * 1024 * 1024;
+const MIN_HISTORY_LIMIT: u64 = 32 * 1024 * 1024;
 /// Time for which a response is stored. The margin is for a retry in flight.
-const REQUEST_TIME: Duration = RETRY_WINDOW.saturating_add(Duration::from_secs(30));
+const RESPONSE_RETENTION: Duration = RETRY_WINDOW.saturating_add(Duration::from_secs(30));
 const SAMPLE_INTERVAL: Duration = Duration::from_secs(5);
 /// Time between two polls while there are leases.
-const LEASE_TICK: Duration = Duration::from_millis(200);
+const LEASE_POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// Maximum time that counts for leases between two calls. In a longer gap, the leader could not serve renewals (D6).
 const MAX_LEASE_STEP: Duration = Duration::from_millis(500);
 /// Maximum number of leases that one log entry ends.
-const EXPIRIES: usize = 1000;
+const MAX_EXPIRED_LEASES: usize = 1000;
 
 /// A log entry that removes expired history, stored responses and leases. One entry may do only a part of the work.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -68,13 +68,13 @@ pub struct LeaseTimes {
 
 /// Samples of a rising number, which give its value of some time ago.
 #[derive(Clone, Debug, Default)]
-struct Delay {
+struct DelayedCounter {
     /// The time at which each sample is old enough.
     samples: VecDeque<(Instant, u64)>,
     value: u64,
 }
 
-impl Delay {
+impl DelayedCounter {
     fn advance(&mut self, now: Instant, delay: Duration, current: u64) -> u64 {
         match self.samples.back_mut() {
             Some((due, value)) if *due >= now + delay || *value == current => *value = current,
@@ -99,14 +99,14 @@ pub struct Schedule {
     lease_clock: Instant,
     deadlines: BTreeMap<u64, Instant>,
     queue: BTreeSet<(Instant, u64)>,
-    revision: Delay,
-    request: Delay,
+    revision: DelayedCounter,
+    request: DelayedCounter,
 }
 
 impl Schedule {
     pub fn load(tables: &dyn Tables, term: u64) -> Result<Self> {
         let mut schedule = Self { term, ..Self::default() };
-        leases::each(tables, |id, lease| schedule.add(id, lease.ttl))?;
+        leases::for_each(tables, |id, lease| schedule.add(id, lease.ttl))?;
         Ok(schedule)
     }
 
@@ -152,21 +152,22 @@ impl Schedule {
         is_disk_full: bool,
     ) -> Result<Poll> {
         self.advance(now);
-        let limit = if is_disk_full { 0 } else { HISTORY_BYTES.max(head.bytes / 2) };
+        let limit = if is_disk_full { 0 } else { MIN_HISTORY_LIMIT.max(head.bytes / 2) };
         let is_large = head.history_bytes > limit;
         let expired = self.queue.iter().take_while(|(deadline, _)| *deadline <= self.lease_clock);
         let cleanup = Cleanup {
-            revision: self.revision.advance(now, HISTORY_TIME, head.revision),
+            revision: self.revision.advance(now, HISTORY_RETENTION, head.revision),
             history_bytes: if is_large { limit - limit / 8 } else { limit },
-            request: self.request.advance(now, REQUEST_TIME, requests.next),
-            leases: expired.take(EXPIRIES).map(|(_, id)| *id).collect(),
+            request: self.request.advance(now, RESPONSE_RETENTION, requests.next),
+            leases: expired.take(MAX_EXPIRED_LEASES).map(|(_, id)| *id).collect(),
         };
         let compacts = history::first_revision(tables)?
             .is_some_and(|first| is_large || first <= cleanup.revision.max(head.oldest));
         if compacts || cleanup.request > requests.first || !cleanup.leases.is_empty() {
             return Ok(Poll::Due(cleanup));
         }
-        let lease = self.queue.first().map(|(deadline, _)| now + deadline.since(self.lease_clock).min(LEASE_TICK));
+        let lease =
+            self.queue.first().map(|(deadline, _)| now + deadline.since(self.lease_clock).min(LEASE_POLL_INTERVAL));
         let timers = [self.revision.samples.front(), self.request.samples.front()];
         Ok(Poll::Wait(timers.into_iter().flatten().map(|(due, _)| *due).chain(lease).min()))
     }

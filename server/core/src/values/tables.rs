@@ -55,8 +55,8 @@ pub enum StorageError {
     Io(String),
 }
 
-pub(super) fn damaged(what: impl Into<String>) -> StorageError {
-    StorageError::Damaged(what.into())
+pub(super) fn damaged(reason: impl Into<String>) -> StorageError {
+    StorageError::Damaged(reason.into())
 }
 
 /// Read access to the tables. A table that was never written is empty.
@@ -90,24 +90,24 @@ pub trait TablesMut: Tables {
 pub(super) struct Cursor {
     table: Table,
     from: Vec<u8>,
-    ahead: vec::IntoIter<Row>,
+    buffered: vec::IntoIter<Row>,
     limit: usize,
 }
 
 impl Cursor {
     pub fn new(table: Table, from: &[u8]) -> Self {
-        Self { table, from: from.to_vec(), ahead: vec::IntoIter::default(), limit: 1 }
+        Self { table, from: from.to_vec(), buffered: vec::IntoIter::default(), limit: 1 }
     }
 
     pub fn next(&mut self, tables: &dyn Tables) -> Result<Option<Row>> {
-        if self.ahead.len() == 0 {
+        if self.buffered.len() == 0 {
             let rows = tables.rows(self.table, &self.from, self.limit)?;
             if let Some((last, _)) = rows.last() {
                 self.from = [last.as_slice(), &[0]].concat();
             }
-            (self.ahead, self.limit) = (rows.into_iter(), READ_AHEAD.min(self.limit * 4));
+            (self.buffered, self.limit) = (rows.into_iter(), READ_AHEAD.min(self.limit * 4));
         }
-        Ok(self.ahead.next())
+        Ok(self.buffered.next())
     }
 }
 

@@ -61,7 +61,7 @@ fn done(revision: u64, changed: u32) -> Outcome {
 }
 
 #[test]
-fn c2_retry_after_many_writes_gets_first_response_and_late_one_says_forgotten() {
+fn c2_retry_gets_first_response_until_it_expires() {
     let (mut store, first) = (Store::default(), with_id("first", put("a", b"old")));
     store.apply(&first);
     (0..60_000).for_each(|number| drop(store.apply(&with_id(&number.to_string(), put("a", b"new")))));
@@ -102,7 +102,7 @@ fn c4_bulk_deletion_arrives_in_pages_with_one_cursor() {
         done(2502, 2500)
     );
     let mut feed = Feed::new("a/".into(), None, Some(2500));
-    feed.on_changes(2500, store.reader().since(2500, 0).unwrap(), |_| true, false);
+    feed.on_changes(2500, store.reader().changes_since(2500, 0).unwrap(), |_| true, false);
     while let Some(query) = feed.query() {
         feed.on_page(store.reader().page(&query).unwrap().ok());
     }
@@ -114,7 +114,7 @@ fn c4_bulk_deletion_arrives_in_pages_with_one_cursor() {
 fn d5_history_is_bounded_by_size_and_time_and_leaves_no_rows() {
     let mut store = Store::default();
     for size in (0..40).map(|step| MAX_VALUE_BYTES - step * 997) {
-        let content: Vec<_> = (0..size).map(|at| (at % 251) as u8).collect();
+        let content: Vec<_> = (0..size).map(|index| (index % 251) as u8).collect();
         store.apply(&put("a", &content));
         assert_eq!(*store.reader().page(&Query::default()).unwrap().unwrap().values[0].1.value, content);
     }
@@ -149,19 +149,19 @@ fn late_run_does_not_cancel_the_next_period_and_skew_gives_no_second_run() {
 
 #[test]
 fn a15_lease_belongs_to_its_account_and_counts_for_its_limit() {
-    let by = |account: &str, change| ValuesChange {
+    let with_limit = |account: &str, change| ValuesChange {
         writer: Some((account.into(), AccountLimits { values: 1, ..<_>::default() })),
         ..change
     };
     let (mut store, grant) = (Store::default(), Some(LeaseGrant { seed: 1, ttl: Duration::from_secs(5) }));
-    let alone = by("shop", ValuesChange { grant, ..<_>::default() });
-    let Outcome::Done { lease, .. } = store.apply(&alone) else { panic!("no lease") };
-    assert_eq!(store.apply(&alone), Outcome::AccountValues(1));
+    let bare_grant = with_limit("shop", ValuesChange { grant, ..<_>::default() });
+    let Outcome::Done { lease, .. } = store.apply(&bare_grant) else { panic!("no lease") };
+    assert_eq!(store.apply(&bare_grant), Outcome::AccountValues(1));
     assert_eq!(
-        store.apply(&by("mail", ValuesChange { revoke: Some(lease), ..<_>::default() })),
+        store.apply(&with_limit("mail", ValuesChange { revoke: Some(lease), ..<_>::default() })),
         Outcome::NoLease(lease)
     );
-    (0..3).for_each(|_| drop(store.apply(&by("mail", ValuesChange { grant, ..put("a", b"") }))));
+    (0..3).for_each(|_| drop(store.apply(&with_limit("mail", ValuesChange { grant, ..put("a", b"") }))));
     assert_eq!(
         (store.machine.usage().revision, store.machine.usage().leases),
         (3, 2),
@@ -201,7 +201,7 @@ fn d5_huge_deletion_ends_the_history_instead_of_copying_its_rows() {
     (0..9000).for_each(|number| drop(store.apply(&put(&format!("a/{number}"), &[1; 1900]))));
     store.apply(&ValuesChange { delete_range: Some(PathRange::under("a/")), ..<_>::default() });
     assert!(store.tables.rows(Table::Changes, &9001_u64.to_be_bytes(), usize::MAX).unwrap().len() < 4500);
-    assert_eq!(store.reader().since(9000, 0), Ok(Since::Forgotten));
+    assert_eq!(store.reader().changes_since(9000, 0), Ok(ChangesSince::Compacted));
     store.clean_up(0);
     assert_eq!((store.machine.usage().history_bytes, store.tables.rows(Table::Chunks, &[], 1)), (0, Ok(vec![])));
 }

@@ -3,7 +3,7 @@
 use alloc::{collections::BTreeSet, vec::Vec};
 
 use super::{
-    Changed, LeaseGrant, Machine, Mark, OWN, Outcome, PathRange, Value, ValuesChange,
+    ChangeEvent, INTERNAL_PREFIX, LeaseGrant, Machine, Outcome, PathRange, Value, ValueMeta, ValuesChange,
     codec::{self, key},
     history,
     leases::{self, Lease},
@@ -15,13 +15,13 @@ use crate::types::WallTime;
 
 /// Maximum number of bytes that one revision adds to the history. A larger deletion ends the history instead, so that
 /// it needs no disk space (D5).
-const HISTORY_BYTES: u64 = 4 * 1024 * 1024;
+const MAX_HISTORY_GROWTH: u64 = 4 * 1024 * 1024;
 
 pub struct Transaction<'a> {
     machine: &'a mut Machine,
     tables: &'a mut dyn TablesMut,
     /// The first changes, for watches.
-    changes: Vec<Changed>,
+    changes: Vec<ChangeEvent>,
     count: u32,
     history_bytes: u64,
     /// Leases that have lost a value.
@@ -38,9 +38,9 @@ impl<'a> Transaction<'a> {
         let revision = self.machine.head.revision + 1;
         for edit in &change.edits {
             let path = edit.path.as_str().as_bytes();
-            let mark = Mark { created: revision, modified: revision, time, lease: granted.unwrap_or(edit.lease) };
+            let meta = ValueMeta { created: revision, modified: revision, time, lease: granted.unwrap_or(edit.lease) };
             match edit.value.clone() {
-                Some(value) => self.put(path, Value { mark, value }, change.account())?,
+                Some(value) => self.put(path, Value { meta, value }, change.account())?,
                 None => self.delete(path)?,
             }
         }
@@ -58,69 +58,73 @@ impl<'a> Transaction<'a> {
         if self.count as usize > MAX_CHANGES {
             recent.reset(revision);
         } else {
-            self.changes.into_iter().for_each(|changed| recent.push(changed));
+            self.changes.into_iter().for_each(|event| recent.push(event));
         }
         Ok(Outcome::Done { revision: head.revision, changed: self.count, lease: granted.unwrap_or(0) })
     }
 
     fn has_history(&self, path: &[u8]) -> bool {
-        self.machine.head.has_history && !path.starts_with(OWN.as_bytes())
+        self.machine.head.has_history && !path.starts_with(INTERNAL_PREFIX.as_bytes())
     }
 
     fn put(&mut self, path: &[u8], mut value: Value, account: &[u8]) -> Result<()> {
-        let before = Record::current(self.tables, path)?;
-        self.supersede(path, before.as_ref())?;
-        value.mark.created = before.as_ref().map_or(value.mark.created, |before| before.mark.created);
-        let mut record = Record { mark: value.mark, writer: account.to_vec(), ..Record::default() };
+        let previous = Record::current(self.tables, path)?;
+        self.supersede(path, previous.as_ref())?;
+        value.meta.created = previous.as_ref().map_or(value.meta.created, |previous| previous.meta.created);
+        let mut record = Record { meta: value.meta, writer: account.to_vec(), ..Record::default() };
         if self.has_history(path) {
-            record.version = before.map_or(1, |before| before.version.max(1) + 1);
-            record.split(self.tables, Table::Chunks, &mut self.machine.head, &value.value)?;
+            record.version = previous.map_or(1, |previous| previous.version.max(1) + 1);
+            record.set_content(self.tables, Table::Chunks, &mut self.machine.head, &value.value)?;
         } else {
             record.tail = value.value.to_vec();
         }
         self.tables.insert(Table::Values, path, &record.encode(path))?;
-        if value.mark.lease != 0 {
-            self.tables.insert(Table::Leases, &key(value.mark.lease, path), &[])?;
+        if value.meta.lease != 0 {
+            self.tables.insert(Table::Leases, &key(value.meta.lease, path), &[])?;
         }
         self.machine.head.count += 1;
         self.machine.head.bytes += record.size(path);
         self.machine.accounts.add(account, record.size(path));
-        self.announce(path, Some(value))
+        self.record_change(path, Some(value))
     }
 
     fn delete(&mut self, path: &[u8]) -> Result<()> {
-        let Some(before) = Record::current(self.tables, path)? else { return Ok(()) };
-        self.supersede(path, Some(&before))?;
+        let Some(previous) = Record::current(self.tables, path)? else { return Ok(()) };
+        self.supersede(path, Some(&previous))?;
         self.tables.remove(Table::Values, path)?;
-        self.announce(path, None)
+        self.record_change(path, None)
     }
 
     /// Moves the current version into the history, and out of the counts and its lease.
-    fn supersede(&mut self, path: &[u8], before: Option<&Record>) -> Result<()> {
+    fn supersede(&mut self, path: &[u8], previous: Option<&Record>) -> Result<()> {
         if self.has_history(path) {
-            self.history_bytes += history::new_bytes(path, before);
-            if self.history_bytes <= HISTORY_BYTES {
-                history::push(self.tables, &mut self.machine.head, path, before)?;
+            self.history_bytes += history::new_bytes(path, previous);
+            if self.history_bytes <= MAX_HISTORY_GROWTH {
+                history::push(self.tables, &mut self.machine.head, path, previous)?;
             } else {
                 self.machine.head.oldest = self.machine.head.revision + 1;
-                before.iter().try_for_each(|record| record.remove_chunks(self.tables))?;
+                previous.iter().try_for_each(|record| record.remove_chunks(self.tables))?;
             }
         }
-        let Some(before) = before else { return Ok(()) };
+        let Some(previous) = previous else { return Ok(()) };
         self.machine.head.count -= 1;
-        self.machine.head.bytes -= before.size(path);
-        self.machine.accounts.remove(&before.writer, before.size(path));
-        if before.mark.lease != 0 {
-            self.reduced_leases.insert(before.mark.lease);
-            self.tables.remove(Table::Leases, &key(before.mark.lease, path))?;
+        self.machine.head.bytes -= previous.size(path);
+        self.machine.accounts.remove(&previous.writer, previous.size(path));
+        if previous.meta.lease != 0 {
+            self.reduced_leases.insert(previous.meta.lease);
+            self.tables.remove(Table::Leases, &key(previous.meta.lease, path))?;
         }
         Ok(())
     }
 
-    fn announce(&mut self, path: &[u8], value: Option<Value>) -> Result<()> {
+    fn record_change(&mut self, path: &[u8], value: Option<Value>) -> Result<()> {
         self.count += 1;
-        if self.changes.len() < MAX_CHANGES && !path.starts_with(OWN.as_bytes()) {
-            self.changes.push(Changed { revision: self.machine.head.revision + 1, path: codec::path(path)?, value });
+        if self.changes.len() < MAX_CHANGES && !path.starts_with(INTERNAL_PREFIX.as_bytes()) {
+            self.changes.push(ChangeEvent {
+                revision: self.machine.head.revision + 1,
+                path: codec::decode_path(path)?,
+                value,
+            });
         }
         Ok(())
     }
@@ -128,7 +132,7 @@ impl<'a> Transaction<'a> {
     fn delete_range(&mut self, range: &PathRange) -> Result<()> {
         let mut cursor = Cursor::new(Table::Values, range.first());
         while let Some((path, _)) = cursor.next(self.tables)?.filter(|(path, _)| range.contains(path)) {
-            if !path.starts_with(OWN.as_bytes()) {
+            if !path.starts_with(INTERNAL_PREFIX.as_bytes()) {
                 self.delete(&path)?;
             }
         }
@@ -136,7 +140,7 @@ impl<'a> Transaction<'a> {
     }
 
     fn grant(&mut self, LeaseGrant { seed, ttl }: LeaseGrant, change: &ValuesChange) -> Result<u64> {
-        let id = leases::free_id(self.tables, seed)?;
+        let id = leases::unused_id(self.tables, seed)?;
         let lease = Lease { ttl, is_implicit: !change.edits.is_empty(), owner: change.account().to_vec() };
         self.tables.insert(Table::Leases, &key(id, &[]), &lease.encode())?;
         self.machine.head.leases += 1;

@@ -12,14 +12,14 @@ use crate::types::{Epoch, Incarnation, Revision};
 /// A message between the coordination layers of two nodes. Each belongs to one grant, and the receiver drops messages
 /// of grants before its own.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
-pub enum Talk {
+pub enum CoordinationMessage {
     /// The primary asks how far the receiver's replica goes. From then on the receiver accepts no entry of an earlier
     /// grant.
     Recall {
         /// The grant.
         epoch: Epoch,
     },
-    /// The answer to [`Talk::Recall`].
+    /// The answer to [`CoordinationMessage::Recall`].
     Recalled {
         /// The grant.
         epoch: Epoch,
@@ -49,7 +49,7 @@ pub enum Talk {
         /// The grant.
         epoch: Epoch,
         /// The lowest number whose request has no answer yet.
-        least: u64,
+        first_pending: u64,
         /// The requests, each with its number at the sender.
         requests: Vec<(u64, Request)>,
     },

@@ -7,7 +7,7 @@ use crate::types::{Duration, Epoch, Instant, Networks, ServiceName, Slot, Token,
 
 /// A message between the recovery layers of two nodes. Each belongs to one grant.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
-pub enum RecoveryTalk {
+pub enum RecoveryMessage {
     /// The primary asks for the status of a member. From then on the member starts nothing on earlier orders.
     StatusRequest {
         /// The grant.
@@ -31,14 +31,14 @@ pub enum RecoveryTalk {
         /// The grant.
         epoch: Epoch,
         /// The time of the member.
-        asked: Instant,
+        sent_at: Instant,
     },
     /// The answer of the primary.
     TicketLeases {
         /// The grant.
         epoch: Epoch,
         /// The time in the request.
-        asked: Instant,
+        sent_at: Instant,
         /// The tickets that the cluster certainly has.
         leases: Vec<TicketLease>,
     },
@@ -93,7 +93,7 @@ pub struct UnitReport {
     /// instance.
     pub late: bool,
     /// Whether the instance may keep running in maintenance without its agent.
-    pub kept: bool,
+    pub in_maintenance: bool,
     /// Whether the instance certainly keeps running without its agent.
     pub unattended: bool,
     /// The fencing token under which it runs, if any.
@@ -101,7 +101,7 @@ pub struct UnitReport {
     /// The ticket of the definition with which it runs; none from an earlier release.
     pub ticket: Option<ServiceName>,
     /// Reason why the instance waits, or why it ended last, as text of at most 256 bytes.
-    pub why: String,
+    pub reason: String,
     /// Further details.
     pub safety: UnitSafety,
 }

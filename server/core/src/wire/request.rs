@@ -369,7 +369,7 @@ pub enum Denial {
         /// The generation.
         generation: u64,
         /// The reason.
-        why: AbortReason,
+        reason: AbortReason,
     },
     /// The generation ended so long ago that its result is unknown.
     Forgotten,
@@ -448,7 +448,7 @@ pub enum RangeKind {
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub enum AbortReason {
     /// A participant requested it.
-    Asked(Arc<str>),
+    Requested(Arc<str>),
     /// The time limit was exceeded.
     Overdue,
     /// A participant departed.

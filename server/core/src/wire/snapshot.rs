@@ -44,7 +44,7 @@ pub enum Record {
         /// The use of the name.
         kind: NameKind,
         /// The reservation after an unclean end.
-        delayed: Option<Delay>,
+        delayed: Option<Reservation>,
     },
     /// A holder of a name.
     Holder {
@@ -60,7 +60,7 @@ pub enum Record {
         /// The name.
         path: Path,
         /// The place in the queue.
-        place: Revision,
+        position: Revision,
         /// The details.
         waiter: Waiter,
     },
@@ -163,14 +163,14 @@ pub struct Remembered {
     /// Its id.
     pub id: RequestKey,
     /// The kind of request, and its name.
-    pub about: (u8, Option<Path>),
+    pub action: (u8, Option<Path>),
     /// The result.
     pub done: Done,
 }
 
 /// The reservation of a name whose holder expired, since the former holder may not have noticed.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-pub struct Delay {
+pub struct Reservation {
     /// The revision at which it began.
     pub since: Revision,
     /// How long it lasts.
@@ -231,7 +231,7 @@ pub struct Barrier {
     /// The number of participants that the barrier waits for otherwise, including those that have arrived.
     pub wanted: u32,
     /// The results of the last generations.
-    pub past: VecDeque<Past>,
+    pub past: VecDeque<PastGeneration>,
     /// The number of sessions that have visited the barrier.
     pub visitors: usize,
 }
@@ -258,7 +258,7 @@ pub enum Phase {
 
 /// The result of a generation.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
-pub struct Past {
+pub struct PastGeneration {
     /// The generation.
     pub generation: u64,
     /// Whether its participants passed.

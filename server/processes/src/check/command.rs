@@ -5,10 +5,10 @@ use std::{collections::BTreeMap, env, os::unix::process::ExitStatusExt as _, pat
 use serde::{Deserialize, Serialize};
 use tokio::process::Command;
 
-use super::unwell::Unwell;
+use super::error::CheckError;
 use crate::{
     account::Account,
-    call::Group,
+    call::GroupGuard,
     exit::Exit,
     groups::with_groups,
     program::{LANG, PATH},
@@ -31,27 +31,27 @@ pub struct RunAs {
     pub variables: BTreeMap<String, String>,
 }
 
-pub(super) async fn probe(argv: &[String], run_as: Option<&RunAs>) -> Result<(), Unwell> {
-    let [program, arguments @ ..] = argv else { return Err(Unwell::Check("a program has no name".into())) };
+pub(super) async fn probe(argv: &[String], run_as: Option<&RunAs>) -> Result<(), CheckError> {
+    let [program, arguments @ ..] = argv else { return Err(CheckError::CannotRun("a program has no name".into())) };
     let mut command = Command::new(program);
     command.args(arguments).process_group(0).kill_on_drop(true);
     command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
-    let account = run_as.map(|run_as| become_other(&mut command, run_as)).transpose()?.unwrap_or_default();
-    let mut child =
-        with_groups(&account, || command.spawn()).map_err(|why| Unwell::Check(format!("{program}: {why}")))?;
-    let mut group = Group::of(&child);
-    let status = child.wait().await.map_err(|why| Unwell::Check(format!("{program}: {why}")))?;
+    let account = run_as.map(|run_as| switch_account(&mut command, run_as)).transpose()?.unwrap_or_default();
+    let mut child = with_groups(&account, || command.spawn())
+        .map_err(|error| CheckError::CannotRun(format!("{program}: {error}")))?;
+    let mut group = GroupGuard::of(&child);
+    let status = child.wait().await.map_err(|error| CheckError::CannotRun(format!("{program}: {error}")))?;
     group.0 = None;
     match Exit::new(status.code(), status.signal()) {
         Exit::Code(0) => Ok(()),
-        exit => Err(Unwell::Answer(format!("`{program}` {exit}"))),
+        exit => Err(CheckError::BadResponse(format!("`{program}` {exit}"))),
     }
 }
 
 /// Makes the command run under another account, which can read the command's environment.
-fn become_other(command: &mut Command, run_as: &RunAs) -> Result<Account, Unwell> {
+fn switch_account(command: &mut Command, run_as: &RunAs) -> Result<Account, CheckError> {
     let account = Account::of(run_as.user.as_deref(), run_as.group.as_deref());
-    let account = account.map_err(|why| Unwell::Check(why.to_string()))?;
+    let account = account.map_err(|error| CheckError::CannotRun(error.to_string()))?;
     let path = env::var_os("PATH").unwrap_or_else(|| PATH.into());
     if run_as.user.is_some() || run_as.group.is_some() {
         command.env_clear().env("PATH", path).env("LANG", LANG);

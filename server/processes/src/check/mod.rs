@@ -4,16 +4,16 @@
 //! follows from them. Checks use plain text only: check a service that speaks TLS with a command.
 
 mod command;
+mod error;
 mod grpc;
 mod http;
 mod tcp;
-mod unwell;
 
 use std::{fmt, net::SocketAddr, ops::RangeInclusive, time::Duration};
 
 use serde::{Deserialize, Serialize};
 
-pub use self::{command::RunAs, unwell::Unwell};
+pub use self::{command::RunAs, error::CheckError};
 
 /// Health check of a service.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -64,7 +64,7 @@ impl fmt::Display for Check {
 
 /// Returns the error in the URL of an HTTP check, if any.
 #[must_use]
-pub fn url_fault(url: &str) -> Option<String> {
+pub fn url_error(url: &str) -> Option<String> {
     http::parse(url).err()
 }
 
@@ -72,8 +72,8 @@ impl Check {
     /// Runs the check once.
     ///
     /// # Errors
-    /// [`Unwell`], with a readable reason.
-    pub async fn probe(&self, limit: Duration) -> Result<(), Unwell> {
+    /// [`CheckError`], with a readable reason.
+    pub async fn probe(&self, limit: Duration) -> Result<(), CheckError> {
         let probe = async {
             match self {
                 Self::Tcp { address } => tcp::probe(*address).await.map(drop),
@@ -82,7 +82,7 @@ impl Check {
                 Self::Command { argv, run_as } => command::probe(argv, run_as.as_ref()).await,
             }
         };
-        tokio::time::timeout(limit, probe).await.unwrap_or(Err(Unwell::Late(limit)))
+        tokio::time::timeout(limit, probe).await.unwrap_or(Err(CheckError::Timeout(limit)))
     }
 }
 

@@ -5,18 +5,20 @@ use std::{io, path::Path, time::Duration};
 use tokio::{sync::mpsc, time::sleep};
 
 use super::{Instance, connect::connect};
-use crate::{end::End, event::Event, facts::Facts, folder::Folder, process::ProcessId, remains::Remains};
+use crate::{
+    end::EndRecord, event::Event, folder::Folder, process::ProcessId, remains::Remains, run_record::RunRecord,
+};
 
 /// Number of attempts to reach a runner that is starting or exiting, and the pause between attempts.
-const LOOKS: (u32, Duration) = (50, Duration::from_millis(100));
+const CONNECT_RETRY: (u32, Duration) = (50, Duration::from_millis(100));
 
 /// The state of the instance in a folder.
 #[derive(Debug)]
-pub enum Found {
+pub enum AdoptOutcome {
     /// A runner, which is connected. Its event stream begins with the past events. Boxed because of its size.
     Running(Box<Instance>, mpsc::Receiver<Event>),
     /// No process of the instance is left. The value says how it ended.
-    Gone(End),
+    Gone(EndRecord),
     /// The folder never had an instance.
     Nothing,
     /// The runner has died, and has left its instance behind.
@@ -30,13 +32,13 @@ pub enum AdoptError {
     #[error("the folder of the instance cannot be read: {0}")]
     Folder(#[source] io::Error),
     /// The runner exists but does not answer: it is suspended or starved. It still acts on its own if it can.
-    #[error("runner {} is there, but does not answer: {why}", .runner.pid)]
-    Silent {
+    #[error("runner {} is there, but does not answer: {error}", .runner.pid)]
+    Unresponsive {
         /// The runner.
         runner: ProcessId,
         /// The error of the last attempt.
         #[source]
-        why: io::Error,
+        error: io::Error,
     },
 }
 
@@ -44,8 +46,8 @@ impl AdoptError {
     /// Returns the runner if it is alive but has lost its socket.
     #[must_use]
     pub fn unreachable_runner(&self) -> Option<ProcessId> {
-        let Self::Silent { runner, why } = self else { return None };
-        matches!(why.kind(), io::ErrorKind::NotFound | io::ErrorKind::ConnectionRefused).then_some(*runner)
+        let Self::Unresponsive { runner, error } = self else { return None };
+        matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::ConnectionRefused).then_some(*runner)
     }
 
     /// Sends SIGTERM to a runner without a socket, so that it ends its instance. Returns whether there is such a
@@ -63,7 +65,7 @@ impl Instance {
     pub fn repair_folder(&self, folder: &Path) -> io::Result<()> {
         let snapshot = self.snapshot();
         Folder::new(folder)
-            .repair(&Facts { service: snapshot.service, ..Facts::of_runner(snapshot.run, snapshot.runner)? })
+            .repair(&RunRecord { service: snapshot.service, ..RunRecord::of_runner(snapshot.run, snapshot.runner)? })
     }
 }
 
@@ -71,56 +73,56 @@ impl Instance {
 ///
 /// # Errors
 /// [`AdoptError`]. The state of the instance is then unknown, and the caller must not start a replacement.
-pub async fn adopt(folder: &Path) -> Result<Found, AdoptError> {
+pub async fn adopt(folder: &Path) -> Result<AdoptOutcome, AdoptError> {
     let folder = Folder::new(folder);
-    let mut looks = 0;
+    let mut attempts = 0;
     loop {
-        let facts = match folder.facts() {
-            Err(why) if why.kind() == io::ErrorKind::InvalidData && folder.take_confirmation() => {
-                folder.remove_facts().map_err(AdoptError::Folder)?;
+        let record = match folder.run_record() {
+            Err(error) if error.kind() == io::ErrorKind::InvalidData && folder.take_confirmation() => {
+                folder.remove_run_record().map_err(AdoptError::Folder)?;
                 None
             }
-            facts => facts.map_err(AdoptError::Folder)?,
+            record => record.map_err(AdoptError::Folder)?,
         };
-        let Some(facts) = facts else {
+        let Some(record) = record else {
             // The run record may have been removed while its runner is still alive.
-            let Ok((instance, events)) = connect(&folder.socket()).await else { return Ok(Found::Nothing) };
-            return Ok(found(instance, events).await);
+            let Ok((instance, events)) = connect(&folder.socket()).await else { return Ok(AdoptOutcome::Nothing) };
+            return Ok(into_outcome(instance, events).await);
         };
-        if !facts.has_runner() {
-            let end = match folder.end() {
+        if !record.has_runner() {
+            let end = match folder.end_record() {
                 // No process survives a reboot, so it does not matter how the instance ended.
-                Err(_) if !facts.are_of_this_boot() => None,
-                end => end.map_err(AdoptError::Folder)?.filter(|end| end.run == facts.run),
+                Err(_) if !record.is_of_this_boot() => None,
+                end => end.map_err(AdoptError::Folder)?.filter(|end| end.run == record.run),
             };
-            return Ok(end.map_or_else(|| Found::Remains(Remains::new(folder, facts)), Found::Gone));
+            return Ok(end.map_or_else(|| AdoptOutcome::Remains(Remains::new(folder, record)), AdoptOutcome::Gone));
         }
-        let why = match connect(&folder.socket()).await {
-            Ok((instance, events)) => return Ok(found(instance, events).await),
-            Err(why) => why,
+        let error = match connect(&folder.socket()).await {
+            Ok((instance, events)) => return Ok(into_outcome(instance, events).await),
+            Err(error) => error,
         };
-        looks += 1;
+        attempts += 1;
         // A runner creates its socket before its run record, and keeps the socket until it has recorded the end.
-        let has_lost_socket = why.kind() == io::ErrorKind::NotFound && looks > 1 && folder.is_in_use();
-        if looks == LOOKS.0 || has_lost_socket || why.kind() == io::ErrorKind::TimedOut {
-            return Err(AdoptError::Silent { runner: facts.runner, why });
+        let has_lost_socket = error.kind() == io::ErrorKind::NotFound && attempts > 1 && folder.is_in_use();
+        if attempts == CONNECT_RETRY.0 || has_lost_socket || error.kind() == io::ErrorKind::TimedOut {
+            return Err(AdoptError::Unresponsive { runner: record.runner, error });
         }
-        sleep(LOOKS.1).await;
+        sleep(CONNECT_RETRY.1).await;
     }
 }
 
 /// Releases a runner that only stayed to report the end of its instance, and waits for its exit: it owns the folder
 /// until then.
-async fn found(instance: Instance, events: mpsc::Receiver<Event>) -> Found {
-    let Some(end) = instance.snapshot().end.clone() else { return Found::Running(Box::new(instance), events) };
-    let _ = instance.bye();
-    for _ in 0..LOOKS.0 {
+async fn into_outcome(instance: Instance, events: mpsc::Receiver<Event>) -> AdoptOutcome {
+    let Some(end) = instance.snapshot().end.clone() else { return AdoptOutcome::Running(Box::new(instance), events) };
+    let _ = instance.release();
+    for _ in 0..CONNECT_RETRY.0 {
         if !instance.runner().is_alive() {
             break;
         }
-        sleep(LOOKS.1).await;
+        sleep(CONNECT_RETRY.1).await;
     }
-    Found::Gone(end)
+    AdoptOutcome::Gone(end)
 }
 
 #[cfg(test)]
@@ -128,35 +130,35 @@ mod tests {
     use std::fs;
 
     use super::*;
-    use crate::end::Why;
+    use crate::end::StopReason;
 
     #[tokio::test]
-    async fn operator_confirms_the_end_of_an_instance_with_damaged_facts() {
+    async fn confirmation_clears_damaged_run_record() {
         let root = tempfile::tempdir().unwrap();
         fs::write(root.path().join("facts.json"), "{").unwrap();
         assert!(matches!(adopt(root.path()).await, Err(AdoptError::Folder(_))));
         fs::write(root.path().join(crate::CONFIRMATION_FILE), "").unwrap();
         for _ in 0..2 {
-            assert!(matches!(adopt(root.path()).await, Ok(Found::Nothing)));
+            assert!(matches!(adopt(root.path()).await, Ok(AdoptOutcome::Nothing)));
         }
     }
 
     /// Simulates a power loss while an instance ran or ended, with each state in which that can leave the files.
     #[tokio::test]
-    async fn what_was_there_before_a_boot_is_cleaned_away_without_its_end() {
+    async fn run_of_earlier_boot_is_cleaned_without_end_record() {
         for torn in [None, Some(""), Some("{\"run\":")] {
             let root = tempfile::tempdir().unwrap();
-            let folder = Folder::make(root.path()).unwrap();
-            let mut facts = Facts::of_this_process();
-            facts.boot.push('x');
-            folder.write_facts(&facts).unwrap();
+            let folder = Folder::create(root.path()).unwrap();
+            let mut record = RunRecord::of_this_process();
+            record.boot.push('x');
+            folder.write_run_record(&record).unwrap();
             if let Some(torn) = torn {
                 fs::write(root.path().join("end.json"), torn).unwrap();
             }
-            let Ok(Found::Remains(remains)) = adopt(root.path()).await else { panic!("no remains: {torn:?}") };
+            let Ok(AdoptOutcome::Remains(remains)) = adopt(root.path()).await else { panic!("no remains: {torn:?}") };
             let end = remains.clean(Duration::ZERO).await.unwrap();
-            assert_eq!((end.run, end.why), (facts.run, Why::RunnerDied));
-            assert!(matches!(adopt(root.path()).await, Ok(Found::Gone(_))));
+            assert_eq!((end.run, end.why), (record.run, StopReason::RunnerDied));
+            assert!(matches!(adopt(root.path()).await, Ok(AdoptOutcome::Gone(_))));
         }
     }
 }

@@ -10,23 +10,23 @@ use tokio::{
 };
 
 use super::{
-    AdoptError, Found, Instance,
+    AdoptError, AdoptOutcome, Instance,
     adopt::adopt,
     connect::{connect, read_line},
 };
 use crate::{
-    detached::{FOLDER_VARIABLE, ID_VARIABLE},
     event::Event,
-    facts::Facts,
     file_limit,
     folder::Folder,
-    launch::{Answer, Launch, RunId},
+    launch::{Launch, LaunchResponse, RunId},
     refusal::Refusal,
-    wire::{self, MAX_LINE},
+    run_record::RunRecord,
+    runner_scan::{FOLDER_VARIABLE, ID_VARIABLE},
+    wire::{self, MAX_LINE_BYTES},
 };
 
 /// Timeout for the runner's answer to a launch.
-const ANSWER: Duration = Duration::from_secs(30);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The reason why a launch failed. No process is left running, unless the variant says so.
 #[derive(Debug, thiserror::Error)]
@@ -45,7 +45,7 @@ pub enum LaunchError {
     Runner(#[source] io::Error),
     /// The runner is gone or unreachable. The caller must use [`adopt`] to find any processes that it started.
     #[error("the runner was started, but does not answer: {0}")]
-    Silent(#[source] io::Error),
+    Unresponsive(#[source] io::Error),
 }
 
 impl Instance {
@@ -61,48 +61,48 @@ impl Instance {
         runner_command: &[OsString],
         launch: Launch,
     ) -> Result<(Self, mpsc::Receiver<Event>), LaunchError> {
-        launch.program.check()?;
-        let folder = Folder::make(folder).map_err(|why| Refusal::System(why.to_string()))?;
+        launch.program.validate()?;
+        let folder = Folder::create(folder).map_err(|error| Refusal::System(error.to_string()))?;
         if is_live(&folder)? {
             // Do not connect: a new connection would replace the runner's current one.
             return Err(LaunchError::InUse("its runner is there"));
         }
         match adopt(folder.path()).await? {
-            Found::Nothing | Found::Gone(_) => {}
-            Found::Running(..) => return Err(LaunchError::InUse("its service runs")),
-            Found::Remains(_) => {
+            AdoptOutcome::Nothing | AdoptOutcome::Gone(_) => {}
+            AdoptOutcome::Running(..) => return Err(LaunchError::InUse("its service runs")),
+            AdoptOutcome::Remains(_) => {
                 return Err(LaunchError::InUse("its runner died, and its remains were not cleaned up"));
             }
         }
-        folder.clear().map_err(|why| Refusal::System(why.to_string()))?;
+        folder.clear().map_err(|error| Refusal::System(error.to_string()))?;
         let mut child = spawn(&folder, runner_command, launch.run).map_err(LaunchError::Runner)?;
         // The runner starts no process before it gets the launch request.
         child.id().into_iter().for_each(file_limit::restore);
-        let answer = timeout(ANSWER, ask(&mut child, &launch)).await;
-        let answer = answer.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()));
-        if answer.is_err() {
+        let response = timeout(RESPONSE_TIMEOUT, send_launch(&mut child, &launch)).await;
+        let response = response.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()));
+        if response.is_err() {
             // A runner that does not answer is useless, and its processes would have no supervision.
             let _ = child.start_kill();
         }
         // Reap the runner when it exits. The agent may exit before that.
-        let ended = tokio::spawn(async move { child.wait().await });
-        match answer.map_err(LaunchError::Silent)? {
-            Answer::Refused(refusal) => {
+        let exit = tokio::spawn(async move { child.wait().await });
+        match response.map_err(LaunchError::Unresponsive)? {
+            LaunchResponse::Refused(refusal) => {
                 // The runner owns the folder until it exits.
-                let _ = timeout(ANSWER, ended).await;
+                let _ = timeout(RESPONSE_TIMEOUT, exit).await;
                 Err(refusal.into())
             }
-            Answer::Running { .. } => connect(&folder.socket()).await.map_err(LaunchError::Silent),
+            LaunchResponse::Running { .. } => connect(&folder.socket()).await.map_err(LaunchError::Unresponsive),
         }
     }
 }
 
 /// Whether the folder has a live runner that has not yet recorded the end of its instance.
 fn is_live(folder: &Folder) -> Result<bool, AdoptError> {
-    let facts = folder.facts().map_err(AdoptError::Folder)?;
-    let Some(facts) = facts.filter(Facts::has_runner) else { return Ok(false) };
-    let end = folder.end().map_err(AdoptError::Folder)?;
-    Ok(end.is_none_or(|end| end.run != facts.run))
+    let record = folder.run_record().map_err(AdoptError::Folder)?;
+    let Some(record) = record.filter(RunRecord::has_runner) else { return Ok(false) };
+    let end = folder.end_record().map_err(AdoptError::Folder)?;
+    Ok(end.is_none_or(|end| end.run != record.run))
 }
 
 fn spawn(folder: &Folder, runner_command: &[OsString], run: RunId) -> io::Result<Child> {
@@ -116,16 +116,16 @@ fn spawn(folder: &Folder, runner_command: &[OsString], run: RunId) -> io::Result
     }
     command.args(arguments).current_dir(folder.path());
     command.env(FOLDER_VARIABLE, folder.path()).env(ID_VARIABLE, serde_json::to_string(&run)?);
-    command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(folder.complaints()?);
+    command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(folder.open_error_log()?);
     command.spawn()
 }
 
-async fn ask(child: &mut Child, launch: &Launch) -> io::Result<Answer> {
-    let (Some(mut to), Some(from)) = (child.stdin.take(), child.stdout.take()) else {
+async fn send_launch(child: &mut Child, launch: &Launch) -> io::Result<LaunchResponse> {
+    let (Some(mut stdin), Some(stdout)) = (child.stdin.take(), child.stdout.take()) else {
         return Err(io::ErrorKind::BrokenPipe.into());
     };
-    to.write_all(&wire::encode(launch)?).await?;
-    drop(to);
-    let line = read_line(&mut BufReader::new(from), MAX_LINE).await?.ok_or(io::ErrorKind::UnexpectedEof)?;
+    stdin.write_all(&wire::encode(launch)?).await?;
+    drop(stdin);
+    let line = read_line(&mut BufReader::new(stdout), MAX_LINE_BYTES).await?.ok_or(io::ErrorKind::UnexpectedEof)?;
     wire::decode(&line)
 }

@@ -4,7 +4,7 @@ mod adopt;
 mod connect;
 mod launch;
 
-pub use adopt::{AdoptError, Found, adopt};
+pub use adopt::{AdoptError, AdoptOutcome, adopt};
 pub use launch::LaunchError;
 
 use std::time::Duration;
@@ -15,7 +15,7 @@ use tokio::sync::{
 };
 
 use crate::{
-    moment::Right,
+    moment::RightToRun,
     process::ProcessId,
     program::{Kind, Program},
     signal::SignalName,
@@ -33,7 +33,7 @@ const MAX_DEPENDENTS: usize = 400;
 #[derive(Clone, Debug)]
 pub struct Instance {
     orders: mpsc::Sender<Order>,
-    kept: watch::Receiver<bool>,
+    maintenance: watch::Receiver<bool>,
     snapshot: Snapshot,
 }
 
@@ -65,8 +65,8 @@ impl Instance {
     ///
     /// # Errors
     /// [`InstanceError`].
-    pub fn renew(&self, right: Right) -> Result<(), InstanceError> {
-        self.order(Order::Renew(right))
+    pub fn renew(&self, right: RightToRun) -> Result<(), InstanceError> {
+        self.send(Order::Renew(right))
     }
 
     /// Stops the instance, and kills it after `timeout` (default: the program's timeout). A repeated call can only
@@ -75,7 +75,7 @@ impl Instance {
     /// # Errors
     /// [`InstanceError`].
     pub fn stop(&self, timeout: Option<Duration>) -> Result<(), InstanceError> {
-        self.order(Order::Stop { timeout })
+        self.send(Order::Stop { timeout })
     }
 
     /// Freezes all processes of the instance. If it must end while frozen, they resume in order to exit; if its right
@@ -84,7 +84,7 @@ impl Instance {
     /// # Errors
     /// [`InstanceError`].
     pub fn freeze(&self) -> Result<(), InstanceError> {
-        self.order(Order::Freeze)
+        self.send(Order::Freeze)
     }
 
     /// Resumes the frozen processes. If the right to run has expired, they resume only after its renewal.
@@ -92,7 +92,7 @@ impl Instance {
     /// # Errors
     /// [`InstanceError`].
     pub fn thaw(&self) -> Result<(), InstanceError> {
-        self.order(Order::Thaw)
+        self.send(Order::Thaw)
     }
 
     /// Sends a signal to the program, or, if no program runs, to the processes that it has left.
@@ -100,7 +100,7 @@ impl Instance {
     /// # Errors
     /// [`InstanceError`].
     pub fn signal(&self, signal: SignalName) -> Result<(), InstanceError> {
-        self.order(Order::Signal(signal))
+        self.send(Order::Signal(signal))
     }
 
     /// Turns maintenance on or off. In maintenance the instance keeps running without monitoring, regardless of its
@@ -108,15 +108,15 @@ impl Instance {
     ///
     /// # Errors
     /// [`InstanceError`].
-    pub fn keep(&self, keep: bool) -> Result<(), InstanceError> {
-        self.order(Order::Keep(keep))
+    pub fn set_maintenance(&self, enabled: bool) -> Result<(), InstanceError> {
+        self.send(Order::Keep(enabled))
     }
 
     /// Watches the last maintenance flag that was sent to the runner. The runner reads it even if this agent has exited
     /// since.
     #[must_use]
-    pub fn kept(&self) -> watch::Receiver<bool> {
-        self.kept.clone()
+    pub fn maintenance(&self) -> watch::Receiver<bool> {
+        self.maintenance.clone()
     }
 
     /// Sets the sibling folders whose instances end before this one when the agent is gone. Only the first 400 are
@@ -125,7 +125,7 @@ impl Instance {
     /// # Errors
     /// [`InstanceError`].
     pub fn set_dependents(&self, folders: &[String]) -> Result<(), InstanceError> {
-        self.order(Order::Dependents(folders.iter().take(MAX_DEPENDENTS).cloned().collect()))
+        self.send(Order::Dependents(folders.iter().take(MAX_DEPENDENTS).cloned().collect()))
     }
 
     /// Makes the runner monitor the instance as this program says. Other kinds than commands have no monitor.
@@ -134,7 +134,7 @@ impl Instance {
     /// [`InstanceError`].
     pub fn set_monitor(&self, kind: &Kind) -> Result<(), InstanceError> {
         let Kind::Commands { monitor, interval, monitor_timeout, .. } = kind else { return Ok(()) };
-        self.order(Order::Monitor { command: monitor.clone(), interval: *interval, timeout: *monitor_timeout })
+        self.send(Order::Monitor { command: monitor.clone(), interval: *interval, timeout: *monitor_timeout })
     }
 
     /// Raises the stop timeout to that of `program`, if that is longer. A stop command that is also the kill command is
@@ -147,19 +147,19 @@ impl Instance {
             Kind::Commands { stop, kill, .. } => kill.clone().filter(|kill| *kill == *stop),
             Kind::Daemon { .. } | Kind::Task { .. } => None,
         };
-        self.order(Order::ExtendStop { timeout: program.stop_timeout, command })
+        self.send(Order::ExtendStop { timeout: program.stop_timeout, command })
     }
 
     /// Lets the runner exit as soon as no process of the instance is left.
     ///
     /// # Errors
     /// [`InstanceError`].
-    pub fn bye(&self) -> Result<(), InstanceError> {
-        self.order(Order::Bye)
+    pub fn release(&self) -> Result<(), InstanceError> {
+        self.send(Order::Bye)
     }
 
-    fn order(&self, order: Order) -> Result<(), InstanceError> {
-        self.orders.try_send(order).map_err(|why| match why {
+    fn send(&self, order: Order) -> Result<(), InstanceError> {
+        self.orders.try_send(order).map_err(|error| match error {
             TrySendError::Full(_) => InstanceError::Busy,
             TrySendError::Closed(_) => InstanceError::Lost,
         })

@@ -31,7 +31,7 @@ impl ProcessId {
     ///
     /// # Errors
     /// When `/proc` cannot be read.
-    pub fn own() -> io::Result<Self> {
+    pub fn current() -> io::Result<Self> {
         Self::of(rustix::process::getpid().as_raw_pid())
             .ok_or_else(|| io::Error::other("/proc does not know this process"))
     }
@@ -51,24 +51,24 @@ impl ProcessId {
     /// Sends a signal to exactly this process. Returns whether the process existed.
     pub(crate) fn signal(self, signal: Signal) -> io::Result<bool> {
         let Some(pid) = Pid::from_raw(self.pid) else { return Ok(false) };
-        let held = match pidfd_open(pid, PidfdFlags::empty()) {
-            Ok(held) => held,
+        let pidfd = match pidfd_open(pid, PidfdFlags::empty()) {
+            Ok(pidfd) => pidfd,
             Err(Errno::SRCH | Errno::INVAL) => return Ok(false),
-            Err(Errno::NOSYS) => return self.signal_by_number(signal),
-            Err(why) => return Err(why.into()),
+            Err(Errno::NOSYS) => return self.signal_by_pid(signal),
+            Err(error) => return Err(error.into()),
         };
         // The pidfd refers to one process. If the pid still belongs to the expected process, so does the pidfd.
         if Self::of(self.pid) != Some(self) {
             return Ok(false);
         }
-        was_there(pidfd_send_signal(&held, signal))
+        was_delivered(pidfd_send_signal(&pidfd, signal))
     }
 
     /// Fallback for Linux before 5.3, which has no pidfd. The process may exit between the check and the signal, and
     /// its pid may be reused at that moment.
-    fn signal_by_number(self, signal: Signal) -> io::Result<bool> {
+    fn signal_by_pid(self, signal: Signal) -> io::Result<bool> {
         match Pid::from_raw(self.pid) {
-            Some(pid) if Self::of(self.pid) == Some(self) => was_there(kill_process(pid, signal)),
+            Some(pid) if Self::of(self.pid) == Some(self) => was_delivered(kill_process(pid, signal)),
             _ => Ok(false),
         }
     }
@@ -81,11 +81,11 @@ impl Stat {
     }
 }
 
-fn was_there(sent: Result<(), Errno>) -> io::Result<bool> {
-    match sent {
+fn was_delivered(result: Result<(), Errno>) -> io::Result<bool> {
+    match result {
         Ok(()) => Ok(true),
         Err(Errno::SRCH) => Ok(false),
-        Err(why) => Err(why.into()),
+        Err(error) => Err(error.into()),
     }
 }
 
@@ -99,17 +99,17 @@ mod tests {
 
     #[test]
     fn this_process_is_alive() {
-        assert!(ProcessId::own().unwrap().is_alive());
+        assert!(ProcessId::current().unwrap().is_alive());
     }
 
     #[test]
-    fn a_signal_by_number_reaches_only_the_process_that_is_meant() {
+    fn signal_by_pid_spares_process_with_other_start_time() {
         let mut child = Command::new("sleep").arg("1000").spawn().unwrap();
         let process = ProcessId::of(i32::try_from(child.id()).unwrap()).unwrap();
         let earlier = ProcessId { start: process.start - 1, ..process };
-        assert!(!earlier.signal_by_number(Signal::TERM).unwrap());
-        assert!(process.signal_by_number(Signal::KILL).unwrap());
+        assert!(!earlier.signal_by_pid(Signal::TERM).unwrap());
+        assert!(process.signal_by_pid(Signal::KILL).unwrap());
         assert_eq!(child.wait().unwrap().signal(), Some(9));
-        assert!(!process.signal_by_number(Signal::KILL).unwrap());
+        assert!(!process.signal_by_pid(Signal::KILL).unwrap());
     }
 }

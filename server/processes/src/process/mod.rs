@@ -3,15 +3,15 @@
 //! Nothing is cached: each query is a new walk, through all of `/proc` or down from one process. A walk is not atomic,
 //! so a caller that must not miss a process repeats it until it finds no new one.
 
-mod below;
+mod descendants;
 mod id;
 mod stat;
 mod table;
 
-pub(crate) use below::{below, own_children};
+pub(crate) use descendants::{descendants, own_children};
 pub use id::ProcessId;
 pub(crate) use stat::Stat;
-pub(crate) use table::Table;
+pub(crate) use table::ProcessTable;
 
 use std::io;
 

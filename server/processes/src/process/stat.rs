@@ -27,7 +27,7 @@ impl Stat {
     }
 
     /// Whether the process is stopped or has exited.
-    pub(crate) fn is_still(&self) -> bool {
+    pub(crate) fn is_halted(&self) -> bool {
         self.is_stopped() || self.has_ended()
     }
 
@@ -58,7 +58,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_name_that_pretends_is_only_a_name() {
+    fn process_name_is_not_parsed_as_fields() {
         let line = b"42 (a) R 1 1 (\xff) S 7 8 9 0 -1 4194304 1 2 3 4 5 6 7 8 20 0 1 0 4711 999 1\n";
         let stat = Stat::parse(line).unwrap();
         assert_eq!(stat, Stat { pid: 42, state: b'S', parent: 7, group: 8, session: 9, start: 4711 });
@@ -67,7 +67,7 @@ mod tests {
     }
 
     #[test]
-    fn this_process_is_there() {
+    fn stat_of_own_process_is_read() {
         let pid = rustix::process::getpid().as_raw_pid();
         let stat = Stat::read(pid).unwrap();
         assert_eq!(stat.pid, pid);

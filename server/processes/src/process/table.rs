@@ -6,14 +6,14 @@ use super::Stat;
 
 /// All processes that one walk found.
 #[derive(Debug)]
-pub(crate) struct Table {
+pub(crate) struct ProcessTable {
     all: Vec<Stat>,
 }
 
-impl Table {
+impl ProcessTable {
     pub(crate) fn read() -> std::io::Result<Self> {
-        let numbers = fs::read_dir("/proc")?.filter_map(|entry| entry.ok()?.file_name().to_str()?.parse().ok());
-        Ok(Self { all: numbers.filter_map(Stat::read).collect() })
+        let pids = fs::read_dir("/proc")?.filter_map(|entry| entry.ok()?.file_name().to_str()?.parse().ok());
+        Ok(Self { all: pids.filter_map(Stat::read).collect() })
     }
 
     pub(crate) fn all(&self) -> &[Stat] {
@@ -21,16 +21,16 @@ impl Table {
     }
 
     /// Returns all descendants of `ancestor`, parents before their children.
-    pub(crate) fn below(&self, ancestor: i32) -> Vec<Stat> {
+    pub(crate) fn descendants(&self, ancestor: i32) -> Vec<Stat> {
         let mut children: BTreeMap<i32, Vec<Stat>> = BTreeMap::new();
         for stat in &self.all {
             children.entry(stat.parent).or_default().push(*stat);
         }
-        let (mut found, mut open) = (Vec::new(), vec![ancestor]);
-        while let Some(parent) = open.pop() {
+        let (mut found, mut pending) = (Vec::new(), vec![ancestor]);
+        while let Some(parent) = pending.pop() {
             // Remove the entry, so that the loop ends even if reused pids have made a cycle.
             for stat in children.remove(&parent).unwrap_or_default().into_iter().filter(|stat| stat.pid != ancestor) {
-                open.push(stat.pid);
+                pending.push(stat.pid);
                 found.push(stat);
             }
         }
@@ -47,12 +47,12 @@ mod tests {
     }
 
     #[test]
-    fn descendants_are_found_at_every_depth_and_circles_end() {
-        let table = Table { all: vec![stat(4, 3), stat(2, 1), stat(3, 2), stat(5, 9), stat(6, 7), stat(7, 6)] };
-        let mut below: Vec<_> = table.below(1).iter().map(|stat| stat.pid).collect();
+    fn descendants_are_found_at_every_depth_despite_cycles() {
+        let table = ProcessTable { all: vec![stat(4, 3), stat(2, 1), stat(3, 2), stat(5, 9), stat(6, 7), stat(7, 6)] };
+        let mut below: Vec<_> = table.descendants(1).iter().map(|stat| stat.pid).collect();
         below.sort_unstable();
         assert_eq!(below, [2, 3, 4]);
-        assert_eq!(table.below(6), [stat(7, 6)]);
-        assert!(table.below(4).is_empty());
+        assert_eq!(table.descendants(6), [stat(7, 6)]);
+        assert!(table.descendants(4).is_empty());
     }
 }

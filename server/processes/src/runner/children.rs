@@ -20,47 +20,47 @@ use crate::exit::Exit;
 
 /// Handle to the thread that waits for children.
 pub(super) struct Children {
-    look: SyncSender<()>,
+    wake: SyncSender<()>,
 }
 
 /// The result of an attempt to reap a child.
-pub(super) enum Next {
+pub(super) enum ReapResult {
     /// This child has exited.
-    Ended(i32, Exit),
+    Exited(i32, Exit),
     /// There are children, and all of them still run.
     Running,
     /// There are no children.
-    None,
+    NoChildren,
 }
 
 impl Children {
     pub(super) fn start(inputs: SyncSender<Input>) -> io::Result<Self> {
-        let (look, looks) = sync_channel(1);
+        let (wake, wakeups) = sync_channel(1);
         thread("children", move || {
-            for () in looks {
-                let ended = retry_on_intr(|| waitid(WaitId::All, WaitIdOptions::EXITED | WaitIdOptions::NOWAIT));
+            for () in wakeups {
+                let result = retry_on_intr(|| waitid(WaitId::All, WaitIdOptions::EXITED | WaitIdOptions::NOWAIT));
                 // Without children there is nothing to wait for until the next one is started.
-                if ended.is_ok() && inputs.send(Input::Child).is_err() {
+                if result.is_ok() && inputs.send(Input::ChildExited).is_err() {
                     return;
                 }
             }
         })?;
-        Ok(Self { look })
+        Ok(Self { wake })
     }
 
     /// Makes the thread wait for the exit of a child. Call it when there are children.
     pub(super) fn watch(&self) {
-        let _ = self.look.try_send(());
+        let _ = self.wake.try_send(());
     }
 
     /// Reaps one child that has exited, without blocking.
-    pub(super) fn next(&self) -> Next {
+    pub(super) fn try_reap(&self) -> ReapResult {
         match retry_on_intr(|| wait(WaitOptions::NOHANG)) {
             Ok(Some((pid, status))) => {
-                Next::Ended(pid.as_raw_pid(), Exit::new(status.exit_status(), status.terminating_signal()))
+                ReapResult::Exited(pid.as_raw_pid(), Exit::new(status.exit_status(), status.terminating_signal()))
             }
-            Ok(None) => Next::Running,
-            Err(_) => Next::None,
+            Ok(None) => ReapResult::Running,
+            Err(_) => ReapResult::NoChildren,
         }
     }
 }

@@ -11,15 +11,15 @@ use crate::{
 };
 
 /// Time between two readings. The kernel does not notify a subreaper of a new child.
-const INTERVAL: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Starts the thread that keeps the record.
-pub(super) fn record(folder: Folder, run: RunId) -> io::Result<()> {
+pub(super) fn start_recorder(folder: Folder, run: RunId) -> io::Result<()> {
     let session = rustix::process::getpid().as_raw_pid();
     thread("daemons", move || {
         let mut recorded: Vec<ProcessId> = Vec::new();
         loop {
-            sleep(INTERVAL);
+            sleep(POLL_INTERVAL);
             let daemons: Vec<_> =
                 own_children().iter().filter(|child| child.session != session).map(Stat::id).collect();
             if daemons != recorded && folder.is_working_folder() && folder.write_daemons(run, &daemons).is_ok() {

@@ -8,24 +8,24 @@
 use std::{env, fs, io, os::unix::process::CommandExt as _, process::Command};
 
 /// Environment variable that is set for the second execution, so that there is no third.
-const DONE: &str = "QUORATE_RUNNER_ALONE";
+const REEXEC_VARIABLE: &str = "QUORATE_RUNNER_ALONE";
 /// Expected number of open descriptors: stdin, stdout, stderr, and the one that lists them.
-const EXPECTED: usize = 4;
+const EXPECTED_FDS: usize = 4;
 
 /// Marks all descriptors except stdin, stdout and stderr as close-on-exec. Call it from a program's `main` before any
 /// thread starts.
-pub fn pass_nothing_on() {
+pub fn set_close_on_exec() {
     close_fds::set_fds_cloexec(3, &[]);
 }
 
 /// Closes all descriptors except stdin, stdout and stderr. Returns at once if there are no others. Otherwise the
 /// process executes itself again, and the call returns there.
-pub(super) fn let_go() -> io::Result<()> {
-    if env::var_os(DONE).is_some() || fs::read_dir("/proc/self/fd")?.count() <= EXPECTED {
+pub(super) fn close_inherited() -> io::Result<()> {
+    if env::var_os(REEXEC_VARIABLE).is_some() || fs::read_dir("/proc/self/fd")?.count() <= EXPECTED_FDS {
         return Ok(());
     }
-    pass_nothing_on();
+    set_close_on_exec();
     let mut arguments = env::args_os();
     let name = arguments.next().unwrap_or_default();
-    Err(Command::new("/proc/self/exe").arg0(name).args(arguments).env(DONE, "1").exec())
+    Err(Command::new("/proc/self/exe").arg0(name).args(arguments).env(REEXEC_VARIABLE, "1").exec())
 }

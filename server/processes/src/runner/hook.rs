@@ -5,21 +5,21 @@ use std::{
     process::{Command, Stdio},
 };
 
-use super::{complain::complain, machine::Machine};
+use super::{error_log::log_error, machine::Machine};
 use crate::{
-    end::{End, StopOutcome},
+    end::{EndRecord, StopOutcome},
     launch::Hook,
 };
 
 impl Machine {
     /// Starts the hook of the launch when no agent is connected and the instance has ended without a failure.
-    pub(super) fn report_end(&mut self, end: &End) {
-        let is_left = matches!(end.stop, Some(StopOutcome::Failed(_)));
-        let Some(hook) = self.launch.hook.take().filter(|_| self.agent.connection.is_none() && !is_left) else {
+    pub(super) fn run_end_hook(&mut self, end: &EndRecord) {
+        let stop_failed = matches!(end.stop, Some(StopOutcome::Failed(_)));
+        let Some(hook) = self.launch.hook.take().filter(|_| self.agent.connection.is_none() && !stop_failed) else {
             return;
         };
-        if let Err(why) = start(&hook) {
-            complain(format_args!("{:?} cannot be started: {why}", hook.argv));
+        if let Err(error) = start(&hook) {
+            log_error(format_args!("{:?} cannot be started: {error}", hook.argv));
         }
     }
 }

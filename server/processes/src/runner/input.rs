@@ -5,12 +5,12 @@ use std::os::unix::net::UnixStream;
 use crate::wire::Order;
 
 /// Capacity of the input queue.
-pub(super) const QUEUE: usize = 256;
+pub(super) const INPUT_CAPACITY: usize = 256;
 
 /// An input of the event loop.
 pub(super) enum Input {
     /// Some child has ended.
-    Child,
+    ChildExited,
     /// The timer went off.
     Timer,
     /// An agent has connected.
@@ -20,7 +20,7 @@ pub(super) enum Input {
     /// This connection has ended.
     Disconnected(u64),
     /// The service has sent datagrams.
-    Notices,
+    Notifications,
     /// The dependents have ended after the loss of the agent, or the wait for them has timed out.
     DependentsEnded,
     /// The runner itself is asked to terminate.

@@ -9,7 +9,7 @@ use super::{
     state::{Job, Phase, Role},
 };
 use crate::{
-    end::{StopOutcome, Why},
+    end::{StopOutcome, StopReason},
     event::{Event, Health},
     exit::Exit,
     moment::Moment,
@@ -19,11 +19,11 @@ use crate::{
 };
 
 /// The exit code of a monitor command for "not running".
-const NOT_RUNNING: i32 = 7;
+const NOT_RUNNING_CODE: i32 = 7;
 /// Exit codes of a resource agent for "not installed" and "not configured".
-const UNUSABLE: [i32; 2] = [5, 6];
+const UNUSABLE_CODES: [i32; 2] = [5, 6];
 /// Exit codes of a monitor command for a service that runs: healthy, promoted, degraded, promoted and degraded.
-const RUNNING: [i32; 4] = [0, 8, 190, 191];
+const RUNNING_CODES: [i32; 4] = [0, 8, 190, 191];
 
 impl Machine {
     pub(super) fn start_program(&mut self) -> Result<(), Refusal> {
@@ -43,13 +43,13 @@ impl Machine {
 
     pub(super) fn begin_job(&mut self, argv: &[String], role: Role, limit: Option<Duration>) -> Result<(), Refusal> {
         let log = self.log.as_ref().ok_or_else(|| Refusal::System("the log is closed".into()))?;
-        let output = log.ends().map_err(|why| Refusal::System(why.to_string()))?;
+        let output = log.writers().map_err(|error| Refusal::System(error.to_string()))?;
         // Earlier output says nothing about this job.
         log.take_reasons();
         let pid = self.spawner.spawn(&self.launch, argv, output)?;
         self.children.watch();
         self.job =
-            Some(Job { pid, group: pid, role, deadline: limit.map(|limit| Moment::now().after(limit)), said: None });
+            Some(Job { pid, group: pid, role, deadline: limit.map(|limit| Moment::now().after(limit)), status: None });
         Ok(())
     }
 
@@ -60,9 +60,9 @@ impl Machine {
             return;
         };
         job.pid = pid;
-        self.facts.service = ProcessId::of(pid);
-        self.update_facts();
-        self.tell(Event::Started { pid });
+        self.record.service = ProcessId::of(pid);
+        self.update_record();
+        self.emit(Event::Started { pid });
     }
 
     /// Handles the exit of a child: a job, or a detached process.
@@ -72,20 +72,20 @@ impl Machine {
         match job.role {
             Role::Daemon | Role::Task | Role::Start => {
                 self.exit = Some(exit);
-                self.silent_at = None;
-                self.tell(Event::Exited(exit));
-                if !matches!(self.phase, Phase::Ending(_)) {
-                    self.on_program_ended(job.role, exit, job.said, first);
+                self.watchdog_at = None;
+                self.emit(Event::Exited(exit));
+                if !matches!(self.phase, Phase::Stopping(_)) {
+                    self.on_program_ended(job.role, exit, job.status, first);
                 } else if self.launch.program.stop_main_only {
-                    self.ask_rest(job.group);
+                    self.signal_remaining(job.group);
                 }
             }
             Role::Monitor => {
                 self.kill_group(pid);
-                self.on_looked(health(exit, last.or(job.said)));
+                self.on_monitor_result(health(exit, last.or(job.status)));
             }
-            Role::Stop => self.on_stop_ended(self.outcome(exit, last.or(job.said))),
-            Role::Kill => self.on_kill_ended(self.outcome(exit, last.or(job.said))),
+            Role::Stop => self.on_stop_ended(self.stop_outcome(exit, last.or(job.status))),
+            Role::Kill => self.on_kill_ended(self.stop_outcome(exit, last.or(job.status))),
         }
     }
 
@@ -95,67 +95,67 @@ impl Machine {
 
     /// Returns the outcome of a stop or kill command. A resource agent that is not installed or not configured reports
     /// that for every action: if `start` has never succeeded, there is nothing to stop.
-    fn outcome(&self, exit: Exit, said: Option<String>) -> StopOutcome {
+    fn stop_outcome(&self, exit: Exit, status: Option<String>) -> StopOutcome {
         match exit {
             Exit::Code(0) => StopOutcome::Done,
-            Exit::Code(code) if UNUSABLE.contains(&code) && !self.ready && !self.launch.program.strict_stop => {
+            Exit::Code(code) if UNUSABLE_CODES.contains(&code) && !self.ready && !self.launch.program.strict_stop => {
                 StopOutcome::Done
             }
-            _ => StopOutcome::Failed(said.unwrap_or_else(|| format!("it {exit}"))),
+            _ => StopOutcome::Failed(status.unwrap_or_else(|| format!("it {exit}"))),
         }
     }
 
-    fn on_program_ended(&mut self, role: Role, exit: Exit, said: Option<String>, reason: Option<String>) {
+    fn on_program_ended(&mut self, role: Role, exit: Exit, status: Option<String>, reason: Option<String>) {
         match (role, exit) {
             (Role::Task, Exit::Code(0)) => {
-                self.phase = Phase::Clearing(Moment::now());
+                self.phase = Phase::Cleanup(Moment::now());
             }
             (Role::Start, Exit::Code(0)) => {
                 self.phase = Phase::Up;
                 self.on_ready();
-                self.look_later();
+                self.schedule_monitor();
             }
             (Role::Start, _) => {
-                let why = said.unwrap_or_else(|| format!("the start command {exit}"));
-                self.on_start_failed(why, reason);
+                let message = status.unwrap_or_else(|| format!("the start command {exit}"));
+                self.on_start_failed(message, reason);
             }
-            _ => self.end(Why::Exited, self.launch.program.stop_timeout),
+            _ => self.begin_stop(StopReason::Exited, self.launch.program.stop_timeout),
         }
     }
 
-    fn on_start_failed(&mut self, why: String, reason: Option<String>) {
+    fn on_start_failed(&mut self, message: String, reason: Option<String>) {
         let suffix = reason.map_or_else(String::new, |reason| format!(": {reason}"));
-        self.end(Why::StartFailed(why + &suffix), self.launch.program.stop_timeout);
+        self.begin_stop(StopReason::StartFailed(message + &suffix), self.launch.program.stop_timeout);
     }
 
     pub(super) fn on_ready(&mut self) {
         self.ready = true;
-        self.tell(Event::Ready);
+        self.emit(Event::Ready);
     }
 
     /// Handles the timeout of a job.
-    pub(super) fn on_late_job(&mut self) {
+    pub(super) fn on_job_timeout(&mut self) {
         let Some(job) = self.job.take() else { return };
         let killed = self.kill_job(job.pid);
-        if let Phase::Ending(ending) = &mut self.phase {
-            ending.late = killed;
+        if let Phase::Stopping(stopping) = &mut self.phase {
+            stopping.timed_out = killed;
         }
         let ExitReasons { first, last } = self.exit_reasons();
-        let why = |subject: &str| last.unwrap_or_else(|| format!("{subject} took too long"));
+        let reason = |subject: &str| last.unwrap_or_else(|| format!("{subject} took too long"));
         match job.role {
-            Role::Monitor => self.on_looked(Health::Failed(why("the monitor command"))),
-            Role::Stop => self.on_stop_ended(StopOutcome::Failed(why("it"))),
-            Role::Kill => self.on_kill_ended(StopOutcome::Failed(why("it"))),
+            Role::Monitor => self.on_monitor_result(Health::Failed(reason("the monitor command"))),
+            Role::Stop => self.on_stop_ended(StopOutcome::Failed(reason("it"))),
+            Role::Kill => self.on_kill_ended(StopOutcome::Failed(reason("it"))),
             _ => self.on_start_failed("the start command took too long".into(), first),
         }
     }
 
     /// Runs the monitor command.
-    pub(super) fn look(&mut self) {
+    pub(super) fn run_monitor(&mut self) {
         let Kind::Commands { monitor, timeout, monitor_timeout, .. } = self.launch.program.kind.clone() else { return };
         let limit = monitor_timeout.unwrap_or(timeout);
-        if let Err(why) = self.begin_job(&monitor, Role::Monitor, Some(limit)) {
-            self.on_looked(Health::Failed(why.to_string()));
+        if let Err(error) = self.begin_job(&monitor, Role::Monitor, Some(limit)) {
+            self.on_monitor_result(Health::Failed(error.to_string()));
         }
     }
 
@@ -163,33 +163,33 @@ impl Machine {
     pub(super) fn set_monitor(&mut self, command: Vec<String>, pause: Duration, timeout: Option<Duration>) {
         if let Kind::Commands { monitor, interval, monitor_timeout, .. } = &mut self.launch.program.kind {
             (*monitor, *interval, *monitor_timeout) = (command, pause, timeout);
-            self.look_at = self.look_at.map(|due| due.min(Moment::now().after(pause)));
+            self.monitor_at = self.monitor_at.map(|due| due.min(Moment::now().after(pause)));
         }
     }
 
-    fn on_looked(&mut self, health: Health) {
-        self.tell(Event::Monitor(health));
-        self.look_later();
+    fn on_monitor_result(&mut self, health: Health) {
+        self.emit(Event::Monitor(health));
+        self.schedule_monitor();
     }
 
-    pub(super) fn look_later(&mut self) {
+    pub(super) fn schedule_monitor(&mut self) {
         if let (Kind::Commands { interval, .. }, Phase::Up) = (&self.launch.program.kind, &self.phase) {
-            self.look_at = Some(Moment::now().after(*interval));
+            self.monitor_at = Some(Moment::now().after(*interval));
         }
     }
 
     /// Kills the processes that a task has left behind, and schedules the next check.
-    pub(super) fn clear(&mut self) {
+    pub(super) fn kill_leftovers(&mut self) {
         kill(&self.processes());
-        self.phase = Phase::Clearing(Moment::now().after(Duration::from_millis(50)));
+        self.phase = Phase::Cleanup(Moment::now().after(Duration::from_millis(50)));
     }
 }
 
-fn health(exit: Exit, said: Option<String>) -> Health {
+fn health(exit: Exit, status: Option<String>) -> Health {
     match exit {
-        Exit::Code(code) if RUNNING.contains(&code) => Health::Good,
-        Exit::Code(NOT_RUNNING) => Health::NotRunning,
-        _ => Health::Failed(said.unwrap_or_else(|| format!("the monitor command {exit}"))),
+        Exit::Code(code) if RUNNING_CODES.contains(&code) => Health::Good,
+        Exit::Code(NOT_RUNNING_CODE) => Health::NotRunning,
+        _ => Health::Failed(status.unwrap_or_else(|| format!("the monitor command {exit}"))),
     }
 }
 
@@ -198,7 +198,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn seven_is_not_running() {
+    fn monitor_exit_codes_map_to_health() {
         for code in [0, 8, 190, 191] {
             assert_eq!(health(Exit::Code(code), None), Health::Good);
         }

@@ -24,11 +24,10 @@
 
 mod agent;
 mod children;
-mod complain;
 mod connection;
 mod daemons;
 mod descriptors;
-mod ending;
+mod error_log;
 mod freezing;
 mod hook;
 mod input;
@@ -38,6 +37,7 @@ mod machine;
 mod notify;
 mod signals;
 mod state;
+mod stopping;
 mod thread;
 mod timer;
 mod writer;
@@ -50,8 +50,8 @@ use std::{
     sync::mpsc::{SyncSender, sync_channel},
 };
 
-pub use descriptors::pass_nothing_on;
-use input::{Input, QUEUE};
+pub use descriptors::set_close_on_exec;
+use input::{INPUT_CAPACITY, Input};
 use machine::Machine;
 use signal_hook::{
     consts::{SIGHUP, SIGINT, SIGTERM},
@@ -60,13 +60,13 @@ use signal_hook::{
 use thread::thread;
 
 use crate::{
-    detached::NAME,
     folder::Folder,
-    launch::{Answer, Launch},
+    launch::{Launch, LaunchResponse},
     process::become_subreaper,
     refusal::Refusal,
+    runner_scan::RUNNER_NAME,
     spawn::Spawner,
-    wire::{self, MAX_LAUNCH},
+    wire::{self, MAX_LAUNCH_BYTES},
 };
 
 /// Entry point of the runner: reads a launch from stdin, answers on stdout, and returns when no process of the service
@@ -75,34 +75,34 @@ use crate::{
 /// The working folder must be the folder of the instance. Call it from a program's `main` before any thread starts.
 #[must_use]
 pub fn main() -> ExitCode {
-    match descriptors::let_go().map_err(|why| Refusal::System(why.to_string())).and_then(|()| begin()) {
+    match descriptors::close_inherited().map_err(|error| Refusal::System(error.to_string())).and_then(|()| start()) {
         Ok(machine) => {
             machine.run();
             writer::flush();
             ExitCode::SUCCESS
         }
         Err(refusal) => {
-            let _ = answer(&Answer::Refused(refusal));
+            let _ = respond(&LaunchResponse::Refused(refusal));
             ExitCode::FAILURE
         }
     }
 }
 
-fn begin() -> Result<Machine, Refusal> {
-    let system = |why: io::Error| Refusal::System(why.to_string());
+fn start() -> Result<Machine, Refusal> {
+    let system = |error: io::Error| Refusal::System(error.to_string());
     detach().map_err(system)?;
     let launch = read_launch()?;
-    launch.program.check()?;
+    launch.program.validate()?;
     crate::mark::set(launch.run);
     let folder = Folder::new(&env::current_dir().map_err(system)?);
     let lock = folder.lock().map_err(system)?.ok_or(Refusal::Occupied)?;
     let spawner = Spawner::new(folder.clone(), &launch.program)?;
     folder.clear().map_err(system)?;
-    let started = prepare(launch, spawner, lock).map_err(system)?.start();
-    match started {
+    let result = prepare(launch, spawner, lock).map_err(system)?.start();
+    match result {
         Ok(machine) => {
             // The launcher may be gone. Then no agent connects, and the runner notices that.
-            let _ = answer(&Answer::Running { runner: machine.facts.runner });
+            let _ = respond(&LaunchResponse::Running { runner: machine.record.runner });
             Ok(machine)
         }
         Err(refusal) => {
@@ -117,26 +117,26 @@ fn detach() -> io::Result<()> {
     // This fails for a group leader, which already has its own group.
     let _ = rustix::process::setsid();
     become_subreaper()?;
-    fs::write("/proc/self/comm", NAME)
+    fs::write("/proc/self/comm", RUNNER_NAME)
 }
 
 fn read_launch() -> Result<Launch, Refusal> {
-    let line = wire::read_line(&mut BufReader::new(io::stdin()), MAX_LAUNCH)
-        .map_err(|why| Refusal::Invalid(format!("the launch cannot be read: {why}")))?
+    let line = wire::read_line(&mut BufReader::new(io::stdin()), MAX_LAUNCH_BYTES)
+        .map_err(|error| Refusal::Invalid(format!("the launch cannot be read: {error}")))?
         .ok_or_else(|| Refusal::Invalid("there is no launch".into()))?;
-    wire::decode(&line).map_err(|why| Refusal::Invalid(format!("the launch makes no sense: {why}")))
+    wire::decode(&line).map_err(|error| Refusal::Invalid(format!("the launch makes no sense: {error}")))
 }
 
 /// Creates the sockets and threads, before any process can need them.
 fn prepare(launch: Launch, spawner: Spawner, lock: File) -> io::Result<Machine> {
     let null = File::options().read(true).write(true).open("/dev/null")?;
     rustix::stdio::dup2_stdin(&null)?;
-    let (sender, inputs) = sync_channel(QUEUE);
+    let (sender, inputs) = sync_channel(INPUT_CAPACITY);
     connection::listen(spawner.folder(), sender.clone())?;
-    let notices = notify::Notices::start(spawner.folder(), spawner.account(), sender.clone())?;
+    let notify_socket = notify::NotifySocket::start(spawner.folder(), spawner.account(), sender.clone())?;
     listen_to_signals(sender.clone())?;
-    daemons::record(spawner.folder().clone(), launch.run)?;
-    Machine::new(launch, spawner, lock, notices, sender, inputs)
+    daemons::start_recorder(spawner.folder().clone(), launch.run)?;
+    Machine::new(launch, spawner, lock, notify_socket, sender, inputs)
 }
 
 fn listen_to_signals(inputs: SyncSender<Input>) -> io::Result<()> {
@@ -151,13 +151,13 @@ fn listen_to_signals(inputs: SyncSender<Input>) -> io::Result<()> {
 }
 
 /// Sends the response to the launcher, and disconnects from it.
-fn answer(answer: &Answer) -> io::Result<()> {
-    let told = wire::encode(answer).and_then(|line| {
+fn respond(response: &LaunchResponse) -> io::Result<()> {
+    let result = wire::encode(response).and_then(|line| {
         let mut out = io::stdout().lock();
         out.write_all(&line)?;
         out.flush()
     });
     let null = File::options().write(true).open("/dev/null")?;
     rustix::stdio::dup2_stdout(&null)?;
-    told
+    result
 }

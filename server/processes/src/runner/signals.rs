@@ -4,36 +4,36 @@ use std::collections::BTreeSet;
 
 use rustix::process::Signal;
 
-use super::{complain::complain, machine::Machine, state::Role};
+use super::{error_log::log_error, machine::Machine, state::Role};
 use crate::{
-    process::{ProcessId, Stat, below},
+    process::{ProcessId, Stat, descendants},
     signal::SignalName,
 };
 
 /// Maximum number of walks in a row while new or running processes are still found.
-pub(super) const WALKS: u32 = 8;
+pub(super) const MAX_WALKS: u32 = 8;
 
 impl Machine {
     /// Sends a signal to the program, or, if no program runs, to the processes that it has left.
-    pub(super) fn send(&mut self, signal: SignalName) {
+    pub(super) fn signal_program(&mut self, signal: SignalName) {
         let program = self.job.as_ref().filter(|job| matches!(job.role, Role::Daemon | Role::Task | Role::Start));
-        let to = match program {
+        let targets = match program {
             Some(job) => ProcessId::of(job.pid).into_iter().collect(),
             None => self.processes().iter().map(Stat::id).collect::<Vec<_>>(),
         };
-        send_all(to, signal.signal());
+        signal_each(targets, signal.signal());
     }
 
-    /// Sends a signal to all processes outside the group `but`, until two walks in a row find no new process. A single
+    /// Sends a signal to all processes outside the group `except`, until two walks in a row find no new process. A single
     /// walk may miss a process that loses its parent meanwhile, perhaps through this signal.
-    pub(super) fn send_everybody(&self, signal: Signal, but: Option<i32>) {
-        let (mut reached, mut quiet) = (BTreeSet::new(), 0);
-        for _ in 0..WALKS {
+    pub(super) fn signal_all(&self, signal: Signal, except: Option<i32>) {
+        let (mut reached, mut empty_walks) = (BTreeSet::new(), 0);
+        for _ in 0..MAX_WALKS {
             let mut new = self.processes();
-            new.retain(|stat| but != Some(stat.group) && reached.insert(stat.id()));
-            send_upwards(&new, signal);
-            quiet = if new.is_empty() { quiet + 1 } else { 0 };
-            if quiet == 2 {
+            new.retain(|stat| except != Some(stat.group) && reached.insert(stat.id()));
+            signal_bottom_up(&new, signal);
+            empty_walks = if new.is_empty() { empty_walks + 1 } else { 0 };
+            if empty_walks == 2 {
                 return;
             }
         }
@@ -41,8 +41,8 @@ impl Machine {
 
     /// Kills a job with all that it has started, and returns those processes.
     pub(super) fn kill_job(&self, pid: i32) -> Vec<ProcessId> {
-        let mine = self.processes().into_iter().filter(|stat| stat.pid == pid || stat.group == pid);
-        let all: Vec<_> = mine.chain(below(pid).unwrap_or_default()).collect();
+        let members = self.processes().into_iter().filter(|stat| stat.pid == pid || stat.group == pid);
+        let all: Vec<_> = members.chain(descendants(pid).unwrap_or_default()).collect();
         kill(&all);
         all.iter().map(Stat::id).collect()
     }
@@ -54,19 +54,19 @@ impl Machine {
 }
 
 pub(super) fn kill(processes: &[Stat]) {
-    send_upwards(processes, Signal::KILL);
+    signal_bottom_up(processes, Signal::KILL);
 }
 
 /// Signals children before their parents. The exit of a parent may orphan a process group of its session, and the
 /// kernel then resumes the stopped processes of that group.
-fn send_upwards(processes: &[Stat], signal: Signal) {
-    send_all(processes.iter().rev().map(Stat::id), signal);
+fn signal_bottom_up(processes: &[Stat], signal: Signal) {
+    signal_each(processes.iter().rev().map(Stat::id), signal);
 }
 
-pub(super) fn send_all(processes: impl IntoIterator<Item = ProcessId>, signal: Signal) {
+pub(super) fn signal_each(processes: impl IntoIterator<Item = ProcessId>, signal: Signal) {
     for process in processes {
-        if let Err(why) = process.signal(signal) {
-            complain(format_args!("process {} cannot be sent {signal:?}: {why}", process.pid));
+        if let Err(error) = process.signal(signal) {
+            log_error(format_args!("process {} cannot be sent {signal:?}: {error}", process.pid));
         }
     }
 }

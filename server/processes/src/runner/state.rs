@@ -4,13 +4,13 @@ use std::{collections::BTreeSet, time::Duration};
 
 use super::connection::Connection;
 use crate::{
-    end::{End, StopOutcome, Why},
+    end::{EndRecord, StopOutcome, StopReason},
     moment::Moment,
     process::ProcessId,
 };
 
 /// Timeout for the launcher's first connection to the runner.
-const FIRST: Duration = Duration::from_secs(30);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The lifecycle phase of an instance.
 ///
@@ -23,14 +23,14 @@ pub(super) enum Phase {
     /// A task or a start command runs.
     Starting,
     /// A task is done, and its remaining processes are being killed. The next round is at this moment.
-    Clearing(Moment),
+    Cleanup(Moment),
     /// A daemon runs, a task is done, or the resource that commands manage is active.
     Up,
-    Ending(Ending),
+    Stopping(StopState),
     /// No process is left. The runner stays until this moment.
-    Gone(Box<End>, Moment),
+    Gone(Box<EndRecord>, Moment),
     /// The runner's work is done.
-    Left,
+    Done,
 }
 
 /// A running program of the service, whose exit the runner waits for.
@@ -42,7 +42,7 @@ pub(super) struct Job {
     /// The moment at which the job times out.
     pub deadline: Option<Moment>,
     /// The last status text that the job sent.
-    pub said: Option<String>,
+    pub status: Option<String>,
 }
 
 /// The purpose of a job.
@@ -57,76 +57,82 @@ pub(super) enum Role {
 }
 
 /// The state of the connection to the agent.
-pub(super) struct Agent {
+pub(super) struct AgentState {
     pub connection: Option<Connection>,
     /// Number of connections so far.
     pub number: u64,
     /// Whether the runner still waits for the first connection.
-    pub awaited: bool,
+    pub awaits_first: bool,
     /// The deadline for an agent to connect.
-    pub missed_at: Option<Moment>,
+    pub deadline: Option<Moment>,
     /// Whether the agent has sent `Bye`.
-    pub bye: bool,
+    pub released: bool,
 }
 
-impl Agent {
-    pub(super) fn expected() -> Self {
-        Self { connection: None, number: 0, awaited: true, missed_at: Some(Moment::now().after(FIRST)), bye: false }
+impl AgentState {
+    pub(super) fn awaiting_first() -> Self {
+        Self {
+            connection: None,
+            number: 0,
+            awaits_first: true,
+            deadline: Some(Moment::now().after(CONNECT_TIMEOUT)),
+            released: false,
+        }
     }
 
-    pub(super) fn is(&self, number: u64) -> bool {
+    pub(super) fn is_current(&self, number: u64) -> bool {
         self.connection.as_ref().is_some_and(|connection| connection.number == number)
     }
 }
 
 /// The progress of a stop.
-pub(super) struct Ending {
-    pub why: Why,
+pub(super) struct StopState {
+    pub reason: StopReason,
     /// The start of the stop.
     pub since: Moment,
     /// The deadline of the graceful stop, after which the processes are killed.
     pub kill_at: Moment,
     /// Whether the instance was frozen with an expired right. A graceful stop would then run beside the replacement on
     /// another node.
-    pub doomed: bool,
+    pub must_not_resume: bool,
     pub stage: Stage,
     pub stop: Option<StopOutcome>,
     /// The reason of the last failure of the kill command.
-    pub not_killed: String,
+    pub kill_error: String,
     /// Whether an operator had confirmed the end when the kill command began.
     pub was_confirmed: bool,
     /// The processes of the last command that took too long. They were killed.
-    pub late: Vec<ProcessId>,
+    pub timed_out: Vec<ProcessId>,
 }
 
 /// The stage of a stop: the stop or kill command runs, the kill command has failed, all processes got the stop signal,
 /// or all were killed.
 pub(super) enum Stage {
-    Commanded,
-    Again { at: Moment },
-    Asked,
-    Killed { since: Moment, wait: Duration, again_at: Moment, told: BTreeSet<i32> },
+    CommandRunning,
+    RetryKill { at: Moment },
+    Signaled,
+    Killed { since: Moment, wait: Duration, retry_at: Moment, reported: BTreeSet<i32> },
 }
 
-impl Ending {
+impl StopState {
     /// Returns the next deadline of the stop.
-    pub(super) fn next(&self) -> Option<Moment> {
+    pub(super) fn next_deadline(&self) -> Option<Moment> {
         match &self.stage {
             // The deadline is that of the job.
-            Stage::Commanded => None,
-            Stage::Again { at } => Some(*at),
-            Stage::Asked => Some(self.kill_at),
-            Stage::Killed { again_at, .. } => Some(*again_at),
+            Stage::CommandRunning => None,
+            Stage::RetryKill { at } => Some(*at),
+            Stage::Signaled => Some(self.kill_at),
+            Stage::Killed { retry_at, .. } => Some(*retry_at),
         }
     }
 }
 
 /// An instance that is frozen, or about to be.
-pub(super) struct Frozen {
+pub(super) struct FreezeState {
     pub by_agent: bool,
     pub by_lapse: bool,
     /// Whether no process ran at the last check, and the agent was notified.
-    pub told: bool,
+    pub reported: bool,
     /// The time of the next check: another program may have resumed a process.
-    pub again_at: Moment,
+    pub recheck_at: Moment,
 }

@@ -16,30 +16,30 @@ use crate::moment::Moment;
 
 /// One timer.
 pub(super) struct Timer {
-    clock: Arc<OwnedFd>,
+    fd: Arc<OwnedFd>,
 }
 
 impl Timer {
     pub(super) fn start(inputs: SyncSender<Input>) -> io::Result<Self> {
-        let clock = Arc::new(timerfd_create(TimerfdClockId::Boottime, TimerfdFlags::CLOEXEC)?);
-        let read = clock.clone();
+        let fd = Arc::new(timerfd_create(TimerfdClockId::Boottime, TimerfdFlags::CLOEXEC)?);
+        let reader = fd.clone();
         thread("timer", move || {
-            while retry_on_intr(|| rustix::io::read(&*read, &mut [0; 8])).is_ok() {
+            while retry_on_intr(|| rustix::io::read(&*reader, &mut [0; 8])).is_ok() {
                 if inputs.send(Input::Timer).is_err() {
                     return;
                 }
             }
         })?;
-        Ok(Self { clock })
+        Ok(Self { fd })
     }
 
     /// Sets the next expiry, and replaces the previous one.
     pub(super) fn set(&self, moment: Option<Moment>) -> io::Result<()> {
-        let none = Timespec { tv_sec: 0, tv_nsec: 0 };
+        let zero = Timespec { tv_sec: 0, tv_nsec: 0 };
         // Zero would disarm the timer.
-        let value = moment.map_or(none, |moment| Moment(moment.0.max(1)).timespec());
-        let spec = Itimerspec { it_interval: none, it_value: value };
-        timerfd_settime(&*self.clock, TimerfdTimerFlags::ABSTIME, &spec)?;
+        let value = moment.map_or(zero, |moment| Moment(moment.0.max(1)).timespec());
+        let spec = Itimerspec { it_interval: zero, it_value: value };
+        timerfd_settime(&*self.fd, TimerfdTimerFlags::ABSTIME, &spec)?;
         Ok(())
     }
 }

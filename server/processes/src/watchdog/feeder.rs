@@ -18,13 +18,13 @@ use super::{Properties, Request, SOCKET, device::Device};
 use crate::{
     folder::Folder,
     moment::Moment,
-    wire::{self, MAX_LAUNCH},
+    wire::{self, MAX_LAUNCH_BYTES},
 };
 
 /// Time between two writes to the device.
-const PERIOD: Duration = Duration::from_millis(100);
+const FEED_INTERVAL: Duration = Duration::from_millis(100);
 /// Time for the agent to connect to a new feeder.
-const FIRST_CONNECTION: Duration = Duration::from_secs(10);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// The nice value of the feeder. A busy machine must not starve it.
 const NICE: i32 = -20;
 
@@ -65,12 +65,15 @@ fn run() -> io::Result<()> {
             lock(&shared).disconnect();
         }
     })?;
-    let patience = Moment::now().after(FIRST_CONNECTION);
+    let connect_deadline = Moment::now().after(CONNECT_TIMEOUT);
     loop {
-        thread::sleep(PERIOD);
+        thread::sleep(FEED_INTERVAL);
         let mut state = lock(&state);
         state.feed();
-        if state.request.is_none() && state.devices.is_empty() && (state.had_request || patience < Moment::now()) {
+        if state.request.is_none()
+            && state.devices.is_empty()
+            && (state.had_request || connect_deadline < Moment::now())
+        {
             // The lock stays, so that no late request arms a device that nobody feeds.
             std::mem::forget(state);
             return fs::remove_file(SOCKET);
@@ -84,9 +87,9 @@ fn lock(state: &Mutex<State>) -> MutexGuard<'_, State> {
 
 fn serve(mut stream: &UnixStream, state: &Mutex<State>) -> io::Result<()> {
     let mut reader = BufReader::new(stream);
-    while let Some(line) = wire::read_line(&mut reader, MAX_LAUNCH)? {
-        let answer = lock(state).update(wire::decode(&line)?);
-        stream.write_all(&wire::encode(&answer)?)?;
+    while let Some(line) = wire::read_line(&mut reader, MAX_LAUNCH_BYTES)? {
+        let response = lock(state).update(wire::decode(&line)?);
+        stream.write_all(&wire::encode(&response)?)?;
     }
     Ok(())
 }
@@ -97,7 +100,8 @@ impl State {
         self.inherited.retain(|folder, _| !request.deadlines.contains_key(folder));
         (self.request, self.had_request) = (Some(request), true);
         if !self.devices.contains_key(&path) {
-            self.devices.insert(path.clone(), Device::open(&path).map_err(|why| format!("{}: {why}", path.display()))?);
+            self.devices
+                .insert(path.clone(), Device::open(&path).map_err(|error| format!("{}: {error}", path.display()))?);
         }
         Ok(self.devices[&path].properties)
     }

@@ -57,14 +57,14 @@ impl Feeder {
     ///
     /// # Errors
     /// The feeder cannot be started, or has ended.
-    pub async fn connect(root: &Path, program: &str, word: &str) -> io::Result<Self> {
+    pub async fn connect(root: &Path, program: &str, subcommand: &str) -> io::Result<Self> {
         let connect = async || UnixStream::connect(root.join(SOCKET)).await.map(|stream| Self(BufReader::new(stream)));
         if let Ok(feeder) = connect().await {
             return Ok(feeder);
         }
         std::fs::create_dir_all(root)?;
         let mut command = Command::new(program);
-        command.arg(word).current_dir(root).stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
+        command.arg(subcommand).current_dir(root).stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
         let mut child = command.spawn()?;
         let exit = tokio::spawn(async move { child.wait().await });
         loop {

@@ -8,17 +8,17 @@ fn main() -> ExitCode {
     let mut arguments = env::args().skip(1);
     match (arguments.next().as_deref(), arguments.next()) {
         (None, _) => quorate_processes::runner::main(),
-        (Some("notify"), Some(text)) => done(notify(&text)),
-        (Some("say"), Some(text)) => done(quorate_processes::notify(&text)),
+        (Some("notify"), Some(text)) => exit_code(notify(&text)),
+        (Some("say"), Some(text)) => exit_code(quorate_processes::notify(&text)),
         _ => ExitCode::FAILURE,
     }
 }
 
-fn done(notified: io::Result<()>) -> ExitCode {
-    match notified {
+fn exit_code(result: io::Result<()>) -> ExitCode {
+    match result {
         Ok(()) => ExitCode::SUCCESS,
-        Err(why) => {
-            eprintln!("cannot notify: {why}");
+        Err(error) => {
+            eprintln!("cannot notify: {error}");
             ExitCode::FAILURE
         }
     }

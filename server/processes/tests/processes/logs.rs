@@ -4,14 +4,14 @@ use std::fs;
 
 use quorate_processes::Kind;
 
-use crate::support::{Place, sh};
+use crate::support::{Fixture, sh};
 
 #[tokio::test]
-async fn lines_have_a_stamp_and_a_stream() {
-    let place = Place::new();
-    let mut live = place.start(place.daemon("echo to out; echo to err >&2; printf rest")).await;
-    live.gone().await;
-    let text = fs::read_to_string(place.folder().join("log")).unwrap();
+async fn lines_have_timestamp_and_stream() {
+    let fixture = Fixture::new();
+    let mut service = fixture.start(fixture.daemon("echo to out; echo to err >&2; printf rest")).await;
+    service.wait_for_end().await;
+    let text = fs::read_to_string(fixture.folder().join("log")).unwrap();
     let mut lines: Vec<_> = text.lines().map(|line| line.split_once(' ').unwrap()).collect();
     lines.sort_by_key(|(_, line)| *line);
     assert_eq!(
@@ -23,14 +23,14 @@ async fn lines_have_a_stamp_and_a_stream() {
 
 #[tokio::test]
 async fn a_flood_neither_blocks_nor_fills_the_disk() {
-    let place = Place::new();
+    let fixture = Fixture::new();
     let script = "head -c 5000000 /dev/zero | tr '\\0' x; echo; yes | head -n 1000000; yes err | head -n 200000 >&2";
-    let mut program = place.program(Kind::Task { argv: sh(script) });
+    let mut program = fixture.program(Kind::Task { argv: sh(script) });
     program.log.bytes = 64 * 1024;
     program.log.files = 2;
-    let mut live = place.start_ready(program).await;
-    live.stop().await;
-    let files = fs::read_dir(place.folder()).unwrap().filter_map(Result::ok);
+    let mut service = fixture.start_ready(program).await;
+    service.stop().await;
+    let files = fs::read_dir(fixture.folder()).unwrap().filter_map(Result::ok);
     let logs: Vec<_> = files.filter(|entry| entry.file_name().to_string_lossy().starts_with("log")).collect();
     assert_eq!(logs.len(), 3, "{logs:?}");
     for log in logs {

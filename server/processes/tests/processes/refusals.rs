@@ -2,58 +2,58 @@
 
 use std::fs;
 
-use quorate_processes::{Found, Kind, LaunchError, Moment, Program, Refusal, Right, Why, adopt};
+use quorate_processes::{AdoptOutcome, Kind, LaunchError, Moment, Program, Refusal, RightToRun, StopReason, adopt};
 
-use crate::support::{Place, state};
+use crate::support::{Fixture, state};
 
-async fn refusal(place: &Place, program: Program) -> Refusal {
-    let Err(LaunchError::Refused(refusal)) = place.try_launch(program, Right::Forever).await else {
+async fn refusal(fixture: &Fixture, program: Program) -> Refusal {
+    let Err(LaunchError::Refused(refusal)) = fixture.try_launch(program, RightToRun::Forever).await else {
         panic!("not refused")
     };
-    assert!(matches!(adopt(&place.folder()).await, Ok(Found::Nothing)), "something is left after: {refusal}");
+    assert!(matches!(adopt(&fixture.folder()).await, Ok(AdoptOutcome::Nothing)), "something is left after: {refusal}");
     refusal
 }
 
 #[tokio::test]
-async fn what_is_not_there_is_named() {
-    let place = Place::new();
+async fn missing_program_folder_right_or_account_is_refused() {
+    let fixture = Fixture::new();
     let missing = "quorate-no-such-program".to_owned();
     let kind = Kind::Daemon { argv: vec![missing.clone()] };
-    assert_eq!(refusal(&place, place.program(kind)).await, Refusal::NotFound(missing));
+    assert_eq!(refusal(&fixture, fixture.program(kind)).await, Refusal::NotFound(missing));
 
-    let mut program = place.daemon("exit 0");
-    program.folder = Some(place.file("nowhere"));
-    assert_eq!(refusal(&place, program).await, Refusal::NoFolder(place.file("nowhere")));
+    let mut program = fixture.daemon("exit 0");
+    program.folder = Some(fixture.file("nowhere"));
+    assert_eq!(refusal(&fixture, program).await, Refusal::NoFolder(fixture.file("nowhere")));
 
-    let late = place.try_launch(place.daemon("exit 0"), Right::Until(Moment::now())).await;
+    let late = fixture.try_launch(fixture.daemon("exit 0"), RightToRun::Until(Moment::now())).await;
     assert!(matches!(late, Err(LaunchError::Refused(Refusal::RightOver))));
 
-    let mut program = place.daemon("exit 0");
+    let mut program = fixture.daemon("exit 0");
     program.user = Some("quorate-nobody".into());
-    assert_eq!(refusal(&place, program).await, Refusal::UnknownUser("quorate-nobody".into()));
+    assert_eq!(refusal(&fixture, program).await, Refusal::UnknownUser("quorate-nobody".into()));
 
-    let mut program = place.daemon("exit 0");
+    let mut program = fixture.daemon("exit 0");
     program.group = Some("quorate-nobody".into());
-    assert_eq!(refusal(&place, program).await, Refusal::UnknownGroup("quorate-nobody".into()));
+    assert_eq!(refusal(&fixture, program).await, Refusal::UnknownGroup("quorate-nobody".into()));
 }
 
 #[tokio::test]
-async fn what_may_not_be_run_is_named() {
-    let place = Place::new();
-    let file = place.file("plain");
+async fn non_executable_file_is_refused() {
+    let fixture = Fixture::new();
+    let file = fixture.file("plain");
     fs::write(&file, "text").unwrap();
     let name = file.to_str().unwrap().to_owned();
-    let program = place.program(Kind::Daemon { argv: vec![name.clone()] });
-    assert_eq!(refusal(&place, program).await, Refusal::NotAllowed(name));
+    let program = fixture.program(Kind::Daemon { argv: vec![name.clone()] });
+    assert_eq!(refusal(&fixture, program).await, Refusal::NotAllowed(name));
 }
 
 #[tokio::test]
-async fn there_is_one_runner_in_a_folder() {
-    let place = Place::new();
-    let mut live = place.start(place.daemon("exec sleep 1000")).await;
-    let second = place.try_launch(place.daemon("exec sleep 1000"), Right::Forever).await;
+async fn second_launch_in_folder_is_refused() {
+    let fixture = Fixture::new();
+    let mut service = fixture.start(fixture.daemon("exec sleep 1000")).await;
+    let second = fixture.try_launch(fixture.daemon("exec sleep 1000"), RightToRun::Forever).await;
     assert!(matches!(second, Err(LaunchError::InUse(_))));
-    let pid = live.started().await;
+    let pid = service.wait_for_pid().await;
     assert!(state(pid).is_some(), "the one that is there is not disturbed");
-    assert_eq!(live.stop().await.why, Why::Stopped);
+    assert_eq!(service.stop().await.why, StopReason::Stopped);
 }

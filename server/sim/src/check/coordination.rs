@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_core::{
     coordination::{
-        News, Update, What,
-        state::{BarrierStep, End},
+        StateChange, StateEvent, Update,
+        state::{BarrierStep, EndCause},
     },
     quorum::tally::majority,
     types::{Epoch, Instant, NodeId, Now, Path, Revision, SessionId, Token, WallTime},
@@ -18,11 +18,11 @@ use crate::host::{Host, Time};
 
 /// The checker state for coordination.
 #[derive(Clone, Debug, Default)]
-pub struct Coordinated {
+pub struct CoordinationChecker {
     /// The changes of each revision, as they were first published.
-    log: BTreeMap<(Epoch, Revision), Vec<News>>,
+    log: BTreeMap<(Epoch, Revision), Vec<StateChange>>,
     /// The position of each host in the stream.
-    places: BTreeMap<usize, (Epoch, Revision)>,
+    positions: BTreeMap<usize, (Epoch, Revision)>,
     /// The origin epochs of all coordination states so far.
     origins: BTreeSet<Epoch>,
     /// The hosts that were absent when the newest state began, and have not received it since.
@@ -34,20 +34,20 @@ pub struct Coordinated {
     generations: BTreeMap<(Epoch, Path, u64), Generation>,
     /// For each state, the revision up to which changes may be unpublished: they preceded a member's first committed
     /// copy.
-    untold: BTreeMap<Epoch, Revision>,
+    unpublished: BTreeMap<Epoch, Revision>,
     /// The highest token of each exclusive name, and its session.
     tokens: BTreeMap<Path, (Token, SessionId)>,
     /// The lock that each client believes it holds.
-    beliefs: BTreeMap<usize, Belief>,
+    held_locks: BTreeMap<usize, HeldLock>,
     /// Coverage counters, which show that the run exercised coordination.
-    pub seen: Seen,
+    pub coverage: CoordinationCoverage,
 }
 
 /// Coverage counters of coordination.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Seen {
+pub struct CoordinationCoverage {
     /// Published changes.
-    pub news: u64,
+    pub changes: u64,
     /// Locks granted to clients.
     pub locks: u64,
     /// Barriers passed.
@@ -63,7 +63,7 @@ pub struct Seen {
 #[derive(Clone, Debug, Default)]
 struct Generation {
     /// Whether sessions may have arrived or left without a published change.
-    unsure: bool,
+    is_uncertain: bool,
     /// The revision at which it was released or aborted.
     ended: Revision,
     arrived: BTreeSet<SessionId>,
@@ -73,7 +73,7 @@ struct Generation {
 
 /// A client's belief that it holds a lock.
 #[derive(Clone, Debug)]
-pub struct Belief {
+pub struct HeldLock {
     /// The path of the lock.
     pub path: Path,
     /// Its session.
@@ -86,28 +86,30 @@ pub struct Belief {
 
 /// A reader of the change stream that moves from agent to agent.
 #[derive(Clone, Debug, Default)]
-pub struct Follower {
+pub struct ChangeReader {
     cursor: Option<(Epoch, Revision)>,
 }
 
-impl Coordinated {
+impl CoordinationChecker {
     /// Records that an agent continues from a snapshot: the changes up to there stay unpublished, unless other agents
     /// have published them. The changes that a seat was about to publish when it moved stay unpublished too, although
     /// later ones may be published.
-    fn miss(&mut self, origin: Epoch, revision: Revision, is_seat: bool) {
-        let told = self.log.range(..=(origin, revision)).next_back();
-        if !is_seat && told.is_some_and(|(place, _)| *place == (origin, revision)) {
+    fn on_snapshot(&mut self, origin: Epoch, revision: Revision, is_seat: bool) {
+        let last = self.log.range(..=(origin, revision)).next_back();
+        if !is_seat && last.is_some_and(|(position, _)| *position == (origin, revision)) {
             return;
         }
-        let Some(untold) = self.untold.get_mut(&origin) else {
+        let Some(unpublished) = self.unpublished.get_mut(&origin) else {
             // The state has just begun, and has no changes yet.
-            self.untold.insert(origin, Revision::default());
+            self.unpublished.insert(origin, Revision::default());
             return;
         };
-        *untold = revision.max(*untold);
-        let open =
-            self.generations.iter_mut().filter(|((of, ..), known)| *of == origin && known.ended == Revision::default());
-        open.for_each(|(_, known)| known.unsure = true);
+        *unpublished = revision.max(*unpublished);
+        let open = self
+            .generations
+            .iter_mut()
+            .filter(|((state, ..), known)| *state == origin && known.ended == Revision::default());
+        open.for_each(|(_, known)| known.is_uncertain = true);
     }
 
     /// Records that a node has quorum under this epoch.
@@ -117,31 +119,32 @@ impl Coordinated {
 
     /// Whether a barrier generation that is reported for the first time can have begun among changes that no agent reported.
     fn may_have_begun(&self, origin: Epoch, path: &Path, generation: u64) -> bool {
-        let Some(untold) = self.untold.get(&origin).filter(|untold| **untold > Revision::default()) else {
+        let Some(unpublished) = self.unpublished.get(&origin).filter(|unpublished| **unpublished > Revision::default())
+        else {
             return false;
         };
         let before = self.generations.get(&(origin, path.clone(), generation - 1));
-        before.is_none_or(|before| before.ended <= *untold)
+        before.is_none_or(|before| before.ended <= *unpublished)
     }
 }
 
 impl Checkers {
     /// Checks an update that an agent publishes to its subscribers: changes, or a notice that everything may have
     /// changed.
-    pub(super) fn coordination(&mut self, time: Time, host: usize, hosts: &[Host], update: &Update) {
-        let Update { origin, revision, news } = update;
+    pub(super) fn on_coordination(&mut self, time: Time, host: usize, hosts: &[Host], update: &Update) {
+        let Update { origin, revision, changes } = update;
         let (origin, revision) = (*origin, *revision);
         self.on_origin(time, host, hosts, origin);
-        let Some(news) = news else {
-            self.coordinated.places.insert(host, (origin, revision));
-            return self.coordinated.miss(origin, revision, hosts[host].site.is_some());
+        let Some(changes) = changes else {
+            self.coordination.positions.insert(host, (origin, revision));
+            return self.coordination.on_snapshot(origin, revision, hosts[host].site.is_some());
         };
-        let mut by_revision: BTreeMap<Revision, Vec<News>> = BTreeMap::new();
-        for one in news.iter() {
-            by_revision.entry(one.revision).or_default().push(one.clone());
+        let mut by_revision: BTreeMap<Revision, Vec<StateChange>> = BTreeMap::new();
+        for change in changes.iter() {
+            by_revision.entry(change.revision).or_default().push(change.clone());
         }
-        for (revision, news) in by_revision {
-            self.on_news(time, host, origin, revision, news);
+        for (revision, changes) in by_revision {
+            self.on_revision(time, host, origin, revision, changes);
         }
     }
 
@@ -151,103 +154,103 @@ impl Checkers {
             // The host has no state yet.
             return;
         }
-        if self.coordinated.origins.last() == Some(&origin) {
-            self.coordinated.latecomers.remove(&host);
+        if self.coordination.origins.last() == Some(&origin) {
+            self.coordination.latecomers.remove(&host);
         }
-        if self.coordinated.origins.contains(&origin) {
+        if self.coordination.origins.contains(&origin) {
             return;
         }
-        self.coordinated.on_grant(origin, hosts);
+        self.coordination.on_grant(origin, hosts);
         // A voter outside the view counts as lost: it was away for longer than voters keep their place.
         let view = hosts[host].node.as_ref().and_then(|node| node.view().view);
         let away = |number: usize| view.as_ref().is_some_and(|view| view.member(&crate::host::name(number)).is_none());
-        if let Some(before) = self.coordinated.origins.last() {
-            let then = &self.coordinated.starts[before];
+        if let Some(before) = self.coordination.origins.last() {
+            let earlier_starts = &self.coordination.starts[before];
             let now = Now { at: Instant::ZERO, wall: WallTime(0) };
             let node = hosts[host].node.as_ref();
             let voters = node.map(|node| node.quorum_status(now).voters).unwrap_or_default();
             let voters: BTreeSet<NodeId> = voters.iter().map(|voter| voter.id).collect();
             // While the voters change, it is enough that a majority of one set lost its memory.
-            let sets = node.and_then(|node| node.rests_on()).cloned().unwrap_or_default();
+            let sets = node.and_then(|node| node.lease_voter_sets()).cloned().unwrap_or_default();
             // A voter whose data folder no longer exists is lost too.
             let remembers = |voter: &&NodeId| {
                 let host = hosts.iter().position(|host| host.identity.id == **voter);
                 host.is_some_and(|number| {
-                    hosts[number].starts == then[number]
+                    hosts[number].starts == earlier_starts[number]
                         && !away(number)
-                        && !self.coordinated.latecomers.contains(&number)
+                        && !self.coordination.latecomers.contains(&number)
                 })
             };
             let restarted = |set: &BTreeSet<NodeId>| set.len() - set.iter().filter(remembers).count();
             let is_lost = |set: &BTreeSet<NodeId>| restarted(set) >= majority(set.len());
             if !is_lost(&voters) && !sets.iter().any(is_lost) {
                 let restarted = restarted(&voters);
-                let what = format!(
+                let message = format!(
                     "n{host} begins a new state with {origin} though {restarted} restarted or are away since {before}, of {} voters",
                     voters.len()
                 );
-                self.fail(time, "S2", what);
+                self.fail(time, "S2", message);
             }
-            self.coordinated.seen.lost += 1;
+            self.coordination.coverage.lost += 1;
         }
-        self.coordinated.origins.insert(origin);
-        self.coordinated.latecomers = (0..hosts.len()).filter(|number| away(*number)).collect();
+        self.coordination.origins.insert(origin);
+        self.coordination.latecomers = (0..hosts.len()).filter(|number| away(*number)).collect();
     }
 
     /// S2 and E1: all agents publish the same history, each without gaps and in order.
-    fn on_news(&mut self, time: Time, host: usize, origin: Epoch, revision: Revision, news: Vec<News>) {
-        let place = (origin, revision);
-        match self.coordinated.log.get(&place) {
-            Some(known) if *known != news => {
-                let what = format!("n{host} tells {news:?} of {place:?}, others told {known:?}");
-                return self.fail(time, "S2", what);
+    fn on_revision(&mut self, time: Time, host: usize, origin: Epoch, revision: Revision, changes: Vec<StateChange>) {
+        let position = (origin, revision);
+        match self.coordination.log.get(&position) {
+            Some(known) if *known != changes => {
+                let message = format!("n{host} tells {changes:?} of {position:?}, others told {known:?}");
+                return self.fail(time, "S2", message);
             }
             Some(_) => {}
             None => {
-                for one in &news {
-                    self.on_change(time, origin, one);
+                for change in &changes {
+                    self.on_change(time, origin, change);
                 }
-                self.coordinated.log.insert(place, news);
+                self.coordination.log.insert(position, changes);
             }
         }
-        if let Some(before) = self.coordinated.places.insert(host, place).filter(|before| before.0 == origin) {
-            if before >= place {
-                return self.fail(time, "E1", format!("n{host} tells of {place:?} after {before:?}"));
+        if let Some(before) = self.coordination.positions.insert(host, position).filter(|before| before.0 == origin) {
+            if before >= position {
+                return self.fail(time, "E1", format!("n{host} tells of {position:?} after {before:?}"));
             }
-            let between = (std::ops::Bound::Excluded(before), std::ops::Bound::Excluded(place));
-            if let Some((missed, _)) = self.coordinated.log.range(between).next() {
-                self.fail(time, "E1", format!("n{host} tells of {place:?} after {before:?}, without {missed:?}"));
+            let between = (std::ops::Bound::Excluded(before), std::ops::Bound::Excluded(position));
+            if let Some((missed, _)) = self.coordination.log.range(between).next() {
+                self.fail(time, "E1", format!("n{host} tells of {position:?} after {before:?}, without {missed:?}"));
             }
         }
     }
 
     /// B1: a generation is released once, never after it was aborted, and never before all parties have arrived.
-    fn on_change(&mut self, time: Time, origin: Epoch, news: &News) {
-        self.coordinated.seen.news += 1;
-        if let What::Ended { end: End::Expired, .. } = news.what {
-            self.coordinated.seen.expired += 1;
+    fn on_change(&mut self, time: Time, origin: Epoch, change: &StateChange) {
+        self.coordination.coverage.changes += 1;
+        if let StateEvent::Ended { end: EndCause::Expired, .. } = change.event {
+            self.coordination.coverage.expired += 1;
         }
-        let What::Barrier { path, generation, step } = &news.what else { return };
-        let unsure = self.coordinated.may_have_begun(origin, path, *generation);
-        let fresh = Generation { unsure, ..Generation::default() };
-        let known = self.coordinated.generations.entry((origin, path.clone(), *generation)).or_insert(fresh);
+        let StateEvent::Barrier { path, generation, step } = &change.event else { return };
+        let is_uncertain = self.coordination.may_have_begun(origin, path, *generation);
+        let fresh = Generation { is_uncertain, ..Generation::default() };
+        let known = self.coordination.generations.entry((origin, path.clone(), *generation)).or_insert(fresh);
         if matches!(step, BarrierStep::Released | BarrierStep::Aborted(_)) {
-            known.ended = news.revision;
+            known.ended = change.revision;
         }
         let fault = match step {
             BarrierStep::Arrived(session) => {
                 known.arrived.insert(*session);
                 known.released.then_some("joined after it was released")
             }
-            BarrierStep::Gone(session) => {
+            BarrierStep::Withdrawn(session) => {
                 known.arrived.remove(session);
                 None
             }
             BarrierStep::Released => {
                 let early = known.arrived.len() < PARTIES as usize;
-                self.coordinated.seen.passed += 1;
-                let again = std::mem::replace(&mut known.released, true);
-                let wrong = early.then_some("released early").or(again.then_some("released twice"));
+                self.coordination.coverage.passed += 1;
+                let is_repeat = std::mem::replace(&mut known.released, true);
+                let wrong = early.then_some("released early").or(is_repeat.then_some("released twice"));
                 wrong.or(known.aborted.then_some("released after it was aborted"))
             }
             BarrierStep::Aborted(_) => {
@@ -258,94 +261,97 @@ impl Checkers {
             BarrierStep::Closed => None,
             BarrierStep::Left(_) | BarrierStep::Completed => (!known.released).then_some("left before it was released"),
         };
-        if let Some(fault) = fault.filter(|_| !known.unsure) {
+        if let Some(fault) = fault.filter(|_| !known.is_uncertain) {
             self.fail(time, "B1", format!("generation {generation} of {path} is {fault}"));
         }
     }
 
-    /// S1: checks the grant of a lock to a client. `acts` says whether another client still believes that it may act.
-    pub fn granted(&mut self, time: Time, client: usize, belief: Belief, acts: impl Fn(usize) -> bool) {
-        let Belief { path, session, mode, token } = &belief;
-        self.coordinated.seen.locks += 1;
+    /// S1: checks the grant of a lock to a client. `may_act` says whether another client still believes that it may act.
+    pub fn on_lock_granted(&mut self, time: Time, client: usize, lock: HeldLock, may_act: impl Fn(usize) -> bool) {
+        let HeldLock { path, session, mode, token } = &lock;
+        self.coordination.coverage.locks += 1;
         if *mode == Mode::Exclusive {
-            let (highest, whose) = self.coordinated.tokens.entry(path.clone()).or_insert((*token, *session));
-            if (*token, *session) != (*highest, *whose) && token <= highest {
-                let what = format!("client {client} is granted {path} with {token}, after {highest} of {whose:?}");
-                return self.fail(time, "S1", what);
+            let (highest, holder) = self.coordination.tokens.entry(path.clone()).or_insert((*token, *session));
+            if (*token, *session) != (*highest, *holder) && token <= highest {
+                let message = format!("client {client} is granted {path} with {token}, after {highest} of {holder:?}");
+                return self.fail(time, "S1", message);
             }
-            (*highest, *whose) = (*token, *session);
+            (*highest, *holder) = (*token, *session);
         }
-        self.believes(time, client, belief, acts);
+        self.check_lock(time, client, lock, may_act);
     }
 
     /// S1: all clients that believe they hold a lock must be able to share it, even if the state that granted it to one
     /// of them was lost.
-    pub fn believes(&mut self, time: Time, client: usize, belief: Belief, acts: impl Fn(usize) -> bool) {
-        let same = |(other, known): &(&usize, &Belief)| **other != client && known.path == belief.path && acts(**other);
-        let others: Vec<_> = self.coordinated.beliefs.iter().filter(same).collect();
-        let fault = match belief.mode {
+    pub fn check_lock(&mut self, time: Time, client: usize, lock: HeldLock, may_act: impl Fn(usize) -> bool) {
+        let is_rival =
+            |(other, known): &(&usize, &HeldLock)| **other != client && known.path == lock.path && may_act(**other);
+        let others: Vec<_> = self.coordination.held_locks.iter().filter(is_rival).collect();
+        let fault = match lock.mode {
             Mode::Exclusive => others.first(),
             Mode::Shared => others.iter().find(|(_, known)| known.mode != Mode::Shared),
             Mode::Counted(limit) => others.first().filter(|_| others.len() >= limit as usize),
         };
         if let Some((other, known)) = fault {
-            let what = format!("client {client} holds {belief:?} while client {other} holds {known:?}");
-            self.fail(time, "S1", what);
+            let message = format!("client {client} holds {lock:?} while client {other} holds {known:?}");
+            self.fail(time, "S1", message);
         }
-        self.coordinated.beliefs.insert(client, belief);
+        self.coordination.held_locks.insert(client, lock);
     }
 
     /// Records that a client no longer believes that it holds a lock.
-    pub fn doubts(&mut self, client: usize) {
-        self.coordinated.beliefs.remove(&client);
+    pub fn forget_lock(&mut self, client: usize) {
+        self.coordination.held_locks.remove(&client);
     }
 
     /// Returns the lock that a client believes it holds.
     #[must_use]
-    pub fn belief(&self, client: usize) -> Option<&Belief> {
-        self.coordinated.beliefs.get(&client)
+    pub fn held_lock(&self, client: usize) -> Option<&HeldLock> {
+        self.coordination.held_locks.get(&client)
     }
 
     /// E1: a reader that resumes on a host gets all changes since its cursor, and none twice.
-    pub fn follow(&mut self, time: Time, reader: &mut Follower, host: &Host) {
+    pub fn resume_changes(&mut self, time: Time, reader: &mut ChangeReader, host: &Host) {
         let Some(node) = &host.node else { return };
-        let Some((state, _)) = node.coordinated().filter(|(state, committed)| state.revision() <= *committed) else {
+        let Some((state, _)) = node.coordination_state().filter(|(state, committed)| state.revision() <= *committed)
+        else {
             return;
         };
-        let here = (state.origin(), state.revision());
+        let head = (state.origin(), state.revision());
         // A seat shows only state that the next seat will have too.
-        if host.site.as_ref().is_some_and(|site| site.outlet.stored_log().is_none_or(|stored| stored < here)) {
+        if host.site.as_ref().is_some_and(|site| site.gate.stored_log().is_none_or(|stored| stored < head)) {
             return;
         }
-        let told = reader.cursor.and_then(|(origin, revision)| node.news_after(origin, revision));
-        if let (Some(told), Some(cursor)) =
-            (told, reader.cursor.filter(|cursor| cursor.0 == here.0 && cursor.1 <= here.1))
+        let replayed = reader.cursor.and_then(|(origin, revision)| node.changes_after(origin, revision));
+        if let (Some(replayed), Some(cursor)) =
+            (replayed, reader.cursor.filter(|cursor| cursor.0 == head.0 && cursor.1 <= head.1))
         {
-            self.coordinated.seen.resumed += 1;
-            let between = (std::ops::Bound::Excluded(cursor), std::ops::Bound::Included(here));
-            let mut by_revision: BTreeMap<Revision, Vec<News>> = BTreeMap::new();
-            for one in told {
-                by_revision.entry(one.revision).or_default().push(one);
+            self.coordination.coverage.resumed += 1;
+            let between = (std::ops::Bound::Excluded(cursor), std::ops::Bound::Included(head));
+            let mut by_revision: BTreeMap<Revision, Vec<StateChange>> = BTreeMap::new();
+            for change in replayed {
+                by_revision.entry(change.revision).or_default().push(change);
             }
-            let published = self.coordinated.log.range(between);
+            let published = self.coordination.log.range(between);
             let missed =
                 published.map(|((_, revision), _)| *revision).find(|revision| !by_revision.contains_key(revision));
             if let Some(missed) = missed {
-                let what = format!("a reader at n{} with {cursor:?} is not told of {missed:?}", host.number);
-                self.fail(time, "E1", what);
+                let message = format!("a reader at n{} with {cursor:?} is not told of {missed:?}", host.number);
+                self.fail(time, "E1", message);
             }
             // Changes from before the first fully committed copy were not published, but the reader gets them.
-            for (revision, news) in by_revision {
-                let known = self.coordinated.log.entry((here.0, revision)).or_insert_with(|| news.clone());
-                if *known != news {
-                    let what = format!("a reader at n{} is told {news:?} of {revision:?}, not {known:?}", host.number);
-                    return self.fail(time, "E1", what);
+            for (revision, changes) in by_revision {
+                let known = self.coordination.log.entry((head.0, revision)).or_insert_with(|| changes.clone());
+                if *known != changes {
+                    let message =
+                        format!("a reader at n{} is told {changes:?} of {revision:?}, not {known:?}", host.number);
+                    return self.fail(time, "E1", message);
                 }
             }
         }
-        let ahead = reader.cursor.is_some_and(|cursor| cursor.0 == here.0 && cursor.1 > here.1);
+        let ahead = reader.cursor.is_some_and(|cursor| cursor.0 == head.0 && cursor.1 > head.1);
         if !ahead {
-            reader.cursor = Some(here);
+            reader.cursor = Some(head);
         }
     }
 }

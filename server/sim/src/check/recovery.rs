@@ -21,7 +21,7 @@ use std::{
 use quorate_core::{
     Node,
     database::catalog::{Catalog, MAX_SERVICES},
-    recovery::{Call, MAX_PARTICIPANTS, RecoveryStatus, UnitStatus},
+    recovery::{MAX_PARTICIPANTS, ParticipantCall, RecoveryStatus, UnitStatus},
     types::{Epoch, NodeName, ServiceName, Slot, Token, service::Service},
     wire::{Phase, UnitState},
 };
@@ -46,20 +46,20 @@ pub struct Launch {
 
 /// The checker state for services and participants.
 #[derive(Clone, Debug, Default)]
-pub struct Recovered {
-    members: Vec<Follower>,
+pub struct RecoveryChecker {
+    members: Vec<HostRecord>,
     /// The instances that have just started, and the participants that were just ordered to recover.
-    begun: Vec<Begun>,
+    unchecked: Vec<StartRecord>,
     /// The hosts that know each grant.
     reported: BTreeMap<Epoch, BTreeSet<usize>>,
     /// The instances that were ready in each epoch, with their host and version.
     ready: BTreeSet<(Epoch, Slot, usize, u64)>,
     /// For each epoch, the level up to which everything may have started.
-    open: BTreeMap<Epoch, u32>,
+    open_level: BTreeMap<Epoch, u32>,
     /// The last placement that a primary reported.
-    placed: Option<RecoveryStatus>,
+    last_status: Option<RecoveryStatus>,
     /// Services that were allowed to start, because all their dependencies had been finished.
-    turns: BTreeSet<(Epoch, ServiceName)>,
+    startable: BTreeSet<(Epoch, ServiceName)>,
     /// Instances that have failed and, to their agent's knowledge, were not ready since. The value is whether the
     /// runner has reported them ready again.
     failed: BTreeMap<(usize, Slot), bool>,
@@ -68,17 +68,17 @@ pub struct Recovered {
     /// Tasks that have completed at least once.
     finished: BTreeSet<ServiceName>,
     /// The start deadline of the latest run of each instance.
-    due: BTreeMap<(usize, Slot), Time>,
+    deadlines: BTreeMap<(usize, Slot), Time>,
     /// The highest token of each instance, with the host and the agent start that held it.
     tokens: BTreeMap<Slot, (Token, usize, u64)>,
-    programs: BTreeMap<usize, Program>,
+    participants: BTreeMap<usize, ParticipantRecord>,
     /// Coverage counters, which show that the run exercised recovery.
-    pub seen: Recoveries,
+    pub coverage: RecoveryCoverage,
 }
 
 /// Coverage counters of recovery.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Recoveries {
+pub struct RecoveryCoverage {
     /// Services that were started.
     pub launches: u64,
     /// Participants that were ordered to recover.
@@ -89,16 +89,16 @@ pub struct Recoveries {
 
 /// The checker's record of one host.
 #[derive(Clone, Debug, Default)]
-struct Follower {
+struct HostRecord {
     starts: u64,
     /// The epoch of the grant that the host follows.
-    led: Option<Epoch>,
+    epoch: Option<Epoch>,
     /// Orders of this grant or an earlier one are void.
-    left: Epoch,
+    left_epoch: Epoch,
     /// Whether its instances have changed.
     changed: bool,
     /// The instances that have reported readiness, with their versions.
-    said: BTreeSet<(Slot, u64)>,
+    reported_ready: BTreeSet<(Slot, u64)>,
     /// The revision of its last decision, if it is the primary.
     revision: Option<(Epoch, u64)>,
     /// Instances that had failed before this start. Until the host follows a grant, other nodes still see them as
@@ -108,9 +108,9 @@ struct Follower {
 
 /// The checker's record of a participant.
 #[derive(Clone, Debug, Default)]
-struct Program {
+struct ParticipantRecord {
     host: usize,
-    told: Option<(Epoch, Phase)>,
+    last_order: Option<(Epoch, Phase)>,
     done: bool,
     isolated: bool,
     prepared: BTreeSet<Epoch>,
@@ -120,8 +120,8 @@ struct Program {
 }
 
 #[derive(Clone, Debug)]
-struct Begun {
-    what: String,
+struct StartRecord {
+    description: String,
     level: u32,
     /// The service, or `None` for a participant.
     service: Option<ServiceName>,
@@ -131,47 +131,48 @@ struct Begun {
     fault: Option<&'static str>,
 }
 
-impl Recovered {
+impl RecoveryChecker {
     /// Returns the state for a new run.
     #[must_use]
     pub fn new(hosts: usize) -> Self {
-        Self { members: vec![Follower::default(); hosts], ..Self::default() }
+        Self { members: vec![HostRecord::default(); hosts], ..Self::default() }
     }
 
     /// Records the start of an agent. A seat that has moved keeps its state.
-    pub(super) fn started(&mut self, time: Time, host: usize, moved: bool) {
+    pub(super) fn on_start(&mut self, time: Time, host: usize, moved: bool) {
         if moved {
             let member = &mut self.members[host];
-            (member.led, member.revision, member.changed) = (None, None, true);
+            (member.epoch, member.revision, member.changed) = (None, None, true);
             return;
         }
-        let Follower { starts, left, led, failed: before, .. } = std::mem::take(&mut self.members[host]);
-        let late = self.due.iter().filter(|(_, due)| **due <= time).map(|(at, _)| at);
+        let HostRecord { starts, left_epoch: left, epoch: host_epoch, failed: before, .. } =
+            std::mem::take(&mut self.members[host]);
+        let late = self.deadlines.iter().filter(|(_, due)| **due <= time).map(|(at, _)| at);
         let failed = self.failed.keys().chain(late).filter(|(at, _)| *at == host);
         // After a start that no node has noticed, the others still have their earlier knowledge.
-        let unnoticed = before.into_iter().filter(|_| led.is_none());
+        let unnoticed = before.into_iter().filter(|_| host_epoch.is_none());
         let failed = failed.map(|(_, slot)| slot.clone()).chain(unnoticed).collect();
         self.failed.retain(|(at, _), _| *at != host);
-        self.members[host] = Follower { starts: starts + 1, left, failed, ..Follower::default() };
-        self.due.retain(|(at, _), _| *at != host);
+        self.members[host] = HostRecord { starts: starts + 1, left_epoch: left, failed, ..HostRecord::default() };
+        self.deadlines.retain(|(at, _), _| *at != host);
     }
 
     /// Records that an agent leaves its view.
     pub(super) fn left(&mut self, host: usize) {
         let member = &mut self.members[host];
-        member.left = member.left.max(member.led.unwrap_or_default());
+        member.left_epoch = member.left_epoch.max(member.epoch.unwrap_or_default());
     }
 
     /// Records that an agent has published a change of an instance.
-    pub(super) fn news(&mut self, host: usize) {
+    pub(super) fn on_unit_change(&mut self, host: usize) {
         self.members[host].changed = true;
     }
 
     /// Records that a process has reported readiness.
-    pub fn said_ready(&mut self, host: usize, slot: &Slot, version: u64) {
-        self.members[host].said.insert((slot.clone(), version));
-        if let Some(again) = self.failed.get_mut(&(host, slot.clone())) {
-            *again = true;
+    pub fn on_ready(&mut self, host: usize, slot: &Slot, version: u64) {
+        self.members[host].reported_ready.insert((slot.clone(), version));
+        if let Some(is_ready_again) = self.failed.get_mut(&(host, slot.clone())) {
+            *is_ready_again = true;
         }
     }
 
@@ -186,16 +187,16 @@ impl Recovered {
     }
 
     /// Records the start of a service.
-    pub fn launch(&mut self, time: Time, launch: Launch) {
+    pub fn on_launch(&mut self, time: Time, launch: Launch) {
         let Launch { host, slot, service, token, epoch } = launch;
         // Clocks differ.
         let due = time + service.start_timeout / 10 * 9;
-        if self.due.insert((host, slot.clone()), due).is_some_and(|before| before <= time) {
+        if self.deadlines.insert((host, slot.clone()), due).is_some_and(|before| before <= time) {
             self.failed(host, &slot);
         }
-        self.seen.launches += 1;
+        self.coverage.launches += 1;
         let starts = self.members[host].starts;
-        let mut fault = (epoch <= self.members[host].left).then_some("by orders that are void");
+        let mut fault = (epoch <= self.members[host].left_epoch).then_some("by orders that are void");
         if token.is_some() != service.is_exclusive() {
             fault = Some("without a token, or with one that it does not need");
         } else if let Some(token) = token {
@@ -205,91 +206,100 @@ impl Recovered {
             }
             *known = (token, host, starts);
         }
-        let what = format!("n{host} starts {slot} with {token:?} in epoch {epoch}");
+        let description = format!("n{host} starts {slot} with {token:?} in epoch {epoch}");
         let (level, requires, service) = (service.level, service.requires.clone(), Some(service.name.clone()));
-        self.begun.push(Begun { what, level, service, epoch, requires, fault });
+        self.unchecked.push(StartRecord { description, level, service, epoch, requires, fault });
     }
 
     /// Records that a participant has joined.
-    pub fn joined(&mut self, number: usize, host: usize) {
-        let epoch = self.members[host].led;
-        let program = self.programs.entry(number).or_default();
-        program.host = host;
+    pub fn on_join(&mut self, number: usize, host: usize) {
+        let epoch = self.members[host].epoch;
+        let participant = self.participants.entry(number).or_default();
+        participant.host = host;
         // The checker cannot always distinguish the participant from its earlier connection.
-        program.excused.extend(epoch);
-        (program.told, program.done, program.isolated) = (None, false, false);
+        participant.excused.extend(epoch);
+        (participant.last_order, participant.done, participant.isolated) = (None, false, false);
     }
 
     /// Records that a participant has left.
-    pub fn parted(&mut self, number: usize) {
-        let epoch = self.program_epoch(number);
-        self.programs.entry(number).or_default().excused.extend(epoch);
+    pub fn on_leave(&mut self, number: usize) {
+        let epoch = self.participant_epoch(number);
+        self.participants.entry(number).or_default().excused.extend(epoch);
     }
 
-    fn program_epoch(&self, number: usize) -> Option<Epoch> {
-        self.programs.get(&number).and_then(|program| self.members[program.host].led)
+    fn participant_epoch(&self, number: usize) -> Option<Epoch> {
+        self.participants.get(&number).and_then(|participant| self.members[participant.host].epoch)
     }
 
     /// Records an agent's call to a participant.
-    pub fn called(&mut self, number: usize, host: usize, level: u32, requires: &[ServiceName], call: &Call) {
-        let led = self.members[host].led;
-        let left = self.members[host].left;
-        let program = self.programs.entry(number).or_default();
-        program.host = host;
+    pub fn on_call(
+        &mut self,
+        number: usize,
+        host: usize,
+        level: u32,
+        requires: &[ServiceName],
+        call: &ParticipantCall,
+    ) {
+        let host_epoch = self.members[host].epoch;
+        let left = self.members[host].left_epoch;
+        let participant = self.participants.entry(number).or_default();
+        participant.host = host;
         match *call {
-            Call::Phase { epoch, phase } => {
-                let has_stopped = program.done && program.told.is_some_and(|(_, told)| told == Phase::Prepare);
+            ParticipantCall::Phase { epoch, phase } => {
+                let has_stopped =
+                    participant.done && participant.last_order.is_some_and(|(_, ordered)| ordered == Phase::Prepare);
                 if has_stopped {
-                    program.prepared.insert(epoch);
+                    participant.prepared.insert(epoch);
                 }
                 // A participant that has stopped has nothing to do when it is ordered to stop again.
-                program.done = has_stopped && phase == Phase::Prepare;
-                (program.told, program.isolated) = (Some((epoch, phase)), false);
+                participant.done = has_stopped && phase == Phase::Prepare;
+                (participant.last_order, participant.isolated) = (Some((epoch, phase)), false);
                 if phase != Phase::Prepare {
-                    self.seen.calls += 1;
-                    let what = format!("n{host} tells program {number} of level {level}: {phase:?} in epoch {epoch}");
+                    self.coverage.calls += 1;
+                    let description =
+                        format!("n{host} tells program {number} of level {level}: {phase:?} in epoch {epoch}");
                     let level = if phase == Phase::Recover { level } else { u32::MAX };
                     let fault = (epoch <= left).then_some("by orders that are void");
                     let requires = requires.to_vec();
-                    self.begun.push(Begun { what, level, service: None, epoch, requires, fault });
+                    self.unchecked.push(StartRecord { description, level, service: None, epoch, requires, fault });
                 }
             }
-            Call::Isolated { .. } => {
-                self.seen.isolated += 1;
-                program.isolated = true;
-                program.excused.extend(led);
+            ParticipantCall::Isolated { .. } => {
+                self.coverage.isolated += 1;
+                participant.isolated = true;
+                participant.excused.extend(host_epoch);
             }
         }
     }
 
     /// Records that a participant has completed a phase.
-    pub fn acknowledged(&mut self, number: usize, epoch: Epoch, phase: Phase) {
-        let led = self.program_epoch(number);
-        let Some(program) = self.programs.get_mut(&number) else { return };
+    pub fn on_ack(&mut self, number: usize, epoch: Epoch, phase: Phase) {
+        let host_epoch = self.participant_epoch(number);
+        let Some(participant) = self.participants.get_mut(&number) else { return };
         // The participant may answer the previous agent while this one does not run.
-        if program.told.is_none() && phase == Phase::Prepare {
-            program.told = Some((epoch, phase));
+        if participant.last_order.is_none() && phase == Phase::Prepare {
+            participant.last_order = Some((epoch, phase));
         }
-        if program.told != Some((epoch, phase)) {
+        if participant.last_order != Some((epoch, phase)) {
             return;
         }
-        program.done = true;
+        participant.done = true;
         match phase {
-            Phase::Prepare => program.prepared.extend(led),
-            Phase::Recover => drop(program.recovered.insert(epoch)),
+            Phase::Prepare => participant.prepared.extend(host_epoch),
+            Phase::Recover => drop(participant.recovered.insert(epoch)),
             Phase::Resume => {}
         }
     }
 
     /// Records that a member follows a new grant.
-    fn follow(&mut self, host: usize, epoch: Epoch) {
+    fn on_grant(&mut self, host: usize, epoch: Epoch) {
         self.reported.entry(epoch).or_default().insert(host);
-        for program in self.programs.values_mut().filter(|program| program.host == host) {
-            if program.done && program.told.is_some_and(|(_, phase)| phase == Phase::Prepare) {
-                program.prepared.insert(epoch);
+        for participant in self.participants.values_mut().filter(|participant| participant.host == host) {
+            if participant.done && participant.last_order.is_some_and(|(_, phase)| phase == Phase::Prepare) {
+                participant.prepared.insert(epoch);
             }
-            if program.isolated {
-                program.excused.insert(epoch);
+            if participant.isolated {
+                participant.excused.insert(epoch);
             }
         }
     }
@@ -297,38 +307,44 @@ impl Recovered {
     /// The level up to which everything may start, and the services that may start, according to the actions of the
     /// members and the placement of the primary; none before all members know the grant and all participants have
     /// stopped.
-    fn floor(&self, time: Time, status: &RecoveryStatus, catalog: &Catalog) -> Option<(u32, Vec<ServiceName>)> {
+    fn start_limits(&self, time: Time, status: &RecoveryStatus, catalog: &Catalog) -> Option<(u32, Vec<ServiceName>)> {
         let epoch = status.epoch;
-        let here = self.reported.get(&epoch)?;
-        if !status.posts.iter().all(|post| here.contains(&number(&post.name))) {
+        let informed = self.reported.get(&epoch)?;
+        if !status.nodes.iter().all(|post| informed.contains(&number(&post.name))) {
             return None;
         }
-        let done = self.done(time, status, catalog);
-        let is_down = |on: &ServiceName, node: &NodeName| self.is_down(status, catalog, &done, on, node);
+        let done = self.finished_services(time, status, catalog);
+        let is_down =
+            |dependency: &ServiceName, node: &NodeName| self.is_down(status, catalog, &done, dependency, node);
         let level = |name: &ServiceName| status.levels.get(name).copied().unwrap_or_default();
         let mut floor = u32::MAX;
         for (node, report) in
-            status.posts.iter().flat_map(|post| post.participants.iter().map(move |report| (&post.name, report)))
+            status.nodes.iter().flat_map(|post| post.participants.iter().map(move |report| (&post.name, report)))
         {
-            let program = self.programs.get(&(report.id as usize))?;
-            if program.excused.contains(&epoch) {
+            let participant = self.participants.get(&(report.id as usize))?;
+            if participant.excused.contains(&epoch) {
                 continue;
             }
-            if !program.prepared.contains(&epoch) {
+            if !participant.prepared.contains(&epoch) {
                 return None;
             }
-            if !program.recovered.contains(&epoch) && !report.requires.iter().any(|on| is_down(on, node)) {
-                let required = report.requires.iter().map(|on| level(on) + 1);
+            if !participant.recovered.contains(&epoch)
+                && !report.requires.iter().any(|dependency| is_down(dependency, node))
+            {
+                let required = report.requires.iter().map(|dependency| level(dependency) + 1);
                 floor = floor.min(required.max().unwrap_or_default().max(report.level));
             }
         }
         let open = catalog.services.keys().filter(|name| !done.contains(*name)).map(level);
-        let turns = catalog.services.values().filter(|service| service.needs().all(|on| done.contains(on)));
-        Some((open.fold(floor, u32::min), turns.map(|service| service.name.clone()).collect()))
+        let startable = catalog
+            .services
+            .values()
+            .filter(|service| service.dependencies().all(|dependency| done.contains(dependency)));
+        Some((open.fold(floor, u32::min), startable.map(|service| service.name.clone()).collect()))
     }
 
     /// Returns the services that recovery no longer has to wait for.
-    fn done(&self, time: Time, status: &RecoveryStatus, catalog: &Catalog) -> BTreeSet<ServiceName> {
+    fn finished_services(&self, time: Time, status: &RecoveryStatus, catalog: &Catalog) -> BTreeSet<ServiceName> {
         let mut order: Vec<&Arc<Service>> = catalog.services.values().collect();
         order.sort_by_key(|service| status.levels.get(&service.name));
         let mut done = BTreeSet::new();
@@ -336,12 +352,12 @@ impl Recovered {
             let is_done = |unit: &&UnitStatus| {
                 let at = (number(&unit.node), unit.slot.clone());
                 let member = self.members.get(at.0);
-                let had_failed = member.is_some_and(|member| member.led.is_none() && member.failed.contains(&at.1));
-                let is_late = self.failed.contains_key(&at) || self.due.get(&at).is_some_and(|due| *due <= time);
-                let lacks = |on| self.is_down(status, catalog, &done, on, &unit.node);
+                let had_failed = member.is_some_and(|member| member.epoch.is_none() && member.failed.contains(&at.1));
+                let is_late = self.failed.contains_key(&at) || self.deadlines.get(&at).is_some_and(|due| *due <= time);
+                let lacks = |dependency| self.is_down(status, catalog, &done, dependency, &unit.node);
                 // An instance in maintenance keeps its old definition.
-                let is_kept = unit.report.as_ref().is_some_and(|report| report.kept);
-                let waits = !self.is_ready(status, catalog, unit) && !is_late && !had_failed && !is_kept;
+                let in_maintenance = unit.report.as_ref().is_some_and(|report| report.in_maintenance);
+                let waits = !self.is_ready(status, catalog, unit) && !is_late && !had_failed && !in_maintenance;
                 !waits || service.requires.iter().any(lacks)
             };
             let mut units = status.units.iter().filter(|unit| unit.wanted && unit.slot.service == service.name);
@@ -366,20 +382,20 @@ impl Recovered {
         status: &RecoveryStatus,
         catalog: &Catalog,
         done: &BTreeSet<ServiceName>,
-        on: &ServiceName,
+        dependency: &ServiceName,
         node: &NodeName,
     ) -> bool {
-        let Some(service) = catalog.services.get(on) else { return true };
+        let Some(service) = catalog.services.get(dependency) else { return true };
         let mut requires = service.requires.iter();
-        done.contains(on)
-            && (!self.serves(status, catalog, on, node)
+        done.contains(dependency)
+            && (!self.serves(status, catalog, dependency, node)
                 || requires.any(|next| self.is_down(status, catalog, done, next, node)))
     }
 
     /// Whether a service serves a node: the relevant instance has been ready, has neither failed nor been stopped
     /// since, and the primary knows that it is ready.
-    fn serves(&self, status: &RecoveryStatus, catalog: &Catalog, on: &ServiceName, node: &NodeName) -> bool {
-        let units = || status.units.iter().filter(|unit| unit.wanted && unit.slot.service == *on);
+    fn serves(&self, status: &RecoveryStatus, catalog: &Catalog, dependency: &ServiceName, node: &NodeName) -> bool {
+        let units = || status.units.iter().filter(|unit| unit.wanted && unit.slot.service == *dependency);
         let is_up = |unit: &UnitStatus| {
             let at = (number(&unit.node), unit.slot.clone());
             let is_known = unit.report.as_ref().is_some_and(|report| report.state == UnitState::Ready);
@@ -394,26 +410,27 @@ impl Recovered {
     }
 
     /// Checks the starts and calls since the last check, and returns the first violation.
-    fn judge(&mut self) -> Option<(&'static str, String)> {
-        for begun in std::mem::take(&mut self.begun) {
-            let Begun { what, level, service, epoch, requires, fault } = begun;
+    fn check_starts(&mut self) -> Option<(&'static str, String)> {
+        for record in std::mem::take(&mut self.unchecked) {
+            let StartRecord { description, level, service, epoch, requires, fault } = record;
             if let Some(fault) = fault {
                 let invariant = if fault.contains("token") { "S1" } else { "R1" };
-                return Some((invariant, format!("{what}, {fault}")));
+                return Some((invariant, format!("{description}, {fault}")));
             }
-            let open = self.open.get(&epoch);
+            let open = self.open_level.get(&epoch);
             if open.is_none_or(|open| *open < level) {
-                return Some(("R1", format!("{what} on level {level}, where only {open:?} was reached")));
+                return Some(("R1", format!("{description} on level {level}, where only {open:?} was reached")));
             }
-            if service.is_some_and(|service| !self.turns.contains(&(epoch, service))) {
-                return Some(("R1", format!("{what} before all that it depends on was ready")));
+            if service.is_some_and(|service| !self.startable.contains(&(epoch, service))) {
+                return Some(("R1", format!("{description} before all that it depends on was ready")));
             }
-            let was_ready = |on: &&ServiceName| {
+            let was_ready = |dependency: &&ServiceName| {
                 let mut ready = self.ready.iter();
-                self.finished.contains(*on) || ready.any(|(at, slot, ..)| *at == epoch && slot.service == **on)
+                self.finished.contains(*dependency)
+                    || ready.any(|(at, slot, ..)| *at == epoch && slot.service == **dependency)
             };
-            if let Some(on) = requires.iter().find(|on| !was_ready(on)) {
-                return Some(("R1", format!("{what}, where {on}, which it requires, was never ready")));
+            if let Some(dependency) = requires.iter().find(|dependency| !was_ready(dependency)) {
+                return Some(("R1", format!("{description}, where {dependency}, which it requires, was never ready")));
             }
         }
         None
@@ -422,43 +439,43 @@ impl Recovered {
 
 impl Checkers {
     /// Checks recovery after every event of a run with services.
-    pub fn recovery(&mut self, time: Time, host: usize, hosts: &[Host], catalogs: &BTreeMap<u64, Arc<Catalog>>) {
-        let Some(node) = &hosts[host].node else { return self.recovered.begun.clear() };
-        let recovery = node.recovers();
+    pub fn check_recovery(&mut self, time: Time, host: usize, hosts: &[Host], catalogs: &BTreeMap<u64, Arc<Catalog>>) {
+        let Some(node) = &hosts[host].node else { return self.recovery.unchecked.clear() };
+        let recovery = node.recovery_layer();
         let epoch = recovery.stage().map(|(epoch, _)| epoch);
-        if self.recovered.members[host].led != epoch {
-            let member = &mut self.recovered.members[host];
-            (member.led, member.changed) = (epoch, true);
+        if self.recovery.members[host].epoch != epoch {
+            let member = &mut self.recovery.members[host];
+            (member.epoch, member.changed) = (epoch, true);
             if let Some(epoch) = epoch {
-                self.recovered.follow(host, epoch);
+                self.recovery.on_grant(host, epoch);
             }
         }
-        if std::mem::take(&mut self.recovered.members[host].changed) {
-            self.look_at_units(time, host, node, epoch);
+        if std::mem::take(&mut self.recovery.members[host].changed) {
+            self.check_units(time, host, node, epoch);
         }
         let revision = recovery.revision();
-        if self.recovered.members[host].revision != revision {
-            let before = std::mem::replace(&mut self.recovered.members[host].revision, revision);
+        if self.recovery.members[host].revision != revision {
+            let before = std::mem::replace(&mut self.recovery.members[host].revision, revision);
             if let Some(status) = recovery.status(hosts[host].now(time).at) {
                 let skips = match (before, revision) {
-                    (Some((epoch, one)), Some((now, next))) => epoch == now && next > one + 1,
+                    (Some((epoch, previous)), Some((now, next))) => epoch == now && next > previous + 1,
                     _ => false,
                 };
-                if let Some(placed) = self.recovered.placed.take().filter(|_| skips) {
+                if let Some(placed) = self.recovery.last_status.take().filter(|_| skips) {
                     // Of several decisions in one step, some may rest on the placement before it.
-                    self.look_at_lead(time, &placed, catalogs);
+                    self.check_primary(time, &placed, catalogs);
                 }
-                self.look_at_lead(time, &status, catalogs);
-                self.recovered.placed = Some(status);
+                self.check_primary(time, &status, catalogs);
+                self.recovery.last_status = Some(status);
             }
         }
-        if let Some((invariant, what)) = self.recovered.judge() {
-            self.fail(time, invariant, what);
+        if let Some((invariant, description)) = self.recovery.check_starts() {
+            self.fail(time, invariant, description);
         }
     }
 
-    fn look_at_units(&mut self, time: Time, host: usize, node: &Node, epoch: Option<Epoch>) {
-        let units = node.recovers().units();
+    fn check_units(&mut self, time: Time, host: usize, node: &Node, epoch: Option<Epoch>) {
+        let units = node.recovery_layer().units();
         // L1.
         if units.len() > 2 * MAX_SERVICES {
             self.fail(time, "L1", format!("n{host} holds {} instances", units.len()));
@@ -466,28 +483,28 @@ impl Checkers {
         let Some(epoch) = epoch else { return };
         for unit in units.into_iter().filter(|unit| unit.state == UnitState::Ready) {
             let at = (host, unit.slot.clone());
-            if self.recovered.failed.get(&at) == Some(&true) {
-                self.recovered.failed.remove(&at);
+            if self.recovery.failed.get(&at) == Some(&true) {
+                self.recovery.failed.remove(&at);
             }
-            self.recovered.stopped.remove(&at);
-            self.recovered.due.remove(&at);
-            if self.recovered.members[host].said.contains(&(unit.slot.clone(), unit.version)) {
-                self.recovered.ready.insert((epoch, unit.slot, host, unit.version));
+            self.recovery.stopped.remove(&at);
+            self.recovery.deadlines.remove(&at);
+            if self.recovery.members[host].reported_ready.contains(&(unit.slot.clone(), unit.version)) {
+                self.recovery.ready.insert((epoch, unit.slot, host, unit.version));
             }
         }
     }
 
-    fn look_at_lead(&mut self, time: Time, status: &RecoveryStatus, catalogs: &BTreeMap<u64, Arc<Catalog>>) {
-        if let Some(post) = status.posts.iter().find(|post| post.participants.len() > MAX_PARTICIPANTS) {
-            let what = format!("{} programs at {} are known", post.participants.len(), post.name);
-            self.fail(time, "L1", what);
+    fn check_primary(&mut self, time: Time, status: &RecoveryStatus, catalogs: &BTreeMap<u64, Arc<Catalog>>) {
+        if let Some(post) = status.nodes.iter().find(|post| post.participants.len() > MAX_PARTICIPANTS) {
+            let description = format!("{} programs at {} are known", post.participants.len(), post.name);
+            self.fail(time, "L1", description);
         }
-        let none = Arc::default();
-        let catalog = catalogs.get(&status.catalog).unwrap_or(&none);
-        self.recovered.finished.extend(catalog.finished.keys().map(|(slot, _)| slot.service.clone()));
-        if let Some((floor, turns)) = self.recovered.floor(time, status, catalog) {
-            self.recovered.turns.extend(turns.into_iter().map(|service| (status.epoch, service)));
-            let open = self.recovered.open.entry(status.epoch).or_default();
+        let empty = Arc::default();
+        let catalog = catalogs.get(&status.catalog).unwrap_or(&empty);
+        self.recovery.finished.extend(catalog.finished.keys().map(|(slot, _)| slot.service.clone()));
+        if let Some((floor, startable)) = self.recovery.start_limits(time, status, catalog) {
+            self.recovery.startable.extend(startable.into_iter().map(|service| (status.epoch, service)));
+            let open = self.recovery.open_level.entry(status.epoch).or_default();
             *open = floor.max(*open);
         }
     }

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 
 use quorate_core::{
     types::{Epoch, Revision, ViewId},
-    wire::{Frame, Memory, Payload, Talk, Word},
+    wire::{CoordinationMessage, Frame, Memory, Payload, QuorumMessage},
 };
 
 use super::Checkers;
@@ -18,58 +18,60 @@ use crate::host::{Host, Time};
 
 /// The checker state for seats.
 #[derive(Clone, Debug, Default)]
-pub struct Seats {
+pub struct SeatChecker {
     /// The latest seat of each site that has greeted each start of each host.
     greeted: BTreeMap<(usize, u64, usize), u64>,
     /// The commitments that the seats of each site have sent.
-    vows: BTreeMap<usize, Vows>,
+    sites: BTreeMap<usize, SeatHistory>,
     /// How often a seat has moved.
     pub moves: u64,
 }
 
 #[derive(Clone, Debug, Default)]
-struct Vows {
+struct SeatHistory {
     start: u64,
     /// The commitments of earlier seats, and those of this seat.
-    before: Said,
-    now: Said,
+    earlier: Commitments,
+    current: Commitments,
     /// Whether this seat has reported the end of its log.
     recalled: bool,
 }
 
 #[derive(Clone, Debug, Default)]
-struct Said {
+struct Commitments {
     promised: Option<ViewId>,
     /// The seat does not act under grants before this epoch.
-    next: Epoch,
-    held: (Epoch, Revision),
+    min_epoch: Epoch,
+    log_end: (Epoch, Revision),
 }
 
-impl Vows {
+impl SeatHistory {
     /// Checks a message, and describes the violation if there is one.
-    fn judge(&mut self, payload: &Payload) -> Option<String> {
+    fn check(&mut self, payload: &Payload) -> Option<String> {
         match payload {
             Payload::Promise { id, .. } => {
-                let broken = self.before.promised.as_ref().filter(|before| before.incarnation >= id.incarnation);
-                let broken = broken.map(|before| format!("promises {id} after {before}"));
-                self.now.promised = self.now.promised.take().max(Some(id.clone()));
-                broken
+                let violation = self.earlier.promised.as_ref().filter(|before| before.incarnation >= id.incarnation);
+                let violation = violation.map(|before| format!("promises {id} after {before}"));
+                self.current.promised = self.current.promised.take().max(Some(id.clone()));
+                violation
             }
-            Payload::Quorum(Word::Next { grant, .. }) => {
-                self.now.next = self.now.next.max(grant.epoch);
+            Payload::Quorum(QuorumMessage::Next { grant, .. }) => {
+                self.current.min_epoch = self.current.min_epoch.max(grant.epoch);
                 None
             }
-            Payload::Coordination(Talk::Held { epoch, revision }) => {
-                self.now.held = self.now.held.max((*epoch, *revision));
+            Payload::Coordination(CoordinationMessage::Held { epoch, revision }) => {
+                self.current.log_end = self.current.log_end.max((*epoch, *revision));
                 None
             }
-            Payload::Coordination(Talk::Recalled { memory: Memory { head, .. }, .. }) if !self.recalled => {
+            Payload::Coordination(CoordinationMessage::Recalled { memory: Memory { head, .. }, .. })
+                if !self.recalled =>
+            {
                 self.recalled = true;
-                let has = head.as_ref().map(|head| (head.epoch, head.end)).unwrap_or_default();
-                let held = self.before.held;
+                let log_end = head.as_ref().map(|head| (head.epoch, head.end)).unwrap_or_default();
+                let held = self.earlier.log_end;
                 // The log of a later grant may be shorter.
-                let lacks = has.1 < held.1 && has.0 <= held.0;
-                lacks.then(|| format!("has the log up to {has:?}, and has confirmed {held:?}"))
+                let lacks = log_end.1 < held.1 && log_end.0 <= held.0;
+                lacks.then(|| format!("has the log up to {log_end:?}, and has confirmed {held:?}"))
             }
             _ => None,
         }
@@ -78,15 +80,15 @@ impl Vows {
 
 impl Checkers {
     /// Checks at the start of a seat that it knows which grants earlier seats have given up.
-    pub fn resumed(&mut self, time: Time, host: &Host) {
-        let (Some(vows), Some(node)) = (self.seats.vows.get(&host.number), &host.node) else { return };
-        let (next, (halted, _)) = (vows.before.next.max(vows.now.next), node.commitment());
+    pub fn on_seat_start(&mut self, time: Time, host: &Host) {
+        let (Some(history), Some(node)) = (self.seats.sites.get(&host.number), &host.node) else { return };
+        let (next, (halted, _)) = (history.earlier.min_epoch.max(history.current.min_epoch), node.commitment());
         if halted.0 + 1 < next.0 {
-            let what = format!(
+            let message = format!(
                 "the seat of n{} gave way to epoch {next}, and the next one refuses only up to {halted}",
                 host.number
             );
-            self.fail(time, "H9", what);
+            self.fail(time, "H9", message);
         }
     }
 
@@ -97,44 +99,51 @@ impl Checkers {
     }
 
     /// Checks a frame that a seat sends.
-    pub fn said(&mut self, time: Time, host: usize, start: u64, frame: &Frame) {
-        let vows = self.seats.vows.entry(host).or_default();
-        if vows.start != start {
-            let Vows { before, now, .. } = std::mem::take(vows);
+    pub fn on_seat_send(&mut self, time: Time, host: usize, start: u64, frame: &Frame) {
+        let history = self.seats.sites.entry(host).or_default();
+        if history.start != start {
+            let SeatHistory { earlier: before, current: now, .. } = std::mem::take(history);
             let promised = before.promised.max(now.promised);
-            let before = Said { promised, next: before.next.max(now.next), held: before.held.max(now.held) };
-            *vows = Vows { start, before, ..Vows::default() };
+            let before = Commitments {
+                promised,
+                min_epoch: before.min_epoch.max(now.min_epoch),
+                log_end: before.log_end.max(now.log_end),
+            };
+            *history = SeatHistory { start, earlier: before, ..SeatHistory::default() };
         }
-        let broken = match frame {
+        let violation = match frame {
             // The seat may also relay the frames of another node.
             Frame::Relay { source, frame, .. } if *source == crate::host::name(host) => {
-                return self.said(time, host, start, frame);
+                return self.on_seat_send(time, host, start, frame);
             }
-            Frame::LinkData { payload, .. } => vows.judge(payload),
+            Frame::LinkData { payload, .. } => history.check(payload),
             Frame::Beat(beat) => {
-                let voted =
-                    beat.vote.as_ref().map(|vote| vote.validity.epoch).filter(|epoch| *epoch < vows.before.next);
-                voted.map(|epoch| format!("votes for epoch {epoch} after it gave way to {}", vows.before.next))
+                let voted = beat
+                    .vote
+                    .as_ref()
+                    .map(|vote| vote.validity.epoch)
+                    .filter(|epoch| *epoch < history.earlier.min_epoch);
+                voted.map(|epoch| format!("votes for epoch {epoch} after it gave way to {}", history.earlier.min_epoch))
             }
             _ => None,
         };
-        if let Some(what) = broken {
-            self.fail(time, "H9", format!("the seat of n{host} {what}"));
+        if let Some(message) = violation {
+            self.fail(time, "H9", format!("the seat of n{host} {message}"));
         }
     }
 
-    /// Checks a frame that a host accepts from a seat. `greets` says whether the frame is the seat's greeting.
-    pub fn heard(&mut self, time: Time, host: (usize, u64), from: (usize, u64), greets: bool) {
+    /// Checks a frame that a host accepts from a seat. `is_greeting` says whether the frame is the seat's greeting.
+    pub fn on_seat_receive(&mut self, time: Time, host: (usize, u64), from: (usize, u64), is_greeting: bool) {
         let newest = self.seats.greeted.get(&(host.0, host.1, from.0)).copied().unwrap_or_default();
-        if !greets && from.1 < newest {
-            let what =
+        if !is_greeting && from.1 < newest {
+            let message =
                 format!("n{} listens to seat {} of n{}, though seat {newest} has greeted it", host.0, from.1, from.0);
-            self.fail(time, "H1", what);
+            self.fail(time, "H1", message);
         }
     }
 
     /// Records that a host has accepted a seat.
-    pub fn let_in(&mut self, host: (usize, u64), from: (usize, u64)) {
+    pub fn on_seat_accepted(&mut self, host: (usize, u64), from: (usize, u64)) {
         let newest = self.seats.greeted.entry((host.0, host.1, from.0)).or_default();
         *newest = from.1.max(*newest);
     }

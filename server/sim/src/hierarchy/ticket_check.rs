@@ -8,19 +8,20 @@ use crate::world::World;
 
 /// The processes that were seen so far.
 #[derive(Clone, Debug, Default)]
-pub(super) struct TicketCheck {
+pub(super) struct TicketChecker {
     /// Their sites and numbers.
     seen: BTreeSet<(usize, u64)>,
     /// The last token of each instance, with its site and host.
     tokens: BTreeMap<Slot, (Option<Token>, (usize, usize))>,
 }
 
-impl TicketCheck {
+impl TicketChecker {
     /// Returns an invariant that the current processes violate, with a description.
     pub(super) fn violation(&mut self, sites: &[World]) -> Option<(&'static str, String)> {
         let mut users = BTreeMap::new();
         for (site, world) in sites.iter().enumerate() {
-            let all = (0..world.hosts.len()).flat_map(|host| world.runners.of(host).iter().map(move |one| (host, one)));
+            let all = (0..world.hosts.len())
+                .flat_map(|host| world.runners.of(host).iter().map(move |candidate| (host, candidate)));
             for (host, process) in all {
                 let (slot, token, Some(ticket)) = (&process.slot, process.token, &process.service.ticket) else {
                     continue;
@@ -30,8 +31,8 @@ impl TicketCheck {
                     return Some(("H3", format!("{other} runs in site {other_site}, and {slot} in site {site}")));
                 }
                 if self.seen.insert((site, process.number))
-                    && let Some((before, place)) = self.tokens.insert(slot.clone(), (token, (site, host)))
-                    && (token < before || token == before && place != (site, host))
+                    && let Some((before, location)) = self.tokens.insert(slot.clone(), (token, (site, host)))
+                    && (token < before || token == before && location != (site, host))
                 {
                     return Some(("D4", format!("{slot} starts in site {site} with {token:?}, after {before:?}")));
                 }

@@ -4,8 +4,8 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use quorate_core::{
     Command, Event, Node,
-    coordination::Patience,
-    recovery::{ENDING_TICKETS, ProcessOrder, TicketHolder, TicketName, TicketRun},
+    coordination::WaitUntil,
+    recovery::{ENDING_TICKETS_PREFIX, ProcessOrder, TicketHolder, TicketName, TicketRun},
     types::{Duration, Instant, Path, Secret, SessionId, Slot},
     wire::{Act, Opening, Request},
 };
@@ -37,10 +37,10 @@ impl Tickets {
         let (mut holder, now) = (TicketHolder::default(), world.hosts[machine].now(world.time));
         for (path, index) in bound_names(node).1 {
             let (slot, run) = self.runs[index].clone();
-            holder.adopt(now.at, slot, run, path.as_str().starts_with(ENDING_TICKETS));
+            holder.adopt(now.at, slot, run, path.as_str().starts_with(ENDING_TICKETS_PREFIX));
         }
         self.holders[site] = holder;
-        self.tell_seat(above, site, now.at);
+        self.notify_seat(above, site, now.at);
     }
 
     /// Carries orders, rights and facts between a seat and its site, unless the machine is frozen.
@@ -51,7 +51,7 @@ impl Tickets {
             return;
         };
         let (holder, now, seat_now) = (&mut self.holders[site], host.now(world.time), seat_host.now(above.time).at);
-        if let Some(survey) = node.survey(now) {
+        if let Some(survey) = node.ticket_survey(now) {
             holder.on_survey(now.at, survey);
         }
         let orders = above.ticket_orders.iter_mut().flat_map(|orders| orders.extract_if(.., |(host, _)| *host == site));
@@ -59,7 +59,7 @@ impl Tickets {
             let right = matches!(order, ProcessOrder::Launch { .. }).then_some(now.at);
             holder.on_order(now.at, order, right);
         }
-        for (slot, run, until) in seat.recovers().rights() {
+        for (slot, run, until) in seat.recovery_layer().rights() {
             holder.on_right(slot, run, until.map(|until| now.at + until.since(seat_now)));
         }
         holder.check_rights(now.at);
@@ -68,10 +68,10 @@ impl Tickets {
         world.handle(machine, Event::Command(rights));
         for request in requests {
             self.request += 1;
-            let command = Command::Coordinate { ticket: self.request, request, patience: Patience::Answer };
+            let command = Command::Coordinate { ticket: self.request, request, wait_for: WaitUntil::Answer };
             world.handle(machine, Event::Command(command));
         }
-        self.tell_seat(above, site, now.at);
+        self.notify_seat(above, site, now.at);
     }
 
     /// Returns the requests that give a site the names of its holder.
@@ -82,7 +82,7 @@ impl Tickets {
         if session.is_none() {
             let (label, group, client, name) = ("tickets".into(), "".into(), "seat".into(), node.name().clone());
             let opening = Opening { ttl: TTL, secret: SECRET, label, group, client, node: name, member: None };
-            return Vec::from_iter((node.is_served() && !names.is_empty()).then(|| request(Act::Open(opening))));
+            return Vec::from_iter((node.is_serving() && !names.is_empty()).then(|| request(Act::Open(opening))));
         }
         let mut acts = Vec::from_iter((!names.is_empty()).then_some(Act::Renew));
         for name in names {
@@ -97,7 +97,7 @@ impl Tickets {
         acts.into_iter().map(request).collect()
     }
 
-    fn tell_seat(&mut self, above: &mut World, site: usize, now: Instant) {
+    fn notify_seat(&mut self, above: &mut World, site: usize, now: Instant) {
         let holder = &mut self.holders[site];
         holder.take_facts().into_iter().for_each(|fact| above.handle(site, Event::Process(fact)));
         above.handle(site, Event::Command(Command::Site(holder.site_state(now))));
@@ -106,7 +106,7 @@ impl Tickets {
 
 /// Returns the session of the seat in its site, and its names.
 fn bound_names(node: &Node) -> (Option<SessionId>, BTreeMap<Path, usize>) {
-    let found = node.coordinated().and_then(|(state, _)| {
+    let names = node.coordination_state().and_then(|(state, _)| {
         let session = state.sessions().find(|session| session.secret == SECRET)?;
         let index = |path: &Path| {
             let value = state.name(path.as_str())?.binding(path, session.id)?.value;
@@ -114,5 +114,5 @@ fn bound_names(node: &Node) -> (Option<SessionId>, BTreeMap<Path, usize>) {
         };
         Some((Some(session.id), session.names.iter().filter_map(index).collect()))
     });
-    found.unwrap_or_default()
+    names.unwrap_or_default()
 }

@@ -11,7 +11,7 @@ use quorate_core::{
 use super::cluster::Attempt;
 
 pub type State = BTreeMap<Path, Value>;
-pub type Verdict = Result<(), Violation>;
+pub type CheckResult = Result<(), Violation>;
 
 /// A broken invariant.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -19,7 +19,7 @@ pub struct Violation {
     /// Its id.
     pub invariant: &'static str,
     /// The evidence.
-    pub what: String,
+    pub message: String,
 }
 
 /// Counts of the situations that a run met.
@@ -41,7 +41,7 @@ pub struct Coverage {
 
 struct Call {
     attempt: Attempt,
-    begun: Instant,
+    started_at: Instant,
     response: Option<Outcome>,
     /// The revision at which readers saw its content.
     revision: Option<u64>,
@@ -58,8 +58,8 @@ pub struct Checker {
     pub coverage: Coverage,
 }
 
-pub fn ensure(holds: bool, invariant: &'static str, what: impl FnOnce() -> String) -> Verdict {
-    if holds { Ok(()) } else { Err(Violation { invariant, what: what() }) }
+pub fn ensure(holds: bool, invariant: &'static str, message: impl FnOnce() -> String) -> CheckResult {
+    if holds { Ok(()) } else { Err(Violation { invariant, message: message() }) }
 }
 
 impl Checker {
@@ -71,26 +71,26 @@ impl Checker {
         self.states.keys().next_back().copied().unwrap_or(0)
     }
 
-    pub fn called(&mut self, attempt: Attempt, begun: Instant) {
-        self.calls.push(Call { attempt, begun, response: None, revision: None, is_denied: false });
+    pub fn on_call(&mut self, attempt: Attempt, started_at: Instant) {
+        self.calls.push(Call { attempt, started_at, response: None, revision: None, is_denied: false });
     }
 
     /// Returns whether an attempt is later than the network of this model allows.
     pub fn is_overdue(&self, call: usize, now: Instant) -> bool {
-        now.since(self.calls[call].begun) > RETRY_WINDOW + Duration::from_secs(25)
+        now.since(self.calls[call].started_at) > RETRY_WINDOW + Duration::from_secs(25)
     }
 
-    pub fn holder_has_read(&mut self, token: u64) {
+    pub fn on_holder_read(&mut self, token: u64) {
         self.reader_token = self.reader_token.max(token);
     }
 
     /// Checks and records a linearizable list of all values.
-    pub fn latest(&mut self, Page { revision, values, .. }: Page) -> Verdict {
+    pub fn check_latest(&mut self, Page { revision, values, .. }: Page) -> CheckResult {
         ensure(revision >= self.revision(), "D4", || format!("revision {revision} follows {}", self.revision()))?;
         if revision == self.revision() {
-            return self.shows("D4", "", revision, &values);
+            return self.check_read("D4", "", revision, &values);
         }
-        let new = values.iter().find(|(_, value)| value.mark.modified == revision);
+        let new = values.iter().find(|(_, value)| value.meta.modified == revision);
         let number = new
             .and_then(|(_, value)| value.value.first_chunk())
             .map_or(usize::MAX, |bytes| usize::from_le_bytes(*bytes));
@@ -104,7 +104,7 @@ impl Checker {
         Ok(())
     }
 
-    pub fn gave_up(&mut self, number: usize, effect: Certainty) -> Verdict {
+    pub fn on_failure(&mut self, number: usize, effect: Certainty) -> CheckResult {
         if effect == Certainty::Unknown {
             self.coverage.unknown += 1;
             return Ok(());
@@ -115,9 +115,9 @@ impl Checker {
         })
     }
 
-    pub fn responded(&mut self, number: usize, outcome: &Outcome) -> Verdict {
+    pub fn on_response(&mut self, number: usize, outcome: &Outcome) -> CheckResult {
         if *outcome == Outcome::Forgotten {
-            return self.gave_up(number, Certainty::Unknown);
+            return self.on_failure(number, Certainty::Unknown);
         }
         ensure(*outcome != Outcome::OtherRequest, "C2", || format!("call {number} met the id of another account"))?;
         if let Some(first) = self.calls[number].response.replace(outcome.clone()) {
@@ -125,19 +125,25 @@ impl Checker {
             return ensure(first == *outcome, "C2", || format!("call {number} got {first:?}, and then {outcome:?}"));
         }
         let Outcome::Done { revision, changed, lease } = *outcome else {
-            return self.gave_up(number, Certainty::NoEffect);
+            return self.on_failure(number, Certainty::NoEffect);
         };
         self.coverage.changes += 1;
         let state = |revision| self.states.get(&revision).cloned().unwrap_or_default();
         let (before, after) = (state(revision - u64::from(changed > 0)), state(revision));
-        let expected = model(&before, &self.calls[number].attempt.change, revision, lease);
+        let expected = expected_values(&before, &self.calls[number].attempt.change, revision, lease);
         ensure(expected == Some(summary(&after)), "D1", || {
             format!("revision {revision} is not the result of call {number}")
         })
     }
 
     /// Checks that a reader has the values of a prefix at a revision.
-    pub fn shows(&mut self, invariant: &'static str, prefix: &str, revision: u64, values: &[(Path, Value)]) -> Verdict {
+    pub fn check_read(
+        &mut self,
+        invariant: &'static str,
+        prefix: &str,
+        revision: u64,
+        values: &[(Path, Value)],
+    ) -> CheckResult {
         self.coverage.comparisons += 1;
         let expected =
             self.states.get(&revision).into_iter().flatten().filter(|(path, _)| path.as_str().starts_with(prefix));
@@ -145,16 +151,16 @@ impl Checker {
         ensure(is_equal, invariant, || format!("a reader of {prefix:?} has other values than revision {revision}"))
     }
 
-    pub fn restored(&mut self, page: Page, backup: &State) -> Verdict {
+    pub fn check_restore(&mut self, page: Page, backup: &State) -> CheckResult {
         self.coverage.restores += 1;
-        self.latest(page)?;
+        self.check_latest(page)?;
         ensure(self.current() == *backup, "D3", || "the values differ from the backup".into())
     }
 
     /// Checks the metrics of a copy after all timers have expired.
-    pub fn at_rest(&self, usage: Usage) -> Verdict {
+    pub fn check_idle(&self, usage: Usage) -> CheckResult {
         let state = self.current();
-        ensure(state.values().all(|value| value.mark.lease == 0), "D6", || "a value outlives its lease".into())?;
+        ensure(state.values().all(|value| value.meta.lease == 0), "D6", || "a value outlives its lease".into())?;
         let bytes = state.iter().map(|(path, value)| (path.as_str().len() + value.value.len()) as u64).sum();
         let expected = Usage {
             count: state.len() as u64,
@@ -171,11 +177,16 @@ impl Checker {
 type Summary<'a> = BTreeMap<&'a Path, (&'a [u8], u64, u64)>;
 
 fn summary(state: &State) -> Summary<'_> {
-    state.iter().map(|(path, value)| (path, (&*value.value, value.mark.modified, value.mark.lease))).collect()
+    state.iter().map(|(path, value)| (path, (&*value.value, value.meta.modified, value.meta.lease))).collect()
 }
 
 /// Returns the values after a change; none if a condition forbids it.
-fn model<'a>(before: &'a State, change: &'a ValuesChange, revision: u64, granted: u64) -> Option<Summary<'a>> {
+fn expected_values<'a>(
+    before: &'a State,
+    change: &'a ValuesChange,
+    revision: u64,
+    granted: u64,
+) -> Option<Summary<'a>> {
     let mut values = summary(before);
     let holds = change.conditions.iter().all(|condition| {
         matches!(condition, Condition::Modified { path, revision } if values.get(path).map_or(0, |value| value.1) == *revision)

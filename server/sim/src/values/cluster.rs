@@ -4,19 +4,19 @@ use quorate_core::{
     request::{Obstacle, RequestError},
     types::{Duration, Epoch, Instant, WallTime},
     values::{
-        Cleanup, Command, Entry, Export, Fences, Leadership, LeaseTimes, Machine, MemoryTables, Outcome, Page, Poll,
-        Query, Reader, Scope, Since, Turn, Usage, ValuesChange, import,
+        ChangesSince, Cleanup, Command, Entry, Export, FencedWrites, Leadership, LeaseTimes, Machine, MemoryTables,
+        Outcome, Page, Poll, Query, QueuePosition, Reader, Scope, Usage, ValuesChange, import,
     },
 };
 
 use super::{
-    check::{Checker, Verdict},
+    check::{CheckResult, Checker},
     clients::put,
 };
-use crate::dice::Dice;
+use crate::rng::Rng;
 
 pub const COPIES: usize = 3;
-const MEMORY: &str = "tables in memory do not fail";
+const INFALLIBLE: &str = "tables in memory do not fail";
 /// Few changes fit this cache, so watches also read the history.
 const CACHE_BYTES: usize = 4000;
 const START_MILLIS: u64 = 1_800_000_000_000;
@@ -52,7 +52,7 @@ struct Replica {
 
 impl Replica {
     fn open(disk: MemoryTables) -> Self {
-        Self { machine: Machine::load(&disk, CACHE_BYTES).expect(MEMORY), tables: disk.clone(), disk }
+        Self { machine: Machine::load(&disk, CACHE_BYTES).expect(INFALLIBLE), tables: disk.clone(), disk }
     }
 
     fn apply(&mut self, (entry, payload): &(Entry, Payload)) -> Outcome {
@@ -62,8 +62,8 @@ impl Replica {
             Payload::Stage(number, piece) => Command::Stage { id: 1, number: *number, piece },
             Payload::Activate { own } => Command::Activate { id: 1, own: *own },
         };
-        let outcome = self.machine.apply(&mut self.tables, *entry, command).expect(MEMORY);
-        self.machine.flush(&mut self.tables).expect(MEMORY);
+        let outcome = self.machine.apply(&mut self.tables, *entry, command).expect(INFALLIBLE);
+        self.machine.flush(&mut self.tables).expect(INFALLIBLE);
         outcome
     }
 }
@@ -81,8 +81,8 @@ pub struct Cluster {
     term: u64,
     /// Milliseconds by which the leader's clock is ahead.
     skew: u64,
-    fences: Fences,
-    queue: Vec<(Request, Turn)>,
+    fenced_writes: FencedWrites,
+    queue: Vec<(Request, QueuePosition)>,
 }
 
 impl Cluster {
@@ -99,34 +99,36 @@ impl Cluster {
         outcome
     }
 
-    pub fn write_in_format_1(&mut self, dice: &mut Dice, checker: &mut Checker) -> Verdict {
-        let edits = vec![put(dice, usize::MAX - self.log.len(), 0)];
+    pub fn write_in_format_1(&mut self, rng: &mut Rng, checker: &mut Checker) -> CheckResult {
+        let edits = vec![put(rng, usize::MAX - self.log.len(), 0)];
         self.commit(Payload::Change(Box::new(ValuesChange { edits, ..ValuesChange::default() })), false);
-        checker.latest(self.list())
+        checker.check_latest(self.list())
     }
 
     pub fn accept(&mut self, mut attempt: Attempt) {
         attempt.change.not_held = attempt.token.is_some_and(|token| token != self.token);
         attempt.change.fence = (attempt.token == Some(self.token)).then_some(Epoch(self.term));
-        let turn = self.fences.enter(Scope::of_change(&attempt.change), attempt.change.fence.is_some());
-        self.queue.push((Request::Write(Box::new(attempt)), turn));
+        let position = self.fenced_writes.enter(Scope::of_change(&attempt.change), attempt.change.fence.is_some());
+        self.queue.push((Request::Write(Box::new(attempt)), position));
     }
 
     pub fn move_lock(&mut self) {
         self.token += 1;
-        self.queue.push((Request::Read(self.token), self.fences.enter(Scope::of_query(&Query::default()), false)));
+        self.queue
+            .push((Request::Read(self.token), self.fenced_writes.enter(Scope::of_query(&Query::default()), false)));
     }
 
     /// Serves any request whose turn has come.
-    pub fn serve(&mut self, dice: &mut Dice, checker: &mut Checker) -> Verdict {
-        let due: Vec<_> = (0..self.queue.len()).filter(|at| self.fences.is_due(&self.queue[*at].1)).collect();
+    pub fn serve(&mut self, rng: &mut Rng, checker: &mut Checker) -> CheckResult {
+        let due: Vec<_> =
+            (0..self.queue.len()).filter(|at| self.fenced_writes.can_proceed(&self.queue[*at].1)).collect();
         if due.is_empty() {
             return Ok(());
         }
-        let (request, turn) = self.queue.remove(*dice.pick(&due));
-        self.fences.leave(&turn);
+        let (request, position) = self.queue.remove(*rng.pick(&due));
+        self.fenced_writes.leave(&position);
         match request {
-            Request::Read(token) => checker.holder_has_read(token),
+            Request::Read(token) => checker.on_holder_read(token),
             // An agent gives up a request long before the cluster forgets the first one.
             Request::Write(attempt) if checker.is_overdue(attempt.call, self.now) && !attempt.change.is_late => {}
             Request::Write(attempt) => {
@@ -136,16 +138,16 @@ impl Cluster {
                 self.replies.push((attempt.call, reply));
             }
         }
-        checker.latest(self.list())
+        checker.check_latest(self.list())
     }
 
     /// Elects a leader. Writes that the last one accepted may still arrive in the log, and nobody waits for them.
-    pub fn elect(&mut self, dice: &mut Dice) {
-        (self.leader, self.term, self.skew) = (dice.below(COPIES), self.term + 1, dice.below(300_000) as u64);
+    pub fn elect(&mut self, rng: &mut Rng) {
+        (self.leader, self.term, self.skew) = (rng.below(COPIES), self.term + 1, rng.below(300_000) as u64);
         self.replicate(self.leader, usize::MAX);
-        self.fences = Fences::default();
-        self.queue.retain(|(request, _)| matches!(request, Request::Write(_)) && dice.chance(0.7));
-        self.queue.iter_mut().for_each(|(_, turn)| *turn = Turn::default());
+        self.fenced_writes = FencedWrites::default();
+        self.queue.retain(|(request, _)| matches!(request, Request::Write(_)) && rng.chance(0.7));
+        self.queue.iter_mut().for_each(|(_, position)| *position = QueuePosition::default());
     }
 
     /// Applies further entries, after some that the copy has already.
@@ -158,22 +160,22 @@ impl Cluster {
         self.replicas[copy].disk = self.replicas[copy].tables.clone();
     }
 
-    pub fn crash(&mut self, dice: &mut Dice) {
-        let copy = dice.below(COPIES);
+    pub fn crash(&mut self, rng: &mut Rng) {
+        let copy = rng.below(COPIES);
         self.replicas[copy] = Replica::open(self.replicas[copy].disk.clone());
         if copy == self.leader {
-            self.elect(dice);
+            self.elect(rng);
         }
     }
 
     pub fn export(&self, mut export: Export) -> Vec<Vec<u8>> {
-        std::iter::from_fn(|| export.next_piece(&self.replicas[self.leader].tables).expect(MEMORY)).collect()
+        std::iter::from_fn(|| export.next_piece(&self.replicas[self.leader].tables).expect(INFALLIBLE)).collect()
     }
 
     pub fn copy_to(&mut self, copy: usize) {
         let mut tables = MemoryTables::default();
         for piece in self.export(Export::for_peer()) {
-            import(&mut tables, &piece).expect(MEMORY);
+            import(&mut tables, &piece).expect(INFALLIBLE);
         }
         if copy != self.leader {
             self.replicas[copy] = Replica::open(tables);
@@ -191,42 +193,43 @@ impl Cluster {
         });
     }
 
-    pub fn clean_up(&mut self, is_disk_full: bool, checker: &mut Checker) -> Verdict {
+    pub fn clean_up(&mut self, is_disk_full: bool, checker: &mut Checker) -> CheckResult {
         loop {
             let (leadership, leader) = (Leadership { term: self.term, now: self.now }, &mut self.replicas[self.leader]);
-            let Poll::Due(mut cleanup) = leader.machine.poll(&leader.tables, leadership, is_disk_full).expect(MEMORY)
+            let Poll::Due(mut cleanup) =
+                leader.machine.poll(&leader.tables, leadership, is_disk_full).expect(INFALLIBLE)
             else {
                 return Ok(());
             };
             // The checker reads every revision.
             cleanup.leases.truncate(1);
             self.commit(Payload::Cleanup(cleanup), true);
-            checker.latest(self.list())?;
+            checker.check_latest(self.list())?;
         }
     }
 
     pub fn lease(&mut self, account: &str, id: u64, renew: bool) -> Option<LeaseTimes> {
         let (leadership, leader) = (Leadership { term: self.term, now: self.now }, &mut self.replicas[self.leader]);
-        leader.machine.lease(&leader.tables, leadership, account, id, renew).expect(MEMORY)
+        leader.machine.lease(&leader.tables, leadership, account, id, renew).expect(INFALLIBLE)
     }
 
     fn reader(&self, copy: usize) -> Reader<'_> {
-        Reader::new(&self.replicas[copy].tables).expect(MEMORY)
+        Reader::new(&self.replicas[copy].tables).expect(INFALLIBLE)
     }
 
     pub fn read(&self, copy: usize, query: &Query) -> Option<Page> {
-        self.reader(copy).page(query).expect(MEMORY).ok()
+        self.reader(copy).page(query).expect(INFALLIBLE).ok()
     }
 
     pub fn list(&self) -> Page {
         self.read(self.leader, &Query { count: u32::MAX, ..Query::default() }).unwrap_or_default()
     }
 
-    pub fn since(&self, copy: usize, revision: u64, bytes: usize) -> Since {
+    pub fn since(&self, copy: usize, revision: u64, bytes: usize) -> ChangesSince {
         self.replicas[copy]
             .machine
-            .since(revision, bytes)
-            .unwrap_or_else(|| self.reader(copy).since(revision, bytes).expect(MEMORY))
+            .changes_since(revision, bytes)
+            .unwrap_or_else(|| self.reader(copy).changes_since(revision, bytes).expect(INFALLIBLE))
     }
 
     pub fn usage(&self, copy: usize) -> Usage {

@@ -3,17 +3,17 @@
 use quorate_core::values::{Feed, FeedMessage, Query};
 
 use super::{
-    check::{Checker, State, Verdict, ensure},
+    check::{CheckResult, Checker, State, ensure},
     cluster::{COPIES, Cluster},
 };
-use crate::dice::Dice;
+use crate::rng::Rng;
 
 pub struct Watcher {
     prefix: &'static str,
     copy: usize,
     feed: Feed,
     /// Messages since the last cursor.
-    held: Vec<FeedMessage>,
+    buffered: Vec<FeedMessage>,
     cursor: Option<u64>,
     cache: State,
     /// The last log index of the copy. A stream ends when its agent restarts.
@@ -26,7 +26,7 @@ impl Watcher {
             prefix,
             copy: 0,
             feed: Feed::new(prefix.into(), None, None),
-            held: Vec::new(),
+            buffered: Vec::new(),
             cursor: None,
             cache: State::new(),
             applied: 0,
@@ -34,46 +34,44 @@ impl Watcher {
     }
 
     /// Ends the stream if its agent has restarted.
-    pub fn check_agent(&mut self, dice: &mut Dice, cluster: &Cluster) {
+    pub fn check_agent(&mut self, rng: &mut Rng, cluster: &Cluster) {
         if cluster.usage(self.copy).applied < self.applied {
-            self.reconnect(dice, cluster);
+            self.reconnect(rng, cluster);
         }
     }
 
-    pub fn reconnect(&mut self, dice: &mut Dice, cluster: &Cluster) {
-        self.cursor = self.cursor.filter(|_| dice.chance(0.7));
-        (self.copy, self.feed, self.held) =
-            (dice.below(COPIES), Feed::new(self.prefix.into(), None, self.cursor), Vec::new());
+    pub fn reconnect(&mut self, rng: &mut Rng, cluster: &Cluster) {
+        self.cursor = self.cursor.filter(|_| rng.chance(0.7));
+        (self.copy, self.feed, self.buffered) =
+            (rng.below(COPIES), Feed::new(self.prefix.into(), None, self.cursor), Vec::new());
         self.applied = cluster.usage(self.copy).applied;
     }
 
-    pub fn step(&mut self, dice: &mut Dice, cluster: &Cluster, checker: &mut Checker) -> Verdict {
+    pub fn step(&mut self, rng: &mut Rng, cluster: &Cluster, checker: &mut Checker) -> CheckResult {
         self.applied = cluster.usage(self.copy).applied;
-        let (at, was_current) = (self.feed.revision(), self.held.is_empty() && self.feed.query().is_none());
+        let (at, was_current) = (self.feed.revision(), self.buffered.is_empty() && self.feed.query().is_none());
         match self.feed.query() {
             Some(query) => self.feed.on_page(cluster.read(self.copy, &Query { count: 2, ..query })),
-            None => {
-                self.feed.on_changes(at, cluster.since(self.copy, at, dice.below(9000)), |_| true, dice.chance(0.2))
-            }
+            None => self.feed.on_changes(at, cluster.since(self.copy, at, rng.below(9000)), |_| true, rng.chance(0.2)),
         }
         while let Some((message, cursor)) = self.feed.pop() {
-            if dice.chance(0.04) {
-                self.reconnect(dice, cluster);
+            if rng.chance(0.04) {
+                self.reconnect(rng, cluster);
                 return Ok(());
             }
             if matches!(message, FeedMessage::Snapshot { first: true, .. }) {
-                self.held.clear();
+                self.buffered.clear();
             }
-            self.held.push(message);
+            self.buffered.push(message);
             cursor.map_or(Ok(()), |cursor| self.apply(cursor, checker))?;
         }
-        ensure(!was_current || self.held.is_empty(), "C4", || {
+        ensure(!was_current || self.buffered.is_empty(), "C4", || {
             format!("a transaction after revision {at} has no cursor")
         })
     }
 
-    fn apply(&mut self, cursor: u64, checker: &mut Checker) -> Verdict {
-        for message in self.held.drain(..) {
+    fn apply(&mut self, cursor: u64, checker: &mut Checker) -> CheckResult {
+        for message in self.buffered.drain(..) {
             match message {
                 FeedMessage::Snapshot { page, first } => {
                     self.cache.retain(|_, _| !first);
@@ -91,6 +89,6 @@ impl Watcher {
             }
         }
         self.cursor = Some(cursor);
-        checker.shows("C4", self.prefix, cursor, &Vec::from_iter(self.cache.clone()))
+        checker.check_read("C4", self.prefix, cursor, &Vec::from_iter(self.cache.clone()))
     }
 }

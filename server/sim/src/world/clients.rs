@@ -8,93 +8,93 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use quorate_core::{
     Command, Event,
-    coordination::{End, Patience, Reply},
+    coordination::{EndCause, Reply, WaitUntil},
     types::{Duration, Instant, Path, Secret, SessionId},
     wire::{Act, Answer, Claim, Denial, Departure, Done, Mode, NameKind, Opening, Parties, Plan, Request},
 };
 
 use super::{SimEvent, World};
 use crate::{
-    check::{Belief, PARTIES},
-    dice::Dice,
+    check::{HeldLock, PARTIES},
     host,
+    rng::Rng,
 };
 
 /// Timeout after which a client repeats a request at another agent.
-const PATIENCE: Duration = Duration::from_secs(3);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// All clients of a run.
 #[derive(Clone, Debug)]
 pub struct Clients {
     all: Vec<Client>,
-    dice: Dice,
+    rng: Rng,
     /// The client that waits for each request, by the request's unique ticket.
-    tickets: BTreeMap<u64, (usize, Asked)>,
-    next: u64,
+    tickets: BTreeMap<u64, (usize, RequestKind)>,
+    next_ticket: u64,
     /// Whether the clients begin no new work.
-    resting: bool,
+    is_stopping: bool,
 }
 
 #[derive(Clone, Debug)]
 struct Client {
     host: usize,
-    rate: f64,
-    session: Option<Live>,
+    clock_rate: f64,
+    session: Option<LiveSession>,
     /// Its open request. It has one at a time, apart from renewals of its session.
-    errand: Option<Errand>,
+    request: Option<OpenRequest>,
     /// The time until which it keeps its locks and names.
-    until: Instant,
+    hold_until: Instant,
     /// The time until which it is cut off from all agents.
-    away: Instant,
-    turn: u64,
+    away_until: Instant,
+    request_count: u64,
 }
 
 #[derive(Clone, Debug)]
-struct Live {
+struct LiveSession {
     id: SessionId,
     secret: Secret,
     ttl: Duration,
     /// The time until which the client may act.
     deadline: Instant,
-    renewed: Instant,
+    renewed_at: Instant,
 }
 
 #[derive(Clone, Debug)]
-struct Errand {
+struct OpenRequest {
     ticket: u64,
     act: Act,
     id: Arc<str>,
-    since: Instant,
+    sent_at: Instant,
 }
 
 /// The kind of a request, and its time by the client's clock.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Asked {
+enum RequestKind {
     Renewal(Instant, SessionId),
-    Errand(Instant, Option<SessionId>),
+    Operation(Instant, Option<SessionId>),
 }
 
 /// An event for a client.
 #[derive(Clone, Debug)]
-pub(super) enum Turn {
+pub(super) enum ClientEvent {
     /// The client acts.
     Act,
     /// The client receives a reply.
-    Told(u64, Reply),
+    Reply(u64, Reply),
 }
 
 impl Clients {
     /// Returns an empty set of clients.
     #[must_use]
     pub fn new(seed: u64) -> Self {
-        let dice = Dice::new(seed ^ 0xc11e_0715);
-        Self { all: Vec::new(), dice, tickets: BTreeMap::new(), next: 0, resting: false }
+        let rng = Rng::new(seed ^ 0xc11e_0715);
+        Self { all: Vec::new(), rng, tickets: BTreeMap::new(), next_ticket: 0, is_stopping: false }
     }
 
     /// Returns the number of clients with an open request.
     #[must_use]
     pub fn busy(&self) -> usize {
-        self.all.iter().filter(|client| client.errand.is_some()).count()
+        self.all.iter().filter(|client| client.request.is_some()).count()
     }
 }
 
@@ -104,174 +104,190 @@ fn path(text: &str) -> Path {
 
 impl World {
     /// Starts `count` clients.
-    pub fn employ(&mut self, count: usize) {
+    pub fn start_clients(&mut self, count: usize) {
         for number in 0..count {
-            let rate = 0.99 + self.clients.dice.below(2001) as f64 / 100_000.0;
-            let host = self.clients.dice.below(self.hosts.len());
-            let (session, errand, until, away) = (None, None, Instant::ZERO, Instant::ZERO);
-            self.clients.all.push(Client { host, rate, session, errand, until, away, turn: 0 });
-            self.turn(number);
+            let rate = 0.99 + self.clients.rng.below(2001) as f64 / 100_000.0;
+            let host = self.clients.rng.below(self.hosts.len());
+            let (session, open, until, away) = (None, None, Instant::ZERO, Instant::ZERO);
+            self.clients.all.push(Client {
+                host,
+                clock_rate: rate,
+                session,
+                request: open,
+                hold_until: until,
+                away_until: away,
+                request_count: 0,
+            });
+            self.schedule_client(number);
         }
     }
 
     /// Makes the clients finish their current work, and begin no more.
-    pub fn rest(&mut self) {
-        self.clients.resting = true;
+    pub fn stop_clients(&mut self) {
+        self.clients.is_stopping = true;
     }
 
-    fn turn(&mut self, client: usize) {
-        let pause = self.clients.dice.span(Duration::from_millis(20), Duration::from_millis(400));
-        self.schedule(self.time + pause, SimEvent::Client(client, Turn::Act));
+    fn schedule_client(&mut self, client: usize) {
+        let pause = self.clients.rng.duration(Duration::from_millis(20), Duration::from_millis(400));
+        self.schedule(self.time + pause, SimEvent::Client(client, ClientEvent::Act));
     }
 
     /// The time by a client's clock.
     fn client_time(&self, client: usize) -> Instant {
-        Instant::from_nanos((self.time.as_nanos() as f64 * self.clients.all[client].rate) as u64)
+        Instant::from_nanos((self.time.as_nanos() as f64 * self.clients.all[client].clock_rate) as u64)
     }
 
-    pub(super) fn client(&mut self, client: usize, turn: Turn) {
-        match turn {
-            Turn::Act => {
-                self.act(client);
-                self.turn(client);
+    pub(super) fn on_client_event(&mut self, client: usize, event: ClientEvent) {
+        match event {
+            ClientEvent::Act => {
+                self.step_client(client);
+                self.schedule_client(client);
             }
-            Turn::Told(ticket, reply) => self.told(client, ticket, reply),
+            ClientEvent::Reply(ticket, reply) => self.on_reply(client, ticket, reply),
         }
     }
 
     /// Delivers an agent's reply to a request.
-    pub(super) fn reply(&mut self, ticket: u64, reply: Reply) {
+    pub(super) fn deliver_reply(&mut self, ticket: u64, reply: Reply) {
         if let Some((client, _)) = self.clients.tickets.get(&ticket) {
-            let (client, way) = (*client, self.clients.dice.span(Duration::from_micros(20), Duration::from_millis(2)));
-            self.schedule(self.time + way, SimEvent::Client(client, Turn::Told(ticket, reply)));
+            let (client, delay) =
+                (*client, self.clients.rng.duration(Duration::from_micros(20), Duration::from_millis(2)));
+            self.schedule(self.time + delay, SimEvent::Client(client, ClientEvent::Reply(ticket, reply)));
         }
     }
 
-    fn act(&mut self, number: usize) {
+    fn step_client(&mut self, number: usize) {
         let now = self.client_time(number);
         if self.is_away(number) {
             return;
         }
-        let expired = |live: &Live| live.deadline + live.ttl * 3 < now;
-        if self.clients.all[number].session.as_ref().is_some_and(expired) && self.clients.dice.chance(0.2) {
+        let expired = |own_session: &LiveSession| own_session.deadline + own_session.ttl * 3 < now;
+        if self.clients.all[number].session.as_ref().is_some_and(expired) && self.clients.rng.chance(0.2) {
             // The session has been silent for long: the client opens a new one.
             self.lose_session(number);
         }
-        self.give_up(number, now);
-        if self.clients.resting {
-            self.let_go(number, now);
+        self.retry_on_timeout(number, now);
+        if self.clients.is_stopping {
+            self.cancel_and_close(number, now);
         }
         let client = &self.clients.all[number];
-        if let Some(live) = &client.session
-            && now.since(live.renewed) > live.ttl / 3
+        if let Some(own_session) = &client.session
+            && now.since(own_session.renewed_at) > own_session.ttl / 3
         {
             self.renew(number, now);
         }
         let client = &self.clients.all[number];
-        if client.errand.is_some() {
+        if client.request.is_some() {
             return;
         }
         if let Some(act) = self.next_act(number, now) {
-            let turn = &mut self.clients.all[number].turn;
-            *turn += 1;
-            let id: Arc<str> = format!("c{number}-{turn}").into();
-            self.errand(number, act, id, now);
+            let count = &mut self.clients.all[number].request_count;
+            *count += 1;
+            let id: Arc<str> = format!("c{number}-{count}").into();
+            self.start_request(number, act, id, now);
         }
     }
 
     /// Cancels a request that waits for other clients, because those may have gone, and closes the session.
-    fn let_go(&mut self, number: usize, now: Instant) {
-        let waits = |errand: &mut Errand| !matches!(errand.act, Act::Close | Act::Open(_) | Act::Release { .. });
+    fn cancel_and_close(&mut self, number: usize, now: Instant) {
+        let waits = |open: &mut OpenRequest| !matches!(open.act, Act::Close | Act::Open(_) | Act::Release { .. });
         let client = &mut self.clients.all[number];
-        if let Some(errand) = client.errand.take_if(waits) {
-            self.clients.tickets.remove(&errand.ticket);
+        if let Some(open) = client.request.take_if(waits) {
+            self.clients.tickets.remove(&open.ticket);
             let host = client.host;
-            self.handle(host, Event::Command(Command::Forget { ticket: errand.ticket }));
-            let id: Arc<str> = format!("{}-close", errand.id).into();
-            self.errand(number, Act::Close, id, now);
+            self.handle(host, Event::Command(Command::Cancel { ticket: open.ticket }));
+            let id: Arc<str> = format!("{}-close", open.id).into();
+            self.start_request(number, Act::Close, id, now);
         }
     }
 
     /// Repeats a request that has timed out at another agent, with the same id.
-    fn give_up(&mut self, number: usize, now: Instant) {
+    fn retry_on_timeout(&mut self, number: usize, now: Instant) {
         let client = &mut self.clients.all[number];
         let down = self.hosts[client.host].node.is_none();
-        let late = |errand: &Errand| now.since(errand.since) > PATIENCE;
-        if down || client.errand.as_ref().is_some_and(late) {
+        let late = |open: &OpenRequest| now.since(open.sent_at) > REQUEST_TIMEOUT;
+        if down || client.request.as_ref().is_some_and(late) {
             let old = client.host;
-            client.host = self.clients.dice.below(self.hosts.len());
-            if let Some(errand) = client.errand.take() {
-                self.clients.tickets.remove(&errand.ticket);
-                self.handle(old, Event::Command(Command::Forget { ticket: errand.ticket }));
-                self.errand(number, errand.act, errand.id, now);
+            client.host = self.clients.rng.below(self.hosts.len());
+            if let Some(open) = client.request.take() {
+                self.clients.tickets.remove(&open.ticket);
+                self.handle(old, Event::Command(Command::Cancel { ticket: open.ticket }));
+                self.start_request(number, open.act, open.id, now);
             }
         }
     }
 
     fn renew(&mut self, number: usize, now: Instant) {
-        let Some(live) = &mut self.clients.all[number].session else { return };
-        live.renewed = now;
-        let asked = Asked::Renewal(now, live.id);
-        self.ask(number, Act::Renew, None, Patience::Answer, asked);
+        let Some(own_session) = &mut self.clients.all[number].session else { return };
+        own_session.renewed_at = now;
+        let kind = RequestKind::Renewal(now, own_session.id);
+        self.send_request(number, Act::Renew, None, WaitUntil::Answer, kind);
     }
 
-    fn errand(&mut self, number: usize, act: Act, id: Arc<str>, now: Instant) {
+    fn start_request(&mut self, number: usize, act: Act, id: Arc<str>, now: Instant) {
         if matches!(act, Act::Release { .. } | Act::Close) {
-            self.check.doubts(number);
+            self.check.forget_lock(number);
         }
-        let patience = if matches!(act, Act::Acquire(_)) { Patience::Lost } else { Patience::Granted };
-        let session = self.clients.all[number].session.as_ref().map(|live| live.id);
-        let asked = Asked::Errand(now, session);
-        let ticket = self.ask(number, act.clone(), Some(id.clone()), patience, asked);
+        let wait = if matches!(act, Act::Acquire(_)) { WaitUntil::Lost } else { WaitUntil::Granted };
+        let session = self.clients.all[number].session.as_ref().map(|own_session| own_session.id);
+        let kind = RequestKind::Operation(now, session);
+        let ticket = self.send_request(number, act.clone(), Some(id.clone()), wait, kind);
         // The agent may have answered within the call.
-        self.clients.all[number].errand = Some(Errand { ticket, act, id, since: now });
+        self.clients.all[number].request = Some(OpenRequest { ticket, act, id, sent_at: now });
     }
 
-    fn ask(&mut self, number: usize, act: Act, id: Option<Arc<str>>, patience: Patience, asked: Asked) -> u64 {
-        self.clients.next += 1;
-        let ticket = self.clients.next;
-        self.clients.tickets.insert(ticket, (number, asked));
+    fn send_request(
+        &mut self,
+        number: usize,
+        act: Act,
+        id: Option<Arc<str>>,
+        wait: WaitUntil,
+        kind: RequestKind,
+    ) -> u64 {
+        self.clients.next_ticket += 1;
+        let ticket = self.clients.next_ticket;
+        self.clients.tickets.insert(ticket, (number, kind));
         let client = &self.clients.all[number];
-        let session = client.session.as_ref().map(|live| (live.id, live.secret));
+        let session = client.session.as_ref().map(|own_session| (own_session.id, own_session.secret));
         let host = client.host;
         let request = Request { session, id, permission: self.permission(ticket, host, &act), act };
-        self.handle(host, Event::Command(Command::Coordinate { ticket, request, patience }));
+        self.handle(host, Event::Command(Command::Coordinate { ticket, request, wait_for: wait }));
         ticket
     }
 
     /// Chooses the next action of a client.
     fn next_act(&mut self, number: usize, now: Instant) -> Option<Act> {
-        let holds = self.check.belief(number).cloned();
+        let held = self.check.held_lock(number).cloned();
         let client = &self.clients.all[number];
         let node = host::name(client.host);
-        let Some(live) = &client.session else {
-            let dice = &mut self.clients.dice;
-            let ttl = *dice.pick(&[Duration::from_secs(1), Duration::from_secs(2), Duration::from_secs(6)]);
-            let secret = Secret((u128::from(dice.number()) | 1).to_be_bytes());
-            let group = if dice.chance(0.5) { "group".into() } else { "".into() };
+        let Some(own_session) = &client.session else {
+            let rng = &mut self.clients.rng;
+            let ttl = *rng.pick(&[Duration::from_secs(1), Duration::from_secs(2), Duration::from_secs(6)]);
+            let secret = Secret((u128::from(rng.next_u64()) | 1).to_be_bytes());
+            let group = if rng.chance(0.5) { "group".into() } else { "".into() };
             let client = format!("client{number}").into();
             let opening = Opening { ttl, secret, label: "sim".into(), group, client, node, member: None };
-            return (!self.clients.resting).then_some(Act::Open(opening));
+            return (!self.clients.is_stopping).then_some(Act::Open(opening));
         };
-        let (may_act, until) = (now < live.deadline, client.until);
-        if let Some(belief) = holds {
-            let token = Some(belief.token);
-            return (now > until && may_act).then_some(Act::Release { path: belief.path, kind: NameKind::Lock, token });
+        let (may_act, until) = (now < own_session.deadline, client.hold_until);
+        if let Some(lock) = held {
+            let token = Some(lock.token);
+            return (now > until && may_act).then_some(Act::Release { path: lock.path, kind: NameKind::Lock, token });
         }
-        if self.clients.resting {
+        if self.clients.is_stopping {
             return Some(Act::Close);
         }
-        let dice = &mut self.clients.dice;
-        let name = path(&format!("name{}", dice.below(4)));
-        Some(match dice.below(100) {
-            0..40 => Act::Acquire(self.claim()),
+        let rng = &mut self.clients.rng;
+        let name = path(&format!("name{}", rng.below(4)));
+        Some(match rng.below(100) {
+            0..40 => Act::Acquire(self.draw_claim()),
             40..52 => {
-                let value = dice.number().to_be_bytes().as_slice().into();
+                let value = rng.next_u64().to_be_bytes().as_slice().into();
                 Act::Bind { path: name, value, shared: false, expected: None }
             }
             52..60 => Act::Unbind { path: name, expected: None },
             60..90 => {
-                let (barrier, double) = *dice.pick(&[("single", false), ("double", true), ("patient", false)]);
+                let (barrier, double) = *rng.pick(&[("single", false), ("double", true), ("patient", false)]);
                 let departure = if barrier == "patient" { Departure::Wait } else { Departure::Abort };
                 let deadline = (barrier == "single").then_some(Duration::from_secs(4));
                 let plan = Plan { parties: Parties::Count(PARTIES), double, departure, deadline, stays_open: false };
@@ -288,164 +304,168 @@ impl World {
         })
     }
 
-    fn claim(&mut self) -> Claim {
-        let dice = &mut self.clients.dice;
-        let (name, mode) = match dice.below(10) {
-            0..6 => (format!("lock{}", dice.below(2)), Mode::Exclusive),
+    fn draw_claim(&mut self) -> Claim {
+        let rng = &mut self.clients.rng;
+        let (name, mode) = match rng.below(10) {
+            0..6 => (format!("lock{}", rng.below(2)), Mode::Exclusive),
             6..8 => ("lock0".to_owned(), Mode::Shared),
             _ => ("pool".to_owned(), Mode::Counted(2)),
         };
-        let delay = if dice.chance(0.3) { Duration::from_secs(1) } else { Duration::ZERO };
-        let wait = dice.chance(0.8);
+        let delay = if rng.chance(0.3) { Duration::from_secs(1) } else { Duration::ZERO };
+        let wait = rng.chance(0.8);
         Claim { path: path(&name), kind: NameKind::Lock, mode, value: (*b"sim").as_slice().into(), wait, delay }
     }
 
     fn lose_session(&mut self, number: usize) {
-        self.check.doubts(number);
+        self.check.forget_lock(number);
         let client = &mut self.clients.all[number];
         client.session = None;
-        if let Some(errand) = client.errand.take() {
-            self.clients.tickets.remove(&errand.ticket);
+        if let Some(open) = client.request.take() {
+            self.clients.tickets.remove(&open.ticket);
         }
     }
 
     fn is_away(&self, number: usize) -> bool {
-        self.client_time(number) < self.clients.all[number].away
+        self.client_time(number) < self.clients.all[number].away_until
     }
 
-    fn told(&mut self, number: usize, ticket: u64, reply: Reply) {
+    fn on_reply(&mut self, number: usize, ticket: u64, reply: Reply) {
         if self.is_away(number) {
             // The request is lost in transit.
             return;
         }
-        let Some((_, asked)) = self.clients.tickets.get(&ticket).copied() else { return };
+        let Some((_, kind)) = self.clients.tickets.get(&ticket).copied() else { return };
         match reply {
-            Reply::Answer(answer) => self.answered(number, ticket, asked, answer),
+            Reply::Answer(response) => self.on_response(number, ticket, kind, response),
             Reply::Lost(end) => {
                 self.clients.tickets.remove(&ticket);
-                let current = self.clients.all[number].session.as_ref().map(|live| live.id);
-                if matches!(asked, Asked::Errand(_, session) if session != current) {
+                let current = self.clients.all[number].session.as_ref().map(|own_session| own_session.id);
+                if matches!(kind, RequestKind::Operation(_, session) if session != current) {
                     return;
                 }
-                self.say(|| format!("client {number} is told that it lost what it held: {end:?}"));
-                if end == End::Expired {
-                    self.expect_over(number);
+                self.log(|| format!("client {number} is told that it lost what it held: {end:?}"));
+                if end == EndCause::Expired {
+                    self.check_session_end(number);
                 }
-                self.check.doubts(number);
+                self.check.forget_lock(number);
             }
         }
     }
 
     /// S1: a session does not end before its client knows that it may have ended.
-    fn expect_over(&mut self, number: usize) {
+    fn check_session_end(&mut self, number: usize) {
         let (now, client) = (self.client_time(number), &self.clients.all[number]);
-        let closes = client.errand.as_ref().is_some_and(|errand| errand.act == Act::Close);
-        if let Some(live) = client.session.as_ref().filter(|_| !closes)
-            && now < live.deadline
+        let closes = client.request.as_ref().is_some_and(|open| open.act == Act::Close);
+        if let Some(own_session) = client.session.as_ref().filter(|_| !closes)
+            && now < own_session.deadline
         {
-            let what = format!("client {number} is told that its session {:?} is over, before its time", live.id);
-            self.fail("S1", what);
+            let message =
+                format!("client {number} is told that its session {:?} is over, before its time", own_session.id);
+            self.fail("S1", message);
         }
     }
 
-    fn answered(&mut self, number: usize, ticket: u64, asked: Asked, answer: Answer) {
-        let Answer { outcome, .. } = answer;
+    fn on_response(&mut self, number: usize, ticket: u64, kind: RequestKind, response: Answer) {
+        let Answer { outcome, .. } = response;
         self.check_permission(ticket, &outcome);
-        match asked {
-            Asked::Renewal(sent, session) => {
+        match kind {
+            RequestKind::Renewal(sent, session) => {
                 self.clients.tickets.remove(&ticket);
-                if self.clients.all[number].session.as_ref().is_none_or(|live| live.id != session) {
+                if self.clients.all[number].session.as_ref().is_none_or(|own_session| own_session.id != session) {
                     return;
                 }
                 match outcome {
-                    Ok(Done::Renewed { ttl }) => self.renewed(number, sent + ttl),
+                    Ok(Done::Renewed { ttl }) => self.on_renewed(number, sent + ttl),
                     Ok(_) | Err(Denial::Uncertain | Denial::Limit { .. }) => {}
-                    Err(denial) => self.denied(number, &denial),
+                    Err(denial) => self.on_denial(number, &denial),
                 }
             }
-            Asked::Errand(sent, _) => {
-                let Some(errand) = self.clients.all[number].errand.take_if(|errand| errand.ticket == ticket) else {
+            RequestKind::Operation(sent, _) => {
+                let Some(open) = self.clients.all[number].request.take_if(|open| open.ticket == ticket) else {
                     self.clients.tickets.remove(&ticket);
                     return;
                 };
-                self.say(|| format!("client {number}: {:?} is answered {outcome:?}", errand.act));
-                let keeps = matches!((&outcome, &errand.act), (Ok(Done::Held { .. }), Act::Acquire(_)));
+                self.log(|| format!("client {number}: {:?} is answered {outcome:?}", open.act));
+                let keeps = matches!((&outcome, &open.act), (Ok(Done::Held { .. }), Act::Acquire(_)));
                 if !keeps {
                     self.clients.tickets.remove(&ticket);
                 }
                 match outcome {
-                    Ok(done) => self.done(number, sent, &errand.act, &done),
+                    Ok(done) => self.on_success(number, sent, &open.act, &done),
                     Err(Denial::Uncertain | Denial::Outdated(_)) => {
                         let now = self.client_time(number);
-                        self.errand(number, errand.act, errand.id, now);
+                        self.start_request(number, open.act, open.id, now);
                     }
                     Err(denial) => {
-                        self.silent_loss(number, &errand.act, &denial);
-                        self.denied(number, &denial);
+                        self.check_still_held(number, &open.act, &denial);
+                        self.on_denial(number, &denial);
                     }
                 }
             }
         }
     }
 
-    fn renewed(&mut self, number: usize, deadline: Instant) {
-        let Some(live) = &mut self.clients.all[number].session else { return };
-        live.deadline = live.deadline.max(deadline);
-        if let Some(belief) = self.check.belief(number).cloned() {
-            let acts = self.acting();
+    fn on_renewed(&mut self, number: usize, deadline: Instant) {
+        let Some(own_session) = &mut self.clients.all[number].session else { return };
+        own_session.deadline = own_session.deadline.max(deadline);
+        if let Some(lock) = self.check.held_lock(number).cloned() {
+            let is_active = self.active_clients();
             // The answer may have come too late for the client itself.
-            if acts[number] {
-                self.check.believes(self.time, number, belief, |other| acts[other]);
+            if is_active[number] {
+                self.check.check_lock(self.time, number, lock, |other| is_active[other]);
             }
         }
     }
 
     /// Returns for each client whether it believes that it may act.
-    fn acting(&self) -> Vec<bool> {
-        let acts = |(number, client): (usize, &Client)| {
-            client.session.as_ref().is_some_and(|live| self.client_time(number) < live.deadline)
+    fn active_clients(&self) -> Vec<bool> {
+        let is_active = |(number, client): (usize, &Client)| {
+            client.session.as_ref().is_some_and(|own_session| self.client_time(number) < own_session.deadline)
         };
-        self.clients.all.iter().enumerate().map(acts).collect()
+        self.clients.all.iter().enumerate().map(is_active).collect()
     }
 
-    fn done(&mut self, number: usize, sent: Instant, act: &Act, done: &Done) {
+    fn on_success(&mut self, number: usize, sent: Instant, act: &Act, done: &Done) {
         match (act, done) {
             (Act::Open(_), Done::Opened { session, secret, ttl }) => {
-                let live = Live { id: *session, secret: *secret, ttl: *ttl, deadline: sent + *ttl, renewed: sent };
-                self.clients.all[number].session = Some(live);
+                let own_session =
+                    LiveSession { id: *session, secret: *secret, ttl: *ttl, deadline: sent + *ttl, renewed_at: sent };
+                self.clients.all[number].session = Some(own_session);
             }
             (Act::Close, _) => self.lose_session(number),
             (Act::Acquire(claim), Done::Held { token }) => {
-                let keep = self.clients.dice.span(Duration::from_millis(20), Duration::from_millis(1500));
-                let away = self.clients.dice.span(Duration::from_secs(1), Duration::from_secs(8));
-                let goes = self.clients.dice.chance(0.1);
+                let keep = self.clients.rng.duration(Duration::from_millis(20), Duration::from_millis(1500));
+                let away = self.clients.rng.duration(Duration::from_secs(1), Duration::from_secs(8));
+                let disconnects = self.clients.rng.chance(0.1);
                 let now = self.client_time(number);
                 let client = &mut self.clients.all[number];
-                client.until = now + keep;
-                if goes {
-                    client.away = now + away;
+                client.hold_until = now + keep;
+                if disconnects {
+                    client.away_until = now + away;
                 }
                 // An agent that was paused may report a grant long after the session has ended.
-                let Some(live) = client.session.as_ref().filter(|live| now < live.deadline) else { return };
+                let Some(own_session) = client.session.as_ref().filter(|own_session| now < own_session.deadline) else {
+                    return;
+                };
                 let (path, mode) = (claim.path.clone(), claim.mode);
-                let belief = Belief { path, session: live.id, mode, token: *token };
-                let acts = self.acting();
-                self.check.granted(self.time, number, belief, |other| acts[other]);
+                let lock = HeldLock { path, session: own_session.id, mode, token: *token };
+                let is_active = self.active_clients();
+                self.check.on_lock_granted(self.time, number, lock, |other| is_active[other]);
             }
             _ => {}
         }
     }
 
     /// S2: a granted name is held for as long as its session lives.
-    fn silent_loss(&mut self, number: usize, act: &Act, denial: &Denial) {
+    fn check_still_held(&mut self, number: usize, act: &Act, denial: &Denial) {
         if let (Act::Release { path, .. }, Denial::NotHeld) = (act, denial) {
             self.fail("S2", format!("client {number} held {path}, and does no more, though its session lives"));
         }
     }
 
-    fn denied(&mut self, number: usize, denial: &Denial) {
+    fn on_denial(&mut self, number: usize, denial: &Denial) {
         match denial {
-            Denial::SessionEnded => self.expect_over(number),
+            Denial::SessionEnded => self.check_session_end(number),
             Denial::SessionLost => {}
             Denial::UnknownSession | Denial::WrongSecret | Denial::NoSession | Denial::OtherRequest => {
                 return self.fail("S2", format!("client {number} is refused as {denial:?}"));

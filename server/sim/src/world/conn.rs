@@ -11,11 +11,11 @@ use quorate_core::{
 use super::{SimEvent, World};
 use crate::{
     host::{self, Time},
-    network::Fate,
+    network::Delivery,
 };
 
 /// Time between two attempts of the transport to connect.
-const CONNECT_AGAIN: Duration = Duration::from_millis(200);
+const REDIAL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// One connection: its dialling end is end 0.
 #[derive(Clone, Debug)]
@@ -26,7 +26,7 @@ pub(super) struct Conn {
     network: usize,
     open: [bool; 2],
     /// Stream order: nothing arrives at an end before this.
-    arrived: [Time; 2],
+    last_arrival: [Time; 2],
     /// The frames at each end that wait for the route to heal.
     stalled: [VecDeque<Option<Frame>>; 2],
 }
@@ -38,23 +38,23 @@ impl World {
             let event = Event::DialFailed { conn: id, loss };
             world.schedule(world.time + after, SimEvent::Core { host, start, event });
         };
-        let Some((to, network)) = host::parse(&address).filter(|(to, _)| *to < self.hosts.len()) else {
+        let Some((to, network)) = host::parse_address(&address).filter(|(to, _)| *to < self.hosts.len()) else {
             return fail(self, Duration::ZERO, Loss::Unreachable);
         };
-        if !self.is_seated(&address) {
+        if !self.leads_to_seat(&address) {
             return fail(self, Duration::from_millis(1), Loss::Refused);
         }
-        let there = self.network.fate(host, to, network, &mut self.dice);
-        let back = self.network.fate(to, host, network, &mut self.dice);
-        let (Fate::Arrives(there), Fate::Arrives(_)) = (there, back) else {
-            let again = self.time + CONNECT_AGAIN;
-            if again < until {
-                return self.schedule(again, SimEvent::Redial { host, start, id, address, until });
+        let outbound = self.network.draw_delivery(host, to, network, &mut self.rng);
+        let inbound = self.network.draw_delivery(to, host, network, &mut self.rng);
+        let (Delivery::Arrives(outbound), Delivery::Arrives(_)) = (outbound, inbound) else {
+            let retry_at = self.time + REDIAL_INTERVAL;
+            if retry_at < until {
+                return self.schedule(retry_at, SimEvent::Redial { host, start, id, address, until });
             }
             return fail(self, until.since(self.time), Loss::Unreachable);
         };
-        if there >= self.network.connect {
-            return fail(self, self.network.connect, Loss::Unreachable);
+        if outbound >= self.network.connect_timeout {
+            return fail(self, self.network.connect_timeout, Loss::Unreachable);
         }
         self.next_conn += 1;
         let conn = self.next_conn;
@@ -67,22 +67,22 @@ impl World {
                 ids: [Some(id), None],
                 network,
                 open: [true, false],
-                arrived: [self.time; 2],
+                last_arrival: [self.time; 2],
                 stalled: Default::default(),
             },
         );
-        self.schedule(self.time + there, SimEvent::Connection { conn });
+        self.schedule(self.time + outbound, SimEvent::Connection { conn });
     }
 
     pub(super) fn connect(&mut self, number: u64) {
         let Some(conn) = self.conns.get(&number).cloned() else { return };
         let ([from, to], start, id) = (conn.hosts, conn.starts[0], conn.ids[0]);
         let Some(id) = id else { return };
-        let back = self.time + self.network.way(to, from, conn.network).delay;
+        let reply_at = self.time + self.network.route(to, from, conn.network).delay;
         if self.hosts[to].node.is_none() {
             self.conns.remove(&number);
             let event = Event::DialFailed { conn: id, loss: Loss::Refused };
-            return self.schedule(back, SimEvent::Core { host: from, start, event });
+            return self.schedule(reply_at, SimEvent::Core { host: from, start, event });
         }
         let accepted = self.hosts[to].accept(number);
         if let Some(conn) = self.conns.get_mut(&number) {
@@ -90,7 +90,7 @@ impl World {
             conn.starts[1] = self.hosts[to].starts;
             conn.open[1] = true;
         }
-        self.schedule(back, SimEvent::Core { host: from, start, event: Event::Connected { conn: id } });
+        self.schedule(reply_at, SimEvent::Core { host: from, start, event: Event::Connected { conn: id } });
         let network = host::network_name(conn.network);
         self.handle(to, Event::Accepted { conn: accepted, network, remote: host::address(from, conn.network) });
     }
@@ -100,29 +100,29 @@ impl World {
         if let Some(frame) = &frame {
             self.traffic[host].frames += 1;
             self.traffic[host].messages += u64::from(!matches!(frame, Frame::Beat(_)));
-            self.traffic[host].bytes += self.weigh.map_or(0, |weigh| weigh(frame));
-            self.heed(host, frame);
+            self.traffic[host].bytes += self.frame_size.map_or(0, |frame_size| frame_size(frame));
+            self.record_seat_frame(host, frame);
         }
         let Some(&number) = self.hosts[host].conns.get(&id) else { return };
         let Some(conn) = self.conns.get(&number) else { return };
         let from = usize::from(conn.ids[0] != Some(id) || conn.hosts[0] != host);
         let (to_host, network, ended) = (conn.hosts[1 - from], conn.network, frame.is_none());
-        let copies = 1 + usize::from(self.network.datagrams && !ended && self.dice.chance(self.network.doubled));
+        let copies = 1 + usize::from(self.network.datagrams && !ended && self.rng.chance(self.network.duplicate_rate));
         for _ in 0..copies {
-            let fate = self.network.fate(host, to_host, network, &mut self.dice);
+            let delivery = self.network.draw_delivery(host, to_host, network, &mut self.rng);
             let ordered = !self.network.datagrams || ended;
             let Some(conn) = self.conns.get_mut(&number) else { return };
-            match fate {
-                Fate::Lost if !ended => {}
-                Fate::Lost | Fate::Stalled => conn.stalled[1 - from].push_back(frame.clone()),
-                Fate::Arrives(_) if ordered && !conn.stalled[1 - from].is_empty() => {
+            match delivery {
+                Delivery::Lost if !ended => {}
+                Delivery::Lost | Delivery::Stalled => conn.stalled[1 - from].push_back(frame.clone()),
+                Delivery::Arrives(_) if ordered && !conn.stalled[1 - from].is_empty() => {
                     conn.stalled[1 - from].push_back(frame.clone());
                 }
-                Fate::Arrives(delay) => {
+                Delivery::Arrives(delay) => {
                     let mut at = self.time + delay;
                     if ordered {
-                        at = at.max(conn.arrived[1 - from]);
-                        conn.arrived[1 - from] = at;
+                        at = at.max(conn.last_arrival[1 - from]);
+                        conn.last_arrival[1 - from] = at;
                     }
                     self.schedule(at, SimEvent::Arrival { conn: number, end: 1 - from, frame: frame.clone() });
                 }
@@ -140,11 +140,11 @@ impl World {
         let Some(id) = id.filter(|_| self.hosts[host].starts == start) else { return };
         match frame {
             Some(frame) if self.hosts[from.0].site.is_some() && self.hosts[host].paused.is_none() => {
-                let greets = matches!(frame, Frame::Hello(_) | Frame::Welcome(_));
-                self.check.heard(self.time, (host, start), from, greets);
+                let is_greeting = matches!(frame, Frame::Hello(_) | Frame::Welcome(_));
+                self.check.on_seat_receive(self.time, (host, start), from, is_greeting);
                 self.handle(host, Event::Frame { conn: id, frame });
-                if greets && self.conns.get(&number).is_some_and(|conn| conn.open[end]) {
-                    self.check.let_in((host, start), from);
+                if is_greeting && self.conns.get(&number).is_some_and(|conn| conn.open[end]) {
+                    self.check.on_seat_accepted((host, start), from);
                 }
             }
             Some(frame) => self.handle(host, Event::Frame { conn: id, frame }),
@@ -186,11 +186,11 @@ impl World {
             for end in [0, 1] {
                 let Some(conn) = self.conns.get_mut(&number) else { continue };
                 let (from, to) = (conn.hosts[1 - end], conn.hosts[end]);
-                if self.network.way(from, to, conn.network).cut {
+                if self.network.route(from, to, conn.network).cut {
                     continue;
                 }
-                let at = (self.time + self.network.way(from, to, conn.network).delay).max(conn.arrived[end]);
-                conn.arrived[end] = at;
+                let at = (self.time + self.network.route(from, to, conn.network).delay).max(conn.last_arrival[end]);
+                conn.last_arrival[end] = at;
                 for frame in std::mem::take(&mut conn.stalled[end]) {
                     self.schedule(at, SimEvent::Arrival { conn: number, end, frame });
                 }

@@ -8,7 +8,7 @@ use super::World;
 
 impl World {
     /// Installs a release with these features on a host that does not run.
-    pub fn install(&mut self, host: usize, features: Features) {
+    pub fn install_release(&mut self, host: usize, features: Features) {
         if self.hosts[host].node.is_none() {
             Arc::make_mut(&mut self.hosts[host].profile).features = features;
         }
@@ -16,7 +16,7 @@ impl World {
 
     /// Whether the agent on a host would allow these features to start.
     #[must_use]
-    pub fn allows(&self, host: usize, features: Features) -> bool {
+    pub fn allows_features(&self, host: usize, features: Features) -> bool {
         let members = self.hosts[host].node.as_ref().map(quorate_core::Node::member_features).unwrap_or_default();
         !members.is_empty() && members.iter().all(|(_, supported)| supported.contains(features))
     }

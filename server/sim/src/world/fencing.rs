@@ -9,7 +9,7 @@ use std::{
 use quorate_core::{
     Command, Event,
     database::{ChangeKind, catalog::Edit, fencing::Proof},
-    recovery::{FenceFact, FenceWork, runner_releases},
+    recovery::{FenceEvent, FenceWork, runner_releases},
     types::{
         DeviceName, Duration, Epoch, Features, Instant, ServiceName, Slot,
         fencing::{Device, FenceConfig, WatchdogTerm},
@@ -23,9 +23,9 @@ use crate::host::{self, Time};
 
 /// Prefix of the body of a service that opens disks. Each further byte is the number of one.
 pub const DISK: &[u8] = b"disk";
-const STEP: Duration = Duration::from_millis(20);
+const STEP_INTERVAL: Duration = Duration::from_millis(20);
 /// Timeout of each watchdog, and of each action of the fence agent.
-const TIMEOUT: Duration = Duration::from_secs(3);
+const DEVICE_TIMEOUT: Duration = Duration::from_secs(3);
 /// Time for which a member's right may be interrupted by a change of epochs.
 const RIGHT_SLACK: Duration = Duration::from_millis(450);
 
@@ -42,7 +42,7 @@ pub enum DeviceFault {
 
 /// The fencing hardware of all hosts.
 #[derive(Clone, Debug, Default)]
-pub struct Fences {
+pub struct FencingModel {
     /// The present fault of the fence agent.
     pub fault: Option<DeviceFault>,
     /// The hosts on which instances with fencing do not end, until the power fails.
@@ -64,7 +64,7 @@ pub struct Fences {
 
 #[derive(Clone, Debug, Default)]
 struct Feeder {
-    fed: Time,
+    fed_at: Time,
     deadlines: BTreeMap<Slot, Instant>,
     /// The deadlines from earlier starts of the agent, until their instances have ended.
     inherited: BTreeMap<Slot, Instant>,
@@ -72,7 +72,7 @@ struct Feeder {
     confirmed: (u64, BTreeSet<u64>),
 }
 
-impl Fences {
+impl FencingModel {
     pub(super) fn is_stuck(&self, host: usize, service: &Service) -> bool {
         self.stuck.contains(&host) && service.safeguards.fencing == Fencing::Required
             || self.stuck_services.contains(&(host, service.name.clone()))
@@ -100,19 +100,19 @@ impl World {
                 nodes,
                 is_watchdog,
                 power_on: true,
-                timeout: TIMEOUT,
+                timeout: DEVICE_TIMEOUT,
                 body: Arc::default(),
             };
             config.devices.insert(name, Arc::new(device));
         }
-        self.fences.is_active = true;
+        self.fencing.is_active = true;
         self.schedule(self.time, SimEvent::Fencing);
-        self.use_features(Features::FENCING) && self.amend(vec![Edit::Fencing(Arc::new(config))])
+        self.use_features(Features::FENCING) && self.edit_catalog(vec![Edit::Fencing(Arc::new(config))])
     }
 
     /// Records a runner's report that its instance has ended.
-    pub(super) fn end_duty(&mut self, act: &Act) {
-        if let (true, Act::HolderEnded { path, token }) = (self.fences.is_active, act) {
+    pub(super) fn record_instance_end(&mut self, act: &Act) {
+        if let (true, Act::HolderEnded { path, token }) = (self.fencing.is_active, act) {
             self.commit_change(|database| {
                 let changes = runner_releases(&database.rules.catalog.fencing, path, *token, |_| true);
                 Some(ChangeKind::Fencing { epoch: database.epoch, changes })
@@ -120,18 +120,18 @@ impl World {
         }
     }
 
-    pub(super) fn step_fences(&mut self) {
-        self.schedule(self.time + STEP, SimEvent::Fencing);
+    pub(super) fn step_fencing(&mut self) {
+        self.schedule(self.time + STEP_INTERVAL, SimEvent::Fencing);
         for host in 0..self.hosts.len() {
             self.step_watchdog(host);
             let Some(node) = &self.hosts[host].node else { continue };
-            self.fences.off.remove(&host);
+            self.fencing.off.remove(&host);
             let now = self.hosts[host].now(self.time);
             if node.quorum_status(now).lack.is_none() {
-                self.fences.last_quorum.insert(host, self.time);
+                self.fencing.last_quorum.insert(host, self.time);
             }
             if self.hosts[host].paused.is_none() {
-                let work = node.recovers().fence_work(now.at);
+                let work = node.recovery_layer().fence_work(now.at);
                 self.update_feeder(host, &work);
                 work.jobs.iter().for_each(|job| self.step_job(host, work.epoch, job));
             }
@@ -140,33 +140,37 @@ impl World {
 
     fn update_feeder(&mut self, host: usize, work: &FenceWork) {
         let Some(device) = &work.watchdog else { return };
-        let feeder = self.fences.feeders.entry(host).or_insert(Feeder { fed: self.time, ..Feeder::default() });
+        let feeder = self.fencing.feeders.entry(host).or_insert(Feeder { fed_at: self.time, ..Feeder::default() });
         let confirmed = (self.hosts[host].starts, work.deadlines.iter().map(|(_, serial, _)| *serial).collect());
         if feeder.confirmed.0 != confirmed.0 {
             feeder.inherited.append(&mut feeder.deadlines);
         }
         feeder.deadlines = work.deadlines.iter().map(|(slot, _, deadline)| (slot.clone(), *deadline)).collect();
-        let is_left = |slot: &Slot| self.runners.of(host).iter().any(|one| one.slot == *slot);
+        let is_left = |slot: &Slot| self.runners.of(host).iter().any(|process| process.slot == *slot);
         feeder.inherited.retain(|slot, _| !feeder.deadlines.contains_key(slot) && is_left(slot));
         if feeder.confirmed != confirmed {
             feeder.confirmed = confirmed.clone();
             let watchdog =
-                Watchdog { term: WatchdogTerm { revision: device.revision, timeout: TIMEOUT }, is_weak: false };
-            self.handle(host, Event::Command(Command::Fencing(FenceFact::Watchdog(Ok(watchdog), confirmed.1))));
+                Watchdog { term: WatchdogTerm { revision: device.revision, timeout: DEVICE_TIMEOUT }, is_weak: false };
+            self.handle(host, Event::Command(Command::Fencing(FenceEvent::Watchdog(Ok(watchdog), confirmed.1))));
         }
     }
 
     fn step_watchdog(&mut self, host: usize) {
-        let Some(feeder) = self.fences.feeders.get_mut(&host) else { return };
+        let Some(feeder) = self.fencing.feeders.get_mut(&host) else { return };
         let now = self.hosts[host].now(self.time).at;
-        let is_overdue = self.runners.of(host).iter().any(|one| {
-            feeder.deadlines.get(&one.slot).or(feeder.inherited.get(&one.slot)).is_some_and(|deadline| *deadline <= now)
+        let is_overdue = self.runners.of(host).iter().any(|process| {
+            feeder
+                .deadlines
+                .get(&process.slot)
+                .or(feeder.inherited.get(&process.slot))
+                .is_some_and(|deadline| *deadline <= now)
         });
         if !is_overdue && !self.hosts[host].suspended {
-            feeder.fed = self.time;
-        } else if feeder.fed + TIMEOUT <= self.time {
-            self.say(|| format!("n{host} is RESET by its watchdog"));
-            self.fences.power_offs += 1;
+            feeder.fed_at = self.time;
+        } else if feeder.fed_at + DEVICE_TIMEOUT <= self.time {
+            self.log(|| format!("n{host} is RESET by its watchdog"));
+            self.fencing.power_offs += 1;
             self.power_off(host);
         }
     }
@@ -174,66 +178,69 @@ impl World {
     fn step_job(&mut self, host: usize, epoch: Epoch, job: &FenceJob) {
         let target = host::number(&job.target);
         if job.action == FenceAction::Off {
-            self.check_off(host, target);
+            self.check_power_off(host, target);
         }
         let end = *self
-            .fences
+            .fencing
             .jobs
             .entry((host, epoch, job.id))
-            .or_insert_with(|| self.time + self.dice.span(STEP, TIMEOUT / 3));
-        let result = match (self.fences.fault, job.action) {
+            .or_insert_with(|| self.time + self.rng.duration(STEP_INTERVAL, DEVICE_TIMEOUT / 3));
+        let result = match (self.fencing.fault, job.action) {
             (fault, _) if self.time < end || fault == Some(DeviceFault::Hangs) => return,
             (Some(DeviceFault::Fails), _) => FenceResult::Failed("no connection".into()),
             (Some(DeviceFault::IgnoresOff), FenceAction::Off) => FenceResult::Off,
             (_, FenceAction::Off) => {
-                self.fences.power_offs += usize::from(self.fences.off.insert(target));
+                self.fencing.power_offs += usize::from(self.fencing.off.insert(target));
                 self.power_off(target);
                 FenceResult::Off
             }
-            (_, FenceAction::Status) if self.fences.off.contains(&target) => FenceResult::Off,
+            (_, FenceAction::Status) if self.fencing.off.contains(&target) => FenceResult::Off,
             (_, FenceAction::Status) => FenceResult::On,
             (_, FenceAction::On) => {
                 self.start(target);
                 FenceResult::On
             }
         };
-        self.say(|| format!("n{host} FENCES n{target}: {:?} gives {result:?}", job.action));
-        self.handle(host, Event::Command(Command::Fencing(FenceFact::Job(epoch, job.id, result))));
+        self.log(|| format!("n{host} FENCES n{target}: {:?} gives {result:?}", job.action));
+        self.handle(host, Event::Command(Command::Fencing(FenceEvent::Job(epoch, job.id, result))));
     }
 
     /// Checks a member that is switching a host off.
-    fn check_off(&mut self, host: usize, target: usize) {
+    fn check_power_off(&mut self, host: usize, target: usize) {
         let Some(node) = &self.hosts[host].node else { return };
         let (voters, view) = (node.quorum_status(self.hosts[host].now(self.time)).voters, node.view().view);
         let stays =
             |name| host::number(name) != target && view.as_ref().is_some_and(|view| view.member(name).is_some());
-        let (invariant, why) = if host == target
-            || self.fences.last_quorum.get(&host).is_none_or(|last| *last + RIGHT_SLACK < self.time)
+        let (invariant, reason) = if host == target
+            || self.fencing.last_quorum.get(&host).is_none_or(|last| *last + RIGHT_SLACK < self.time)
         {
             ("F2", "without the right to")
         } else if 2 * voters.iter().filter(|voter| stays(&voter.name)).count() <= voters.len() {
             ("F4", "although quorum needs it")
-        } else if self.fences.spared.contains(&target) {
+        } else if self.fencing.spared.contains(&target) {
             ("F5", "although its instances have ended")
         } else {
             return;
         };
-        self.fail(invariant, format!("n{host} switches n{target} off {why}"));
+        self.fail(invariant, format!("n{host} switches n{target} off {reason}"));
     }
 
     /// Returns the disks that a new process opens: its own, and those of the process that it follows. No other host may have one (F8).
     pub(super) fn open_disks(&mut self, host: usize, service: &Service) -> BTreeSet<u8> {
-        let earlier =
-            self.runners.of(host).iter().filter(|one| service.placement.with.as_ref() == Some(&one.slot.service));
+        let earlier = self
+            .runners
+            .of(host)
+            .iter()
+            .filter(|process| service.placement.with.as_ref() == Some(&process.slot.service));
         let own = service.body.strip_prefix(DISK).unwrap_or_default();
-        let disks: BTreeSet<u8> = earlier.flat_map(|one| &one.disks).chain(own).copied().collect();
+        let disks: BTreeSet<u8> = earlier.flat_map(|process| &process.disks).chain(own).copied().collect();
         for other in (0..self.hosts.len()).filter(|other| *other != host) {
-            if let Some(user) = self.runners.of(other).iter().find(|one| !one.disks.is_disjoint(&disks)) {
-                let what = format!(
+            if let Some(user) = self.runners.of(other).iter().find(|process| !process.disks.is_disjoint(&disks)) {
+                let message = format!(
                     "{} opens {disks:?} on n{host}, and {} has {:?} on n{other}",
                     service.name, user.slot, user.disks
                 );
-                self.fail("F8", what);
+                self.fail("F8", message);
             }
         }
         disks
@@ -241,19 +248,19 @@ impl World {
 
     /// Checks that nothing of an instance with fencing is left elsewhere when it starts, not even on a suspended machine.
     pub(super) fn check_proof(&mut self, host: usize, slot: &Slot) {
-        let has = |other: &usize| {
+        let has_instance = |other: &usize| {
             self.runners
                 .of(*other)
                 .iter()
-                .any(|one| one.slot == *slot && one.service.safeguards.fencing == Fencing::Required)
+                .any(|entry| entry.slot == *slot && entry.service.safeguards.fencing == Fencing::Required)
         };
-        let Some(other) = (0..self.hosts.len()).filter(|other| *other != host).find(has) else { return };
+        let Some(other) = (0..self.hosts.len()).filter(|other| *other != host).find(has_instance) else { return };
         let proof =
             self.catalog().and_then(|catalog| Some(catalog.fencing.proofs.get(&host::name(other))?.proof.clone()));
         let invariant = match proof {
             Some(Proof::Watchdog) => "F7",
             Some(_) => "F3",
-            None if self.hosts.iter().all(|one| one.starts > 1 || one.node.is_none()) => "F6",
+            None if self.hosts.iter().all(|entry| entry.starts > 1 || entry.node.is_none()) => "F6",
             None => "F1",
         };
         self.fail(invariant, format!("{slot} starts on n{host}, and is still there on n{other}; proof: {proof:?}"));

@@ -10,7 +10,7 @@
 //! After each of its steps, the agent renews the right of each run. When a right expires, the runner acts on its own:
 //! it freezes the process, or stops it and kills it after `loss_timeout`. A frozen process that must end is killed
 //! without resuming. A suspended machine runs nothing. When it wakes up, the right may have expired long ago. The
-//! runner then acts at once, but the process may work for up to [`STUN`].
+//! runner then acts at once, but the process may work for up to [`MAX_WAKE_DELAY`].
 
 mod check;
 mod leftover;
@@ -19,8 +19,8 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use quorate_core::{
     Command, Event,
-    coordination::Patience,
-    recovery::{ProcessFact, ProcessFactKind, ProcessOrder},
+    coordination::WaitUntil,
+    recovery::{ProcessEvent, ProcessEventKind, ProcessOrder},
     types::{
         Duration, Instant, Slot, Token,
         service::{Service, WithoutQuorum},
@@ -28,28 +28,28 @@ use quorate_core::{
     wire::Request,
 };
 
-use super::{SimEvent, World, trace::brief};
-use crate::{check::Launch, dice::Dice};
+use super::{SimEvent, World, trace::describe_order};
+use crate::{check::Launch, rng::Rng};
 
 /// How long a process with an expired right may work after its machine woke up.
-const STUN: Duration = Duration::from_millis(50);
+const MAX_WAKE_DELAY: Duration = Duration::from_millis(50);
 /// The tickets of runners are above those of clients.
-const ENDED: u64 = 1 << 62;
+const FIRST_TICKET: u64 = 1 << 62;
 /// Maximum duration of a kill.
-const KILL: Duration = Duration::from_millis(20);
+const MAX_KILL_TIME: Duration = Duration::from_millis(20);
 /// The delay of a maintenance order from the agent to a runner.
-const ORDERED: Duration = Duration::from_millis(30);
+const ORDER_DELAY: Duration = Duration::from_millis(30);
 
 /// All runners and their processes.
 #[derive(Clone, Debug)]
 pub struct Runners {
     seed: u64,
-    dice: Dice,
+    rng: Rng,
     /// The processes of each host.
-    all: Vec<Vec<Process>>,
+    processes: Vec<Vec<Process>>,
     next: u64,
     /// Whether services that can be healthy have stopped failing.
-    pub(super) tame: bool,
+    pub(super) faults_ended: bool,
     /// Whether a scenario defines the services. Then the order of their stops is checked (U7).
     pub(super) is_scripted: bool,
     /// Whether every stop must get its `stop_timeout` (U7).
@@ -80,47 +80,47 @@ pub struct Process {
     /// Whether it is frozen.
     pub frozen: bool,
     /// Whether the runner froze it on its own.
-    lapsed: bool,
-    ending: bool,
+    runner_froze: bool,
+    is_stopping: bool,
     /// Whether the agent has ordered it to stop.
-    told: bool,
+    stop_ordered: bool,
     /// Whether its machine woke up after its right expired, and the runner is about to act.
-    stunned: bool,
+    is_overdue: bool,
     /// The end of its right to run, by the host's clock.
-    until: Option<Instant>,
+    right_until: Option<Instant>,
     /// The time at which it is killed.
-    killed: Option<Instant>,
+    kill_at: Option<Instant>,
     /// Whether a check is scheduled for the end of its right.
-    watched: bool,
+    check_scheduled: bool,
     /// Whether it is in maintenance, and keeps running without its agent.
-    kept: bool,
+    in_maintenance: bool,
     /// Whether an earlier seat of the site ordered its stop. The current seat does not count that as a failure.
-    void: bool,
+    inherited_stop: bool,
     /// The restart generation of its service, and the level on which it was started.
     generation: u64,
     level: u32,
     /// The request that frees its name when both it and its agent have ended.
-    ended: Option<Request>,
+    end_request: Option<Request>,
 }
 
 /// An event of a process.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Step {
+pub(super) enum ProcessStep {
     Ready,
-    Unwell,
+    Unhealthy,
     Exit,
     /// The runner checks whether its time has expired.
-    Look,
+    CheckDeadline,
     /// The runner acts on it, after its machine woke up.
-    Deal,
+    EnforceExpiry,
     /// This start of the agent turns maintenance on or off for the process.
-    Keep(u64, bool),
+    Maintenance(u64, bool),
 }
 
 /// The behaviour of a service's program on a host.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Nature {
-    Good,
+enum Behavior {
+    Healthy,
     /// It needs about its whole start timeout to become ready.
     Slow,
     Hangs,
@@ -133,13 +133,13 @@ impl Runners {
     /// Runners with nothing to run.
     #[must_use]
     pub fn new(seed: u64, hosts: usize) -> Self {
-        let dice = Dice::new(seed ^ 0x12_0055);
+        let rng = Rng::new(seed ^ 0x12_0055);
         Self {
             seed,
-            dice,
-            all: vec![Vec::new(); hosts],
+            rng,
+            processes: vec![Vec::new(); hosts],
             next: 0,
-            tame: false,
+            faults_ended: false,
             is_scripted: false,
             expects_orderly_stops: false,
             launched: 0,
@@ -150,45 +150,49 @@ impl Runners {
     /// The processes of a host.
     #[must_use]
     pub fn of(&self, host: usize) -> &[Process] {
-        &self.all[host]
+        &self.processes[host]
     }
 
     /// Returns the number of process starts and ends so far.
     #[must_use]
-    pub fn worked(&self) -> u64 {
+    pub fn starts_and_exits(&self) -> u64 {
         self.launched + self.ended
     }
 
     /// Whether the program of a service never gets ready on a host.
     #[must_use]
-    pub fn is_bad(&self, service: &Service, host: usize) -> bool {
-        matches!(self.nature(service, host), Nature::Hangs | Nature::Exits)
+    pub fn always_fails(&self, service: &Service, host: usize) -> bool {
+        matches!(self.behavior(service, host), Behavior::Hangs | Behavior::Exits)
     }
 
-    fn nature(&self, service: &Service, host: usize) -> Nature {
+    fn behavior(&self, service: &Service, host: usize) -> Behavior {
         if self.is_scripted {
-            return if *service.body == *b"broken" { Nature::Exits } else { Nature::Good };
+            return if *service.body == *b"broken" { Behavior::Exits } else { Behavior::Healthy };
         }
         let mix = |hash: u64, byte: u8| (hash ^ u64::from(byte)).wrapping_mul(0x0000_0100_0000_01b3);
         let name = service.name.as_str().bytes().fold(self.seed, mix);
-        let mut dice = Dice::new(name ^ service.version);
-        let nature = match dice.below(24) {
-            0 => Nature::Hangs,
-            1 => Nature::Exits,
-            2 if dice.below(4) == host => Nature::Hangs,
-            3 | 4 if dice.below(4) == host => Nature::Exits,
-            5..9 => Nature::Flaky,
-            9..12 => Nature::Slow,
-            _ => Nature::Good,
+        let mut rng = Rng::new(name ^ service.version);
+        let behavior = match rng.below(24) {
+            0 => Behavior::Hangs,
+            1 => Behavior::Exits,
+            2 if rng.below(4) == host => Behavior::Hangs,
+            3 | 4 if rng.below(4) == host => Behavior::Exits,
+            5..9 => Behavior::Flaky,
+            9..12 => Behavior::Slow,
+            _ => Behavior::Healthy,
         };
-        if self.tame && matches!(nature, Nature::Flaky | Nature::Slow) { Nature::Good } else { nature }
+        if self.faults_ended && matches!(behavior, Behavior::Flaky | Behavior::Slow) {
+            Behavior::Healthy
+        } else {
+            behavior
+        }
     }
 }
 
 impl World {
     /// Executes an agent's order for a process.
-    pub(super) fn run_service(&mut self, host: usize, order: ProcessOrder) {
-        self.say(|| format!("n{host} {}", brief(&order)));
+    pub(super) fn on_process_order(&mut self, host: usize, order: ProcessOrder) {
+        self.log(|| format!("n{host} {}", describe_order(&order)));
         if let Some(orders) = &mut self.ticket_orders {
             return orders.push((host, order));
         }
@@ -196,43 +200,43 @@ impl World {
             ProcessOrder::Launch { slot, run, service, generation, level, token, epoch, .. } => {
                 let launch = Launch { host, slot: slot.clone(), service: service.clone(), token, epoch };
                 self.launch(launch, run, (generation, level));
-                self.ambush(host);
+                self.fire_launch_triggers(host);
             }
-            ProcessOrder::Stop { slot, run, within } => {
+            ProcessOrder::Stop { slot, run, timeout: within } => {
                 let now = self.hosts[host].now(self.time).at;
-                if let Some(at) = self.find(host, &slot, run) {
-                    self.runners.all[host][at].told = true;
-                    self.check.recovered.stopped(host, &slot);
-                    self.end_process(host, at, now + within);
+                if let Some(at) = self.find_process(host, &slot, run) {
+                    self.runners.processes[host][at].stop_ordered = true;
+                    self.check.recovery.stopped(host, &slot);
+                    self.stop_process(host, at, now + within);
                 }
             }
             ProcessOrder::Freeze { slot, run } => {
-                if let Some(at) = self.find(host, &slot, run) {
-                    let process = &mut self.runners.all[host][at];
-                    (process.frozen, process.lapsed) = (true, false);
+                if let Some(at) = self.find_process(host, &slot, run) {
+                    let process = &mut self.runners.processes[host][at];
+                    (process.frozen, process.runner_froze) = (true, false);
                 }
             }
             ProcessOrder::Thaw { slot, run } => {
-                if let Some(at) = self.find(host, &slot, run) {
+                if let Some(at) = self.find_process(host, &slot, run) {
                     self.thaw(host, at);
                 }
             }
-            ProcessOrder::Define { slot, run, service } => {
-                if let Some(at) = self.find(host, &slot, run) {
-                    self.runners.all[host][at].service = service;
+            ProcessOrder::Redefine { slot, run, service } => {
+                if let Some(at) = self.find_process(host, &slot, run) {
+                    self.runners.processes[host][at].service = service;
                 }
             }
             // A process in maintenance needs no right, and the agent sends none.
             ProcessOrder::Keep { slot, run, keep } => {
-                if let Some(at) = self.find(host, &slot, run) {
-                    let process = &self.runners.all[host][at];
-                    let (number, step) = (process.number, Step::Keep(process.start, keep));
-                    self.schedule(self.time + ORDERED, SimEvent::Process { host, number, step });
+                if let Some(at) = self.find_process(host, &slot, run) {
+                    let process = &self.runners.processes[host][at];
+                    let (number, step) = (process.number, ProcessStep::Maintenance(process.start, keep));
+                    self.schedule(self.time + ORDER_DELAY, SimEvent::Process { host, number, step });
                 }
             }
             ProcessOrder::Signal { .. }
             | ProcessOrder::Probe { .. }
-            | ProcessOrder::Clean { .. }
+            | ProcessOrder::StopStray { .. }
             | ProcessOrder::RequireFencing { .. }
             | ProcessOrder::StopTimeout { .. }
             | ProcessOrder::Dependents { .. } => {}
@@ -242,46 +246,47 @@ impl World {
     /// Returns the host, slot and number of each ready process, except those that are about to end.
     #[must_use]
     pub fn instances(&self) -> Vec<(usize, Slot, u64)> {
-        let all = self.runners.all.iter().enumerate();
-        let ready =
-            all.flat_map(|(host, all)| all.iter().filter(|one| one.ready && !one.ending).map(move |one| (host, one)));
-        ready.map(|(host, one)| (host, one.slot.clone(), one.number)).collect()
+        let all = self.runners.processes.iter().enumerate();
+        let ready = all.flat_map(|(host, all)| {
+            all.iter().filter(|process| process.ready && !process.is_stopping).map(move |process| (host, process))
+        });
+        ready.map(|(host, process)| (host, process.slot.clone(), process.number)).collect()
     }
 
     /// Whether the program of a service never gets ready on at least one host.
     #[must_use]
     pub fn fails_somewhere(&self, service: &Service) -> bool {
-        (0..self.hosts.len()).any(|host| self.runners.is_bad(service, host))
+        (0..self.hosts.len()).any(|host| self.runners.always_fails(service, host))
     }
 
     /// Kills the process of a service.
     pub fn kill_service(&mut self, host: usize, slot: &Slot) {
-        if let Some(at) = self.runners.all[host].iter().position(|process| process.slot == *slot) {
-            self.check.recovered.failed(host, slot);
-            self.gone(host, at, "killed");
+        if let Some(at) = self.runners.processes[host].iter().position(|process| process.slot == *slot) {
+            self.check.recovery.failed(host, slot);
+            self.remove_process(host, at, "killed");
         }
     }
 
-    fn find(&self, host: usize, slot: &Slot, run: u64) -> Option<usize> {
+    fn find_process(&self, host: usize, slot: &Slot, run: u64) -> Option<usize> {
         let start = self.hosts[host].starts;
         let own = |process: &Process| process.slot == *slot && process.run == run && process.start == start;
-        self.runners.all[host].iter().position(own)
+        self.runners.processes[host].iter().position(own)
     }
 
     fn launch(&mut self, launch: Launch, run: u64, (generation, level): (u64, u32)) {
         let Launch { host, slot, service, token, .. } = launch.clone();
-        if self.runners.all[host].iter().any(|process| process.slot == slot) {
-            let what = format!("n{host} starts {slot} while its process of an earlier run is there");
-            return self.fail("process", what);
+        if self.runners.processes[host].iter().any(|process| process.slot == slot) {
+            let message = format!("n{host} starts {slot} while its process of an earlier run is there");
+            return self.fail("process", message);
         }
         let ms = Duration::from_millis;
-        let nature = self.runners.nature(&service, host);
+        let behavior = self.runners.behavior(&service, host);
         let limit = service.start_timeout;
         self.runners.next += 1;
         self.runners.launched += 1;
         let number = self.runners.next;
         let start = self.hosts[host].starts;
-        let ended = self.hosts[host].node.as_ref().and_then(|node| node.recovers().ended(&slot));
+        let ended = self.hosts[host].node.as_ref().and_then(|node| node.recovery_layer().holder_ended_request(&slot));
         let process = Process {
             number,
             token,
@@ -292,31 +297,31 @@ impl World {
             service,
             ready: false,
             frozen: false,
-            lapsed: false,
-            ending: false,
-            told: false,
-            stunned: false,
-            until: None,
-            killed: None,
-            watched: false,
-            kept: false,
-            void: false,
+            runner_froze: false,
+            is_stopping: false,
+            stop_ordered: false,
+            is_overdue: false,
+            right_until: None,
+            kill_at: None,
+            check_scheduled: false,
+            in_maintenance: false,
+            inherited_stop: false,
             generation,
             level,
-            ended,
+            end_request: ended,
         };
-        self.runners.all[host].push(process);
-        let dice = &mut self.runners.dice;
-        let soon = dice.span(ms(5), ms(300)).min(limit / 2);
-        let steps = match nature {
-            Nature::Good => vec![(soon, Step::Ready)],
-            Nature::Slow => vec![(dice.span(ms(100), limit + limit / 8), Step::Ready)],
-            Nature::Hangs => vec![],
-            Nature::Exits => vec![(dice.span(ms(5), ms(400)), Step::Exit)],
-            Nature::Flaky if dice.chance(0.6) => vec![(soon, Step::Ready)],
-            Nature::Flaky => {
-                let step = if dice.chance(0.3) { Step::Unwell } else { Step::Exit };
-                vec![(soon, Step::Ready), (dice.span(ms(1), ms(6000)), step)]
+        self.runners.processes[host].push(process);
+        let rng = &mut self.runners.rng;
+        let ready_after = rng.duration(ms(5), ms(300)).min(limit / 2);
+        let steps = match behavior {
+            Behavior::Healthy => vec![(ready_after, ProcessStep::Ready)],
+            Behavior::Slow => vec![(rng.duration(ms(100), limit + limit / 8), ProcessStep::Ready)],
+            Behavior::Hangs => vec![],
+            Behavior::Exits => vec![(rng.duration(ms(5), ms(400)), ProcessStep::Exit)],
+            Behavior::Flaky if rng.chance(0.6) => vec![(ready_after, ProcessStep::Ready)],
+            Behavior::Flaky => {
+                let step = if rng.chance(0.3) { ProcessStep::Unhealthy } else { ProcessStep::Exit };
+                vec![(ready_after, ProcessStep::Ready), (rng.duration(ms(1), ms(6000)), step)]
             }
         };
         for (after, step) in steps {
@@ -324,181 +329,184 @@ impl World {
         }
         // The process has a right from its start, even if its agent sends nothing more.
         self.renew_rights(host);
-        self.check.recovered.launch(self.time, launch);
+        self.check.recovery.on_launch(self.time, launch);
         self.check_proof(host, &slot);
         self.check_single(host, &slot);
     }
 
-    /// Orders the process at index `at` to stop. It is killed at `killed`, by the host's clock.
-    fn end_process(&mut self, host: usize, at: usize, killed: Instant) {
+    /// Orders the process at index `at` to stop. It is killed at `kill_at`, by the host's clock.
+    fn stop_process(&mut self, host: usize, at: usize, kill_at: Instant) {
         let now = self.hosts[host].now(self.time).at;
-        let within = killed.since(now);
+        let within = kill_at.since(now);
         self.check_stop(host, at, within);
-        let dice = &mut self.runners.dice;
-        let takes = match dice.below(10) {
-            0..6 => dice.span(Duration::ZERO, Duration::from_millis(80)),
-            6..8 => dice.span(Duration::ZERO, within.max(Duration::from_nanos(1))),
+        let rng = &mut self.runners.rng;
+        let stop_time = match rng.below(10) {
+            0..6 => rng.duration(Duration::ZERO, Duration::from_millis(80)),
+            6..8 => rng.duration(Duration::ZERO, within.max(Duration::from_nanos(1))),
             // The process ignores the stop.
-            _ => within + KILL,
+            _ => within + MAX_KILL_TIME,
         };
-        let process = &mut self.runners.all[host][at];
+        let process = &mut self.runners.processes[host][at];
         if process.frozen {
-            return self.gone(host, at, "killed while frozen");
+            return self.remove_process(host, at, "killed while frozen");
         }
-        process.ending = true;
-        let killed = process.killed.map_or(killed, |before| before.min(killed));
-        process.killed = Some(killed);
+        process.is_stopping = true;
+        let kill_at = process.kill_at.map_or(kill_at, |before| before.min(kill_at));
+        process.kill_at = Some(kill_at);
         let number = process.number;
-        if takes < within {
-            self.schedule(self.time + takes, SimEvent::Process { host, number, step: Step::Exit });
+        if stop_time < within {
+            self.schedule(self.time + stop_time, SimEvent::Process { host, number, step: ProcessStep::Exit });
         }
-        let due = self.hosts[host].when(killed);
-        self.schedule(due, SimEvent::Process { host, number, step: Step::Look });
+        let due = self.hosts[host].to_sim_time(kill_at);
+        self.schedule(due, SimEvent::Process { host, number, step: ProcessStep::CheckDeadline });
     }
 
     fn thaw(&mut self, host: usize, at: usize) {
-        let process = &mut self.runners.all[host][at];
-        (process.frozen, process.lapsed) = (false, false);
+        let process = &mut self.runners.processes[host][at];
+        (process.frozen, process.runner_froze) = (false, false);
         let slot = process.slot.clone();
-        self.say(|| format!("n{host}: {slot} goes on"));
+        self.log(|| format!("n{host}: {slot} goes on"));
         self.check_single(host, &slot);
     }
 
-    pub(super) fn process(&mut self, host: usize, number: u64, step: Step) {
-        let Some(at) = self.runners.all[host].iter().position(|process| process.number == number) else { return };
+    pub(super) fn on_process_step(&mut self, host: usize, number: u64, step: ProcessStep) {
+        let Some(at) = self.runners.processes[host].iter().position(|process| process.number == number) else { return };
         if let Some((until, _)) = &self.hosts[host].paused
             && self.hosts[host].suspended
         {
             let until = *until;
             return self.schedule(until, SimEvent::Process { host, number, step });
         }
-        let process = &mut self.runners.all[host][at];
+        let process = &mut self.runners.processes[host][at];
         match step {
-            Step::Ready | Step::Unwell | Step::Exit if process.frozen => {
+            ProcessStep::Ready | ProcessStep::Unhealthy | ProcessStep::Exit if process.frozen => {
                 let later = self.time + Duration::from_millis(200);
                 self.schedule(later, SimEvent::Process { host, number, step });
             }
-            Step::Ready if !process.ending => {
+            ProcessStep::Ready if !process.is_stopping => {
                 process.ready = true;
                 let (slot, version) = (process.slot.clone(), process.service.version);
-                self.check.recovered.said_ready(host, &slot, version);
-                self.tell_process(host, at, ProcessFactKind::Ready);
+                self.check.recovery.on_ready(host, &slot, version);
+                self.report_process(host, at, ProcessEventKind::Ready);
             }
-            Step::Unwell if !process.ending && !self.runners.tame => {
-                self.tell_process(host, at, ProcessFactKind::Unwell("it does not answer".to_owned()));
+            ProcessStep::Unhealthy if !process.is_stopping && !self.runners.faults_ended => {
+                self.report_process(host, at, ProcessEventKind::Unhealthy("it does not answer".to_owned()));
             }
-            Step::Ready | Step::Unwell => {}
-            Step::Exit if self.runners.tame && !process.ending && process.ready => {}
-            Step::Exit => self.gone(host, at, "ended"),
-            Step::Look => self.look(host, at),
-            Step::Deal => self.deal(host, at),
-            Step::Keep(start, keep) if self.hosts[host].node.is_some() && self.hosts[host].starts == start => {
-                process.kept = keep;
-                self.tell_process(host, at, ProcessFactKind::Kept(keep));
+            ProcessStep::Ready | ProcessStep::Unhealthy => {}
+            ProcessStep::Exit if self.runners.faults_ended && !process.is_stopping && process.ready => {}
+            ProcessStep::Exit => self.remove_process(host, at, "ended"),
+            ProcessStep::CheckDeadline => self.check_deadline(host, at),
+            ProcessStep::EnforceExpiry => self.enforce_expiry(host, at),
+            ProcessStep::Maintenance(start, keep)
+                if self.hosts[host].node.is_some() && self.hosts[host].starts == start =>
+            {
+                process.in_maintenance = keep;
+                self.report_process(host, at, ProcessEventKind::KeepAcknowledged(keep));
             }
             // The agent ended before it sent the order.
-            Step::Keep(..) => {}
+            ProcessStep::Maintenance(..) => {}
         }
     }
 
     /// Checks whether the time of a process has expired.
-    fn look(&mut self, host: usize, at: usize) {
+    fn check_deadline(&mut self, host: usize, at: usize) {
         let now = self.hosts[host].now(self.time).at;
-        let process = &mut self.runners.all[host][at];
+        let process = &mut self.runners.processes[host][at];
         let number = process.number;
-        if process.killed.is_some_and(|killed| killed <= now) {
-            return self.gone(host, at, "killed");
+        if process.kill_at.is_some_and(|kill_at| kill_at <= now) {
+            return self.remove_process(host, at, "killed");
         }
-        process.watched = false;
-        if process.frozen || process.kept {
+        process.check_scheduled = false;
+        if process.frozen || process.in_maintenance {
             return;
         }
-        let Some(until) = process.until else { return };
+        let Some(until) = process.right_until else { return };
         if until > now {
-            process.watched = true;
-            let due = self.hosts[host].when(until);
-            return self.schedule(due, SimEvent::Process { host, number, step: Step::Look });
+            process.check_scheduled = true;
+            let due = self.hosts[host].to_sim_time(until);
+            return self.schedule(due, SimEvent::Process { host, number, step: ProcessStep::CheckDeadline });
         }
-        self.lapse(host, at, until);
+        self.on_right_expired(host, at, until);
     }
 
     /// Handles the expiry of a process's right to run.
-    fn lapse(&mut self, host: usize, at: usize, until: Instant) {
-        let process = &mut self.runners.all[host][at];
+    fn on_right_expired(&mut self, host: usize, at: usize, until: Instant) {
+        let process = &mut self.runners.processes[host][at];
         let slot = process.slot.clone();
-        let killed = until + process.service.loss_timeout;
-        if process.killed.is_some_and(|before| before <= killed) {
+        let kill_at = until + process.service.loss_timeout;
+        if process.kill_at.is_some_and(|before| before <= kill_at) {
             return;
         }
-        if process.service.without_quorum == WithoutQuorum::Freeze && !process.ending {
-            (process.frozen, process.lapsed) = (true, true);
-            self.say(|| format!("n{host}'s runner freezes {slot}"));
+        if process.service.without_quorum == WithoutQuorum::Freeze && !process.is_stopping {
+            (process.frozen, process.runner_froze) = (true, true);
+            self.log(|| format!("n{host}'s runner freezes {slot}"));
         } else {
-            self.say(|| format!("n{host}'s runner ends {slot}"));
-            self.end_process(host, at, killed);
+            self.log(|| format!("n{host}'s runner ends {slot}"));
+            self.stop_process(host, at, kill_at);
         }
     }
 
-    fn deal(&mut self, host: usize, at: usize) {
-        let process = &mut self.runners.all[host][at];
-        process.stunned = false;
-        if process.service.without_quorum == WithoutQuorum::Freeze && !process.ending {
-            (process.frozen, process.lapsed) = (true, true);
+    fn enforce_expiry(&mut self, host: usize, at: usize) {
+        let process = &mut self.runners.processes[host][at];
+        process.is_overdue = false;
+        if process.service.without_quorum == WithoutQuorum::Freeze && !process.is_stopping {
+            (process.frozen, process.runner_froze) = (true, true);
         } else {
-            self.gone(host, at, "killed");
+            self.remove_process(host, at, "killed");
         }
     }
 
-    fn gone(&mut self, host: usize, at: usize, why: &str) {
-        let process = &mut self.runners.all[host][at];
-        if self.fences.is_stuck(host, &process.service) {
+    fn remove_process(&mut self, host: usize, at: usize, reason: &str) {
+        let process = &mut self.runners.processes[host][at];
+        if self.fencing.is_stuck(host, &process.service) {
             let number = process.number;
-            process.ending = true;
+            process.is_stopping = true;
             let later = self.time + Duration::from_millis(200);
-            return self.schedule(later, SimEvent::Process { host, number, step: Step::Exit });
+            return self.schedule(later, SimEvent::Process { host, number, step: ProcessStep::Exit });
         }
-        let is_void = self.runners.all[host][at].void;
-        let kind = if is_void { ProcessFactKind::Lapsed } else { ProcessFactKind::Gone(why.to_owned()) };
-        self.tell_process(host, at, kind);
-        let process = self.runners.all[host].remove(at);
+        let is_inherited = self.runners.processes[host][at].inherited_stop;
+        let kind =
+            if is_inherited { ProcessEventKind::RightExpired } else { ProcessEventKind::Exited(reason.to_owned()) };
+        self.report_process(host, at, kind);
+        let process = self.runners.processes[host].remove(at);
         self.runners.ended += 1;
-        self.say(|| format!("n{host}: {} of run {} is gone: {why}", process.slot, process.run));
+        self.log(|| format!("n{host}: {} of run {} is gone: {reason}", process.slot, process.run));
         let is_alone = self.hosts[host].node.is_none() || self.hosts[host].starts != process.start;
-        if let Some(request) = process.ended.filter(|_| is_alone) {
-            let after = self.runners.dice.span(Duration::from_millis(5), Duration::from_millis(300));
-            self.schedule(self.time + after, SimEvent::Ended { host, request, tries: 30 });
+        if let Some(request) = process.end_request.filter(|_| is_alone) {
+            let after = self.runners.rng.duration(Duration::from_millis(5), Duration::from_millis(300));
+            self.schedule(self.time + after, SimEvent::ReportEnd { host, request, tries: 30 });
         }
     }
 
     /// Reports the end of an instance, for the runner of a killed agent, to any reachable agent. Retries later if there
     /// is none.
-    pub(super) fn say_ended(&mut self, host: usize, request: Request, tries: u32) {
-        let is_open = |to: usize| (0..self.network.networks).any(|network| self.network.open(host, to, network));
+    pub(super) fn report_end(&mut self, host: usize, request: Request, tries: u32) {
+        let is_open = |to: usize| (0..self.network.networks).any(|network| self.network.is_open(host, to, network));
         let reached = |to: &usize| *to != host && self.hosts[*to].node.is_some() && is_open(*to);
         let others: Vec<usize> = (0..self.hosts.len()).filter(reached).collect();
         if others.is_empty() {
             if tries > 0 {
                 let later = self.time + Duration::from_millis(100);
-                self.schedule(later, SimEvent::Ended { host, request, tries: tries - 1 });
+                self.schedule(later, SimEvent::ReportEnd { host, request, tries: tries - 1 });
             }
             return;
         }
-        let to = others[self.runners.dice.below(others.len())];
-        self.say(|| format!("n{host} tells n{to} what has ended: {:?}", request.act));
-        self.end_duty(&request.act);
+        let to = others[self.runners.rng.below(others.len())];
+        self.log(|| format!("n{host} tells n{to} what has ended: {:?}", request.act));
+        self.record_instance_end(&request.act);
         self.runners.next += 1;
-        let (ticket, patience) = (ENDED + self.runners.next, Patience::Answer);
-        self.handle(to, Event::Command(Command::Coordinate { ticket, request, patience }));
+        let (ticket, patience) = (FIRST_TICKET + self.runners.next, WaitUntil::Answer);
+        self.handle(to, Event::Command(Command::Coordinate { ticket, request, wait_for: patience }));
     }
 
     /// Reports an event to the agent that started the process, if that agent still runs.
-    fn tell_process(&mut self, host: usize, at: usize, kind: ProcessFactKind) {
-        let process = &self.runners.all[host][at];
+    fn report_process(&mut self, host: usize, at: usize, kind: ProcessEventKind) {
+        let process = &self.runners.processes[host][at];
         let (start, slot, run) = (process.start, process.slot.clone(), process.run);
-        if !matches!(kind, ProcessFactKind::Ready | ProcessFactKind::Kept(_)) && !process.told {
-            self.check.recovered.failed(host, &slot);
+        if !matches!(kind, ProcessEventKind::Ready | ProcessEventKind::KeepAcknowledged(_)) && !process.stop_ordered {
+            self.check.recovery.failed(host, &slot);
         }
-        let event = Event::Process(ProcessFact { slot, run, kind });
+        let event = Event::Process(ProcessEvent { slot, run, kind });
         // A fixed delay keeps the reports in order.
         let after = Duration::from_micros(500);
         self.schedule(self.time + after, SimEvent::Core { host, start, event });
@@ -506,37 +514,37 @@ impl World {
 
     /// Renews the rights of a host's processes, as the agent does after each step.
     pub(super) fn renew_rights(&mut self, host: usize) {
-        if self.runners.all[host].is_empty() {
+        if self.runners.processes[host].is_empty() {
             return;
         }
         let now = self.hosts[host].now(self.time).at;
         let Some(node) = &self.hosts[host].node else { return };
         let start = self.hosts[host].starts;
-        let mut back = Vec::new();
-        let mut looks = Vec::new();
-        for (slot, run, until) in node.recovers().rights() {
+        let mut renewed = Vec::new();
+        let mut checks = Vec::new();
+        for (slot, run, until) in node.recovery_layer().rights() {
             let own = |process: &Process| process.run == run && process.slot == *slot && process.start == start;
-            let Some(at) = self.runners.all[host].iter().position(own) else { continue };
-            let process = &mut self.runners.all[host][at];
-            process.until = until;
-            if process.lapsed && until.is_none_or(|until| until > now) {
-                back.push(at);
+            let Some(at) = self.runners.processes[host].iter().position(own) else { continue };
+            let process = &mut self.runners.processes[host][at];
+            process.right_until = until;
+            if process.runner_froze && until.is_none_or(|until| until > now) {
+                renewed.push(at);
             }
-            if let Some(until) = until.filter(|_| !process.watched && !process.frozen) {
-                process.watched = true;
-                looks.push((process.number, until));
+            if let Some(until) = until.filter(|_| !process.check_scheduled && !process.frozen) {
+                process.check_scheduled = true;
+                checks.push((process.number, until));
             }
         }
-        for (number, until) in looks {
-            let due = self.hosts[host].when(until);
-            self.schedule(due, SimEvent::Process { host, number, step: Step::Look });
+        for (number, until) in checks {
+            let due = self.hosts[host].to_sim_time(until);
+            self.schedule(due, SimEvent::Process { host, number, step: ProcessStep::CheckDeadline });
         }
-        for at in back {
+        for at in renewed {
             self.thaw(host, at);
-            let process = &mut self.runners.all[host][at];
-            process.watched = true;
+            let process = &mut self.runners.processes[host][at];
+            process.check_scheduled = true;
             let number = process.number;
-            self.schedule(self.time, SimEvent::Process { host, number, step: Step::Look });
+            self.schedule(self.time, SimEvent::Process { host, number, step: ProcessStep::CheckDeadline });
         }
     }
 }

@@ -20,24 +20,24 @@ pub struct Consensus {
     pub grant: Option<Grant>,
     pub epoch: Epoch,
     voters: BTreeMap<NodeId, NodeName>,
-    pub seats: [Seat; NODES],
+    pub replicas: [Replica; NODES],
 }
 
 /// The consensus state of a node.
 #[derive(Clone, Hash, Debug, Default)]
-pub struct Seat {
+pub struct Replica {
     /// The state that its core will know when all updates have arrived.
-    pub told: State,
+    pub state: State,
     /// Updates in flight to its core, in order.
-    pub news: VecDeque<News>,
+    pub updates: VecDeque<Update>,
     /// Whether the node campaigns.
-    pub stands: bool,
+    pub campaigns: bool,
     pub proposals: VecDeque<Proposal>,
 }
 
 /// An update for a core.
 #[derive(Clone, Hash, Debug)]
-pub enum News {
+pub enum Update {
     State(State),
     Done(u64, Option<Applied>),
 }
@@ -51,11 +51,11 @@ pub struct Proposal {
     primary: Identity,
 }
 
-impl From<News> for Fact {
-    fn from(news: News) -> Self {
-        match news {
-            News::State(state) => Self::State(state),
-            News::Done(number, applied) => Self::Done { number, applied },
+impl From<Update> for Fact {
+    fn from(update: Update) -> Self {
+        match update {
+            Update::State(state) => Self::State(state),
+            Update::Done(number, applied) => Self::Done { number, applied },
         }
     }
 }
@@ -64,27 +64,30 @@ impl Consensus {
     pub fn new(voters: impl Iterator<Item = Voter>) -> Self {
         let voters = voters.map(|voter| (voter.id, voter.name)).collect();
         let (grant, seats) = (None, Default::default());
-        Self { term: 0, leader: None, grant, epoch: Epoch(0), voters, seats }
+        Self { term: 0, leader: None, grant, epoch: Epoch(0), voters, replicas: seats }
     }
 
     /// Starts a node's consensus from the state on its disk.
     pub fn start(&mut self, number: usize) {
-        self.seats[number] = Seat::default();
+        self.replicas[number] = Replica::default();
         let (voters, voters_index) = (vec![self.voters.clone()], 1);
-        self.tell(number, State { cluster: Some(CLUSTER), confirmed: true, voters, voters_index, ..State::default() });
+        self.send_state(
+            number,
+            State { cluster: Some(CLUSTER), confirmed: true, voters, voters_index, ..State::default() },
+        );
     }
 
     pub fn order(&mut self, number: usize, order: Order) {
-        let seat = &mut self.seats[number];
+        let replica = &mut self.replicas[number];
         match order {
-            Order::Campaign => seat.stands = true,
+            Order::Campaign => replica.campaigns = true,
             Order::Transfer { to } => {
                 if let Some(other) = self.voters.keys().position(|id| *id == to) {
-                    self.seats[other].stands = true;
+                    self.replicas[other].campaigns = true;
                 }
             }
             Order::Propose { number, change: Change { kind: ChangeKind::Grant { view, primary, .. }, .. } } => {
-                seat.proposals.push_back(Proposal { term: seat.told.term, number, view, primary });
+                replica.proposals.push_back(Proposal { term: replica.state.term, number, view, primary });
             }
             _ => {}
         }
@@ -94,28 +97,28 @@ impl Consensus {
     pub fn elect(&mut self, number: usize, boot: u64) {
         self.term += 1;
         self.leader = Some((number, boot));
-        self.seats[number].stands = false;
+        self.replicas[number].campaigns = false;
         let id = self.voters.keys().nth(number).copied();
-        let (term, told) = (self.term, self.seats[number].told.clone());
-        self.tell(number, State { term, leader: id, leading: true, ..told });
+        let (term, sent) = (self.term, self.replicas[number].state.clone());
+        self.send_state(number, State { term, leader: id, leading: true, ..sent });
     }
 
     /// Returns the current state of consensus, if the node has not been sent it yet.
-    pub fn untold(&self, number: usize, boot: u64) -> Option<State> {
+    pub fn unsent_state(&self, number: usize, boot: u64) -> Option<State> {
         let leader = self.leader.and_then(|(leader, _)| self.voters.keys().nth(leader).copied());
-        let told = &self.seats[number].told;
-        let now = State { term: self.term, leader, leading: self.leads(number, boot), ..told.clone() };
-        (now != *told).then_some(now)
+        let sent = &self.replicas[number].state;
+        let now = State { term: self.term, leader, leading: self.leads(number, boot), ..sent.clone() };
+        (now != *sent).then_some(now)
     }
 
-    fn tell(&mut self, number: usize, state: State) {
-        self.seats[number].told = state.clone();
-        self.seats[number].news.push_back(News::State(state));
+    fn send_state(&mut self, number: usize, state: State) {
+        self.replicas[number].state = state.clone();
+        self.replicas[number].updates.push_back(Update::State(state));
     }
 
     pub fn learn(&mut self, number: usize, boot: u64) {
-        if let Some(state) = self.untold(number, boot) {
-            self.tell(number, state);
+        if let Some(state) = self.unsent_state(number, boot) {
+            self.send_state(number, state);
         }
     }
 
@@ -126,12 +129,12 @@ impl Consensus {
     /// Whether a node's oldest proposal can be accepted: only from the leader of the term in which it was made.
     pub fn can_commit(&self, number: usize, boot: u64) -> bool {
         let current = |proposal: &Proposal| proposal.term == self.term;
-        self.leads(number, boot) && self.seats[number].proposals.front().is_some_and(current)
+        self.leads(number, boot) && self.replicas[number].proposals.front().is_some_and(current)
     }
 
     /// Commits a node's oldest proposal. The response may be lost.
-    pub fn commit(&mut self, number: usize, answered: bool) {
-        let Some(Proposal { number: asked, view, primary, .. }) = self.seats[number].proposals.pop_front() else {
+    pub fn commit(&mut self, number: usize, responds: bool) {
+        let Some(Proposal { number: proposal, view, primary, .. }) = self.replicas[number].proposals.pop_front() else {
             return;
         };
         let mut database = Database { grant: self.grant.take(), epoch: self.epoch, ..Database::default() };
@@ -139,6 +142,6 @@ impl Consensus {
         let change = Change { wall: WallTime(0), kind };
         let applied = database.apply(change);
         (self.grant, self.epoch) = (database.grant, database.epoch);
-        self.seats[number].news.push_back(News::Done(asked, answered.then_some(applied)));
+        self.replicas[number].updates.push_back(Update::Done(proposal, responds.then_some(applied)));
     }
 }

@@ -4,7 +4,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use quorate_core::{
     Settings,
-    channel::{Leases, Pulse, Support, Word, at_least},
+    channel::{BeatOptions, LeaseVote, Leases, Liveness, shorten_for_drift},
     quorum::{Effect, Quorum},
     types::{ClusterUid, Duration, Epoch, Identity, Instant, Now, Voter},
     wire::{Beat, Validity, Vote},
@@ -30,14 +30,14 @@ pub struct Host {
     /// The lease and the vote that its heartbeats carry.
     pub leases: Leases,
     /// The newest lease and the newest vote that were sent to the others.
-    pub told: [Option<Epoch>; 2],
+    pub sent_epochs: [Option<Epoch>; 2],
     /// The deadline of the node's timer.
     pub due: Option<Instant>,
 }
 
 /// The contents of a delayed heartbeat.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
-pub struct Spoken {
+pub struct Heartbeat {
     at: Instant,
     pub lease: Option<Validity>,
     pub vote: Option<Vote>,
@@ -46,7 +46,7 @@ pub struct Spoken {
 impl Host {
     pub fn new(number: usize) -> Self {
         let identity = identity(number, 0);
-        Self { identity, quorum: None, asleep: false, leases: Leases::default(), told: [None; 2], due: None }
+        Self { identity, quorum: None, asleep: false, leases: Leases::default(), sent_epochs: [None; 2], due: None }
     }
 
     pub fn is_awake(&self) -> bool {
@@ -60,11 +60,11 @@ impl Host {
     pub fn start(&mut self, number: usize, now: Now) {
         self.identity = identity(number, self.identity.boot.count + 1);
         // Waits that only reduce traffic are zero.
-        let nil = Duration::ZERO;
+        let zero = Duration::ZERO;
         let settings = Settings {
-            heartbeat: nil,
+            heartbeat: zero,
             lease: LEASE,
-            slack: nil,
+            slack: zero,
             ..Settings::new("model", self.identity.clone(), Vec::new())
         };
         let mut quorum = Quorum::new(&settings, Some(CLUSTER));
@@ -93,39 +93,40 @@ impl Host {
     }
 
     /// Whether there is a lease or a vote that has not been sent to the others.
-    pub fn has_news(&self) -> bool {
-        self.news().into_iter().zip(self.told).any(|(news, told)| news.is_some() && news != told)
+    pub fn has_unsent(&self) -> bool {
+        self.epochs().into_iter().zip(self.sent_epochs).any(|(epoch, sent)| epoch.is_some() && epoch != sent)
     }
 
-    pub fn news(&self) -> [Option<Epoch>; 2] {
-        let Leases { lease, support } = &self.leases;
+    pub fn epochs(&self) -> [Option<Epoch>; 2] {
+        let Leases { lease, vote: support } = &self.leases;
         [lease.as_ref().map(|lease| lease.epoch), support.as_ref().map(|support| support.epoch)]
     }
 
     /// Returns the contents of the next heartbeat to a peer, and the times at which its lease and its vote expire.
-    pub fn speak(&self, now: Instant, peer: &Identity) -> Option<(Spoken, Option<Instant>, Option<Instant>)> {
-        let lease = self.leases.lease.as_ref().filter(|lease| lease.until > now && lease.audience.contains(&peer.name));
-        let support = self.leases.support.as_ref().filter(|support| support.audience.contains(&peer.name));
-        let vote = |support: &Support| Vote {
+    pub fn heartbeat(&self, now: Instant, peer: &Identity) -> Option<(Heartbeat, Option<Instant>, Option<Instant>)> {
+        let lease =
+            self.leases.lease.as_ref().filter(|lease| lease.until > now && lease.recipients.contains(&peer.name));
+        let support = self.leases.vote.as_ref().filter(|support| support.recipients.contains(&peer.name));
+        let vote = |support: &LeaseVote| Vote {
             validity: Validity { epoch: support.epoch, left: support.length },
             voter_sets: support.voter_sets.clone(),
         };
-        let spoken = Spoken {
+        let heartbeat = Heartbeat {
             at: now,
             lease: lease.map(|lease| Validity { epoch: lease.epoch, left: lease.until.since(now) }),
             vote: support.map(vote),
         };
-        let said = lease.is_some() || support.is_some();
-        said.then(|| (spoken, lease.map(|lease| lease.until), support.map(|support| now + support.length)))
+        let has_content = lease.is_some() || support.is_some();
+        has_content.then(|| (heartbeat, lease.map(|lease| lease.until), support.map(|support| now + support.length)))
     }
 }
 
-impl Spoken {
+impl Heartbeat {
     /// Returns the time from which a receiver that gets this heartbeat now counts its lease and vote, as the core
     /// computes it. That is at the earliest when the receiver sent the heartbeat that this one answers. Here the answer
     /// was immediate, so no lease time is lost.
     pub fn counts_from(&self, now: Instant) -> Instant {
-        let word = Word {
+        let options = BeatOptions {
             wanted: true,
             distrust: false,
             prompt: true,
@@ -134,16 +135,16 @@ impl Spoken {
             lease: None,
             vote: None,
         };
-        let mut pulse = Pulse::new(self.at);
-        let asked = pulse.beat(self.at, word);
-        let answer =
-            Beat { echo: asked.seq, held: Duration::ZERO, lease: self.lease, vote: self.vote.clone(), ..asked };
-        pulse.on_beat(now, &answer);
-        pulse.given_after(&answer).unwrap_or(Instant::ZERO)
+        let mut liveness = Liveness::new(self.at);
+        let request = liveness.next_beat(self.at, options);
+        let response =
+            Beat { echo: request.seq, held: Duration::ZERO, lease: self.lease, vote: self.vote.clone(), ..request };
+        liveness.on_beat(now, &response);
+        liveness.earliest_send_time(&response).unwrap_or(Instant::ZERO)
     }
 }
 
 /// Returns the time at which a lease or a vote expires.
-pub fn until(since: Instant, validity: Validity) -> Instant {
-    since + at_least(validity.left)
+pub fn expiry(since: Instant, validity: Validity) -> Instant {
+    since + shorten_for_drift(validity.left)
 }

@@ -30,7 +30,7 @@
 //!   Their leases and votes count from the time of sending, by the core's own `Pulse`: a delayed answer can only give a
 //!   shorter lease. The other rules of `Channels`, such as withholding leases and votes from a peer that was silent for
 //!   a while, are omitted. So the model sends more, never less.
-//! - **Clocks** all run at one rate, in whole ticks, though timers between ticks fire on time. `at_least` handles
+//! - **Clocks** all run at one rate, in whole ticks, though timers between ticks fire on time. `shorten_for_drift` handles
 //!   different rates, and has its own test. The simulator skews the rates too.
 //! - **Durations** other than the lease are zero, so no node waits for its turn. This includes every real schedule.
 //! - **Founding, leaving, changes of voters** and moves to a new cluster do not occur. The simulator covers them.
@@ -40,13 +40,13 @@
 //! `cargo test --test lease -- --nocapture` prints how much each check explored; with
 //! `--include-ignored` larger bounds are checked, for some minutes.
 
+mod checker;
 mod consensus;
 mod host;
 #[path = "../model/shared.rs"]
 mod shared;
 mod steps;
 mod views;
-mod witness;
 mod world;
 
 use std::sync::{Mutex, PoisonError};
@@ -56,12 +56,12 @@ use steps::Step;
 use world::{Bounds, World};
 
 /// Number of steps after which a check is aborted as endless.
-const MOST_STEPS: usize = 20_000_000;
+const MAX_STEPS: usize = 20_000_000;
 
 /// The model: three voters, the allowed faults, and the grants that some path must reach.
 struct Protocol {
     bounds: Bounds,
-    comes_about: Vec<Property<Self>>,
+    reachable: Vec<Property<Self>>,
 }
 
 impl Model for Protocol {
@@ -82,58 +82,58 @@ impl Model for Protocol {
 
     fn properties(&self) -> Vec<Property<Self>> {
         let mut properties = vec![
-            Property::always("Q1 exclusive", |_, world: &World| keeps(world, "Q1")),
-            Property::always("Q2 fencing", |_, world: &World| keeps(world, "Q2")),
-            Property::always("Q3 loser first", |_, world: &World| keeps(world, "Q3")),
-            Property::always("assertions of the core", |_, world: &World| keeps(world, "core")),
+            Property::always("Q1 exclusive", |_, world: &World| holds(world, "Q1")),
+            Property::always("Q2 fencing", |_, world: &World| holds(world, "Q2")),
+            Property::always("Q3 loser first", |_, world: &World| holds(world, "Q3")),
+            Property::always("assertions of the core", |_, world: &World| holds(world, "core")),
         ];
-        properties.extend(self.comes_about.iter().cloned());
+        properties.extend(self.reachable.iter().cloned());
         properties
     }
 }
 
-fn keeps(world: &World, invariant: &str) -> bool {
-    world.witness.violation.as_ref().is_none_or(|violation| violation.invariant != invariant)
+fn holds(world: &World, invariant: &str) -> bool {
+    world.invariants.violation.as_ref().is_none_or(|violation| violation.invariant != invariant)
 }
 
 /// Whether a node gained quorum in a view of these nodes.
 fn had_quorum(world: &World, nodes: &[usize]) -> bool {
-    world.witness.epochs.iter().any(|(epoch, view)| epoch.0 > 1 && world.views.nodes[view] == nodes)
+    world.invariants.epochs.iter().any(|(epoch, view)| epoch.0 > 1 && world.views.nodes[view] == nodes)
 }
 
-fn others_go_on() -> Property<Protocol> {
+fn quorum_without_primary() -> Property<Protocol> {
     Property::sometimes("those without the primary go on", |_, world: &World| had_quorum(world, &[1, 2]))
 }
 
-fn primary_goes_on() -> Property<Protocol> {
+fn quorum_with_primary() -> Property<Protocol> {
     Property::sometimes("the primary goes on with one", |_, world: &World| had_quorum(world, &[0, 1]))
 }
 
-fn all_go_on() -> Property<Protocol> {
+fn quorum_of_all() -> Property<Protocol> {
     Property::sometimes("all go on", |_, world: &World| had_quorum(world, &[0, 1, 2]))
 }
 
 /// Held by the running check, because each takes all processors and a few gigabytes.
-static ALONE: Mutex<()> = Mutex::new(());
+static CHECK_LOCK: Mutex<()> = Mutex::new(());
 
 /// Explores all states, or stops at the first violation.
-fn check(bounds: Bounds, comes_about: Vec<Property<Protocol>>) {
-    let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
-    let wanted: Vec<&str> = comes_about.iter().map(|property| property.name).collect();
-    let protocol = Protocol { bounds, comes_about };
+fn check(bounds: Bounds, reachable: Vec<Property<Protocol>>) {
+    let _guard = CHECK_LOCK.lock().unwrap_or_else(PoisonError::into_inner);
+    let expected: Vec<&str> = reachable.iter().map(|property| property.name).collect();
+    let protocol = Protocol { bounds, reachable };
     let started = std::time::Instant::now();
     let threads = std::thread::available_parallelism().map_or(1, usize::from);
     let checker = protocol.checker().threads(threads).finish_when(HasDiscoveries::AnyFailures);
-    let checker = checker.target_state_count(MOST_STEPS).spawn_bfs().join();
+    let checker = checker.target_state_count(MAX_STEPS).spawn_bfs().join();
     let (unique, all, depth) = (checker.unique_state_count(), checker.state_count(), checker.max_depth());
     println!("{bounds:?}: {unique} states, {all} steps, depth {depth}, {:.1?}", started.elapsed());
-    let mut failures = checker.discoveries().into_iter().filter(|(property, _)| !wanted.contains(property));
+    let mut failures = checker.discoveries().into_iter().filter(|(property, _)| !expected.contains(property));
     if let Some((property, path)) = failures.next() {
-        let violation = path.last_state().witness.violation.clone();
+        let violation = path.last_state().invariants.violation.clone();
         panic!("{property}: {violation:?}\nafter {:#?}", path.into_actions());
     }
-    assert!(all < MOST_STEPS, "not all was explored");
-    for property in wanted {
+    assert!(all < MAX_STEPS, "not all was explored");
+    for property in expected {
         assert!(checker.discovery(property).is_some(), "on no way: {property}");
     }
 }
@@ -141,77 +141,77 @@ fn check(bounds: Bounds, comes_about: Vec<Property<Protocol>>) {
 /// One view after the first, with one grant by one new leader at most.
 const SHORT: Bounds = Bounds {
     ticks: 3,
-    partings: 0,
+    partitions: 0,
     crashes: 0,
-    naps: 0,
+    suspends: 0,
     beats: 0,
     stalls: 0,
     late: 0,
-    unanswered: 0,
+    lost_responses: 0,
     incarnation: 2,
     epoch: 2,
     term: 2,
 };
 
 #[test]
-fn links_fail() {
-    check(Bounds { ticks: 4, partings: 1, ..SHORT }, vec![others_go_on(), primary_goes_on()]);
+fn partition_keeps_invariants() {
+    check(Bounds { ticks: 4, partitions: 1, ..SHORT }, vec![quorum_without_primary(), quorum_with_primary()]);
 }
 
 #[test]
 #[ignore = "slow"]
-fn links_fail_and_come_up() {
-    check(Bounds { ticks: 2, partings: 2, ..SHORT }, vec![others_go_on(), primary_goes_on()]);
+fn two_partitions_keep_invariants() {
+    check(Bounds { ticks: 2, partitions: 2, ..SHORT }, vec![quorum_without_primary(), quorum_with_primary()]);
 }
 
 #[test]
 #[ignore = "slow"]
-fn links_fail_and_a_heartbeat_comes_late() {
-    check(Bounds { ticks: 2, partings: 1, late: 1, ..SHORT }, vec![others_go_on()]);
+fn partition_with_late_heartbeat_keeps_invariants() {
+    check(Bounds { ticks: 2, partitions: 1, late: 1, ..SHORT }, vec![quorum_without_primary()]);
 }
 
 #[test]
 #[ignore = "slow"]
-fn links_fail_and_messages_are_late() {
-    check(Bounds { partings: 1, stalls: 1, ..SHORT }, vec![others_go_on()]);
+fn partition_with_late_messages_keeps_invariants() {
+    check(Bounds { partitions: 1, stalls: 1, ..SHORT }, vec![quorum_without_primary()]);
 }
 
 #[test]
 #[ignore = "slow"]
-fn links_fail_and_grants_are_not_answered() {
-    let bounds = Bounds { partings: 1, unanswered: 1, epoch: 3, term: 3, ..SHORT };
-    check(bounds, vec![others_go_on(), primary_goes_on()]);
+fn partition_with_lost_grant_response_keeps_invariants() {
+    let bounds = Bounds { partitions: 1, lost_responses: 1, epoch: 3, term: 3, ..SHORT };
+    check(bounds, vec![quorum_without_primary(), quorum_with_primary()]);
 }
 
 #[test]
 #[ignore = "slow"]
-fn links_fail_between_heartbeats() {
-    check(Bounds { partings: 1, beats: 1, ..SHORT }, vec![others_go_on(), primary_goes_on()]);
+fn partition_between_heartbeats_keeps_invariants() {
+    check(Bounds { partitions: 1, beats: 1, ..SHORT }, vec![quorum_without_primary(), quorum_with_primary()]);
 }
 
 #[test]
-fn a_crash() {
-    check(Bounds { ticks: 2, crashes: 1, incarnation: 3, ..SHORT }, vec![others_go_on(), all_go_on()]);
-}
-
-#[test]
-#[ignore = "slow"]
-fn a_crash_while_links_fail() {
-    check(Bounds { ticks: 2, partings: 1, crashes: 1, ..SHORT }, vec![others_go_on()]);
+fn crash_keeps_invariants() {
+    check(Bounds { ticks: 2, crashes: 1, incarnation: 3, ..SHORT }, vec![quorum_without_primary(), quorum_of_all()]);
 }
 
 #[test]
 #[ignore = "slow"]
-fn a_machine_sleeps() {
-    check(Bounds { naps: 1, ..SHORT }, vec![others_go_on(), primary_goes_on()]);
+fn crash_during_partition_keeps_invariants() {
+    check(Bounds { ticks: 2, partitions: 1, crashes: 1, ..SHORT }, vec![quorum_without_primary()]);
+}
+
+#[test]
+#[ignore = "slow"]
+fn suspend_keeps_invariants() {
+    check(Bounds { suspends: 1, ..SHORT }, vec![quorum_without_primary(), quorum_with_primary()]);
 }
 
 #[test]
 #[ignore = "slow"]
 fn larger_bounds() {
-    check(Bounds { ticks: 2, partings: 2, crashes: 1, ..SHORT }, vec![others_go_on(), all_go_on()]);
-    check(Bounds { ticks: 2, partings: 2, incarnation: 3, ..SHORT }, vec![all_go_on()]);
-    check(Bounds { ticks: 2, partings: 1, crashes: 1, incarnation: 3, ..SHORT }, vec![all_go_on()]);
-    check(Bounds { partings: 1, naps: 1, ..SHORT }, vec![others_go_on()]);
-    check(Bounds { ticks: 2, partings: 1, late: 1, stalls: 1, ..SHORT }, vec![others_go_on()]);
+    check(Bounds { ticks: 2, partitions: 2, crashes: 1, ..SHORT }, vec![quorum_without_primary(), quorum_of_all()]);
+    check(Bounds { ticks: 2, partitions: 2, incarnation: 3, ..SHORT }, vec![quorum_of_all()]);
+    check(Bounds { ticks: 2, partitions: 1, crashes: 1, incarnation: 3, ..SHORT }, vec![quorum_of_all()]);
+    check(Bounds { partitions: 1, suspends: 1, ..SHORT }, vec![quorum_without_primary()]);
+    check(Bounds { ticks: 2, partitions: 1, late: 1, stalls: 1, ..SHORT }, vec![quorum_without_primary()]);
 }

@@ -23,20 +23,20 @@ pub enum Step {
     /// The node's heartbeats go out once more.
     Beat(usize),
     /// The first node's heartbeat to the second goes out, and arrives late.
-    Late(usize, usize),
+    SendLate(usize, usize),
     /// That late heartbeat arrives.
-    Hear(usize, usize),
+    ReceiveLate(usize, usize),
     /// All further messages from the first node to the second are delayed. For a node and itself: its updates from
     /// consensus.
     Stall(usize, usize),
     /// The delayed messages arrive, in order.
-    Flow(usize, usize),
+    Unstall(usize, usize),
     /// The machine wakes up.
     Wake(usize),
     /// The agent comes back with a new boot.
     Start(usize),
     /// Links come up and fail.
-    Part(Sides),
+    Partition(Sides),
     /// The machine is suspended.
     Suspend(usize),
     /// The agent dies.
@@ -50,7 +50,7 @@ impl World {
         for number in (0..NODES).filter(|number| self.hosts[*number].is_awake()) {
             self.steps_of(number, &mut steps);
         }
-        if self.left.ticks > 0 {
+        if self.budget.ticks > 0 {
             steps.push(Step::Tick);
         }
         self.faults(&mut steps);
@@ -59,22 +59,22 @@ impl World {
 
     fn steps_of(&self, number: usize, steps: &mut Vec<Step>) {
         let boot = self.boot(number);
-        let seat = &self.log.seats[number];
-        let may = |steps: &mut Vec<Step>, when: bool, step: Step| steps.extend(when.then_some(step));
-        may(steps, self.views.to_install(number).is_some(), Step::Install(number));
+        let replica = &self.log.replicas[number];
+        let push_if = |steps: &mut Vec<Step>, condition: bool, step: Step| steps.extend(condition.then_some(step));
+        push_if(steps, self.views.to_install(number).is_some(), Step::Install(number));
         if self.has_majority(number) {
-            may(steps, seat.stands && !self.log.leads(number, boot), Step::Elect(number));
-            may(steps, self.log.can_commit(number, boot), Step::Commit(number, true));
+            push_if(steps, replica.campaigns && !self.log.leads(number, boot), Step::Elect(number));
+            push_if(steps, self.log.can_commit(number, boot), Step::Commit(number, true));
         }
-        may(steps, seat.told.leading && self.hears_leader(number), Step::Depose(number));
+        push_if(steps, replica.state.leading && self.hears_leader(number), Step::Depose(number));
         let side = self.side(number);
         let first = side.first().is_some_and(|(first, _)| *first == number);
-        may(steps, first && !self.views.is_agreed(&side), Step::Agree(number));
+        push_if(steps, first && !self.views.is_agreed(&side), Step::Agree(number));
         for from in others(number) {
-            may(steps, self.air[from][number].is_some(), Step::Hear(from, number));
+            push_if(steps, self.late_beats[from][number].is_some(), Step::ReceiveLate(from, number));
         }
         for from in 0..NODES {
-            may(steps, self.stalled[from][number], Step::Flow(from, number));
+            push_if(steps, self.stalled[from][number], Step::Unstall(from, number));
         }
     }
 
@@ -90,30 +90,32 @@ impl World {
                 steps.push(Step::Wake(number));
                 continue;
             }
-            if self.left.unanswered > 0 && self.has_majority(number) && self.log.can_commit(number, boot) {
+            if self.budget.lost_responses > 0 && self.has_majority(number) && self.log.can_commit(number, boot) {
                 steps.push(Step::Commit(number, false));
             }
-            if self.left.beats > 0 {
+            if self.budget.beats > 0 {
                 steps.push(Step::Beat(number));
             }
-            if self.left.late > 0 {
+            if self.budget.late > 0 {
                 let linked = others(number).filter(|other| self.are_linked(number, *other));
-                steps.extend(linked.filter(|to| self.air[number][*to].is_none()).map(|to| Step::Late(number, to)));
+                steps.extend(
+                    linked.filter(|to| self.late_beats[number][*to].is_none()).map(|to| Step::SendLate(number, to)),
+                );
             }
-            if self.left.stalls > 0 {
+            if self.budget.stalls > 0 {
                 let from = (0..NODES).filter(|from| self.are_linked(*from, number) && !self.stalled[*from][number]);
                 steps.extend(from.map(|from| Step::Stall(from, number)));
             }
-            if self.left.naps > 0 {
+            if self.budget.suspends > 0 {
                 steps.push(Step::Suspend(number));
             }
-            if self.left.crashes > 0 {
+            if self.budget.crashes > 0 {
                 steps.push(Step::Crash(number));
             }
         }
-        if self.left.partings > 0 {
-            let ways = [[0, 0, 0], [0, 1, 1], [0, 1, 0], [0, 0, 1], [0, 1, 2]];
-            steps.extend(ways.into_iter().filter(|sides| *sides != self.sides).map(Step::Part));
+        if self.budget.partitions > 0 {
+            let partitions = [[0, 0, 0], [0, 1, 1], [0, 1, 0], [0, 0, 1], [0, 1, 2]];
+            steps.extend(partitions.into_iter().filter(|sides| *sides != self.sides).map(Step::Partition));
         }
     }
 }

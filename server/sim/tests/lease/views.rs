@@ -68,12 +68,12 @@ impl Views {
         self.targets[number].as_ref().filter(|target| !target.installed).map(|target| target.view.clone())
     }
 
-    pub fn installed(&mut self, number: usize) {
+    pub fn mark_installed(&mut self, number: usize) {
         self.targets[number].iter_mut().for_each(|target| target.installed = true);
     }
 
     /// The view that becomes stable for a node: all its members have it, and none has gone on to the next.
-    pub fn to_settle(&self, number: usize) -> Option<ViewId> {
+    pub fn to_stabilize(&self, number: usize) -> Option<ViewId> {
         let target = self.targets[number].as_ref().filter(|target| target.installed && !target.stable)?;
         let has = |other: &usize| {
             self.targets[*other].as_ref().is_some_and(|other| other.installed && other.view.id == target.view.id)
@@ -81,7 +81,7 @@ impl Views {
         self.nodes[&target.view.id].iter().all(has).then(|| target.view.id.clone())
     }
 
-    pub fn settled(&mut self, number: usize) {
+    pub fn mark_stable(&mut self, number: usize) {
         self.targets[number].iter_mut().for_each(|target| target.stable = true);
     }
 

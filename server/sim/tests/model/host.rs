@@ -65,11 +65,11 @@ impl Host {
         self.act(|node, out| node.on_start(NOW, out)).unwrap_or_default()
     }
 
-    /// Kills the agent. The first `kept` of its writes in flight reach the disk.
-    pub fn crash(&mut self, kept: usize) {
+    /// Kills the agent. The first `stored` of its writes in flight reach the disk.
+    pub fn crash(&mut self, stored: usize) {
         self.node = None;
         self.batch = false;
-        self.writes.truncate(kept);
+        self.writes.truncate(stored);
         if let Some((_, promised)) = self.writes.drain(..).next_back() {
             self.durable = promised;
         }
@@ -87,7 +87,7 @@ impl Host {
     pub fn act(&mut self, act: impl FnOnce(&mut Integration, &mut Vec<Effect>)) -> Result<Vec<Effect>, String> {
         let Some(node) = &mut self.node else { return Ok(Vec::new()) };
         let mut effects = Vec::new();
-        catch_unwind(AssertUnwindSafe(|| act(node, &mut effects))).map_err(|panic| said(panic.as_ref()))?;
+        catch_unwind(AssertUnwindSafe(|| act(node, &mut effects))).map_err(|panic| panic_message(panic.as_ref()))?;
         for effect in &effects {
             match effect {
                 Effect::Persist { number, promised, .. } => self.writes.push_back((*number, *promised)),
@@ -130,7 +130,7 @@ fn settings(identity: &Identity, blame: bool) -> Settings {
     }
 }
 
-fn said(panic: &(dyn std::any::Any + Send)) -> String {
+fn panic_message(panic: &(dyn std::any::Any + Send)) -> String {
     let text = panic.downcast_ref::<&str>().map(ToString::to_string);
     text.or_else(|| panic.downcast_ref::<String>().cloned()).unwrap_or_else(|| "a panic without a word".into())
 }

@@ -33,25 +33,25 @@
 //! `cargo test --test model -- --nocapture` prints how much each check explored; with
 //! `--include-ignored` larger bounds are checked, for some minutes.
 
+mod checker;
 mod host;
 mod shared;
 mod steps;
-mod witness;
 mod world;
 
 use quorate_sim::host::name;
 use stateright::{Checker, HasDiscoveries, Model, Property};
 use steps::Step;
-use world::{Begin, Bounds, World};
+use world::{Bounds, Initial, World};
 
 /// Number of steps after which a check is aborted as endless.
-const MOST_STEPS: usize = 10_000_000;
+const MAX_STEPS: usize = 10_000_000;
 
 /// The model: three nodes, their initial state, the allowed faults, and a view that some path must reach.
 struct Protocol {
-    begin: Begin,
+    initial: Initial,
     bounds: Bounds,
-    comes_about: Property<Self>,
+    reachable: Property<Self>,
 }
 
 impl Model for Protocol {
@@ -59,7 +59,7 @@ impl Model for Protocol {
     type Action = Step;
 
     fn init_states(&self) -> Vec<World> {
-        vec![World::new(self.begin, self.bounds)]
+        vec![World::new(self.initial, self.bounds)]
     }
 
     fn actions(&self, world: &World, steps: &mut Vec<Step>) {
@@ -72,34 +72,34 @@ impl Model for Protocol {
 
     fn properties(&self) -> Vec<Property<Self>> {
         vec![
-            Property::always("V1 agreement", |_, world: &World| keeps(world, "V1")),
-            Property::always("V2 membership", |_, world: &World| keeps(world, "V2")),
-            Property::always("V3 transactional", |_, world: &World| keeps(world, "V3")),
-            Property::always("V4 one history", |_, world: &World| keeps(world, "V4")),
-            Property::always("assertions of the core", |_, world: &World| keeps(world, "core")),
+            Property::always("V1 agreement", |_, world: &World| holds(world, "V1")),
+            Property::always("V2 membership", |_, world: &World| holds(world, "V2")),
+            Property::always("V3 transactional", |_, world: &World| holds(world, "V3")),
+            Property::always("V4 one history", |_, world: &World| holds(world, "V4")),
+            Property::always("assertions of the core", |_, world: &World| holds(world, "core")),
             Property::always("V5 one view in the end", |_, world: &World| {
-                let excused = world.left.blame || world.witness.violation().is_some();
+                let excused = world.budget.blame || world.invariants.violation().is_some();
                 excused || !world.is_quiet() || world.has_common_view()
             }),
-            self.comes_about.clone(),
+            self.reachable.clone(),
         ]
     }
 }
 
-fn keeps(world: &World, invariant: &str) -> bool {
-    world.witness.violation().is_none_or(|violation| violation.invariant != invariant)
+fn holds(world: &World, invariant: &str) -> bool {
+    world.invariants.violation().is_none_or(|violation| violation.invariant != invariant)
 }
 
 /// Whether a view of these nodes, with this number of parents, is or was stable.
 fn was_stable(world: &World, nodes: &[usize], parents: usize) -> bool {
-    world.witness.saw_stable(&nodes.iter().map(|&number| name(number)).collect::<Vec<_>>(), parents)
+    world.invariants.saw_stable(&nodes.iter().map(|&number| name(number)).collect::<Vec<_>>(), parents)
 }
 
 fn all_form() -> Property<Protocol> {
     Property::sometimes("all form one view", |_, world: &World| was_stable(world, &[0, 1, 2], 0))
 }
 
-fn two_go_on() -> Property<Protocol> {
+fn two_continue() -> Property<Protocol> {
     Property::sometimes("the others go on", |_, world: &World| was_stable(world, &[1, 2], 1))
 }
 
@@ -107,82 +107,82 @@ fn two_form() -> Property<Protocol> {
     Property::sometimes("two form a view", |_, world: &World| was_stable(world, &[0, 1], 0))
 }
 
-fn all_agree_anew() -> Property<Protocol> {
+fn all_rejoin() -> Property<Protocol> {
     Property::sometimes("all agree anew", |_, world: &World| was_stable(world, &[0, 1, 2], 1))
 }
 
-fn both_sides_meet() -> Property<Protocol> {
+fn sides_merge() -> Property<Protocol> {
     Property::sometimes("both sides meet again", |_, world: &World| was_stable(world, &[0, 1, 2], 2))
 }
 
 /// Explores all states, or stops at the first violation.
-fn check(begin: Begin, bounds: Bounds, comes_about: Property<Protocol>) {
-    let wanted = comes_about.name;
-    let protocol = Protocol { begin, bounds, comes_about };
+fn check(initial: Initial, bounds: Bounds, reachable: Property<Protocol>) {
+    let expected = reachable.name;
+    let protocol = Protocol { initial, bounds, reachable };
     let started = std::time::Instant::now();
     let threads = std::thread::available_parallelism().map_or(1, usize::from);
     let checker = protocol.checker().threads(threads).finish_when(HasDiscoveries::AnyFailures);
-    let checker = checker.target_state_count(MOST_STEPS).spawn_bfs().join();
+    let checker = checker.target_state_count(MAX_STEPS).spawn_bfs().join();
     let (unique, all, depth) = (checker.unique_state_count(), checker.state_count(), checker.max_depth());
-    println!("{begin:?}, {bounds:?}: {unique} states, {all} steps, depth {depth}, {:.1?}", started.elapsed());
-    let mut failures = checker.discoveries().into_iter().filter(|(property, _)| *property != wanted);
+    println!("{initial:?}, {bounds:?}: {unique} states, {all} steps, depth {depth}, {:.1?}", started.elapsed());
+    let mut failures = checker.discoveries().into_iter().filter(|(property, _)| *property != expected);
     if let Some((property, path)) = failures.next() {
-        let violation = path.last_state().witness.violation().cloned();
-        panic!("{property}: {violation:?}\nfrom {begin:?}, after {:#?}", path.into_actions());
+        let violation = path.last_state().invariants.violation().cloned();
+        panic!("{property}: {violation:?}\nfrom {initial:?}, after {:#?}", path.into_actions());
     }
-    assert!(all < MOST_STEPS, "not all was explored");
-    assert!(checker.discovery(wanted).is_some(), "on no way: {wanted}");
+    assert!(all < MAX_STEPS, "not all was explored");
+    assert!(checker.discovery(expected).is_some(), "on no way: {expected}");
 }
 
 #[test]
 #[ignore = "slow"]
-fn nodes_that_meet() {
-    check(Begin::Apart, Bounds { timeouts: 1, incarnation: 1, ..Bounds::default() }, all_form());
+fn unlinked_nodes_form_one_view() {
+    check(Initial::Unlinked, Bounds { timeouts: 1, incarnation: 1, ..Bounds::default() }, all_form());
 }
 
 #[test]
 #[ignore = "slow"]
-fn a_crash_while_they_form() {
-    check(Begin::Linked, Bounds { crashes: 1, incarnation: 1, ..Bounds::default() }, two_form());
+fn crash_during_formation_keeps_invariants() {
+    check(Initial::Linked, Bounds { crashes: 1, incarnation: 1, ..Bounds::default() }, two_form());
 }
 
 #[test]
-fn a_crash() {
-    check(Begin::Formed, Bounds { crashes: 1, incarnation: 2, ..Bounds::default() }, two_go_on());
-}
-
-#[test]
-#[ignore = "slow"]
-fn links_fail() {
-    check(Begin::Formed, Bounds { cuts: 2, incarnation: 2, ..Bounds::default() }, two_go_on());
+fn crash_keeps_invariants() {
+    check(Initial::Formed, Bounds { crashes: 1, incarnation: 2, ..Bounds::default() }, two_continue());
 }
 
 #[test]
 #[ignore = "slow"]
-fn sides_meet_and_news_are_late() {
-    check(Begin::Parted, Bounds { late: 2, incarnation: 3, ..Bounds::default() }, both_sides_meet());
+fn link_failures_keep_invariants() {
+    check(Initial::Formed, Bounds { cuts: 2, incarnation: 2, ..Bounds::default() }, two_continue());
 }
 
 #[test]
 #[ignore = "slow"]
-fn sides_meet_while_a_link_fails() {
-    check(Begin::Parted, Bounds { cuts: 1, incarnation: 3, ..Bounds::default() }, both_sides_meet());
+fn sides_merge_despite_late_updates() {
+    check(Initial::Partitioned, Bounds { late: 2, incarnation: 3, ..Bounds::default() }, sides_merge());
 }
 
 #[test]
 #[ignore = "slow"]
-fn sides_meet_and_limits_run_out() {
+fn sides_merge_despite_link_failure() {
+    check(Initial::Partitioned, Bounds { cuts: 1, incarnation: 3, ..Bounds::default() }, sides_merge());
+}
+
+#[test]
+#[ignore = "slow"]
+fn sides_merge_despite_phase_timeout() {
     let bounds = Bounds { timeouts: 1, incarnation: 4, blame: true, ..Bounds::default() };
-    check(Begin::Parted, bounds, both_sides_meet());
+    check(Initial::Partitioned, bounds, sides_merge());
 }
 
 #[test]
 #[ignore = "slow"]
 fn larger_bounds() {
     let one_crash = Bounds { crashes: 1, incarnation: 3, ..Bounds::default() };
-    check(Begin::Formed, one_crash, all_agree_anew());
-    check(Begin::Formed, Bounds { timeouts: 1, incarnation: 2, ..one_crash }, two_go_on());
-    check(Begin::Formed, Bounds { splits: 1, incarnation: 3, ..Bounds::default() }, both_sides_meet());
-    check(Begin::Parted, one_crash, both_sides_meet());
-    check(Begin::Formed, Bounds { late: 1, incarnation: 2, ..one_crash }, two_go_on());
+    check(Initial::Formed, one_crash, all_rejoin());
+    check(Initial::Formed, Bounds { timeouts: 1, incarnation: 2, ..one_crash }, two_continue());
+    check(Initial::Formed, Bounds { splits: 1, incarnation: 3, ..Bounds::default() }, sides_merge());
+    check(Initial::Partitioned, one_crash, sides_merge());
+    check(Initial::Formed, Bounds { late: 1, incarnation: 2, ..one_crash }, two_continue());
 }

@@ -2,11 +2,11 @@
 
 use quorate_core::wire::Payload;
 
-use crate::world::{End, NODES, World};
+use crate::world::{LinkEnd, NODES, World};
 
 /// An update in flight. It arrives at once, unless it is delayed.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
-pub enum News {
+pub enum Update {
     /// The first node's end of the link to the second comes up: the other end is up already.
     Connect(usize, usize),
     /// The second node counts as reached at the first.
@@ -22,9 +22,9 @@ pub enum News {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Step {
     /// An update arrives.
-    News(News),
+    Arrive(Update),
     /// An update is delayed, and may arrive at any later time.
-    Late(News),
+    Delay(Update),
     /// The timer of the node's transition fires.
     Timer(usize),
     /// The node's oldest write becomes durable.
@@ -34,7 +34,7 @@ pub enum Step {
     /// The link between two nodes comes up, at the first one first.
     Connect(usize, usize),
     /// The first node notices that its link to the second has failed. Messages in flight to it are lost.
-    Notice(usize, usize),
+    DetectFailure(usize, usize),
     /// The link between two nodes fails.
     Cut(usize, usize),
     /// Both links of a node fail.
@@ -48,12 +48,12 @@ pub enum Step {
 impl World {
     /// Returns all possible steps. Faults come last.
     pub fn steps(&self) -> Vec<Step> {
-        if let Some(news) = self.prompt() {
-            return vec![Step::News(news), Step::Late(news)];
+        if let Some(update) = self.next_immediate() {
+            return vec![Step::Arrive(update), Step::Delay(update)];
         }
-        let mut steps: Vec<Step> = self.news().into_iter().map(Step::News).collect();
-        for (one, other) in pairs() {
-            self.steps_of_link(one, other, &mut steps);
+        let mut steps: Vec<Step> = self.updates().into_iter().map(Step::Arrive).collect();
+        for (node, other) in pairs() {
+            self.steps_of_link(node, other, &mut steps);
         }
         for number in 0..NODES {
             self.steps_of(number, &mut steps);
@@ -63,44 +63,47 @@ impl World {
     }
 
     /// Returns the next update that is not delayed.
-    pub fn prompt(&self) -> Option<News> {
-        self.news().into_iter().find(|news| !self.late.contains(news))
+    pub fn next_immediate(&self) -> Option<Update> {
+        self.updates().into_iter().find(|update| !self.late.contains(update))
     }
 
     /// Returns all updates in flight.
-    pub fn news(&self) -> Vec<News> {
+    pub fn updates(&self) -> Vec<Update> {
         let connect =
-            pairs().filter(|&(one, other)| self.may_connect(one, other) && self.ends[other][one] != End::Down);
-        let trust = pairs().filter(|&(one, other)| self.ends[one][other] == End::Up);
-        let messages = pairs().filter(|&(one, other)| self.next_message(one, other).is_some_and(is_news));
+            pairs().filter(|&(node, other)| self.may_connect(node, other) && self.ends[other][node] != LinkEnd::Down);
+        let trust = pairs().filter(|&(node, other)| self.ends[node][other] == LinkEnd::Up);
+        let messages = pairs().filter(|&(node, other)| self.next_message(node, other).is_some_and(is_update));
         let batches = (0..NODES).filter(|&number| self.hosts[number].batch);
-        let links = connect.map(|(one, other)| News::Connect(one, other));
-        let links = links.chain(trust.map(|(one, other)| News::Trust(one, other)));
-        links.chain(messages.map(|(one, other)| News::Message(one, other))).chain(batches.map(News::Batch)).collect()
+        let links = connect.map(|(node, other)| Update::Connect(node, other));
+        let links = links.chain(trust.map(|(node, other)| Update::Trust(node, other)));
+        links
+            .chain(messages.map(|(node, other)| Update::Message(node, other)))
+            .chain(batches.map(Update::Batch))
+            .collect()
     }
 
     /// Returns the next message that the second node receives from the first.
     fn next_message(&self, from: usize, to: usize) -> Option<&Payload> {
-        self.sent[from][to].front().filter(|_| self.ends[to][from] != End::Down)
+        self.sent[from][to].front().filter(|_| self.ends[to][from] != LinkEnd::Down)
     }
 
-    fn steps_of_link(&self, one: usize, other: usize, steps: &mut Vec<Step>) {
-        if self.next_message(one, other).is_some_and(|payload| !is_news(payload)) {
-            steps.push(Step::Deliver(one, other));
+    fn steps_of_link(&self, node: usize, other: usize, steps: &mut Vec<Step>) {
+        if self.next_message(node, other).is_some_and(|payload| !is_update(payload)) {
+            steps.push(Step::Deliver(node, other));
         }
         // The order of the two ends matters only when the other end is late.
-        let first = one < other || self.left.late > 0;
-        if first && self.may_connect(one, other) && self.ends[other][one] == End::Down {
-            steps.push(Step::Connect(one, other));
+        let first = node < other || self.budget.late > 0;
+        if first && self.may_connect(node, other) && self.ends[other][node] == LinkEnd::Down {
+            steps.push(Step::Connect(node, other));
         }
-        if self.ends[one][other] == End::Lost {
-            steps.push(Step::Notice(one, other));
+        if self.ends[node][other] == LinkEnd::Lost {
+            steps.push(Step::DetectFailure(node, other));
         }
     }
 
-    fn may_connect(&self, one: usize, other: usize) -> bool {
-        let run = self.hosts[one].node.is_some() && self.hosts[other].node.is_some();
-        run && self.ends[one][other] == End::Down && self.ends[other][one] != End::Lost
+    fn may_connect(&self, node: usize, other: usize) -> bool {
+        let run = self.hosts[node].node.is_some() && self.hosts[other].node.is_some();
+        run && self.ends[node][other] == LinkEnd::Down && self.ends[other][node] != LinkEnd::Lost
     }
 
     fn steps_of(&self, number: usize, steps: &mut Vec<Step>) {
@@ -115,28 +118,28 @@ impl World {
     }
 
     fn faults(&self, steps: &mut Vec<Step>) {
-        if self.left.cuts > 0 {
-            let pairs = pairs().filter(|(one, other)| one < other && self.is_up(*one, *other));
-            steps.extend(pairs.map(|(one, other)| Step::Cut(one, other)));
+        if self.budget.cuts > 0 {
+            let pairs = pairs().filter(|(node, other)| node < other && self.is_up(*node, *other));
+            steps.extend(pairs.map(|(node, other)| Step::Cut(node, other)));
         }
         for number in (0..NODES).filter(|&number| self.hosts[number].node.is_some()) {
-            if self.left.splits > 0 && others(number).all(|other| self.is_up(number, other)) {
+            if self.budget.splits > 0 && others(number).all(|other| self.is_up(number, other)) {
                 steps.push(Step::Split(number));
             }
-            if self.left.crashes > 0 {
-                let kept = 0..=self.hosts[number].writes.len();
-                steps.extend(kept.map(|kept| Step::Crash(number, kept)));
+            if self.budget.crashes > 0 {
+                let stored = 0..=self.hosts[number].writes.len();
+                steps.extend(stored.map(|stored| Step::Crash(number, stored)));
             }
         }
     }
 
-    fn is_up(&self, one: usize, other: usize) -> bool {
-        let up = |end| matches!(end, End::Up | End::Trusted);
-        up(self.ends[one][other]) && up(self.ends[other][one])
+    fn is_up(&self, node: usize, other: usize) -> bool {
+        let up = |end| matches!(end, LinkEnd::Up | LinkEnd::Trusted);
+        up(self.ends[node][other]) && up(self.ends[other][node])
     }
 }
 
-fn is_news(payload: &Payload) -> bool {
+fn is_update(payload: &Payload) -> bool {
     matches!(payload, Payload::Summary { .. } | Payload::Reports(_) | Payload::Views(_) | Payload::Evictions(_))
 }
 
@@ -146,5 +149,5 @@ pub fn others(number: usize) -> impl Iterator<Item = usize> {
 }
 
 fn pairs() -> impl Iterator<Item = (usize, usize)> {
-    (0..NODES).flat_map(|one| others(one).map(move |other| (one, other)))
+    (0..NODES).flat_map(|node| others(node).map(move |other| (node, other)))
 }

@@ -10,10 +10,10 @@ use quorate_core::{
 };
 
 use crate::{
+    checker::Invariants,
     host::{Host, NOW},
     shared::Shared,
-    steps::{News, Step, others},
-    witness::Witness,
+    steps::{Step, Update, others},
 };
 
 /// How many nodes there are.
@@ -21,7 +21,7 @@ pub const NODES: usize = 3;
 
 /// One end of a link.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-pub enum End {
+pub enum LinkEnd {
     /// Down, and the node knows it.
     Down,
     /// Up; the peer does not count as reached yet.
@@ -54,15 +54,15 @@ pub struct Bounds {
 
 /// The initial state of a check.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub enum Begin {
+pub enum Initial {
     /// All nodes run, and no link is up.
-    Apart,
+    Unlinked,
     /// All links are up, and all updates have arrived.
     Linked,
     /// All are in one stable view.
     Formed,
     /// The last node was partitioned from the others, and each side has installed its own view.
-    Parted,
+    Partitioned,
 }
 
 /// A state of the model.
@@ -70,58 +70,58 @@ pub enum Begin {
 pub struct World {
     pub hosts: [Shared<Host>; NODES],
     /// The end at the first node of its link to the second.
-    pub ends: [[End; NODES]; NODES],
+    pub ends: [[LinkEnd; NODES]; NODES],
     /// The messages in flight from the first node to the second.
     pub sent: [[Shared<VecDeque<Payload>>; NODES]; NODES],
     /// The checker, with the publications of the nodes.
-    pub witness: Shared<Witness>,
+    pub invariants: Shared<Invariants>,
     /// The highest incarnation that any node has promised, proposed or installed.
     highest: u64,
     /// The delayed updates.
-    pub late: BTreeSet<News>,
+    pub late: BTreeSet<Update>,
     /// The remaining budget of faults.
-    pub left: Bounds,
+    pub budget: Bounds,
 }
 
 impl World {
     /// Returns the initial state of a check.
-    pub fn new(begin: Begin, bounds: Bounds) -> Self {
-        let calm = Bounds { blame: bounds.blame, ..Bounds::default() };
-        let mut world = Self::apart(calm);
-        if begin >= Begin::Linked {
-            world.go_on(0, |step| matches!(step, Step::News(_) | Step::Connect(..)));
+    pub fn new(initial: Initial, bounds: Bounds) -> Self {
+        let setup = Bounds { blame: bounds.blame, ..Bounds::default() };
+        let mut world = Self::unlinked(setup);
+        if initial >= Initial::Linked {
+            world.advance(0, |step| matches!(step, Step::Arrive(_) | Step::Connect(..)));
         }
-        if begin >= Begin::Formed {
-            world.go_on(1, |_| true);
+        if initial >= Initial::Formed {
+            world.advance(1, |_| true);
             assert!(world.has_common_view(), "the nodes do not form a view");
         }
-        if begin >= Begin::Parted {
-            others(2).for_each(|other| world.lose(2, other));
-            world.go_on(2, |step| !matches!(step, Step::Connect(..)));
+        if initial >= Initial::Partitioned {
+            others(2).for_each(|other| world.fail_link(2, other));
+            world.advance(2, |step| !matches!(step, Step::Connect(..)));
         }
-        world.left = bounds;
+        world.budget = bounds;
         world
     }
 
-    fn apart(bounds: Bounds) -> Self {
+    fn unlinked(bounds: Bounds) -> Self {
         let empty = || Shared::new(VecDeque::new());
         let mut world = Self {
             hosts: std::array::from_fn(|number| Shared::new(Host::new(number))),
-            ends: [[End::Down; NODES]; NODES],
+            ends: [[LinkEnd::Down; NODES]; NODES],
             sent: std::array::from_fn(|_| std::array::from_fn(|_| empty())),
-            witness: Shared::new(Witness::default()),
+            invariants: Shared::new(Invariants::default()),
             highest: 0,
             late: BTreeSet::new(),
-            left: bounds,
+            budget: bounds,
         };
         (0..NODES).for_each(|number| world.start(number));
         world
     }
 
     /// Advances along one fixed schedule, in which nothing is late and timers fire only when nothing else can happen.
-    fn go_on(&mut self, incarnation: u64, may: impl Fn(&Step) -> bool) {
-        self.left.incarnation = incarnation;
-        while let Some(next) = self.steps().into_iter().filter(&may).find_map(|step| self.after(step)) {
+    fn advance(&mut self, incarnation: u64, is_allowed: impl Fn(&Step) -> bool) {
+        self.budget.incarnation = incarnation;
+        while let Some(next) = self.steps().into_iter().filter(&is_allowed).find_map(|step| self.after(step)) {
             *self = next;
         }
     }
@@ -129,83 +129,83 @@ impl World {
     /// Returns the state after a step, or `None` if nothing changes or a bound is exceeded.
     pub fn after(&self, step: Step) -> Option<Self> {
         let mut next = self.clone();
-        next.take(step)?;
+        next.apply(step)?;
         // If no more updates may be late, there is only one next step.
-        while let Some(news) = next.prompt().filter(|_| next.left.late == 0) {
-            next.arrive(news);
+        while let Some(update) = next.next_immediate().filter(|_| next.budget.late == 0) {
+            next.arrive(update);
         }
-        (next.highest <= next.left.incarnation).then_some(next)
+        (next.highest <= next.budget.incarnation).then_some(next)
     }
 
-    fn take(&mut self, step: Step) -> Option<()> {
+    fn apply(&mut self, step: Step) -> Option<()> {
         match step {
-            Step::News(news) => self.arrive(news),
-            Step::Late(news) => {
-                self.left.late = self.left.late.checked_sub(1)?;
-                self.late.insert(news);
+            Step::Arrive(update) => self.arrive(update),
+            Step::Delay(update) => {
+                self.budget.late = self.budget.late.checked_sub(1)?;
+                self.late.insert(update);
             }
             Step::Timer(number) => return self.fire(number),
             Step::Sync(number) => {
                 let result = self.hosts[number].change(Host::sync);
-                self.carry_out(number, result);
+                self.execute(number, result);
             }
             Step::Deliver(from, to) => self.deliver(from, to),
-            Step::Connect(one, other) => self.arrive(News::Connect(one, other)),
-            Step::Notice(one, other) => self.notice(one, other),
-            Step::Cut(one, other) => {
-                self.left.cuts -= 1;
-                self.lose(one, other);
+            Step::Connect(first, other) => self.arrive(Update::Connect(first, other)),
+            Step::DetectFailure(first, other) => self.detect_failure(first, other),
+            Step::Cut(first, other) => {
+                self.budget.cuts -= 1;
+                self.fail_link(first, other);
             }
             Step::Split(number) => {
-                self.left.splits -= 1;
-                others(number).for_each(|other| self.lose(number, other));
+                self.budget.splits -= 1;
+                others(number).for_each(|other| self.fail_link(number, other));
             }
-            Step::Crash(number, kept) => self.crash(number, kept),
+            Step::Crash(number, stored) => self.crash(number, stored),
             Step::Start(number) => self.start(number),
         }
         Some(())
     }
 
-    fn arrive(&mut self, news: News) {
-        self.late.remove(&news);
-        match news {
-            News::Connect(one, other) => {
-                self.ends[one][other] = End::Up;
+    fn arrive(&mut self, update: Update) {
+        self.late.remove(&update);
+        match update {
+            Update::Connect(first, other) => {
+                self.ends[first][other] = LinkEnd::Up;
                 let hello = self.hosts[other].hello();
-                self.act(one, |node, out| node.on_link_up(NOW, &hello, out));
+                self.act(first, |node, out| node.on_link_up(NOW, &hello, out));
             }
-            News::Trust(one, other) => {
-                self.ends[one][other] = End::Trusted;
+            Update::Trust(first, other) => {
+                self.ends[first][other] = LinkEnd::Trusted;
                 let peer = self.hosts[other].identity.name.clone();
-                self.act(one, |node, out| node.on_link_trusted(NOW, &peer, true, Vec::new(), out));
+                self.act(first, |node, out| node.on_link_trusted(NOW, &peer, true, Vec::new(), out));
             }
-            News::Message(from, to) => self.deliver(from, to),
-            News::Batch(number) => {
+            Update::Message(from, to) => self.deliver(from, to),
+            Update::Batch(number) => {
                 self.hosts[number].change(|host| host.batch = false);
                 self.act(number, |node, out| node.on_batch(NOW, out));
             }
         }
     }
 
-    fn notice(&mut self, one: usize, other: usize) {
-        self.ends[one][other] = End::Down;
-        self.drop_sent(other, one);
+    fn detect_failure(&mut self, first: usize, other: usize) {
+        self.ends[first][other] = LinkEnd::Down;
+        self.drop_sent(other, first);
         let peer = self.hosts[other].identity.name.clone();
-        self.act(one, |node, out| node.on_link_down(NOW, &peer, Vec::new(), out));
+        self.act(first, |node, out| node.on_link_down(NOW, &peer, Vec::new(), out));
     }
 
     /// Drops the messages in flight from one node to another.
     fn drop_sent(&mut self, from: usize, to: usize) {
         self.sent[from][to] = Shared::new(VecDeque::new());
-        self.late.remove(&News::Message(from, to));
+        self.late.remove(&Update::Message(from, to));
     }
 
     /// Fails both ends of a link. Each end notices that in its own step, and receives messages until then.
-    fn lose(&mut self, one: usize, other: usize) {
-        for (from, to) in [(one, other), (other, one)] {
-            if self.ends[from][to] != End::Down {
-                self.ends[from][to] = End::Lost;
-                self.late.retain(|news| ![News::Trust(from, to), News::Connect(to, from)].contains(news));
+    fn fail_link(&mut self, first: usize, other: usize) {
+        for (from, to) in [(first, other), (other, first)] {
+            if self.ends[from][to] != LinkEnd::Down {
+                self.ends[from][to] = LinkEnd::Lost;
+                self.late.retain(|update| ![Update::Trust(from, to), Update::Connect(to, from)].contains(update));
             }
         }
     }
@@ -221,7 +221,7 @@ impl World {
             return None;
         }
         if !settled {
-            self.left.timeouts = self.left.timeouts.checked_sub(1)?;
+            self.budget.timeouts = self.budget.timeouts.checked_sub(1)?;
         }
         Some(())
     }
@@ -232,37 +232,37 @@ impl World {
         self.act(to, |node, out| node.on_message(NOW, &peer, payload, out));
     }
 
-    fn crash(&mut self, number: usize, kept: usize) {
-        self.left.crashes -= 1;
+    fn crash(&mut self, number: usize, stored: usize) {
+        self.budget.crashes -= 1;
         let identity = self.hosts[number].identity.clone();
-        self.witness.change(|witness| witness.crashed(&identity));
-        self.hosts[number].change(|host| host.crash(kept));
-        self.late.remove(&News::Batch(number));
+        self.invariants.change(|invariants| invariants.on_crash(&identity));
+        self.hosts[number].change(|host| host.crash(stored));
+        self.late.remove(&Update::Batch(number));
         for other in others(number) {
-            self.lose(number, other);
-            self.ends[number][other] = End::Down;
+            self.fail_link(number, other);
+            self.ends[number][other] = LinkEnd::Down;
             self.drop_sent(other, number);
         }
     }
 
     fn start(&mut self, number: usize) {
-        let blame = self.left.blame;
+        let blame = self.budget.blame;
         let effects = self.hosts[number].change(|host| host.start(blame));
         let identity = self.hosts[number].identity.clone();
-        self.witness.change(|witness| witness.started(&identity));
-        self.carry_out(number, Ok(effects));
+        self.invariants.change(|invariants| invariants.on_start(&identity));
+        self.execute(number, Ok(effects));
     }
 
     /// Runs an action on a node, and executes its effects.
     fn act(&mut self, number: usize, act: impl FnOnce(&mut Integration, &mut Vec<Effect>)) {
         let result = self.hosts[number].change(|host| host.act(act));
-        self.carry_out(number, result);
+        self.execute(number, result);
     }
 
-    fn carry_out(&mut self, number: usize, result: Result<Vec<Effect>, String>) {
+    fn execute(&mut self, number: usize, result: Result<Vec<Effect>, String>) {
         match result {
             Ok(effects) => effects.into_iter().for_each(|effect| self.effect(number, effect)),
-            Err(said) => self.witness.change(|witness| witness.fail("core", said)),
+            Err(message) => self.invariants.change(|invariants| invariants.fail("core", message)),
         }
     }
 
@@ -274,14 +274,14 @@ impl World {
                 let to = self.hosts.iter().position(|host| host.identity.name == peer);
                 to.into_iter().for_each(|to| self.send(number, to, payload.clone()));
             }
-            Effect::TransitionStarted { .. } => self.witness.change(|witness| witness.on_left(me)),
-            Effect::View { view, installed } => self.witness.change(|witness| {
-                witness.on_view(me, &view);
+            Effect::TransitionStarted { .. } => self.invariants.change(|invariants| invariants.on_left(me)),
+            Effect::View { view, installed } => self.invariants.change(|invariants| {
+                invariants.on_view(me, &view);
                 if installed {
-                    witness.on_install(me, &view);
+                    invariants.on_install(me, &view);
                 }
             }),
-            Effect::Stable { id, .. } => self.witness.change(|witness| witness.on_stable(me, &id)),
+            Effect::Stable { id, .. } => self.invariants.change(|invariants| invariants.on_stable(me, &id)),
             _ => {}
         }
     }
@@ -289,17 +289,17 @@ impl World {
     /// Sends a message, unless the node or its peer knows that the link is down.
     fn send(&mut self, from: usize, to: usize, payload: Payload) {
         match (self.ends[from][to], self.ends[to][from]) {
-            (End::Down, _) | (End::Lost, End::Down) => {}
+            (LinkEnd::Down, _) | (LinkEnd::Lost, LinkEnd::Down) => {}
             _ => self.sent[from][to].change(|sent| sent.push_back(payload)),
         }
     }
 
     /// Whether only a fault can still happen.
     pub fn is_quiet(&self) -> bool {
-        let mut unhurried = self.clone();
-        unhurried.left.timeouts = 1;
+        let mut probe = self.clone();
+        probe.budget.timeouts = 1;
         let is_over = |step| match step {
-            Step::Timer(number) => unhurried.clone().fire(number).is_none(),
+            Step::Timer(number) => probe.clone().fire(number).is_none(),
             step => matches!(step, Step::Cut(..) | Step::Split(_) | Step::Crash(..)),
         };
         self.steps().into_iter().all(is_over)

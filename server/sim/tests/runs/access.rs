@@ -10,16 +10,16 @@ use crate::common::{S, with_voters};
 
 /// The checker of S1 runs too, so a refusal that made two holders would fail this test (A7).
 #[test]
-fn a6_a7_a8_no_write_passes_by_old_rules_and_all_members_learn_of_new_ones() {
+fn a6_a7_a8_rule_change_reaches_all_and_blocks_stale_writes() {
     let seeds = std::env::var("QUORATE_ACCESS_SEEDS").map_or(12, |count| count.parse().unwrap());
     let mut outdated = 0;
     for seed in 0..seeds {
         let mut world = with_voters(seed, 3 + seed as usize % 6, Duration::from_millis(2), run::tune);
-        world.employ(6);
+        world.start_clients(6);
         world.start_all();
         let mut revision = 0;
         for round in 0..16 {
-            let [long, short] = [S * 4, S / 50].map(|most| world.dice.span(Duration::ZERO, most));
+            let [long, short] = [S * 4, S / 50].map(|max| world.rng.duration(Duration::ZERO, max));
             world.run_for(long);
             let path = Path::new(&format!("space{round}")).unwrap();
             let changed = world.change_access(|state| drop(state.rules.spaces.insert(path, Space::default())));
@@ -29,12 +29,12 @@ fn a6_a7_a8_no_write_passes_by_old_rules_and_all_members_learn_of_new_ones() {
             let fault = if round == 15 && seed % 2 == 0 { Fault::PowerCut } else { Fault::draw(&mut world) };
             fault.apply(&mut world);
         }
-        run::mend(&mut world);
+        run::end_faults(&mut world);
         let all_know = |world: &World| {
-            let mut states = world.hosts.iter().map(|host| host.node.as_ref()?.coordinated());
+            let mut states = world.hosts.iter().map(|host| host.node.as_ref()?.coordination_state());
             states.all(|state| state.is_some_and(|(state, _)| state.rules_revision() == revision))
         };
-        assert!(world.run_while(S * 300, all_know), "seed {seed}: {:?}", world.check.violation());
+        assert!(world.wait_for(S * 300, all_know), "seed {seed}: {:?}", world.check.violation());
         world.run_for(S * 5);
         assert_eq!(world.check.violation(), None, "seed {seed}");
         outdated += world.access.outdated;

@@ -16,14 +16,14 @@ fn has_new(world: &World, host: usize) -> bool {
 /// Stops a host, and starts it with the later release or the earlier one.
 fn change_release(world: &mut World, host: usize, later: bool) {
     world.crash(host);
-    world.install(host, if later { Features::known() | NEW } else { Features::known() });
+    world.install_release(host, if later { Features::known() | NEW } else { Features::known() });
     world.start(host);
 }
 
 /// Ends all faults, and waits until exactly these hosts have one view.
 fn settle(world: &mut World, seed: u64, hosts: &[usize]) {
-    run::mend(world);
-    let agree = world.run_while(S * 300, |world| world.agree(hosts));
+    run::end_faults(world);
+    let agree = world.wait_for(S * 300, |world| world.agree(hosts));
     let trace = || world.trace.as_deref().unwrap_or_default().join("\n");
     assert!(agree, "{}\nseed {seed}: {hosts:?}: {:?}", trace(), world.check.violation());
     world.run_for(S * 6);
@@ -35,11 +35,11 @@ fn play(seed: u64) -> bool {
     let mut world = with_voters(seed, size, Duration::from_millis(2), run::tune);
     let all: Vec<usize> = (0..size).collect();
     world.trace = std::env::var_os("QUORATE_TRACE").map(|_| Vec::new());
-    world.employ(6);
+    world.start_clients(6);
     world.start_all();
     for _ in 0..12 {
         let (pause, host, later) =
-            (world.dice.span(Duration::ZERO, S * 3), world.dice.below(size), world.dice.chance(0.7));
+            (world.rng.duration(Duration::ZERO, S * 3), world.rng.below(size), world.rng.chance(0.7));
         world.run_for(pause);
         change_release(&mut world, host, later);
         Fault::draw(&mut world).apply(&mut world);
@@ -47,18 +47,18 @@ fn play(seed: u64) -> bool {
     // G1: any mix of releases forms one cluster. G2: the feature starts only when all members have it.
     settle(&mut world, seed, &all);
     let is_complete = all.iter().all(|host| has_new(&world, *host));
-    assert!(all.iter().all(|host| world.allows(*host, NEW) == is_complete), "seed {seed}");
+    assert!(all.iter().all(|host| world.allows_features(*host, NEW) == is_complete), "seed {seed}");
     for host in all.iter().copied().filter(|host| !has_new(&world, *host)).collect::<Vec<_>>() {
         change_release(&mut world, host, true);
         settle(&mut world, seed, &all);
     }
-    assert!(world.allows(0, NEW), "seed {seed}");
+    assert!(world.allows_features(0, NEW), "seed {seed}");
 
     // G3: a host that is downgraded between the check and the start of the feature, or later, stays out.
-    let (old, is_early) = (world.dice.below(size), seed.is_multiple_of(2));
+    let (old, is_early) = (world.rng.below(size), seed.is_multiple_of(2));
     if is_early {
         change_release(&mut world, old, false);
-        let pause = world.dice.span(Duration::ZERO, S * 3);
+        let pause = world.rng.duration(Duration::ZERO, S * 3);
         world.run_for(pause);
     } else {
         world.crash(old);
@@ -75,7 +75,7 @@ fn play(seed: u64) -> bool {
     }
     let others: Vec<usize> = all.iter().copied().filter(|host| *host != old).collect();
     settle(&mut world, seed, &others);
-    assert!(world.run_while(S * 60, |world| world.agree(&others)), "seed {seed}: {:?}", world.check.violation());
+    assert!(world.wait_for(S * 60, |world| world.agree(&others)), "seed {seed}: {:?}", world.check.violation());
     change_release(&mut world, old, true);
     settle(&mut world, seed, &all);
     assert_eq!(world.check.violation(), None, "seed {seed}");
@@ -94,6 +94,6 @@ fn g1_g2_g3_mixed_releases_work_together_until_a_feature_starts() {
 
 /// A majority of the voters restarts, two of them before any agent has published the state.
 #[test]
-fn s2_a_state_is_lost_by_restarts_that_came_before_it_was_told() {
+fn s2_restarts_before_first_publication_may_lose_state() {
     play(147);
 }

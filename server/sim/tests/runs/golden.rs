@@ -5,16 +5,16 @@
 
 use std::{env, fs, path::Path};
 
-use crate::common::{S, clean, formed};
+use crate::common::{S, assert_no_violation, formed};
 use quorate_sim::{fault::Fault, world::World};
 
 /// Runs `act` on `n` agents, and compares their publications with the script.
-fn script(name: &str, n: usize, act: impl FnOnce(&mut World)) {
+fn assert_golden(name: &str, n: usize, act: impl FnOnce(&mut World)) {
     let mut world = formed(1, n, 1);
     world.trace = Some(Vec::new());
     act(&mut world);
-    clean(&world);
-    let told = |line: &&String| {
+    assert_no_violation(&world);
+    let is_relevant = |line: &&String| {
         [
             "FAULT",
             "HEAL",
@@ -30,7 +30,7 @@ fn script(name: &str, n: usize, act: impl FnOnce(&mut World)) {
         .iter()
         .any(|word| line.contains(word))
     };
-    let lines: Vec<String> = world.trace.take().unwrap_or_default().iter().filter(told).cloned().collect();
+    let lines: Vec<String> = world.trace.take().unwrap_or_default().iter().filter(is_relevant).cloned().collect();
     let text = lines.join("\n") + "\n";
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/runs/golden").join(name).with_extension("txt");
     if env::var_os("UPDATE_GOLDEN").is_some() {
@@ -42,7 +42,7 @@ fn script(name: &str, n: usize, act: impl FnOnce(&mut World)) {
 
 #[test]
 fn a_member_crashes_and_comes_back() {
-    script("crash_and_return", 3, |world| {
+    assert_golden("crash_and_return", 3, |world| {
         world.crash(2);
         world.run_for(S * 3);
         world.start(2);
@@ -52,7 +52,7 @@ fn a_member_crashes_and_comes_back() {
 
 #[test]
 fn the_controller_and_the_next_in_rank_crash_together() {
-    script("controller_and_next_crash", 5, |world| {
+    assert_golden("controller_and_next_crash", 5, |world| {
         world.crash(0);
         world.crash(1);
         world.run_for(S * 3);
@@ -61,7 +61,7 @@ fn the_controller_and_the_next_in_rank_crash_together() {
 
 #[test]
 fn a_cluster_is_split_and_heals() {
-    script("split_and_heal", 3, |world| {
+    assert_golden("split_and_heal", 3, |world| {
         Fault::Split(vec![2]).apply(world);
         world.run_for(S * 3);
         world.heal();
@@ -71,7 +71,7 @@ fn a_cluster_is_split_and_heals() {
 
 #[test]
 fn a_member_leaves() {
-    script("leave", 3, |world| {
+    assert_golden("leave", 3, |world| {
         world.leave(0);
         world.run_for(S * 2);
     });

@@ -8,27 +8,27 @@ mod tickets;
 
 use quorate_sim::run;
 
-use crate::common::{S, clean, expect, quorate, with_voters};
+use crate::common::{S, assert_no_violation, expect, with_quorum, with_voters};
 
 /// The restart loses all sessions, and their clients still rely on their locks.
 #[test]
 fn s1_all_agents_restart_while_clients_hold_locks() {
     for seed in 0..4 {
         let mut world = with_voters(seed, 3, S / 1000, run::tune);
-        world.employ(9);
+        world.start_clients(9);
         for _ in 0..20 {
             world.start_all();
             world.run_for(S * 15);
             (0..3).for_each(|host| world.crash(host));
         }
-        clean(&world);
+        assert_no_violation(&world);
     }
 }
 
 #[test]
 fn u6_group_leaves_a_node_where_its_last_member_fails() {
     for seed in 0..12 {
-        let (mut world, length) = (quorate(seed, 3), 2 + seed as usize % 4);
+        let (mut world, length) = (with_quorum(seed, 3), 2 + seed as usize % 4);
         assert!(world.define_group(length));
         println!("seed {seed}: a group of {length}");
         expect(&mut world, "U6", S * 60, |world| {

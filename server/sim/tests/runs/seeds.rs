@@ -5,10 +5,10 @@ use std::{
     thread,
 };
 
-use quorate_sim::run::{Size, checked, random};
+use quorate_sim::run::{RunConfig, checked_runs, random};
 
 /// Regression seeds, each with the bug that it found.
-const FOUND: &[(u64, Size)] = &[
+const REGRESSIONS: &[(u64, RunConfig)] = &[
     // Views that were forwarded for reading reports were mistaken for the history of a transition (E1).
     (37, SMALL),
     // A node that one end trusted and the other still held back was admitted, and excluded a second later (V6).
@@ -29,188 +29,188 @@ const FOUND: &[(u64, Size)] = &[
     // Simulator bug: it restarted all agents without waiting for a node that woke up to leave (V5).
     (112_962, SMALL),
     // A forgotten node that returned with its earlier report was not admitted again (V6).
-    (234, TO_FORTY),
-    (305, TO_FORTY),
-    (359, TO_FORTY),
-    (400, TO_FORTY),
+    (234, UP_TO_40),
+    (305, UP_TO_40),
+    (359, UP_TO_40),
+    (400, UP_TO_40),
     // A dead link that no node had watched was reported as healthy, so its node left and rejoined the view (V7).
-    (33, TO_FORTY),
-    (320, TO_FORTY),
-    (390, TO_FORTY),
+    (33, UP_TO_40),
+    (320, UP_TO_40),
+    (390, UP_TO_40),
     // Nodes that joined at once came in one after the other (V7).
-    (23, TO_FORTY),
-    (41, TO_FORTY),
+    (23, UP_TO_40),
+    (41, UP_TO_40),
     // Members that newcomers still held back were left without any node that reached them. Found during another fix for
     // the previous bug (V6).
-    (200_015, TO_FORTY),
-    (200_206, TO_FORTY),
+    (200_015, UP_TO_40),
+    (200_206, UP_TO_40),
     // A node that had been paused was admitted on its own report, and excluded again on those of its watchers (V6).
-    (512, TO_FORTY),
+    (512, UP_TO_40),
     // The watchers had changed with the view, and a member that no node had had time to reach was excluded (V7).
-    (310_437, TO_FORTY),
+    (310_437, UP_TO_40),
     // A former voter went on supporting an expired grant, because its primary was present. It could never become a
     // voter again, and was asked ten times a second (V8).
-    (100_819, QUORATE),
+    (100_819, QUORUM),
     // The checker took all hosts for voters, and reported a silent loss when two of three had restarted (S2).
-    (427, QUORATE),
+    (427, QUORUM),
     // Simulator bug: a paused agent reported a grant to a client whose session had ended long before (S1).
-    (254, QUORATE),
-    (289, QUORATE),
+    (254, QUORUM),
+    (289, QUORUM),
     // A voter that had not answered in time was kept out for half a minute, though there was no quorum without it (Q5).
-    (1097, QUORATE),
+    (1097, QUORUM),
     // A restarted node waited ten seconds for an absent one before it went on alone (Q5).
-    (1073, QUORATE),
+    (1073, QUORUM),
     // Merging sides broke up when the first peers counted before the last were connected (V6).
-    (182, QUORATE),
-    (214, QUORATE),
+    (182, QUORUM),
+    (214, QUORUM),
     // A returning member started a single instance under a name that had ended while it was away (S1).
-    (4, SERVING),
+    (4, SERVICES),
     // Instances changed places for ever: those that do not keep their place, and those that orders had not reached yet
     // (L1).
-    (17, SERVING),
-    (6, SERVING),
+    (17, SERVICES),
+    (6, SERVICES),
     // A participant with a lower level than its requirement kept that requirement from starting (recovery).
-    (34, SERVING),
-    (36, SERVING),
+    (34, SERVICES),
+    (36, SERVICES),
     // An instance that should have kept running had ended, and started again before its level (R1).
-    (73, SERVING),
+    (73, SERVICES),
     // Participants were ordered to stop and to resume in turn, for ever, because of answers from before those orders.
-    (26, SERVING),
+    (26, SERVICES),
     // A service that runs on every node started under the name that its earlier definition had needed (S1).
-    (84, SERVING),
+    (84, SERVICES),
     // A name was claimed again while one of two releases was still under way, which then undid the claim (S1).
-    (103, SERVING),
-    (236, SERVING),
+    (103, SERVICES),
+    (236, SERVICES),
     // A release overtook its claim when another grant began, and the name stayed without a holder for ever (recovery).
-    (71, SERVING),
+    (71, SERVICES),
     // A single node ordered a participant to resume at once, and the checker had not seen it stop (R1).
-    (457, SERVING),
+    (457, SERVICES),
     // An instance got its name in the step in which its node left the view, and was started afterwards (R1).
-    (800_041, SERVING),
+    (800_041, SERVICES),
     // A restarted agent took orders of a grant whose view contained its earlier start, until the orders of the next
     // grant came (R1).
-    (900_317, SERVING),
+    (900_317, SERVICES),
     // Simulator bug: a suspended machine kept running when its agent was killed (S1).
-    (1_001_105, SERVING),
+    (1_001_105, SERVICES),
     // A voter was exchanged for the sake of zones while another was missing, and one failure more took quorum (Q4).
-    (1_001_103, QUORATE),
+    (1_001_103, QUORUM),
     // Future voters failed, and the others lost quorum with them (Q4).
-    (2345, SERVING),
+    (2345, SERVICES),
     // A founder that no node had heard continued alone, and the others formed a second cluster (Q3).
-    (3_001_840, SERVING),
+    (3_001_840, SERVICES),
     // All nodes waited for an unresponsive member for longer than they had announced that quorum continues (Q4).
-    (3_002_282, SERVING),
+    (3_002_282, SERVICES),
     // Checker bug: it assumed that nothing had failed on an agent that had restarted (R1).
-    (2153, SERVING),
+    (2153, SERVICES),
     // Checker bug: a service that must be apart from others had no other node to go to (U3).
-    (2262, SERVING),
+    (2262, SERVICES),
     // Simulator bug: voters that were away when the cluster was formed never got the log (U5).
-    (3_001_640, SERVING),
+    (3_001_640, SERVICES),
     // A service moved to a node where its colocated service could not run, and stayed there (U2).
-    (2_100_059, SERVING),
+    (2_100_059, SERVICES),
     // A service made room for its colocated service, and so did the service that was in the way, for ever (L1).
     // A voter left as soon as another one had its place, although leases still rested on its vote (Q4).
-    (5_000_121, SERVING),
+    (5_000_121, SERVICES),
     // A service moved whenever other services came and went that kept its colocated service off the node (U1).
-    (5_000_375, SERVING),
+    (5_000_375, SERVICES),
     // Participants were ordered to resume by a decision that the next decision undid at once (R1).
-    (5_000_213, SERVING),
+    (5_000_213, SERVICES),
     // Simulator bug: the checker treated a backup as outdated that lacked only the write in flight while it was made
     // (U5).
-    (3_000_770, SERVING),
-    (3_002_468, SERVING),
+    (3_000_770, SERVICES),
+    (3_002_468, SERVICES),
     // Failures from before a transition counted for ever, because an instance that the transition restarts is never
     // ready for long (U2).
-    (3_000_772, SERVING),
-    (3_002_186, SERVING),
+    (3_000_772, SERVICES),
+    (3_002_186, SERVICES),
     // A service was tried for ever where another instance of it had failed before, and not where it could run (U2).
-    (3_002_319, SERVING),
+    (3_002_319, SERVICES),
     // A service that could not run still had a place, which moved with the load, and its colocated service moved along
     // (U1).
-    (3_001_190, SERVING),
+    (3_001_190, SERVICES),
     // A voter that was asked to leave while the view changed took its vote along, and quorum with it (Q6).
-    (3_000_846, SERVING),
+    (3_000_846, SERVICES),
     // A service moved to a node where a dependency of its requirement hung, and waited there for ever (U2).
-    (4_100_453, SERVING),
+    (4_100_453, SERVICES),
     // Coordination waited for the copy of a voter that had come back with another data folder, and the new voter for
     // coordination (U5).
-    (4_200_122, SERVING),
+    (4_200_122, SERVICES),
     // Checker bug: a service that failed on one node moved to another with its colocated service (U2).
-    (4_100_106, SERVING),
+    (4_100_106, SERVICES),
     // The primary made one more decision in the step in which its grant ended, and participants and services followed
     // it (R1).
-    (6_000_452, SERVING),
-    (6_001_235, SERVING),
+    (6_000_452, SERVICES),
+    (6_001_235, SERVICES),
     // A service that failed on all its possible nodes drove its colocated service to a node where it can never run
     // (U2).
-    (6_000_294, SERVING),
+    (6_000_294, SERVICES),
     // Checker bug: it killed an instance that had left its node, and waited for it there (U2).
-    (8_001_109, SERVING),
-    (8_001_979, SERVING),
+    (8_001_109, SERVICES),
+    (8_001_979, SERVICES),
     // One of two connections to a peer was closed, and when the other one fell silent after that, it did not count as a
     // failure: a flapping node was let in (V6).
-    (10_001_783, SERVING),
+    (10_001_783, SERVICES),
     // After a pause, a node handled its queued events before it noticed that its right had expired (R1).
-    (8_001_036, SERVING),
-    (9_000_123, SERVING),
+    (8_001_036, SERVICES),
+    (9_000_123, SERVICES),
     // A participant was isolated although it had answered in time, while its agent was suspended (R1).
-    (11_000_377, SERVING),
+    (11_000_377, SERVICES),
     // After a short pause, a node gave up its right before it read the queued votes that extended it (Q4).
-    (12_001_192, SERVING),
+    (12_001_192, SERVICES),
     // A late answer to an agent's earlier session made it forget the next one: it could claim no names any more (U3).
-    (12_002_755, SERVING),
+    (12_002_755, SERVICES),
     // The primary failed right after a change of voters, and the others still needed the previous voters (Q4).
-    (13_000_124, SERVING),
-    (14_000_170, SERVING),
+    (13_000_124, SERVICES),
+    (14_000_170, SERVICES),
     // Checker bug: it did not know that a service moves away from a service that it must be apart from (U1).
-    (14_000_398, SERVING),
+    (14_000_398, SERVICES),
     // Checker bug: it counted arrivals at a barrier that no agent had published (B1).
-    (14_002_646, SERVING),
+    (14_002_646, SERVICES),
     // Leases rested on a new voter that had fallen silent (Q4).
-    (14_004_031, SERVING),
+    (14_004_031, SERVICES),
     // Checker bug: after a restart it forgot that a service had failed (R1).
-    (14_004_350, SERVING),
+    (14_004_350, SERVICES),
     // A new primary was told that a service was ready which its runner had ended (R1).
-    (15_010_764, SERVING),
+    (15_010_764, SERVICES),
     // One failure moved a service to where it always failed, and another service took its place (U2).
-    (15_011_987, SERVING),
+    (15_011_987, SERVICES),
     // Checker bug: it waited for one instance, and another instance of the service had started (U2).
-    (15_012_558, SERVING),
+    (15_012_558, SERVICES),
     // Two instances of a finished task changed places without end, and the node did nothing else (U2).
-    (15_100_421, SERVING),
+    (15_100_421, SERVICES),
     // Checker bug: a returning machine was the only route between the others (U5).
-    (15_105_046, SERVING),
+    (15_105_046, SERVICES),
     // Checker bug: it killed an instance that had failed too often to be restarted soon (U2).
-    (15_301_415, SERVING),
+    (15_301_415, SERVICES),
     // Checker bug: it treated a service as ready whose own requirement had failed (R1).
-    (15_302_024, SERVING),
+    (15_302_024, SERVICES),
     // Checker bug: it did not know that the future voters had failed (Q4).
-    (15_302_321, SERVING),
+    (15_302_321, SERVICES),
     // Some nodes installed a view and gave it up. They did not report it, so two nodes led without end (Q5).
-    (15_302_663, SERVING),
+    (15_302_663, SERVICES),
     // Checker bug: a service could run nowhere, since its requirement failed on the other node (U3).
-    (15_307_157, SERVING),
-    (15_307_468, SERVING),
+    (15_307_157, SERVICES),
+    (15_307_468, SERVICES),
     // Checker bug: one of two voters had lost its memory while the other took its place (S2).
-    (15_307_432, SERVING),
+    (15_307_432, SERVICES),
     // Checker bug: it knew that a service was ready before the primary could know (R1).
-    (15_308_984, SERVING),
+    (15_308_984, SERVICES),
     // Checker bug: it forgot that a participant had stopped when the order to stop was repeated (R1).
-    (15_309_388, SERVING),
+    (15_309_388, SERVICES),
     // Checker bug: it mistook the lingering process of a finished task for a service in maintenance.
-    (15_316_725, SERVING),
+    (15_316_725, SERVICES),
     // A primary refused a request based on uncommitted state, and the refusal was delivered under the next primary
     // (S1).
-    (15_321_034, SERVING),
+    (15_321_034, SERVICES),
     // Checker bug: it did not know that a service also moves away from a service that must be apart from it (U1).
-    (15_320_101, SERVING),
+    (15_320_101, SERVICES),
     // Checker bug: it forgot the failed instances when a machine restarted twice (R1).
-    (15_320_347, SERVING),
+    (15_320_347, SERVICES),
     // Checker bug: after a pause, the primary decided several times in one step, and the checker saw only the last
     // decision (R1).
-    (15_322_024, SERVING),
+    (15_322_024, SERVICES),
     // Checker bug: it did not know that a service was colocated with a service that fails on its own (U2).
-    (15_330_156, SERVING),
+    (15_330_156, SERVICES),
     // A reader at a seat saw state that the next seat did not have (S2).
     (15_403_678, TICKETS),
     // Requests to the primary were lost while its seat moved (U3, S1).
@@ -225,32 +225,34 @@ const FOUND: &[(u64, Size)] = &[
     // Checker bug: a service returned to a site whose next seat did not know that it had failed there (H2).
     (15_402_248, TICKETS),
     // A second seat under one epoch used the numbers of the first: a link never came up (H8), and two clients got one session (S1).
-    (12, Size::NESTED),
-    (14, Size::NESTED),
+    (12, RunConfig::NESTED),
+    (14, RunConfig::NESTED),
     // The primary of a grant for a minority began a new state after `voter_grace`, which later replaced that of the majority (S2).
-    (29_000_179, Size { least: 3, most: 7, faults: 20, ..Size::NESTED }),
+    (29_000_179, RunConfig { min_hosts: 3, max_hosts: 7, max_faults: 20, ..RunConfig::NESTED }),
     // Checker bug: it mistook the stored views of restarted seats for an agreement (V6).
     (29_100_379, TICKETS),
     (29_101_756, TICKETS),
     // The checker waited for the new definition of an instance in maintenance (R1).
-    (50_211, SERVING),
+    (50_211, SERVICES),
 ];
 
-const SMALL: Size = Size::SMALL;
-const QUORATE: Size = Size::QUORATE;
-const SERVING: Size = Size::SERVING;
-const TICKETS: Size = Size::TICKETS;
-const TO_FORTY: Size = Size { least: 10, most: 40, ..Size::SMALL };
+const SMALL: RunConfig = RunConfig::SMALL;
+const QUORUM: RunConfig = RunConfig::QUORUM;
+const SERVICES: RunConfig = RunConfig::SERVICES;
+const TICKETS: RunConfig = RunConfig::TICKETS;
+const UP_TO_40: RunConfig = RunConfig { min_hosts: 10, max_hosts: 40, ..RunConfig::SMALL };
 
 /// Runs all seeds in parallel. Fails with every violation and the command that replays it.
-fn all(runs: &[(u64, Size)]) {
+fn run_all(runs: &[(u64, RunConfig)]) {
     let next = AtomicUsize::new(0);
-    let failure = |&(seed, size): &(u64, Size)| {
-        let what = match std::panic::catch_unwind(|| random(seed, size, false)) {
-            Ok(outcome) => outcome.violation.map(|found| format!("{}: {}", found.invariant, found.what))?,
+    let failure = |&(seed, config): &(u64, RunConfig)| {
+        let message = match std::panic::catch_unwind(|| random(seed, config, false)) {
+            Ok(outcome) => {
+                outcome.violation.map(|violation| format!("{}: {}", violation.invariant, violation.message))?
+            }
             Err(_) => "the core panicked".to_owned(),
         };
-        Some(format!("seed {seed}: {what}\n  {}", size.replay(seed)))
+        Some(format!("seed {seed}: {message}\n  {}", config.replay_command(seed)))
     };
     let work = || -> Vec<String> {
         std::iter::from_fn(|| runs.get(next.fetch_add(1, Ordering::Relaxed))).filter_map(failure).collect()
@@ -261,29 +263,29 @@ fn all(runs: &[(u64, Size)]) {
 }
 
 /// Returns the seeds that found a bug: those of short runs, or the others.
-fn found(is_short: bool) -> Vec<(u64, Size)> {
-    FOUND.iter().copied().filter(|(_, size)| [SMALL, QUORATE].contains(size) == is_short).collect()
+fn regressions(is_short: bool) -> Vec<(u64, RunConfig)> {
+    REGRESSIONS.iter().copied().filter(|(_, config)| [SMALL, QUORUM].contains(config) == is_short).collect()
 }
 
 #[test]
-fn short_seeds_that_once_found_a_bug() {
-    all(&found(true));
+fn short_regression_seeds_pass() {
+    run_all(&regressions(true));
 }
 
 #[test]
 #[ignore = "slow"]
-fn long_seeds_that_once_found_a_bug() {
-    all(&found(false));
+fn long_regression_seeds_pass() {
+    run_all(&regressions(false));
 }
 
 #[test]
-fn the_first_seed_of_each_size() {
-    let first: Vec<_> = checked().into_iter().filter(|(seed, _)| *seed == 1).collect();
-    all(&first);
+fn first_seed_of_each_config_passes() {
+    let first: Vec<_> = checked_runs().into_iter().filter(|(seed, _)| *seed == 1).collect();
+    run_all(&first);
 }
 
 #[test]
-fn the_same_seed_is_the_same_run() {
+fn same_seed_gives_same_trace() {
     let first = random(7, SMALL, true);
     let second = random(7, SMALL, true);
     assert!(!first.trace.is_empty());

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::common::{S, clean, formed, with_voters};
+use crate::common::{S, assert_no_violation, formed, with_voters};
 use quorate_core::{
     status::LinkState,
     types::{Duration, Profile},
@@ -10,7 +10,7 @@ use quorate_core::{
 use quorate_sim::{fault::Fault, host::name, network::Network, world::World};
 
 /// `n` agents that have quorum, on one network.
-fn quorate(seed: u64, n: usize) -> World {
+fn with_quorum(seed: u64, n: usize) -> World {
     let mut world = with_voters(seed, n, Duration::from_micros(100), |_| ());
     world.start_all();
     world.run_for(S * 15);
@@ -23,12 +23,12 @@ fn views_during(world: &mut World, act: impl FnOnce(&mut World)) -> usize {
     let before = world.check.installed.len();
     act(world);
     world.run_for(S * 30);
-    clean(world);
+    assert_no_violation(world);
     world.check.installed.len() - before
 }
 
 #[test]
-fn v6_one_bad_pair_is_nothing_and_is_relayed() {
+fn v6_cut_pair_is_relayed_and_keeps_view() {
     for n in [3, 5, 10] {
         let mut world = formed(1, n, 1);
         let views = views_during(&mut world, |world| Fault::CutPair(0, 1, None).apply(world));
@@ -45,7 +45,7 @@ fn v6_one_bad_pair_is_nothing_and_is_relayed() {
 }
 
 #[test]
-fn v6_a_one_way_loss_is_nothing() {
+fn v6_asymmetric_cut_keeps_view() {
     for n in [3, 5, 10] {
         let mut world = formed(2, n, 1);
         assert_eq!(views_during(&mut world, |world| Fault::CutOneWay(0, 1, None).apply(world)), 0, "{n} nodes");
@@ -53,7 +53,7 @@ fn v6_a_one_way_loss_is_nothing() {
 }
 
 #[test]
-fn v6_one_of_two_networks_is_nothing() {
+fn v6_loss_of_one_of_two_networks_keeps_view() {
     let mut world = formed(3, 5, 2);
     assert_eq!(views_during(&mut world, |world| Fault::CutNetwork(2, 0).apply(world)), 0);
     assert_eq!(views_during(&mut world, World::heal), 0);
@@ -75,7 +75,7 @@ fn v6_a_flapping_node_costs_one_view_change() {
 
 /// An outage may end after the node has given up on the others, but before they have given up on it.
 #[test]
-fn v6_a_node_that_flaps_for_about_the_time_of_a_silence_costs_one_view_change() {
+fn v6_flapping_near_detect_timeout_costs_one_view_change() {
     for down in (900..1500).step_by(10) {
         let mut world = formed(4, 4, 1);
         let views = views_during(&mut world, |world| {
@@ -89,11 +89,11 @@ fn v6_a_node_that_flaps_for_about_the_time_of_a_silence_costs_one_view_change() 
 /// An outage may end while the others are changing to a view without the node, which has not given up on them yet. The
 /// bug was a view of all nodes and, at the next outage, a view without the node. These two seeds triggered it.
 #[test]
-fn v6_a_node_that_is_back_while_the_others_agree_to_do_without_it_is_out() {
+fn v6_node_returning_during_its_exclusion_stays_out() {
     for (seed, down) in [(376, 1076), (1298, 1098)] {
         let mut world = formed(seed, 4, 1);
         // A connection attempt fails at once for lack of a route, so the node may be back at any time.
-        world.network.connect = S / 50;
+        world.network.connect_timeout = S / 50;
         let views = views_during(&mut world, |world| {
             world.flap(&[3], S / 1000 * down, S * 2);
             Fault::CutNetwork(3, 0).apply(world);
@@ -104,7 +104,7 @@ fn v6_a_node_that_is_back_while_the_others_agree_to_do_without_it_is_out() {
 
 /// All nodes but one know that a node is lost. The last one hears it for a while longer, and stays with the others.
 #[test]
-fn v6_a_node_that_still_hears_a_lost_one_stays_with_the_others() {
+fn v6_last_peer_of_lost_node_stays_in_view() {
     for (n, lost) in [4, 5, 7].into_iter().flat_map(|n| (0..n).map(move |lost| (n, lost))) {
         for late in [S / 10, S / 2, S, S * 3, S * 40] {
             let mut world = formed(7, n, 1);
@@ -123,7 +123,7 @@ fn v6_a_node_that_still_hears_a_lost_one_stays_with_the_others() {
 }
 
 #[test]
-fn v6_a_lossy_node_is_in_or_out_and_stays_so() {
+fn v6_lossy_node_costs_at_most_one_view_change() {
     for loss in [0.1, 0.3, 0.8] {
         let mut world = formed(5, 5, 1);
         let views = views_during(&mut world, |world| {
@@ -166,7 +166,7 @@ fn v8_idle_cost_does_not_depend_on_the_size() {
         world.run_for(S * 60);
         let before = world.traffic.clone();
         world.run_for(S * 30);
-        clean(&world);
+        assert_no_violation(&world);
         let frames = |host: usize| world.traffic[host].frames - before[host].frames;
         let messages: u64 = (0..n).map(|host| world.traffic[host].messages - before[host].messages).sum();
         assert_eq!(messages, 0, "while nothing changes, nothing but heartbeats is sent");
@@ -185,7 +185,7 @@ fn v5_a_cluster_that_was_split_in_three_comes_together_in_one_transition() {
     for a in 0..7usize {
         for b in 0..7usize {
             if a != b && a % 3 != b % 3 {
-                world.network.change_all(a, b, |way| way.cut = true);
+                world.network.change_all(a, b, |route| route.cut = true);
             }
         }
     }
@@ -195,9 +195,9 @@ fn v5_a_cluster_that_was_split_in_three_comes_together_in_one_transition() {
     }
     let before = world.check.installed.len();
     world.heal();
-    assert!(world.run_while(S * 60, World::all_agree));
+    assert!(world.wait_for(S * 60, World::all_agree));
     world.run_for(S * 10);
-    clean(&world);
+    assert_no_violation(&world);
     let views = world.check.installed.len() - before;
     assert!(views <= 3, "{views} views to come together");
 }
@@ -205,7 +205,7 @@ fn v5_a_cluster_that_was_split_in_three_comes_together_in_one_transition() {
 /// One of two nodes is cut off when it is about to form the cluster. The other forms it with a third node, and later
 /// admits the first.
 #[test]
-fn q1_a_founder_that_nobody_heard_has_no_cluster_of_its_own() {
+fn q1_isolated_founder_forms_no_second_cluster() {
     for seed in 1..6 {
         let network = Network::new(1, Duration::from_micros(50), Duration::from_micros(100));
         let mut world = World::new(seed, 3, network, |_| ());
@@ -224,21 +224,21 @@ fn q1_a_founder_that_nobody_heard_has_no_cluster_of_its_own() {
         world.start(2);
         world.run_for(S * 10);
         world.heal();
-        let together = world.run_while(S * 120, |world| world.agree(&[0, 1, 2]));
+        let together = world.wait_for(S * 120, |world| world.agree(&[0, 1, 2]));
         world.run_for(S * 10);
-        clean(&world);
+        assert_no_violation(&world);
         assert!(together && world.all_have_quorum(), "seed {seed}: all are in one cluster");
     }
 }
 
 /// The longest hold is ten minutes here. A checker verifies that quorum returns in time (Q5).
 #[test]
-fn q5_a_switch_that_flaps_for_everybody_keeps_nobody_apart() {
+fn q5_all_nodes_merge_after_flapping_switch() {
     for (n, down, up) in [(3, 3, 3), (5, 2, 4), (4, 5, 1)] {
-        let mut world = quorate(13, n);
+        let mut world = with_quorum(13, n);
         (0..8).for_each(|_| world.flap(&Vec::from_iter(0..n), S * down, S * up));
         world.run_for(S * 10);
-        clean(&world);
+        assert_no_violation(&world);
         assert!(world.all_agree(), "{n} nodes are together again");
     }
 }
@@ -246,9 +246,9 @@ fn q5_a_switch_that_flaps_for_everybody_keeps_nobody_apart() {
 /// One node is held back after its silence, and one has lost its memory. The third alone cannot know which requests
 /// were answered.
 #[test]
-fn q5_a_node_that_is_held_back_counts_when_it_is_needed() {
+fn q5_damped_node_counts_when_quorum_needs_it() {
     for seed in 14..24 {
-        let mut world = quorate(seed, 3);
+        let mut world = with_quorum(seed, 3);
         world.crash(0);
         world.start(0);
         world.run_for(S * 3);
@@ -257,7 +257,7 @@ fn q5_a_node_that_is_held_back_counts_when_it_is_needed() {
         world.crash(1);
         world.start(1);
         world.run_for(S * 10);
-        clean(&world);
+        assert_no_violation(&world);
     }
 }
 
@@ -266,8 +266,8 @@ fn q5_a_node_that_is_held_back_counts_when_it_is_needed() {
 #[test]
 fn q6_a_vote_is_handed_over_also_while_the_view_changes() {
     for step in 0..10 {
-        let mut world = quorate(16, 2);
-        let voter = usize::from(!world.votes(0));
+        let mut world = with_quorum(16, 2);
+        let voter = usize::from(!world.is_voter(0));
         let other = 1 - voter;
         world.crash(other);
         world.run_for(S * 3);
@@ -275,7 +275,7 @@ fn q6_a_vote_is_handed_over_also_while_the_view_changes() {
         world.run_for(Duration::from_millis(50) * step);
         world.leave(voter);
         world.run_for(S * 20);
-        clean(&world);
+        assert_no_violation(&world);
         assert!(world.hosts[voter].node.is_none(), "step {step}: n{voter} has departed");
         let now = world.hosts[other].now(world.time);
         let granted = world.hosts[other].node.as_ref().and_then(|node| node.granted(now));
@@ -286,33 +286,33 @@ fn q6_a_vote_is_handed_over_also_while_the_view_changes() {
 #[test]
 fn a_clean_leave_needs_no_detection() {
     let mut world = formed(11, 5, 1);
-    let begun = world.time;
+    let start = world.time;
     world.leave(2);
-    assert!(world.run_while(S * 5, |world| world.agree(&[0, 1, 3, 4])));
-    assert!(world.time.since(begun) < Duration::from_millis(400), "{:?}", world.time.since(begun));
+    assert!(world.wait_for(S * 5, |world| world.agree(&[0, 1, 3, 4])));
+    assert!(world.time.since(start) < Duration::from_millis(400), "{:?}", world.time.since(start));
     assert!(world.hosts[2].node.is_none(), "the node has departed");
-    clean(&world);
+    assert_no_violation(&world);
 }
 
 #[test]
-fn a_crashed_agent_is_noticed_at_once_and_a_silent_one_after_the_limit() {
+fn crash_is_detected_at_once_and_silence_after_timeout() {
     let mut world = formed(12, 5, 1);
-    let begun = world.time;
+    let start = world.time;
     world.crash(1);
-    assert!(world.run_while(S * 5, |world| world.agree(&[0, 2, 3, 4])));
-    assert!(world.time.since(begun) < Duration::from_millis(200), "{:?}", world.time.since(begun));
-    let begun = world.time;
+    assert!(world.wait_for(S * 5, |world| world.agree(&[0, 2, 3, 4])));
+    assert!(world.time.since(start) < Duration::from_millis(200), "{:?}", world.time.since(start));
+    let start = world.time;
     Fault::CutNetwork(2, 0).apply(&mut world);
-    assert!(world.run_while(S * 5, |world| world.agree(&[0, 3, 4])));
-    assert!(world.time.since(begun) < Duration::from_millis(1400), "{:?}", world.time.since(begun));
-    clean(&world);
+    assert!(world.wait_for(S * 5, |world| world.agree(&[0, 3, 4])));
+    assert!(world.time.since(start) < Duration::from_millis(1400), "{:?}", world.time.since(start));
+    assert_no_violation(&world);
 }
 
 /// The other voters still regard the node as the leader, and do not campaign.
 #[test]
 fn q5_a_leader_that_has_stepped_down_campaigns_at_once_whatever_its_rank() {
     let time_to_leader = |seed| {
-        let mut world = quorate(seed, 5);
+        let mut world = with_quorum(seed, 5);
         // The restarts make n4 the leader. After the cut it ranks last.
         for host in 0..4 {
             world.crash(host);
@@ -324,13 +324,13 @@ fn q5_a_leader_that_has_stepped_down_campaigns_at_once_whatever_its_rank() {
         world.run_for(S * 10);
         [2, 3].into_iter().for_each(|host| world.crash(host));
         world.heal();
-        assert!(world.run_while(S * 10, |world| world.agree(&[0, 1, 4])));
+        assert!(world.wait_for(S * 10, |world| world.agree(&[0, 1, 4])));
         let (agreed, host) = (world.time, |world: &World| world.hosts[0].now(world.time));
         // Only a leader has a catalog. Its grant waits a little for the crashed members.
-        assert!(world.run_while(S * 5, |world| world.catalog().is_some()));
+        assert!(world.wait_for(S * 5, |world| world.catalog().is_some()));
         let time = world.time.since(agreed);
-        assert!(world.run_while(S * 5, |world| world.hosts[0].node.as_ref().unwrap().granted(host(world)).is_some()));
-        clean(&world);
+        assert!(world.wait_for(S * 5, |world| world.hosts[0].node.as_ref().unwrap().granted(host(world)).is_some()));
+        assert_no_violation(&world);
         time
     };
     // The model of consensus refuses some campaigns by chance.
@@ -353,23 +353,23 @@ fn q6_voters_that_missed_the_founding_count_once_they_are_back() {
     Fault::Split(vec![3, 4]).apply(&mut world);
     world.run_for(S * 5);
     world.heal();
-    assert!(world.run_while(S * 60, World::all_have_quorum), "{:?}", world.check.violation());
+    assert!(world.wait_for(S * 60, World::all_have_quorum), "{:?}", world.check.violation());
     world.run_for(S);
     world.replace(2);
     world.start(2);
-    assert!(world.run_while(S * 30, World::all_have_quorum), "{:?}", world.check.violation());
-    clean(&world);
+    assert!(world.wait_for(S * 30, World::all_have_quorum), "{:?}", world.check.violation());
+    assert_no_violation(&world);
 }
 
 /// A round trip to one of three nodes takes about 300 ms. No node loses quorum, whether or not the distant node leads.
 #[test]
-fn q4_a_node_far_away_costs_no_quorum() {
+fn q4_high_latency_node_keeps_quorum() {
     let ms = Duration::from_millis;
     for far in [0, 2] {
-        let mut world = quorate(9, 3);
+        let mut world = with_quorum(9, 3);
         for near in (0..3).filter(|host| *host != far) {
             for (from, to) in [(near, far), (far, near)] {
-                world.network.change_all(from, to, |way| (way.delay, way.jitter) = (ms(140), ms(20)));
+                world.network.change_all(from, to, |route| (route.delay, route.jitter) = (ms(140), ms(20)));
             }
         }
         world.run_for(S * 10);
@@ -378,19 +378,19 @@ fn q4_a_node_far_away_costs_no_quorum() {
             world.run_for(ms(1));
             lacks += usize::from(!world.all_have_quorum());
         }
-        clean(&world);
+        assert_no_violation(&world);
         assert_eq!(lacks, 0, "n{far} is far away");
     }
 }
 
 /// A node can learn of its seed from others before the seed has answered it.
 #[test]
-fn a_slow_seed_is_not_taken_for_a_stranger() {
+fn slow_seed_is_not_reported_as_unknown_node() {
     for delay in [20, 50, 100, 200].map(Duration::from_millis) {
         let network = Network::new(1, Duration::from_micros(50), Duration::from_micros(100));
         let mut world = World::new(1, 24, network, |_| ());
         for (from, to) in (3..24).flat_map(|host| [(2, host), (host, 2)]) {
-            world.network.change_all(from, to, |way| way.delay = delay);
+            world.network.change_all(from, to, |route| route.delay = delay);
         }
         world.trace = Some(Vec::new());
         world.start_all();

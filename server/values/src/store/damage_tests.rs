@@ -18,14 +18,14 @@ fn model() -> BTreeMap<String, Vec<u8>> {
         .collect()
 }
 
-fn filled(folder: &std::path::Path) -> Store {
+fn filled_store(folder: &std::path::Path) -> Store {
     let store = Store::open(folder, NO_CACHE).unwrap();
     model().iter().zip(1..).for_each(|((path, content), index)| drop(apply(&store, index, &set(path, Some(content)))));
-    store.settle().unwrap();
+    store.sync().unwrap();
     store
 }
 
-fn compare(store: &Store) -> io::Result<()> {
+fn compare_with_model(store: &Store) -> io::Result<()> {
     for (text, content) in model() {
         assert_eq!(store.view()?.get(&path(&text))?.map(|found| found.value.to_vec()), Some(content), "{text}");
     }
@@ -33,26 +33,27 @@ fn compare(store: &Store) -> io::Result<()> {
 }
 
 fn assert_correct_or_named(result: io::Result<()>) {
-    if let Err(why) = result {
+    if let Err(error) = result {
         assert!(
-            why.kind() == io::ErrorKind::InvalidData && why.to_string().contains("values.redb is damaged"),
-            "{why}"
+            error.kind() == io::ErrorKind::InvalidData && error.to_string().contains("values.redb is damaged"),
+            "{error}"
         );
     }
 }
 
 /// Changes one bit: of the header, of a key, or of any byte in use.
-fn flip(folder: &std::path::Path, (region, choice, bit): (u8, usize, u8)) {
+fn flip_bit(folder: &std::path::Path, (region, choice, bit): (u8, usize, u8)) {
     let bytes = fs::read(folder.join(FILE)).unwrap();
-    let is_candidate =
-        |at: &usize| [*at < 320, bytes[at.saturating_sub(7)..].starts_with(b"key/"), bytes[*at] != 0][region as usize];
-    let places: Vec<_> = (0..bytes.len()).filter(is_candidate).collect();
-    let at = places[choice % places.len()];
+    let is_candidate = |offset: &usize| {
+        [*offset < 320, bytes[offset.saturating_sub(7)..].starts_with(b"key/"), bytes[*offset] != 0][region as usize]
+    };
+    let offsets: Vec<_> = (0..bytes.len()).filter(is_candidate).collect();
+    let offset = offsets[choice % offsets.len()];
     fs::File::options()
         .write(true)
         .open(folder.join(FILE))
         .unwrap()
-        .write_all_at(&[bytes[at] ^ (1 << bit)], at as u64)
+        .write_all_at(&[bytes[offset] ^ (1 << bit)], offset as u64)
         .unwrap();
 }
 
@@ -60,24 +61,24 @@ proptest! {
     #![proptest_config(ProptestConfig { rng_seed: proptest::test_runner::RngSeed::Fixed(1), ..ProptestConfig::with_cases(100) })]
 
     #[test]
-    fn d2_bit_that_changes_while_the_file_is_open(place in (1..3_u8, any::<usize>(), 0..8_u8)) {
+    fn d2_bit_flip_in_open_file_is_harmless_or_reported(place in (1..3_u8, any::<usize>(), 0..8_u8)) {
         let folder = tempfile::tempdir().unwrap();
-        let store = filled(folder.path());
-        flip(folder.path(), place);
-        assert_correct_or_named(compare(&store));
-        assert_correct_or_named(store.mend().and_then(|()| compare(&store)));
+        let store = filled_store(folder.path());
+        flip_bit(folder.path(), place);
+        assert_correct_or_named(compare_with_model(&store));
+        assert_correct_or_named(store.reopen().and_then(|()| compare_with_model(&store)));
     }
 
     #[test]
-    fn d2_bit_that_changes_or_cut_while_the_file_is_closed(place in (0..4_u8, any::<usize>(), 0..8_u8)) {
+    fn d2_bit_flip_or_cut_in_closed_file_is_harmless_or_reported(place in (0..4_u8, any::<usize>(), 0..8_u8)) {
         let folder = tempfile::tempdir().unwrap();
-        filled(folder.path()).close();
+        filled_store(folder.path()).close();
         if place.0 == 3 {
             let file = fs::File::options().write(true).open(folder.path().join(FILE)).unwrap();
             file.set_len((place.1 as u64 % file.metadata().unwrap().len()) >> (place.2 * 2) << (place.2 * 2)).unwrap();
         } else {
-            flip(folder.path(), place);
+            flip_bit(folder.path(), place);
         }
-        assert_correct_or_named(Store::open(folder.path(), NO_CACHE).and_then(|store| compare(&store)));
+        assert_correct_or_named(Store::open(folder.path(), NO_CACHE).and_then(|store| compare_with_model(&store)));
     }
 }

@@ -3,12 +3,14 @@ use std::{collections::BTreeMap, sync::mpsc, thread, time::Duration};
 use proptest::prelude::*;
 use quorate_core::{
     types::{Epoch, Path, WallTime},
-    values::{Command, Condition, Edit, Entry, Export, OWN, Outcome, PathRange, Query, Since, ValuesChange},
+    values::{
+        ChangesSince, Command, Condition, Edit, Entry, Export, INTERNAL_PREFIX, Outcome, PathRange, Query, ValuesChange,
+    },
 };
 
 use super::{FILE, Store, Usage};
 
-pub const CACHE: usize = 1 << 24;
+pub const CACHE_BYTES: usize = 1 << 24;
 pub const CLUSTER: [u8; 16] = [7; 16];
 
 pub fn path(text: &str) -> Path {
@@ -43,7 +45,7 @@ fn backup(store: &Store) -> crate::Pieces {
 /// Replaces the values of `to` by a complete copy of `from`.
 pub fn copy_values(from: &Store, to: &Store) {
     let mut incoming = to.receive().unwrap();
-    from.pieces().unwrap().for_each(|piece| incoming.take(&piece.unwrap()).unwrap());
+    from.pieces().unwrap().for_each(|piece| incoming.write_piece(&piece.unwrap()).unwrap());
     incoming.finish(CLUSTER).unwrap();
 }
 
@@ -65,30 +67,30 @@ pub fn all(store: &Store) -> BTreeMap<String, Vec<u8>> {
 }
 
 #[test]
-fn how_much_there_is_can_be_asked_while_a_change_waits_for_the_disk() {
+fn usage_does_not_block_while_change_waits_for_disk() {
     let store = Store::in_memory().unwrap();
     let database = store.view().unwrap()._database;
-    let (slow, changed) = (database.begin_write().unwrap(), store.clone());
-    let change = thread::spawn(move || apply(&changed, 1, &set("a", Some(b"one"))));
+    let (blocker, writer) = (database.begin_write().unwrap(), store.clone());
+    let change = thread::spawn(move || apply(&writer, 1, &set("a", Some(b"one"))));
     while store.0.file.try_lock().is_ok() {
         thread::yield_now();
     }
-    let (tell, answer) = mpsc::channel();
-    let asked = store.clone();
-    thread::spawn(move || tell.send(asked.usage()));
-    assert_eq!(answer.recv_timeout(Duration::from_secs(60)), Ok(Usage::default()));
-    drop(slow);
+    let (sender, receiver) = mpsc::channel();
+    let reader = store.clone();
+    thread::spawn(move || sender.send(reader.usage()));
+    assert_eq!(receiver.recv_timeout(Duration::from_secs(60)), Ok(Usage::default()));
+    drop(blocker);
     change.join().unwrap();
     assert_eq!(store.usage().count, 1);
 }
 
 #[test]
-fn a_value_is_there_until_it_is_deleted() {
+fn value_is_readable_until_deleted() {
     let store = Store::in_memory().unwrap();
     assert_eq!(apply(&store, 1, &set("a", Some(b"one"))), Outcome::Done { revision: 1, changed: 1, lease: 0 });
     assert_eq!(apply(&store, 2, &set("a", Some(b"two"))), Outcome::Done { revision: 2, changed: 1, lease: 0 });
     let value = store.view().unwrap().get(&path("a")).unwrap().unwrap();
-    assert_eq!((&*value.value, value.mark.created, value.mark.modified), (b"two".as_slice(), 1, 2));
+    assert_eq!((&*value.value, value.meta.created, value.meta.modified), (b"two".as_slice(), 1, 2));
     assert_eq!(
         apply(&store, 3, &set("b", None)),
         Outcome::Done { revision: 2, changed: 0, lease: 0 },
@@ -101,7 +103,7 @@ fn a_value_is_there_until_it_is_deleted() {
 }
 
 #[test]
-fn a_change_is_made_as_a_whole_once_and_only_when_its_conditions_hold() {
+fn change_is_atomic_idempotent_and_conditional() {
     let store = Store::in_memory().unwrap();
     let mut both = set("a", Some(b"1"));
     both.edits.extend(set("b", Some(b"1")).edits);
@@ -119,39 +121,39 @@ fn a_change_is_made_as_a_whole_once_and_only_when_its_conditions_hold() {
 }
 
 #[test]
-fn what_was_settled_is_there_again_and_the_log_brings_back_the_rest() {
+fn synced_changes_survive_and_replay_restores_the_rest() {
     let folder = tempfile::tempdir().unwrap();
-    let store = Store::open(folder.path(), CACHE).unwrap();
-    store.begin(CLUSTER, WallTime(0)).unwrap();
+    let store = Store::open(folder.path(), CACHE_BYTES).unwrap();
+    store.assign_cluster(CLUSTER, WallTime(0)).unwrap();
     let change = |index: u64| ValuesChange {
         id: Some(format!("{index}").into()),
         ..set(&format!("n{}", index % 3), Some(&index.to_le_bytes()))
     };
     (1..=5).for_each(|index| drop(apply(&store, index, &change(index))));
-    store.settle().unwrap();
+    store.sync().unwrap();
     (6..=9).for_each(|index| drop(apply(&store, index, &change(index))));
-    let known = (all(&store), store.usage());
+    let before = (all(&store), store.usage());
     // As after a power cut: the changes that were not synced are lost.
     let copy = tempfile::tempdir().unwrap();
     std::fs::copy(folder.path().join(FILE), copy.path().join(FILE)).unwrap();
-    let again = Store::open(copy.path(), CACHE).unwrap();
-    assert!(again.usage().revision >= 5);
-    again.begin(CLUSTER, WallTime(0)).unwrap();
-    (1..=9).for_each(|index| drop(apply(&again, index, &change(index))));
-    assert_eq!((all(&again), again.usage()), known);
+    let reopened = Store::open(copy.path(), CACHE_BYTES).unwrap();
+    assert!(reopened.usage().revision >= 5);
+    reopened.assign_cluster(CLUSTER, WallTime(0)).unwrap();
+    (1..=9).for_each(|index| drop(apply(&reopened, index, &change(index))));
+    assert_eq!((all(&reopened), reopened.usage()), before);
     assert_eq!(
-        apply(&again, 10, &change(4)),
+        apply(&reopened, 10, &change(4)),
         Outcome::Done { revision: 4, changed: 1, lease: 0 },
         "requests are remembered, too"
     );
-    again.begin([8; 16], WallTime(0)).unwrap();
-    assert_eq!(again.usage(), Usage::default(), "they belong to another cluster");
+    reopened.assign_cluster([8; 16], WallTime(0)).unwrap();
+    assert_eq!(reopened.usage(), Usage::default(), "they belong to another cluster");
 }
 
 #[test]
-fn a_closed_file_can_be_opened_at_once_whoever_still_has_the_store() {
+fn closed_file_reopens_at_once_despite_remaining_clones() {
     let folder = tempfile::tempdir().unwrap();
-    let store = Store::open(folder.path(), CACHE).unwrap();
+    let store = Store::open(folder.path(), CACHE_BYTES).unwrap();
     apply(&store, 1, &set("a", Some(b"1")));
     let view = store.view().unwrap();
     let closed = store.clone();
@@ -162,43 +164,46 @@ fn a_closed_file_can_be_opened_at_once_whoever_still_has_the_store() {
         }
         drop(view);
     });
-    store.settle().unwrap();
+    store.sync().unwrap();
     store.close();
-    assert_eq!(all(&Store::open(folder.path(), CACHE).unwrap()), BTreeMap::from([("a".to_owned(), b"1".to_vec())]));
+    assert_eq!(
+        all(&Store::open(folder.path(), CACHE_BYTES).unwrap()),
+        BTreeMap::from([("a".to_owned(), b"1".to_vec())])
+    );
     assert!(store.view().is_err());
     reader.join().unwrap();
 }
 
 #[test]
-fn a_copy_takes_the_place_of_what_there_was_when_it_is_complete() {
+fn copy_replaces_values_only_when_complete() {
     let (from, folder) = (Store::in_memory().unwrap(), tempfile::tempdir().unwrap());
     for index in 1..=40 {
         apply(&from, index, &set(&format!("value/{index}"), Some(&vec![index as u8; 30_000])));
     }
-    let to = Store::open(folder.path(), CACHE).unwrap();
+    let to = Store::open(folder.path(), CACHE_BYTES).unwrap();
     apply(&to, 1, &set("old", Some(b"old")));
     let pieces: Vec<_> = from.pieces().unwrap().collect::<Result<_, _>>().unwrap();
     assert!(pieces.len() > 4 && pieces.iter().all(|piece| !piece.is_empty()));
-    let mut half = to.receive().unwrap();
-    half.take(&pieces[0]).unwrap();
-    assert!(half.finish(CLUSTER).is_err());
+    let mut partial = to.receive().unwrap();
+    partial.write_piece(&pieces[0]).unwrap();
+    assert!(partial.finish(CLUSTER).is_err());
     assert_eq!(all(&to).len(), 1);
     let mut copy = to.receive().unwrap();
-    assert!(copy.take(b"nonsense").is_err());
-    pieces.iter().for_each(|piece| copy.take(piece).unwrap());
-    let seen = to.watch();
+    assert!(copy.write_piece(b"nonsense").is_err());
+    pieces.iter().for_each(|piece| copy.write_piece(piece).unwrap());
+    let watcher = to.watch();
     copy.finish(CLUSTER).unwrap();
     assert_eq!((all(&to), to.usage()), (all(&from), from.usage()));
-    assert!(seen.has_changed().unwrap());
+    assert!(watcher.has_changed().unwrap());
     apply(&to, 40, &set("late", Some(b"late")));
     assert_eq!(to.usage(), from.usage(), "the copy has this entry of the log");
     drop(to);
-    assert_eq!(all(&Store::open(folder.path(), CACHE).unwrap()), all(&from));
+    assert_eq!(all(&Store::open(folder.path(), CACHE_BYTES).unwrap()), all(&from));
     assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 1);
 }
 
 #[test]
-fn a_backup_takes_the_place_of_the_values_as_a_whole() {
+fn restore_replaces_values_atomically() {
     let (from, to) = (Store::in_memory().unwrap(), Store::in_memory().unwrap());
     (1..=40).for_each(|index| drop(apply(&from, index, &set(&format!("v/{index}"), Some(&[7; 20_000])))));
     let pieces: Vec<_> = backup(&from).collect::<Result<_, _>>().unwrap();
@@ -219,10 +224,10 @@ fn a_backup_takes_the_place_of_the_values_as_a_whole() {
         assert_eq!(all(store), all(&from));
     }
     assert_eq!(to.usage(), third.usage());
-    let (here, there) = (to.usage(), from.usage());
-    assert_eq!((here.count, here.bytes), (there.count, there.bytes));
-    assert_eq!(here.revision, 41, "no revision is given twice");
-    assert_eq!(to.since(1, 0).unwrap(), Since::Forgotten);
+    let (target_usage, source_usage) = (to.usage(), from.usage());
+    assert_eq!((target_usage.count, target_usage.bytes), (source_usage.count, source_usage.bytes));
+    assert_eq!(target_usage.revision, 41, "no revision is given twice");
+    assert_eq!(to.since(1, 0).unwrap(), ChangesSince::Compacted);
 }
 
 #[test]
@@ -236,7 +241,7 @@ fn pages_have_all_values_of_a_prefix() {
 proptest! {
     /// The store behaves like a map.
     #[test]
-    fn many_changes_come_to_the_same_as_in_a_map(steps in prop::collection::vec((0..6_u8, any::<Option<u8>>()), 0..60)) {
+    fn random_changes_match_map_model(steps in prop::collection::vec((0..6_u8, any::<Option<u8>>()), 0..60)) {
         let (store, mut map) = (Store::in_memory().unwrap(), BTreeMap::new());
         for ((name, value), index) in steps.into_iter().zip(1..) {
             let (name, value) = (format!("n{name}"), value.map(|value| vec![value; value as usize]));
@@ -254,25 +259,25 @@ proptest! {
 }
 
 #[test]
-fn the_file_is_for_its_owner_alone() {
+fn file_mode_is_owner_only() {
     use std::os::unix::fs::PermissionsExt;
 
     let folder = tempfile::tempdir().unwrap();
-    let store = Store::open(folder.path(), CACHE).unwrap();
+    let store = Store::open(folder.path(), CACHE_BYTES).unwrap();
     let mode = || std::fs::metadata(folder.path().join(FILE)).unwrap().permissions().mode() & 0o777;
     assert_eq!(mode(), 0o600);
-    store.begin(CLUSTER, WallTime(0)).unwrap();
+    store.assign_cluster(CLUSTER, WallTime(0)).unwrap();
     assert_eq!(mode(), 0o600);
 }
 
 #[test]
-fn the_clusters_own_values_are_hidden_and_stay_when_a_backup_is_restored() {
+fn internal_values_are_hidden_and_survive_restore() {
     let store = Store::in_memory().unwrap();
     apply(&store, 1, &set("a", Some(b"1")));
     apply(&store, 2, &set("_quorate/seat", Some(b"1")));
     apply(&store, 3, &set("b", Some(b"1")));
     assert_eq!(all(&store).into_keys().collect::<Vec<_>>(), ["a", "b"]);
-    assert_eq!(list(&store, OWN).len(), 1);
+    assert_eq!(list(&store, INTERNAL_PREFIX).len(), 1);
     let pieces: Vec<Vec<u8>> = backup(&store).map(Result::unwrap).collect();
     apply(&store, 4, &set("a", Some(b"2")));
     apply(&store, 5, &set("_quorate/seat", Some(b"2")));
@@ -286,44 +291,44 @@ fn the_clusters_own_values_are_hidden_and_stay_when_a_backup_is_restored() {
 }
 
 #[test]
-fn the_values_of_an_account_are_counted_after_a_restart_a_copy_and_a_restore() {
+fn account_usage_survives_restart_copy_and_restore() {
     let limits = quorate_core::access::AccountLimits { values: 2, value_bytes: 10, ..<_>::default() };
-    let by = |account: &str, path, value: &[u8]| ValuesChange {
+    let set_as = |account: &str, path, value: &[u8]| ValuesChange {
         writer: Some((account.into(), limits)),
         ..set(path, Some(value))
     };
     let folder = tempfile::tempdir().unwrap();
-    let first = Store::open(folder.path(), CACHE).unwrap();
-    apply(&first, 1, &by("alice", "a", b"1"));
-    apply(&first, 2, &by("alice", "b", b"2"));
+    let first = Store::open(folder.path(), CACHE_BYTES).unwrap();
+    apply(&first, 1, &set_as("alice", "a", b"1"));
+    apply(&first, 2, &set_as("alice", "b", b"2"));
     let [copy, restored] = [(); 2].map(|()| Store::in_memory().unwrap());
     copy_values(&first, &copy);
     backup(&first)
         .zip(0..)
         .for_each(|(piece, number)| stage(&restored, 1 + number, 1, number, &piece.unwrap()).unwrap());
     activate(&restored, 9, 1).unwrap();
-    first.settle().unwrap();
+    first.sync().unwrap();
     drop(first);
-    for store in [Store::open(folder.path(), CACHE).unwrap(), copy, restored] {
-        assert_eq!(apply(&store, 10, &by("alice", "c", b"3")), Outcome::AccountValues(2));
-        assert_eq!(apply(&store, 11, &by("alice", "a", b"12345678")), Outcome::AccountBytes(10));
-        apply(&store, 12, &by("bob", "a", b"4"));
-        apply(&store, 13, &by("alice", "c", b"3"));
+    for store in [Store::open(folder.path(), CACHE_BYTES).unwrap(), copy, restored] {
+        assert_eq!(apply(&store, 10, &set_as("alice", "c", b"3")), Outcome::AccountValues(2));
+        assert_eq!(apply(&store, 11, &set_as("alice", "a", b"12345678")), Outcome::AccountBytes(10));
+        apply(&store, 12, &set_as("bob", "a", b"4"));
+        apply(&store, 13, &set_as("alice", "c", b"3"));
         assert_eq!((all(&store).into_values().collect::<Vec<_>>().concat(), store.usage().bytes), (b"423".to_vec(), 6));
     }
 }
 
 #[test]
-fn d5_rebuild_keeps_concurrent_changes_and_gives_way_to_a_restore() {
+fn d5_rebuild_keeps_concurrent_changes_and_aborts_on_restore() {
     let folder = tempfile::tempdir().unwrap();
-    let (store, twin) = (Store::open(folder.path(), CACHE).unwrap(), Store::in_memory().unwrap());
+    let (store, reference) = (Store::open(folder.path(), CACHE_BYTES).unwrap(), Store::in_memory().unwrap());
     let change = |index: u64| {
         let content = Some(vec![index as u8; index as usize * 37 % 9000]).filter(|_| !index.is_multiple_of(5));
         let change = ValuesChange {
             id: Some(index.to_string().into()),
             ..set(&format!("v/{}", index % 97), content.as_deref())
         };
-        assert_eq!(apply(&store, index, &change), apply(&twin, index, &change));
+        assert_eq!(apply(&store, index, &change), apply(&reference, index, &change));
     };
     (1..300).for_each(change);
     let (reader, rebuild) = (store.view().unwrap(), super::rebuild::Rebuild::begin(&store).unwrap());
@@ -336,13 +341,13 @@ fn d5_rebuild_keeps_concurrent_changes_and_gives_way_to_a_restore() {
     assert!(reader.get(&path("v/1")).unwrap().is_some());
 
     let rebuild = super::rebuild::Rebuild::begin(&store).unwrap();
-    [&store, &twin].into_iter().for_each(|store| stage(store, 900, 1, 0, &[]).unwrap());
+    [&store, &reference].into_iter().for_each(|store| stage(store, 900, 1, 0, &[]).unwrap());
     rebuild.finish().unwrap_err();
-    store.settle().unwrap();
+    store.sync().unwrap();
     store.close();
     assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 1);
     let rows = |store: Store| store.pieces().unwrap().map(Result::unwrap);
-    assert!(rows(Store::open(folder.path(), CACHE).unwrap()).eq(rows(twin)));
+    assert!(rows(Store::open(folder.path(), CACHE_BYTES).unwrap()).eq(rows(reference)));
 }
 
 #[test]

@@ -10,20 +10,20 @@ use std::{
 };
 
 use anyhow::{Context, Result, ensure};
-use quorate_tests::{LIMIT, Lab, failover::ADDRESS, wait_for};
+use quorate_tests::{Lab, MAX_WAIT, failover::ADDRESS, wait_for};
 use tokio::{process::Command, task::JoinHandle, time::timeout};
 
 /// Time between two rows. The next one is written whether or not the last one was confirmed.
-const EVERY: Duration = Duration::from_millis(100);
+const WRITE_INTERVAL: Duration = Duration::from_millis(100);
 /// Timeout for writing a row.
-const PATIENCE: Duration = Duration::from_secs(2);
+const QUERY_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Rows, and when each was confirmed.
-type Confirmed = Arc<Mutex<Vec<(Instant, u64)>>>;
+type ConfirmedRows = Arc<Mutex<Vec<(Instant, u64)>>>;
 
 pub struct Client {
     psql: Psql,
-    confirmed: Confirmed,
+    confirmed: ConfirmedRows,
     writer: JoinHandle<()>,
 }
 
@@ -37,14 +37,14 @@ struct Psql {
 
 impl Client {
     /// Creates the table, and starts to write rows.
-    pub async fn start(lab: &Lab, node: usize, programs: &Path) -> Result<Self> {
-        let command = lab.command(node, programs.join("psql"));
+    pub async fn start(lab: &Lab, node: usize, bin_dir: &Path) -> Result<Self> {
+        let command = lab.command(node, bin_dir.join("psql"));
         let psql = Psql { program: command.get_program().into(), args: command.get_args().map(Into::into).collect() };
-        wait_for("the table to be made", LIMIT, async || {
-            psql.ask("create table if not exists written (number bigint primary key)").await
+        wait_for("the table to be made", MAX_WAIT, async || {
+            psql.query("create table if not exists written (number bigint primary key)").await
         })
         .await;
-        let confirmed = Confirmed::default();
+        let confirmed = ConfirmedRows::default();
         let writer = tokio::spawn(write(psql.clone(), confirmed.clone()));
         Ok(Self { psql, confirmed, writer })
     }
@@ -55,7 +55,7 @@ impl Client {
     }
 
     /// Returns the longest time without a confirmed row since `since`.
-    pub fn silence(&self, since: Instant) -> Duration {
+    pub fn longest_outage(&self, since: Instant) -> Duration {
         let confirmed = locked(&self.confirmed);
         let times = confirmed.iter().map(|(at, _)| *at).filter(|at| *at > since);
         let mut times: Vec<Instant> = std::iter::once(since).chain(times).chain([Instant::now()]).collect();
@@ -64,25 +64,25 @@ impl Client {
     }
 
     /// Stops writing, and checks that every confirmed row exists. Returns their number.
-    pub async fn end(self) -> Result<usize> {
+    pub async fn stop_and_verify(self) -> Result<usize> {
         self.writer.abort();
         let _ = self.writer.await;
-        let there = wait_for("all rows", LIMIT, async || self.psql.ask("select number from written").await).await;
-        let there: std::collections::BTreeSet<u64> = there.lines().filter_map(|line| line.parse().ok()).collect();
+        let stored = wait_for("all rows", MAX_WAIT, async || self.psql.query("select number from written").await).await;
+        let stored: std::collections::BTreeSet<u64> = stored.lines().filter_map(|line| line.parse().ok()).collect();
         let confirmed = locked(&self.confirmed);
-        let lost: Vec<u64> = confirmed.iter().map(|(_, row)| *row).filter(|row| !there.contains(row)).collect();
+        let lost: Vec<u64> = confirmed.iter().map(|(_, row)| *row).filter(|row| !stored.contains(row)).collect();
         ensure!(lost.is_empty(), "rows that were confirmed are missing: {lost:?}");
         Ok(confirmed.len())
     }
 }
 
-async fn write(psql: Psql, confirmed: Confirmed) {
-    let mut ticks = tokio::time::interval(EVERY);
+async fn write(psql: Psql, confirmed: ConfirmedRows) {
+    let mut ticks = tokio::time::interval(WRITE_INTERVAL);
     for row in 0.. {
         ticks.tick().await;
         let (psql, confirmed) = (psql.clone(), confirmed.clone());
         tokio::spawn(async move {
-            if psql.ask(&format!("insert into written values ({row})")).await.is_ok() {
+            if psql.query(&format!("insert into written values ({row})")).await.is_ok() {
                 locked(&confirmed).push((Instant::now(), row));
             }
         });
@@ -90,17 +90,17 @@ async fn write(psql: Psql, confirmed: Confirmed) {
 }
 
 impl Psql {
-    async fn ask(&self, what: &str) -> Result<String> {
+    async fn query(&self, sql: &str) -> Result<String> {
         let mut command = Command::new(&self.program);
         command.args(&self.args);
-        command.args(["-XAtq", "-v", "ON_ERROR_STOP=1", "-h", &ADDRESS.to_string(), "-U", "postgres", "-c", what]);
+        command.args(["-XAtq", "-v", "ON_ERROR_STOP=1", "-h", &ADDRESS.to_string(), "-U", "postgres", "-c", sql]);
         command.stdin(Stdio::null()).kill_on_drop(true);
-        let output = timeout(PATIENCE, command.output()).await.context("the database does not answer")??;
+        let output = timeout(QUERY_TIMEOUT, command.output()).await.context("the database does not answer")??;
         ensure!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
         Ok(String::from_utf8(output.stdout)?)
     }
 }
 
-fn locked(confirmed: &Confirmed) -> MutexGuard<'_, Vec<(Instant, u64)>> {
+fn locked(confirmed: &ConfirmedRows) -> MutexGuard<'_, Vec<(Instant, u64)>> {
     confirmed.lock().unwrap_or_else(PoisonError::into_inner)
 }

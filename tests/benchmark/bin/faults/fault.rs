@@ -1,14 +1,14 @@
 //! The faults that the experiment injects into a machine.
 
 use quorate::v1::{self, control_service_request::Action};
-use quorate_tests::{Cluster, Weather, failover::number, services::control};
+use quorate_tests::{Cluster, Impairment, failover::node_number, services::control};
 use rustix::process::Signal;
 
 /// The network of the virtual address, and the other one.
-const FRONT: usize = 0;
-const BACK: usize = 1;
+const FRONT_NETWORK: usize = 0;
+const BACK_NETWORK: usize = 1;
 
-/// A fault of one node: usually the node of the database, see [`Fault::is_of_another`].
+/// A fault of one node: usually the node of the database, see [`Fault::hits_other_node`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Fault {
     AgentKilled,
@@ -22,7 +22,7 @@ pub enum Fault {
     BackUnplugged,
     Isolated,
     OtherIsolated,
-    PairParted,
+    PairPartitioned,
     Lossy,
     LongPacketsLost,
     Flapping,
@@ -46,7 +46,7 @@ pub const FAULTS: [(Fault, &str); 20] = [
     (Fault::BackUnplugged, "the other network has no cable"),
     (Fault::Isolated, "the database's node is cut off"),
     (Fault::OtherIsolated, "another node is cut off"),
-    (Fault::PairParted, "two nodes cannot reach each other"),
+    (Fault::PairPartitioned, "two nodes cannot reach each other"),
     (Fault::Lossy, "a fifth of all packets is lost"),
     (Fault::LongPacketsLost, "long packets are lost on the other network"),
     (Fault::Flapping, "another node's second network comes and goes"),
@@ -59,17 +59,17 @@ pub const FAULTS: [(Fault, &str); 20] = [
 
 impl Fault {
     /// Whether the fault hits a node where the database does not run.
-    pub fn is_of_another(self) -> bool {
+    pub fn hits_other_node(self) -> bool {
         matches!(self, Self::OtherAgentKilled | Self::OtherPowerLost | Self::OtherIsolated | Self::Flapping)
     }
 
     /// Whether other services of that node may end, because the node itself is lost or given up.
-    pub fn is_of_the_node(self) -> bool {
+    pub fn is_node_loss(self) -> bool {
         !matches!(
             self,
             Self::FrontUnplugged
                 | Self::BackUnplugged
-                | Self::PairParted
+                | Self::PairPartitioned
                 | Self::Lossy
                 | Self::LongPacketsLost
                 | Self::Flapping
@@ -79,32 +79,32 @@ impl Fault {
         )
     }
 
-    pub async fn strike(self, cluster: &mut Cluster, node: &str) {
-        let (number, other) = (number(node), number(cluster.others(node)[0]));
+    pub async fn inject(self, cluster: &mut Cluster, node: &str) {
+        let (number, other) = (node_number(node), node_number(cluster.others(node)[0]));
         let lab = cluster.lab();
         match self {
             Self::AgentKilled | Self::OtherAgentKilled | Self::LeaderKilled => {
-                cluster.agent_mut(node).kill_dash_nine();
+                cluster.agent_mut(node).sigkill();
             }
             Self::PowerLost | Self::OtherPowerLost => {
                 lab.kill_all(number);
-                cluster.agent_mut(node).kill_dash_nine();
+                cluster.agent_mut(node).sigkill();
             }
             Self::AgentFrozen => cluster.agent(node).sigstop(),
             Self::AllFrozen => lab.signal_all(number, Signal::STOP),
-            Self::FrontUnplugged => lab.unplug(FRONT, number),
-            Self::BackUnplugged => lab.unplug(BACK, number),
+            Self::FrontUnplugged => lab.unplug(FRONT_NETWORK, number),
+            Self::BackUnplugged => lab.unplug(BACK_NETWORK, number),
             Self::Isolated | Self::OtherIsolated => lab.cut_off(number),
-            Self::PairParted => lab.part_everywhere([number, other]),
-            Self::Lossy => lab.spoil(FRONT, number, [Weather::losing(0.2); 2]),
+            Self::PairPartitioned => lab.block_everywhere([number, other]),
+            Self::Lossy => lab.impair(FRONT_NETWORK, number, [Impairment::with_loss(0.2); 2]),
             Self::LongPacketsLost => {
-                lab.spoil(BACK, number, [Weather { longest: Some(1400), ..Weather::default() }; 2]);
+                lab.impair(BACK_NETWORK, number, [Impairment { max_length: Some(1400), ..Impairment::default() }; 2]);
             }
             Self::Flapping => {
                 for _ in 0..5 {
-                    lab.unplug(BACK, number);
+                    lab.unplug(BACK_NETWORK, number);
                     tokio::time::sleep(std::time::Duration::from_millis(300)).await;
-                    lab.plug_in(BACK, number);
+                    lab.plug_in(BACK_NETWORK, number);
                     tokio::time::sleep(std::time::Duration::from_millis(300)).await;
                 }
             }
@@ -122,19 +122,19 @@ impl Fault {
         }
     }
 
-    pub async fn mend(self, cluster: &mut Cluster, node: &str) {
-        let (number, other) = (number(node), number(cluster.others(node)[0]));
+    pub async fn repair(self, cluster: &mut Cluster, node: &str) {
+        let (number, other) = (node_number(node), node_number(cluster.others(node)[0]));
         match self {
             Self::AgentKilled | Self::OtherAgentKilled | Self::LeaderKilled => cluster.agent_mut(node).restart(),
             Self::PowerLost | Self::OtherPowerLost | Self::AgentStopped => cluster.agent_mut(node).restart(),
             Self::AgentFrozen => cluster.agent(node).sigcont(),
             Self::AllFrozen => cluster.lab().signal_all(number, Signal::CONT),
-            Self::FrontUnplugged => cluster.lab().plug_in(FRONT, number),
-            Self::BackUnplugged => cluster.lab().plug_in(BACK, number),
+            Self::FrontUnplugged => cluster.lab().plug_in(FRONT_NETWORK, number),
+            Self::BackUnplugged => cluster.lab().plug_in(BACK_NETWORK, number),
             Self::Isolated | Self::OtherIsolated => cluster.lab().reconnect(number),
-            Self::PairParted => cluster.lab().join_everywhere([number, other]),
-            Self::Lossy => cluster.lab().clear(FRONT, number),
-            Self::LongPacketsLost => cluster.lab().clear(BACK, number),
+            Self::PairPartitioned => cluster.lab().unblock_everywhere([number, other]),
+            Self::Lossy => cluster.lab().clear(FRONT_NETWORK, number),
+            Self::LongPacketsLost => cluster.lab().clear(BACK_NETWORK, number),
             Self::Drained => {
                 let undrain = Action::Undrain(node.to_owned());
                 control(cluster.agent(node), undrain).await.expect("a node can be undrained");

@@ -28,7 +28,7 @@ struct Args {
 }
 
 /// Duration of a fault: long enough for all its effects to show.
-const LASTS: Duration = Duration::from_secs(6);
+const FAULT_DURATION: Duration = Duration::from_secs(6);
 
 #[tokio::main]
 async fn main() -> Result<()> {
@@ -39,15 +39,18 @@ async fn main() -> Result<()> {
     table.set_header(["fault", "at", "no answer of the database", "it then runs on", "unrelated services that ended"]);
     let mut harmed = 0;
     for (fault, description) in FAULTS.into_iter().filter(|(_, description)| description.contains(&args.only)) {
-        let seen = stack.suffer(fault, LASTS).await?;
-        eprintln!("{description} at {}: {:.1?}, now {}; ended: {:?}", seen.at, seen.silence, seen.now, seen.ended);
-        harmed += seen.ended.len();
-        let ended = if seen.ended.is_empty() { "none".to_owned() } else { seen.ended.join(", ") };
-        let silence = format!("{:.1} s", seen.silence.as_secs_f64());
-        table.add_row([description.to_owned(), seen.at, silence, seen.now, ended]);
+        let impact = stack.run_fault(fault, FAULT_DURATION).await?;
+        eprintln!(
+            "{description} at {}: {:.1?}, now {}; ended: {:?}",
+            impact.node, impact.outage, impact.db_node, impact.ended
+        );
+        harmed += impact.ended.len();
+        let ended = if impact.ended.is_empty() { "none".to_owned() } else { impact.ended.join(", ") };
+        let outage = format!("{:.1} s", impact.outage.as_secs_f64());
+        table.add_row([description.to_owned(), impact.node, outage, impact.db_node, ended]);
     }
     println!("{table}");
-    let rows = stack.end().await?;
+    let rows = stack.stop_and_verify().await?;
     println!("All {rows} rows that were confirmed are there; no service ran twice.");
     ensure!(harmed == 0, "{harmed} services ended that had nothing to do with the fault");
     Ok(())

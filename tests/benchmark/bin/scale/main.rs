@@ -7,9 +7,9 @@
 //! With `--sites`, a cluster of clusters runs instead.
 
 mod experiments;
+mod frame_size;
 mod report;
 mod sites;
-mod weight;
 
 use std::{process::ExitCode, time::Instant};
 
@@ -30,7 +30,7 @@ struct Args {
     nodes: u64,
     /// Which experiments; all when none is named.
     #[arg(value_enum)]
-    experiments: Vec<experiments::Which>,
+    experiments: Vec<experiments::Experiment>,
     /// Seed of all chance.
     #[arg(long, default_value_t = 1)]
     seed: u64,
@@ -38,22 +38,23 @@ struct Args {
 
 fn main() -> ExitCode {
     let args = Args::parse();
-    let (mut met, mut begun) = (true, Instant::now());
-    let mut tell = |report: report::Report| {
-        println!("{report}  (real time {:.0} s)\n", begun.elapsed().as_secs_f64());
-        met &= report.is_good();
-        begun = Instant::now();
+    let (mut met, mut start) = (true, Instant::now());
+    let mut print_report = |report: report::Report| {
+        println!("{report}  (real time {:.0} s)\n", start.elapsed().as_secs_f64());
+        met &= report.has_passed();
+        start = Instant::now();
     };
     if let Some(count) = args.sites {
-        sites::run(count as usize, args.nodes as usize, args.seed, tell);
+        sites::run(count as usize, args.nodes as usize, args.seed, print_report);
     } else {
-        let wanted = |which: &experiments::Which| args.experiments.is_empty() || args.experiments.contains(which);
-        let formed = experiments::Formed::new(args.nodes as usize, args.seed);
-        for which in experiments::Which::ALL.into_iter().filter(wanted) {
-            if let Some(name) = which.to_possible_value() {
+        let is_selected =
+            |experiment: &experiments::Experiment| args.experiments.is_empty() || args.experiments.contains(experiment);
+        let formed = experiments::FormedCluster::new(args.nodes as usize, args.seed);
+        for experiment in experiments::Experiment::ALL.into_iter().filter(is_selected) {
+            if let Some(name) = experiment.to_possible_value() {
                 eprintln!("{} ...", name.get_name());
             }
-            tell(which.run(&formed));
+            print_report(experiment.run(&formed));
         }
     }
     if met { ExitCode::SUCCESS } else { ExitCode::FAILURE }

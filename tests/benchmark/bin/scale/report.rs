@@ -30,8 +30,8 @@ impl Report {
     }
 
     /// Adds an aim.
-    pub fn aim(&mut self, what: &str, met: bool) {
-        self.aims.push((what.to_owned(), met));
+    pub fn aim(&mut self, description: &str, met: bool) {
+        self.aims.push((description.to_owned(), met));
     }
 
     /// Adds the traffic that `hosts` have sent since `before`, in `span`.
@@ -53,19 +53,19 @@ impl Report {
 
     /// Adds the sizes of the views that hosts have installed.
     pub fn sizes(&mut self, sizes: &BTreeSet<usize>) {
-        let shown: Vec<String> = sizes.iter().map(ToString::to_string).collect();
-        self.line(format!("different sizes seen: {} ({})", sizes.len(), shown.join(", ")));
+        let texts: Vec<String> = sizes.iter().map(ToString::to_string).collect();
+        self.line(format!("different sizes seen: {} ({})", sizes.len(), texts.join(", ")));
     }
 
     /// Records the invariant violation that the checkers found, if any.
     pub fn check(mut self, world: &World) -> Self {
-        let found = world.check.violation().map(|violation| format!("{violation:?}"));
-        self.violation = self.violation.or(found);
+        let violation_text = world.check.violation().map(|violation| format!("{violation:?}"));
+        self.violation = self.violation.or(violation_text);
         self
     }
 
     /// Whether the invariants held and every aim was met.
-    pub fn is_good(&self) -> bool {
+    pub fn has_passed(&self) -> bool {
         self.violation.is_none() && self.aims.iter().all(|(_, met)| *met)
     }
 }
@@ -76,8 +76,8 @@ impl fmt::Display for Report {
         for line in &self.lines {
             writeln!(f, "  {line}")?;
         }
-        for (what, met) in &self.aims {
-            writeln!(f, "  aim: {what}: {}", if *met { "met" } else { "MISSED" })?;
+        for (description, met) in &self.aims {
+            writeln!(f, "  aim: {description}: {}", if *met { "met" } else { "MISSED" })?;
         }
         if let Some(violation) = &self.violation {
             writeln!(f, "  VIOLATED: {violation}")?;

@@ -6,7 +6,7 @@ use quorate::{Attempt, Client, Error, Reason, Safety, retry_at_limit, v1};
 use tokio::time::{Instant, sleep, timeout_at};
 
 /// Pause between two calls while the values are not served.
-pub const PAUSE: Duration = Duration::from_millis(250);
+pub const RETRY_INTERVAL: Duration = Duration::from_millis(250);
 /// Time for which a call retries at a limit. The machines of a job start together, and share the rate limit of their
 /// account.
 pub const LIMIT_TIMEOUT: Duration = Duration::from_secs(30);
@@ -16,17 +16,17 @@ const RETRY_WINDOW: Duration = Duration::from_secs(45);
 /// Applies a change and returns its revision; none if its condition does not hold.
 ///
 /// A change with an unknown outcome is repeated under its id. Otherwise a period could be claimed by a machine that runs nothing.
-pub async fn change(
+pub async fn apply_change(
     client: &Client,
     request: v1::ChangeValuesRequest,
     edits: Vec<v1::ValueEdit>,
 ) -> Result<Option<u64>, Error> {
     let request = v1::ChangeValuesRequest { edits, request_id: uuid::Uuid::new_v4().to_string(), ..request };
-    let begun = Instant::now();
-    let end = begun + RETRY_WINDOW;
+    let start = Instant::now();
+    let deadline = start + RETRY_WINDOW;
     match retry_at_limit(LIMIT_TIMEOUT, || send(client, &request, None)).await {
-        Err(error) if error.outcome_unknown() && Instant::now() < end => {
-            timeout_at(end, repeat_while(|_| true, async || send(client, &request, Some(begun)).await))
+        Err(error) if error.outcome_unknown() && Instant::now() < deadline => {
+            timeout_at(deadline, retry_while(|_| true, async || send(client, &request, Some(start)).await))
                 .await
                 .unwrap_or(Err(error))
         }
@@ -38,27 +38,28 @@ pub async fn change(
 async fn send(
     client: &Client,
     request: &v1::ChangeValuesRequest,
-    first: Option<Instant>,
+    first_attempt: Option<Instant>,
 ) -> Result<Option<u64>, Error> {
     let call = |attempt: Attempt| async move {
-        let request_age = first.map_or_else(|| attempt.request_age(), |first| first.elapsed().try_into().ok());
+        let request_age = first_attempt
+            .map_or_else(|| attempt.request_age(), |first_attempt| first_attempt.elapsed().try_into().ok());
         let request = v1::ChangeValuesRequest { request_age, ..request.clone() };
         attempt.values().change_values(attempt.request(request)).await
     };
     match client.call(Safety::Idempotent, call).await {
         Err(error) if error.reason() == Some(&Reason::ValueChanged) => Ok(None),
-        made => Ok(Some(made?.revision)),
+        result => Ok(Some(result?.revision)),
     }
 }
 
-/// Repeats a call after each error that `may_repeat` accepts.
-pub async fn repeat_while<T>(
-    may_repeat: impl Fn(&Error) -> bool,
+/// Repeats a call after each error that `can_retry` accepts.
+pub async fn retry_while<T>(
+    can_retry: impl Fn(&Error) -> bool,
     call: impl AsyncFn() -> Result<T, Error>,
 ) -> Result<T, Error> {
     loop {
         match call().await {
-            Err(error) if may_repeat(&error) => sleep(PAUSE).await,
+            Err(error) if can_retry(&error) => sleep(RETRY_INTERVAL).await,
             result => return result,
         }
     }

@@ -11,188 +11,192 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use quorate::{Cause, Client, Error, Reason, new_period, retry_at_limit, v1};
 use tokio::time::{Instant, timeout};
 
-use super::record::{LIMIT_TIMEOUT, PAUSE, change, repeat_while};
-use super::{MARKER, VARIABLE};
+use super::record::{LIMIT_TIMEOUT, RETRY_INTERVAL, apply_change, retry_while};
+use super::{JOB_NAME_VARIABLE, MARKER_SUFFIX};
 use crate::args::values::OnceArgs;
-use crate::commands::held::{HeldSession, with_session};
+use crate::commands::held_session::{HeldSession, with_session};
 use crate::edits::{changed_at, delete, put};
 use crate::failure::Failure;
+use crate::formatting::{escape, system_time};
 use crate::signals::Signals;
-use crate::words::{clean, system_time};
 use crate::{fences, guard};
 
 /// Prefix of a marker's content. The claim of a job named `NAME/.pending` has the same path, but lacks this prefix.
-const DUE: &str = "due since ";
+const MARKER_PREFIX: &str = "due since ";
 /// Time for which a machine still tries to record its success after a signal.
-const LAST_ATTEMPT: Duration = Duration::from_secs(2);
+const RECORD_GRACE: Duration = Duration::from_secs(2);
 /// Time for which a waiting machine tries to get a new session.
 const MAX_OUTAGE: Duration = Duration::from_secs(60);
 /// Times to live that every agent accepts for a session.
-const SESSION_TTL: RangeInclusive<Duration> = Duration::from_secs(1)..=Duration::from_secs(3600);
+const SESSION_TTL_RANGE: RangeInclusive<Duration> = Duration::from_secs(1)..=Duration::from_secs(3600);
 
 /// This machine as a candidate for running a job.
 struct Candidate<'a> {
     client: &'a Client,
     args: &'a OnceArgs,
-    who: &'a str,
+    owner: &'a str,
     claim_path: &'a str,
     marker_path: String,
 }
 
 /// The values of a period in which the job has not succeeded yet.
-struct Pending {
+struct PendingPeriod {
     claim: v1::Value,
     marker: v1::Value,
 }
 
 /// Returns whether this machine ran the job.
-pub async fn run(client: &Client, args: &OnceArgs, claim_path: &str, who: &str) -> Result<bool, Failure> {
-    let candidate = Candidate { client, args, who, claim_path, marker_path: format!("{claim_path}{MARKER}") };
+pub async fn run(client: &Client, args: &OnceArgs, claim_path: &str, owner: &str) -> Result<bool, Failure> {
+    let candidate = Candidate { client, args, owner, claim_path, marker_path: format!("{claim_path}{MARKER_SUFFIX}") };
     // An account that may not read must fail before it claims the period.
     let marker = match candidate.read(&candidate.marker_path).await {
-        Err(error) if has_reached_agent(&error) => outlast(async || candidate.read(&candidate.marker_path).await).await,
+        Err(error) if has_reached_agent(&error) => {
+            retry_during_outage(async || candidate.read(&candidate.marker_path).await).await
+        }
         marker => marker,
     };
-    if marker?.is_some_and(|marker| !marker.value.starts_with(DUE.as_bytes())) {
-        let path = clean(&candidate.marker_path);
+    if marker?.is_some_and(|marker| !marker.value.starts_with(MARKER_PREFIX.as_bytes())) {
+        let path = escape(&candidate.marker_path);
         return Err(Failure::Usage(format!(
             "--retry needs the value '{path}', which another job uses: rename one of them"
         )));
     }
     // Session options that the agent may refuse must also fail before the claim.
-    if args.session.tied || args.session.label.is_some() || !SESSION_TTL.contains(&args.session.ttl) {
+    if args.session.tied || args.session.label.is_some() || !SESSION_TTL_RANGE.contains(&args.session.ttl) {
         match with_session(client.clone(), &args.session, "", None, async |_| Ok(())).await {
             Err(Failure::Call(error)) if is_outage(&error) || error.reason() == Some(&Reason::LimitReached) => {}
-            checked => checked?,
+            probe => probe?,
         }
     }
     // The content distinguishes the markers of two periods.
-    let due = format!("{DUE}{}", humantime::format_rfc3339_nanos(SystemTime::now()));
-    candidate.claim(new_period(claim_path, args.every), due.as_bytes()).await?;
-    let Some(period) = outlast(async || candidate.pending().await).await? else { return Ok(false) };
+    let marker_value = format!("{MARKER_PREFIX}{}", humantime::format_rfc3339_nanos(SystemTime::now()));
+    candidate.claim(new_period(claim_path, args.every), marker_value.as_bytes()).await?;
+    let Some(period) = retry_during_outage(async || candidate.pending_period().await).await? else { return Ok(false) };
     // A machine that loses its session in the queue joins the queue again. Once the command has started, no failure is
     // a `Failure::Call`.
-    let mut last_served = Instant::now();
+    let mut last_session_at = Instant::now();
     loop {
         let mut had_session = false;
-        let turn = async |held: &mut HeldSession| {
-            let result = candidate.take_turn(held, &period).await;
-            (had_session, last_served) = (true, Instant::now());
+        let attempt = async |held: &mut HeldSession| {
+            let result = candidate.run_under_lock(held, &period).await;
+            (had_session, last_session_at) = (true, Instant::now());
             result
         };
-        match with_session(client.clone(), &args.session, "", None, turn).await {
+        match with_session(client.clone(), &args.session, "", None, attempt).await {
             Err(Failure::Call(error))
                 if (is_outage(&error) || !had_session && error.reason() == Some(&Reason::LimitReached))
-                    && last_served.elapsed() < MAX_OUTAGE => {}
+                    && last_session_at.elapsed() < MAX_OUTAGE => {}
             result => return result,
         }
-        let mut signals = Signals::take()?;
-        if let Ok(signal) = timeout(PAUSE, signals.next()).await {
+        let mut signals = Signals::install()?;
+        if let Ok(signal) = timeout(RETRY_INTERVAL, signals.next()).await {
             return Err(Failure::Interrupted(signal));
         }
     }
 }
 
 /// Repeats a read during an outage.
-async fn outlast<T>(read: impl AsyncFn() -> Result<T, Error>) -> Result<T, Error> {
-    let end = Instant::now() + MAX_OUTAGE;
-    repeat_while(|error| is_unanswered(error) && Instant::now() < end, read).await
+async fn retry_during_outage<T>(read: impl AsyncFn() -> Result<T, Error>) -> Result<T, Error> {
+    let deadline = Instant::now() + MAX_OUTAGE;
+    retry_while(|error| is_no_response(error) && Instant::now() < deadline, read).await
 }
 
 /// Whether a response was lost. A wrong endpoint must fail at once.
 fn has_reached_agent(error: &Error) -> bool {
     let (Error::Unavailable { tried } | Error::Deadline { tried, .. }) = error else { return false };
-    tried.iter().any(|one| matches!(one.cause, Cause::Lost(_) | Cause::Silent(_) | Cause::Ended))
+    tried.iter().any(|attempt| matches!(attempt.cause, Cause::Lost(_) | Cause::Silent(_) | Cause::Ended))
 }
 
 fn is_outage(error: &Error) -> bool {
-    is_unanswered(error) || matches!(error.reason(), Some(Reason::SessionLost | Reason::SessionEnded))
+    is_no_response(error) || matches!(error.reason(), Some(Reason::SessionLost | Reason::SessionEnded))
 }
 
 /// Whether a call found no agent. The machine that died may have been the leader.
-fn is_unanswered(error: &Error) -> bool {
+fn is_no_response(error: &Error) -> bool {
     matches!(error, Error::Unavailable { .. } | Error::Deadline { .. })
         || error.reason() == Some(&Reason::OutcomeUnknown)
 }
 
 impl Candidate<'_> {
-    async fn take_turn(&self, held: &mut HeldSession, period: &Pending) -> Result<bool, Failure> {
-        let (what, session) = (format!("job '{}'", clean(&self.args.name)), held.session.clone());
+    async fn run_under_lock(&self, held: &mut HeldSession, period: &PendingPeriod) -> Result<bool, Failure> {
+        let (subject, session) = (format!("job '{}'", escape(&self.args.name)), held.session.clone());
         let lock = v1::LockClaim {
             path: self.marker_path.clone(),
             mode: v1::NameMode::Exclusive.into(),
-            value: self.who.into(),
+            value: self.owner.into(),
             ..<_>::default()
         };
-        let turn = async {
+        let acquire = async {
             let grant = retry_at_limit(LIMIT_TIMEOUT, || session.acquire(lock.clone())).await?;
-            let may_repeat = |error: &Error| is_unanswered(error) && session.is_live();
-            Ok((grant, repeat_while(may_repeat, async || self.begin(&period.marker.value).await).await?))
+            let can_retry = |error: &Error| is_no_response(error) && session.is_live();
+            Ok((grant, retry_while(can_retry, async || self.begin(&period.marker.value).await).await?))
         };
-        let why = async { Some("another machine runs it".to_owned()) };
-        let (grant, Some(revision)) = held.wait_for(&what, why, turn).await? else {
+        let wait_reason = async { Some("another machine runs it".to_owned()) };
+        let (grant, Some(revision)) = held.wait_for(&subject, wait_reason, acquire).await? else {
             return match self.read(self.claim_path).await? {
                 // After a deletion, the new record may be that of a run that has not succeeded.
                 Some(claim)
                     if claim.modified_revision >= period.claim.modified_revision
                         && (claim.created_revision == period.claim.created_revision
-                            || self.pending().await?.is_none()) =>
+                            || self.pending_period().await?.is_none()) =>
                 {
                     Ok(false)
                 }
-                _ => {
-                    Err(Failure::Lost(format!("the outcome of {what} is unknown: its record was deleted or restored")))
-                }
+                _ => Err(Failure::Lost(format!(
+                    "the outcome of {subject} is unknown: its record was deleted or restored"
+                ))),
             };
         };
-        let fence = fences::extended(self.client, &self.marker_path, grant.token.as_ref(), grant.header.as_ref()).await;
+        let fence =
+            fences::held_variable_with(self.client, &self.marker_path, grant.token.as_ref(), grant.header.as_ref())
+                .await;
         if !session.is_live() {
-            return Err(Failure::Lost(format!("{what} was lost before its command was started")));
+            return Err(Failure::Lost(format!("{subject} was lost before its command was started")));
         }
         let unrelated = guard::running_children();
-        let ended = held.hold(&what, &self.args.command, &[(VARIABLE, self.args.name.clone()), fence]).await;
+        let exit = held.hold(&subject, &self.args.command, &[(JOB_NAME_VARIABLE, self.args.name.clone()), fence]).await;
         // Many programs exit with 0 when a signal asks them to stop.
-        if let Some(failure) = ended.err().or(held.interruption.map(Failure::Interrupted)) {
+        if let Some(failure) = exit.err().or(held.interruption.map(Failure::Interrupted)) {
             // The next machine must not run beside the children of this run.
             guard::kill_all_except(&unrelated);
             return Err(failure);
         }
         // The record needs no session. This machine must try for longer than the others wait.
-        let end = Instant::now() + session.ttl() + 2 * MAX_OUTAGE;
+        let deadline = Instant::now() + session.ttl() + 2 * MAX_OUTAGE;
         let finish = async || self.finish(revision, &period.marker.value).await;
-        let why = async { Some("its success is not recorded yet".to_owned()) };
-        let may_repeat = |error: &Error| Instant::now() < end || is_unanswered(error) && session.is_live();
-        let mut record = pin!(repeat_while(may_repeat, finish));
-        match held.wait_for(&what, why, &mut record).await {
-            Err(Failure::Interrupted(signal)) => match timeout(LAST_ATTEMPT, record).await {
+        let wait_reason = async { Some("its success is not recorded yet".to_owned()) };
+        let can_retry = |error: &Error| Instant::now() < deadline || is_no_response(error) && session.is_live();
+        let mut record = pin!(retry_while(can_retry, finish));
+        match held.wait_for(&subject, wait_reason, &mut record).await {
+            Err(Failure::Interrupted(signal)) => match timeout(RECORD_GRACE, record).await {
                 Ok(Ok(())) => Ok(true),
-                _ => Err(Failure::Unrecorded { job: what, signal }),
+                _ => Err(Failure::JobNotRecorded { job: subject, signal }),
             },
             Err(Failure::Call(error)) => Err(Failure::Partial {
-                done: format!("{what} succeeded, but another machine may repeat it").into(),
+                done: format!("{subject} succeeded, but another machine may repeat it").into(),
                 error,
             }),
-            finished => finished.map(|()| true),
+            result => result.map(|()| true),
         }
     }
 
     /// Returns the revision of the marker if the job is still due. A later period is left to the machines that started
     /// in that period.
-    async fn begin(&self, due: &[u8]) -> Result<Option<u64>, Error> {
-        let pending = self.pending().await?.filter(|pending| pending.marker.value == due);
-        let Some(Pending { claim, marker }) = pending else { return Ok(None) };
-        let claimed = claim.modified_time.as_ref().and_then(system_time).unwrap_or(UNIX_EPOCH);
-        if claim.value != self.who.as_bytes() && can_rewrite_claim(claimed, SystemTime::now(), self.args.every) {
+    async fn begin(&self, marker_value: &[u8]) -> Result<Option<u64>, Error> {
+        let pending = self.pending_period().await?.filter(|pending| pending.marker.value == marker_value);
+        let Some(PendingPeriod { claim, marker }) = pending else { return Ok(None) };
+        let claimed_at = claim.modified_time.as_ref().and_then(system_time).unwrap_or(UNIX_EPOCH);
+        if claim.value != self.owner.as_bytes() && can_rewrite_claim(claimed_at, SystemTime::now(), self.args.every) {
             // The claim tells operators which machine ran the job.
-            return self.claim(self.if_marker_at(marker.modified_revision), due).await;
+            return self.claim(self.if_marker_at(marker.modified_revision), marker_value).await;
         }
         Ok(Some(marker.modified_revision))
     }
 
     /// Deletes the marker of this period. A takeover or a restore may have changed its revision.
-    async fn finish(&self, mut revision: u64, due: &[u8]) -> Result<(), Error> {
-        while change(self.client, self.if_marker_at(revision), vec![delete(&self.marker_path)]).await?.is_none()
-            && let Some(marker) = self.read(&self.marker_path).await?.filter(|marker| marker.value == due)
+    async fn finish(&self, mut revision: u64, marker_value: &[u8]) -> Result<(), Error> {
+        while apply_change(self.client, self.if_marker_at(revision), vec![delete(&self.marker_path)]).await?.is_none()
+            && let Some(marker) = self.read(&self.marker_path).await?.filter(|marker| marker.value == marker_value)
         {
             revision = marker.modified_revision;
         }
@@ -203,13 +207,14 @@ impl Candidate<'_> {
         retry_at_limit(LIMIT_TIMEOUT, || self.client.value(path)).await
     }
 
-    async fn pending(&self) -> Result<Option<Pending>, Error> {
+    async fn pending_period(&self) -> Result<Option<PendingPeriod>, Error> {
         let claim = self.read(self.claim_path).await?;
-        let marker = self.read(&self.marker_path).await?.filter(|marker| marker.value.starts_with(DUE.as_bytes()));
-        let pending = claim.zip(marker).map(|(claim, marker)| Pending { claim, marker });
+        let marker =
+            self.read(&self.marker_path).await?.filter(|marker| marker.value.starts_with(MARKER_PREFIX.as_bytes()));
+        let pending = claim.zip(marker).map(|(claim, marker)| PendingPeriod { claim, marker });
         // A machine without --retry writes only the claim, and may leave the marker of an earlier period.
         // A restore may give the claim or the marker a new revision, but keeps their times.
-        Ok(pending.filter(|Pending { claim, marker }| {
+        Ok(pending.filter(|PendingPeriod { claim, marker }| {
             marker.modified_revision >= claim.modified_revision || marker.modified_time == claim.modified_time
         }))
     }
@@ -218,18 +223,19 @@ impl Candidate<'_> {
         v1::ChangeValuesRequest { conditions: vec![changed_at(&self.marker_path, revision)], ..<_>::default() }
     }
 
-    async fn claim(&self, request: v1::ChangeValuesRequest, due: &[u8]) -> Result<Option<u64>, Error> {
-        change(self.client, request, vec![put(self.claim_path, self.who), put(&self.marker_path, due)]).await
+    async fn claim(&self, request: v1::ChangeValuesRequest, marker_value: &[u8]) -> Result<Option<u64>, Error> {
+        apply_change(self.client, request, vec![put(self.claim_path, self.owner), put(&self.marker_path, marker_value)])
+            .await
     }
 }
 
 /// Whether the period of a claim is far from its end. A later write to the claim would cancel the next period.
-fn can_rewrite_claim(claimed: SystemTime, now: SystemTime, period: Duration) -> bool {
-    let number = |time: SystemTime| {
+fn can_rewrite_claim(claimed_at: SystemTime, now: SystemTime, period: Duration) -> bool {
+    let period_index = |time: SystemTime| {
         time.duration_since(UNIX_EPOCH).unwrap_or_default().as_nanos().checked_div(period.as_nanos())
     };
-    let early = (period / 10).min(Duration::from_secs(30));
-    number(claimed + early) == number(now + 5 * early)
+    let margin = (period / 10).min(Duration::from_secs(30));
+    period_index(claimed_at + margin) == period_index(now + 5 * margin)
 }
 
 #[cfg(test)]
@@ -239,10 +245,10 @@ mod tests {
     #[test]
     fn claim_is_not_rewritten_near_or_in_next_period() {
         let at = |seconds| UNIX_EPOCH + Duration::from_secs(seconds);
-        for (claimed, now, expected) in
+        for (claimed_at, now, expected) in
             [(3600, 5000, true), (3590, 3595, true), (3600, 7100, false), (3600, 7300, false)]
         {
-            assert_eq!(can_rewrite_claim(at(claimed), at(now), Duration::from_secs(3600)), expected, "{now}");
+            assert_eq!(can_rewrite_claim(at(claimed_at), at(now), Duration::from_secs(3600)), expected, "{now}");
         }
     }
 }

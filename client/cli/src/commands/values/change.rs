@@ -17,10 +17,10 @@ use crate::{fences, files};
 
 pub async fn put(app: App, args: PutArgs) -> Result<(), Failure> {
     let value = match &args.file {
-        Some(file) => read(file)?,
+        Some(file) => read_value(file)?,
         None => args.value.unwrap_or_default().into_bytes(),
     };
-    let mut conditions = held(&app, args.conditions).await?;
+    let mut conditions = held_conditions(&app, args.conditions).await?;
     let revision = if args.if_absent { Some(0) } else { args.if_revision };
     conditions.extend(revision.map(|revision| changed_at(&args.path, revision)));
     if args.ttl.is_none() && args.lease.is_none() {
@@ -29,16 +29,19 @@ pub async fn put(app: App, args: PutArgs) -> Result<(), Failure> {
     require_leases(&app, args.lease).await?;
     let (ttl, lease_id) = (args.ttl.and_then(|ttl| ttl.try_into().ok()), args.lease.unwrap_or_default());
     let request = v1::PutValueRequest { path: args.path, value, conditions, ttl, lease_id, ..<_>::default() };
-    let made = app.client.put_value_with(request).await?;
+    let response = app.client.put_value_with(request).await?;
     report(
         app,
-        &ChangedValues { lease_id: Some(made.lease_id), ..ChangedValues::new(made.header, made.modified_revision, 1) },
+        &ChangedValues {
+            lease_id: Some(response.lease_id),
+            ..ChangedValues::new(response.header, response.modified_revision, 1)
+        },
     )
 }
 
 pub async fn delete(app: App, args: DeleteArgs) -> Result<(), Failure> {
     let path = args.path.unwrap_or_default();
-    let mut conditions = held(&app, args.conditions).await?;
+    let mut conditions = held_conditions(&app, args.conditions).await?;
     let whole = if args.all { ValueRange::all() } else { ValueRange::prefix(&path) };
     let range = args.bounds.narrow(whole.clone());
     if range != whole && !args.prefix && !args.all {
@@ -51,8 +54,8 @@ pub async fn delete(app: App, args: DeleteArgs) -> Result<(), Failure> {
         conditions.extend(args.if_revision.map(|revision| changed_at(&path, revision)));
         return change(app, conditions, vec![edits::delete(path)]).await;
     }
-    let made = app.client.delete_values(&range, conditions).await?;
-    report(app, &ChangedValues::new(made.header, made.revision, made.deleted))
+    let response = app.client.delete_values(&range, conditions).await?;
+    report(app, &ChangedValues::new(response.header, response.revision, response.deleted))
 }
 
 pub async fn txn(app: App, args: TxnArgs) -> Result<(), Failure> {
@@ -62,14 +65,14 @@ pub async fn txn(app: App, args: TxnArgs) -> Result<(), Failure> {
     let mut contents = BTreeMap::new();
     for (path, file) in args.put_file {
         let file = Path::new(&file);
-        let content = match contents.entry(files::identity(file).map_err(|why| files::unusable(file, why))?) {
-            Entry::Occupied(known) => known.into_mut(),
-            Entry::Vacant(new) => new.insert(read(file)?),
+        let content = match contents.entry(files::identity(file).map_err(|error| files::unusable(file, error))?) {
+            Entry::Occupied(entry) => entry.into_mut(),
+            Entry::Vacant(new) => new.insert(read_value(file)?),
         };
         edits.push(edits::put_leased(path, content.clone(), args.lease));
     }
     edits.extend(args.delete.into_iter().map(edits::delete));
-    let mut conditions = held(&app, args.conditions).await?;
+    let mut conditions = held_conditions(&app, args.conditions).await?;
     conditions.extend(args.unchanged);
     conditions.extend(args.if_absent.iter().map(|path| changed_at(path, 0)));
     require_leases(&app, args.lease).await?;
@@ -90,16 +93,16 @@ async fn require_leases(app: &App, lease: Option<u64>) -> Result<(), Error> {
 }
 
 async fn change(app: App, conditions: Vec<v1::ValueCondition>, edits: Vec<v1::ValueEdit>) -> Result<(), Failure> {
-    let made = app.client.change_values(v1::ChangeValuesRequest { conditions, edits, ..<_>::default() }).await?;
-    report(app, &ChangedValues::new(made.header, made.revision, made.changed))
+    let response = app.client.change_values(v1::ChangeValuesRequest { conditions, edits, ..<_>::default() }).await?;
+    report(app, &ChangedValues::new(response.header, response.revision, response.changed))
 }
 
-fn report(mut app: App, made: &ChangedValues) -> Result<(), Failure> {
-    app.report(made, &text::changed(made.changed, made.revision, made.lease_id))
+fn report(mut app: App, report: &ChangedValues) -> Result<(), Failure> {
+    app.report(report, &text::change_summary(report.changed, report.revision, report.lease_id))
 }
 
 /// Returns the conditions on names.
-async fn held(
+async fn held_conditions(
     app: &App,
     ConditionArgs { fenced, mut held }: ConditionArgs,
 ) -> Result<Vec<v1::ValueCondition>, Failure> {
@@ -110,10 +113,10 @@ async fn held(
 }
 
 /// Reads a file, or standard input.
-fn read(path: &Path) -> Result<Vec<u8>, Failure> {
+fn read_value(path: &Path) -> Result<Vec<u8>, Failure> {
     let mut bytes = Vec::new();
     let read = files::open(path).and_then(|source| source.take(MAX_VALUE_BYTES as u64 + 1).read_to_end(&mut bytes));
-    if read.map_err(|why| files::unusable(path, why))? > MAX_VALUE_BYTES {
+    if read.map_err(|error| files::unusable(path, error))? > MAX_VALUE_BYTES {
         return Err(Failure::Usage(format!("{} has more than 1 MiB, the limit for a value", path.display())));
     }
     Ok(bytes)

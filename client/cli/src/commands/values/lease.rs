@@ -3,19 +3,24 @@
 use crate::app::App;
 use crate::args::values::LeaseAction;
 use crate::failure::Failure;
+use crate::formatting::plural;
 use crate::json;
 use crate::text::values as text;
-use crate::words::count;
 
 pub async fn run(mut app: App, action: LeaseAction) -> Result<(), Failure> {
     let (header, lease) = match action {
-        LeaseAction::Grant { ttl } => app.client.grant_lease(ttl).await.map(|it| (it.header, it.lease))?,
-        LeaseAction::Renew { id } => app.client.renew_lease(id).await.map(|it| (it.header, it.lease))?,
-        LeaseAction::Show { id } => app.client.lease(id).await.map(|it| (it.header, it.lease))?,
+        LeaseAction::Grant { ttl } => {
+            app.client.grant_lease(ttl).await.map(|response| (response.header, response.lease))?
+        }
+        LeaseAction::Renew { id } => {
+            app.client.renew_lease(id).await.map(|response| (response.header, response.lease))?
+        }
+        LeaseAction::Show { id } => app.client.lease(id).await.map(|response| (response.header, response.lease))?,
         LeaseAction::Revoke { id } => {
-            let made = app.client.revoke_lease(id).await?;
-            let text = format!("lease {id} revoked, {} deleted", count(made.deleted as usize, "value"));
-            return app.report(&json::ChangedValues::new(made.header, made.revision, made.deleted), &text);
+            let revocation = app.client.revoke_lease(id).await?;
+            let text = format!("lease {id} revoked, {} deleted", plural(revocation.deleted as usize, "value"));
+            return app
+                .report(&json::ChangedValues::new(revocation.header, revocation.revision, revocation.deleted), &text);
         }
     };
     let lease = lease.unwrap_or_default();

@@ -9,34 +9,34 @@ use quorate::{Error, ReadOptions, ValueWatchOptions};
 use crate::app::App;
 use crate::args::values::{SelectionArgs, WatchArgs};
 use crate::failure::Failure;
+use crate::formatting::{enum_name, escape};
 use crate::json::{self, ValueChange};
 use crate::text::values as text;
 use crate::watch::with_warnings;
-use crate::words::{clean, word};
 
 /// Writes the bytes of a value unchanged, because they may be the content of a file.
 pub async fn get(mut app: App, path: &str, options: ReadOptions) -> Result<(), Failure> {
-    let found = app.client.value_with(path, options).await?.value;
-    let found = found.ok_or_else(|| Failure::NotFound(format!("there is no value '{}'", clean(path))))?;
+    let value = app.client.value_with(path, options).await?.value;
+    let value = value.ok_or_else(|| Failure::NotFound(format!("there is no value '{}'", escape(path))))?;
     if app.out.is_json() {
-        app.out.json(&json::Value::from(&found))?;
+        app.out.json(&json::Value::from(&value))?;
         return Ok(());
     }
     let mut out = io::stdout().lock();
-    out.write_all(&found.value)?;
-    if app.out.is_terminal() && !found.value.ends_with(b"\n") {
+    out.write_all(&value.value)?;
+    if app.out.is_terminal() && !value.value.ends_with(b"\n") {
         out.write_all(b"\n")?;
     }
     Ok(out.flush()?)
 }
 
 pub async fn list(mut app: App, args: &SelectionArgs, paths_only: bool) -> Result<(), Failure> {
-    let answer = app.client.values_in(&args.range(), args.read.options().paths_only(paths_only)).await?;
-    app.note_filtered(answer.header.as_ref());
+    let response = app.client.values_in(&args.range(), args.read.options().paths_only(paths_only)).await?;
+    app.note_filtered(response.header.as_ref());
     if paths_only {
-        return Ok(app.out.show(&json::ValuePaths::from(&answer), |_| text::paths(&answer.values))?);
+        return Ok(app.out.show(&json::ValuePaths::from(&response), |_| text::paths(&response.values))?);
     }
-    Ok(app.out.show(&json::Values::from(&answer), |paint| text::values(&answer.values, paint))?)
+    Ok(app.out.show(&json::Values::from(&response), |paint| text::values(&response.values, paint))?)
 }
 
 pub async fn count(mut app: App, args: &SelectionArgs) -> Result<(), Failure> {
@@ -57,8 +57,8 @@ pub async fn watch(mut app: App, args: WatchArgs) -> Result<(), Failure> {
         .after_revision(args.after_revision.unwrap_or_default())
         .cursor(args.cursor.unwrap_or_default());
     let (mut watch, mut is_first) = (with_warnings(app.client.watch_values(options)?, app.out.format()), true);
-    while let Some(answer) = watch.next().await {
-        let v1::WatchValuesResponse { header, cursor, message, previous, .. } = answer?;
+    while let Some(response) = watch.next().await {
+        let v1::WatchValuesResponse { header, cursor, message, previous, .. } = response?;
         if std::mem::take(&mut is_first) {
             app.note_filtered(header.as_ref());
         }
@@ -69,7 +69,7 @@ pub async fn watch(mut app: App, args: WatchArgs) -> Result<(), Failure> {
                 return Err(Error::Unsupported("--after-revision needs 0.4.0").into());
             }
             Some(Message::Snapshot(snapshot)) => {
-                let reason = Some(word::<v1::SnapshotReason>(snapshot.reason));
+                let reason = Some(enum_name::<v1::SnapshotReason>(snapshot.reason));
                 let values = Some(snapshot.values.iter().map(json::Value::from).collect());
                 let change = ValueChange { reason, values, first: Some(snapshot.first), ..line("snapshot") };
                 app.out.show_line(&change, |paint| text::snapshot(&snapshot, paint))?;

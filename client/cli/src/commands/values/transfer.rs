@@ -15,8 +15,8 @@ use crate::args::values::{ExportArgs, ImportArgs, SelectionArgs};
 use crate::commands::once;
 use crate::export::{MAX_VALUE_BYTES, Reader, Record, copy_as_utf8};
 use crate::failure::Failure;
-use crate::json::Transferred;
-use crate::words::count;
+use crate::formatting::plural;
+use crate::json::TransferSummary;
 use crate::{edits, files};
 
 /// Time for which a transaction retries at a limit.
@@ -25,71 +25,72 @@ const LIMIT_TIMEOUT: Duration = Duration::from_secs(5);
 const MAX_EDITS: usize = 128;
 
 pub async fn export(mut app: App, args: ExportArgs) -> Result<(), Failure> {
-    if files::is_standard(&args.file) {
+    if files::is_stdio(&args.file) {
         return write(&app, &args.selection, &files::private_stdout()?).await.map(drop);
     }
-    let done = files::create(&args.file, args.force, async |file| write(&app, &args.selection, file).await).await?;
-    let (values, revision) = (count(done.value_count, "value"), done.revision.unwrap_or_default());
-    app.report(&done, &format!("{values} of revision {revision} written to {}", args.file.display()))
+    let summary = files::create(&args.file, args.force, async |file| write(&app, &args.selection, file).await).await?;
+    let (values, revision) = (plural(summary.value_count, "value"), summary.revision.unwrap_or_default());
+    app.report(&summary, &format!("{values} of revision {revision} written to {}", args.file.display()))
 }
 
-async fn write(app: &App, args: &SelectionArgs, file: &File) -> Result<Transferred, Failure> {
+async fn write(app: &App, args: &SelectionArgs, file: &File) -> Result<TransferSummary, Failure> {
     // A slow pipe must not keep the connection from answering the agent's pings.
     let mut file = tokio::fs::File::from_std(file.try_clone()?);
-    let (range, mut out, mut done) = (args.range(), Vec::new(), Transferred::default());
+    let (range, mut out, mut summary) = (args.range(), Vec::new(), TransferSummary::default());
     let mut pages = pin!(app.client.value_pages(&range, args.read.options()));
     while let Some(page) = pages.try_next().await? {
-        if done.revision.is_none() {
+        if summary.revision.is_none() {
             let header = page.header.unwrap_or_default();
             if header.filtered {
                 app.out.warn("filtered", "the access rules hide some paths from you, and the export lacks them");
             }
-            done.revision = Some(header.revision);
-            Record::first(header.revision).write(&mut out)?;
+            summary.revision = Some(header.revision);
+            Record::header(header.revision).write(&mut out)?;
         }
-        done.value_count += page.values.len();
+        summary.value_count += page.values.len();
         page.values.into_iter().try_for_each(|value| Record::value(value).write(&mut out))?;
         file.write_all(&out).await?;
         out.clear();
     }
-    Record::last(done.value_count).write(&mut out)?;
+    Record::trailer(summary.value_count).write(&mut out)?;
     file.write_all(&out).await?;
     file.flush().await?;
-    Ok(done)
+    Ok(summary)
 }
 
 pub async fn import(mut app: App, args: ImportArgs) -> Result<(), Failure> {
-    let file = private_copy(&args.file).map_err(|why| files::unusable(&args.file, why))?;
-    let Counts { total, leased, jobs } = check(&file).map_err(|why| files::unusable(&args.file, why))?;
+    let file = temporary_copy(&args.file).map_err(|cause| files::unusable(&args.file, cause))?;
+    let ImportCounts { total, leased, jobs } =
+        count_values(&file).map_err(|cause| files::unusable(&args.file, cause))?;
     if leased > 0 {
-        app.out.warn("leases", &format!("leases are not imported: {} will no longer expire", count(leased, "value")));
+        app.out.warn("leases", &format!("leases are not imported: {} will no longer expire", plural(leased, "value")));
     }
     if jobs > 0 {
-        app.out.warn("once", &format!("{} under once/ will count as done in the current period", count(jobs, "job")));
+        app.out.warn("once", &format!("{} under once/ will count as done in the current period", plural(jobs, "job")));
     }
-    let values = count(total, "value");
+    let values = plural(total, "value");
     if args.dry_run {
-        let checked = Transferred { value_count: total, revision: None };
-        return app.report(&checked, &format!("{values} can be imported; nothing was changed"));
+        let report = TransferSummary { value_count: total, revision: None };
+        return app.report(&report, &format!("{values} can be imported; nothing was changed"));
     }
-    let mut done = Transferred::default();
-    match store(&app.client, &file, &mut done).await {
-        Ok(()) => app.report(&done, &format!("{values} imported")),
-        Err(Failure::Call(error)) if done.value_count > 0 => {
-            let done = format!("the import stopped after {} of {values}, and can be repeated", done.value_count);
-            Err(Failure::Partial { done: done.into(), error })
+    let mut summary = TransferSummary::default();
+    match store(&app.client, &file, &mut summary).await {
+        Ok(()) => app.report(&summary, &format!("{values} imported")),
+        Err(Failure::Call(error)) if summary.value_count > 0 => {
+            let summary = format!("the import stopped after {} of {values}, and can be repeated", summary.value_count);
+            Err(Failure::Partial { done: summary.into(), error })
         }
         Err(failure) => Err(failure),
     }
 }
 
 /// Copies the file, because it may be a pipe, or may change between its check and its use.
-fn private_copy(path: &Path) -> io::Result<File> {
+fn temporary_copy(path: &Path) -> io::Result<File> {
     files::temporary(|copy| copy_as_utf8(files::open(path)?, copy))
 }
 
 fn reader(mut file: &File) -> Result<Reader<&File>, String> {
-    file.rewind().map_err(|why| why.to_string())?;
+    file.rewind().map_err(|error| error.to_string())?;
     Reader::new(file)
 }
 
@@ -97,7 +98,8 @@ fn reader(mut file: &File) -> Result<Reader<&File>, String> {
 fn next_value(reader: &mut Reader<&File>) -> Result<Option<v1::Value>, String> {
     loop {
         match reader.next()? {
-            Some(value) if value.path.starts_with(once::PREFIX) && value.path.ends_with(once::MARKER) => {}
+            Some(value) if value.path.starts_with(once::RECORD_PREFIX) && value.path.ends_with(once::MARKER_SUFFIX) => {
+            }
             value => return Ok(value),
         }
     }
@@ -105,37 +107,37 @@ fn next_value(reader: &mut Reader<&File>) -> Result<Option<v1::Value>, String> {
 
 /// The numbers of values to import.
 #[derive(Default)]
-struct Counts {
+struct ImportCounts {
     total: usize,
     leased: usize,
     /// Records of `quorate once`.
     jobs: usize,
 }
 
-fn check(file: &File) -> Result<Counts, String> {
-    let (mut reader, mut counts) = (reader(file)?, Counts::default());
+fn count_values(file: &File) -> Result<ImportCounts, String> {
+    let (mut reader, mut counts) = (reader(file)?, ImportCounts::default());
     while let Some(value) = next_value(&mut reader)? {
         counts.total += 1;
         counts.leased += usize::from(value.lease_id != 0);
-        counts.jobs += usize::from(value.path.starts_with(once::PREFIX));
+        counts.jobs += usize::from(value.path.starts_with(once::RECORD_PREFIX));
     }
     Ok(counts)
 }
 
-async fn store(client: &Client, file: &File, done: &mut Transferred) -> Result<(), Failure> {
+async fn store(client: &Client, file: &File, summary: &mut TransferSummary) -> Result<(), Failure> {
     let mut reader = reader(file).map_err(io::Error::other)?;
     let mut next = next_value(&mut reader).map_err(io::Error::other)?;
     while next.is_some() {
-        let (mut edits, mut room) = (Vec::new(), MAX_VALUE_BYTES);
-        while let Some(value) = next.take_if(|value| edits.len() < MAX_EDITS && value.value.len() <= room) {
-            room -= value.value.len();
+        let (mut edits, mut free_bytes) = (Vec::new(), MAX_VALUE_BYTES);
+        while let Some(value) = next.take_if(|value| edits.len() < MAX_EDITS && value.value.len() <= free_bytes) {
+            free_bytes -= value.value.len();
             edits.push(edits::put(value.path, value.value));
             next = next_value(&mut reader).map_err(io::Error::other)?;
         }
-        let value_count = done.value_count + edits.len();
+        let value_count = summary.value_count + edits.len();
         let request = v1::ChangeValuesRequest { edits, ..<_>::default() };
-        let made = retry_at_limit(LIMIT_TIMEOUT, || client.change_values(request.clone())).await?;
-        *done = Transferred { value_count, revision: Some(made.revision) };
+        let response = retry_at_limit(LIMIT_TIMEOUT, || client.change_values(request.clone())).await?;
+        *summary = TransferSummary { value_count, revision: Some(response.revision) };
     }
     Ok(())
 }

@@ -12,11 +12,11 @@ use super::JoinArgs;
 use crate::{
     config::Config,
     error::AgentError,
-    init::{self, API_PORT, OWN_AUTHORITY, PEER_PORT},
+    init::{self, API_PORT, OWN_AUTHORITY_SECTIONS, PEER_PORT},
 };
 
 /// A configuration that fits the invitation.
-pub(super) struct Configuration<'a> {
+pub(super) struct JoinConfig<'a> {
     /// For a new file, the peer address in it is a placeholder.
     pub(super) config: Config,
     is_new: bool,
@@ -24,15 +24,15 @@ pub(super) struct Configuration<'a> {
     invitation: &'a Invitation,
 }
 
-impl<'a> Configuration<'a> {
+impl<'a> JoinConfig<'a> {
     /// Checks the configuration, so that mistakes are found before the invitation is spent.
     pub(super) fn check(args: &'a JoinArgs, invitation: &'a Invitation) -> Result<Self, AgentError> {
         if !args.file.exists() {
-            let config = Config::parse(&text(args, invitation, Ipv4Addr::LOCALHOST.into()))?;
+            let config = Config::parse(&render_file(args, invitation, Ipv4Addr::LOCALHOST.into()))?;
             return Ok(Self { config, is_new: true, args, invitation });
         }
         let config = Config::from_file(&args.file)?;
-        let listens = |address| config.networks.iter().any(|network| network.listen == address);
+        let listens_on = |address| config.networks.iter().any(|network| network.listen == address);
         let needed = if config.cluster != invitation.cluster {
             format!("cluster = {:?}", invitation.cluster)
         } else if config.node_name.as_str() != invitation.node {
@@ -41,7 +41,7 @@ impl<'a> Configuration<'a> {
             "authority = \"cluster\" in [tls.peer]".to_owned()
         } else if args.data_dir.as_ref().is_some_and(|dir| absolute(dir).ok() != absolute(&config.data_dir).ok()) {
             "the folder of --data-dir".to_owned()
-        } else if args.peer_listen.is_some_and(|address| !listens(address)) {
+        } else if args.peer_listen.is_some_and(|address| !listens_on(address)) {
             "the address of --peer-listen".to_owned()
         } else {
             return Ok(Self { config, is_new: false, args, invitation });
@@ -50,21 +50,22 @@ impl<'a> Configuration<'a> {
     }
 
     /// Writes the file for a machine with this address, unless the file exists. Returns whether it was written.
-    pub(super) fn write(&self, own: IpAddr) -> Result<bool, AgentError> {
+    pub(super) fn write(&self, local_ip: IpAddr) -> Result<bool, AgentError> {
         if self.is_new {
-            init::write(&self.args.file, false, &text(self.args, self.invitation, own)).map_err(AgentError::Setup)?;
+            init::write(&self.args.file, false, &render_file(self.args, self.invitation, local_ip))
+                .map_err(AgentError::Setup)?;
         }
         Ok(self.is_new)
     }
 }
 
-fn text(args: &JoinArgs, invitation: &Invitation, own: IpAddr) -> String {
+fn render_file(args: &JoinArgs, invitation: &Invitation, local_ip: IpAddr) -> String {
     let Invitation { cluster, node, network, addresses, .. } = invitation;
     let [cluster, node, network] = [cluster, node, network].map(|text| Value::from(text.as_str()));
     let seeds = Value::from(addresses.clone());
     let servers: Vec<String> = args.dns_server.iter().map(SocketAddr::to_string).collect();
     let dns = if servers.is_empty() { String::new() } else { format!("dns_servers = {}\n", Value::from(servers)) };
-    let listen = args.peer_listen.unwrap_or(SocketAddr::new(own, PEER_PORT));
+    let listen = args.peer_listen.unwrap_or(SocketAddr::new(local_ip, PEER_PORT));
     let api = if args.open_api { listen.ip() } else { Ipv4Addr::LOCALHOST.into() };
     let clients = init::client_sections((api, API_PORT).into());
     let folder = args.data_dir.as_ref().map(|dir| absolute(dir).unwrap_or_else(|_| dir.clone()));
@@ -75,7 +76,7 @@ fn text(args: &JoinArgs, invitation: &Invitation, own: IpAddr) -> String {
          # The other agents reach this one here.\n\
          [[network]]\nname = {network}\nlisten = \"{listen}\"\n\n\
          # Where this agent looks for the others.\n\
-         [discovery]\nseeds = {seeds}\n{dns}{OWN_AUTHORITY}",
+         [discovery]\nseeds = {seeds}\n{dns}{OWN_AUTHORITY_SECTIONS}",
         args.file.display(),
         folder.unwrap_or_default(),
     )

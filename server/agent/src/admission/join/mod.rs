@@ -9,9 +9,9 @@ use clap::Args;
 use quorate_core::types::Address;
 use quorate_proto::store::v1::{self as pb, AdmissionRefusal as Refusal};
 
-use self::configuration::Configuration;
+use self::configuration::JoinConfig;
 use super::{
-    credentials::{FILE, certified},
+    credentials::{FILE, certified_key},
     file, invitation, refusal, sha256, x509,
 };
 use crate::{
@@ -66,7 +66,7 @@ pub enum JoinError {
     Unreadable,
     /// No member gave a final answer. Each text has an address and its last failure.
     #[error("no member admitted this node in time; it is safe to try again:\n  {}", .0.join("\n  "))]
-    Unanswered(Vec<String>),
+    NoResponse(Vec<String>),
     /// The cluster refused.
     #[error("{}", refusal::text(*refusal, node))]
     Refused {
@@ -82,7 +82,7 @@ impl JoinError {
     #[must_use]
     pub fn exit_code(&self) -> u8 {
         match self {
-            Self::Unanswered(_) => 1,
+            Self::NoResponse(_) => 1,
             Self::Unreadable => 2,
             Self::Refused { .. } => 5,
         }
@@ -99,7 +99,7 @@ pub fn run(args: &JoinArgs) -> Result<(), AgentError> {
         text => text.to_owned(),
     };
     let invitation = invitation::decode(&text).ok_or(JoinError::Unreadable)?;
-    let configuration = Configuration::check(args, &invitation)?;
+    let configuration = JoinConfig::check(args, &invitation)?;
     let config = &configuration.config;
     let folder = &config.data_dir;
     let _lock = store::reserve(folder, &config.cluster, &config.node_name)?;
@@ -112,14 +112,14 @@ pub fn run(args: &JoinArgs) -> Result<(), AgentError> {
     }
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(AgentError::runtime)?;
     let dns = Dns::new(if args.dns_server.is_empty() { &config.discovery.dns_servers } else { &args.dns_server });
-    let (answer, own) = runtime.block_on(request::send(&invitation, &dns, &stored.joining_key, args.timeout))?;
-    certified(&stored.joining_key, answer.chain.clone()).map_err(AgentError::runtime)?;
+    let (answer, local_ip) = runtime.block_on(request::send(&invitation, &dns, &stored.joining_key, args.timeout))?;
+    certified_key(&stored.joining_key, answer.chain.clone()).map_err(AgentError::runtime)?;
     (stored.key, stored.chain, stored.registry) = (stored.joining_key.clone(), answer.chain, answer.registry);
     file::write(folder, FILE, &stored)?;
     let addresses = invitation.addresses.iter().map(|address| Address::new(address));
     peers::save(folder, &addresses.collect(), &peers::Owners::new())?;
 
-    if configuration.write(own)? {
+    if configuration.write(local_ip)? {
         println!("{}: written", args.file.display());
     }
     println!("This machine is admitted as node {} of cluster {}. Start the agent:", config.node_name, config.cluster);

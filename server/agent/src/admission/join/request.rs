@@ -7,15 +7,15 @@ use tokio::time::{sleep, timeout};
 
 use super::JoinError;
 use crate::{
-    admission::{ask::outcome_of, refusal, trust, x509},
+    admission::{ask::to_result, refusal, trust, x509},
     dns::Dns,
     error::AgentError,
     tls::issued,
-    transport::ask_admission,
+    transport::request_admission,
 };
 
 /// Pause after all members were tried.
-const PAUSE: Duration = Duration::from_millis(250);
+const RETRY_PAUSE: Duration = Duration::from_millis(250);
 
 /// Asks until a member gives a final answer. Also returns the address from which this machine reached that member. The
 /// secret is sent only after the member has shown a certificate of the CA in the invitation.
@@ -23,30 +23,32 @@ pub(super) async fn send(
     invitation: &Invitation,
     dns: &Dns,
     key: &[u8],
-    limit: Duration,
+    time_limit: Duration,
 ) -> Result<(AdmissionAnswer, IpAddr), AgentError> {
     let pinned = invitation.clone();
-    let tls = issued::dialling(None, move |certificate, between| trust::as_invited(&pinned, certificate, between));
+    let tls = issued::peer_client(None, move |certificate, intermediates| {
+        trust::verify_with_invitation(&pinned, certificate, intermediates)
+    });
     let Invitation { node, secret, addresses, .. } = invitation;
     let signing_request = x509::signing_request(key).map_err(AgentError::runtime)?;
     let request = JoinRequest { node: node.clone(), secret: secret.clone(), signing_request };
     let mut failures: BTreeMap<_, _> = addresses.iter().map(|address| (address, "no answer".to_owned())).collect();
-    let asking = async {
+    let attempts = async {
         loop {
             for address in addresses {
-                let called = ask_admission(address, dns, tls.clone(), Kind::Join(request.clone())).await;
-                let why = match called.map(|(answer, own)| (outcome_of(answer), own)) {
-                    Ok((Ok(answer), own)) => return Ok((answer, own)),
-                    Ok((Err(refusal), _)) if refusal::may_pass(refusal) => refusal::text(refusal, node),
+                let call = request_admission(address, dns, tls.clone(), Kind::Join(request.clone())).await;
+                let error = match call.map(|(answer, local_ip)| (to_result(answer), local_ip)) {
+                    Ok((Ok(answer), local_ip)) => return Ok((answer, local_ip)),
+                    Ok((Err(refusal), _)) if refusal::is_transient(refusal) => refusal::text(refusal, node),
                     Ok((Err(refusal), _)) => return Err(JoinError::Refused { node: node.clone(), refusal }),
-                    Err(why) => why.to_string(),
+                    Err(error) => error.to_string(),
                 };
-                failures.insert(address, why);
+                failures.insert(address, error);
             }
-            sleep(PAUSE).await;
+            sleep(RETRY_PAUSE).await;
         }
     };
-    let answered = timeout(limit, asking).await;
-    let failures = failures.iter().map(|(address, why)| format!("{address}: {why}"));
-    Ok(answered.map_err(|_| JoinError::Unanswered(failures.collect()))??)
+    let result = timeout(time_limit, attempts).await;
+    let failures = failures.iter().map(|(address, error)| format!("{address}: {error}"));
+    Ok(result.map_err(|_| JoinError::NoResponse(failures.collect()))??)
 }

@@ -8,20 +8,20 @@ use quorate_core::{
     database::{Applied, ChangeKind},
     types::Features,
 };
-use quorate_proto::store::v1::access_request::Kind as Question;
+use quorate_proto::store::v1::access_request::Kind as AccessRequestKind;
 
 use crate::{
-    access::{questions::ask_members, records},
-    api::shared::{context::Caller, deadline::in_time, error::ApiError, leader::PATIENCE},
+    access::{peer_requests::send_to_members, records},
+    api::shared::{context::Caller, deadline::with_deadline, error::ApiError, leader::COORDINATION_TIMEOUT},
     clock::wall,
 };
 
 /// Maximum number of attempts when other clients make concurrent changes.
-const TRIES: usize = 5;
+const MAX_ATTEMPTS: usize = 5;
 /// How long a change waits for each member. A frozen member must not prevent a revocation.
-const MEMBERS: Duration = Duration::from_millis(500);
+const MEMBER_TIMEOUT: Duration = Duration::from_millis(500);
 /// Maximum bytes of all accounts and spaces.
-const MAX_BYTES: usize = 512 * 1024;
+const MAX_RULES_BYTES: usize = 512 * 1024;
 
 impl Caller {
     /// Makes the change that `edit` derives from the newest state. Returns the state after it, and the differences.
@@ -32,14 +32,14 @@ impl Caller {
     ) -> Result<(Arc<AccessState>, Vec<String>), ApiError> {
         self.handle.cluster().ok_or_else(ApiError::unformed)?;
         self.check_features(Features::ACCESS_RULES).await?;
-        let mut least = 0;
-        for _ in 0..TRIES {
-            let before = self.gate.rules.current(least).await?;
-            self.permit.review(before.revision).await?;
+        let mut min_revision = 0;
+        for _ in 0..MAX_ATTEMPTS {
+            let before = self.gate.rules.current(min_revision).await?;
+            self.permit.recheck(before.revision).await?;
             let mut next = (*before).clone();
             edit(&mut next)?;
             check_size(&before, &next)?;
-            self.check_root_stays(&before, &next)?;
+            self.check_no_lockout(&before, &next)?;
             let changes = before.changes_to(&next);
             if dry_run {
                 return Ok((before, changes));
@@ -50,20 +50,21 @@ impl Caller {
                 if self.gate.rules.get().revision > before.revision {
                     continue;
                 }
-                self.await_rules(before.revision).await?;
+                self.await_rules_committed(before.revision).await?;
                 return Ok((before, changes));
             }
             self.use_features(Features::ACCESS_RULES).await?;
             let next = Arc::new(AccessState { revision: before.revision + 1, ..next });
             match self.change(ChangeKind::Access(next.clone())).await? {
                 Applied::Done => {
-                    self.gate.rules.offer(&next);
-                    self.await_rules(next.revision).await?;
+                    self.gate.rules.update_if_newer(&next);
+                    self.await_rules_committed(next.revision).await?;
                     // New rights should work at every agent as soon as the call returns.
-                    ask_members(&self.handle, Question::AfterRevision(next.revision), MEMBERS).await;
+                    send_to_members(&self.handle, AccessRequestKind::AfterRevision(next.revision), MEMBER_TIMEOUT)
+                        .await;
                     return Ok((next, changes));
                 }
-                Applied::Stale { revision } => least = revision,
+                Applied::Stale { revision } => min_revision = revision,
                 _ => return Err(ApiError::Internal("unexpected response to a change of access rules")),
             }
         }
@@ -74,20 +75,20 @@ impl Caller {
     ///
     /// # Errors
     /// [`ApiError::OutcomeUnknown`].
-    pub async fn await_rules(&self, revision: u64) -> Result<(), ApiError> {
+    pub async fn await_rules_committed(&self, revision: u64) -> Result<(), ApiError> {
         let mut logged = self.handle.watch_rules_revision();
         let committed = async {
             logged.wait_for(|logged| *logged >= revision).await.map(drop).ok()?;
-            // `look` returns only when everything that it read is committed.
+            // `read_state` returns only when everything that it read is committed.
             let system = Caller::system(&self.context);
-            let seen = system.look(false, |access| access.state().map(|state| state.rules_revision())).await;
-            seen.ok()?.0.filter(|seen| *seen >= revision)
+            let observed = system.read_state(false, |access| access.state().map(|state| state.rules_revision())).await;
+            observed.ok()?.0.filter(|observed| *observed >= revision)
         };
-        in_time(PATIENCE, committed).await.flatten().map(drop).ok_or(ApiError::OutcomeUnknown)
+        with_deadline(COORDINATION_TIMEOUT, committed).await.flatten().map(drop).ok_or(ApiError::OutcomeUnknown)
     }
 
     /// Checks that the caller does not lock itself out (A5).
-    fn check_root_stays(&self, before: &AccessState, next: &AccessState) -> Result<(), ApiError> {
+    fn check_no_lockout(&self, before: &AccessState, next: &AccessState) -> Result<(), ApiError> {
         let credentials = self.permit.credentials();
         let has_root = |state: &AccessState| {
             let mode = self.gate.mode(state);
@@ -114,10 +115,10 @@ fn check_size(before: &AccessState, next: &AccessState) -> Result<(), ApiError> 
     let sizes: [(_, Size, _); 3] = [
         ("access keys", |state| state.keys.len(), MAX_ENTRIES),
         ("spaces", |state| state.rules.spaces.len(), MAX_ENTRIES),
-        ("bytes of the access rules", |state| records::rules_out(&state.rules).encoded_len(), MAX_BYTES),
+        ("bytes of the access rules", |state| records::rules_out(&state.rules).encoded_len(), MAX_RULES_BYTES),
     ];
     match sizes.into_iter().find(|(_, size, limit)| size(next) > size(before).max(*limit)) {
-        Some((what, _, limit)) => Err(ApiError::LimitReached { what, limit: Some(limit) }),
+        Some((resource, _, limit)) => Err(ApiError::LimitReached { resource, limit: Some(limit) }),
         None => Ok(()),
     }
 }

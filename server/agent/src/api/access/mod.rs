@@ -23,7 +23,7 @@ use super::shared::{
     context::{Caller, Handlers, RpcResult},
     error::ApiError,
     map,
-    request::span,
+    request::parse_duration,
 };
 use crate::{
     access::{AccessError, keys, records},
@@ -32,25 +32,25 @@ use crate::{
 
 const DAY: Duration = Duration::from_secs(24 * 3600);
 /// Default length of a trial.
-const TRIAL: Duration = Duration::from_secs(600);
+const DEFAULT_TRIAL: Duration = Duration::from_secs(600);
 /// Maximum characters of an error about rules. Clients limit the size of the trailers that carry it.
-const MAX_FAULTS: usize = 600;
+const MAX_ERROR_CHARS: usize = 600;
 
-fn faulty(field: &'static str, faults: &str) -> ApiError {
-    match faults.char_indices().nth(MAX_FAULTS) {
-        Some((end, _)) => ApiError::bad_request(field, format!("{}...", &faults[..end])),
-        None => ApiError::bad_request(field, faults),
+fn invalid_field(field: &'static str, errors: &str) -> ApiError {
+    match errors.char_indices().nth(MAX_ERROR_CHARS) {
+        Some((end, _)) => ApiError::bad_request(field, format!("{}...", &errors[..end])),
+        None => ApiError::bad_request(field, errors),
     }
 }
 
 /// Reads a duration between 1 s and `days` days.
-fn time(
+fn parse_bounded_duration(
     field: &'static str,
-    given: Option<prost_types::Duration>,
+    requested: Option<prost_types::Duration>,
     default: Duration,
     days: u32,
 ) -> Result<Duration, ApiError> {
-    let time = given.map_or(Ok(default), |given| span(field, given))?;
+    let time = requested.map_or(Ok(default), |requested| parse_duration(field, requested))?;
     if (Duration::from_secs(1)..=DAY * days).contains(&time) {
         Ok(time)
     } else {
@@ -58,7 +58,7 @@ fn time(
     }
 }
 
-fn key_out((id, key): (&String, &AccessKey)) -> v1::AccessKey {
+fn key_message((id, key): (&String, &AccessKey)) -> v1::AccessKey {
     v1::AccessKey {
         key_id: id.clone(),
         account: key.account.to_string(),
@@ -72,7 +72,7 @@ impl AccessService for Handlers {
         let caller = Caller::of(&request)?;
         let (permit, state) = (&caller.permit, caller.gate.rules.get());
         let credentials = permit.credentials();
-        let subject = state.identify(&credentials, wall()).map_err(|why| ApiError::from(AccessError::Key(why)))?;
+        let subject = state.identify(&credentials, wall()).map_err(|error| ApiError::from(AccessError::Key(error)))?;
         let key = subject.credential.strip_prefix("key:").and_then(|id| state.keys.get(id));
         Ok(Response::new(GetCallerResponse {
             header: caller.header(),
@@ -101,7 +101,7 @@ impl AccessService for Handlers {
             mode: records::mode_out(caller.gate.mode(&state)),
             trial_end_time: state.trial.map(|trial| map::timestamp(trial.end)),
             rules: Some(records::rules_out(&state.rules)),
-            keys: state.keys.iter().map(key_out).collect(),
+            keys: state.keys.iter().map(key_message).collect(),
         }))
     }
 
@@ -112,34 +112,35 @@ impl AccessService for Handlers {
         let caller = Caller::of(&request)?;
         let ApplyAccessRulesRequest { rules, dry_run, expected_revision } = request.into_inner();
         let rules = rules.ok_or_else(|| ApiError::bad_request("rules", "is missing"))?;
-        let rules = records::rules(rules).map_err(|why| faulty("rules", &why))?;
+        let rules = records::rules(rules).map_err(|error| invalid_field("rules", &error))?;
         // A restore can bring back a space whose owner was removed. It may stay as it is.
-        let present = caller.gate.rules.get().rules.faults();
-        let faults = Vec::from_iter(rules.faults().into_iter().filter(|fault| !present.contains(fault)));
-        if !faults.is_empty() {
-            return Err(faulty("rules", &faults.join("; ")).into());
+        let existing_errors = caller.gate.rules.get().rules.errors();
+        let errors = Vec::from_iter(rules.errors().into_iter().filter(|fault| !existing_errors.contains(fault)));
+        if !errors.is_empty() {
+            return Err(invalid_field("rules", &errors.join("; ")).into());
         }
-        let edited = caller.edit_access(dry_run, |state| {
+        let result = caller.edit_access(dry_run, |state| {
             if expected_revision.is_some_and(|expected| expected != state.revision) {
                 return Err(ApiError::Conflict("the access rules have changed since that revision"));
             }
             state.set_rules(rules.clone());
             Ok(())
         });
-        let (state, changes) = edited.await?;
+        let (state, changes) = result.await?;
         Ok(Response::new(ApplyAccessRulesResponse { header: caller.header(), revision: state.revision, changes }))
     }
 
     async fn set_space(&self, request: Request<SetSpaceRequest>) -> RpcResult<SetSpaceResponse> {
         let caller = Caller::of(&request)?;
         let SetSpaceRequest { space, remove } = request.into_inner();
-        let (path, space) = records::space(space.unwrap_or_default()).map_err(|why| faulty("space", &why))?;
+        let (path, space) =
+            records::space(space.unwrap_or_default()).map_err(|error| invalid_field("space", &error))?;
         caller.require(Need::Enclosing(path.clone()))?;
         caller.permit.count_space_change().map_err(ApiError::from)?;
-        let edited = caller.edit_access(false, |state| {
-            match state.rules.space_fault(&path, &space) {
+        let result = caller.edit_access(false, |state| {
+            match state.rules.space_error(&path, &space) {
                 _ if remove => state.rules.spaces.remove(&path),
-                Some(fault) => return Err(faulty("space", &fault)),
+                Some(fault) => return Err(invalid_field("space", &fault)),
                 None => {
                     spaces::check(&caller, state, &path, &space)?;
                     state.rules.spaces.insert(path.clone(), space.clone())
@@ -147,18 +148,21 @@ impl AccessService for Handlers {
             };
             Ok(())
         });
-        Ok(Response::new(SetSpaceResponse { revision: edited.await?.0.revision, header: caller.header() }))
+        Ok(Response::new(SetSpaceResponse { revision: result.await?.0.revision, header: caller.header() }))
     }
 
     async fn set_access_mode(&self, request: Request<SetAccessModeRequest>) -> RpcResult<SetAccessModeResponse> {
         let caller = Caller::of(&request)?;
         let SetAccessModeRequest { mode, trial } = request.into_inner();
-        let (mode, trial) = (records::mode(mode).map_err(|why| faulty("mode", &why))?, time("trial", trial, TRIAL, 1)?);
-        let edited = caller.edit_access(false, |state| {
+        let (mode, trial) = (
+            records::mode(mode).map_err(|error| invalid_field("mode", &error))?,
+            parse_bounded_duration("trial", trial, DEFAULT_TRIAL, 1)?,
+        );
+        let result = caller.edit_access(false, |state| {
             state.set_mode(mode, wall(), trial);
             Ok(())
         });
-        let (state, _) = edited.await?;
+        let (state, _) = result.await?;
         Ok(Response::new(SetAccessModeResponse {
             header: caller.header(),
             revision: state.revision,
@@ -172,7 +176,7 @@ impl AccessService for Handlers {
         request: Request<ConfirmAccessModeRequest>,
     ) -> RpcResult<ConfirmAccessModeResponse> {
         let caller = Caller::of(&request)?;
-        let edited = caller.edit_access(false, |state| {
+        let result = caller.edit_access(false, |state| {
             if state.mode != AccessMode::Enforced {
                 let text = "the rules are not enforced, or their trial is over: run `quorate access enforce`";
                 return Err(ApiError::ClusterState { state: "not_enforced", text });
@@ -180,16 +184,20 @@ impl AccessService for Handlers {
             state.trial = None;
             Ok(())
         });
-        Ok(Response::new(ConfirmAccessModeResponse { revision: edited.await?.0.revision, header: caller.header() }))
+        Ok(Response::new(ConfirmAccessModeResponse { revision: result.await?.0.revision, header: caller.header() }))
     }
 
     async fn create_access_key(&self, request: Request<CreateAccessKeyRequest>) -> RpcResult<CreateAccessKeyResponse> {
         let caller = Caller::of(&request)?;
         let CreateAccessKeyRequest { account, ttl } = request.into_inner();
-        let (id, secret) = keys::for_account();
+        let (id, secret) = keys::new_account_key();
         let key = credentials::new_key(&caller, account, keys::hash(&secret), ttl)?;
-        credentials::store(&caller, &id, &key).await?;
-        Ok(Response::new(CreateAccessKeyResponse { header: caller.header(), key: Some(key_out((&id, &key))), secret }))
+        credentials::store_key(&caller, &id, &key).await?;
+        Ok(Response::new(CreateAccessKeyResponse {
+            header: caller.header(),
+            key: Some(key_message((&id, &key))),
+            secret,
+        }))
     }
 
     async fn create_certificate(
@@ -213,17 +221,17 @@ impl AccessService for Handlers {
     async fn revoke_access_key(&self, request: Request<RevokeAccessKeyRequest>) -> RpcResult<RevokeAccessKeyResponse> {
         let caller = Caller::of(&request)?;
         let id = request.into_inner().key_id;
-        let edited = caller.edit_access(false, |state| {
+        let result = caller.edit_access(false, |state| {
             state.keys.remove(&id);
             Ok(())
         });
-        Ok(Response::new(RevokeAccessKeyResponse { revoked: !edited.await?.1.is_empty(), header: caller.header() }))
+        Ok(Response::new(RevokeAccessKeyResponse { revoked: !result.await?.1.is_empty(), header: caller.header() }))
     }
 
     async fn get_access_report(&self, request: Request<GetAccessReportRequest>) -> RpcResult<GetAccessReportResponse> {
         let caller = Caller::of(&request)?;
         caller.handle.view().view.ok_or(ApiError::NoView)?;
-        Ok(Response::new(report::gather(&caller).await))
+        Ok(Response::new(report::collect_reports(&caller).await))
     }
 
     async fn explain_access(&self, request: Request<ExplainAccessRequest>) -> RpcResult<ExplainAccessResponse> {

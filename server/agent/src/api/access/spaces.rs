@@ -8,19 +8,20 @@ use quorate_core::{
 use crate::api::shared::{context::Caller, error::ApiError};
 
 /// Maximum bytes of all spaces inside the outermost space of an account.
-const MAX_BYTES: usize = 64 * 1024;
+const MAX_NESTED_BYTES: usize = 64 * 1024;
 /// Bytes that a space takes beside its path.
-const OVERHEAD: usize = 64;
+const SPACE_OVERHEAD_BYTES: usize = 64;
 
 /// Checks a space that the caller sets.
 pub(super) fn check(caller: &Caller, state: &AccessState, path: &Path, space: &Space) -> Result<(), ApiError> {
     let (permit, spaces) = (&caller.permit, &state.rules.spaces);
-    if permit.has(&Need::Right(Right::Root)) {
+    if permit.has_right(&Need::Right(Right::Root)) {
         return Ok(());
     }
     // The author of a service must have all its spaces. So a new space can take the service from its author.
-    let shown = state.rules.accounts().get(space.owner.as_str()).into_iter().flat_map(|account| &account.shows);
-    let credentials = shown.map(|credential| &**credential).chain([space.owner.as_str()]);
+    let account_credentials =
+        state.rules.accounts().get(space.owner.as_str()).into_iter().flat_map(|account| &account.shows);
+    let credentials = account_credentials.map(|credential| &**credential).chain([space.owner.as_str()]);
     for service in credentials.filter_map(|credential| credential.strip_prefix("service:")) {
         caller.require(Need::Right(Right::OperateService(service.into())))?;
     }
@@ -31,8 +32,11 @@ pub(super) fn check(caller: &Caller, state: &AccessState, path: &Path, space: &S
     let outermost = spaces.iter().find(|(outer, space)| is_inside(path, outer) && *space.owner == *account);
     let Some((outermost, _)) = outermost.filter(|_| !spaces.contains_key(path)) else { return Ok(()) };
     let inner = spaces.keys().filter(|inner| is_inside(inner, outermost)).chain([path]);
-    if inner.map(|inner| inner.as_str().len() + OVERHEAD).sum::<usize>() > MAX_BYTES {
-        return Err(ApiError::LimitReached { what: "bytes of the spaces inside one space", limit: Some(MAX_BYTES) });
+    if inner.map(|inner| inner.as_str().len() + SPACE_OVERHEAD_BYTES).sum::<usize>() > MAX_NESTED_BYTES {
+        return Err(ApiError::LimitReached {
+            resource: "bytes of the spaces inside one space",
+            limit: Some(MAX_NESTED_BYTES),
+        });
     }
     Ok(())
 }

@@ -3,7 +3,7 @@
 use std::{io, sync::Arc, time::Duration};
 
 use futures_util::{Stream, StreamExt, stream};
-use quorate_backup::{BLOCK_HEADER, VALUES_MARKER, encode_block};
+use quorate_backup::{BLOCK_HEADER_BYTES, VALUES_MARKER, encode_block};
 use quorate_core::{
     StaleReason,
     values::{Export, MemoryTables, Query},
@@ -15,18 +15,18 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
 
 use crate::{
-    api::shared::{context::Caller, deadline::in_time, error::ApiError, retry::LEADER_TIMEOUT},
+    api::shared::{context::Caller, deadline::with_deadline, error::ApiError, retry::LEADER_TIMEOUT},
     clock::wall,
     consensus::backup::{self, Backup},
     values::read_blocking,
 };
 
 /// Bytes of a backup in one message.
-const CHUNK: usize = 64 * 1024;
+const CHUNK_BYTES: usize = 64 * 1024;
 /// Time for which a caller may read nothing. The space of replaced values returns only after a backup (D5).
 const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 /// The error that sends the caller to another agent. A store that fails reports its cause itself.
-const STALE: ApiError = ApiError::Stale(StaleReason::Database);
+const STALE_ERROR: ApiError = ApiError::Stale(StaleReason::Database);
 
 /// Streams a backup. The backup has every change that was confirmed before the call, or is marked as stale.
 ///
@@ -37,23 +37,29 @@ pub async fn backup(
     requires_quorum: bool,
 ) -> Result<impl Stream<Item = Result<BackupResponse, Status>> + use<>, ApiError> {
     caller.check_cluster()?;
-    if caller.handle.look(|access| access.is_catching_up()).await? {
-        return Err(STALE);
+    if caller.handle.inspect(|access| access.is_catching_up()).await? {
+        return Err(STALE_ERROR);
     }
-    let (view, revision, stale) = values(caller).await?;
+    let (view, revision, stale) = values_snapshot(caller).await?;
     if stale && requires_quorum {
-        return Err(STALE);
+        return Err(STALE_ERROR);
     }
     // The database is read last, so that it has all features that the values need.
     let database = if stale { caller.stale_database().await? } else { caller.latest_database().await? };
     let mut header = caller.storage_header(database.revision);
     header.iter_mut().for_each(|header| header.stale |= stale);
-    let (uid, made) = (caller.handle.cluster().ok_or_else(ApiError::unformed)?, wall());
+    let (uid, created_at) = (caller.handle.cluster().ok_or_else(ApiError::unformed)?, wall());
     // The values are read twice, since the head announces them.
     let first_pass = pieces(view.clone());
-    let (size, checksum) = spawn_blocking(|| measure(first_pass)).await.ok().and_then(Result::ok).ok_or(STALE)?;
-    let backup =
-        Backup { cluster: caller.about.cluster.clone(), uid, made, program: caller.about.version.to_owned(), database };
+    let (size, checksum) =
+        spawn_blocking(|| size_and_checksum(first_pass)).await.ok().and_then(Result::ok).ok_or(STALE_ERROR)?;
+    let backup = Backup {
+        cluster: caller.info.cluster.clone(),
+        uid,
+        created: created_at,
+        program: caller.info.version.to_owned(),
+        database,
+    };
     let head = [backup::write(&backup, BackupValues { revision, checksum }, stale).as_slice(), VALUES_MARKER].concat();
     let total_bytes = (head.len() + size) as u64;
     let blocks = pieces(view).chain([Ok(Vec::new())]).map(|piece| piece.map(|piece| encode_block(&piece)));
@@ -63,7 +69,9 @@ pub async fn backup(
     }));
     Ok(with_idle_timeout(parts.flat_map(move |part| {
         let message = |chunk: &[u8]| Ok(BackupResponse { header: header.clone(), chunk: chunk.to_vec(), total_bytes });
-        stream::iter(part.map_or_else(|_| vec![Err(STALE.into())], |part| part.chunks(CHUNK).map(message).collect()))
+        stream::iter(
+            part.map_or_else(|_| vec![Err(STALE_ERROR.into())], |part| part.chunks(CHUNK_BYTES).map(message).collect()),
+        )
     })))
 }
 
@@ -85,12 +93,13 @@ fn with_idle_timeout<T: Send + 'static>(
 }
 
 /// Returns the values if there may be any, their revision, and whether they may be out of date.
-async fn values(caller: &Caller) -> Result<(Option<Arc<View>>, u64, bool), ApiError> {
+async fn values_snapshot(caller: &Caller) -> Result<(Option<Arc<View>>, u64, bool), ApiError> {
     let latest = caller.read_values(Query { count: 1, paths_only: true, ..Query::default() }, true);
     let is_cut_off = caller.handle.readiness().is_cut_off;
     // Of two machines, the one without a vote may have the last copy.
-    let has_copy = caller.handle.look(move |access| access.keeps_database() || is_cut_off && access.has_copy()).await?;
-    let Some(store) = caller.handle.own_values().filter(|_| has_copy).map(|values| values.store().clone()) else {
+    let has_copy =
+        caller.handle.inspect(move |access| access.has_current_database() || is_cut_off && access.has_copy()).await?;
+    let Some(store) = caller.handle.local_values().filter(|_| has_copy).map(|values| values.store().clone()) else {
         let text =
             "this node does not vote, so it has no current copy of the durable values: take the backup from a voter";
         let page = Some(latest.await?).filter(|page| page.values.is_empty());
@@ -102,8 +111,8 @@ async fn values(caller: &Caller) -> Result<(Option<Arc<View>>, u64, bool), ApiEr
         let revision = latest.await.ok()?.revision;
         store.watch().wait_for(|usage| usage.revision >= revision).await.ok().map(drop)
     };
-    let stale = is_cut_off || in_time(LEADER_TIMEOUT, catch_up).await.flatten().is_none();
-    let view = read_blocking(&store, Store::view).await.map_err(|_| STALE)?;
+    let stale = is_cut_off || with_deadline(LEADER_TIMEOUT, catch_up).await.flatten().is_none();
+    let view = read_blocking(&store, Store::view).await.map_err(|_| STALE_ERROR)?;
     let revision = view.revision();
     Ok((Some(Arc::new(view)), revision, stale))
 }
@@ -118,11 +127,11 @@ fn pieces(view: Option<Arc<View>>) -> Pieces {
 }
 
 /// Returns the bytes of all blocks, and the checksum of their pieces.
-fn measure(pieces: Pieces) -> io::Result<(usize, u32)> {
-    let (mut size, mut checksum) = (BLOCK_HEADER, crc32fast::Hasher::new());
+fn size_and_checksum(pieces: Pieces) -> io::Result<(usize, u32)> {
+    let (mut size, mut checksum) = (BLOCK_HEADER_BYTES, crc32fast::Hasher::new());
     for piece in pieces {
         let piece = piece?;
-        size += BLOCK_HEADER + piece.len();
+        size += BLOCK_HEADER_BYTES + piece.len();
         checksum.update(&piece);
     }
     Ok((size, checksum.finalize()))
@@ -133,18 +142,18 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn d5_stalled_reader_loses_its_backup_and_slow_reader_does_not() {
-        for (pause, is_whole) in [(IDLE_TIMEOUT / 2, true), (IDLE_TIMEOUT * 2, false)] {
+    async fn d5_backup_ends_for_stalled_reader_not_for_slow_one() {
+        for (pause, is_complete) in [(IDLE_TIMEOUT / 2, true), (IDLE_TIMEOUT * 2, false)] {
             let view = Arc::new(());
             let reader = Arc::downgrade(&view);
             let messages = with_idle_timeout(stream::repeat(view).take(5).map(|_| Ok(())));
             tokio::time::sleep(pause).await;
-            assert_eq!(reader.strong_count() > 0, is_whole);
+            assert_eq!(reader.strong_count() > 0, is_complete);
             let read = |message: Result<(), Status>| async move {
                 tokio::time::sleep(pause).await;
                 message.is_ok()
             };
-            assert_eq!(messages.all(read).await, is_whole);
+            assert_eq!(messages.all(read).await, is_complete);
         }
     }
 }

@@ -17,26 +17,26 @@ use tonic::{Request, Response, Streaming};
 use self::restore::Restore;
 use super::shared::{
     context::{Caller, Handlers, RpcResult, RpcStream},
-    departure::accepts_end,
+    departure::accepts_quorum_loss,
     map, settings,
 };
 use crate::problems::Problem;
 
-fn problem(problem: Problem) -> AgentProblem {
+fn problem_message(problem: Problem) -> AgentProblem {
     AgentProblem { subject: problem.subject.name().to_owned(), text: problem.text }
 }
 
 /// Returns the problem which reports that no name is granted for a while after a loss of state.
-fn names_reserved(left: Duration) -> AgentProblem {
+fn reservation_problem(remaining: Duration) -> AgentProblem {
     let text = format!(
         "locks, elections and names are reserved for {} s more: most voters restarted, and former holders may \
          still be running; if all of them have ended, run: quorate free --all-reserved",
-        left.as_secs() + 1
+        remaining.as_secs() + 1
     );
     AgentProblem { subject: "names".to_owned(), text }
 }
 
-fn only_copy() -> AgentProblem {
+fn only_copy_problem() -> AgentProblem {
     let text = "this node has the only sure copy of the cluster's data: keep it running until the other members vote";
     AgentProblem { subject: "data_folder".to_owned(), text: text.to_owned() }
 }
@@ -49,7 +49,7 @@ impl AdminService for Handlers {
         let caller = Caller::of(&request)?;
         let database = caller.database().await?;
         let settings = settings::list(&database.rules);
-        Ok(Response::new(ListSettingsResponse { header: caller.header_of(&database), settings }))
+        Ok(Response::new(ListSettingsResponse { header: caller.database_header(&database), settings }))
     }
 
     async fn set_setting(&self, request: Request<SetSettingRequest>) -> RpcResult<SetSettingResponse> {
@@ -71,8 +71,8 @@ impl AdminService for Handlers {
 
     async fn restore(&self, request: Request<Streaming<RestoreRequest>>) -> RpcResult<RestoreResponse> {
         let caller = Caller::of(&request)?;
-        let restore = Restore::begin(request.into_inner()).await?;
-        Ok(Response::new(restore.carry_out(&caller).await?))
+        let restore = Restore::start(request.into_inner()).await?;
+        Ok(Response::new(restore.execute(&caller).await?))
     }
 
     async fn get_upgrade(&self, request: Request<GetUpgradeRequest>) -> RpcResult<GetUpgradeResponse> {
@@ -81,36 +81,45 @@ impl AdminService for Handlers {
 
     async fn restart_agent(&self, request: Request<RestartAgentRequest>) -> RpcResult<RestartAgentResponse> {
         let caller = Caller::of(&request)?;
-        let accepts_end = accepts_end(request.get_ref().end_quorum, request.metadata());
+        let accepts_end = accepts_quorum_loss(request.get_ref().end_quorum, request.metadata());
         upgrade::restart(&caller, request.into_inner(), accepts_end).await?;
         Ok(Response::new(RestartAgentResponse { header: caller.header() }))
     }
 
     async fn get_agent(&self, request: Request<GetAgentRequest>) -> RpcResult<GetAgentResponse> {
         let caller = Caller::of(&request)?;
-        let about = &caller.about;
+        let about = &caller.info;
         // A stopping agent does not report reserved names.
-        let reserved = caller.handle.look(|access| access.all_reserved()).await.ok().flatten().map(names_reserved);
-        let alone = caller.handle.look(|access| access.awaits_copies()).await.unwrap_or_default().then(only_copy);
+        let reserved =
+            caller.handle.inspect(|access| access.all_reserved_for()).await.ok().flatten().map(reservation_problem);
+        let single_copy =
+            caller.handle.inspect(|access| access.awaits_copies()).await.unwrap_or_default().then(only_copy_problem);
         let agent = Agent {
             version: about.version.to_owned(),
             node_name: about.identity.name.to_string(),
             node_id: map::node_id(about.identity.id),
             boot_id: map::boot_id(about.identity.boot),
-            boot_count: about.starts,
+            boot_count: about.boot_count,
             pid: std::process::id(),
             api_address: about.api_address.clone(),
             http_address: about.http_address.map(|address| address.to_string()).unwrap_or_default(),
-            peer_listen_addresses: map::addresses(&about.listens),
-            peer_advertise_addresses: map::addresses(&about.advertises),
-            start_time: Some(map::timestamp(about.started)),
-            uptime: Some(map::duration(about.began.elapsed())),
+            peer_listen_addresses: map::addresses(&about.listen_addresses),
+            peer_advertise_addresses: map::addresses(&about.advertise_addresses),
+            start_time: Some(map::timestamp(about.start_time)),
+            uptime: Some(map::duration(about.start_instant.elapsed())),
             config_toml: about.config_toml.clone(),
             min_protocol_version: MIN_VERSION,
             max_protocol_version: MAX_VERSION,
             // While the agent stops, the driver cannot be asked, and the distrust is 0.
             self_distrust: caller.handle.distrust().await.unwrap_or(0),
-            problems: caller.problems.list().into_iter().map(problem).chain(reserved).chain(alone).collect(),
+            problems: caller
+                .problems
+                .list()
+                .into_iter()
+                .map(problem_message)
+                .chain(reserved)
+                .chain(single_copy)
+                .collect(),
         };
         Ok(Response::new(GetAgentResponse { header: caller.header(), agent: Some(agent) }))
     }

@@ -19,64 +19,70 @@ use crate::{
         error::ApiError,
         request::node_name,
     },
-    members::{ask_member, ask_members},
-    upgrade::PATIENCE,
+    members::{call_member, call_members},
+    upgrade::RESPONSE_TIMEOUT,
 };
 
-fn request(for_node: String, restart_boot_id: &str) -> ProgramRequest {
+fn program_request(for_node: String, restart_boot_id: &str) -> ProgramRequest {
     ProgramRequest { for_node, restart_boot_id: restart_boot_id.to_owned(), only_vote: false }
 }
 
-fn read(answer: Option<Vec<u8>>) -> Option<NodeProgram> {
-    NodeProgram::decode(answer?.as_slice()).ok()
+fn decode_program(response: Option<Vec<u8>>) -> Option<NodeProgram> {
+    NodeProgram::decode(response?.as_slice()).ok()
 }
 
-fn member(context: &Context, text: &str) -> Result<NodeName, ApiError> {
+fn member_name(context: &Context, text: &str) -> Result<NodeName, ApiError> {
     let view = context.handle.view().view.ok_or(ApiError::NoView)?;
     let name = node_name("node_name", text)?;
     view.member(&name).map(|_| name.clone()).ok_or_else(|| ApiError::NotMember { name: text.to_owned() })
 }
 
-pub(super) async fn get(caller: &Caller, only: &str) -> Result<GetUpgradeResponse, ApiError> {
-    let question = |for_node| request(for_node, "");
-    let answers = if only.is_empty() {
+pub(super) async fn get(caller: &Caller, node_filter: &str) -> Result<GetUpgradeResponse, ApiError> {
+    let make_request = |for_node| program_request(for_node, "");
+    let responses = if node_filter.is_empty() {
         caller.handle.view().view.ok_or(ApiError::NoView)?;
-        ask_members(&caller.handle, question, PATIENCE).await
+        call_members(&caller.handle, make_request, RESPONSE_TIMEOUT).await
     } else {
-        let name = member(caller, only)?;
-        vec![(name.clone(), ask_member(&caller.handle, &name, question, PATIENCE).await)]
+        let name = member_name(caller, node_filter)?;
+        vec![(name.clone(), call_member(&caller.handle, &name, make_request, RESPONSE_TIMEOUT).await)]
     };
-    let program = |(name, answer): (NodeName, _)| {
-        let silent = || NodeProgram { problem: "it does not answer".to_owned(), ..NodeProgram::default() };
-        NodeProgram { node_name: name.to_string(), ..read(answer).unwrap_or_else(silent) }
+    let program = |(name, response): (NodeName, _)| {
+        let no_response = || NodeProgram { problem: "it does not answer".to_owned(), ..NodeProgram::default() };
+        NodeProgram { node_name: name.to_string(), ..decode_program(response).unwrap_or_else(no_response) }
     };
-    let mut programs: Vec<_> = answers.into_iter().map(program).collect();
+    let mut programs: Vec<_> = responses.into_iter().map(program).collect();
     programs.sort_by(|a, b| a.node_name.cmp(&b.node_name));
-    let (used, members) = caller.handle.look(|access| (access.features_used(), access.member_features())).await?;
-    let feature = |one: Features| ClusterFeature {
-        name: one.to_string(),
-        in_use: used.contains(one),
-        lacking_nodes: members.iter().filter(|(_, has)| !has.contains(one)).map(|(name, _)| name.to_string()).collect(),
+    let (used, members) = caller.handle.inspect(|access| (access.features_used(), access.member_features())).await?;
+    let feature = |single: Features| ClusterFeature {
+        name: single.to_string(),
+        in_use: used.contains(single),
+        lacking_nodes: members
+            .iter()
+            .filter(|(_, supported)| !supported.contains(single))
+            .map(|(name, _)| name.to_string())
+            .collect(),
     };
-    let all = members.iter().fold(Features::known(), |all, (_, has)| all | *has);
-    Ok(GetUpgradeResponse { header: caller.header(), programs, features: all.each().map(feature).collect() })
+    let all = members.iter().fold(Features::known(), |all, (_, supported)| all | *supported);
+    Ok(GetUpgradeResponse { header: caller.header(), programs, features: all.iter().map(feature).collect() })
 }
 
-pub(super) async fn restart(caller: &Caller, asked: RestartAgentRequest, accepts_end: bool) -> Result<(), ApiError> {
-    let RestartAgentRequest { node_name, boot_id, .. } = asked;
+pub(super) async fn restart(caller: &Caller, args: RestartAgentRequest, accepts_end: bool) -> Result<(), ApiError> {
+    let RestartAgentRequest { node_name, boot_id, .. } = args;
     let boot = Uuid::parse_str(&boot_id).map_err(|_| ApiError::bad_request("boot_id", "is not a UUID"))?;
-    let name = member(caller, &node_name)?;
+    let name = member_name(caller, &node_name)?;
     // A repeated request names a boot that has ended, and restarts nothing.
     let view = caller.handle.view().view;
-    let is_over = view.and_then(|view| Some(view.member(&name)?.identity.boot.id)) != Some(boot.into_bytes());
-    let turn = caller.context.await_departure(&name, DepartureKind::Leave, accepts_end || is_over).await?;
+    let is_boot_ended = view.and_then(|view| Some(view.member(&name)?.identity.boot.id)) != Some(boot.into_bytes());
+    let slot = caller.context.await_departure(&name, DepartureKind::Leave, accepts_end || is_boot_ended).await?;
     // From here on the restart may begin, even if the caller gives up.
-    let (shared, node) = (Arc::clone(&caller.context), name.clone());
+    let (context, node) = (Arc::clone(&caller.context), name.clone());
     let restart = tokio::spawn(async move {
         let boot_id = boot.to_string();
-        let program = read(ask_member(&shared.handle, &node, |for_node| request(for_node, &boot_id), PATIENCE).await);
+        let program = decode_program(
+            call_member(&context.handle, &node, |for_node| program_request(for_node, &boot_id), RESPONSE_TIMEOUT).await,
+        );
         if program.as_ref().is_none_or(|program| program.boot_id == boot_id && program.problem.is_empty()) {
-            turn.keep_until_gone(&shared, &node);
+            slot.hold_until_departed(&context, &node);
         }
         program
     });
@@ -85,7 +91,7 @@ pub(super) async fn restart(caller: &Caller, asked: RestartAgentRequest, accepts
         return Ok(());
     }
     if !program.problem.is_empty() {
-        return Err(ApiError::CannotRestart { name: node_name, why: program.problem });
+        return Err(ApiError::CannotRestart { name: node_name, reason: program.problem });
     }
     caller.audit(format!("restart of {name} from {} to {}", program.version, program.installed_version));
     Ok(())

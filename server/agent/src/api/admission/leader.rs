@@ -11,23 +11,23 @@ pub(super) const NOT_READY: ApiError = ApiError::ClusterState {
 };
 
 /// Sends a request about `node` to the leader, and returns the registry in the answer.
-pub(super) async fn ask(caller: &Caller, node: &str, kind: Kind) -> Result<Registry, ApiError> {
-    registry_of(answer(caller, node, kind).await?)
+pub(super) async fn request_registry(caller: &Caller, node: &str, kind: Kind) -> Result<Registry, ApiError> {
+    registry_of(request(caller, node, kind).await?)
 }
 
 /// Returns the registry in an answer.
-pub(super) fn registry_of(answer: AdmissionAnswer) -> Result<Registry, ApiError> {
-    answer.registry.ok_or(ApiError::Internal("the leader sent no registry"))
+pub(super) fn registry_of(response: AdmissionAnswer) -> Result<Registry, ApiError> {
+    response.registry.ok_or(ApiError::Internal("the leader sent no registry"))
 }
 
 /// Sends a request about `node` to the leader, and returns the answer.
-pub async fn answer(caller: &Caller, node: &str, kind: Kind) -> Result<AdmissionAnswer, ApiError> {
+pub async fn request(caller: &Caller, node: &str, kind: Kind) -> Result<AdmissionAnswer, ApiError> {
     caller.check_cluster()?;
-    let outcome = caller.ask_leader_until(kind, |outcome| *outcome != Err(Refusal::NotReady)).await?;
-    outcome.map_err(|refusal| error(refusal, node))
+    let outcome = caller.request_leader_until(kind, |outcome| *outcome != Err(Refusal::NotReady)).await?;
+    outcome.map_err(|refusal| refusal_error(refusal, node))
 }
 
-fn error(refusal: Refusal, node: &str) -> ApiError {
+fn refusal_error(refusal: Refusal, node: &str) -> ApiError {
     match refusal {
         Refusal::NotConfigured => ApiError::ClusterState {
             state: "no_authority",
@@ -35,7 +35,7 @@ fn error(refusal: Refusal, node: &str) -> ApiError {
         },
         Refusal::NotReady => NOT_READY,
         Refusal::Evicted => ApiError::EvictionState { name: node.to_owned(), state: "is evicted: readmit it first" },
-        Refusal::Full => ApiError::LimitReached { what: "node keys and invitations", limit: None },
+        Refusal::Full => ApiError::LimitReached { resource: "node keys and invitations", limit: None },
         _ => ApiError::Internal("the leader did not understand the request"),
     }
 }

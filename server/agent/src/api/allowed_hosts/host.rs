@@ -1,4 +1,4 @@
-//! Parses the host names in a request: in `Host`, in `:authority`, and in `Origin`.
+//! Parses the host names in a request: in `Host`, in `:authority`, and in `TicketOrigin`.
 
 use std::net::{IpAddr, Ipv6Addr};
 
@@ -38,11 +38,11 @@ fn is_port(text: &str) -> bool {
     text.bytes().all(|byte| byte.is_ascii_digit())
 }
 
-/// Returns the hosts in an `Origin`, which may be a list. Yields none for an origin without a host, such as `null`.
+/// Returns the hosts in an `TicketOrigin`, which may be a list. Yields none for an origin without a host, such as `null`.
 pub(super) fn origins(text: &str) -> impl Iterator<Item = Option<Host>> {
     // An empty text is no origin either.
-    let words = text.split(' ');
-    words.map(|origin| origin.split_once("://").and_then(|(_scheme, host)| Host::parse(host)))
+    let entries = text.split(' ');
+    entries.map(|origin| origin.split_once("://").and_then(|(_scheme, host)| Host::parse(host)))
 }
 
 /// Whether a name equals a pattern, or is below the domain of a pattern such as `*.example.org`.
@@ -62,7 +62,7 @@ mod tests {
     }
 
     #[test]
-    fn a_host_is_an_address_or_a_name() {
+    fn host_parses_as_address_or_name() {
         for text in ["127.0.0.1", "10.0.0.1:7401", "127.0.0.1.", "[::1]", "[fd00::1]:7401", "[fe80::1%25eth0]:1", "::1"]
         {
             assert_eq!(Host::parse(text), Some(Host::Address), "{text}");
@@ -79,18 +79,18 @@ mod tests {
     }
 
     #[test]
-    fn an_origin_has_a_scheme_and_a_host() {
-        let one = |text: &str| origins(text).collect::<Vec<_>>();
-        assert_eq!(one("http://LOCALHOST:3000"), [name("localhost")]);
-        assert_eq!(one("https://[::1]"), [Some(Host::Address)]);
-        assert_eq!(one("http://a http://b:1"), [name("a"), name("b")]);
+    fn origin_needs_scheme_and_host() {
+        let parse = |text: &str| origins(text).collect::<Vec<_>>();
+        assert_eq!(parse("http://LOCALHOST:3000"), [name("localhost")]);
+        assert_eq!(parse("https://[::1]"), [Some(Host::Address)]);
+        assert_eq!(parse("http://a http://b:1"), [name("a"), name("b")]);
         for text in ["null", "", "file://", "localhost"] {
-            assert_eq!(one(text), [None], "{text}");
+            assert_eq!(parse(text), [None], "{text}");
         }
     }
 
     #[test]
-    fn a_pattern_covers_names_below_its_domain() {
+    fn wildcard_matches_subdomains_only() {
         assert!(matches("a.b", "a.b") && !matches("a.b", "x.a.b"));
         assert!(matches("*.a.b", "x.a.b") && matches("*.a.b", "y.x.a.b"));
         for name in ["a.b", "xa.b", ".a.b"] {

@@ -13,21 +13,21 @@ use tower::{Layer, Service};
 use super::AllowedHosts;
 
 impl<S> Layer<S> for AllowedHosts {
-    type Service = Checked<S>;
+    type Service = HostCheck<S>;
 
-    fn layer(&self, inner: S) -> Checked<S> {
-        Checked { inner, allowed: self.clone() }
+    fn layer(&self, inner: S) -> HostCheck<S> {
+        HostCheck { inner, allowed: self.clone() }
     }
 }
 
 /// A service that gets only requests for allowed hosts.
 #[derive(Clone, Debug)]
-pub struct Checked<S> {
+pub struct HostCheck<S> {
     inner: S,
     allowed: AllowedHosts,
 }
 
-impl<S> Service<Request<Body>> for Checked<S>
+impl<S> Service<Request<Body>> for HostCheck<S>
 where
     S: Service<Request<Body>, Response = Response<Body>, Error = Infallible>,
 {

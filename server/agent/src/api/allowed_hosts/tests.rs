@@ -48,7 +48,7 @@ fn every_name_in_a_request_must_be_allowed() {
 }
 
 #[test]
-fn native_grpc_is_what_no_browser_sends() {
+fn only_native_grpc_skips_host_check() {
     let uri = "http://balancer.example/quorate.v1.MembershipService/GetView";
     let refused = |version, headers: &[_]| allowed().refusal(&request(version, uri, headers)).is_some();
     let grpc = ("content-type", "application/grpc");
@@ -61,13 +61,13 @@ fn native_grpc_is_what_no_browser_sends() {
 }
 
 #[test]
-fn a_refusal_speaks_the_protocol_of_the_request() {
+fn refusal_uses_protocol_of_request() {
     let long = "x".repeat(5000);
     let refusal = |headers: &[_]| allowed().refusal(&request(Version::HTTP_11, "/", headers)).unwrap();
     let plain = refusal(&[("host", "evil.example")]);
     assert_eq!(
         (plain.status(), &plain.headers()["content-type"]),
-        (StatusCode::FORBIDDEN, &super::TEXT.parse().unwrap())
+        (StatusCode::FORBIDDEN, &super::PLAIN_TEXT.parse().unwrap())
     );
     let web = refusal(&[("host", long.as_str()), ("content-type", "application/grpc-web-text")]);
     assert_eq!(
@@ -78,5 +78,5 @@ fn a_refusal_speaks_the_protocol_of_the_request() {
     assert_eq!(status.code(), Code::PermissionDenied);
     assert!(status.message().contains("api.allowed_hosts") && status.message().len() < 500, "{}", status.message());
     let info = status.get_details_error_info().unwrap();
-    assert_eq!((info.reason.as_str(), info.metadata["host"].len()), ("HOST_NOT_ALLOWED", super::MAX_SHOWN));
+    assert_eq!((info.reason.as_str(), info.metadata["host"].len()), ("HOST_NOT_ALLOWED", super::MAX_HOST_CHARS));
 }

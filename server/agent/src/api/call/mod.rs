@@ -7,17 +7,17 @@ use hyper::{HeaderMap, http::Extensions};
 use quorate_proto::v1::{
     StreamCallsRequest, StreamCallsResponse, barrier_service_server::BarrierService, call_service_server::CallService,
     lock_service_server::LockService, name_service_server::NameService, stream_calls_request::Call,
-    stream_calls_response::Call as Answer, value_service_server::ValueService,
+    stream_calls_response::Call as CallResponse, value_service_server::ValueService,
 };
 use tonic::{Request, Response, Status, Streaming, metadata::MetadataMap};
 
 use super::{
-    intake::unreadable,
+    intake::decode_error,
     shared::{
         context::{Caller, Context, Handlers, RpcResult, RpcStream},
-        deadline::within,
+        deadline::with_timeout,
         error::ApiError,
-        request::span,
+        request::parse_duration,
     },
 };
 use crate::{
@@ -30,35 +30,37 @@ pub const STREAM_CALLS: &str = "CallService/StreamCalls";
 
 /// Implements `CallService`.
 #[derive(Clone, Debug)]
-pub struct CallStreams(pub Arc<Context>);
+pub struct CallHandler(pub Arc<Context>);
 
 /// The client of one stream.
 struct Client {
     context: Arc<Context>,
     headers: HeaderMap,
-    from: Extensions,
+    extensions: Extensions,
 }
 
 impl Client {
-    async fn answer(&self, request: StreamCallsRequest) -> Result<StreamCallsResponse, Status> {
-        let limit = request.timeout.map(|timeout| span("timeout", timeout)).transpose()?;
+    async fn respond(&self, request: StreamCallsRequest) -> Result<StreamCallsResponse, Status> {
+        let time_limit = request.timeout.map(|timeout| parse_duration("timeout", timeout)).transpose()?;
         let call = request.call.ok_or_else(|| ApiError::bad_request("call", "is missing, or unknown to this agent"))?;
         // In a box, so that a stream between two calls takes little memory.
-        let response = within(limit, Box::pin(self.execute(call, request.require_quorum))).await?;
+        let response = with_timeout(time_limit, Box::pin(self.execute(call, request.require_quorum))).await?;
         Ok(StreamCallsResponse { call: Some(response) })
     }
 
     /// Executes a call with a permit of its own, under the current access rules (A1).
-    async fn execute(&self, call: Call, requires_quorum: bool) -> Result<Answer, Status> {
-        let method = Method::at(method_path(&call)).ok_or(ApiError::Internal("a method declares no right"))?;
-        let _under_way = scheduling::Call::begin();
+    async fn execute(&self, call: Call, requires_quorum: bool) -> Result<CallResponse, Status> {
+        let method = Method::by_path(method_path(&call)).ok_or(ApiError::Internal("a method declares no right"))?;
+        let _in_progress = scheduling::ActiveCall::begin();
         let permitted = async {
-            let permit = Permit::issue(self.context.gate.clone(), method, (&self.headers, &self.from), false).await;
+            let permit =
+                Permit::issue(self.context.gate.clone(), method, (&self.headers, &self.extensions), false).await;
             let caller = Caller { context: Arc::clone(&self.context), permit: permit.map_err(ApiError::from)? };
             // Only this method needs the origin of a call, since it may open a session.
-            let mut from = if matches!(call, Call::EnterBarrier(_)) { self.from.clone() } else { Extensions::new() };
-            from.insert(caller);
-            dispatch(call, from).await
+            let mut extensions =
+                if matches!(call, Call::EnterBarrier(_)) { self.extensions.clone() } else { Extensions::new() };
+            extensions.insert(caller);
+            dispatch(call, extensions).await
         };
         if requires_quorum { self.context.requiring_quorum(method, permitted).await } else { permitted.await }
     }
@@ -74,11 +76,11 @@ macro_rules! routes {
         }
 
         /// Passes a call to the handler of its method.
-        async fn dispatch(call: Call, from: Extensions) -> Result<Answer, Status> {
+        async fn dispatch(call: Call, from: Extensions) -> Result<CallResponse, Status> {
             match call {$(
                 Call::$method(message) => {
                     let request = Request::from_parts(MetadataMap::new(), from, message);
-                    Ok(Answer::$method(<Handlers as $service>::$function(&Handlers, request).await?.into_inner()))
+                    Ok(CallResponse::$method(<Handlers as $service>::$function(&Handlers, request).await?.into_inner()))
                 }
             )*}
         }
@@ -98,20 +100,20 @@ routes! {
 }
 
 #[tonic::async_trait]
-impl CallService for CallStreams {
+impl CallService for CallHandler {
     type StreamCallsStream = RpcStream<StreamCallsResponse>;
 
     async fn stream_calls(
         &self,
         request: Request<Streaming<StreamCallsRequest>>,
     ) -> RpcResult<Self::StreamCallsStream> {
-        let (metadata, from, requests) = request.into_parts();
-        let client = Client { context: Arc::clone(&self.0), headers: metadata.into_headers(), from };
+        let (metadata, extensions, requests) = request.into_parts();
+        let client = Client { context: Arc::clone(&self.0), headers: metadata.into_headers(), extensions };
         Ok(Response::new(Box::pin(async_stream::try_stream! {
             let stopping = &client.context.stopping;
             let mut requests = std::pin::pin!(requests.take_until(stopping.cancelled()));
             while let Some(request) = requests.next().await {
-                yield client.answer(request.map_err(|why| unreadable(&why).unwrap_or(why))?).await?;
+                yield client.respond(request.map_err(|error| decode_error(&error).unwrap_or(error))?).await?;
             }
             if stopping.is_cancelled() {
                 Err(ApiError::Stopping)?;

@@ -6,8 +6,8 @@
 
 use prost::Message;
 use quorate_core::{
-    access::Sight,
-    coordination::{News, State, What, state::BarrierStep},
+    access::PathFilter,
+    coordination::{State, StateChange, StateEvent, state::BarrierStep},
 };
 use quorate_proto::v1::{
     self, BarrierStepKind, CoordinationSnapshot, EventKind, NameChange, NameUnbound, SessionChange, SessionEnded,
@@ -17,21 +17,21 @@ use tokio::sync::watch;
 
 use crate::{
     api::shared::{
+        change_feed::{ChangeFeed, ChangeFeedItem},
         context::{Caller, Context},
-        coordination::{barriers, binding, bindings, duration, free_text, reason, session, weight},
-        cursor::Point,
+        coordination::{barriers, binding, binding_size, bindings, duration, end_reason, free_text, session},
+        cursor::LogPosition,
         error::ApiError,
-        news::{NewsFeed, Step},
-        page::pack,
-        reasons::why_broken,
+        page::split_by_size,
+        reasons::abort_text,
     },
-    audience::Interest,
-    driver::{Access, Committed},
+    driver::{CommitPosition, NodeReader},
+    subscribers::Interest,
 };
 
 /// Filter for events of sessions, names and barriers.
 #[derive(Clone, Debug)]
-pub struct Wanted {
+pub struct CoordinationFilter {
     sessions: bool,
     names: bool,
     barriers: bool,
@@ -39,7 +39,7 @@ pub struct Wanted {
     prefix: String,
 }
 
-impl Wanted {
+impl CoordinationFilter {
     /// Builds the filter for these event kinds. An empty list selects all kinds. Returns none if no kind concerns
     /// sessions, names or barriers.
     #[must_use]
@@ -49,56 +49,63 @@ impl Wanted {
         (sessions || names || barriers).then_some(Self { sessions, names, barriers, prefix })
     }
 
-    fn standing(&self, access: Access<'_>, sight: &Sight) -> Standing {
-        let Some(state) = access.state() else { return Standing::default() };
-        let if_wanted = |wanted: bool| wanted.then_some(state).into_iter();
-        Standing {
-            sessions: if_wanted(self.sessions)
+    fn read_state(&self, access: NodeReader<'_>, path_filter: &PathFilter) -> CoordinationState {
+        let Some(state) = access.state() else { return CoordinationState::default() };
+        let if_selected = |is_selected: bool| is_selected.then_some(state).into_iter();
+        CoordinationState {
+            sessions: if_selected(self.sessions)
                 .flat_map(State::sessions)
-                .map(|known| session(known, access, sight))
+                .map(|known| session(known, access, path_filter))
                 .collect(),
-            bindings: if_wanted(self.names)
-                .flat_map(|state| bindings(state, sight, &self.prefix, ""))
-                .map(|bound| binding(&bound, sight))
+            bindings: if_selected(self.names)
+                .flat_map(|state| bindings(state, path_filter, &self.prefix, ""))
+                .map(|bound| binding(&bound, path_filter))
                 .collect(),
-            barriers: if_wanted(self.barriers).flat_map(|state| barriers(state, sight, &self.prefix, "")).collect(),
+            barriers: if_selected(self.barriers)
+                .flat_map(|state| barriers(state, path_filter, &self.prefix, ""))
+                .collect(),
         }
     }
 
     /// Converts a change to an event; none if the filter excludes it.
     #[must_use]
-    pub fn event(&self, News { revision, what }: &News, sight: &Sight) -> Option<event::Kind> {
+    pub fn event(
+        &self,
+        StateChange { revision, event }: &StateChange,
+        path_filter: &PathFilter,
+    ) -> Option<event::Kind> {
         let revision = revision.0;
-        let named = |path: &str| path.starts_with(&self.prefix);
-        Some(match what {
-            What::Opened { session, about } if self.sessions => {
+        let has_prefix = |path: &str| path.starts_with(&self.prefix);
+        Some(match event {
+            StateEvent::Opened { session, info } if self.sessions => {
                 let opened = v1::Session {
                     session_id: session.to_string(),
-                    account: about.account.to_string(),
-                    label: free_text(&about.label, sight),
-                    group: free_text(&about.group, sight),
-                    ttl: duration(about.ttl),
-                    node_name: about.node.to_string(),
+                    account: info.account.to_string(),
+                    label: free_text(&info.label, path_filter),
+                    group: free_text(&info.group, path_filter),
+                    ttl: duration(info.ttl),
+                    node_name: info.node.to_string(),
                     ..v1::Session::default()
                 };
                 let change = Some(session_change::Change::Opened(opened));
                 event::Kind::Session(SessionChange { revision, change })
             }
-            What::Ended { session, label, end } if self.sessions => {
-                let (session_id, label) = (session.to_string(), free_text(label, sight));
-                let ended = SessionEnded { session_id, label, reason: reason(*end).into() };
+            StateEvent::Ended { session, label, end } if self.sessions => {
+                let (session_id, label) = (session.to_string(), free_text(label, path_filter));
+                let ended = SessionEnded { session_id, label, reason: end_reason(*end).into() };
                 let change = Some(session_change::Change::Ended(ended));
                 event::Kind::Session(SessionChange { revision, change })
             }
-            What::Bound(bound) if self.names && named(bound.path.as_str()) => {
-                let change = Some(name_change::Change::Bound(binding(bound, sight)));
+            StateEvent::Bound(bound) if self.names && has_prefix(bound.path.as_str()) => {
+                let change = Some(name_change::Change::Bound(binding(bound, path_filter)));
                 event::Kind::Name(NameChange { revision, change })
             }
-            What::Unbound { binding: was, end } if self.names && named(was.path.as_str()) => {
-                let unbound = NameUnbound { binding: Some(binding(was, sight)), reason: reason(*end).into() };
+            StateEvent::Unbound { binding: previous, end } if self.names && has_prefix(previous.path.as_str()) => {
+                let unbound =
+                    NameUnbound { binding: Some(binding(previous, path_filter)), reason: end_reason(*end).into() };
                 event::Kind::Name(NameChange { revision, change: Some(name_change::Change::Unbound(unbound)) })
             }
-            What::Barrier { path, generation, step } if self.barriers && named(path.as_str()) => {
+            StateEvent::Barrier { path, generation, step } if self.barriers && has_prefix(path.as_str()) => {
                 event::Kind::Barrier(barrier_step(revision, path.as_str(), *generation, step))
             }
             _ => return None,
@@ -109,12 +116,12 @@ impl Wanted {
 fn barrier_step(revision: u64, path: &str, generation: u64, step: &BarrierStep) -> v1::BarrierStep {
     let (kind, session, broken) = match step {
         BarrierStep::Arrived(session) => (BarrierStepKind::Arrived, Some(session), None),
-        BarrierStep::Gone(session) => (BarrierStepKind::Gone, Some(session), None),
+        BarrierStep::Withdrawn(session) => (BarrierStepKind::Gone, Some(session), None),
         BarrierStep::Released => (BarrierStepKind::Released, None, None),
         BarrierStep::Left(session) => (BarrierStepKind::Left, Some(session), None),
         BarrierStep::Completed => (BarrierStepKind::Completed, None, None),
         BarrierStep::Closed => (BarrierStepKind::Closed, None, None),
-        BarrierStep::Aborted(why) => (BarrierStepKind::Broken, None, Some(why_broken(why))),
+        BarrierStep::Aborted(reason) => (BarrierStepKind::Broken, None, Some(abort_text(reason))),
     };
     v1::BarrierStep {
         revision,
@@ -128,21 +135,21 @@ fn barrier_step(revision: u64, path: &str, generation: u64, step: &BarrierStep) 
 
 /// The current state of sessions, names and barriers.
 #[derive(Clone, Default, Debug)]
-pub struct Standing {
+pub struct CoordinationState {
     sessions: Vec<v1::Session>,
     bindings: Vec<v1::Binding>,
     barriers: Vec<v1::Barrier>,
 }
 
-impl Standing {
+impl CoordinationState {
     /// Splits the state into snapshot messages. Returns at least one.
     #[must_use]
-    pub fn snapshot(self, at: Point, reason: SnapshotReason) -> Vec<CoordinationSnapshot> {
-        let sessions = pack(self.sessions, Message::encoded_len);
-        let bindings = pack(self.bindings, weight);
-        let barriers = pack(self.barriers, Message::encoded_len);
+    pub fn into_messages(self, position: LogPosition, reason: SnapshotReason) -> Vec<CoordinationSnapshot> {
+        let sessions = split_by_size(self.sessions, Message::encoded_len);
+        let bindings = split_by_size(self.bindings, binding_size);
+        let barriers = split_by_size(self.barriers, Message::encoded_len);
         let part =
-            CoordinationSnapshot { reason: reason.into(), revision: at.revision.0, more: true, ..<_>::default() };
+            CoordinationSnapshot { reason: reason.into(), revision: position.revision.0, more: true, ..<_>::default() };
         let sessions = sessions.into_iter().map(|sessions| CoordinationSnapshot { sessions, ..part.clone() });
         let bindings = bindings.into_iter().map(|bindings| CoordinationSnapshot { bindings, ..part.clone() });
         let barriers = barriers.into_iter().map(|barriers| CoordinationSnapshot { barriers, ..part.clone() });
@@ -156,42 +163,42 @@ impl Standing {
 }
 
 /// Feed of changes for one reader. The reader may have to wait for the first snapshot.
-pub struct StandingFeed {
-    wanted: Wanted,
+pub struct CoordinationFeed {
+    filter: CoordinationFilter,
     /// The reader's position; none before the first snapshot.
-    at: Option<Point>,
-    feed: Option<NewsFeed<Standing>>,
-    committed: watch::Receiver<Committed>,
+    position: Option<LogPosition>,
+    feed: Option<ChangeFeed<CoordinationState>>,
+    committed: watch::Receiver<CommitPosition>,
 }
 
-impl StandingFeed {
+impl CoordinationFeed {
     /// Creates a feed of the changes after `cursor`, or from the time when this agent has a copy.
     #[must_use]
-    pub fn new(context: &Context, wanted: Wanted, cursor: Option<Point>) -> Self {
-        Self { wanted, at: cursor, feed: None, committed: context.handle.watch_committed() }
+    pub fn new(context: &Context, filter: CoordinationFilter, cursor: Option<LogPosition>) -> Self {
+        Self { filter, position: cursor, feed: None, committed: context.handle.watch_committed() }
     }
 
     /// Returns the reader's position after all delivered messages.
     #[must_use]
-    pub fn at(&self) -> Option<Point> {
-        self.at
+    pub fn position(&self) -> Option<LogPosition> {
+        self.position
     }
 
     /// Whether the access rules hide some of the wanted paths.
     #[must_use]
     pub fn is_filtered(&self) -> bool {
-        self.sight().hides_some(&self.wanted.prefix)
+        self.path_filter().hides_some(&self.filter.prefix)
     }
 
-    fn sight(&self) -> Sight {
-        self.feed.as_ref().map(|feed| feed.sight().clone()).unwrap_or_default()
+    fn path_filter(&self) -> PathFilter {
+        self.feed.as_ref().map(|feed| feed.path_filter().clone()).unwrap_or_default()
     }
 
     /// Returns the next snapshot or events, with the position after each. Cancel-safe.
     ///
     /// # Errors
     /// [`ApiError::Stopping`] ends the stream.
-    pub async fn next(&mut self, caller: &Caller) -> Result<Told, ApiError> {
+    pub async fn next(&mut self, caller: &Caller) -> Result<CoordinationUpdate, ApiError> {
         let step = loop {
             match self.step(caller).await {
                 Ok(step) => break step,
@@ -204,23 +211,28 @@ impl StandingFeed {
             }
         };
         Ok(match step {
-            Step::Begin(at, reason, standing) => {
-                self.at = Some(at);
-                Told::Snapshot(standing.snapshot(at, reason))
+            ChangeFeedItem::Snapshot(position, reason, state) => {
+                self.position = Some(position);
+                CoordinationUpdate::Snapshot(state.into_messages(position, reason))
             }
-            Step::News(news) => {
-                self.at = news.last().map(|(at, _)| *at).or(self.at);
-                let sight = self.sight();
-                Told::Events(news.iter().filter_map(|(at, one)| Some((*at, self.wanted.event(one, &sight)?))).collect())
+            ChangeFeedItem::Changes(changes) => {
+                self.position = changes.last().map(|(position, _)| *position).or(self.position);
+                let path_filter = self.path_filter();
+                CoordinationUpdate::Events(
+                    changes
+                        .iter()
+                        .filter_map(|(position, change)| Some((*position, self.filter.event(change, &path_filter)?)))
+                        .collect(),
+                )
             }
-            Step::Quiet(at) => {
-                self.at = Some(at);
-                Told::Events(Vec::new())
+            ChangeFeedItem::Idle(position) => {
+                self.position = Some(position);
+                CoordinationUpdate::Events(Vec::new())
             }
         })
     }
 
-    async fn step(&mut self, caller: &Caller) -> Result<Step<Standing>, ApiError> {
+    async fn step(&mut self, caller: &Caller) -> Result<ChangeFeedItem<CoordinationState>, ApiError> {
         if let Some(feed) = &mut self.feed {
             return feed.next(caller).await;
         }
@@ -228,22 +240,25 @@ impl StandingFeed {
             .wait_for(|committed| committed.origin != <_>::default())
             .await
             .map_err(|_| ApiError::Stopping)?;
-        let wanted = self.wanted.clone();
+        let filter = self.filter.clone();
         // Follow all changes: the cursors of the other sources' events include the position in this log, which must
         // stay current.
         let all = Interest::paths("").and_sessions();
-        let feed = NewsFeed::open(caller, all, self.at, move |access, sight| wanted.standing(access, sight)).await?;
+        let feed = ChangeFeed::open(caller, all, self.position, move |access, path_filter| {
+            filter.read_state(access, path_filter)
+        })
+        .await?;
         self.feed.insert(feed).next(caller).await
     }
 }
 
 /// The next output of the feed.
 #[derive(Debug)]
-pub enum Told {
+pub enum CoordinationUpdate {
     /// The complete current state.
     Snapshot(Vec<CoordinationSnapshot>),
     /// The changes, with the position after each change.
-    Events(Vec<(Point, event::Kind)>),
+    Events(Vec<(LogPosition, event::Kind)>),
 }
 
 #[cfg(test)]
@@ -251,16 +266,17 @@ mod tests {
     use quorate_core::types::{Epoch, Revision};
 
     use super::*;
-    use crate::api::shared::cursor::WHOLE;
+    use crate::api::shared::cursor::ALL_CHANGES;
 
     #[test]
-    fn a_snapshot_comes_in_messages_that_clients_accept() {
+    fn large_snapshot_is_split_into_small_messages() {
         let texts = |count: usize| vec!["x".repeat(1000); count];
         let session = v1::Session { barrier_paths: texts(500), ..v1::Session::default() };
         let barrier = v1::Barrier { missing_session_ids: texts(500), ..v1::Barrier::default() };
-        let at = Point { origin: Epoch(1), revision: Revision(1), told: WHOLE };
-        let standing = Standing { sessions: vec![session; 20], bindings: Vec::new(), barriers: vec![barrier; 20] };
-        let parts = standing.snapshot(at, SnapshotReason::Start);
+        let position = LogPosition { origin: Epoch(1), revision: Revision(1), changes_sent: ALL_CHANGES };
+        let state =
+            CoordinationState { sessions: vec![session; 20], bindings: Vec::new(), barriers: vec![barrier; 20] };
+        let parts = state.into_messages(position, SnapshotReason::Start);
         assert!(parts.iter().all(|part| part.encoded_len() < 2 * 1024 * 1024));
         let count: usize = parts.iter().map(|part| part.sessions.len() + part.barriers.len()).sum();
         assert_eq!((count, parts.iter().filter(|part| !part.more).count()), (40, 1));

@@ -16,18 +16,18 @@ use self::watch::EventWatch;
 use super::shared::{
     context::{Caller, Handlers, RpcResult, RpcStream},
     error::ApiError,
-    events::told_of,
-    page::{self, Listing},
+    events::event_message,
+    page::{self, PageTokens},
     request::wall_time,
     watch::{stream, subscribe},
 };
-use crate::driver::{ClusterEvent, What};
+use crate::driver::{ClusterEvent, ClusterEventKind};
 
 /// Default number of events in a page.
-const PAGE: usize = 100;
+const DEFAULT_PAGE_SIZE: usize = 100;
 
 /// Parses a filter of the kinds of a `noun`, whose numbers are 1 to `max`.
-fn kinds<K: TryFrom<i32>>(numbers: &[i32], noun: &str, max: u8) -> Result<Vec<K>, ApiError> {
+fn parse_kinds<K: TryFrom<i32>>(numbers: &[i32], noun: &str, max: u8) -> Result<Vec<K>, ApiError> {
     let parse = |number: &i32| {
         let problem = || format!("{number} is not a kind of {noun}; allowed are 1 to {max}");
         K::try_from(*number).ok().filter(|_| *number != 0).ok_or_else(|| ApiError::bad_request("kinds", problem()))
@@ -36,31 +36,34 @@ fn kinds<K: TryFrom<i32>>(numbers: &[i32], noun: &str, max: u8) -> Result<Vec<K>
 }
 
 async fn list(caller: &Caller, request: ListEventsRequest) -> Result<ListEventsResponse, ApiError> {
-    let size = page::size(request.page_size, PAGE)?;
+    let size = page::size(request.page_size, DEFAULT_PAGE_SIZE)?;
     let since = wall_time("since_time", request.since_time)?.unwrap_or(WallTime(0));
     let cursor = caller.cursors.read(&request.cursor)?;
-    let pages = Listing::of("events", &format!("{} {}", request.cursor, since.0));
-    let after: Option<ViewId> = pages.view(&request.page_token)?;
-    let mut listing = caller.handle.history(cursor.clone()).await?;
-    if listing.dropped && cursor.is_some() {
+    let pages = PageTokens::of("events", &format!("{} {}", request.cursor, since.0));
+    let after: Option<ViewId> = pages.read_view(&request.page_token)?;
+    let mut history = caller.handle.history(cursor.clone()).await?;
+    if history.dropped && cursor.is_some() {
         // The node may merely be behind the cursor, between two views. Wait until it catches up.
         subscribe(caller, cursor.clone()).await?;
-        listing = caller.handle.history(cursor).await?;
+        history = caller.handle.history(cursor).await?;
     }
-    let asked = |event: &&ClusterEvent| match &event.what {
-        What::View { view, .. } => view.committed >= since && after.as_ref().is_none_or(|after| view.id > *after),
+    let is_selected = |event: &&ClusterEvent| match &event.kind {
+        ClusterEventKind::View { view, .. } => {
+            view.committed >= since && after.as_ref().is_none_or(|after| view.id > *after)
+        }
         _ => false,
     };
-    let found: Vec<_> = listing.events.iter().filter(asked).take(size + 1).collect();
-    let mut events: Vec<_> = found.iter().map(|one| told_of(one, caller.cursors.write(&one.seen))).collect();
-    let more = page::cut(&mut events, size).is_some();
-    let last = found.get(events.len().saturating_sub(1)).filter(|_| more);
-    let next_page_token = match last.map(|event| &event.what) {
-        Some(What::View { view, .. }) => pages.after_view(&view.id),
+    let selected: Vec<_> = history.events.iter().filter(is_selected).take(size + 1).collect();
+    let mut events: Vec<_> =
+        selected.iter().map(|stored| event_message(stored, caller.cursors.write(&stored.cursor))).collect();
+    let more = page::truncate(&mut events, size).is_some();
+    let last = selected.get(events.len().saturating_sub(1)).filter(|_| more);
+    let next_page_token = match last.map(|event| &event.kind) {
+        Some(ClusterEventKind::View { view, .. }) => pages.after_view(&view.id),
         _ => String::new(),
     };
-    let header = caller.header_at(listing.head.as_ref());
-    Ok(ListEventsResponse { header, events, next_page_token, history_dropped: listing.dropped })
+    let header = caller.header_for_view(history.head.as_ref());
+    Ok(ListEventsResponse { header, events, next_page_token, history_dropped: history.dropped })
 }
 
 #[tonic::async_trait]
@@ -69,9 +72,9 @@ impl EventService for Handlers {
 
     async fn watch_events(&self, request: Request<WatchEventsRequest>) -> RpcResult<Self::WatchEventsStream> {
         let caller = Caller::of(&request)?;
-        let WatchEventsRequest { cursor, kinds: asked, path_prefix, .. } = request.into_inner();
-        let prefix = caller.prefix("path_prefix", path_prefix)?;
-        let watch = EventWatch::open(&caller, &cursor, kinds(&asked, "event", 9)?, prefix).await?;
+        let WatchEventsRequest { cursor, kinds: kind_numbers, path_prefix, .. } = request.into_inner();
+        let prefix = caller.readable_prefix("path_prefix", path_prefix)?;
+        let watch = EventWatch::open(&caller, &cursor, parse_kinds(&kind_numbers, "event", 9)?, prefix).await?;
         Ok(Response::new(Box::pin(stream(watch, caller.permit))))
     }
 

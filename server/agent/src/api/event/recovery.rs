@@ -10,29 +10,29 @@ use tokio::sync::watch;
 
 use crate::api::shared::{
     error::ApiError,
-    follower::{Follower, Heard, Standing},
+    recovery_monitor::{PrimaryStatus, RecoveryMonitor, RecoverySample},
 };
 
 /// Feed of recovery changes for one reader.
 #[derive(Debug)]
 pub struct RecoveryFeed {
-    heard: watch::Receiver<Heard>,
+    statuses: watch::Receiver<PrimaryStatus>,
     /// The state last sent to the reader.
-    told: Told,
+    sent: SentState,
 }
 
 /// The state last sent to a reader.
 #[derive(Debug)]
-enum Told {
-    Nothing,
+enum SentState {
+    Initial,
     /// There is no primary. Holds the previous state, if it was known.
-    Nobody(Option<Arc<Standing>>),
-    Standing(Arc<Standing>),
+    NoPrimary(Option<Arc<RecoverySample>>),
+    State(Arc<RecoverySample>),
 }
 
 /// The next update for a reader.
 #[derive(Debug, PartialEq)]
-pub enum News {
+pub enum RecoveryEvent {
     /// The complete current state.
     Snapshot(Box<RecoverySnapshot>),
     /// The changes since the last update.
@@ -42,61 +42,67 @@ pub enum News {
 impl RecoveryFeed {
     /// Creates a feed of the known state and all later updates.
     #[must_use]
-    pub fn new(follower: &Follower) -> Self {
-        Self { heard: follower.watch(), told: Told::Nothing }
+    pub fn new(follower: &RecoveryMonitor) -> Self {
+        Self { statuses: follower.watch(), sent: SentState::Initial }
     }
 
     /// Returns the next update. Cancel-safe.
     ///
     /// # Errors
     /// [`ApiError::Stopping`] ends the stream.
-    pub async fn next(&mut self) -> Result<News, ApiError> {
+    pub async fn next(&mut self) -> Result<RecoveryEvent, ApiError> {
         loop {
-            self.heard.changed().await.map_err(|_| ApiError::Stopping)?;
-            let now = match &*self.heard.borrow_and_update() {
-                Heard::Nothing => continue,
-                Heard::Nobody => None,
-                Heard::Standing(standing) => Some(Arc::clone(standing)),
+            self.statuses.changed().await.map_err(|_| ApiError::Stopping)?;
+            let now = match &*self.statuses.borrow_and_update() {
+                PrimaryStatus::Unknown => continue,
+                PrimaryStatus::NoPrimary => None,
+                PrimaryStatus::State(state) => Some(Arc::clone(state)),
             };
-            let (news, told) = tell(std::mem::replace(&mut self.told, Told::Nothing), now);
-            self.told = told;
-            return Ok(news);
+            let (update, sent) = next_update(std::mem::replace(&mut self.sent, SentState::Initial), now);
+            self.sent = sent;
+            return Ok(update);
         }
     }
 }
 
 /// Returns the update for a reader, and the reader's state after it.
-fn tell(told: Told, now: Option<Arc<Standing>>) -> (News, Told) {
-    let news = match (&told, &now) {
-        (Told::Nothing, now) => {
-            News::Snapshot(Box::new(RecoverySnapshot { recovery: now.as_deref().map(Standing::recovery) }))
+fn next_update(sent: SentState, now: Option<Arc<RecoverySample>>) -> (RecoveryEvent, SentState) {
+    let update = match (&sent, &now) {
+        (SentState::Initial, now) => RecoveryEvent::Snapshot(Box::new(RecoverySnapshot {
+            recovery: now.as_deref().map(RecoverySample::recovery),
+        })),
+        (SentState::NoPrimary(_), None) => RecoveryEvent::Changes(Vec::new()),
+        (SentState::State(before), None) => {
+            let (epoch, change) = (before.as_received().epoch, Some(Change::NoRecovery(NoRecovery {})));
+            RecoveryEvent::Changes(vec![RecoveryChange { epoch, change }])
         }
-        (Told::Nobody(_), None) => News::Changes(Vec::new()),
-        (Told::Standing(before), None) => {
-            let (epoch, change) = (before.then().epoch, Some(Change::NoRecovery(NoRecovery {})));
-            News::Changes(vec![RecoveryChange { epoch, change }])
+        (SentState::NoPrimary(Some(before)), Some(now)) => {
+            RecoveryEvent::Changes(diff(before.as_received(), now.as_received(), true))
         }
-        (Told::Nobody(Some(before)), Some(now)) => News::Changes(changes(before.then(), now.then(), true)),
-        (Told::Nobody(None), Some(now)) => News::Changes(changes(&Recovery::default(), now.then(), true)),
-        (Told::Standing(before), Some(now)) => News::Changes(changes(before.then(), now.then(), false)),
+        (SentState::NoPrimary(None), Some(now)) => {
+            RecoveryEvent::Changes(diff(&Recovery::default(), now.as_received(), true))
+        }
+        (SentState::State(before), Some(now)) => {
+            RecoveryEvent::Changes(diff(before.as_received(), now.as_received(), false))
+        }
     };
-    let knows = match (told, now) {
-        (_, Some(now)) => Told::Standing(now),
-        (Told::Standing(before), None) => Told::Nobody(Some(before)),
-        (Told::Nobody(before), None) => Told::Nobody(before),
-        (Told::Nothing, None) => Told::Nobody(None),
+    let next_sent = match (sent, now) {
+        (_, Some(now)) => SentState::State(now),
+        (SentState::State(before), None) => SentState::NoPrimary(Some(before)),
+        (SentState::NoPrimary(before), None) => SentState::NoPrimary(before),
+        (SentState::Initial, None) => SentState::NoPrimary(None),
     };
-    (news, knows)
+    (update, next_sent)
 }
 
-/// Returns the differences between two states. With `first`, they always include the stage.
-fn changes(before: &Recovery, now: &Recovery, first: bool) -> Vec<RecoveryChange> {
+/// Returns the differences between two states. With `is_first`, they always include the stage.
+fn diff(before: &Recovery, now: &Recovery, is_first: bool) -> Vec<RecoveryChange> {
     let mut changes = Vec::new();
-    let (was, is) = (instances(before), instances(now));
-    let gone = was.iter().filter(|(key, _)| !is.contains_key(*key));
-    changes.extend(gone.map(|(_, one)| Change::Gone((*one).clone())));
-    let other = is.iter().filter(|(key, one)| was.get(*key) != Some(*one));
-    changes.extend(other.map(|(_, one)| Change::Instance((*one).clone())));
+    let (old, new) = (index_instances(before), index_instances(now));
+    let gone = old.iter().filter(|(key, _)| !new.contains_key(*key));
+    changes.extend(gone.map(|(_, item)| Change::Gone((*item).clone())));
+    let changed = new.iter().filter(|(key, item)| old.get(*key) != Some(*item));
+    changes.extend(changed.map(|(_, item)| Change::Instance((*item).clone())));
     let unplaced = now.unplaced.iter().filter(|instance| !before.unplaced.contains(instance));
     changes.extend(unplaced.cloned().map(Change::Unplaced));
     let blocked = now.blocked.iter().filter(|service| !before.blocked.contains(service));
@@ -104,12 +110,12 @@ fn changes(before: &Recovery, now: &Recovery, first: bool) -> Vec<RecoveryChange
     let summary = |node: &NodeFencing| {
         (node.stage, node.reason.clone(), node.problems.clone(), node.last_proof.as_ref().map(|proof| proof.time))
     };
-    let known: BTreeMap<_, _> = before.fencing.iter().map(|node| (&node.node_name, summary(node))).collect();
-    let fencing = now.fencing.iter().filter(|node| known.get(&node.node_name) != Some(&summary(node)));
+    let sent: BTreeMap<_, _> = before.fencing.iter().map(|node| (&node.node_name, summary(node))).collect();
+    let fencing = now.fencing.iter().filter(|node| sent.get(&node.node_name) != Some(&summary(node)));
     changes.extend(fencing.cloned().map(Change::Fencing));
     // The step comes last, after the changes that caused it.
-    let step = |of: &Recovery| (of.epoch, of.stage, of.level, of.leader.clone());
-    if first || step(before) != step(now) {
+    let step = |recovery: &Recovery| (recovery.epoch, recovery.stage, recovery.level, recovery.leader.clone());
+    if is_first || step(before) != step(now) {
         let Recovery { stage, level, since, .. } = *now;
         changes.push(Change::Step(RecoveryStep { stage, level, leader: now.leader.clone(), since }));
     }
@@ -117,11 +123,15 @@ fn changes(before: &Recovery, now: &Recovery, first: bool) -> Vec<RecoveryChange
 }
 
 /// Service, index and node.
-type Key<'a> = (&'a str, u32, &'a str);
+type InstanceKey<'a> = (&'a str, u32, &'a str);
 
 /// Indexes the instances by service, index and node.
-fn instances(recovery: &Recovery) -> BTreeMap<Key<'_>, &ServiceInstance> {
-    recovery.instances.iter().map(|one| ((one.service.as_str(), one.instance, one.node_name.as_str()), one)).collect()
+fn index_instances(recovery: &Recovery) -> BTreeMap<InstanceKey<'_>, &ServiceInstance> {
+    recovery
+        .instances
+        .iter()
+        .map(|item| ((item.service.as_str(), item.instance, item.node_name.as_str()), item))
+        .collect()
 }
 
 #[cfg(test)]
@@ -139,59 +149,59 @@ mod tests {
         Recovery { epoch, stage: stage.into(), leader: "n1".to_owned(), instances, ..Recovery::default() }
     }
 
-    fn told(news: News) -> Vec<Change> {
-        match news {
-            News::Changes(changes) => changes.into_iter().filter_map(|one| one.change).collect(),
-            News::Snapshot(snapshot) => panic!("a snapshot: {snapshot:?}"),
+    fn changes_of(update: RecoveryEvent) -> Vec<Change> {
+        match update {
+            RecoveryEvent::Changes(changes) => changes.into_iter().filter_map(|event| event.change).collect(),
+            RecoveryEvent::Snapshot(snapshot) => panic!("a snapshot: {snapshot:?}"),
         }
     }
 
-    fn heard(recovery: &Recovery) -> Option<Arc<Standing>> {
-        Some(Arc::new(Standing::new(1, recovery.clone())))
+    fn received(recovery: &Recovery) -> Option<Arc<RecoverySample>> {
+        Some(Arc::new(RecoverySample::new(1, recovery.clone())))
     }
 
     #[test]
-    fn after_a_snapshot_only_what_is_another_is_told() {
+    fn only_differences_follow_the_snapshot() {
         let ready = recovery(1, RecoveryStage::Recovered, vec![instance("web", "n1", InstanceState::Ready)]);
-        let (news, known) = tell(Told::Nothing, heard(&ready));
-        assert!(matches!(news, News::Snapshot(snapshot) if snapshot.recovery.is_some()));
-        let (news, known) = tell(known, heard(&ready));
-        assert_eq!(told(news), []);
+        let (update, sent) = next_update(SentState::Initial, received(&ready));
+        assert!(matches!(update, RecoveryEvent::Snapshot(snapshot) if snapshot.recovery.is_some()));
+        let (update, sent) = next_update(sent, received(&ready));
+        assert_eq!(changes_of(update), []);
         let failed = instance("web", "n1", InstanceState::Failed);
         let elsewhere = instance("web", "n2", InstanceState::Starting);
         let moved = recovery(1, RecoveryStage::Level, vec![failed.clone(), elsewhere.clone()]);
-        let (news, known) = tell(known, heard(&moved));
+        let (update, sent) = next_update(sent, received(&moved));
         let step = RecoveryStep { stage: RecoveryStage::Level.into(), leader: "n1".to_owned(), ..Default::default() };
         assert_eq!(
-            told(news),
+            changes_of(update),
             [Change::Instance(failed.clone()), Change::Instance(elsewhere.clone()), Change::Step(step)]
         );
-        let (news, _) = tell(known, heard(&recovery(1, RecoveryStage::Level, vec![elsewhere])));
-        assert_eq!(told(news), [Change::Gone(failed)]);
+        let (update, _) = next_update(sent, received(&recovery(1, RecoveryStage::Level, vec![elsewhere])));
+        assert_eq!(changes_of(update), [Change::Gone(failed)]);
     }
 
     #[test]
-    fn while_nobody_leads_that_is_told_once_and_what_stayed_is_not_told_again() {
+    fn loss_of_primary_is_sent_once_without_repeating_state() {
         let ready = recovery(1, RecoveryStage::Recovered, vec![instance("web", "n1", InstanceState::Ready)]);
-        let (_, known) = tell(Told::Nothing, heard(&ready));
-        let (news, known) = tell(known, None);
-        assert_eq!(told(news), [Change::NoRecovery(NoRecovery {})]);
-        let (news, known) = tell(known, None);
-        assert_eq!(told(news), []);
-        let (news, _) = tell(known, heard(&ready));
+        let (_, sent) = next_update(SentState::Initial, received(&ready));
+        let (update, sent) = next_update(sent, None);
+        assert_eq!(changes_of(update), [Change::NoRecovery(NoRecovery {})]);
+        let (update, sent) = next_update(sent, None);
+        assert_eq!(changes_of(update), []);
+        let (update, _) = next_update(sent, received(&ready));
         let step =
             RecoveryStep { stage: RecoveryStage::Recovered.into(), leader: "n1".to_owned(), ..Default::default() };
-        assert_eq!(told(news), [Change::Step(step)]);
+        assert_eq!(changes_of(update), [Change::Step(step)]);
     }
 
     #[test]
-    fn what_can_run_nowhere_is_told_when_that_or_the_reason_is_new() {
+    fn unplaced_and_blocked_are_sent_only_when_new() {
         let before = recovery(1, RecoveryStage::Level, Vec::new());
         let unplaced = UnplacedInstance { service: "web".to_owned(), instance: 0, obstacles: Vec::new() };
         let blocked = BlockedService { service: "app".to_owned(), requires: "web".to_owned() };
         let now = Recovery { unplaced: vec![unplaced.clone()], blocked: vec![blocked.clone()], ..before.clone() };
-        let (news, known) = tell(tell(Told::Nothing, heard(&before)).1, heard(&now));
-        assert_eq!(told(news), [Change::Unplaced(unplaced), Change::Blocked(blocked)]);
-        assert_eq!(told(tell(known, heard(&now)).0), []);
+        let (update, sent) = next_update(next_update(SentState::Initial, received(&before)).1, received(&now));
+        assert_eq!(changes_of(update), [Change::Unplaced(unplaced), Change::Blocked(blocked)]);
+        assert_eq!(changes_of(next_update(sent, received(&now)).0), []);
     }
 }

@@ -16,30 +16,30 @@ use quorate_proto::v1::{
 use tokio::sync::broadcast;
 
 use super::{
-    coordination::{StandingFeed, Told, Wanted},
-    recovery::{News, RecoveryFeed},
+    coordination::{CoordinationFeed, CoordinationFilter, CoordinationUpdate},
+    recovery::{RecoveryEvent, RecoveryFeed},
 };
 use crate::{
     api::shared::{
         context::Caller,
-        cursor::Point,
+        cursor::LogPosition,
         error::ApiError,
-        events::{kind_of, told_of},
-        leader::At,
+        events::{event_kind, event_message},
+        leader::AtRevision,
         map, quorum,
-        watch::{Feed, Step, Watch},
+        watch::{ClusterFeed, ClusterFeedItem, Watch},
     },
-    driver::{Beginning, ClusterEvent, Seen},
+    driver::{ClusterEvent, StreamStart, ViewCursor},
 };
 
 /// One stream of `WatchEvents`.
 pub struct EventWatch {
     caller: Caller,
-    feed: Feed,
+    feed: ClusterFeed,
     kinds: Vec<EventKind>,
-    seen: Seen,
+    view_cursor: ViewCursor,
     head: Option<ViewId>,
-    standing: Option<StandingFeed>,
+    coordination: Option<CoordinationFeed>,
     recovery: Option<RecoveryFeed>,
     refusals: Option<broadcast::Receiver<Refusal>>,
 }
@@ -49,94 +49,97 @@ impl EventWatch {
     /// are limited to the paths that begin with `prefix`.
     ///
     /// # Errors
-    /// Those of [`Feed::open`].
+    /// Those of [`ClusterFeed::open`].
     pub async fn open(caller: &Caller, cursor: &str, kinds: Vec<EventKind>, prefix: String) -> Result<Self, ApiError> {
-        let (_, point) = caller.cursors.read_both(cursor)?;
+        let (_, position) = caller.cursors.read_both(cursor)?;
         let refusals = kinds.contains(&EventKind::Refusal).then(|| caller.gate.audit.refusals());
         if refusals.is_some() {
             caller.require(Need::Right(Right::Root))?;
         }
-        let feed = Feed::open(caller, cursor, false).await?;
-        let standing = Wanted::of(&kinds, prefix).map(|wanted| StandingFeed::new(caller, wanted, point));
-        let recovers = kinds.is_empty() || kinds.contains(&EventKind::Recovery);
-        let recovery = recovers.then(|| RecoveryFeed::new(&caller.recovery));
+        let feed = ClusterFeed::open(caller, cursor, false).await?;
+        let coordination =
+            CoordinationFilter::of(&kinds, prefix).map(|filter| CoordinationFeed::new(caller, filter, position));
+        let has_recovery = kinds.is_empty() || kinds.contains(&EventKind::Recovery);
+        let recovery = has_recovery.then(|| RecoveryFeed::new(&caller.recovery));
         Ok(Self {
             caller: caller.clone(),
             feed,
             kinds,
-            seen: Seen::default(),
+            view_cursor: ViewCursor::default(),
             head: None,
-            standing,
+            coordination,
             recovery,
             refusals,
         })
     }
 
-    fn begin(&mut self, beginning: Beginning, reason: SnapshotReason) -> Message {
-        let me = &self.caller.about.identity;
+    fn on_start(&mut self, start: StreamStart, reason: SnapshotReason) -> Message {
+        let me = &self.caller.info.identity;
         let snapshot = EventSnapshot {
             reason: reason.into(),
-            view: beginning.view.as_ref().map(|view| map::view(view, !view.contains(me))),
-            state: map::view_state(beginning.state).into(),
-            quorum: Some(quorum::news(&beginning.quorum)),
+            view: start.view.as_ref().map(|view| map::view(view, !view.contains(me))),
+            state: map::view_state(start.state).into(),
+            quorum: Some(quorum::state_message(&start.quorum)),
         };
-        (self.seen, self.head) = (beginning.seen, beginning.head);
+        (self.view_cursor, self.head) = (start.cursor, start.head);
         Message::Snapshot(snapshot)
     }
 
-    fn happened(&mut self, event: &ClusterEvent) -> Option<Message> {
-        self.seen.clone_from(&event.seen);
+    fn on_event(&mut self, event: &ClusterEvent) -> Option<Message> {
+        self.view_cursor.clone_from(&event.cursor);
         self.head.clone_from(&event.head);
-        let wanted = self.kinds.is_empty() || self.kinds.contains(&kind_of(&event.what));
-        wanted.then(|| Message::Event(told_of(event, self.cursor(self.point()))))
+        let is_selected = self.kinds.is_empty() || self.kinds.contains(&event_kind(&event.kind));
+        is_selected.then(|| Message::Event(event_message(event, self.cursor(self.log_position()))))
     }
 
-    fn point(&self) -> Option<Point> {
-        self.standing.as_ref().and_then(StandingFeed::at)
+    fn log_position(&self) -> Option<LogPosition> {
+        self.coordination.as_ref().and_then(CoordinationFeed::position)
     }
 
-    fn cursor(&self, point: Option<Point>) -> String {
-        self.caller.cursors.write_both(&self.seen, point)
+    fn cursor(&self, position: Option<LogPosition>) -> String {
+        self.caller.cursors.write_both(&self.view_cursor, position)
     }
 
-    fn on_step(&mut self, step: Step) -> Vec<WatchEventsResponse> {
-        let said = match step {
-            Step::Begin(beginning, reason) => Some(self.begin(beginning, reason)),
-            Step::Event(event) => self.happened(&event),
-            Step::Quiet => Some(Message::Bookmark(Bookmark {})),
-            Step::Changed(_) | Step::AllChanged => None,
+    fn on_step(&mut self, step: ClusterFeedItem) -> Vec<WatchEventsResponse> {
+        let messages = match step {
+            ClusterFeedItem::Snapshot(start, reason) => Some(self.on_start(start, reason)),
+            ClusterFeedItem::Event(event) => self.on_event(&event),
+            ClusterFeedItem::Idle => Some(Message::Bookmark(Bookmark {})),
+            ClusterFeedItem::NodeChanged(_) | ClusterFeedItem::AllNodesChanged => None,
         };
-        said.into_iter().map(|message| self.say(message)).collect()
+        messages.into_iter().map(|message| self.response(message)).collect()
     }
 
-    fn on_told(&self, told: Told) -> Vec<WatchEventsResponse> {
-        match told {
-            Told::Snapshot(parts) => {
-                let (cursor, point) = (self.cursor(self.point()), self.point());
-                let header = point.and_then(|point| self.caller.header_when(At(point.revision)));
-                let said = |part: quorate_proto::v1::CoordinationSnapshot| WatchEventsResponse {
+    fn on_coordination(&self, update: CoordinationUpdate) -> Vec<WatchEventsResponse> {
+        match update {
+            CoordinationUpdate::Snapshot(parts) => {
+                let (cursor, position) = (self.cursor(self.log_position()), self.log_position());
+                let header =
+                    position.and_then(|position| self.caller.header_at_revision(AtRevision(position.revision)));
+                let response = |part: quorate_proto::v1::CoordinationSnapshot| WatchEventsResponse {
                     header: header.clone(),
                     cursor: if part.more { String::new() } else { cursor.clone() },
                     message: Some(Message::Coordination(part)),
                 };
-                parts.into_iter().map(said).collect()
+                parts.into_iter().map(response).collect()
             }
-            Told::Events(events) => {
+            CoordinationUpdate::Events(events) => {
                 let observed_time = Some(SystemTime::now().into());
-                let said = |(point, kind): (Point, _)| {
-                    let (header, cursor) = (self.caller.header_when(At(point.revision)), self.cursor(Some(point)));
+                let response = |(position, kind): (LogPosition, _)| {
+                    let (header, cursor) =
+                        (self.caller.header_at_revision(AtRevision(position.revision)), self.cursor(Some(position)));
                     let event = Event { cursor: cursor.clone(), observed_time, kind: Some(kind) };
                     WatchEventsResponse { header, cursor, message: Some(Message::Event(event)) }
                 };
-                events.into_iter().map(said).collect()
+                events.into_iter().map(response).collect()
             }
         }
     }
 
-    fn on_news(&self, news: News) -> Vec<WatchEventsResponse> {
-        match news {
-            News::Snapshot(snapshot) => vec![self.say(Message::Recovery(*snapshot))],
-            News::Changes(changes) => {
+    fn on_recovery(&self, update: RecoveryEvent) -> Vec<WatchEventsResponse> {
+        match update {
+            RecoveryEvent::Snapshot(snapshot) => vec![self.response(Message::Recovery(*snapshot))],
+            RecoveryEvent::Changes(changes) => {
                 changes.into_iter().map(|change| self.local_event(event::Kind::Recovery(change))).collect()
             }
         }
@@ -144,18 +147,18 @@ impl EventWatch {
 
     /// Builds an event that has no position of its own in the cursor.
     fn local_event(&self, kind: event::Kind) -> WatchEventsResponse {
-        let (cursor, observed_time) = (self.cursor(self.point()), Some(SystemTime::now().into()));
-        self.say(Message::Event(Event { cursor, observed_time, kind: Some(kind) }))
+        let (cursor, observed_time) = (self.cursor(self.log_position()), Some(SystemTime::now().into()));
+        self.response(Message::Event(Event { cursor, observed_time, kind: Some(kind) }))
     }
 
-    fn say(&self, message: Message) -> WatchEventsResponse {
-        let (header, cursor) = (self.caller.header_at(self.head.as_ref()), self.cursor(self.point()));
+    fn response(&self, message: Message) -> WatchEventsResponse {
+        let (header, cursor) = (self.caller.header_for_view(self.head.as_ref()), self.cursor(self.log_position()));
         WatchEventsResponse { header, cursor, message: Some(message) }
     }
 }
 
 /// Returns the next refusal. Never completes if refusals are filtered out. A reader that is minutes behind misses some.
-async fn refusal(refusals: &mut Option<broadcast::Receiver<Refusal>>) -> Refusal {
+async fn next_refusal(refusals: &mut Option<broadcast::Receiver<Refusal>>) -> Refusal {
     while let Some(open) = refusals.as_mut().filter(|open| !open.is_closed()) {
         if let Ok(refusal) = open.recv().await {
             return refusal;
@@ -168,21 +171,21 @@ impl Watch for EventWatch {
     type Message = WatchEventsResponse;
 
     async fn next(&mut self) -> Result<Vec<WatchEventsResponse>, ApiError> {
-        let standing = OptionFuture::from(self.standing.as_mut().map(|feed| feed.next(&self.caller)));
+        let coordination = OptionFuture::from(self.coordination.as_mut().map(|feed| feed.next(&self.caller)));
         let recovery = OptionFuture::from(self.recovery.as_mut().map(RecoveryFeed::next));
-        let mut said = tokio::select! {
+        let mut responses = tokio::select! {
             biased;
             step = self.feed.next() => { let step = step?; self.on_step(step) }
-            Some(told) = standing => { let told = told?; self.on_told(told) }
-            Some(news) = recovery => { let news = news?; self.on_news(news) }
-            refusal = refusal(&mut self.refusals) => vec![self.local_event(event::Kind::Refusal(refusal))],
+            Some(update) = coordination => { let update = update?; self.on_coordination(update) }
+            Some(event) = recovery => { let event = event?; self.on_recovery(event) }
+            refusal = next_refusal(&mut self.refusals) => vec![self.local_event(event::Kind::Refusal(refusal))],
         };
-        if self.standing.as_ref().is_some_and(StandingFeed::is_filtered) {
-            said.iter_mut().flat_map(|one| &mut one.header).for_each(|header| header.filtered = true);
+        if self.coordination.as_ref().is_some_and(CoordinationFeed::is_filtered) {
+            responses.iter_mut().flat_map(|response| &mut response.header).for_each(|header| header.filtered = true);
         }
-        if !said.is_empty() {
-            self.feed.sent();
+        if !responses.is_empty() {
+            self.feed.on_sent();
         }
-        Ok(said)
+        Ok(responses)
     }
 }

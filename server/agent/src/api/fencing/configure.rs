@@ -26,42 +26,42 @@ use crate::{
 };
 
 /// Time to fetch the metadata of all fence agents. The plan must arrive within the default timeout of clients.
-const METADATA_TIME: Duration = Duration::from_secs(2);
-const OUTDATED: ApiError = ApiError::Conflict("the definitions have changed meanwhile");
+const METADATA_TIMEOUT: Duration = Duration::from_secs(2);
+const OUTDATED_ERROR: ApiError = ApiError::Conflict("the definitions have changed meanwhile");
 
 pub(super) async fn configure(
     caller: &Caller,
     request: ConfigureFencingRequest,
 ) -> Result<ConfigureFencingResponse, ApiError> {
-    let given = request.config.ok_or_else(|| ApiError::bad_request("config", "is missing"))?;
-    if caller.about.level > 0 {
+    let requested = request.config.ok_or_else(|| ApiError::bad_request("config", "is missing"))?;
+    if caller.info.level > 0 {
         return Err(ApiError::bad_request("config", "sites are not fenced: define the devices in each site"));
     }
     caller.check_features(Features::FENCING).await?;
     let before = caller.latest_database().await?.rules.catalog;
     let mut revision = before.revision;
-    let config = device::config(&given, &before.fencing.config, revision + 1)
-        .map_err(|why| ApiError::bad_request("config", why))?;
+    let config = device::config(&requested, &before.fencing.config, revision + 1)
+        .map_err(|error| ApiError::bad_request("config", error))?;
     let (mut after, edits) = (Catalog::clone(&before), vec![Edit::Fencing(Arc::new(config))]);
     after.apply(edits.clone());
-    let changes = changes(&before, &after);
+    let changes = describe_changes(&before, &after);
     let mut warnings = warnings(caller, &after.fencing.config).await;
     warnings.extend(after.services.values().filter_map(|service| storage_warning(&after, service)));
     warnings.extend(after.services.values().filter_map(|service| freeze_warning(&after, service)));
     if !changes.is_empty() && !request.dry_run {
         if request.expected_revision.is_some_and(|expected| expected != revision) {
-            return Err(OUTDATED);
+            return Err(OUTDATED_ERROR);
         }
         caller.use_features(Features::FENCING).await?;
         if caller.change(ChangeKind::Catalog { edits, expected: revision }).await? != Applied::Done {
-            return Err(OUTDATED);
+            return Err(OUTDATED_ERROR);
         }
         revision += 1;
     }
     Ok(ConfigureFencingResponse { header: caller.header(), revision, changes, warnings })
 }
 
-fn changes(before: &Catalog, after: &Catalog) -> Vec<String> {
+fn describe_changes(before: &Catalog, after: &Catalog) -> Vec<String> {
     let (old, new) = (&before.fencing.config, &after.fencing.config);
     let names: BTreeSet<_> = old.devices.keys().chain(new.devices.keys()).collect();
     let change = |name| match (old.devices.get(name), new.devices.get(name)) {
@@ -85,45 +85,47 @@ fn changes(before: &Catalog, after: &Catalog) -> Vec<String> {
 /// Returns warnings about unknown nodes, and about the fence agents as installed on this node.
 async fn warnings(context: &Context, config: &FenceConfig) -> Vec<String> {
     let view = context.handle.view().view;
-    let strangers =
+    let non_members =
         config.nodes().into_iter().filter(|node| view.as_ref().is_some_and(|view| view.member(node).is_none()));
-    let mut warnings = Vec::from_iter(strangers.map(|node| format!("{node} is not a member")));
-    let (mut agents, deadline) = (BTreeMap::new(), Instant::now() + METADATA_TIME);
-    for one in config.devices.values().filter(|one| !one.is_watchdog).map(|one| device::message(one)) {
+    let mut warnings = Vec::from_iter(non_members.map(|node| format!("{node} is not a member")));
+    let (mut agents, deadline) = (BTreeMap::new(), Instant::now() + METADATA_TIMEOUT);
+    for entry in config.devices.values().filter(|entry| !entry.is_watchdog).map(|entry| device::message(entry)) {
         // A plan runs only installed fence agents, never a program of the caller's choice.
-        if !one.agent.starts_with('/') && !agents.contains_key(&one.agent) {
-            let late = |_| Err(format!("{} is slow to describe itself, so its parameters are not checked", one.agent));
+        if !entry.agent.starts_with('/') && !agents.contains_key(&entry.agent) {
+            let timed_out =
+                |_| Err(format!("{} is slow to describe itself, so its parameters are not checked", entry.agent));
             agents.insert(
-                one.agent.clone(),
-                timeout_at(deadline, fence_agent::describe(&one)).await.unwrap_or_else(late),
+                entry.agent.clone(),
+                timeout_at(deadline, fence_agent::describe(&entry)).await.unwrap_or_else(timed_out),
             );
         }
-        let mut faults = match agents.get(&one.agent) {
-            Some(Ok(Some(described))) => agent_faults(&one, described.clone()),
-            Some(Err(why)) => vec![format!("on {}: {why}", context.about.identity.name)],
+        let mut problems = match agents.get(&entry.agent) {
+            Some(Ok(Some(description))) => agent_problems(&entry, description.clone()),
+            Some(Err(error)) => vec![format!("on {}: {error}", context.info.identity.name)],
             Some(Ok(None)) | None => Vec::new(),
         };
-        if ["password", "passwd"].iter().any(|key| one.parameters.contains_key(*key)) {
-            faults.push("its password would be in the cluster database and in backups: use secrets".into());
+        if ["password", "passwd"].iter().any(|key| entry.parameters.contains_key(*key)) {
+            problems.push("its password would be in the cluster database and in backups: use secrets".into());
         }
-        warnings.extend(faults.into_iter().map(|fault| format!("device {}: {fault}", one.name)));
+        warnings.extend(problems.into_iter().map(|problem| format!("device {}: {problem}", entry.name)));
     }
     warnings
 }
 
-fn agent_faults(device: &v1::FenceDevice, mut described: v1::ServiceAgent) -> Vec<String> {
+fn agent_problems(device: &v1::FenceDevice, mut description: v1::ServiceAgent) -> Vec<String> {
     // Fence agents mark both the old and the new name of a parameter as required.
-    described.parameters.iter_mut().for_each(|parameter| parameter.required = false);
+    description.parameters.iter_mut().for_each(|parameter| parameter.required = false);
     let parameters = device.parameters.clone().into_iter().chain(device.secrets.clone()).collect();
-    let mut faults = metadata::faults(&v1::OcfAgent { agent: device.agent.clone(), parameters }, &described);
-    if described.actions.iter().all(|action| action.name != "status") {
-        faults.push(format!("{} has no action `status`, so it gives no proof", device.agent));
+    let mut problems =
+        metadata::parameter_errors(&v1::OcfAgent { agent: device.agent.clone(), parameters }, &description);
+    if description.actions.iter().all(|action| action.name != "status") {
+        problems.push(format!("{} has no action `status`, so it gives no proof", device.agent));
     }
-    if described.actions.iter().all(|action| action.name != "reboot") {
-        faults.push(format!(
+    if description.actions.iter().all(|action| action.name != "reboot") {
+        problems.push(format!(
             "{} has no action `reboot`, so a fenced node stays off; if it cuts access instead of power, it fails the power-off test and gives only one proof: use another device",
             device.agent
         ));
     }
-    faults
+    problems
 }

@@ -30,7 +30,7 @@ use super::shared::{
 use crate::definition::device;
 
 /// The state and the text of the refusal of a second power-off test.
-const OTHER_TEST: (&str, &str) = ("testing", "another test is under way");
+const TEST_IN_PROGRESS: (&str, &str) = ("testing", "another test is under way");
 
 async fn power_off(caller: &Caller, node: NodeName, level: u32) -> Result<(), ApiError> {
     caller.require(Need::Right(Right::Root))?;
@@ -46,7 +46,7 @@ async fn power_off(caller: &Caller, node: NodeName, level: u32) -> Result<(), Ap
     };
     let verdict = caller
         .handle
-        .look(move |access| access.judge_departure(&node, DepartureKind::Eviction, &BTreeSet::new()))
+        .inspect(move |access| access.departure_verdict(&node, DepartureKind::Eviction, &BTreeSet::new()))
         .await?;
     let catalog = &database.rules.catalog;
     let (config, view) = (&catalog.fencing.config, caller.handle.view().view);
@@ -60,16 +60,16 @@ async fn power_off(caller: &Caller, node: NodeName, level: u32) -> Result<(), Ap
             return Err(ApiError::bad_request("level", format!("{} has only the levels 1 to {levels}", target.name)));
         }
         _ if !catalog.maintained.is_empty() => ("maintenance", "end the maintenance first"),
-        _ if !catalog.fencing.tests.is_empty() => OTHER_TEST,
+        _ if !catalog.fencing.tests.is_empty() => TEST_IN_PROGRESS,
         DepartureVerdict::KeepsQuorum(_) if config.nodes().into_iter().any(is_absent) => {
             ("absent", "all nodes with a fence agent must be members, so that the test notices a wrong one going off")
         }
         DepartureVerdict::KeepsQuorum(_) => {
             caller.change_fencing(database.epoch, vec![FenceChange::BeginTest(target.clone(), level)]).await?;
-            if caller.latest_database().await?.rules.catalog.fencing.tests.iter().all(|one| *one == target) {
+            if caller.latest_database().await?.rules.catalog.fencing.tests.iter().all(|tested| *tested == target) {
                 return Ok(());
             }
-            OTHER_TEST
+            TEST_IN_PROGRESS
         }
         DepartureVerdict::Undecided | DepartureVerdict::Unknown => ("transition", "the cluster is changing: try again"),
         DepartureVerdict::EndsQuorum(_) | DepartureVerdict::Harmless => {
@@ -93,16 +93,18 @@ async fn confirm(caller: &Caller, request: ConfirmFencedRequest) -> Result<Vec<S
     slots.extend(caller.confirm_tickets(catalog, |_, site| *site == node).await?);
     let paths: Vec<_> = slots.iter().filter_map(instance_path).collect();
     if caller.handle.view().view.is_none_or(|view| view.member(&node).is_none()) {
-        caller.change_fencing(database.epoch, catalog.fencing.clearances(&node)).await?;
-        slots.extend(catalog.doubtful_slots(&node));
-        let kept: Vec<_> = catalog.kept.iter().filter(|(slot, at)| *at == node && !slots.contains(slot)).collect();
-        let change = ChangeKind::Catalog { edits: vec![Edit::Confirm(node.clone())], expected: catalog.revision };
-        if !kept.is_empty() && caller.change(change).await? != Applied::Done {
+        caller.change_fencing(database.epoch, catalog.fencing.clearing_changes(&node)).await?;
+        slots.extend(catalog.unaccounted_slots(&node));
+        let retained: Vec<_> =
+            catalog.unsupervised.iter().filter(|(slot, holder)| *holder == node && !slots.contains(slot)).collect();
+        let change =
+            ChangeKind::Catalog { edits: vec![Edit::ConfirmStopped(node.clone())], expected: catalog.revision };
+        if !retained.is_empty() && caller.change(change).await? != Applied::Done {
             return Err(ApiError::Conflict(
                 "the services have changed, so the node is confirmed only in part: repeat this",
             ));
         }
-        slots.extend(kept.into_iter().map(|(slot, _)| slot.clone()));
+        slots.extend(retained.into_iter().map(|(slot, _)| slot.clone()));
     } else if slots.is_empty() {
         return Err(ApiError::ClusterState { state: "member", text: "the node is a member, so it is not off" });
     }
@@ -110,7 +112,7 @@ async fn confirm(caller: &Caller, request: ConfirmFencedRequest) -> Result<Vec<S
         match caller.coordinate(None, None, Act::EndReservation { path: Some(path) }).await {
             // A new cluster reserves all names for a short time, which ends by itself.
             Ok(_) | Err(ApiError::Denied(Denial::Delayed)) => {}
-            Err(why) => return Err(why),
+            Err(error) => return Err(error),
         }
     }
     Ok(BTreeSet::from_iter(slots).iter().map(|slot| format!("{slot:?}")).collect())
@@ -132,7 +134,7 @@ impl FencingService for Handlers {
         let caller = Caller::of(&request)?;
         let database = caller.database().await?;
         let config = Some(device::config_message(&database.rules.catalog.fencing.config));
-        Ok(Response::new(GetFencingConfigResponse { header: caller.header_of(&database), config }))
+        Ok(Response::new(GetFencingConfigResponse { header: caller.database_header(&database), config }))
     }
 
     async fn test_fencing(&self, request: Request<TestFencingRequest>) -> RpcResult<TestFencingResponse> {
@@ -141,7 +143,7 @@ impl FencingService for Handlers {
         let TestFencingRequest { power_off_node, level } = request.into_inner();
         match power_off_node.as_str() {
             "" if level != 0 => return Err(ApiError::bad_request("level", "needs power_off_node").into()),
-            "" => drop(caller.ask_leader(RecoveryRequest::CheckDevices(true)).await?),
+            "" => drop(caller.request_leader(RecoveryRequest::CheckDevices(true)).await?),
             node => power_off(&caller, node_name("power_off_node", node)?, level).await?,
         }
         Ok(Response::new(TestFencingResponse { header: caller.header() }))

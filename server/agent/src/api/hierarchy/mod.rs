@@ -13,7 +13,7 @@ use tonic::{Request, Response};
 
 use self::watch::SiteWatch;
 use super::{
-    at::AT,
+    at::LEVEL_HEADER,
     shared::{
         context::{Caller, Context, Handlers, RpcResult, RpcStream},
         error::ApiError,
@@ -23,21 +23,22 @@ use super::{
 };
 
 /// Prefix of the names under which sites report in a cluster of clusters.
-pub const REPORTS: &str = "_quorate/sites/";
+pub const SITE_REPORTS_PREFIX: &str = "_quorate/sites/";
 
 /// Returns all sites, sorted by name.
 async fn sites(context: &Context) -> Result<Vec<Site>, ApiError> {
-    let about = &context.about;
+    let about = &context.info;
     if about.level == 0 {
         let problem = match &about.levels[..] {
             [_, above @ ..] if !above.is_empty() => format!("must name a cluster of clusters: {}", above.join(" or ")),
             _ => format!("must name a cluster of clusters; {} belongs to none", about.cluster),
         };
-        return Err(ApiError::bad_request(AT, problem));
+        return Err(ApiError::bad_request(LEVEL_HEADER, problem));
     }
-    let reports = context.handle.look(|access| {
-        let names = access.state().into_iter().flat_map(|state| state.names_from(REPORTS));
-        let reports = names.map_while(|(path, name)| Some((path.as_str().strip_prefix(REPORTS)?.to_owned(), name)));
+    let reports = context.handle.inspect(|access| {
+        let names = access.state().into_iter().flat_map(|state| state.names_from(SITE_REPORTS_PREFIX));
+        let reports =
+            names.map_while(|(path, name)| Some((path.as_str().strip_prefix(SITE_REPORTS_PREFIX)?.to_owned(), name)));
         // The last session that reported has the last report.
         let last = |(site, name): (String, &quorate_core::coordination::state::Name)| {
             Some((site, name.holders.values().next_back()?.value.clone()))
@@ -54,8 +55,8 @@ async fn sites(context: &Context) -> Result<Vec<Site>, ApiError> {
         // The last report of a site outlasts its tickets.
         let has_tickets = has_quorum && matches!(node.state(), NodeState::Member | NodeState::Leaving);
         let report = report(&node.node_name);
-        let report =
-            report.map(|one| SiteReport { tickets: if has_tickets { one.tickets } else { Vec::new() }, ..one });
+        let report = report
+            .map(|latest| SiteReport { tickets: if has_tickets { latest.tickets } else { Vec::new() }, ..latest });
         Site { state: node.state, is_self: node.is_self, report, site_name: node.node_name }
     };
     Ok(nodes.into_iter().map(site).collect())
@@ -63,10 +64,10 @@ async fn sites(context: &Context) -> Result<Vec<Site>, ApiError> {
 
 /// Refuses the departure of a site whose ticket is in maintenance. Its services would stop, and start nowhere else.
 pub(super) async fn check_leave(caller: &Caller) -> Result<(), ApiError> {
-    if caller.about.level > 0 && caller.handle.epoch() > 0 {
+    if caller.info.level > 0 && caller.handle.epoch() > 0 {
         let catalog = caller.latest_database().await?.rules.catalog;
-        let me = &caller.about.identity.name;
-        if catalog.kept.iter().any(|(slot, site)| site == me && catalog.is_maintained(&slot.service, site)) {
+        let me = &caller.info.identity.name;
+        if catalog.unsupervised.iter().any(|(slot, site)| site == me && catalog.is_maintained(&slot.service, site)) {
             let text = "a ticket of this site cannot move: end the maintenance first";
             return Err(ApiError::ClusterState { state: "maintenance", text });
         }
@@ -80,7 +81,7 @@ impl HierarchyService for Handlers {
 
     async fn list_levels(&self, request: Request<ListLevelsRequest>) -> RpcResult<ListLevelsResponse> {
         let caller = Caller::of(&request)?;
-        Ok(Response::new(ListLevelsResponse { header: caller.header(), levels: caller.about.levels.clone() }))
+        Ok(Response::new(ListLevelsResponse { header: caller.header(), levels: caller.info.levels.clone() }))
     }
 
     async fn list_sites(&self, request: Request<ListSitesRequest>) -> RpcResult<ListSitesResponse> {

@@ -7,9 +7,9 @@ use tokio::time::sleep;
 
 use super::sites;
 use crate::api::shared::{
-    context::{Caller, Context, Watcher},
+    context::{Caller, Context, WatchSlot},
     error::ApiError,
-    watch::{QUIET, Watch},
+    watch::{BOOKMARK_INTERVAL, Watch},
 };
 
 /// One stream of `WatchSites`.
@@ -17,17 +17,22 @@ use crate::api::shared::{
 pub struct SiteWatch {
     context: Arc<Context>,
     /// The initial list of sites, until it is sent.
-    first: Option<Vec<Site>>,
-    told: Vec<Site>,
-    _watcher: Watcher,
+    initial: Option<Vec<Site>>,
+    last_sent: Vec<Site>,
+    _watcher: WatchSlot,
 }
 
 impl SiteWatch {
     /// # Errors
     /// [`ApiError::LimitReached`], and [`ApiError::BadRequest`] where there are no sites.
     pub async fn open(caller: &Caller) -> Result<Self, ApiError> {
-        let first = Some(sites(caller).await?);
-        Ok(Self { first, told: Vec::new(), _watcher: caller.watcher()?, context: Arc::clone(&caller.context) })
+        let initial = Some(sites(caller).await?);
+        Ok(Self {
+            initial,
+            last_sent: Vec::new(),
+            _watcher: caller.watch_slot()?,
+            context: Arc::clone(&caller.context),
+        })
     }
 }
 
@@ -35,20 +40,20 @@ impl Watch for SiteWatch {
     type Message = WatchSitesResponse;
 
     async fn next(&mut self) -> Result<Vec<WatchSitesResponse>, ApiError> {
-        let now = match self.first.take() {
-            Some(first) => first,
+        let current = match self.initial.take() {
+            Some(initial) => initial,
             None => {
                 tokio::select! {
                     () = self.context.stopping.cancelled() => return Err(ApiError::Stopping),
-                    () = sleep(QUIET) => sites(&self.context).await?,
+                    () = sleep(BOOKMARK_INTERVAL) => sites(&self.context).await?,
                 }
             }
         };
-        let message = if now == self.told {
+        let message = if current == self.last_sent {
             Message::Bookmark(Bookmark {})
         } else {
-            self.told.clone_from(&now);
-            Message::Sites(SiteList { sites: now })
+            self.last_sent.clone_from(&current);
+            Message::Sites(SiteList { sites: current })
         };
         Ok(vec![WatchSitesResponse { header: self.context.header(), message: Some(message) }])
     }

@@ -7,7 +7,7 @@ use std::{sync::Arc, time::Duration};
 
 use quorate_core::{
     DepartureKind, Outcome,
-    status::{NodeStatus, Standing},
+    status::{MembershipState, NodeStatus},
     types::NodeName,
 };
 use quorate_proto::v1::{
@@ -20,42 +20,42 @@ use tonic::{Request, Response};
 use self::watch::{MembershipWatch, figures_interval};
 use super::shared::{
     context::{Caller, Handlers, RpcResult, RpcStream},
-    deadline::in_time,
-    departure::accepts_end,
+    deadline::with_deadline,
+    departure::accepts_quorum_loss,
     error::ApiError,
     map,
-    page::{self, Listing},
+    page::{self, PageTokens},
     request::node_name,
     watch::stream,
 };
 
 /// Maximum bytes of an eviction's reason.
-const MAX_REASON: usize = 256;
+const MAX_REASON_BYTES: usize = 256;
 /// Default number of nodes in a page.
-const PAGE: usize = 1000;
+const DEFAULT_PAGE_SIZE: usize = 1000;
 
 /// How long a departure waits for its record in the history. The agent cannot write it afterwards.
-const LAST_RECORD: Duration = Duration::from_millis(500);
+const AUDIT_FLUSH_TIMEOUT: Duration = Duration::from_millis(500);
 
 async fn list(caller: &Caller, request: ListNodesRequest) -> Result<ListNodesResponse, ApiError> {
-    let size = page::size(request.page_size, PAGE)?;
-    let listing = Listing::of("nodes", "");
-    let after = listing.node(&request.page_token)?;
+    let size = page::size(request.page_size, DEFAULT_PAGE_SIZE)?;
+    let listing = PageTokens::of("nodes", "");
+    let after = listing.read_node(&request.page_token)?;
     let mut nodes = caller.handle.nodes().await?;
-    nodes.sort_by(|a, b| place(a).cmp(&place(b)));
+    nodes.sort_by(|a, b| sort_key(a).cmp(&sort_key(b)));
     if let Some((is_member, name)) = after {
-        nodes.retain(|node| place(node) > (!is_member, &name));
+        nodes.retain(|node| sort_key(node) > (!is_member, &name));
     }
-    let me = &caller.about.identity.name;
+    let me = &caller.info.identity.name;
     let mut page: Vec<_> = nodes.iter().take(size + 1).map(|node| map::node(node, me)).collect();
-    let more = page::cut(&mut page, size).is_some();
+    let more = page::truncate(&mut page, size).is_some();
     let last = nodes.get(page.len().saturating_sub(1)).filter(|_| more);
-    let next_page_token = last.map(|node| listing.after_node(!place(node).0, &node.name)).unwrap_or_default();
+    let next_page_token = last.map(|node| listing.after_node(!sort_key(node).0, &node.name)).unwrap_or_default();
     Ok(ListNodesResponse { header: caller.header(), nodes: page, next_page_token })
 }
 
 async fn get(caller: &Caller, request: GetNodeRequest) -> Result<GetNodeResponse, ApiError> {
-    let me = &caller.about.identity.name;
+    let me = &caller.info.identity.name;
     let name = if request.node_name.is_empty() { me.clone() } else { node_name("node_name", &request.node_name)? };
     let node = caller.handle.node(name).await?;
     let node = node.ok_or(ApiError::NodeNotFound { name: request.node_name })?;
@@ -63,29 +63,29 @@ async fn get(caller: &Caller, request: GetNodeRequest) -> Result<GetNodeResponse
 }
 
 fn view(caller: &Caller) -> Result<GetViewResponse, ApiError> {
-    let now = caller.handle.view();
-    let view = now.view.ok_or(ApiError::NoView)?;
+    let status = caller.handle.view();
+    let view = status.view.ok_or(ApiError::NoView)?;
     Ok(GetViewResponse {
-        header: caller.header_at(Some(&view.id)),
-        view: Some(map::view(&view, !view.contains(&caller.about.identity))),
-        state: map::view_state(now.state).into(),
+        header: caller.header_for_view(Some(&view.id)),
+        view: Some(map::view(&view, !view.contains(&caller.info.identity))),
+        state: map::view_state(status.state).into(),
     })
 }
 
 async fn evict(caller: &Caller, request: EvictNodeRequest, accepts_end: bool) -> Result<EvictNodeResponse, ApiError> {
     let name = node_name("node_name", &request.node_name)?;
-    if request.reason.len() > MAX_REASON {
-        let problem = format!("has {} bytes; at most {MAX_REASON} are allowed", request.reason.len());
+    if request.reason.len() > MAX_REASON_BYTES {
+        let problem = format!("has {} bytes; at most {MAX_REASON_BYTES} are allowed", request.reason.len());
         return Err(ApiError::bad_request("reason", problem));
     }
     // The core refuses to evict the node itself.
-    let is_myself = name == caller.about.identity.name;
-    let turn = caller.context.await_departure(&name, DepartureKind::Eviction, accepts_end || is_myself).await?;
+    let is_self = name == caller.info.identity.name;
+    let slot = caller.context.await_departure(&name, DepartureKind::Eviction, accepts_end || is_self).await?;
     // From here on the eviction takes effect, even if the caller gives up.
     let (context, evicted) = (Arc::clone(&caller.context), name.clone());
     let eviction = tokio::spawn(async move {
-        check(context.handle.evict(evicted.clone(), request.reason).await?, &evicted, "is evicted already")?;
-        turn.keep_until_gone(&context, &evicted);
+        check_outcome(context.handle.evict(evicted.clone(), request.reason).await?, &evicted, "is evicted already")?;
+        slot.hold_until_departed(&context, &evicted);
         Ok::<_, ApiError>(())
     });
     eviction.await.map_err(|_| ApiError::Stopping)??;
@@ -96,25 +96,27 @@ async fn evict(caller: &Caller, request: EvictNodeRequest, accepts_end: bool) ->
 async fn readmit(caller: &Caller, request: ReadmitNodeRequest) -> Result<ReadmitNodeResponse, ApiError> {
     let name = node_name("node_name", &request.node_name)?;
     let outcome = caller.handle.readmit(name.clone()).await?;
-    check(outcome, &name, "is not evicted")?;
+    check_outcome(outcome, &name, "is not evicted")?;
     caller.audit(format!("readmission of {name} requested"));
     Ok(ReadmitNodeResponse { header: caller.header() })
 }
 
 /// Returns the sort key of a node: members first, then the other nodes, each group by name.
-fn place(node: &NodeStatus) -> (bool, &NodeName) {
-    (node.standing != Standing::Member, &node.name)
+fn sort_key(node: &NodeStatus) -> (bool, &NodeName) {
+    (node.membership != MembershipState::Member, &node.name)
 }
 
-fn check(outcome: Outcome, name: &NodeName, state: &'static str) -> Result<(), ApiError> {
+fn check_outcome(outcome: Outcome, name: &NodeName, state: &'static str) -> Result<(), ApiError> {
     match outcome {
         Outcome::Done => Ok(()),
         Outcome::Refounded(_) | Outcome::NotRefounded(_) => {
             Err(ApiError::Internal("unexpected response to EvictNode or ReadmitNode"))
         }
         Outcome::WrongState => Err(ApiError::EvictionState { name: name.to_string(), state }),
-        Outcome::Myself => Err(ApiError::bad_request("node_name", "is the answering node itself: use Leave instead")),
-        Outcome::TooMany => Err(ApiError::LimitReached { what: "evictions", limit: None }),
+        Outcome::SelfEviction => {
+            Err(ApiError::bad_request("node_name", "is the answering node itself: use Leave instead"))
+        }
+        Outcome::TooMany => Err(ApiError::LimitReached { resource: "evictions", limit: None }),
     }
 }
 
@@ -147,20 +149,20 @@ impl MembershipService for Handlers {
 
     async fn leave(&self, request: Request<LeaveRequest>) -> RpcResult<LeaveResponse> {
         let caller = Caller::of(&request)?;
-        if ![0, caller.about.starts].contains(&request.get_ref().boot_count) {
+        if ![0, caller.info.boot_count].contains(&request.get_ref().boot_count) {
             let text =
                 "the agent has restarted meanwhile, and stays: its node may have been fenced, see `quorate history`";
             return Err(ApiError::ClusterState { state: "restarted", text }.into());
         }
         super::hierarchy::check_leave(&caller).await?;
         let (me, accepts_end) =
-            (&caller.about.identity.name, accepts_end(request.get_ref().end_quorum, request.metadata()));
-        let turn = caller.context.await_departure(me, DepartureKind::Leave, accepts_end).await?;
+            (&caller.info.identity.name, accepts_quorum_loss(request.get_ref().end_quorum, request.metadata()));
+        let slot = caller.context.await_departure(me, DepartureKind::Leave, accepts_end).await?;
         caller.audit(format!("departure of {me} requested"));
         if caller.handle.epoch() > 0 {
-            in_time(LAST_RECORD, caller.gate.audit.recorded()).await;
+            with_deadline(AUDIT_FLUSH_TIMEOUT, caller.gate.audit.flush()).await;
         }
-        turn.keep_until_gone(&caller, me);
+        slot.hold_until_departed(&caller, me);
         let result = caller.handle.leave().await.map_err(ApiError::from)?;
         Ok(Response::new(LeaveResponse {
             header: caller.header(),
@@ -171,7 +173,7 @@ impl MembershipService for Handlers {
 
     async fn evict_node(&self, request: Request<EvictNodeRequest>) -> RpcResult<EvictNodeResponse> {
         let caller = Caller::of(&request)?;
-        let accepts_end = accepts_end(request.get_ref().end_quorum, request.metadata());
+        let accepts_end = accepts_quorum_loss(request.get_ref().end_quorum, request.metadata());
         Ok(Response::new(evict(&caller, request.into_inner(), accepts_end).await?))
     }
 

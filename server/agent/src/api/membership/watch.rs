@@ -10,35 +10,35 @@ use quorate_proto::v1::{
 };
 use tokio::time::{Interval, MissedTickBehavior, interval_at};
 
-use super::changes::{Changes, News};
+use super::changes::{ChangedNodes, NodeUpdate};
 use crate::{
     api::shared::{
         context::{Caller, Context},
         error::ApiError,
-        events::happened,
+        events::event_payload,
         map,
-        page::pack,
-        watch::{Feed, Step, Watch},
+        page::split_by_size,
+        watch::{ClusterFeed, ClusterFeedItem, Watch},
     },
-    driver::{Beginning, ClusterEvent, Seen},
+    driver::{ClusterEvent, StreamStart, ViewCursor},
 };
 
 /// Shortest time between two reports of figures.
-const MIN_FIGURES: Duration = Duration::from_millis(100);
+const MIN_FIGURES_INTERVAL: Duration = Duration::from_millis(100);
 /// Longest time between two reports of figures.
-const MAX_FIGURES: Duration = Duration::from_secs(3600);
+const MAX_FIGURES_INTERVAL: Duration = Duration::from_secs(3600);
 
 /// Checks the time between two reports of figures.
 ///
 /// # Errors
 /// [`ApiError::BadRequest`].
-pub fn figures_interval(asked: Option<prost_types::Duration>) -> Result<Option<Duration>, ApiError> {
-    let Some(asked) = asked else { return Ok(None) };
-    let span = u64::try_from(asked.seconds).ok().zip(u32::try_from(asked.nanos).ok());
-    let span =
-        span.and_then(|(seconds, nanos)| Duration::from_secs(seconds).checked_add(Duration::from_nanos(nanos.into())));
-    match span {
-        Some(span) if (MIN_FIGURES..=MAX_FIGURES).contains(&span) => Ok(Some(span)),
+pub fn figures_interval(requested: Option<prost_types::Duration>) -> Result<Option<Duration>, ApiError> {
+    let Some(requested) = requested else { return Ok(None) };
+    let interval = u64::try_from(requested.seconds).ok().zip(u32::try_from(requested.nanos).ok());
+    let interval = interval
+        .and_then(|(seconds, nanos)| Duration::from_secs(seconds).checked_add(Duration::from_nanos(nanos.into())));
+    match interval {
+        Some(interval) if (MIN_FIGURES_INTERVAL..=MAX_FIGURES_INTERVAL).contains(&interval) => Ok(Some(interval)),
         _ => Err(ApiError::bad_request("figures_interval", "must be 100 ms to 1 h")),
     }
 }
@@ -47,10 +47,10 @@ pub fn figures_interval(asked: Option<prost_types::Duration>) -> Result<Option<D
 #[derive(Debug)]
 pub struct MembershipWatch {
     context: Arc<Context>,
-    feed: Feed,
-    changes: Changes,
-    figures: Option<Interval>,
-    seen: Seen,
+    feed: ClusterFeed,
+    changes: ChangedNodes,
+    figures_timer: Option<Interval>,
+    view_cursor: ViewCursor,
     head: Option<ViewId>,
 }
 
@@ -58,39 +58,46 @@ impl MembershipWatch {
     /// Opens a stream after `cursor`, with figures at this interval.
     ///
     /// # Errors
-    /// Those of [`Feed::open`].
+    /// Those of [`ClusterFeed::open`].
     pub async fn open(caller: &Caller, cursor: &str, figures: Option<Duration>) -> Result<Self, ApiError> {
-        let feed = Feed::open(caller, cursor, true).await?;
-        let figures = figures.map(|span| {
-            let mut ticks = interval_at(tokio::time::Instant::now() + span, span);
+        let feed = ClusterFeed::open(caller, cursor, true).await?;
+        let figures = figures.map(|interval| {
+            let mut ticks = interval_at(tokio::time::Instant::now() + interval, interval);
             ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
             ticks
         });
         let context = Arc::clone(&caller.context);
-        Ok(Self { context, feed, changes: Changes::new(), figures, seen: Seen::default(), head: None })
+        Ok(Self {
+            context,
+            feed,
+            changes: ChangedNodes::new(),
+            figures_timer: figures,
+            view_cursor: ViewCursor::default(),
+            head: None,
+        })
     }
 
     /// Returns the snapshot, followed by the nodes that do not fit into it.
-    async fn begin(&mut self, beginning: Beginning, reason: SnapshotReason) -> Result<Vec<Message>, ApiError> {
+    async fn on_start(&mut self, start: StreamStart, reason: SnapshotReason) -> Result<Vec<Message>, ApiError> {
         let nodes = self.context.handle.nodes().await?;
-        self.changes.told_all(&nodes);
-        let me = &self.context.about.identity;
+        self.changes.on_snapshot(&nodes);
+        let me = &self.context.info.identity;
         let mut parts =
-            pack(nodes.iter().map(|node| map::node(node, &me.name)), prost::Message::encoded_len).into_iter();
+            split_by_size(nodes.iter().map(|node| map::node(node, &me.name)), prost::Message::encoded_len).into_iter();
         let snapshot = MembershipSnapshot {
             reason: reason.into(),
-            view: beginning.view.as_ref().map(|view| map::view(view, !view.contains(me))),
-            state: map::view_state(beginning.state).into(),
+            view: start.view.as_ref().map(|view| map::view(view, !view.contains(me))),
+            state: map::view_state(start.state).into(),
             nodes: parts.next().unwrap_or_default(),
         };
-        (self.seen, self.head) = (beginning.seen, beginning.head);
+        (self.view_cursor, self.head) = (start.cursor, start.head);
         Ok(iter::once(Message::Snapshot(snapshot)).chain(parts.flatten().map(Message::Node)).collect())
     }
 
-    fn happened(&mut self, event: &ClusterEvent) -> Option<Message> {
-        self.seen.clone_from(&event.seen);
+    fn on_event(&mut self, event: &ClusterEvent) -> Option<Message> {
+        self.view_cursor.clone_from(&event.cursor);
         self.head.clone_from(&event.head);
-        match happened(&event.what) {
+        match event_payload(&event.kind) {
             Kind::View(view) => Some(Message::View(view)),
             Kind::TransitionStarted(started) => Some(Message::TransitionStarted(started)),
             Kind::ViewStable(stable) => Some(Message::ViewStable(stable)),
@@ -104,30 +111,30 @@ impl MembershipWatch {
     }
 
     async fn fetch_changes(&mut self) -> Result<Vec<Message>, ApiError> {
-        let News { nodes, forgotten } = self.changes.fetch(&self.context.handle).await?;
-        let nodes = nodes.iter().map(|node| Message::Node(map::node(node, &self.context.about.identity.name)));
+        let NodeUpdate { nodes, forgotten } = self.changes.fetch(&self.context.handle).await?;
+        let nodes = nodes.iter().map(|node| Message::Node(map::node(node, &self.context.info.identity.name)));
         let forgotten = forgotten.iter().map(|name| NodeForgotten { node_name: name.to_string() });
         Ok(nodes.chain(forgotten.map(Message::NodeForgotten)).collect())
     }
 
-    async fn said(&mut self) -> Result<Vec<Message>, ApiError> {
+    async fn next_messages(&mut self) -> Result<Vec<Message>, ApiError> {
         tokio::select! {
             step = self.feed.next() => Ok(match step? {
-                Step::Begin(beginning, reason) => self.begin(beginning, reason).await?,
-                Step::Event(event) => self.happened(&event).into_iter().collect(),
-                Step::Quiet => vec![Message::Bookmark(Bookmark {})],
-                Step::Changed(name) => {
-                    self.changes.changed(name);
+                ClusterFeedItem::Snapshot(start, reason) => self.on_start(start, reason).await?,
+                ClusterFeedItem::Event(event) => self.on_event(&event).into_iter().collect(),
+                ClusterFeedItem::Idle => vec![Message::Bookmark(Bookmark {})],
+                ClusterFeedItem::NodeChanged(name) => {
+                    self.changes.mark_changed(name);
                     Vec::new()
                 }
-                Step::AllChanged => {
-                    self.changes.all_changed();
+                ClusterFeedItem::AllNodesChanged => {
+                    self.changes.mark_all_changed();
                     Vec::new()
                 }
             }),
-            () = self.changes.due() => self.fetch_changes().await,
-            Some(_) = OptionFuture::from(self.figures.as_mut().map(Interval::tick)) => {
-                self.changes.all_changed();
+            () = self.changes.wait_until_due() => self.fetch_changes().await,
+            Some(_) = OptionFuture::from(self.figures_timer.as_mut().map(Interval::tick)) => {
+                self.changes.mark_all_changed();
                 self.fetch_changes().await
             }
         }
@@ -138,18 +145,18 @@ impl Watch for MembershipWatch {
     type Message = WatchMembershipResponse;
 
     async fn next(&mut self) -> Result<Vec<WatchMembershipResponse>, ApiError> {
-        let said = self.said().await?;
-        if said.is_empty() {
+        let messages = self.next_messages().await?;
+        if messages.is_empty() {
             return Ok(Vec::new());
         }
-        self.feed.sent();
-        let cursor = self.context.cursors.write(&self.seen);
-        let header = self.context.header_at(self.head.as_ref());
+        self.feed.on_sent();
+        let cursor = self.context.cursors.write(&self.view_cursor);
+        let header = self.context.header_for_view(self.head.as_ref());
         let response = |message| WatchMembershipResponse {
             header: header.clone(),
             cursor: cursor.clone(),
             message: Some(message),
         };
-        Ok(said.into_iter().map(response).collect())
+        Ok(messages.into_iter().map(response).collect())
     }
 }

@@ -3,7 +3,7 @@
 mod watch;
 
 use quorate_core::{
-    access::{Need, Reach},
+    access::{Need, PathAccess},
     coordination::state::Binding,
     types::Revision,
     wire::{Act, Done},
@@ -17,65 +17,67 @@ use tonic::{Request, Response};
 
 use self::watch::NameWatch;
 use super::shared::{
-    context::{Caller, Handlers, RpcResult, RpcStream, filtered},
-    coordination::{binding, bindings, duration, token, weight},
+    context::{Caller, Handlers, RpcResult, RpcStream, mark_filtered},
+    coordination::{binding, binding_size, bindings, duration, token},
     error::ApiError,
-    page::{self, Listing},
-    request::{claimable, is_latest, path, request_id, session_id},
+    page::{self, PageTokens},
+    request::{claimable_path, is_latest, path, request_id, session_id},
     watch::stream,
 };
-use crate::driver::Access;
+use crate::driver::NodeReader;
 
 /// Default number of bindings in a page.
-const PAGE: usize = 100;
+const DEFAULT_PAGE_SIZE: usize = 100;
 
 async fn bind(caller: &Caller, request: BindNameRequest) -> Result<BindNameResponse, ApiError> {
     let act = Act::Bind {
-        path: claimable("path", &request.path)?,
+        path: claimable_path("path", &request.path)?,
         value: request.value.into(),
         shared: request.shared,
         expected: request.expected_revision.map(Revision),
     };
-    let (proof, id) = (caller.proof(&request.session)?, request_id(&request.request_id)?);
-    let (done, at) = caller.coordinate(Some(proof), id, act).await?;
+    let (proof, id) = (caller.session_proof(&request.session)?, request_id(&request.request_id)?);
+    let (done, revision) = caller.coordinate(Some(proof), id, act).await?;
     let Done::Bound { token: granted, modified } = done else {
         return Err(ApiError::Internal("unexpected response to BindName"));
     };
-    let header = caller.header_when(at);
+    let header = caller.header_at_revision(revision);
     Ok(BindNameResponse { header, token: Some(token(granted)), modified_revision: modified.0 })
 }
 
 async fn unbind(caller: &Caller, request: UnbindNameRequest) -> Result<UnbindNameResponse, ApiError> {
     let act = Act::Unbind { path: path("path", &request.path)?, expected: request.expected_revision.map(Revision) };
-    let (proof, id) = (caller.proof(&request.session)?, request_id(&request.request_id)?);
-    let (_, at) = caller.coordinate(Some(proof), id, act).await?;
-    Ok(UnbindNameResponse { header: caller.header_when(at) })
+    let (proof, id) = (caller.session_proof(&request.session)?, request_id(&request.request_id)?);
+    let (_, revision) = caller.coordinate(Some(proof), id, act).await?;
+    Ok(UnbindNameResponse { header: caller.header_at_revision(revision) })
 }
 
 async fn list(caller: &Caller, request: ListNamesRequest) -> Result<ListNamesResponse, ApiError> {
-    let prefix = caller.prefix("prefix", request.prefix)?;
-    let (size, listing) = (page::size(request.page_size, PAGE)?, Listing::of("names", &prefix));
-    let after = listing.text(&request.page_token)?;
-    let after = after.map(|text| place(&text).ok_or(ApiError::BadPageToken)).transpose()?;
-    let sight = caller.permit.sight();
-    let (shown, wanted) = (sight.clone(), prefix.clone());
-    let page = move |access: Access<'_>| {
+    let prefix = caller.readable_prefix("prefix", request.prefix)?;
+    let (size, listing) = (page::size(request.page_size, DEFAULT_PAGE_SIZE)?, PageTokens::of("names", &prefix));
+    let after = listing.read_text(&request.page_token)?;
+    let after = after.map(|text| parse_position(&text).ok_or(ApiError::BadPageToken)).transpose()?;
+    let filter = caller.permit.path_filter();
+    let (reader_filter, reader_prefix) = (filter.clone(), prefix.clone());
+    let page = move |access: NodeReader<'_>| {
         let from = after.as_ref().map_or("", |(path, _)| path.as_str());
-        let is_later = |one: &Binding| {
-            after.as_ref().is_none_or(|(path, session)| (one.path.as_str(), one.session) > (path.as_str(), *session))
+        let is_later = |bound: &Binding| {
+            after
+                .as_ref()
+                .is_none_or(|(path, session)| (bound.path.as_str(), bound.session) > (path.as_str(), *session))
         };
         let state = access.state().into_iter();
-        let rest = state.flat_map(|state| bindings(state, &shown, &wanted, from)).filter(is_later);
-        (rest.take(size + 1).collect::<Vec<_>>(), access.all_reserved().and_then(duration))
+        let rest = state.flat_map(|state| bindings(state, &reader_filter, &reader_prefix, from)).filter(is_later);
+        (rest.take(size + 1).collect::<Vec<_>>(), access.all_reserved_for().and_then(duration))
     };
-    let ((page, all_reserved_for), at) = caller.look(is_latest(request.consistency), page).await?;
-    let found = page.len();
-    let bindings = page::first_part(page.iter().take(size).map(|one| binding(one, &sight)), weight);
-    let last = bindings.last().filter(|_| bindings.len() < found);
+    let ((page, all_reserved_for), revision) = caller.read_state(is_latest(request.consistency), page).await?;
+    let count = page.len();
+    let bindings = page::first_part(page.iter().take(size).map(|bound| binding(bound, &filter)), binding_size);
+    let last = bindings.last().filter(|_| bindings.len() < count);
     let next_page_token =
         last.map(|last| listing.after_text(&format!("{} {}", last.session_id, last.path))).unwrap_or_default();
     Ok(ListNamesResponse {
-        header: filtered(caller.header_when(at), &sight, &prefix),
+        header: mark_filtered(caller.header_at_revision(revision), &filter, &prefix),
         bindings,
         next_page_token,
         all_reserved_for,
@@ -83,7 +85,7 @@ async fn list(caller: &Caller, request: ListNamesRequest) -> Result<ListNamesRes
 }
 
 /// Parses the position at which a page ended: a path, and a session at that path.
-fn place(text: &str) -> Option<(String, quorate_core::types::SessionId)> {
+fn parse_position(text: &str) -> Option<(String, quorate_core::types::SessionId)> {
     let (session, path) = text.split_once(' ')?;
     Some((path.to_owned(), session_id("page_token", session).ok()?))
 }
@@ -103,18 +105,23 @@ impl NameService for Handlers {
     async fn get_name(&self, request: Request<GetNameRequest>) -> RpcResult<GetNameResponse> {
         let caller = Caller::of(&request)?;
         let GetNameRequest { path: text, consistency, .. } = request.into_inner();
-        let wanted = caller.readable("path", &text)?;
-        let found = move |access: Access<'_>| {
-            let name = access.state().and_then(|state| state.name(wanted.as_str()));
+        let name_path = caller.readable_path("path", &text)?;
+        let holders = move |access: NodeReader<'_>| {
+            let name = access.state().and_then(|state| state.name(name_path.as_str()));
             let sessions = name.into_iter().flat_map(|name| name.holders.keys().map(move |session| (name, session)));
-            let found = sessions.filter_map(|(name, session)| name.binding(&wanted, *session)).collect::<Vec<_>>();
-            (found, access.reserved(&wanted).and_then(duration))
+            let holders = sessions.filter_map(|(name, session)| name.binding(&name_path, *session)).collect::<Vec<_>>();
+            (holders, access.reserved_for(&name_path).and_then(duration))
         };
-        let ((found, reserved_for), at) = caller.look(is_latest(consistency), found).await?;
-        let binding_count = u32::try_from(found.len()).unwrap_or(u32::MAX);
-        let sight = caller.permit.sight();
-        let bindings = page::first_part(found.iter().map(|one| binding(one, &sight)), weight);
-        Ok(Response::new(GetNameResponse { header: caller.header_when(at), bindings, binding_count, reserved_for }))
+        let ((holders, reserved_for), revision) = caller.read_state(is_latest(consistency), holders).await?;
+        let binding_count = u32::try_from(holders.len()).unwrap_or(u32::MAX);
+        let filter = caller.permit.path_filter();
+        let bindings = page::first_part(holders.iter().map(|bound| binding(bound, &filter)), binding_size);
+        Ok(Response::new(GetNameResponse {
+            header: caller.header_at_revision(revision),
+            bindings,
+            binding_count,
+            reserved_for,
+        }))
     }
 
     async fn end_reservation(&self, request: Request<EndReservationRequest>) -> RpcResult<EndReservationResponse> {
@@ -123,12 +130,16 @@ impl NameService for Handlers {
         let path = (!text.is_empty()).then(|| path("path", &text)).transpose()?;
         if path.is_none() {
             let rules = caller.gate.rules.get();
-            rules.rules.spaces.keys().try_for_each(|space| caller.require(Need::Path(space.clone(), Reach::Use)))?;
+            rules
+                .rules
+                .spaces
+                .keys()
+                .try_for_each(|space| caller.require(Need::Path(space.clone(), PathAccess::Use)))?;
         }
-        let (_, at) = caller.coordinate(None, None, Act::EndReservation { path: path.clone() }).await?;
+        let (_, revision) = caller.coordinate(None, None, Act::EndReservation { path: path.clone() }).await?;
         caller.free_duties(path.as_ref()).await?;
         caller.audit(format!("reservation of {} ended", if text.is_empty() { "all names" } else { &text }));
-        Ok(Response::new(EndReservationResponse { header: caller.header_when(at) }))
+        Ok(Response::new(EndReservationResponse { header: caller.header_at_revision(revision) }))
     }
 
     async fn list_names(&self, request: Request<ListNamesRequest>) -> RpcResult<ListNamesResponse> {
@@ -138,7 +149,7 @@ impl NameService for Handlers {
     async fn watch_names(&self, request: Request<WatchNamesRequest>) -> RpcResult<Self::WatchNamesStream> {
         let caller = Caller::of(&request)?;
         let WatchNamesRequest { prefix: text, cursor, .. } = request.into_inner();
-        let watch = NameWatch::open(&caller, caller.prefix("prefix", text)?, &cursor).await?;
+        let watch = NameWatch::open(&caller, caller.readable_prefix("prefix", text)?, &cursor).await?;
         Ok(Response::new(Box::pin(stream(watch, caller.permit))))
     }
 }

@@ -24,7 +24,7 @@ use crate::{
 };
 
 /// Timeout for the new cluster to get quorum.
-const PATIENCE: Duration = Duration::from_secs(10);
+const QUORUM_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Forms the new cluster, or only reports the consequences.
 ///
@@ -33,9 +33,9 @@ const PATIENCE: Duration = Duration::from_secs(10);
 /// [`ApiError::SilentMember`], [`ApiError::Conflict`], [`ApiError::ForcePending`], [`ApiError::Stopping`].
 pub async fn force(caller: &Caller, request: ForceNewClusterRequest) -> Result<ForceNewClusterResponse, ApiError> {
     let before = caller.handle.quorum().await?;
-    let present = before.cluster.ok_or_else(ApiError::unformed)?;
-    if !request.dry_run && request.cluster_uid != present.to_string() {
-        let problem = format!("must be the uid of the cluster that this node is in now, {present}");
+    let old_cluster = before.cluster.ok_or_else(ApiError::unformed)?;
+    if !request.dry_run && request.cluster_uid != old_cluster.to_string() {
+        let problem = format!("must be the uid of the cluster that this node is in now, {old_cluster}");
         return Err(ApiError::bad_request("cluster_uid", problem));
     }
     let may_force = caller.handle.may_refound().await?;
@@ -43,24 +43,24 @@ pub async fn force(caller: &Caller, request: ForceNewClusterRequest) -> Result<F
     if matches!(may_force, Err(NotRefounded::Transition)) {
         check_disk(caller).await?;
     }
-    may_force.map_err(refused)?;
+    may_force.map_err(refusal_error)?;
     let uses_proofs = caller.stale_database().await?.uses_proofs();
     if !request.dry_run {
         sleep(delay_before_skip(caller.stale_database().await?.epoch, wall())).await;
     }
     check_disk(caller).await?;
-    if let Some(name) = member_ahead_of(&caller.handle, &caller.about.identity.name)
+    if let Some(name) = member_ahead_of(&caller.handle, &caller.info.identity.name)
         .await
         .map_err(|name| ApiError::SilentMember(name.to_string()))?
     {
         return Err(ApiError::Behind(name.to_string()));
     }
     let cluster = if request.dry_run {
-        present
+        old_cluster
     } else {
         match caller.handle.refound().await? {
             Outcome::Refounded(cluster) => cluster,
-            Outcome::NotRefounded(why) => return Err(refused(why)),
+            Outcome::NotRefounded(reason) => return Err(refusal_error(reason)),
             _ => return Err(ApiError::Internal("unexpected response to ForceNewCluster")),
         }
     };
@@ -68,12 +68,12 @@ pub async fn force(caller: &Caller, request: ForceNewClusterRequest) -> Result<F
     if !request.dry_run {
         caller.audit("new cluster requested");
         // After the limit, the answer has the state of quorum at that time.
-        let _ = timeout(PATIENCE, formed(caller, cluster)).await;
+        let _ = timeout(QUORUM_TIMEOUT, wait_until_formed(caller, cluster)).await;
     }
     let lost = before.voters.iter().filter(|voter| !members.iter().any(|(id, _)| *id == voter.id));
     let lost_voters: BTreeSet<String> = lost.map(|voter| voter.name.to_string()).collect();
     let now = caller.handle.quorum().await?;
-    if now.cluster.is_some_and(|now| now != cluster && now != present) {
+    if now.cluster.is_some_and(|now| now != cluster && now != old_cluster) {
         return Err(ApiError::Conflict(
             "another member formed a new cluster at the same time, and this node has joined that one",
         ));
@@ -85,7 +85,7 @@ pub async fn force(caller: &Caller, request: ForceNewClusterRequest) -> Result<F
         header: caller.header(),
         cluster_uid: cluster.to_string(),
         members: members.into_iter().map(|(_, name)| name).collect(),
-        consequences: consequences(&lost_voters, uses_proofs, caller.about.level > 0),
+        consequences: consequences(&lost_voters, uses_proofs, caller.info.level > 0),
         lost_voters: lost_voters.into_iter().collect(),
         quorum: Some(quorum::quorum(&now)),
     })
@@ -93,12 +93,12 @@ pub async fn force(caller: &Caller, request: ForceNewClusterRequest) -> Result<F
 
 /// Checks that the disk can store the new cluster now. Otherwise the command would take effect at some later time.
 async fn check_disk(context: &Context) -> Result<(), ApiError> {
-    let has_room = match context.handle.own_values() {
+    let has_space = match context.handle.local_values() {
         Some(values) => read_blocking(values.store(), Store::make_working_room).await,
         None => true,
     };
     let text = "the disk of this node is full or fails, so it cannot store a new cluster: see `quorate status`";
-    if has_room && !context.is_disk_failing() { Ok(()) } else { Err(ApiError::ClusterState { state: "disk", text }) }
+    if has_space && !context.is_disk_failing() { Ok(()) } else { Err(ApiError::ClusterState { state: "disk", text }) }
 }
 
 fn members(context: &Context) -> Vec<(NodeId, String)> {
@@ -108,15 +108,15 @@ fn members(context: &Context) -> Vec<(NodeId, String)> {
 }
 
 /// Waits until the new cluster has quorum at this node.
-async fn formed(context: &Context, cluster: ClusterUid) -> Result<(), ApiError> {
-    let mut news = context.handle.watch_quorum();
+async fn wait_until_formed(context: &Context, cluster: ClusterUid) -> Result<(), ApiError> {
+    let mut updates = context.handle.watch_quorum();
     loop {
-        news.mark_unchanged();
+        updates.mark_unchanged();
         let QuorumStatus { granted, cluster: now, .. } = context.handle.quorum().await?;
         if now == Some(cluster) && granted.is_some() {
             return Ok(());
         }
-        news.changed().await.map_err(|_| ApiError::Stopping)?;
+        updates.changed().await.map_err(|_| ApiError::Stopping)?;
     }
 }
 
@@ -139,8 +139,8 @@ fn consequences(lost: &BTreeSet<String>, uses_proofs: bool, has_sites: bool) -> 
     lines
 }
 
-fn refused(why: NotRefounded) -> ApiError {
-    let (state, text) = match why {
+fn refusal_error(reason: NotRefounded) -> ApiError {
+    let (state, text) = match reason {
         NotRefounded::Unformed => return ApiError::unformed(),
         NotRefounded::Transition => ("transition", "the members are agreeing on a new view: retry in a moment"),
         NotRefounded::Majority => {

@@ -6,7 +6,7 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use quorate_core::{
     database::ChangeKind,
-    quorum::{Advice, Explanation, Lack, QuorumStatus},
+    quorum::{Advice, Explanation, NoQuorumReason, QuorumStatus},
     settings::MAX_VOTERS,
     types::{Candidacy, NodeName, Voter, VoterPolicy},
 };
@@ -20,38 +20,38 @@ use tokio::{sync::watch, time::timeout};
 use tonic::{Request, Response};
 
 use super::shared::{
-    context::{Caller, Context, Handlers, RpcResult, RpcStream, Watcher},
+    context::{Caller, Context, Handlers, RpcResult, RpcStream, WatchSlot},
     error::ApiError,
     map,
-    quorum::{lost_for_good, quorum},
+    quorum::{permanent_loss_advice, quorum},
     request::node_name,
-    watch::{self as stream, QUIET, Watch},
+    watch::{self as stream, BOOKMARK_INTERVAL, Watch},
 };
-use crate::driver::QuorumNews;
+use crate::driver::QuorumState;
 
 /// Maximum time that a response waits while quorum passes from one epoch to the next.
-const RENEWAL: Duration = Duration::from_millis(900);
+const RENEWAL_TIMEOUT: Duration = Duration::from_millis(900);
 
 /// Maximum number of names in a dry run.
-const MAX_NAMED: usize = 100;
+const MAX_NAMES: usize = 100;
 
 /// Returns the state of quorum. Between two epochs, waits for the next epoch.
 async fn status(context: &Context) -> Result<QuorumStatus, ApiError> {
     let handle = &context.handle;
-    let mut news = handle.watch_quorum();
-    news.mark_unchanged();
+    let mut updates = handle.watch_quorum();
+    updates.mark_unchanged();
     let status = handle.quorum().await?;
-    if status.lack != Some(Lack::Renewing) {
+    if status.lack != Some(NoQuorumReason::Renewing) {
         return Ok(status);
     }
-    let _ = timeout(RENEWAL, news.changed()).await;
+    let _ = timeout(RENEWAL_TIMEOUT, updates.changed()).await;
     Ok(handle.quorum().await?)
 }
 
 async fn voters(caller: &Caller) -> Result<ListVotersResponse, ApiError> {
     let status = caller.handle.quorum().await?;
     let view = caller.handle.view().view;
-    let present =
+    let is_present =
         |voter: &Voter| view.iter().flat_map(|view| &view.members).any(|member| member.identity.id == voter.id);
     let names = status.voters.iter().map(|voter| voter.name.clone()).collect();
     let nodes = caller.handle.nodes_named(names).await?;
@@ -64,7 +64,7 @@ async fn voters(caller: &Caller) -> Result<ListVotersResponse, ApiError> {
             v1::Voter {
                 node_name: voter.name.to_string(),
                 node_id: map::node_id(voter.id),
-                present: present(voter),
+                present: is_present(voter),
                 leader: status.leader.as_ref() == Some(&voter.name),
                 witness: profile.candidacy == Candidacy::Witness,
                 zone: profile.label("zone").unwrap_or_default().to_owned(),
@@ -89,14 +89,14 @@ async fn set_voters(caller: &Caller, request: SetVotersRequest) -> Result<SetVot
         VoterMode::Auto if !request.pinned_names.is_empty() => {
             return Err(ApiError::bad_request("pinned_names", "are allowed only with VOTER_MODE_PINNED"));
         }
-        VoterMode::Auto => VoterPolicy::Auto { most: most(request.most)? },
-        VoterMode::Pinned => VoterPolicy::Pinned { names: pinned(caller, &request).await? },
+        VoterMode::Auto => VoterPolicy::Auto { most: parse_max_voters(request.most)? },
+        VoterMode::Pinned => VoterPolicy::Pinned { names: parse_pinned(caller, &request).await? },
     };
     caller.change(ChangeKind::Policy(policy)).await?;
     Ok(SetVotersResponse { header: caller.header() })
 }
 
-async fn pinned(caller: &Caller, request: &SetVotersRequest) -> Result<BTreeSet<NodeName>, ApiError> {
+async fn parse_pinned(caller: &Caller, request: &SetVotersRequest) -> Result<BTreeSet<NodeName>, ApiError> {
     let names = node_names("pinned_names", &request.pinned_names, MAX_VOTERS)?;
     if names.is_empty() {
         return Err(ApiError::bad_request("pinned_names", format!("must have 1 to {MAX_VOTERS} names")));
@@ -106,8 +106,8 @@ async fn pinned(caller: &Caller, request: &SetVotersRequest) -> Result<BTreeSet<
         return Err(ApiError::bad_request("pinned_names", "contains a name twice"));
     }
     let view = caller.handle.view().view;
-    let known = |name: &NodeName| view.as_ref().is_some_and(|view| view.member(name).is_some());
-    if let Some(name) = names.iter().find(|name| !known(name)) {
+    let is_known = |name: &NodeName| view.as_ref().is_some_and(|view| view.member(name).is_some());
+    if let Some(name) = names.iter().find(|name| !is_known(name)) {
         return Err(ApiError::NotMember { name: name.to_string() });
     }
     let nodes = caller.handle.nodes_named(names.iter().cloned().collect()).await?;
@@ -120,17 +120,18 @@ async fn pinned(caller: &Caller, request: &SetVotersRequest) -> Result<BTreeSet<
 }
 
 async fn explain(caller: &Caller, request: ExplainQuorumRequest) -> Result<ExplainQuorumResponse, ApiError> {
-    let failing = node_names("failing_nodes", &request.failing_nodes, MAX_NAMED)?;
-    let leaving = node_names("leaving_nodes", &request.leaving_nodes, MAX_NAMED)?;
+    let failing = node_names("failing_nodes", &request.failing_nodes, MAX_NAMES)?;
+    let leaving = node_names("leaving_nodes", &request.leaving_nodes, MAX_NAMES)?;
     let (view, status) = (caller.handle.view().view, caller.handle.quorum().await?);
-    let known = |name: &NodeName| {
+    let is_known = |name: &NodeName| {
         view.as_ref().is_some_and(|view| view.member(name).is_some())
             || status.voters.iter().any(|voter| voter.name == *name)
     };
-    if let Some(name) = failing.iter().chain(&leaving).find(|name| !known(name)) {
+    if let Some(name) = failing.iter().chain(&leaving).find(|name| !is_known(name)) {
         return Err(ApiError::NodeNotFound { name: name.to_string() });
     }
-    let Explanation { kept, voters, left, needed, spare, advice } = caller.handle.explain(failing, leaving).await?;
+    let Explanation { has_quorum: kept, voters, remaining: left, needed, spare, advice } =
+        caller.handle.explain(failing, leaving).await?;
     let names = |names: Vec<NodeName>| names.iter().map(NodeName::to_string).collect();
     Ok(ExplainQuorumResponse {
         header: caller.header(),
@@ -139,15 +140,15 @@ async fn explain(caller: &Caller, request: ExplainQuorumRequest) -> Result<Expla
         voters_left: names(left),
         needed: u32::try_from(needed).unwrap_or(u32::MAX),
         spare: u32::try_from(spare).unwrap_or(u32::MAX),
-        advice: advice.iter().map(advise).collect(),
+        advice: advice.iter().map(advice_text).collect(),
     })
 }
 
-fn most(asked: u32) -> Result<u32, ApiError> {
-    match asked {
+fn parse_max_voters(requested: u32) -> Result<u32, ApiError> {
+    match requested {
         0 => Ok(5),
-        1 | 3 | 5 | 7 => Ok(asked),
-        _ => Err(ApiError::bad_request("most", format!("is {asked}; allowed are 1, 3, 5 and 7, and 0 for 5"))),
+        1 | 3 | 5 | 7 => Ok(requested),
+        _ => Err(ApiError::bad_request("most", format!("is {requested}; allowed are 1, 3, 5 and 7, and 0 for 5"))),
     }
 }
 
@@ -158,12 +159,12 @@ fn node_names(field: &'static str, texts: &[String], limit: usize) -> Result<BTr
     texts.iter().map(|text| node_name(field, text)).collect()
 }
 
-fn advise(advice: &Advice) -> String {
+fn advice_text(advice: &Advice) -> String {
     let list = |names: &[NodeName]| names.iter().map(NodeName::as_str).collect::<Vec<_>>().join(", ");
     match advice {
         Advice::NotFormed => "there are no voters: the cluster was never formed".into(),
         Advice::Absent(names) => format!("voters missing now: {}; bring them back", list(names)),
-        Advice::ForceNewCluster(missing) => lost_for_good(missing),
+        Advice::ForceNewCluster(missing) => permanent_loss_advice(missing),
         Advice::AddWitness => {
             "with two machines, quorum depends on one of them: add a third voter, such as a witness".into()
         }
@@ -218,16 +219,16 @@ impl QuorumService for Handlers {
 #[derive(Debug)]
 pub struct QuorumWatch {
     context: Arc<Context>,
-    news: watch::Receiver<QuorumNews>,
-    told: bool,
-    _watcher: Watcher,
+    updates: watch::Receiver<QuorumState>,
+    is_started: bool,
+    _watcher: WatchSlot,
 }
 
 impl QuorumWatch {
     fn open(caller: &Caller) -> Result<Self, ApiError> {
-        let watcher = caller.quorum_watcher()?;
-        let news = caller.handle.watch_quorum();
-        Ok(Self { context: Arc::clone(&caller.context), news, told: false, _watcher: watcher })
+        let watcher = caller.quorum_watch_slot()?;
+        let updates = caller.handle.watch_quorum();
+        Ok(Self { context: Arc::clone(&caller.context), updates, is_started: false, _watcher: watcher })
     }
 }
 
@@ -235,20 +236,20 @@ impl Watch for QuorumWatch {
     type Message = WatchQuorumResponse;
 
     async fn next(&mut self) -> Result<Vec<WatchQuorumResponse>, ApiError> {
-        let quiet = self.told
+        let is_idle = self.is_started
             && tokio::select! {
-                changed = timeout(QUIET, self.news.changed()) => match changed {
+                changed = timeout(BOOKMARK_INTERVAL, self.updates.changed()) => match changed {
                     Ok(Ok(())) => false,
                     Ok(Err(_)) => return Err(ApiError::Stopping),
                     Err(_) => true,
                 },
                 () = self.context.stopping.cancelled() => return Err(ApiError::Stopping),
             };
-        let message = if quiet {
+        let message = if is_idle {
             Message::Bookmark(Bookmark {})
         } else {
-            self.told = true;
-            self.news.mark_unchanged();
+            self.is_started = true;
+            self.updates.mark_unchanged();
             Message::Quorum(quorum(&status(&self.context).await?))
         };
         Ok(vec![WatchQuorumResponse { header: self.context.header(), message: Some(message) }])

@@ -22,7 +22,7 @@ use quorate_core::{
     types::NodeName,
 };
 use quorate_proto::{
-    store::v1::{recovery_answer::Kind as Answered, recovery_request::Kind as Asked},
+    store::v1::{recovery_answer::Kind as RecoveryResponse, recovery_request::Kind as RecoveryRequest},
     v1::{
         self, ApplyServicesRequest, ApplyServicesResponse, ControlServiceRequest, ControlServiceResponse,
         DefinedService, DrainedNode, ExplainRecoveryRequest, ExplainRecoveryResponse, GetRecoveryRequest,
@@ -38,21 +38,21 @@ use self::watch::RecoveryWatch;
 use super::shared::{
     context::{Caller, Handlers, RpcResult, RpcStream},
     error::ApiError,
-    follower,
-    page::{self, Listing},
+    page::{self, PageTokens},
+    recovery_monitor,
     watch::stream,
 };
 use crate::services::metadata;
 
 /// Maximum number of attempts when other clients make concurrent changes.
-const TRIES: usize = 5;
+const MAX_ATTEMPTS: usize = 5;
 /// Maximum number of names in a request.
-const MAX_NAMED: usize = 100;
+const MAX_NAMES: usize = 100;
 
 /// One call of `RecoveryService`.
-struct Recoveries(Caller);
+struct RecoveryRpc(Caller);
 
-impl Recoveries {
+impl RecoveryRpc {
     fn of<T>(request: &Request<T>) -> Result<Self, ApiError> {
         Caller::of(request).map(Self)
     }
@@ -65,7 +65,7 @@ impl Recoveries {
     /// Makes the changes that `decide` derives from the catalog, and returns the new revision. When another client changes the
     /// catalog at the same time, `decide` is asked again.
     async fn edit(&self, decide: impl Fn(&Catalog) -> Result<Vec<Edit>, ApiError> + Send) -> Result<u64, ApiError> {
-        for _ in 0..TRIES {
+        for _ in 0..MAX_ATTEMPTS {
             let catalog = self.catalog().await?;
             let edits = decide(&catalog)?;
             if edits.is_empty() {
@@ -82,11 +82,11 @@ impl Recoveries {
     }
 
     async fn list(&self, request: ListServicesRequest) -> Result<ListServicesResponse, ApiError> {
-        let (size, listing) = (page::size(request.page_size, usize::MAX - 1)?, Listing::of("services", ""));
-        let after = listing.text(&request.page_token)?.unwrap_or_default();
+        let (size, listing) = (page::size(request.page_size, usize::MAX - 1)?, PageTokens::of("services", ""));
+        let after = listing.read_text(&request.page_token)?.unwrap_or_default();
         let mut database = self.0.database().await?;
         // The copy of a seat is empty until the leader has sent it data.
-        if self.0.about.level > 0 && database.rules.catalog.revision == 0 {
+        if self.0.info.level > 0 && database.rules.catalog.revision == 0 {
             database = self.0.latest_database().await?;
         }
         let catalog = &database.rules.catalog;
@@ -109,27 +109,30 @@ impl Recoveries {
             |(node, reason): (&NodeName, &String)| DrainedNode { node_name: node.to_string(), reason: reason.clone() };
         let rest = catalog.services.values().filter(|service| service.name.as_str() > after.as_str());
         let mut services: Vec<_> = rest.map(defined).collect();
-        let all = services.len();
-        let last = page::cut(&mut services, size).and_then(|last| last.service.as_ref());
+        let total = services.len();
+        let last = page::truncate(&mut services, size).and_then(|last| last.service.as_ref());
         let next_page_token = last.map(|last| listing.after_text(&last.name)).unwrap_or_default();
-        if request.page_size == 0 && services.len() < all {
+        if request.page_size == 0 && services.len() < total {
             // A client that does not use paging would mistake the first page for the whole list.
-            return Err(ApiError::LimitReached { what: "bytes of one answer: ask for pages of services", limit: None });
+            return Err(ApiError::LimitReached {
+                resource: "bytes of one answer: ask for pages of services",
+                limit: None,
+            });
         }
         Ok(ListServicesResponse {
-            header: self.0.header_of(&database),
+            header: self.0.database_header(&database),
             revision: catalog.revision,
             services,
             next_page_token,
             drained: catalog.drained.iter().map(drained).collect(),
-            maintenance: catalog.maintained.iter().map(maintenance).collect(),
+            maintenance: catalog.maintained.iter().map(maintenance_message).collect(),
         })
     }
 
     /// Returns the state of recovery.
     async fn status(&self) -> Result<v1::Recovery, ApiError> {
-        match self.0.ask_leader(Asked::StatusAfter(0)).await? {
-            Answered::Status(status) => follower::read(&status.recovery)
+        match self.0.request_leader(RecoveryRequest::StatusAfter(0)).await? {
+            RecoveryResponse::Status(status) => recovery_monitor::decode_recovery(&status.recovery)
                 .map_err(|_| ApiError::Internal("unreadable recovery status from the leader")),
             _ => Err(ApiError::Internal("unexpected response from the recovery leader")),
         }
@@ -139,13 +142,13 @@ impl Recoveries {
         for (field, names) in [("failed_nodes", &request.failed_nodes), ("drained_nodes", &request.drained_nodes)] {
             self.check_members(field, names)?;
         }
-        let forecast = self.forecast(Asked::Explain(request.encode_to_vec())).await?;
+        let forecast = self.forecast(RecoveryRequest::Explain(request.encode_to_vec())).await?;
         Ok(ExplainRecoveryResponse { header: self.0.header(), ..forecast })
     }
 
     fn check_members(&self, field: &'static str, names: &[String]) -> Result<(), ApiError> {
-        if names.len() > MAX_NAMED {
-            return Err(ApiError::bad_request(field, format!("at most {MAX_NAMED} names are allowed")));
+        if names.len() > MAX_NAMES {
+            return Err(ApiError::bad_request(field, format!("at most {MAX_NAMES} names are allowed")));
         }
         let view = self.0.handle.view().view;
         let known: BTreeSet<&str> =
@@ -162,16 +165,16 @@ impl Recoveries {
         let agents = if request.agent.is_empty() {
             metadata::installed().into_iter().map(named).collect()
         } else {
-            let described = metadata::describe(&request.agent).await;
-            let described = described.map_err(|why| ApiError::bad_request("agent", why))?;
-            vec![described.unwrap_or_else(|| named(request.agent))]
+            let description = metadata::describe(&request.agent).await;
+            let description = description.map_err(|error| ApiError::bad_request("agent", error))?;
+            vec![description.unwrap_or_else(|| named(request.agent))]
         };
         Ok(ListServiceAgentsResponse { header: self.0.header(), agents })
     }
 
-    async fn forecast(&self, asked: Asked) -> Result<ExplainRecoveryResponse, ApiError> {
-        match self.0.ask_leader(asked).await? {
-            Answered::Shifts(bytes) => {
+    async fn forecast(&self, request: RecoveryRequest) -> Result<ExplainRecoveryResponse, ApiError> {
+        match self.0.request_leader(request).await? {
+            RecoveryResponse::Shifts(bytes) => {
                 let read = ExplainRecoveryResponse::decode(bytes.as_slice());
                 read.map_err(|_| ApiError::Internal("unreadable recovery plan from the leader"))
             }
@@ -180,7 +183,7 @@ impl Recoveries {
     }
 }
 
-fn maintenance((scope, reason): (&Scope, &String)) -> v1::Maintenance {
+fn maintenance_message((scope, reason): (&Scope, &String)) -> v1::Maintenance {
     let (node_name, service) = scope.names();
     v1::Maintenance { node_name, service, reason: reason.clone() }
 }
@@ -191,21 +194,21 @@ impl RecoveryService for Handlers {
     type ParticipateStream = RpcStream<ParticipateResponse>;
 
     async fn apply_services(&self, request: Request<ApplyServicesRequest>) -> RpcResult<ApplyServicesResponse> {
-        Ok(Response::new(Recoveries::of(&request)?.apply(request.into_inner()).await?))
+        Ok(Response::new(RecoveryRpc::of(&request)?.apply(request.into_inner()).await?))
     }
 
     async fn list_services(&self, request: Request<ListServicesRequest>) -> RpcResult<ListServicesResponse> {
-        Ok(Response::new(Recoveries::of(&request)?.list(request.into_inner()).await?))
+        Ok(Response::new(RecoveryRpc::of(&request)?.list(request.into_inner()).await?))
     }
 
     async fn control_service(&self, request: Request<ControlServiceRequest>) -> RpcResult<ControlServiceResponse> {
-        let call = Recoveries::of(&request)?;
+        let call = RecoveryRpc::of(&request)?;
         let revision = call.control(request.into_inner()).await?;
         Ok(Response::new(ControlServiceResponse { header: call.0.header(), revision }))
     }
 
     async fn get_recovery(&self, request: Request<GetRecoveryRequest>) -> RpcResult<GetRecoveryResponse> {
-        let call = Recoveries::of(&request)?;
+        let call = RecoveryRpc::of(&request)?;
         let recovery = Some(call.status().await?);
         Ok(Response::new(GetRecoveryResponse { header: call.0.header(), recovery }))
     }
@@ -217,25 +220,25 @@ impl RecoveryService for Handlers {
     }
 
     async fn explain_recovery(&self, request: Request<ExplainRecoveryRequest>) -> RpcResult<ExplainRecoveryResponse> {
-        Ok(Response::new(Recoveries::of(&request)?.explain(request.into_inner()).await?))
+        Ok(Response::new(RecoveryRpc::of(&request)?.explain(request.into_inner()).await?))
     }
 
     async fn read_service_output(
         &self,
         request: Request<ReadServiceOutputRequest>,
     ) -> RpcResult<ReadServiceOutputResponse> {
-        Ok(Response::new(Recoveries::of(&request)?.output(request.into_inner()).await?))
+        Ok(Response::new(RecoveryRpc::of(&request)?.output(request.into_inner()).await?))
     }
 
     async fn list_service_agents(
         &self,
         request: Request<ListServiceAgentsRequest>,
     ) -> RpcResult<ListServiceAgentsResponse> {
-        Ok(Response::new(Recoveries::of(&request)?.agents(request.into_inner()).await?))
+        Ok(Response::new(RecoveryRpc::of(&request)?.agents(request.into_inner()).await?))
     }
 
     async fn participate(&self, request: Request<Streaming<ParticipateRequest>>) -> RpcResult<Self::ParticipateStream> {
-        let program = participate::Program::join(Caller::of(&request)?, request.into_inner()).await?;
+        let program = participate::ParticipantStream::join(Caller::of(&request)?, request.into_inner()).await?;
         Ok(Response::new(Box::pin(program.stream())))
     }
 }

@@ -5,90 +5,90 @@ use std::{ops::RangeInclusive, time::Duration};
 use futures_util::{Stream, stream::try_unfold};
 use quorate_core::{
     access::{Need, Right},
-    recovery::{About, Call},
+    recovery::{ParticipantCall, ParticipantSpec},
     types::{
         Epoch, ServiceName,
-        service::{LEVEL, MAX_LIST, TIMEOUT},
+        service::{LEVEL_RANGE, MAX_LIST_LEN, TIMEOUT_RANGE},
     },
     wire::Phase,
 };
 use quorate_proto::v1::{
     self, Bookmark, Isolated, LatePolicy, ParticipateRequest, ParticipateResponse, PhaseOrder,
-    participate_request::Message as Said, participate_response::Message as Told,
+    participate_request::Message as ParticipantMessage, participate_response::Message as AgentMessage,
 };
 use tokio::time::timeout;
 use tonic::{Status, Streaming};
 
 use crate::{
-    api::shared::{context::Caller, error::ApiError, request::span, watch::QUIET},
+    api::shared::{context::Caller, error::ApiError, request::parse_duration, watch::BOOKMARK_INTERVAL},
     driver::Participation,
     recovery_status::phase_out,
 };
 
 /// Default deadline of a participant for each phase.
-const DEADLINE: Duration = Duration::from_secs(30);
+const DEFAULT_DEADLINE: Duration = Duration::from_secs(30);
 /// Allowed length of a participant's name, in bytes.
-const NAME: RangeInclusive<usize> = 1..=128;
+const NAME_BYTES_RANGE: RangeInclusive<usize> = 1..=128;
 
 /// A program that takes part in recovery.
 #[derive(Debug)]
-pub(super) struct Program {
+pub(super) struct ParticipantStream {
     caller: Caller,
-    said: Streaming<ParticipateRequest>,
-    part: Participation,
+    requests: Streaming<ParticipateRequest>,
+    registration: Participation,
 }
 
-impl Program {
+impl ParticipantStream {
     /// Reads the program's description from the stream, and registers it as a participant.
-    pub async fn join(caller: Caller, mut said: Streaming<ParticipateRequest>) -> Result<Self, Status> {
+    pub async fn join(caller: Caller, mut requests: Streaming<ParticipateRequest>) -> Result<Self, Status> {
         let first = tokio::select! {
             () = caller.stopping.cancelled() => return Err(ApiError::Stopping.into()),
-            first = said.message() => first?,
+            first = requests.message() => first?,
         };
-        let Some(Said::Participant(participant)) = first.and_then(|first| first.message) else {
+        let Some(ParticipantMessage::Participant(participant)) = first.and_then(|first| first.message) else {
             return Err(ApiError::bad_request("participant", "must be the first message").into());
         };
-        let about = about(participant)?;
+        let spec = parse_participant(participant)?;
         // Recovery of all services waits for this program (A15).
-        if !about.isolate || about.deadline > DEADLINE {
+        if !spec.isolate || spec.phase_timeout > DEFAULT_DEADLINE {
             caller.require(Need::Right(Right::Operate))?;
         }
-        let joined = caller.handle.join(about).await;
-        let part = joined.map_err(|why| match ApiError::from(why) {
-            ApiError::LimitReached { limit, .. } => ApiError::LimitReached { what: "participants", limit },
+        let joined = caller.handle.register_participant(spec).await;
+        let registration = joined.map_err(|error| match ApiError::from(error) {
+            ApiError::LimitReached { limit, .. } => ApiError::LimitReached { resource: "participants", limit },
             other => other,
         })?;
-        Ok(Self { caller, said, part })
+        Ok(Self { caller, requests, registration })
     }
 
     /// Returns the stream of responses for the program.
     pub fn stream(self) -> impl Stream<Item = Result<ParticipateResponse, Status>> + Send {
-        try_unfold(self, async |mut program| {
-            let told = program.next().await?;
-            program.caller.permit.review(0).await.map_err(ApiError::from)?;
-            let header = program.caller.header();
-            Ok(told.map(|told| (ParticipateResponse { header, message: Some(told) }, program)))
+        try_unfold(self, async |mut participant| {
+            let message = participant.next().await?;
+            participant.caller.permit.recheck(0).await.map_err(ApiError::from)?;
+            let header = participant.caller.header();
+            Ok(message.map(|message| (ParticipateResponse { header, message: Some(message) }, participant)))
         })
     }
 
     /// Returns the next message for the program; none when the program has gone.
-    async fn next(&mut self) -> Result<Option<Told>, Status> {
+    async fn next(&mut self) -> Result<Option<AgentMessage>, Status> {
         loop {
             tokio::select! {
                 () = self.caller.stopping.cancelled() => return Err(ApiError::Stopping.into()),
-                said = self.said.message() => match said?.map(|said| said.message) {
+                request = self.requests.message() => match request?.map(|request| request.message) {
                     None => return Ok(None),
-                    Some(Some(Said::Done(done))) => {
-                        let phase = phase(done.phase)?;
-                        self.part.acknowledge(Epoch(done.epoch), phase).await;
+                    Some(Some(ParticipantMessage::Done(done))) => {
+                        let phase = parse_phase(done.phase)?;
+                        self.registration.acknowledge(Epoch(done.epoch), phase).await;
                     }
                     Some(_) => {
                         return Err(ApiError::bad_request("message", "only `done` is allowed after the first message").into());
                     }
                 },
-                call = timeout(QUIET, self.part.next()) => return match call {
-                    Err(_) => Ok(Some(Told::Bookmark(Bookmark {}))),
-                    Ok(Some(call)) => Ok(Some(told(&call))),
+                call = timeout(BOOKMARK_INTERVAL, self.registration.next()) => return match call {
+                    Err(_) => Ok(Some(AgentMessage::Bookmark(Bookmark {}))),
+                    Ok(Some(call)) => Ok(Some(call_message(&call))),
                     Ok(None) => Err(ApiError::Stopping.into()),
                 },
             }
@@ -96,15 +96,17 @@ impl Program {
     }
 }
 
-fn told(call: &Call) -> Told {
+fn call_message(call: &ParticipantCall) -> AgentMessage {
     match call {
-        Call::Phase { epoch, phase } => Told::Order(PhaseOrder { epoch: epoch.0, phase: phase_out(*phase).into() }),
-        Call::Isolated { phase } => Told::Isolated(Isolated { phase: phase_out(*phase).into() }),
+        ParticipantCall::Phase { epoch, phase } => {
+            AgentMessage::Order(PhaseOrder { epoch: epoch.0, phase: phase_out(*phase).into() })
+        }
+        ParticipantCall::Isolated { phase } => AgentMessage::Isolated(Isolated { phase: phase_out(*phase).into() }),
     }
 }
 
-fn phase(from: i32) -> Result<Phase, ApiError> {
-    match v1::Phase::try_from(from) {
+fn parse_phase(number: i32) -> Result<Phase, ApiError> {
+    match v1::Phase::try_from(number) {
         Ok(v1::Phase::Prepare) => Ok(Phase::Prepare),
         Ok(v1::Phase::Recover) => Ok(Phase::Recover),
         Ok(v1::Phase::Resume) => Ok(Phase::Resume),
@@ -113,27 +115,31 @@ fn phase(from: i32) -> Result<Phase, ApiError> {
 }
 
 /// Parses a participant's description.
-fn about(from: v1::Participant) -> Result<About, ApiError> {
-    if !NAME.contains(&from.name.len()) {
+fn parse_participant(message: v1::Participant) -> Result<ParticipantSpec, ApiError> {
+    if !NAME_BYTES_RANGE.contains(&message.name.len()) {
         return Err(ApiError::bad_request("participant.name", "1 to 128 bytes are allowed"));
     }
-    if !LEVEL.contains(&from.level) {
+    if !LEVEL_RANGE.contains(&message.level) {
         return Err(ApiError::bad_request("participant.level", "0 to 1,000 are allowed"));
     }
-    if from.requires.len() > MAX_LIST {
+    if message.requires.len() > MAX_LIST_LEN {
         return Err(ApiError::bad_request("participant.requires", "at most 64 names are allowed"));
     }
-    let isolate = match from.late() {
+    let isolate = match message.late() {
         LatePolicy::Unspecified | LatePolicy::Isolate => true,
         LatePolicy::Wait => false,
     };
-    let deadline = from.deadline.map(|time| span("participant.deadline", time)).transpose()?.unwrap_or(DEADLINE);
-    if !TIMEOUT.contains(&deadline) {
+    let deadline = message
+        .deadline
+        .map(|time| parse_duration("participant.deadline", time))
+        .transpose()?
+        .unwrap_or(DEFAULT_DEADLINE);
+    if !TIMEOUT_RANGE.contains(&deadline) {
         return Err(ApiError::bad_request("participant.deadline", "100 ms to 1 h are allowed"));
     }
     let name = |text: &String| {
-        ServiceName::new(text).map_err(|why| ApiError::bad_request("participant.requires", why.to_string()))
+        ServiceName::new(text).map_err(|error| ApiError::bad_request("participant.requires", error.to_string()))
     };
-    let requires = from.requires.iter().map(name).collect::<Result<_, _>>()?;
-    Ok(About { name: from.name.into(), level: from.level, requires, deadline, isolate })
+    let requires = message.requires.iter().map(name).collect::<Result<_, _>>()?;
+    Ok(ParticipantSpec { name: message.name.into(), level: message.level, requires, phase_timeout: deadline, isolate })
 }

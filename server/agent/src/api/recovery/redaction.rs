@@ -6,7 +6,7 @@ use quorate_core::{
 };
 use quorate_proto::v1::{self, service::Kind};
 
-use super::{ApiError, Caller, Recoveries, rights};
+use super::{ApiError, Caller, RecoveryRpc, rights};
 use crate::definition;
 
 /// The text in place of a hidden value.
@@ -19,11 +19,11 @@ pub(super) fn visible(caller: &Caller, service: &Service) -> v1::Service {
 }
 
 fn redact(mut service: v1::Service) -> v1::Service {
-    values(&mut service).for_each(|value| HIDDEN.clone_into(value));
+    sensitive_values(&mut service).for_each(|value| HIDDEN.clone_into(value));
     service
 }
 
-fn values(service: &mut v1::Service) -> impl Iterator<Item = &mut String> {
+fn sensitive_values(service: &mut v1::Service) -> impl Iterator<Item = &mut String> {
     let table = match &mut service.kind {
         Some(Kind::Program(program) | Kind::Task(program)) => Some(&mut program.environment),
         Some(Kind::Ocf(agent)) => Some(&mut agent.parameters),
@@ -33,13 +33,14 @@ fn values(service: &mut v1::Service) -> impl Iterator<Item = &mut String> {
 }
 
 fn is_redacted(service: &mut v1::Service) -> bool {
-    values(service).any(|value| value == HIDDEN)
+    sensitive_values(service).any(|value| value == HIDDEN)
 }
 
-impl Recoveries {
+impl RecoveryRpc {
     /// Replaces redacted copies with the present definitions. A client that removes one service sends all others back.
     pub(super) async fn restore_redacted(&self, services: &mut [v1::Service]) -> Result<(), ApiError> {
-        let mut redacted: Vec<_> = services.iter_mut().filter_map(|one| is_redacted(one).then_some(one)).collect();
+        let mut redacted: Vec<_> =
+            services.iter_mut().filter_map(|definition| is_redacted(definition).then_some(definition)).collect();
         if redacted.is_empty() {
             return Ok(());
         }
@@ -49,9 +50,9 @@ impl Recoveries {
 }
 
 fn restore(catalog: &Catalog, service: &mut v1::Service) -> Result<(), ApiError> {
-    let present = ServiceName::new(&service.name).ok().and_then(|name| catalog.services.get(&name));
-    let present = present.map(|present| definition::message(present));
-    *service = present.filter(|present| redact(present.clone()) == *service).ok_or_else(|| {
+    let current = ServiceName::new(&service.name).ok().and_then(|name| catalog.services.get(&name));
+    let current = current.map(|current| definition::message(current));
+    *service = current.filter(|current| redact(current.clone()) == *service).ok_or_else(|| {
         ApiError::ServiceInvalid(format!(
             "service {:?} has the value {HIDDEN:?}: read its definition with an account that may define it",
             service.name

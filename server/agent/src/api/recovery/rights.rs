@@ -19,20 +19,20 @@ pub(super) fn check_edits(caller: &Caller, catalog: &Catalog, edits: &[Edit]) ->
     let mut users = BTreeSet::new();
     for edit in edits {
         let (name, new) = match edit {
-            Edit::Put(service) | Edit::Refine(service) | Edit::Revert(service) => (&service.name, Some(service)),
+            Edit::Put(service) | Edit::UpdateInPlace(service) | Edit::Revert(service) => (&service.name, Some(service)),
             Edit::Remove(name) => (name, None),
             _ => continue,
         };
         new.into_iter()
             .chain(catalog.services.get(name))
-            .try_for_each(|service| caller.require(Need::Right(to_define(service))))?;
+            .try_for_each(|service| caller.require(Need::Right(right_to_define(service))))?;
         caller.require(Need::Service(name.to_string()))?;
         new.into_iter().try_for_each(|service| check_influence(caller, catalog, service))?;
-        users.extend(new.map(|service| to_define(service)).filter(|right| *right != Right::Root));
+        users.extend(new.map(|service| right_to_define(service)).filter(|right| *right != Right::Root));
     }
     // A service can read the keys of all services of its user.
     let mut neighbours =
-        catalog.services.values().filter(|other| !users.is_empty() && users.contains(&to_define(other)));
+        catalog.services.values().filter(|other| !users.is_empty() && users.contains(&right_to_define(other)));
     neighbours.try_for_each(|other| caller.require(Need::Service(other.name.to_string())))
 }
 
@@ -40,8 +40,8 @@ pub(super) fn check_edits(caller: &Caller, catalog: &Catalog, edits: &[Edit]) ->
 /// those of its ticket.
 fn check_influence(caller: &Caller, catalog: &Catalog, service: &Service) -> Result<(), ApiError> {
     // The rules decide, not the mode, so that the report of the mode `open` is complete.
-    let is_author = |other: &Service| definition_needs(other).iter().all(|need| caller.permit.has(need));
-    let named = service.needs().chain(&service.placement.apart).filter_map(|name| catalog.services.get(name));
+    let is_author = |other: &Service| definition_needs(other).iter().all(|need| caller.permit.has_right(need));
+    let named = service.dependencies().chain(&service.placement.apart).filter_map(|name| catalog.services.get(name));
     let of_ticket =
         catalog.services.values().filter(|other| service.ticket.is_some() && other.ticket == service.ticket);
     let mut others = named.chain(of_ticket).filter(|other| catalog.requires_fencing(other) || !is_author(other));
@@ -54,13 +54,13 @@ pub(super) fn may_define(caller: &Caller, service: &Service) -> bool {
 }
 
 fn definition_needs(service: &Service) -> [Need; 2] {
-    [Need::Right(to_define(service)), Need::Service(service.name.to_string())]
+    [Need::Right(right_to_define(service)), Need::Service(service.name.to_string())]
 }
 
-fn to_define(service: &Service) -> Right {
+fn right_to_define(service: &Service) -> Right {
     let message = definition::message(service);
     // Fencing switches machines off, and its times apply to the whole node.
-    definition::program::plain_user(&message)
+    definition::program::unprivileged_user(&message)
         .filter(|_| !service.is_storage() && !service.safeguards.fence_on_stop_failure)
         .and_then(|user| format!("define:{user}").parse().ok())
         .unwrap_or(Right::Root)
@@ -78,16 +78,16 @@ pub(super) fn check_maintenance(caller: &Caller, catalog: &Catalog, name: &Servi
 
 /// Checks an action of an operator.
 pub(super) fn check_action(caller: &Caller, action: &Action) -> Result<(), ApiError> {
-    if let Action::RollBack(asked) = action {
-        asked.other_services.iter().try_for_each(|service| require_operation(caller, service))?;
+    if let Action::RollBack(args) = action {
+        args.other_services.iter().try_for_each(|service| require_operation(caller, service))?;
     }
     let service = match action {
         Action::Start(name) | Action::Stop(name) | Action::Restart(name) | Action::Enable(name) => name,
-        Action::Move(asked) => &asked.service,
-        Action::RestartInstance(asked) => &asked.service,
-        Action::RollBack(asked) => &asked.service,
-        Action::Disable(asked) => &asked.service,
-        Action::Maintain(asked) | Action::EndMaintenance(asked) => &asked.service,
+        Action::Move(args) => &args.service,
+        Action::RestartInstance(args) => &args.service,
+        Action::RollBack(args) => &args.service,
+        Action::Disable(args) => &args.service,
+        Action::Maintain(args) | Action::EndMaintenance(args) => &args.service,
         Action::Drain(_) | Action::Undrain(_) | Action::ConfirmStopped(_) | Action::ShutDown(_) => "",
     };
     require_operation(caller, service)

@@ -8,10 +8,10 @@ use quorate_core::{
 };
 use quorate_proto::v1::{ApplyServicesRequest, InstanceState, Shift};
 
-use super::{ApiError, Recoveries};
+use super::{ApiError, RecoveryRpc};
 use crate::definition;
 
-impl Recoveries {
+impl RecoveryRpc {
     /// Recognises rollbacks among the edits. A change that replaces an unfinished one keeps the definition that still runs.
     pub(super) async fn prepare_rollbacks(
         &self,
@@ -21,9 +21,13 @@ impl Recoveries {
     ) -> Result<(), ApiError> {
         edits.iter_mut().for_each(|edit| reuse_version(catalog, edit));
         let previous = |edit: &Edit| {
-            let (Edit::Put(service) | Edit::Refine(service)) = edit else { return None };
-            let present = catalog.services.get(&service.name)?;
-            catalog.previous.get(&service.name).filter(|old| old.rolls() && old.version != present.version).cloned()
+            let (Edit::Put(service) | Edit::UpdateInPlace(service)) = edit else { return None };
+            let current = catalog.services.get(&service.name)?;
+            catalog
+                .previous
+                .get(&service.name)
+                .filter(|old| old.has_rolling_changes() && old.version != current.version)
+                .cloned()
         };
         let mut retained: Vec<_> = edits.iter().filter_map(previous).collect();
         if retained.is_empty() {
@@ -34,10 +38,10 @@ impl Recoveries {
             Err(ApiError::QuorumLost) if is_dry_run => return Ok(()),
             status => status?.instances,
         };
-        let ready = instances.iter().filter(|one| one.state() == InstanceState::Ready);
-        let versions: BTreeSet<_> = ready.map(|one| (one.service.as_str(), one.version)).collect();
+        let ready = instances.iter().filter(|instance| instance.state() == InstanceState::Ready);
+        let versions: BTreeSet<_> = ready.map(|instance| (instance.service.as_str(), instance.version)).collect();
         retained.retain(|old| versions.contains(&(old.name.as_str(), old.version)));
-        edits.extend(retained.into_iter().map(Edit::Retain));
+        edits.extend(retained.into_iter().map(Edit::KeepPrevious));
         Ok(())
     }
 
@@ -79,10 +83,11 @@ fn ends_service(catalog: &Catalog, shift: &Shift) -> bool {
 
 /// Makes a rollback keep the instances that still run the previous definition (U8).
 fn reuse_version(catalog: &Catalog, edit: &mut Edit) {
-    let keeps_version = matches!(edit, Edit::Refine(_));
-    if let Edit::Put(service) | Edit::Refine(service) = edit
+    let keeps_version = matches!(edit, Edit::UpdateInPlace(_));
+    if let Edit::Put(service) | Edit::UpdateInPlace(service) = edit
         && let Some(previous) = catalog.previous.get(&service.name)
-        && (!keeps_version || catalog.services.get(&service.name).is_some_and(|one| one.version == previous.version))
+        && (!keeps_version
+            || catalog.services.get(&service.name).is_some_and(|current| current.version == previous.version))
         && previous.version != 0
         && !previous.task
         && definition::message(previous) == definition::message(service)

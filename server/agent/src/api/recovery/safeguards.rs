@@ -6,7 +6,7 @@ use quorate_core::{
     database::{
         Database,
         catalog::{Catalog, Edit},
-        fencing::{FenceChange, listed},
+        fencing::{FenceChange, format_names},
     },
     recovery::{fence_waits, freeze_warning, storage_warning},
     types::{
@@ -17,10 +17,10 @@ use quorate_core::{
 
 use quorate_proto::v1::{self, service::Kind};
 
-use super::{ApiError, Recoveries, TRIES};
+use super::{ApiError, MAX_ATTEMPTS, RecoveryRpc};
 use crate::definition;
 
-impl Recoveries {
+impl RecoveryRpc {
     /// Returns the voters, and the recent members that are not evicted.
     async fn recent_nodes(&self, database: &Database) -> Result<Vec<NodeName>, ApiError> {
         let voters = self.0.handle.quorum().await?.voters.into_iter().map(|voter| voter.name);
@@ -34,7 +34,7 @@ impl Recoveries {
         select: impl Fn(&Catalog, &[NodeName]) -> Vec<(ServiceName, NodeName)> + Send,
     ) -> Result<(), ApiError> {
         let mut result = Ok(());
-        for _ in 0..TRIES {
+        for _ in 0..MAX_ATTEMPTS {
             let database = self.0.latest_database().await?;
             let nodes = self.recent_nodes(&database).await?;
             let suspects = select(&database.rules.catalog, &nodes);
@@ -51,30 +51,32 @@ impl Recoveries {
     /// resources that require fencing.
     pub(super) async fn check_absences(&self, database: &Database, after: &Catalog) -> Result<Vec<String>, ApiError> {
         let before = &database.rules.catalog;
-        let new =
-            after.services.values().filter(|one| one.safeguards.probe && !before.services.contains_key(&one.name));
-        let new = new.max_by_key(|one| after.fencing.unprobed.contains(&one.name));
-        let late = before.services.values().find(|old| {
+        let new = after
+            .services
+            .values()
+            .filter(|service| service.safeguards.probe && !before.services.contains_key(&service.name));
+        let new = new.max_by_key(|service| after.fencing.unprobed.contains(&service.name));
+        let newly_fenced = before.services.values().find(|old| {
             !before.requires_fencing(old)
-                && after.services.get(&old.name).is_some_and(|one| after.requires_fencing(one))
+                && after.services.get(&old.name).is_some_and(|service| after.requires_fencing(service))
         });
         let is_redefined = |old: &&Arc<Service>| {
-            let new = after.services.get(&old.name).filter(|one| one.version != old.version);
+            let new = after.services.get(&old.name).filter(|service| service.version != old.version);
             new.is_some_and(|new| {
                 after.needs_all_probes(&new.name) && definition::message(new).kind != definition::message(old).kind
             })
         };
         let new = new.or_else(|| before.services.values().find(is_redefined));
-        if new.is_none() && late.is_none() {
+        if new.is_none() && newly_fenced.is_none() {
             return Ok(Vec::new());
         }
         let (nodes, view) = (self.recent_nodes(database).await?, self.0.handle.view().view);
         let is_absent = |name| view.as_ref().is_some_and(|view| view.member(name).is_none());
-        let absent = listed(nodes.iter().filter(|name| is_absent(name)));
+        let absent = format_names(nodes.iter().filter(|name| is_absent(name)));
         if absent.is_empty() {
             return Ok(Vec::new());
         }
-        let mut warnings = Vec::from_iter(late.map(AsRef::as_ref).map(|Service { name, .. }| {
+        let mut warnings = Vec::from_iter(newly_fenced.map(AsRef::as_ref).map(|Service { name, .. }| {
             format!("service {name}: fencing does not cover an instance that has failed over from {absent} already")
         }));
         if let Some(Service { name, .. }) = new.map(AsRef::as_ref) {
@@ -146,10 +148,10 @@ pub(super) fn ticket_warning(before: &Catalog, after: &Catalog, service: &Servic
 
 /// Returns warnings about services with fencing that newly delay the fencing of their node, beyond a few seconds.
 pub(super) fn fence_wait_warnings(before: &Catalog, after: &Catalog) -> impl Iterator<Item = String> + use<> {
-    const NOTABLE: Duration = Duration::from_secs(10);
+    const WARN_THRESHOLD: Duration = Duration::from_secs(10);
     let known = fence_waits(before);
     let waits = fence_waits(after).into_iter();
-    waits.filter(move |(name, wait)| *wait > NOTABLE && Some(wait) > known.get(name)).map(|(name, wait)| {
+    waits.filter(move |(name, wait)| *wait > WARN_THRESHOLD && Some(wait) > known.get(name)).map(|(name, wait)| {
         format!(
             "service {name}: its lost node is fenced only after {} s, which it and its dependents have to stop; all services with fencing on that node wait as long",
             wait.as_secs()
@@ -198,20 +200,21 @@ pub(super) fn preference_warning(_: &Catalog, after: &Catalog, service: &Service
 
 /// Returns a warning if the change of a service cannot take one instance at a time.
 pub(super) fn rolling_warning(before: &Catalog, after: &Catalog, service: &Service) -> Option<String> {
-    let old = before.services.get(&service.name).filter(|old| old.rolls())?;
-    let why = if old.is_exclusive() == service.is_exclusive() {
-        let removed =
-            old.requires.iter().find(|on| !after.services.contains_key(*on) && !definition::goes_on(old, service))?;
+    let old = before.services.get(&service.name).filter(|old| old.has_rolling_changes())?;
+    let reason = if old.is_exclusive() == service.is_exclusive() {
+        let removed = old.requires.iter().find(|dependency| {
+            !after.services.contains_key(*dependency) && !definition::can_keep_running(old, service)
+        })?;
         format!("{removed} is removed: remove it after this change")
     } else {
         "it changes between instances and every_member".into()
     };
-    Some(format!("service {}: all instances stop at once, since {why}", service.name))
+    Some(format!("service {}: all instances stop at once, since {reason}", service.name))
 }
 
 /// Returns a warning if a service gets fewer instances while its last change is unfinished.
 pub(super) fn shrink_warning(before: &Catalog, after: &Catalog, edit: &Edit) -> Option<String> {
-    let Edit::Retain(old) = edit else { return None };
+    let Edit::KeepPrevious(old) = edit else { return None };
     let (name, count) = (&old.name, |catalog: &Catalog| Some(catalog.services.get(&old.name)?.placement.count));
     matches!((count(before)?, count(after)?), (Count::Exactly(from), Count::Exactly(to)) if to < from).then(|| {
         format!(

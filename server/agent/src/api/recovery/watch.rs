@@ -6,19 +6,19 @@ use quorate_proto::v1::{Bookmark, NoRecovery, WatchRecoveryResponse, watch_recov
 use tokio::sync::watch;
 
 use crate::api::shared::{
-    context::{Caller, Context, Watcher},
+    context::{Caller, Context, WatchSlot},
     error::ApiError,
-    follower::Heard,
-    watch::{Lull, Watch},
+    recovery_monitor::PrimaryStatus,
+    watch::{IdleTimer, Watch},
 };
 
 /// One stream of `WatchRecovery`.
 #[derive(Debug)]
 pub struct RecoveryWatch {
     context: Arc<Context>,
-    heard: watch::Receiver<Heard>,
-    lull: Lull,
-    _watcher: Watcher,
+    statuses: watch::Receiver<PrimaryStatus>,
+    idle: IdleTimer,
+    _watcher: WatchSlot,
 }
 
 impl RecoveryWatch {
@@ -27,9 +27,9 @@ impl RecoveryWatch {
     /// # Errors
     /// [`ApiError::LimitReached`].
     pub fn open(caller: &Caller) -> Result<Self, ApiError> {
-        let watcher = caller.watcher()?;
-        let heard = caller.recovery.watch();
-        Ok(Self { lull: Lull::new(caller), context: Arc::clone(&caller.context), heard, _watcher: watcher })
+        let watcher = caller.watch_slot()?;
+        let statuses = caller.recovery.watch();
+        Ok(Self { idle: IdleTimer::new(caller), context: Arc::clone(&caller.context), statuses, _watcher: watcher })
     }
 }
 
@@ -37,18 +37,18 @@ impl Watch for RecoveryWatch {
     type Message = WatchRecoveryResponse;
 
     async fn next(&mut self) -> Result<Vec<WatchRecoveryResponse>, ApiError> {
-        let message = match self.lull.or(self.heard.changed()).await? {
+        let message = match self.idle.wait_for(self.statuses.changed()).await? {
             Some(changed) => {
                 changed.map_err(|_| ApiError::Stopping)?;
-                match &*self.heard.borrow_and_update() {
-                    Heard::Nothing => return Ok(Vec::new()),
-                    Heard::Nobody => Message::NoRecovery(NoRecovery {}),
-                    Heard::Standing(standing) => Message::Recovery(standing.recovery()),
+                match &*self.statuses.borrow_and_update() {
+                    PrimaryStatus::Unknown => return Ok(Vec::new()),
+                    PrimaryStatus::NoPrimary => Message::NoRecovery(NoRecovery {}),
+                    PrimaryStatus::State(state) => Message::Recovery(state.recovery()),
                 }
             }
             None => Message::Bookmark(Bookmark {}),
         };
-        self.lull.sent();
+        self.idle.on_sent();
         Ok(vec![WatchRecoveryResponse { header: self.context.header(), message: Some(message) }])
     }
 }

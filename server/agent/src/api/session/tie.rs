@@ -18,7 +18,7 @@ use crate::{
     api::shared::{
         context::{Caller, Context},
         error::ApiError,
-        request::Proof,
+        request::SessionProof,
     },
     transport::SocketInfo,
 };
@@ -29,17 +29,17 @@ const FIELD: &str = "process_id";
 /// A watched process. The pidfd is wrapped as the read end of a pipe, and only awaited for readability: the runtime has
 /// no other safe way to wait for such a descriptor.
 #[derive(Debug)]
-pub enum Process {
+pub enum WatchedProcess {
     /// Watched through its pidfd.
-    Held(Receiver),
+    Pidfd(Receiver),
     /// Watched by polling: Linux before 5.3 has no pidfd.
-    Sought(ProcessId),
+    Polled(ProcessId),
 }
 
 /// Polling interval.
-const PAUSE: Duration = Duration::from_millis(200);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
-impl Process {
+impl WatchedProcess {
     /// Starts to watch the process with this pid, as given by a local client. Returns none for the pid 0.
     ///
     /// # Errors
@@ -60,39 +60,41 @@ impl Process {
         let missing = || ApiError::bad_request(FIELD, format!("process {number} does not exist on this machine"));
         let opened = match pidfd_open(pid, PidfdFlags::empty()) {
             Err(Errno::NOSYS) => {
-                return ProcessId::of(pid.as_raw_pid()).map(|process| Some(Self::Sought(process))).ok_or_else(missing);
+                return ProcessId::of(pid.as_raw_pid()).map(|process| Some(Self::Polled(process))).ok_or_else(missing);
             }
             opened => opened,
         };
         let opened = opened.map_err(|error| match error {
             Errno::SRCH => missing(),
-            Errno::MFILE | Errno::NFILE => ApiError::LimitReached { what: "processes that are watched", limit: None },
+            Errno::MFILE | Errno::NFILE => {
+                ApiError::LimitReached { resource: "processes that are watched", limit: None }
+            }
             _ => ApiError::Internal("the process cannot be watched"),
         })?;
         let watched = Receiver::from_owned_fd_unchecked(opened);
         watched
-            .map(|watched| Some(Self::Held(watched)))
+            .map(|watched| Some(Self::Pidfd(watched)))
             .map_err(|_| ApiError::Internal("the process cannot be watched"))
     }
 
     /// Waits until the process has ended.
-    async fn end(&self) {
+    async fn wait_for_exit(&self) {
         match self {
             // A pidfd becomes readable when its process ends.
-            Self::Held(process) => drop(process.readable().await),
-            Self::Sought(process) => {
+            Self::Pidfd(process) => drop(process.readable().await),
+            Self::Polled(process) => {
                 while process.is_alive() {
-                    sleep(PAUSE).await;
+                    sleep(POLL_INTERVAL).await;
                 }
             }
         }
     }
 
     /// Closes the session when the process dies. Ends with the session.
-    pub async fn tie(self, context: Arc<Context>, proof: Proof) {
+    pub async fn close_session_on_exit(self, context: Arc<Context>, proof: SessionProof) {
         tokio::select! {
-            () = self.end() => {}
-            () = ended(&context, proof) => return,
+            () = self.wait_for_exit() => {}
+            () = wait_for_session_end(&context, proof) => return,
             () = context.stopping.cancelled() => return,
         }
         // If no leader can be reached, the session expires.
@@ -101,7 +103,7 @@ impl Process {
 }
 
 /// Waits until a session is over.
-async fn ended(context: &Context, proof: Proof) {
+async fn wait_for_session_end(context: &Context, proof: SessionProof) {
     while let Ok(mut call) = context.begin_call(Some(proof), None, Act::Renew).await {
         loop {
             match call.next().await {

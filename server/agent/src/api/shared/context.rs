@@ -9,9 +9,9 @@ use std::{
 
 use futures_util::stream::BoxStream;
 use quorate_core::{
-    access::Sight,
+    access::PathFilter,
     types::{Address, Identity, Network, ViewId, WallTime},
-    values::Since,
+    values::ChangesSince,
 };
 use quorate_proto::v1::ResponseHeader;
 use tokio::{
@@ -22,10 +22,11 @@ use tokio_util::sync::CancellationToken;
 use tonic::{Request, Response, Status};
 
 use super::{
-    coalesced::Coalesced, cursor::Cursors, error::ApiError, follower::Follower, map, memory::MemoryBudget, relay::Relay,
+    coalesced::Coalesced, cursor::CursorCodec, error::ApiError, map, memory::MemoryBudget,
+    recovery_monitor::RecoveryMonitor, relay::ValueRelay,
 };
 use crate::{
-    access::{Gate, Permit, WatchPlace},
+    access::{Gate, Permit, WatchGuard},
     config::memory::memory_limit,
     driver::Handle,
     metrics::Metrics,
@@ -34,7 +35,7 @@ use crate::{
 
 /// Static facts about the agent, for responses.
 #[derive(Clone, Debug)]
-pub struct About {
+pub struct AgentInfo {
     /// Version of the program.
     pub version: &'static str,
     /// Name of the cluster.
@@ -48,21 +49,21 @@ pub struct About {
     /// Identity of the node.
     pub identity: Identity,
     /// How often an agent was started on the data folder.
-    pub starts: u64,
+    pub boot_count: u64,
     /// Where clients reach the API.
     pub api_address: String,
     /// Where metrics and health are served.
     pub http_address: Option<SocketAddr>,
     /// Where the agent listens for peers.
-    pub listens: Vec<(Network, Address)>,
+    pub listen_addresses: Vec<(Network, Address)>,
     /// The addresses that the agent advertises to peers.
-    pub advertises: Vec<(Network, Address)>,
+    pub advertise_addresses: Vec<(Network, Address)>,
     /// The configuration in force.
     pub config_toml: String,
     /// Start time of the agent, by the wall clock.
-    pub started: WallTime,
+    pub start_time: WallTime,
     /// Start time of the agent, by the monotonic clock.
-    pub began: Instant,
+    pub start_instant: Instant,
 }
 
 /// State that all services share.
@@ -73,20 +74,20 @@ pub struct Context {
     /// Access control.
     pub gate: Arc<Gate>,
     /// Facts about the agent.
-    pub about: About,
+    pub info: AgentInfo,
     /// Cursors of this cluster.
-    pub cursors: Cursors,
+    pub cursors: CursorCodec,
     /// Follows the state of recovery for the streams that show it.
-    pub recovery: Follower,
+    pub recovery: RecoveryMonitor,
     /// Cancelled when the agent stops: streams end with STOPPING.
     pub stopping: CancellationToken,
     /// The agent's current problems.
     pub problems: Problems,
     /// Requests to the leader for the changes of values after a revision. All streams that show changes wait for the
     /// same response.
-    pub value_news: Coalesced<u64, Result<Since, ApiError>>,
+    pub value_requests: Coalesced<u64, Result<ChangesSince, ApiError>>,
     /// Follows the changes of values for the streams that show them.
-    pub value_relay: Relay,
+    pub value_relay: ValueRelay,
     metrics: Metrics,
     watchers: Arc<Semaphore>,
     /// Slots for quorum watchers. Anybody may watch quorum, so these streams must not use up the slots of other
@@ -121,10 +122,10 @@ pub type RpcStream<T> = BoxStream<'static, Result<T, Status>>;
 
 /// Slot of one open watch stream, released on drop.
 #[derive(Debug)]
-pub struct Watcher {
+pub struct WatchSlot {
     permit: Option<OwnedSemaphorePermit>,
     context: Arc<Context>,
-    _place: WatchPlace,
+    _account_guard: WatchGuard,
 }
 
 impl Context {
@@ -133,26 +134,26 @@ impl Context {
     pub fn new(
         handle: Handle,
         gate: Arc<Gate>,
-        about: About,
+        info: AgentInfo,
         metrics: Metrics,
         max_watchers: usize,
         stopping: CancellationToken,
     ) -> Self {
-        let cursors = Cursors::of(&about.cluster, handle.watch_cluster());
+        let cursors = CursorCodec::of(&info.cluster, handle.watch_cluster());
         let max_watchers = max_watchers.min(Semaphore::MAX_PERMITS);
         let [watchers, quorum_watchers] = [(); 2].map(|()| Arc::new(Semaphore::new(max_watchers)));
-        let recovery = Follower::new(handle.clone(), stopping.clone());
-        let (problems, value_news) = (Problems::default(), Coalesced::default());
+        let recovery = RecoveryMonitor::new(handle.clone(), stopping.clone());
+        let (problems, value_requests) = (Problems::default(), Coalesced::default());
         Self {
             handle,
             gate,
-            about,
+            info,
             cursors,
             recovery,
             stopping,
             problems,
-            value_news,
-            value_relay: Relay::default(),
+            value_requests,
+            value_relay: ValueRelay::default(),
             metrics,
             watchers,
             quorum_watchers,
@@ -164,7 +165,7 @@ impl Context {
 
     /// Sets the list of problems that the context reports.
     #[must_use]
-    pub fn with(self, problems: Problems) -> Self {
+    pub fn with_problems(self, problems: Problems) -> Self {
         Self { problems, ..self }
     }
 
@@ -176,10 +177,10 @@ impl Context {
 
     /// Returns the response header for `head` as the last installed view.
     #[must_use]
-    pub fn header_at(&self, head: Option<&ViewId>) -> Option<ResponseHeader> {
+    pub fn header_for_view(&self, head: Option<&ViewId>) -> Option<ResponseHeader> {
         Some(ResponseHeader {
-            cluster_id: self.about.cluster.clone(),
-            node_name: self.about.identity.name.to_string(),
+            cluster_id: self.info.cluster.clone(),
+            node_name: self.info.identity.name.to_string(),
             view_id: head.map(map::view_id),
             epoch: self.handle.epoch(),
             revision: 0,
@@ -198,7 +199,7 @@ impl Context {
     /// Returns the response header for the current view.
     #[must_use]
     pub fn header(&self) -> Option<ResponseHeader> {
-        self.header_at(self.handle.view().view.as_ref().map(|view| &view.id))
+        self.header_for_view(self.handle.view().view.as_ref().map(|view| &view.id))
     }
 
     /// Returns whether the disk under the cluster database fails.
@@ -207,8 +208,8 @@ impl Context {
     }
 
     fn count_watchers(&self) {
-        let open = |places: &Semaphore| self.max_watchers - places.available_permits();
-        self.metrics.watchers(open(&self.watchers) + open(&self.quorum_watchers));
+        let open = |slots: &Semaphore| self.max_watchers - slots.available_permits();
+        self.metrics.set_watchers(open(&self.watchers) + open(&self.quorum_watchers));
     }
 }
 
@@ -236,25 +237,25 @@ impl Caller {
     ///
     /// # Errors
     /// [`ApiError::LimitReached`].
-    pub fn watcher(&self) -> Result<Watcher, ApiError> {
-        self.watcher_among(&self.watchers)
+    pub fn watch_slot(&self) -> Result<WatchSlot, ApiError> {
+        self.take_slot(&self.watchers)
     }
 
     /// Takes a slot for a stream that watches quorum.
     ///
     /// # Errors
     /// [`ApiError::LimitReached`].
-    pub fn quorum_watcher(&self) -> Result<Watcher, ApiError> {
-        self.watcher_among(&self.quorum_watchers)
+    pub fn quorum_watch_slot(&self) -> Result<WatchSlot, ApiError> {
+        self.take_slot(&self.quorum_watchers)
     }
 
-    fn watcher_among(&self, places: &Arc<Semaphore>) -> Result<Watcher, ApiError> {
-        let place = self.permit.watch()?;
-        let permit = Arc::clone(places).try_acquire_owned();
+    fn take_slot(&self, slots: &Arc<Semaphore>) -> Result<WatchSlot, ApiError> {
+        let guard = self.permit.count_watch()?;
+        let permit = Arc::clone(slots).try_acquire_owned();
         let limit = Some(self.max_watchers);
-        let permit = permit.map_err(|_| ApiError::LimitReached { what: "watch streams", limit })?;
+        let permit = permit.map_err(|_| ApiError::LimitReached { resource: "watch streams", limit })?;
         self.count_watchers();
-        Ok(Watcher { permit: Some(permit), context: Arc::clone(&self.context), _place: place })
+        Ok(WatchSlot { permit: Some(permit), context: Arc::clone(&self.context), _account_guard: guard })
     }
 }
 
@@ -269,11 +270,11 @@ impl Deref for Caller {
 /// Returns the header for a list or a watch of the paths that begin with `prefix`. It shows whether the rules hide some
 /// of them.
 #[must_use]
-pub fn filtered(header: Option<ResponseHeader>, sight: &Sight, prefix: &str) -> Option<ResponseHeader> {
-    header.map(|header| ResponseHeader { filtered: sight.hides_some(prefix), ..header })
+pub fn mark_filtered(header: Option<ResponseHeader>, filter: &PathFilter, prefix: &str) -> Option<ResponseHeader> {
+    header.map(|header| ResponseHeader { filtered: filter.hides_some(prefix), ..header })
 }
 
-impl Drop for Watcher {
+impl Drop for WatchSlot {
     fn drop(&mut self) {
         self.permit = None;
         self.context.count_watchers();

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use quorate_core::{
-    access::Sight,
+    access::PathFilter,
     coordination::{
-        End, State,
+        EndCause, State,
         state::{self, Binding},
     },
     types::{Path, Token},
@@ -13,8 +13,8 @@ use quorate_core::{
 };
 use quorate_proto::v1::{self, BarrierPlan, DeparturePolicy, EndReason, GroupParties, MemberParties, barrier_plan};
 
-use super::{map, page::first_texts, reasons::why_broken};
-use crate::driver::Access;
+use super::{map, page::first_texts, reasons::abort_text};
+use crate::driver::NodeReader;
 
 /// Converts a fencing token to its API message.
 #[must_use]
@@ -24,7 +24,7 @@ pub fn token(token: Token) -> v1::Token {
 
 /// Converts a binding, without the parts that the caller may not see.
 #[must_use]
-pub fn binding(binding: &Binding, sight: &Sight) -> v1::Binding {
+pub fn binding(binding: &Binding, filter: &PathFilter) -> v1::Binding {
     v1::Binding {
         path: binding.path.to_string(),
         kind: kind(binding.kind).into(),
@@ -33,13 +33,13 @@ pub fn binding(binding: &Binding, sight: &Sight) -> v1::Binding {
         value: binding.value.to_vec(),
         token: Some(token(binding.token)),
         modified_revision: binding.modified.0,
-        session_label: free_text(&binding.label, sight),
+        session_label: free_text(&binding.label, filter),
     }
 }
 
 /// Estimates the bytes of a binding in a response.
 #[must_use]
-pub fn weight(binding: &v1::Binding) -> usize {
+pub fn binding_size(binding: &v1::Binding) -> usize {
     128 + binding.path.len() + binding.value.len() + binding.session_label.len()
 }
 
@@ -68,24 +68,24 @@ pub fn duration(span: Duration) -> Option<prost_types::Duration> {
 /// Returns the visible bindings of all paths that begin with `prefix`, from a given path on.
 pub fn bindings<'a>(
     state: &'a State,
-    sight: &'a Sight,
+    filter: &'a PathFilter,
     prefix: &'a str,
     from: &'a str,
 ) -> impl Iterator<Item = Binding> + 'a {
     let names = state.names_from(from.max(prefix)).take_while(move |(path, _)| path.as_str().starts_with(prefix));
     names
-        .filter(|(path, _)| sight.shows(path.as_str()))
+        .filter(|(path, _)| filter.is_visible(path.as_str()))
         .flat_map(|(path, name)| name.holders.keys().filter_map(move |session| name.binding(path, *session)))
 }
 
 /// Converts the reason for an end to its API value.
 #[must_use]
-pub fn reason(end: End) -> EndReason {
+pub fn end_reason(end: EndCause) -> EndReason {
     match end {
-        End::Closed => EndReason::Closed,
-        End::Expired => EndReason::Expired,
-        End::Lost => EndReason::Lost,
-        End::Ended => EndReason::Ended,
+        EndCause::Closed => EndReason::Closed,
+        EndCause::Expired => EndReason::Expired,
+        EndCause::Lost => EndReason::Lost,
+        EndCause::Ended => EndReason::Ended,
     }
 }
 
@@ -96,23 +96,23 @@ fn count(items: usize) -> u32 {
 /// Returns a free text, such as the label of a session. The text may name a path, so it is empty for callers from whom
 /// paths are hidden (A2).
 #[must_use]
-pub fn free_text(text: &str, sight: &Sight) -> String {
-    if sight.is_full() { text.to_owned() } else { String::new() }
+pub fn free_text(text: &str, filter: &PathFilter) -> String {
+    if filter.is_unrestricted() { text.to_owned() } else { String::new() }
 }
 
 /// Converts a session, without the parts that the caller may not see.
 #[must_use]
-pub fn session(known: &state::Session, access: Access<'_>, sight: &Sight) -> v1::Session {
+pub fn session(known: &state::Session, access: NodeReader<'_>, filter: &PathFilter) -> v1::Session {
     let [names, barriers] =
-        [&known.names, &known.barriers].map(|paths| paths.iter().filter(|path| sight.shows(path.as_str())));
+        [&known.names, &known.barriers].map(|paths| paths.iter().filter(|path| filter.is_visible(path.as_str())));
     v1::Session {
         session_id: known.id.to_string(),
         account: known.account.to_string(),
-        label: free_text(&known.label, sight),
-        group: free_text(&known.group, sight),
+        label: free_text(&known.label, filter),
+        group: free_text(&known.group, filter),
         ttl: duration(known.ttl),
         node_name: known.node.to_string(),
-        left: access.left(known.id).and_then(duration),
+        left: access.session_remaining(known.id).and_then(duration),
         paths: first_texts(names.clone()),
         barrier_paths: first_texts(barriers.clone()),
         path_count: count(names.count()),
@@ -123,12 +123,12 @@ pub fn session(known: &state::Session, access: Access<'_>, sight: &Sight) -> v1:
 /// Returns the visible barriers whose paths begin with `prefix`, from a given path on.
 pub fn barriers<'a>(
     state: &'a State,
-    sight: &'a Sight,
+    filter: &'a PathFilter,
     prefix: &'a str,
     from: &'a str,
 ) -> impl Iterator<Item = v1::Barrier> + 'a {
     let all = state.barriers_from(from.max(prefix)).take_while(move |(path, _)| path.as_str().starts_with(prefix));
-    all.filter(|(path, _)| sight.shows(path.as_str())).map(|(path, known)| barrier(state, path, known))
+    all.filter(|(path, _)| filter.is_visible(path.as_str())).map(|(path, known)| barrier(state, path, known))
 }
 
 pub fn barrier(state: &State, path: &Path, known: &state::Barrier) -> v1::Barrier {
@@ -136,11 +136,11 @@ pub fn barrier(state: &State, path: &Path, known: &state::Barrier) -> v1::Barrie
     let past = known.past.iter().map(|past| v1::PastGeneration {
         generation: past.generation,
         released: past.released,
-        broken: past.aborted.as_ref().map(why_broken).unwrap_or_default(),
+        broken: past.aborted.as_ref().map(abort_text).unwrap_or_default(),
     });
     v1::Barrier {
         path: path.to_string(),
-        plan: Some(plan_out(&known.plan)),
+        plan: Some(plan_message(&known.plan)),
         generation: known.generation,
         inside: known.phase == state::Phase::Inside,
         open: known.phase == state::Phase::Open,
@@ -155,7 +155,7 @@ pub fn barrier(state: &State, path: &Path, known: &state::Barrier) -> v1::Barrie
     }
 }
 
-fn plan_out(plan: &Plan) -> BarrierPlan {
+fn plan_message(plan: &Plan) -> BarrierPlan {
     let parties = match &plan.parties {
         Parties::Count(count) => barrier_plan::Parties::Count(*count),
         Parties::Members { labels } => {

@@ -15,42 +15,42 @@ use quorate_core::types::{ClusterUid, Epoch, Incarnation, NodeName, Revision, Vi
 use tokio::sync::watch;
 
 use super::error::ApiError;
-use crate::driver::Seen;
+use crate::driver::ViewCursor;
 
-const VERSION: u8 = 1;
+const VIEW_CURSOR_TAG: u8 = 1;
 /// The first byte of a point in the log of sessions, names and barriers.
-const REVISION: u8 = 2;
+const LOG_CURSOR_TAG: u8 = 2;
 /// Separates the positions in the two histories.
-const BOTH: char = '.';
+const SEPARATOR: char = '.';
 const HAS_BASE: u8 = 1;
 const STABLE: u8 = 2;
 const HAS_UID: u8 = 4;
 /// Maximum length of a cursor's text. Exceeds 4,096 views with the longest names.
-const MAX_TEXT: usize = 512 * 1024;
+const MAX_CURSOR_BYTES: usize = 512 * 1024;
 const UNREADABLE: ApiError = ApiError::BadCursor("cannot be read");
 
 /// A point in the log of sessions, names and barriers.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Point {
+pub struct LogPosition {
     /// The epoch with which the state began.
     pub origin: Epoch,
     /// A revision.
     pub revision: Revision,
-    /// Number of the revision's changes that were sent; [`WHOLE`] for all of them.
-    pub told: u32,
+    /// Number of the revision's changes that were sent; [`ALL_CHANGES`] for all of them.
+    pub changes_sent: u32,
 }
 
 /// Stands for all changes of a revision.
-pub const WHOLE: u32 = u32::MAX;
+pub const ALL_CHANGES: u32 = u32::MAX;
 
 /// Writes and reads the cursors of one cluster.
 #[derive(Clone, Debug)]
-pub struct Cursors {
+pub struct CursorCodec {
     cluster: [u8; 8],
     uid: watch::Receiver<Option<ClusterUid>>,
 }
 
-impl Cursors {
+impl CursorCodec {
     /// Creates the codec for the cluster with this name and uid.
     #[must_use]
     pub fn of(cluster: &str, uid: watch::Receiver<Option<ClusterUid>>) -> Self {
@@ -59,13 +59,13 @@ impl Cursors {
 
     /// Encodes a position in the history of views.
     #[must_use]
-    pub fn write(&self, seen: &Seen) -> String {
-        let views: Vec<_> = seen.base.iter().chain(&seen.others).take(usize::from(u16::MAX)).collect();
-        let mut bytes = vec![VERSION];
+    pub fn write(&self, cursor: &ViewCursor) -> String {
+        let views: Vec<_> = cursor.base.iter().chain(&cursor.others).take(usize::from(u16::MAX)).collect();
+        let mut bytes = vec![VIEW_CURSOR_TAG];
         bytes.extend(self.cluster);
         let uid = *self.uid.borrow();
-        let flags = [(seen.base.is_some(), HAS_BASE), (seen.stable, STABLE), (uid.is_some(), HAS_UID)];
-        bytes.push(flags.into_iter().map(|(is, flag)| if is { flag } else { 0 }).sum());
+        let flags = [(cursor.base.is_some(), HAS_BASE), (cursor.stable, STABLE), (uid.is_some(), HAS_UID)];
+        bytes.push(flags.into_iter().map(|(is_set, flag)| if is_set { flag } else { 0 }).sum());
         bytes.extend(uid.iter().flat_map(|uid| uid.0));
         bytes.extend(u16::try_from(views.len()).unwrap_or(u16::MAX).to_be_bytes());
         for view in views {
@@ -79,7 +79,7 @@ impl Cursors {
     ///
     /// # Errors
     /// [`ApiError::BadCursor`].
-    pub fn read(&self, text: &str) -> Result<Option<Seen>, ApiError> {
+    pub fn read(&self, text: &str) -> Result<Option<ViewCursor>, ApiError> {
         Ok(self.read_both(text)?.0)
     }
 
@@ -88,26 +88,26 @@ impl Cursors {
         if text.is_empty() {
             return Ok(None);
         }
-        let decoded = if text.len() > MAX_TEXT { None } else { URL_SAFE_NO_PAD.decode(text).ok() };
+        let decoded = if text.len() > MAX_CURSOR_BYTES { None } else { URL_SAFE_NO_PAD.decode(text).ok() };
         let rest = decoded.as_deref().and_then(|bytes| bytes.strip_prefix(&[first_byte])).ok_or(UNREADABLE)?;
         let rest = rest.strip_prefix(&self.cluster).ok_or(ApiError::BadCursor("belongs to another cluster"))?;
         Ok(Some(rest.to_vec()))
     }
 
-    fn read_views(&self, text: &str) -> Result<Option<Seen>, ApiError> {
-        let Some(bytes) = self.decode(text, VERSION)? else { return Ok(None) };
-        let (uid, seen) = read_seen(&bytes).ok_or(UNREADABLE)?;
-        let here = *self.uid.borrow();
-        let elsewhere = uid.is_some_and(|uid| here.is_some_and(|here| here != uid));
-        Ok(Some(if elsewhere { Seen::elsewhere() } else { seen }))
+    fn read_views(&self, text: &str) -> Result<Option<ViewCursor>, ApiError> {
+        let Some(bytes) = self.decode(text, VIEW_CURSOR_TAG)? else { return Ok(None) };
+        let (uid, cursor) = read_view_cursor(&bytes).ok_or(UNREADABLE)?;
+        let local_uid = *self.uid.borrow();
+        let is_foreign = uid.is_some_and(|uid| local_uid.is_some_and(|local_uid| local_uid != uid));
+        Ok(Some(if is_foreign { ViewCursor::foreign() } else { cursor }))
     }
 
     /// Encodes a position in the history of views and, optionally, a point in the log of sessions, names and barriers.
     #[must_use]
-    pub fn write_both(&self, seen: &Seen, point: Option<Point>) -> String {
-        let views = self.write(seen);
-        match point {
-            Some(point) => format!("{views}{BOTH}{}", self.write_point(point)),
+    pub fn write_both(&self, cursor: &ViewCursor, position: Option<LogPosition>) -> String {
+        let views = self.write(cursor);
+        match position {
+            Some(position) => format!("{views}{SEPARATOR}{}", self.write_position(position)),
             None => views,
         }
     }
@@ -116,20 +116,20 @@ impl Cursors {
     ///
     /// # Errors
     /// [`ApiError::BadCursor`].
-    pub fn read_both(&self, text: &str) -> Result<(Option<Seen>, Option<Point>), ApiError> {
-        let (views, point) = text.split_once(BOTH).unwrap_or((text, ""));
-        Ok((self.read_views(views)?, self.read_point(point)?))
+    pub fn read_both(&self, text: &str) -> Result<(Option<ViewCursor>, Option<LogPosition>), ApiError> {
+        let (views, position) = text.split_once(SEPARATOR).unwrap_or((text, ""));
+        Ok((self.read_views(views)?, self.read_position(position)?))
     }
 
     /// Encodes a point in the log of sessions, names and barriers.
     #[must_use]
-    pub fn write_point(&self, Point { origin, revision, told }: Point) -> String {
-        let mut bytes = vec![REVISION];
+    pub fn write_position(&self, LogPosition { origin, revision, changes_sent }: LogPosition) -> String {
+        let mut bytes = vec![LOG_CURSOR_TAG];
         bytes.extend(self.cluster);
         bytes.extend(self.uid.borrow().unwrap_or_default().0);
         bytes.extend(origin.0.to_be_bytes());
         bytes.extend(revision.0.to_be_bytes());
-        bytes.extend(told.to_be_bytes());
+        bytes.extend(changes_sent.to_be_bytes());
         URL_SAFE_NO_PAD.encode(bytes)
     }
 
@@ -137,38 +137,39 @@ impl Cursors {
     ///
     /// # Errors
     /// [`ApiError::BadCursor`].
-    pub fn read_point(&self, text: &str) -> Result<Option<Point>, ApiError> {
-        let Some(bytes) = self.decode(text, REVISION)? else { return Ok(None) };
+    pub fn read_position(&self, text: &str) -> Result<Option<LogPosition>, ApiError> {
+        let Some(bytes) = self.decode(text, LOG_CURSOR_TAG)? else { return Ok(None) };
         let mut bytes = bytes.as_slice();
         let mut read = || Some((take(&mut bytes)?, take(&mut bytes)?, take(&mut bytes)?, take(&mut bytes)?));
-        let (uid, origin, revision, told): ([u8; 16], _, _, _) = read().ok_or(UNREADABLE)?;
+        let (uid, origin, revision, changes_sent): ([u8; 16], _, _, _) = read().ok_or(UNREADABLE)?;
         if !bytes.is_empty() {
             return Err(UNREADABLE);
         }
         // In a cluster that was formed again by force, the cursor is no point of the log.
-        let here = self.uid.borrow().is_none_or(|here| here.0 == uid);
-        let origin = if here { Epoch(u64::from_be_bytes(origin)) } else { Epoch(u64::MAX) };
-        let (revision, told) = (Revision(u64::from_be_bytes(revision)), u32::from_be_bytes(told));
-        Ok(Some(Point { origin, revision, told }))
+        let is_local = self.uid.borrow().is_none_or(|is_local| is_local.0 == uid);
+        let origin = if is_local { Epoch(u64::from_be_bytes(origin)) } else { Epoch(u64::MAX) };
+        let (revision, changes_sent) = (Revision(u64::from_be_bytes(revision)), u32::from_be_bytes(changes_sent));
+        Ok(Some(LogPosition { origin, revision, changes_sent }))
     }
 }
 
-fn read_seen(mut bytes: &[u8]) -> Option<(Option<ClusterUid>, Seen)> {
+fn read_view_cursor(mut bytes: &[u8]) -> Option<(Option<ClusterUid>, ViewCursor)> {
     let [flags] = take(&mut bytes)?;
     let uid = if flags & HAS_UID == 0 { None } else { Some(ClusterUid(take(&mut bytes)?)) };
     let count = u16::from_be_bytes(take(&mut bytes)?);
-    let mut seen = Seen { stable: flags & STABLE != 0, ..Seen::default() };
+    let mut cursor = ViewCursor { stable: flags & STABLE != 0, ..ViewCursor::default() };
     for n in 0..count {
         let view = read_view_id(&mut bytes)?;
         if n == 0 && flags & HAS_BASE != 0 {
-            seen.base = Some(view);
+            cursor.base = Some(view);
         } else {
-            seen.others.insert(view);
+            cursor.others.insert(view);
         }
     }
-    let whole = bytes.is_empty() && flags & !(HAS_BASE | STABLE | HAS_UID) == 0;
-    let based = seen.base.is_some() == (flags & HAS_BASE != 0) && (seen.base.is_some() || count == 0 && !seen.stable);
-    (whole && based).then_some((uid, seen))
+    let is_complete = bytes.is_empty() && flags & !(HAS_BASE | STABLE | HAS_UID) == 0;
+    let has_valid_base =
+        cursor.base.is_some() == (flags & HAS_BASE != 0) && (cursor.base.is_some() || count == 0 && !cursor.stable);
+    (is_complete && has_valid_base).then_some((uid, cursor))
 }
 
 /// Appends the identity of a view.
@@ -210,55 +211,55 @@ mod tests {
     use quorate_core::types::ClusterUid;
     use tokio::sync::watch;
 
-    use super::{ApiError, Cursors};
-    use crate::driver::{Seen, fake::view_id};
+    use super::{ApiError, CursorCodec};
+    use crate::driver::{ViewCursor, fake::view_id};
 
-    fn cursors(cluster: &str, uid: Option<u8>) -> Cursors {
-        Cursors::of(cluster, watch::channel(uid.map(|uid| ClusterUid([uid; 16]))).1)
+    fn cursors(cluster: &str, uid: Option<u8>) -> CursorCodec {
+        CursorCodec::of(cluster, watch::channel(uid.map(|uid| ClusterUid([uid; 16]))).1)
     }
 
     #[test]
-    fn a_cursor_survives_as_text() {
+    fn cursor_round_trips_as_text() {
         for uid in [None, Some(3)] {
-            survives(&cursors("prod", uid));
+            assert_round_trip(&cursors("prod", uid));
         }
     }
 
-    fn survives(cursors: &Cursors) {
+    fn assert_round_trip(cursors: &CursorCodec) {
         let base = Some(view_id(7));
-        for seen in [
-            Seen::default(),
-            Seen { base: base.clone(), ..Seen::default() },
-            Seen { base: base.clone(), stable: true, ..Seen::default() },
-            Seen { base, others: (1..300).map(view_id).collect(), stable: false },
+        for cursor in [
+            ViewCursor::default(),
+            ViewCursor { base: base.clone(), ..ViewCursor::default() },
+            ViewCursor { base: base.clone(), stable: true, ..ViewCursor::default() },
+            ViewCursor { base, others: (1..300).map(view_id).collect(), stable: false },
         ] {
-            let text = cursors.write(&seen);
+            let text = cursors.write(&cursor);
             assert!(text.bytes().all(|c| c.is_ascii_alphanumeric() || c == b'-' || c == b'_'), "{text}");
-            assert_eq!(cursors.read(&text), Ok(Some(seen)));
+            assert_eq!(cursors.read(&text), Ok(Some(cursor)));
         }
         assert_eq!(cursors.read(""), Ok(None));
     }
 
     #[test]
-    fn the_cursor_of_another_cluster_is_refused() {
-        let foreign = cursors("test", None).write(&Seen { base: Some(view_id(7)), ..Seen::default() });
+    fn cursor_of_another_cluster_is_refused() {
+        let foreign = cursors("test", None).write(&ViewCursor { base: Some(view_id(7)), ..ViewCursor::default() });
         assert_eq!(cursors("prod", None).read(&foreign), Err(ApiError::BadCursor("belongs to another cluster")));
     }
 
     #[test]
-    fn a_cursor_from_before_the_cluster_was_formed_anew_is_no_point_in_its_history() {
-        let seen = Seen { base: Some(view_id(7)), ..Seen::default() };
+    fn cursor_from_before_forced_cluster_is_outside_history() {
+        let cursor = ViewCursor { base: Some(view_id(7)), ..ViewCursor::default() };
         let [unformed, old, new] = [None, Some(1), Some(2)].map(|uid| cursors("prod", uid));
-        assert_eq!(new.read(&old.write(&seen)), Ok(Some(Seen::elsewhere())));
+        assert_eq!(new.read(&old.write(&cursor)), Ok(Some(ViewCursor::foreign())));
         for (from, to) in [(&unformed, &old), (&old, &unformed), (&new, &new)] {
-            assert_eq!(to.read(&from.write(&seen)), Ok(Some(seen.clone())));
+            assert_eq!(to.read(&from.write(&cursor)), Ok(Some(cursor.clone())));
         }
     }
 
     #[test]
-    fn a_cut_cursor_is_refused() {
+    fn truncated_cursor_is_refused() {
         let cursors = cursors("prod", Some(3));
-        let text = cursors.write(&Seen { base: Some(view_id(7)), ..Seen::default() });
+        let text = cursors.write(&ViewCursor { base: Some(view_id(7)), ..ViewCursor::default() });
         for end in 1..text.len() {
             assert!(matches!(cursors.read(&text[..end]), Err(ApiError::BadCursor(_))), "{}", &text[..end]);
         }

@@ -3,13 +3,13 @@
 use quorate_core::{
     StaleReason,
     database::{Applied, Change, ChangeKind, Database},
-    quorum::Lack,
+    quorum::NoQuorumReason,
 };
 use quorate_proto::{store::v1::ReadPiece, v1::ResponseHeader};
 
 use super::{
     context::{Caller, Context},
-    deadline::in_time,
+    deadline::with_deadline,
     error::ApiError,
     retry::LEADER_TIMEOUT,
 };
@@ -22,9 +22,9 @@ impl Caller {
     /// Makes a change through the leader.
     ///
     /// # Errors
-    /// Those of [`Self::ask_leader`].
+    /// Those of [`Self::request_leader`].
     pub async fn change(&self, kind: ChangeKind) -> Result<Applied, ApiError> {
-        self.ask_leader(Proposal::from(&Change { wall: wall(), kind })).await
+        self.request_leader(Proposal::from(&Change { wall: wall(), kind })).await
     }
 
     /// Returns the cluster database: this node's copy if the node votes, otherwise the leader's.
@@ -52,11 +52,11 @@ impl Caller {
         self.read_database(async {
             // The response about a revision that does not exist has only the current one.
             if let Some(own) = self.handle.database().await?
-                && own.revision >= self.ask_leader(ReadPiece { revision: u64::MAX, offset: 0 }).await?.revision
+                && own.revision >= self.request_leader(ReadPiece { revision: u64::MAX, offset: 0 }).await?.revision
             {
                 return Ok(own);
             }
-            consensus::fetch(|piece| self.ask_leader(piece)).await
+            consensus::fetch(|piece| self.request_leader(piece)).await
         })
         .await
     }
@@ -74,9 +74,9 @@ impl Caller {
         read: impl Future<Output = Result<Database, ApiError>>,
     ) -> Result<Database, ApiError> {
         self.check_cluster()?;
-        let database = in_time(LEADER_TIMEOUT, read).await.ok_or(ApiError::QuorumLost)??;
-        self.gate.rules.offer(&database.rules.access);
-        self.permit.review(0).await?;
+        let database = with_deadline(LEADER_TIMEOUT, read).await.ok_or(ApiError::QuorumLost)??;
+        self.gate.rules.update_if_newer(&database.rules.access);
+        self.permit.recheck(0).await?;
         Ok(database)
     }
 }
@@ -106,12 +106,15 @@ impl Context {
     /// [`ApiError::Stopping`].
     pub async fn expects_cluster(&self) -> Result<bool, ApiError> {
         Ok(self.handle.cluster().is_none()
-            && matches!(self.handle.quorum().await?.lack, Some(Lack::Unformed { expected: 1.. } | Lack::Transition)))
+            && matches!(
+                self.handle.quorum().await?.lack,
+                Some(NoQuorumReason::Unformed { expected: 1.. } | NoQuorumReason::Transition)
+            ))
     }
 
     /// Returns the response header with the revision of this database.
     #[must_use]
-    pub fn header_of(&self, database: &Database) -> Option<ResponseHeader> {
+    pub fn database_header(&self, database: &Database) -> Option<ResponseHeader> {
         self.header().map(|header| ResponseHeader { revision: database.revision, ..header })
     }
 }

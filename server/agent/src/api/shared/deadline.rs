@@ -17,9 +17,9 @@ use tower::{Layer, Service};
 use super::certainty;
 
 /// The header with a gRPC client's timeout.
-const TIMEOUT: &str = "grpc-timeout";
+const TIMEOUT_HEADER: &str = "grpc-timeout";
 /// Time reserved for a response to reach the client. At most half of the client's timeout is reserved.
-const ON_ITS_WAY: Duration = Duration::from_millis(300);
+const RESPONSE_MARGIN: Duration = Duration::from_millis(300);
 
 tokio::task_local! {
     /// Time by which the response to the current call must be sent.
@@ -52,7 +52,7 @@ impl<S: Service<Request<B>>, B> Service<Request<B>> for Deadline<S> {
     }
 
     fn call(&mut self, request: Request<B>) -> Self::Future {
-        UNTIL.scope(limit(request.headers()).and_then(until), certainty::scope(self.0.call(request)))
+        UNTIL.scope(parse_timeout(request.headers()).and_then(deadline_for), certainty::scope(self.0.call(request)))
     }
 }
 
@@ -60,33 +60,36 @@ impl<S: Service<Request<B>>, B> Service<Request<B>> for Deadline<S> {
 ///
 /// # Errors
 /// Those of the call, and `DEADLINE_EXCEEDED`.
-pub async fn within<T>(limit: Option<Duration>, call: impl Future<Output = Result<T, Status>>) -> Result<T, Status> {
+pub async fn with_timeout<T>(
+    limit: Option<Duration>,
+    call: impl Future<Output = Result<T, Status>>,
+) -> Result<T, Status> {
     let call = certainty::scope(call);
     let Some(limit) = limit else { return call.await };
-    let late = |_| Err(Status::deadline_exceeded("the timeout of the call has passed"));
-    timeout(limit, UNTIL.scope(until(limit), call)).await.unwrap_or_else(late)
+    let timed_out = |_| Err(Status::deadline_exceeded("the timeout of the call has passed"));
+    timeout(limit, UNTIL.scope(deadline_for(limit), call)).await.unwrap_or_else(timed_out)
 }
 
 /// Returns the time by which to answer a client whose timeout `limit` starts now.
-fn until(limit: Duration) -> Option<Instant> {
-    Instant::now().checked_add(limit - ON_ITS_WAY.min(limit / 2))
+fn deadline_for(limit: Duration) -> Option<Instant> {
+    Instant::now().checked_add(limit - RESPONSE_MARGIN.min(limit / 2))
 }
 
-/// Returns the time left until the current call's deadline, up to `most`.
+/// Returns the time left until the current call's deadline, up to `max`.
 #[must_use]
-pub fn patience(most: Duration) -> Duration {
-    let until = UNTIL.try_with(|until| *until).ok().flatten();
-    until.map_or(most, |until| most.min(until.saturating_duration_since(Instant::now())))
+pub fn time_left(max: Duration) -> Duration {
+    let deadline = UNTIL.try_with(|deadline| *deadline).ok().flatten();
+    deadline.map_or(max, |deadline| max.min(deadline.saturating_duration_since(Instant::now())))
 }
 
-/// Runs `work` for at most `most`, and not beyond the current call's deadline. Returns none on timeout.
-pub async fn in_time<T>(most: Duration, work: impl Future<Output = T>) -> Option<T> {
-    timeout(patience(most), work).await.ok()
+/// Runs `work` for at most `max`, and not beyond the current call's deadline. Returns none on timeout.
+pub async fn with_deadline<T>(max: Duration, work: impl Future<Output = T>) -> Option<T> {
+    timeout(time_left(max), work).await.ok()
 }
 
 /// Parses the timeout header: up to eight digits and a unit.
-fn limit(headers: &HeaderMap) -> Option<Duration> {
-    let text = headers.get(TIMEOUT)?.to_str().ok()?;
+fn parse_timeout(headers: &HeaderMap) -> Option<Duration> {
+    let text = headers.get(TIMEOUT_HEADER)?.to_str().ok()?;
     let (count, unit) = text.split_at_checked(text.len().checked_sub(1)?)?;
     let count: u32 = count.parse().ok()?;
     Some(match unit {
@@ -105,21 +108,23 @@ mod tests {
     use super::*;
 
     #[test]
-    fn all_units_are_read() {
-        let read = |text: &str| limit(&HeaderMap::from_iter([(TIMEOUT.parse().unwrap(), text.parse().unwrap())]));
+    fn timeout_header_parses_all_units() {
+        let read = |text: &str| {
+            parse_timeout(&HeaderMap::from_iter([(TIMEOUT_HEADER.parse().unwrap(), text.parse().unwrap())]))
+        };
         let millis = |count| Some(Duration::from_millis(count));
         assert_eq!(["5S", "250m", "1M", "2000u"].map(read), [millis(5000), millis(250), millis(60_000), millis(2)]);
         assert_eq!(["", "S", "5", "5x", "-5S"].map(read), [None; 5]);
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_call_is_given_up_before_its_client_does() {
-        let most = Duration::from_secs(10);
-        assert_eq!(patience(most), most, "no client has said how long");
-        let until = Instant::now() + Duration::from_secs(2);
-        let left =
-            UNTIL.scope(Some(until), async { (patience(most), in_time(most, std::future::pending::<()>()).await) });
-        assert_eq!(left.await, (Duration::from_secs(2), None));
-        assert_eq!(Instant::now(), until);
+    async fn call_times_out_before_client_deadline() {
+        let max = Duration::from_secs(10);
+        assert_eq!(time_left(max), max, "no client has said how long");
+        let deadline = Instant::now() + Duration::from_secs(2);
+        let remaining = UNTIL
+            .scope(Some(deadline), async { (time_left(max), with_deadline(max, std::future::pending::<()>()).await) });
+        assert_eq!(remaining.await, (Duration::from_secs(2), None));
+        assert_eq!(Instant::now(), deadline);
     }
 }

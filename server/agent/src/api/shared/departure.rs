@@ -23,31 +23,31 @@ use uuid::Uuid;
 
 use super::{
     context::{Caller, Context},
-    deadline::in_time,
+    deadline::with_deadline,
     error::ApiError,
-    leader::{answer, opening},
-    request::Proof,
+    leader::{next_result, session_parameters},
+    request::SessionProof,
 };
-use crate::{driver::Access, members::can_vote};
+use crate::{driver::NodeReader, members::can_vote};
 
 /// The label of the sessions in the queue.
-const LABEL: &str = "a planned departure of a node";
+const QUEUE_LABEL: &str = "a planned departure of a node";
 /// Longest wait in the queue, and longest stay at its head.
-const LIMIT: Duration = Duration::from_secs(60);
+const QUEUE_TIMEOUT: Duration = Duration::from_secs(60);
 /// Polling interval for the queue.
-const POLL: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// User agents of the releases whose CLI checks quorum itself, and cannot say that the user accepts its end.
-const WITHOUT_END_QUORUM: [&str; 3] = ["quorate-rust/0.1.", "quorate-rust/0.2.", "quorate-rust/0.3."];
+const LEGACY_USER_AGENTS: [&str; 3] = ["quorate-rust/0.1.", "quorate-rust/0.2.", "quorate-rust/0.3."];
 
 /// The permission for one node to depart. Dropping it lets the next caller go ahead.
 #[derive(Debug, Default)]
-pub struct Turn(Option<DropGuard>);
+pub struct DepartureSlot(Option<DropGuard>);
 
 /// Whether a caller accepts the end of quorum.
 #[must_use]
-pub fn accepts_end(end_quorum: bool, metadata: &MetadataMap) -> bool {
+pub fn accepts_quorum_loss(end_quorum: bool, metadata: &MetadataMap) -> bool {
     let agent = metadata.get("user-agent").and_then(|agent| agent.to_str().ok()).unwrap_or_default();
-    end_quorum || WITHOUT_END_QUORUM.iter().any(|release| agent.starts_with(release))
+    end_quorum || LEGACY_USER_AGENTS.iter().any(|release| agent.starts_with(release))
 }
 
 impl Context {
@@ -60,57 +60,63 @@ impl Context {
         name: &NodeName,
         kind: DepartureKind,
         accepts_end: bool,
-    ) -> Result<Turn, ApiError> {
+    ) -> Result<DepartureSlot, ApiError> {
         if accepts_end {
-            return Ok(Turn::default());
+            return Ok(DepartureSlot::default());
         }
-        in_time(LIMIT, self.await_turn(name, kind)).await.unwrap_or(Err(ApiError::DepartureUndecided))
+        with_deadline(QUEUE_TIMEOUT, self.wait_in_queue(name, kind)).await.unwrap_or(Err(ApiError::DepartureUndecided))
     }
 
-    async fn await_turn(self: &Arc<Self>, name: &NodeName, kind: DepartureKind) -> Result<Turn, ApiError> {
-        let judge = async |place: Option<SessionId>, unfit: BTreeSet<NodeName>| {
+    async fn wait_in_queue(self: &Arc<Self>, name: &NodeName, kind: DepartureKind) -> Result<DepartureSlot, ApiError> {
+        let judge = async |queue_session: Option<SessionId>, unable_to_vote: BTreeSet<NodeName>| {
             let name = name.clone();
-            let look = move |access: Access<'_>| (access.judge_departure(&name, kind, &unfit), is_first(access, place));
-            match (self.handle.look(look).await?, self.handle.readiness().stale) {
+            let read = move |access: NodeReader<'_>| {
+                (access.departure_verdict(&name, kind, &unable_to_vote), is_first(access, queue_session))
+            };
+            match (self.handle.inspect(read).await?, self.handle.readiness().stale) {
                 ((DepartureVerdict::Unknown, _), Some(reason)) => Err(ApiError::EvictionWithoutQuorum(reason)),
-                (judged, _) => Ok(judged),
+                (verdict, _) => Ok(verdict),
             }
         };
-        let (mut asked, mut unfit) = (BTreeSet::new(), BTreeSet::new());
-        if judge(None, unfit.clone()).await?.0 == DepartureVerdict::Harmless {
-            return Ok(Turn::default());
+        let (mut probed, mut unable_to_vote) = (BTreeSet::new(), BTreeSet::new());
+        if judge(None, unable_to_vote.clone()).await?.0 == DepartureVerdict::Harmless {
+            return Ok(DepartureSlot::default());
         }
         let (end, (opened, mut opening)) = (CancellationToken::new(), oneshot::channel());
-        tokio::spawn(Arc::clone(self).keep_place(opened, end.clone()));
-        let (turn, mut place) = (Turn(Some(end.drop_guard())), None);
+        tokio::spawn(Arc::clone(self).hold_queue_session(opened, end.clone()));
+        let (slot, mut queue_session) = (DepartureSlot(Some(end.drop_guard())), None);
         loop {
-            place = place.or(opening.try_recv().ok());
-            match judge(place.flatten(), unfit.clone()).await? {
-                (DepartureVerdict::Harmless, _) => return Ok(turn),
+            queue_session = queue_session.or(opening.try_recv().ok());
+            match judge(queue_session.flatten(), unable_to_vote.clone()).await? {
+                (DepartureVerdict::Harmless, _) => return Ok(slot),
                 // The view also has voters that fell silent a moment ago, or whose disk is full.
-                (DepartureVerdict::KeepsQuorum(after), true) if place.is_some() => {
-                    let new: Vec<_> = after.left.into_iter().filter(|voter| asked.insert(voter.clone())).collect();
+                (DepartureVerdict::KeepsQuorum(after), true) if queue_session.is_some() => {
+                    let new: Vec<_> =
+                        after.remaining.into_iter().filter(|voter| probed.insert(voter.clone())).collect();
                     if new.is_empty() {
-                        return Ok(turn);
+                        return Ok(slot);
                     }
-                    let answers = join_all(new.iter().map(|voter| can_vote(&self.handle, voter))).await;
-                    unfit.extend(new.into_iter().zip(answers).filter(|(_, can)| !can).map(|(voter, _)| voter));
+                    let responses = join_all(new.iter().map(|voter| can_vote(&self.handle, voter))).await;
+                    unable_to_vote
+                        .extend(new.into_iter().zip(responses).filter(|(_, can)| !can).map(|(voter, _)| voter));
                 }
-                (DepartureVerdict::EndsQuorum(after), true) if place.is_some() => {
-                    let (left, voters, needed) = (after.left.len(), after.voters.len(), after.needed);
+                (DepartureVerdict::EndsQuorum(after), true) if queue_session.is_some() => {
+                    let (left, voters, needed) = (after.remaining.len(), after.voters.len(), after.needed);
                     return Err(ApiError::EndsQuorum { name: name.to_string(), left, voters, needed });
                 }
-                _ => sleep(POLL).await,
+                _ => sleep(POLL_INTERVAL).await,
             }
         }
     }
 
     /// Opens a session in the queue, and closes it at `end`. Reports no session if the cluster has no room for one: clients that use
     /// up all sessions must not keep an operator from evicting a node.
-    async fn keep_place(self: Arc<Self>, opened: oneshot::Sender<Option<SessionId>>, end: CancellationToken) {
-        let (me, ttl) = (&self.about.identity, Duration::from_secs(1));
-        let own = opening(&Caller::system(&self), ttl, LABEL.into(), "".into(), me.name.as_str().into());
-        let proof = match self.until_certain(None, Act::Open(Opening { member: Some(me.clone()), ..own })).await {
+    async fn hold_queue_session(self: Arc<Self>, opened: oneshot::Sender<Option<SessionId>>, end: CancellationToken) {
+        let (me, ttl) = (&self.info.identity, Duration::from_secs(1));
+        let own =
+            session_parameters(&Caller::system(&self), ttl, QUEUE_LABEL.into(), "".into(), me.name.as_str().into());
+        let proof = match self.request_until_certain(None, Act::Open(Opening { member: Some(me.clone()), ..own })).await
+        {
             Some(Done::Opened { session, secret, .. }) => Some((session, secret)),
             _ => None,
         };
@@ -118,16 +124,16 @@ impl Context {
         let _ = opened.send(proof.map(|(session, _)| session));
         end.cancelled().await;
         if proof.is_some() {
-            self.until_certain(proof, Act::Close).await;
+            self.request_until_certain(proof, Act::Close).await;
         }
     }
 
     /// Repeats a request until its outcome is known, however long that takes: the session of an agent does not expire.
-    async fn until_certain(&self, proof: Option<Proof>, act: Act) -> Option<Done> {
+    async fn request_until_certain(&self, proof: Option<SessionProof>, act: Act) -> Option<Done> {
         let id: Option<Arc<str>> = proof.is_none().then(|| Uuid::new_v4().simple().to_string().into());
         loop {
             let mut call = self.begin_call(proof, id.clone(), act.clone()).await.ok()?;
-            match answer(&mut call).await.ok()?.0 {
+            match next_result(&mut call).await.ok()?.0 {
                 Err(Denial::Uncertain) => {}
                 outcome => return outcome.ok(),
             }
@@ -135,23 +141,25 @@ impl Context {
     }
 }
 
-/// Whether the caller with the session `place` is first in the queue.
-fn is_first(access: Access<'_>, place: Option<SessionId>) -> bool {
-    let (Some(state), Some(place)) = (access.state(), place) else { return place.is_none() };
-    !state.sessions().any(|session| session.id < place && session.member.is_some() && &*session.label == LABEL)
+/// Whether the caller with the session `queue_session` is first in the queue.
+fn is_first(access: NodeReader<'_>, queue_session: Option<SessionId>) -> bool {
+    let (Some(state), Some(queue_session)) = (access.state(), queue_session) else { return queue_session.is_none() };
+    !state
+        .sessions()
+        .any(|session| session.id < queue_session && session.member.is_some() && &*session.label == QUEUE_LABEL)
 }
 
-impl Turn {
+impl DepartureSlot {
     /// Keeps the head of the queue until the current boot of this member has left the view.
-    pub fn keep_until_gone(self, context: &Context, name: &NodeName) {
+    pub fn hold_until_departed(self, context: &Context, name: &NodeName) {
         let mut views = context.handle.watch_view();
         let member = views.borrow().view.as_ref().and_then(|view| Some(view.member(name)?.identity.clone()));
-        let (Some(turn), Some(member)) = (self.0, member) else { return };
+        let (Some(slot), Some(member)) = (self.0, member) else { return };
         tokio::spawn(async move {
-            let gone = views.wait_for(|now| now.view.as_ref().is_none_or(|view| !view.contains(&member)));
+            let departed = views.wait_for(|now| now.view.as_ref().is_none_or(|view| !view.contains(&member)));
             // When this agent has ended, so has its session.
-            drop(timeout(LIMIT, gone).await);
-            drop(turn);
+            drop(timeout(QUEUE_TIMEOUT, departed).await);
+            drop(slot);
         });
     }
 }

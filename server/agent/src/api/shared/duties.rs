@@ -13,21 +13,21 @@ use quorate_core::{
     types::{Epoch, Identity, NodeName, Path, Slot, Token, service::Failover},
 };
 use quorate_proto::store::v1::{
-    ConnectionRequest, recovery_answer::Kind as Response, recovery_request::Kind as Request,
+    ConnectionRequest, recovery_answer::Kind as RecoveryResponse, recovery_request::Kind as RecoveryRequest,
 };
 
 use super::{
     context::{Caller, Context},
     error::ApiError,
 };
-use crate::members::ask_members;
+use crate::members::call_members;
 
 /// The error when the grant has changed, so that the node may have returned.
-const CHANGED: ApiError = ApiError::Conflict("the members of the cluster have changed: check the node again");
+const MEMBERS_CHANGED: ApiError = ApiError::Conflict("the members of the cluster have changed: check the node again");
 /// Number of attempts to record a runner's report.
-const TRIES: usize = 3;
+const MAX_ATTEMPTS: usize = 3;
 /// Longest wait for the connections of a member.
-const TIMEOUT: Duration = Duration::from_secs(2);
+const MEMBER_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl Caller {
     /// Records changes that hold only under this grant.
@@ -38,7 +38,7 @@ impl Caller {
         if changes.is_empty() || self.change(ChangeKind::Fencing { epoch, changes }).await? == Applied::Done {
             Ok(())
         } else {
-            Err(CHANGED)
+            Err(MEMBERS_CHANGED)
         }
     }
 
@@ -50,9 +50,9 @@ impl Caller {
         if self.handle.view().view.is_some_and(|view| view.member(node).is_some()) {
             return Ok(());
         }
-        let request = |for_node| Request::Connection(ConnectionRequest { for_node, node: node.to_string() });
-        let answers = ask_members(&self.handle, request, TIMEOUT).await;
-        if answers.iter().any(|(_, answer)| matches!(answer, Some(Response::IsConnected(true)))) {
+        let request = |for_node| RecoveryRequest::Connection(ConnectionRequest { for_node, node: node.to_string() });
+        let responses = call_members(&self.handle, request, MEMBER_TIMEOUT).await;
+        if responses.iter().any(|(_, response)| matches!(response, Some(RecoveryResponse::IsConnected(true)))) {
             let text = "the lost node is connected again, so it is not off: wait until it has joined, or switch it off";
             return Err(ApiError::ClusterState { state: "connected", text });
         }
@@ -77,11 +77,12 @@ impl Caller {
             .view()
             .view
             .filter(|view| database.grant.as_ref().is_some_and(|grant| grant.view == view.id))
-            .ok_or(CHANGED)?;
+            .ok_or(MEMBERS_CHANGED)?;
         let ends = |slot: &Slot, duty: &Duty| {
-            selects(slot, duty) && view.member(&duty.holder.name).is_none_or(|one| one.identity.id != duty.holder.id)
+            selects(slot, duty)
+                && view.member(&duty.holder.name).is_none_or(|member| member.identity.id != duty.holder.id)
         };
-        self.change_fencing(database.epoch, state.releases(Some(&Proof::Operator), ends)).await?;
+        self.change_fencing(database.epoch, state.release_changes(Some(&Proof::Operator), ends)).await?;
         Ok(state.duties.iter().filter(|(slot, duty)| ends(slot, duty)).map(|(slot, _)| slot.clone()).collect())
     }
 
@@ -111,8 +112,9 @@ impl Caller {
             self.check_disconnected(node).await?;
         }
         let catalog = &database.rules.catalog;
-        let is_manual =
-            |slot: &Slot| catalog.services.get(&slot.service).is_some_and(|one| one.failover == Failover::Manual);
+        let is_manual = |slot: &Slot| {
+            catalog.services.get(&slot.service).is_some_and(|service| service.failover == Failover::Manual)
+        };
         let is_freed = |slot: &Slot, site: &NodeName| {
             is_named(slot) && is_manual(slot) && !catalog.is_maintained(&slot.service, site)
         };
@@ -131,12 +133,12 @@ impl Caller {
     ) -> Result<Vec<Slot>, ApiError> {
         let (view, mut slots) = (self.handle.view().view, Vec::new());
         for unit @ (slot, site) in
-            catalog.kept.iter().filter(|(slot, site)| self.about.level > 0 && selects(slot, site))
+            catalog.unsupervised.iter().filter(|(slot, site)| self.info.level > 0 && selects(slot, site))
         {
-            let member = view.as_ref().ok_or(CHANGED)?.member(site);
-            if member.is_none_or(|member| !catalog.is_heir(unit, member.identity.id)) {
+            let member = view.as_ref().ok_or(MEMBERS_CHANGED)?.member(site);
+            if member.is_none_or(|member| !catalog.is_origin_site(unit, member.identity.id)) {
                 self.check_disconnected(site).await?;
-                self.change(ChangeKind::Kept { unit: unit.clone(), kept: false, origin: None }).await?;
+                self.change(ChangeKind::Unsupervised { unit: unit.clone(), unsupervised: false, origin: None }).await?;
                 slots.push(slot.clone());
             }
         }
@@ -148,7 +150,7 @@ impl Context {
     /// Ends the duty of an instance whose runner has reported its end (F5). After a failure, another proof must end it.
     pub async fn end_duty(self: &Arc<Self>, path: &Path, token: Token, is_sender: impl Fn(&Identity) -> bool) {
         let system = Caller::system(self);
-        for _ in 0..TRIES {
+        for _ in 0..MAX_ATTEMPTS {
             let Ok(database) = system.latest_database().await else { continue };
             let changes = runner_releases(&database.rules.catalog.fencing, path, token, &is_sender);
             if system.change_fencing(database.epoch, changes).await.is_ok() {

@@ -15,12 +15,13 @@ use tonic_types::{ErrorDetails, StatusExt};
 
 use super::{
     certainty,
-    reasons::{limit_of, range_of, why_broken},
+    reasons::{abort_text, field_and_range, limit_name},
 };
 use crate::{access::AccessError, driver::HandleError};
 
 /// Hint that tells an operator how to allow a host name.
-const ALLOW: &str = "to allow a host name, add it to api.allowed_hosts (--api-allowed-host, QUORATE_API_ALLOWED_HOST)";
+const ALLOW_HOST_HINT: &str =
+    "to allow a host name, add it to api.allowed_hosts (--api-allowed-host, QUORATE_API_ALLOWED_HOST)";
 
 /// Why a call failed.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
@@ -58,10 +59,10 @@ pub enum ApiError {
     #[error("the page token cannot be read, or belongs to another listing: start again from the first page")]
     BadPageToken,
     /// A limit of the agent was reached. Nothing was changed.
-    #[error("limit reached: {what}{}", limit.map(|limit| format!(" (at most {limit})")).unwrap_or_default())]
+    #[error("limit reached: {resource}{}", limit.map(|limit| format!(" (at most {limit})")).unwrap_or_default())]
     LimitReached {
         /// The limited resource.
-        what: &'static str,
+        resource: &'static str,
         /// The limit, if this agent knows it.
         limit: Option<usize>,
     },
@@ -110,7 +111,7 @@ pub enum ApiError {
     #[error("coordination unavailable: no leader, or still syncing")]
     NotServed,
     /// The leader of coordination denied the request. Nothing was changed.
-    #[error("{}", denied(.0))]
+    #[error("{}", denial_text(.0))]
     Denied(Denial),
     /// A condition on a value does not hold. Nothing was changed.
     #[error("{}", match modified {
@@ -153,13 +154,13 @@ pub enum ApiError {
     #[error("{0}")]
     CannotMove(String),
     /// The request was sent to a host name that is not allowed. Nothing was changed.
-    #[error("host name '{host}' is not allowed; {ALLOW}")]
+    #[error("host name '{host}' is not allowed; {ALLOW_HOST_HINT}")]
     HostNotAllowed {
         /// The host, as the request has it.
         host: String,
     },
     /// The request was sent by a web page of a host that is not allowed. Nothing was changed.
-    #[error("web page origin '{origin}' is not allowed; {ALLOW}")]
+    #[error("web page origin '{origin}' is not allowed; {ALLOW_HOST_HINT}")]
     OriginNotAllowed {
         /// The origin, as the request has it.
         origin: String,
@@ -176,12 +177,12 @@ pub enum ApiError {
         features: Features,
     },
     /// A member cannot restart with its installed program. Nothing was changed.
-    #[error("member '{name}' cannot restart: {why}")]
+    #[error("member '{name}' cannot restart: {reason}")]
     CannotRestart {
         /// The member.
         name: String,
         /// The reason.
-        why: String,
+        reason: String,
     },
     /// The call requires quorum, and the data of this agent may be out of date. Nothing was changed.
     #[error("this agent {0}, so its data may be out of date: ask another agent")]
@@ -221,7 +222,7 @@ pub enum ApiError {
 }
 
 /// Returns the error text for a denial.
-fn denied(denial: &Denial) -> String {
+fn denial_text(denial: &Denial) -> String {
     match denial {
         Denial::NoSession => "this call needs a session: open one first".into(),
         Denial::UnknownSession => "this session never existed in the cluster".into(),
@@ -237,14 +238,14 @@ fn denied(denial: &Denial) -> String {
         Denial::NotHeld => "the session does not hold this name, or holds it under another token".into(),
         Denial::Changed { modified } if modified.0 == 0 => "the session has no binding of this name".into(),
         Denial::Changed { modified } => format!("the binding was last changed at revision {modified}"),
-        Denial::OtherKind { kind } => format!("the name is already in use as {}", kind_word(*kind)),
-        Denial::OtherMode { mode } => format!("the name is already in use with mode {}", mode_word(*mode)),
+        Denial::OtherKind { kind } => format!("the name is already in use as {}", kind_text(*kind)),
+        Denial::OtherMode { mode } => format!("the name is already in use with mode {}", mode_text(*mode)),
         Denial::Outdated(_) => AccessError::NoRules.to_string(),
         Denial::OtherPlan => "barrier exists with different settings".into(),
         Denial::NotThere => "barrier is empty, or this session has not joined".into(),
         Denial::OtherGroup => "the barrier waits for a group, and this session does not belong to it".into(),
-        Denial::Broken { generation, why } => {
-            format!("barrier generation {generation} was broken: {}", why_broken(why))
+        Denial::Broken { generation, reason: cause } => {
+            format!("barrier generation {generation} was broken: {}", abort_text(cause))
         }
         Denial::Forgotten => "the barrier generation ended long ago, and its result is no longer known".into(),
         Denial::OfAgent => {
@@ -252,15 +253,17 @@ fn denied(denial: &Denial) -> String {
         }
         Denial::Uncertain => "the change may or may not have been made: this agent missed the result".into(),
         Denial::OutOfRange(kind) => {
-            let (field, allowed) = range_of(*kind);
+            let (field, allowed) = field_and_range(*kind);
             format!("{field}: {allowed}")
         }
         Denial::OtherRequest => "request_id was already used for another request: use a new one".into(),
-        Denial::Limit { what, limit } => format!("limit reached: {} (at most {limit})", limit_of(*what)),
+        Denial::Limit { what: resource, limit } => {
+            format!("limit reached: {} (at most {limit})", limit_name(*resource))
+        }
     }
 }
 
-fn kind_word(kind: NameKind) -> &'static str {
+fn kind_text(kind: NameKind) -> &'static str {
     match kind {
         NameKind::Binding => "a binding",
         NameKind::Lock => "a lock",
@@ -268,7 +271,7 @@ fn kind_word(kind: NameKind) -> &'static str {
     }
 }
 
-fn mode_word(mode: Mode) -> String {
+fn mode_text(mode: Mode) -> String {
     match mode {
         Mode::Exclusive => "exclusive".into(),
         Mode::Shared => "shared".into(),
@@ -276,7 +279,7 @@ fn mode_word(mode: Mode) -> String {
     }
 }
 
-fn kind_of(denial: &Denial) -> (Code, ErrorReason) {
+fn denial_code(denial: &Denial) -> (Code, ErrorReason) {
     match denial {
         Denial::NoSession => (Code::FailedPrecondition, ErrorReason::SessionRequired),
         Denial::UnknownSession => (Code::NotFound, ErrorReason::SessionUnknown),
@@ -300,21 +303,21 @@ fn kind_of(denial: &Denial) -> (Code, ErrorReason) {
     }
 }
 
-fn metadata_of(denial: &Denial) -> Vec<(&'static str, String)> {
+fn denial_metadata(denial: &Denial) -> Vec<(&'static str, String)> {
     match denial {
         Denial::Held { by } => vec![("session_id", by.to_string())],
         Denial::Changed { modified } => vec![("modified_revision", modified.to_string())],
-        Denial::OutOfRange(kind) => vec![("field", range_of(*kind).0.to_owned())],
-        Denial::Limit { what, limit } => {
-            vec![("limit_of", limit_of(*what).to_owned()), ("limit", limit.to_string())]
+        Denial::OutOfRange(kind) => vec![("field", field_and_range(*kind).0.to_owned())],
+        Denial::Limit { what: resource, limit } => {
+            vec![("limit_of", limit_name(*resource).to_owned()), ("limit", limit.to_string())]
         }
-        Denial::Broken { generation, why } => {
-            let why = match why {
-                AbortReason::Asked(_) => "aborted",
+        Denial::Broken { generation, reason: cause } => {
+            let cause = match cause {
+                AbortReason::Requested(_) => "aborted",
                 AbortReason::Overdue => "overdue",
                 AbortReason::Departed(_) | AbortReason::MemberDeparted(_) => "departed",
             };
-            vec![("generation", generation.to_string()), ("why", why.to_owned())]
+            vec![("generation", generation.to_string()), ("why", cause.to_owned())]
         }
         Denial::OfAgent => vec![("state", "agent".to_owned())],
         Denial::Forgotten => vec![("why", "forgotten".to_owned())],
@@ -324,12 +327,12 @@ fn metadata_of(denial: &Denial) -> Vec<(&'static str, String)> {
 
 impl ApiError {
     /// The disks have no space for more values.
-    pub const DISK_FULL: Self = Self::LimitReached { what: "free disk space", limit: None };
+    pub const DISK_FULL: Self = Self::LimitReached { resource: "free disk space", limit: None };
 
     /// Returns the error of a call whose earlier steps had this effect (C1).
     #[must_use]
-    pub fn after(self, effect: Certainty) -> Self {
-        let code = self.kind().0;
+    pub fn with_certainty(self, effect: Certainty) -> Self {
+        let code = self.code_and_reason().0;
         // The cluster gives these refusals only after it has checked for an earlier attempt.
         let is_verdict = matches!(
             self,
@@ -355,7 +358,7 @@ impl ApiError {
         Self::ClusterState { state: "unformed", text: "the cluster was never formed, as far as this node knows" }
     }
 
-    fn kind(&self) -> (Code, ErrorReason) {
+    fn code_and_reason(&self) -> (Code, ErrorReason) {
         match self {
             Self::BadRequest { .. } => (Code::InvalidArgument, ErrorReason::BadRequest),
             Self::NodeNotFound { .. } | Self::NotMember { .. } => (Code::NotFound, ErrorReason::NodeNotFound),
@@ -383,7 +386,7 @@ impl ApiError {
             Self::NotServed | Self::DepartureUndecided | Self::Access(AccessError::NoRules) => {
                 (Code::Unavailable, ErrorReason::NotServed)
             }
-            Self::Denied(denial) => kind_of(denial),
+            Self::Denied(denial) => denial_code(denial),
             Self::ValueChanged { .. } => (Code::Aborted, ErrorReason::ValueChanged),
             Self::ServiceInvalid(_) => (Code::InvalidArgument, ErrorReason::ServiceInvalid),
             Self::ServiceNotFound { .. } => (Code::NotFound, ErrorReason::ServiceNotFound),
@@ -411,15 +414,15 @@ impl ApiError {
             Self::Compacted { oldest, .. } => vec![("oldest_revision", oldest.to_string())],
             Self::LeaseNotFound(id) => vec![("lease_id", id.to_string())],
             Self::ClusterState { state, .. } => vec![("state", (*state).to_owned())],
-            Self::LimitReached { what, limit } => {
+            Self::LimitReached { resource, limit } => {
                 let limit = limit.map(|limit| ("limit", limit.to_string()));
-                [("limit_of", (*what).to_owned())].into_iter().chain(limit).collect()
+                [("limit_of", (*resource).to_owned())].into_iter().chain(limit).collect()
             }
             Self::Access(AccessError::Denied { account, lacks, .. }) => {
                 vec![("account", account.to_string()), ("lacks", lacks.clone())]
             }
-            Self::Access(AccessError::Limit(what, limit)) => {
-                vec![("limit_of", (*what).to_owned()), ("limit", limit.to_string())]
+            Self::Access(AccessError::Limit(resource, limit)) => {
+                vec![("limit_of", (*resource).to_owned()), ("limit", limit.to_string())]
             }
             Self::TooOld { name, features } => {
                 vec![("state", "too_old".to_owned()), ("node_name", name.clone()), ("feature", features.to_string())]
@@ -431,7 +434,7 @@ impl ApiError {
             Self::CannotRestart { name, .. } => {
                 vec![("state", "cannot_restart".to_owned()), ("node_name", name.clone())]
             }
-            Self::Denied(denial) => metadata_of(denial),
+            Self::Denied(denial) => denial_metadata(denial),
             Self::HostNotAllowed { host } => vec![("host", host.clone())],
             Self::OriginNotAllowed { origin } => vec![("origin", origin.clone())],
             _ => Vec::new(),
@@ -442,8 +445,8 @@ impl ApiError {
 
 impl From<ApiError> for Status {
     fn from(error: ApiError) -> Self {
-        let error = error.after(certainty::current());
-        let (code, reason) = error.kind();
+        let error = error.with_certainty(certainty::current());
+        let (code, reason) = error.code_and_reason();
         let name = reason.as_str_name();
         let name = name.strip_prefix("ERROR_REASON_").unwrap_or(name);
         let details = ErrorDetails::with_error_info(name, ERROR_DOMAIN, error.metadata());
@@ -458,7 +461,7 @@ impl From<RequestError> for ApiError {
             RequestError::NotDone(_) => Self::QuorumLost,
             RequestError::OutcomeUnknown => Self::OutcomeUnknown,
             RequestError::Refused(_) => AccessError::NoRules.into(),
-            RequestError::Internal(why) => Self::Peer(why),
+            RequestError::Internal(cause) => Self::Peer(cause),
         }
     }
 }
@@ -467,7 +470,7 @@ impl From<HandleError> for ApiError {
     fn from(error: HandleError) -> Self {
         match error {
             HandleError::Stopping => Self::Stopping,
-            HandleError::Busy { limit } => Self::LimitReached { what: "commands under way", limit: Some(limit) },
+            HandleError::Busy { limit } => Self::LimitReached { resource: "commands under way", limit: Some(limit) },
         }
     }
 }
@@ -482,7 +485,7 @@ mod tests {
     use super::{ApiError, Certainty, certainty};
 
     #[tokio::test]
-    async fn c1_error_of_a_later_step_does_not_deny_an_earlier_one() {
+    async fn c1_later_error_does_not_hide_earlier_effect() {
         let unmet = ApiError::ValueChanged { path: "a".into(), modified: 1 };
         for (effect, error, reason) in [
             (Certainty::NoEffect, ApiError::QuorumLost, "QUORUM_LOST"),
@@ -500,7 +503,7 @@ mod tests {
     }
 
     #[test]
-    fn an_error_is_a_code_and_one_reason() {
+    fn error_has_code_and_one_reason() {
         let status = Status::from(ApiError::bad_request("page_size", "is 7000; allowed is 1 to 1000"));
         assert_eq!(status.code(), Code::InvalidArgument);
         assert_eq!(status.message(), "page_size: is 7000; allowed is 1 to 1000");

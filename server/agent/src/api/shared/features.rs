@@ -4,7 +4,7 @@ use std::sync::atomic::Ordering;
 
 use quorate_core::{
     database::ChangeKind,
-    status::{NodeStatus, Standing},
+    status::{MembershipState, NodeStatus},
     types::Features,
 };
 
@@ -13,7 +13,7 @@ use super::{context::Caller, error::ApiError};
 impl Caller {
     /// Returns whether an earlier check found these features in use.
     #[must_use]
-    pub fn uses(&self, features: Features) -> bool {
+    pub fn is_feature_in_use(&self, features: Features) -> bool {
         Features(self.features.load(Ordering::Relaxed)).contains(features)
     }
 
@@ -43,7 +43,7 @@ impl Caller {
         let lacks = |node: &NodeStatus| !node.profile.features.is_empty() && !node.profile.features.contains(features);
         let is_voter_away = view.is_none_or(|view| voters.iter().any(|voter| view.member(&voter.name).is_none()));
         Ok(is_voter_away
-            || self.handle.nodes().await?.iter().filter(|node| node.standing != Standing::Evicted).any(lacks))
+            || self.handle.nodes().await?.iter().filter(|node| node.membership != MembershipState::Evicted).any(lacks))
     }
 
     /// Checks that all members support these features. Returns those that the cluster does not use yet.
@@ -54,7 +54,7 @@ impl Caller {
         if features.is_empty() {
             return Ok(features);
         }
-        let (used, members) = self.handle.look(|access| (access.features_used(), access.member_features())).await?;
+        let (used, members) = self.handle.inspect(|access| (access.features_used(), access.member_features())).await?;
         self.features.store(used.0, Ordering::Relaxed);
         let new = features.without(used);
         match members.into_iter().find(|(_, supported)| !supported.contains(new)) {

@@ -14,8 +14,8 @@ use tonic::Extensions;
 use super::{
     context::Caller,
     error::ApiError,
-    leader::opening,
-    request::{Proof, client_of},
+    leader::session_parameters,
+    request::{SessionProof, client_of},
 };
 use crate::{
     clock::Clock,
@@ -24,114 +24,121 @@ use crate::{
 
 /// A session that is renewed until this value is dropped.
 #[derive(Debug)]
-pub struct Implicit {
-    proof: Proof,
-    until: Until,
+pub struct ImplicitSession {
+    proof: SessionProof,
+    expiry: SessionExpiry,
     /// Dropping this sender ends the renewals.
-    at_end: watch::Sender<AtEnd>,
+    end_action: watch::Sender<EndAction>,
 }
 
 /// The action on the session when its call ends.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum AtEnd {
+pub enum EndAction {
     /// The session is closed.
     Close,
     /// The session is closed if the client has ended the call. Otherwise it expires.
-    CloseForClient,
+    CloseIfClientEnded,
     /// The session expires.
     Expire,
 }
 
 /// The time until which a session is certain to live, on a clock that includes suspend time. Renewals extend it.
 #[derive(Clone, Debug)]
-pub struct Until {
+pub struct SessionExpiry {
     clock: Arc<Clock>,
-    end: watch::Receiver<Instant>,
+    expires_at: watch::Receiver<Instant>,
 }
 
-impl Until {
+impl SessionExpiry {
     /// Returns the remaining time.
     #[must_use]
-    pub fn left(&self) -> Duration {
-        self.end.borrow().since(self.clock.now().at)
+    pub fn remaining(&self) -> Duration {
+        self.expires_at.borrow().since(self.clock.now().at)
     }
 
     /// Waits for the next extension, and returns the remaining time; none if the time runs out first.
-    pub async fn extended(&mut self) -> Option<Duration> {
+    pub async fn next_extension(&mut self) -> Option<Duration> {
         loop {
-            let left = self.left();
-            if left.is_zero() {
+            let remaining = self.remaining();
+            if remaining.is_zero() {
                 return None;
             }
             tokio::select! {
-                changed = self.end.changed() => match changed {
-                    Ok(()) => return Some(self.left()).filter(|left| !left.is_zero()),
+                changed = self.expires_at.changed() => match changed {
+                    Ok(()) => return Some(self.remaining()).filter(|remaining| !remaining.is_zero()),
                     // No further extension will come.
-                    Err(_) => sleep(left).await,
+                    Err(_) => sleep(remaining).await,
                 },
-                () = sleep(left) => {}
+                () = sleep(remaining) => {}
             }
         }
     }
 }
 
-impl Implicit {
+impl ImplicitSession {
     /// Opens a session for a call with these extensions.
     ///
     /// # Errors
     /// Those of [`Caller::coordinate`].
-    pub async fn open(caller: &Caller, ttl: Duration, label: Arc<str>, from: &Extensions) -> Result<Self, ApiError> {
+    pub async fn open(
+        caller: &Caller,
+        ttl: Duration,
+        label: Arc<str>,
+        extensions: &Extensions,
+    ) -> Result<Self, ApiError> {
         let clock = Arc::new(Clock::start());
-        let begun = clock.now().at;
-        let act = Act::Open(opening(caller, ttl, label, "".into(), client_of(from)));
+        let sent_at = clock.now().at;
+        let act = Act::Open(session_parameters(caller, ttl, label, "".into(), client_of(extensions)));
         let (done, _) = caller.coordinate(None, None, act).await?;
         let Done::Opened { session, secret, ttl } = done else {
             return Err(ApiError::Internal("unexpected response to OpenSession"));
         };
-        let (extend, end) = watch::channel(begun + ttl);
-        let ((at_end, stop), until) = (watch::channel(AtEnd::Close), Until { clock: Arc::clone(&clock), end });
-        let client = from.get::<SocketInfo>().map(|socket| Arc::clone(&socket.pinger)).unwrap_or_default();
-        let lease = Lease { caller: caller.clone(), proof: (session, secret), ttl, clock, extend, client };
-        tokio::spawn(lease.keep(stop));
-        Ok(Self { proof: (session, secret), until, at_end })
+        let (extend, end) = watch::channel(sent_at + ttl);
+        let ((end_action, stop), until) =
+            (watch::channel(EndAction::Close), SessionExpiry { clock: Arc::clone(&clock), expires_at: end });
+        let client = extensions.get::<SocketInfo>().map(|socket| Arc::clone(&socket.pinger)).unwrap_or_default();
+        let renewer =
+            SessionRenewer { caller: caller.clone(), proof: (session, secret), ttl, clock, expiry: extend, client };
+        tokio::spawn(renewer.run(stop));
+        Ok(Self { proof: (session, secret), expiry: until, end_action })
     }
 
     /// Sets the action on the session when the call ends.
-    pub fn set_at_end(&self, at_end: AtEnd) {
-        self.at_end.send_replace(at_end);
+    pub fn set_end_action(&self, end_action: EndAction) {
+        self.end_action.send_replace(end_action);
     }
 
     /// Returns the session's id and secret.
     #[must_use]
-    pub fn proof(&self) -> Proof {
+    pub fn proof(&self) -> SessionProof {
         self.proof
     }
 
     /// Returns the time until which the session is certain to live.
     #[must_use]
-    pub fn until(&self) -> Until {
-        self.until.clone()
+    pub fn expiry(&self) -> SessionExpiry {
+        self.expiry.clone()
     }
 }
 
 /// A session that is kept alive.
-struct Lease {
+struct SessionRenewer {
     caller: Caller,
-    proof: Proof,
+    proof: SessionProof,
     ttl: Duration,
     clock: Arc<Clock>,
-    extend: watch::Sender<Instant>,
+    expiry: watch::Sender<Instant>,
     client: Arc<Pinger>,
 }
 
-impl Lease {
-    /// Keeps the session alive until the sender of `at_end` is dropped.
-    async fn keep(self, mut at_end: watch::Receiver<AtEnd>) {
-        let Self { caller, proof, ttl, clock, extend, client } = self;
+impl SessionRenewer {
+    /// Keeps the session alive until the sender of `end_action` is dropped.
+    async fn run(self, mut end_action: watch::Receiver<EndAction>) {
+        let Self { caller, proof, ttl, clock, expiry: extend, client } = self;
         let system = Caller::system(&caller.context);
         loop {
             tokio::select! {
-                () = ended(&mut at_end) => break,
+                () = wait_for_drop(&mut end_action) => break,
                 () = async { sleep(ttl / 3).await; client.ping().await } => {}
             }
             // The session of a removed account runs out. Closing it would free a lock on which the client still relies (A7).
@@ -140,7 +147,7 @@ impl Lease {
             }
             let sent = clock.now().at;
             tokio::select! {
-                () = ended(&mut at_end) => break,
+                () = wait_for_drop(&mut end_action) => break,
                 renewed = system.coordinate(Some(proof), None, Act::Renew) => match renewed {
                     Ok(_) => drop(extend.send(sent + ttl)),
                     // The caller notices that the time is not extended.
@@ -149,14 +156,14 @@ impl Lease {
                 },
             }
         }
-        let at_end = *at_end.borrow();
-        if at_end == AtEnd::Close || at_end == AtEnd::CloseForClient && !client.is_silent() {
+        let end_action = *end_action.borrow();
+        if end_action == EndAction::Close || end_action == EndAction::CloseIfClientEnded && !client.is_silent() {
             // If no leader can be reached, the session expires.
             let _ = system.coordinate(Some(proof), None, Act::Close).await;
         }
     }
 }
 
-async fn ended(at_end: &mut watch::Receiver<AtEnd>) {
-    while at_end.changed().await.is_ok() {}
+async fn wait_for_drop(end_action: &mut watch::Receiver<EndAction>) {
+    while end_action.changed().await.is_ok() {}
 }

@@ -3,8 +3,8 @@
 use std::{sync::Arc, time::Duration};
 
 use quorate_core::{
-    access::{Need, Reach},
-    coordination::{Patience, Reply},
+    access::{Need, PathAccess},
+    coordination::{Reply, WaitUntil},
     request::Certainty,
     types::{Epoch, Path, Revision, Secret, Token},
     wire::{Act, Denial, Done, Opening, Request},
@@ -16,24 +16,24 @@ use uuid::Uuid;
 use super::{
     certainty,
     context::{Caller, Context},
-    deadline::in_time,
+    deadline::with_deadline,
     error::ApiError,
-    request::Proof,
+    request::SessionProof,
 };
 use crate::{
     access::AccessError,
-    driver::{Access, Call, Committed},
+    driver::{CommitPosition, NodeReader, PendingCall},
 };
 
 /// Timeout of a call that does not wait for other clients. It covers a change of the leader.
-pub const PATIENCE: Duration = Duration::from_secs(10);
+pub const COORDINATION_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The revision that an answer reflects.
 #[derive(Clone, Copy, Debug)]
-pub struct At(pub Revision);
+pub struct AtRevision(pub Revision);
 
 /// An answer and its revision.
-pub type Answered = (Done, At);
+pub type CoordinationResult = (Done, AtRevision);
 
 impl Caller {
     /// Makes a request that does not wait for other clients.
@@ -42,21 +42,21 @@ impl Caller {
     /// [`ApiError::Denied`], [`ApiError::NotServed`], [`ApiError::OutcomeUnknown`], [`ApiError::Stopping`].
     pub async fn coordinate(
         &self,
-        session: Option<Proof>,
+        session: Option<SessionProof>,
         id: Option<Arc<str>>,
         act: Act,
-    ) -> Result<Answered, ApiError> {
+    ) -> Result<CoordinationResult, ApiError> {
         let mut committed = self.handle.watch_committed();
-        let served = committed.borrow_and_update().served;
-        let answer = self.await_answer(request(session, id, act), Patience::Answer);
-        tokio::pin!(answer);
-        let latest = Instant::now() + PATIENCE;
-        match in_time(PATIENCE, &mut answer).await {
-            Some(answered) => answered,
+        let was_serving = committed.borrow_and_update().is_serving;
+        let response = self.send_and_retry(request(session, id, act), WaitUntil::Answer);
+        tokio::pin!(response);
+        let deadline = Instant::now() + COORDINATION_TIMEOUT;
+        match with_deadline(COORDINATION_TIMEOUT, &mut response).await {
+            Some(result) => result,
             // There was no leader since the request was made, so no leader has it.
-            None if !served && !committed.has_changed().unwrap_or(false) => Err(ApiError::NotServed),
+            None if !was_serving && !committed.has_changed().unwrap_or(false) => Err(ApiError::NotServed),
             // A client with a shorter deadline asks another agent, which may know more.
-            None => timeout_at(latest, answer).await.unwrap_or(Err(ApiError::OutcomeUnknown)),
+            None => timeout_at(deadline, response).await.unwrap_or(Err(ApiError::OutcomeUnknown)),
         }
     }
 
@@ -64,33 +64,33 @@ impl Caller {
     ///
     /// # Errors
     /// As [`Self::coordinate`].
-    pub async fn coordinate_patiently(
+    pub async fn coordinate_queued(
         &self,
-        session: Option<Proof>,
+        session: Option<SessionProof>,
         id: Option<Arc<str>>,
         act: Act,
-    ) -> Result<Answered, ApiError> {
+    ) -> Result<CoordinationResult, ApiError> {
         tokio::select! {
-            answered = self.await_answer(request(session, id, act), Patience::Granted) => answered,
+            result = self.send_and_retry(request(session, id, act), WaitUntil::Granted) => result,
             () = self.stopping.cancelled() => Err(ApiError::Stopping),
         }
     }
 
     /// Sends a request and waits for the answer. Retries if this agent has missed the outcome; the request id makes
     /// that safe.
-    async fn await_answer(&self, mut request: Request, patience: Patience) -> Result<Answered, ApiError> {
+    async fn send_and_retry(&self, mut request: Request, wait_for: WaitUntil) -> Result<CoordinationResult, ApiError> {
         self.authorize(&request).await?;
-        let doubt =
+        let effect_if_lost =
             if matches!(request.act, Act::Renew | Act::Sync) { Certainty::NoEffect } else { Certainty::Unknown };
         loop {
             request.permission = if request.act.only_keeps_or_releases() { None } else { self.permit.permission() };
-            let mut call = self.handle.coordinate(request.clone(), patience).await?;
+            let mut call = self.handle.coordinate(request.clone(), wait_for).await?;
             // The driver may have sent the request before it stopped.
-            match answer(&mut call).await.inspect_err(|_| certainty::record(doubt))? {
-                (Err(Denial::Uncertain), _) => certainty::record(doubt),
-                (Err(Denial::Outdated(revision)), _) => self.permit.review(revision).await?,
+            match next_result(&mut call).await.inspect_err(|_| certainty::record(effect_if_lost))? {
+                (Err(Denial::Uncertain), _) => certainty::record(effect_if_lost),
+                (Err(Denial::Outdated(revision)), _) => self.permit.recheck(revision).await?,
                 (Ok(Done::Released), at) if matches!(request.act, Act::Acquire(_)) => {
-                    self.review_lost_place().await?;
+                    self.recheck_after_dequeue().await?;
                     return Ok((Done::Released, at));
                 }
                 (outcome, at) => return Ok((outcome.map_err(ApiError::Denied)?, at)),
@@ -101,10 +101,10 @@ impl Caller {
     /// Handles the loss of the caller's place in a queue. Fails if new access rules are the cause.
     ///
     /// # Errors
-    /// [`ApiError::Access`], [`ApiError::Stopping`].
-    pub async fn review_lost_place(&self) -> Result<(), ApiError> {
-        let revision = self.handle.look(|access| access.state().map_or(0, |state| state.rules_revision())).await?;
-        Ok(self.permit.review(revision).await?)
+    /// [`ApiError::NodeReader`], [`ApiError::Stopping`].
+    pub async fn recheck_after_dequeue(&self) -> Result<(), ApiError> {
+        let revision = self.handle.inspect(|access| access.state().map_or(0, |state| state.rules_revision())).await?;
+        Ok(self.permit.recheck(revision).await?)
     }
 
     /// Checks the caller's access to the path of a request.
@@ -114,23 +114,23 @@ impl Caller {
             (Act::Unbind { path, .. } | Act::Release { path, .. } | Act::Leave { path }, Some(proof))
                 if self.permit.is_hidden(path) =>
             {
-                self.is_stranger(proof, path.clone()).await?.then(|| Need::Path(path.clone(), Reach::See))
+                self.is_non_holder(proof, path.clone()).await?.then(|| Need::Path(path.clone(), PathAccess::See))
             }
-            (act, _) => Need::of_act(act),
+            (act, _) => Need::for_act(act),
         };
         Ok(need.map_or(Ok(()), |need| self.permit.require(need))?)
     }
 
     /// Whether a session exists, and has no name or barrier at this path.
-    async fn is_stranger(&self, (session, secret): Proof, path: Path) -> Result<bool, ApiError> {
+    async fn is_non_holder(&self, (session, secret): SessionProof, path: Path) -> Result<bool, ApiError> {
         // The renewal brings this agent's state up to date. A made-up session adds nothing to the log.
-        let (renewed, _) = answer(&mut self.begin_call(Some((session, secret)), None, Act::Renew).await?).await?;
+        let (renewed, _) = next_result(&mut self.begin_call(Some((session, secret)), None, Act::Renew).await?).await?;
         renewed.map_err(ApiError::Denied)?;
-        let look = self.handle.look(move |access| {
-            let known = access.state().and_then(|state| state.check(session, secret).ok());
+        let read = self.handle.inspect(move |access| {
+            let known = access.state().and_then(|state| state.check_session(session, secret).ok());
             known.is_some_and(|known| !known.names.contains(&path) && !known.barriers.contains(&path))
         });
-        Ok(look.await?)
+        Ok(read.await?)
     }
 
     /// Reads this agent's coordination state. With `latest`, first asks the leader for the end of the log, and waits
@@ -138,31 +138,31 @@ impl Caller {
     ///
     /// # Errors
     /// [`ApiError::NotServed`] when this agent has no state yet, or there is no leader.
-    pub async fn look<T: Send + 'static>(
+    pub async fn read_state<T: Send + 'static>(
         &self,
         latest: bool,
-        look: impl FnOnce(Access<'_>) -> T + Send + 'static,
-    ) -> Result<(T, At), ApiError> {
-        let sight = self.permit.sight();
+        read: impl FnOnce(NodeReader<'_>) -> T + Send + 'static,
+    ) -> Result<(T, AtRevision), ApiError> {
+        let filter = self.permit.path_filter();
         if latest {
             self.coordinate(None, None, Act::Sync).await?;
         }
         // An agent that has just started gets its copy before long.
         self.await_committed(|committed| committed.origin != Epoch::default()).await?;
-        let seen = self.handle.look(|access| {
+        let result = self.handle.inspect(|access| {
             let at = access.state().map(|state| (state.origin(), state.revision(), state.rules_revision()));
-            at.map(|at| (look(access), at))
+            at.map(|at| (read(access), at))
         });
-        let (value, (origin, revision, rules)) = seen.await?.ok_or(ApiError::NotServed)?;
+        let (value, (origin, revision, rules)) = result.await?.ok_or(ApiError::NotServed)?;
         // The state must not be newer than the rules by which the caller sees it.
-        self.permit.review(rules).await?;
-        if self.permit.sight() != sight {
+        self.permit.recheck(rules).await?;
+        if self.permit.path_filter() != filter {
             return Err(AccessError::NoRules.into());
         }
         // The leader is ahead of the committed entries. An answer must not show what may still be lost.
         let reached =
             self.await_committed(|committed| committed.origin != origin || committed.revision >= revision).await?;
-        if reached.origin == origin { Ok((value, At(revision))) } else { Err(ApiError::NotServed) }
+        if reached.origin == origin { Ok((value, AtRevision(revision))) } else { Err(ApiError::NotServed) }
     }
 }
 
@@ -171,16 +171,24 @@ impl Context {
     ///
     /// # Errors
     /// [`ApiError::Stopping`].
-    pub async fn begin_call(&self, session: Option<Proof>, id: Option<Arc<str>>, act: Act) -> Result<Call, ApiError> {
-        Ok(self.handle.coordinate(Request { session, id, act, permission: None }, Patience::Lost).await?)
+    pub async fn begin_call(
+        &self,
+        session: Option<SessionProof>,
+        id: Option<Arc<str>>,
+        act: Act,
+    ) -> Result<PendingCall, ApiError> {
+        Ok(self.handle.coordinate(Request { session, id, act, permission: None }, WaitUntil::Lost).await?)
     }
 
     /// Waits, for a bounded time, until the committed position at this agent satisfies `reached`.
     ///
     /// # Errors
     /// [`ApiError::NotServed`] when it does not come, and [`ApiError::Stopping`].
-    pub async fn await_committed(&self, reached: impl FnMut(&Committed) -> bool) -> Result<Committed, ApiError> {
-        match in_time(PATIENCE, self.handle.watch_committed().wait_for(reached)).await {
+    pub async fn await_committed(
+        &self,
+        reached: impl FnMut(&CommitPosition) -> bool,
+    ) -> Result<CommitPosition, ApiError> {
+        match with_deadline(COORDINATION_TIMEOUT, self.handle.watch_committed().wait_for(reached)).await {
             Some(Ok(committed)) => Ok(*committed),
             Some(Err(_)) => Err(ApiError::Stopping),
             None => Err(ApiError::NotServed),
@@ -189,15 +197,15 @@ impl Context {
 
     /// Returns the response header with the revision that an answer reflects.
     #[must_use]
-    pub fn header_when(&self, At(revision): At) -> Option<ResponseHeader> {
+    pub fn header_at_revision(&self, AtRevision(revision): AtRevision) -> Option<ResponseHeader> {
         self.header().map(|header| ResponseHeader { revision: revision.0, ..header })
     }
 }
 
 /// Builds a request that is safe to retry. Generates an id if the client gives none.
-fn request(session: Option<Proof>, id: Option<Arc<str>>, act: Act) -> Request {
-    let repeats = matches!(act, Act::Renew | Act::Close | Act::Sync);
-    let id = id.or_else(|| (!repeats).then(|| Uuid::new_v4().simple().to_string().into()));
+fn request(session: Option<SessionProof>, id: Option<Arc<str>>, act: Act) -> Request {
+    let is_idempotent = matches!(act, Act::Renew | Act::Close | Act::Sync);
+    let id = id.or_else(|| (!is_idempotent).then(|| Uuid::new_v4().simple().to_string().into()));
     Request { session, id, act, permission: None }
 }
 
@@ -205,27 +213,34 @@ fn request(session: Option<Proof>, id: Option<Arc<str>>, act: Act) -> Request {
 ///
 /// # Errors
 /// [`ApiError::Stopping`] when the agent stops.
-pub async fn answer(call: &mut Call) -> Result<(Result<Done, Denial>, At), ApiError> {
+pub async fn next_result(call: &mut PendingCall) -> Result<(Result<Done, Denial>, AtRevision), ApiError> {
     match call.next().await {
-        Some(Reply::Answer(answer)) => Ok((answer.outcome, At(answer.revision))),
+        Some(Reply::Answer(answer)) => Ok((answer.outcome, AtRevision(answer.revision))),
         // The session, or the requested item, ended before the answer was delivered.
-        Some(Reply::Lost(_)) => Ok((Err(Denial::SessionEnded), At(Revision::default()))),
+        Some(Reply::Lost(_)) => Ok((Err(Denial::SessionEnded), AtRevision(Revision::default()))),
         None => Err(ApiError::Stopping),
     }
 }
 
 /// Returns the parameters of a session that is opened through this agent.
 #[must_use]
-pub fn opening(caller: &Caller, ttl: Duration, text: Arc<str>, group: Arc<str>, client: Arc<str>) -> Opening {
-    let (secret, node) = (caller.permit.bind(Secret(*Uuid::new_v4().as_bytes())), caller.about.identity.name.clone());
-    Opening { ttl, secret, label: text, group, client, node, member: None }
+pub fn session_parameters(
+    caller: &Caller,
+    ttl: Duration,
+    label: Arc<str>,
+    group: Arc<str>,
+    client: Arc<str>,
+) -> Opening {
+    let (secret, node) =
+        (caller.permit.bind_secret(Secret(*Uuid::new_v4().as_bytes())), caller.info.identity.name.clone());
+    Opening { ttl, secret, label, group, client, node, member: None }
 }
 
 /// Returns the fencing token of a grant.
 ///
 /// # Errors
 /// [`ApiError::Denied`] when the place in the queue was given up by another call.
-pub fn granted(done: &Done) -> Result<Token, ApiError> {
+pub fn granted_token(done: &Done) -> Result<Token, ApiError> {
     match done {
         Done::Held { token } => Ok(*token),
         Done::Released => Err(ApiError::Denied(Denial::NotHeld)),

@@ -1,7 +1,7 @@
 //! Converts the core's types to messages of the public API.
 
 use quorate_core::{
-    status::{ChannelState, ChannelStatus, LinkState, LinkStatus, NodeStatus, Standing, ViewState},
+    status::{ChannelState, ChannelStatus, LinkState, LinkStatus, MembershipState, NodeStatus, ViewState},
     types::{
         Address, Boot, Cause, CauseKind, Duration, Identity, Member, Network, NodeId, NodeName, Sighting, ViewId,
         ViewRecord, WallTime,
@@ -11,7 +11,7 @@ use quorate_proto::v1;
 use uuid::Uuid;
 
 /// Maximum number of causes in a summary.
-const SUMMARISED: usize = 8;
+const MAX_SUMMARY_CAUSES: usize = 8;
 
 /// Converts a duration.
 #[must_use]
@@ -72,9 +72,9 @@ fn summary(causes: &[Cause]) -> String {
     if causes.is_empty() {
         return "no node came or went".to_owned();
     }
-    let mut parts: Vec<_> = causes.iter().take(SUMMARISED).map(Cause::to_string).collect();
-    if causes.len() > SUMMARISED {
-        parts.push(format!("and {} more", causes.len() - SUMMARISED));
+    let mut parts: Vec<_> = causes.iter().take(MAX_SUMMARY_CAUSES).map(Cause::to_string).collect();
+    if causes.len() > MAX_SUMMARY_CAUSES {
+        parts.push(format!("and {} more", causes.len() - MAX_SUMMARY_CAUSES));
     }
     parts.join("; ")
 }
@@ -140,11 +140,11 @@ pub fn addresses(endpoints: &[(Network, Address)]) -> Vec<v1::NetworkAddress> {
 /// Converts the status of a node. `me` is the answering node.
 #[must_use]
 pub fn node(node: &NodeStatus, me: &NodeName) -> v1::Node {
-    let state = match node.standing {
-        Standing::Member => v1::NodeState::Member,
-        Standing::Outsider => v1::NodeState::Outsider,
-        Standing::Leaving => v1::NodeState::Leaving,
-        Standing::Evicted => v1::NodeState::Evicted,
+    let state = match node.membership {
+        MembershipState::Member => v1::NodeState::Member,
+        MembershipState::Outsider => v1::NodeState::Outsider,
+        MembershipState::Leaving => v1::NodeState::Leaving,
+        MembershipState::Evicted => v1::NodeState::Evicted,
     };
     let identity = node.identity.as_ref();
     v1::Node {
@@ -195,7 +195,7 @@ fn channel(channel: &ChannelStatus) -> v1::Channel {
         loss: channel.loss,
         active: channel.active,
         trusted: channel.trusted,
-        hold: Some(duration(channel.hold)),
+        hold: Some(duration(channel.remaining_damping)),
         failures: channel.failures,
         last_failure: channel.last_failure.clone().unwrap_or_default(),
     }
@@ -215,17 +215,17 @@ mod tests {
     }
 
     #[test]
-    fn a_summary_is_one_sentence() {
+    fn summary_joins_and_truncates_causes() {
         let network = Some(Network::new("default").unwrap());
-        let seen = vec![Sighting { observer: name("n1"), network, loss: Loss::Reset }];
-        let causes = [cause(CauseKind::Lost, "n3", seen), cause(CauseKind::Joined, "n4", vec![])];
+        let observations = vec![Sighting { observer: name("n1"), network, loss: Loss::Reset }];
+        let causes = [cause(CauseKind::Lost, "n3", observations), cause(CauseKind::Joined, "n4", vec![])];
         assert_eq!(summary(&causes), "n3 was lost: n1: connection reset on 'default'; n4 joined");
         let many: Vec<_> = (0..10).map(|n| cause(CauseKind::Joined, &format!("n{n}"), vec![])).collect();
         assert!(summary(&many).ends_with("n7 joined; and 2 more"), "{}", summary(&many));
     }
 
     #[test]
-    fn a_moment_keeps_its_milliseconds() {
+    fn timestamp_keeps_milliseconds() {
         let at = timestamp(WallTime(1_700_000_000_123));
         assert_eq!((at.seconds, at.nanos), (1_700_000_000, 123_000_000));
     }

@@ -10,11 +10,11 @@ use tokio::{
 use super::error::ApiError;
 
 /// A smaller change takes no more memory than any other call.
-const SMALL_BYTES: usize = 16 * 1024;
+const SMALL_CHANGE_BYTES: usize = 16 * 1024;
 /// Bytes of the memory limit for each concurrent page.
-const LIMIT_PER_PAGE: usize = 32 * 1024 * 1024;
+const MEMORY_PER_PAGE: usize = 32 * 1024 * 1024;
 /// Longest wait for a page. Clients that do not read their pages must not stop the others.
-const PAGE_WAIT: Duration = Duration::from_secs(2);
+const PAGE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The memory that calls may hold.
 #[derive(Debug)]
@@ -31,19 +31,20 @@ impl MemoryBudget {
     /// Returns the bounds under a memory limit in bytes.
     #[must_use]
     pub fn new(memory_limit: usize) -> Self {
-        let share =
-            |part: usize| (memory_limit / part).clamp(quorate_core::values::MAX_CHANGE_BYTES, Semaphore::MAX_PERMITS);
+        let share = |divisor: usize| {
+            (memory_limit / divisor).clamp(quorate_core::values::MAX_CHANGE_BYTES, Semaphore::MAX_PERMITS)
+        };
         Self {
             accepted: Semaphore::new(share(8)),
             accepted_limit: share(8),
             active: Semaphore::new(share(64)),
-            pages: Arc::new(Semaphore::new(memory_limit.div_ceil(LIMIT_PER_PAGE))),
+            pages: Arc::new(Semaphore::new(memory_limit.div_ceil(MEMORY_PER_PAGE))),
         }
     }
 
     /// Waits for a permit for one page of a list or snapshot. The permit lasts until the result is dropped.
     pub async fn admit_page(&self) -> Option<OwnedSemaphorePermit> {
-        timeout(PAGE_WAIT, self.pages.clone().acquire_owned()).await.ok()?.ok()
+        timeout(PAGE_TIMEOUT, self.pages.clone().acquire_owned()).await.ok()?.ok()
     }
 
     /// Waits for permits for a change of `bytes`. They last until the result is dropped.
@@ -51,10 +52,11 @@ impl MemoryBudget {
     /// # Errors
     /// [`ApiError::LimitReached`] if too many bytes wait already.
     pub async fn admit(&self, bytes: usize) -> Result<Option<[SemaphorePermit<'_>; 2]>, ApiError> {
-        if bytes < SMALL_BYTES {
+        if bytes < SMALL_CHANGE_BYTES {
             return Ok(None);
         }
-        let full = || ApiError::LimitReached { what: "bytes of changes under way", limit: Some(self.accepted_limit) };
+        let full =
+            || ApiError::LimitReached { resource: "bytes of changes under way", limit: Some(self.accepted_limit) };
         let accepted = self.accepted.try_acquire_many(bytes as u32).map_err(|_| full())?;
         Ok(Some([accepted, self.active.acquire_many(bytes as u32).await.map_err(|_| full())?]))
     }
@@ -67,7 +69,7 @@ mod tests {
     use super::MemoryBudget;
 
     #[test]
-    fn d5_large_changes_wait_and_then_are_refused_while_small_ones_pass() {
+    fn d5_budget_delays_then_refuses_only_large_changes() {
         let memory = MemoryBudget::new(32 << 20);
         let (first, mut second) = (memory.admit(2 << 20).now_or_never(), Box::pin(memory.admit(2 << 20)));
         assert!(matches!(first, Some(Ok(_))) && second.as_mut().now_or_never().is_none());

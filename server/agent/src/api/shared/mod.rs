@@ -1,6 +1,7 @@
 //! Code that the API services share.
 
 pub mod certainty;
+pub mod change_feed;
 pub mod coalesced;
 pub mod context;
 pub mod coordination;
@@ -12,17 +13,16 @@ mod duties;
 pub mod error;
 pub mod events;
 mod features;
-pub mod follower;
 pub mod implicit;
 pub mod leader;
 pub mod map;
 pub mod memory;
-pub mod news;
+pub mod object_watch;
 pub mod page;
-pub mod present;
 mod probes;
 pub mod quorum;
 pub mod reasons;
+pub mod recovery_monitor;
 pub mod relay;
 pub mod request;
 pub mod retry;

@@ -13,9 +13,9 @@ use super::{
 
 const VERSION: u8 = 1;
 /// Maximum number of entries in a page.
-const MOST: u32 = 1000;
+const MAX_PAGE_SIZE: u32 = 1000;
 /// Maximum length of a token's text. No valid token is that long.
-const MAX_TEXT: usize = 2048;
+const MAX_TOKEN_BYTES: usize = 2048;
 
 /// Returns the requested page size, or the default if none was requested.
 ///
@@ -24,45 +24,46 @@ const MAX_TEXT: usize = 2048;
 pub fn size(requested: u32, default: usize) -> Result<usize, ApiError> {
     match requested {
         0 => Ok(default),
-        1..=MOST => usize::try_from(requested).map_err(|_| ApiError::Internal("page size")),
-        _ => {
-            Err(ApiError::bad_request("page_size", format!("is {requested}; allowed is 1 to {MOST}, 0 for {default}")))
-        }
+        1..=MAX_PAGE_SIZE => usize::try_from(requested).map_err(|_| ApiError::Internal("page size")),
+        _ => Err(ApiError::bad_request(
+            "page_size",
+            format!("is {requested}; allowed is 1 to {MAX_PAGE_SIZE}, 0 for {default}"),
+        )),
     }
 }
 
-/// Truncates `found` to one page, by count and by bytes: clients usually accept 4 MiB. `found` should have one entry
+/// Truncates `entries` to one page, by count and by bytes: clients usually accept 4 MiB. `entries` should have one entry
 /// more than a page. Returns the page's last entry if more follow.
-pub fn cut<T: Message>(found: &mut Vec<T>, size: usize) -> Option<&T> {
-    let (all, mut bytes) = (found.len(), 0);
-    let fits = |one: &&T| {
-        bytes += one.encoded_len();
-        bytes <= PAGE_BYTES
+pub fn truncate<T: Message>(entries: &mut Vec<T>, size: usize) -> Option<&T> {
+    let (total, mut bytes) = (entries.len(), 0);
+    let fits = |entry: &&T| {
+        bytes += entry.encoded_len();
+        bytes <= MAX_PAGE_BYTES
     };
-    let kept = found.iter().take(size).take_while(fits).count().max(1);
-    found.truncate(kept);
-    found.last().filter(|_| kept < all)
+    let count = entries.iter().take(size).take_while(fits).count().max(1);
+    entries.truncate(count);
+    entries.last().filter(|_| count < total)
 }
 
 /// Maximum bytes of a page, unless one entry alone is larger.
-const PAGE_BYTES: usize = 2 * 1024 * 1024;
+const MAX_PAGE_BYTES: usize = 2 * 1024 * 1024;
 
 /// Approximate maximum bytes of each message of a split response: clients usually accept 4 MiB.
-pub const PART_BYTES: usize = 1024 * 1024;
+pub const MAX_PART_BYTES: usize = 1024 * 1024;
 
-/// Splits items into parts that each fit into one message. `weight` estimates the bytes of an item.
-pub fn pack<T>(items: impl IntoIterator<Item = T>, weight: impl Fn(&T) -> usize) -> Vec<Vec<T>> {
+/// Splits items into parts that each fit into one message. `size_of_item` estimates the bytes of an item.
+pub fn split_by_size<T>(items: impl IntoIterator<Item = T>, size_of_item: impl Fn(&T) -> usize) -> Vec<Vec<T>> {
     let (mut parts, mut size) = (Vec::<Vec<T>>::new(), 0);
     for item in items {
-        let more = weight(&item);
+        let item_size = size_of_item(&item);
         match parts.last_mut() {
-            Some(part) if size + more <= PART_BYTES => {
+            Some(part) if size + item_size <= MAX_PART_BYTES => {
                 part.push(item);
-                size += more;
+                size += item_size;
             }
             _ => {
                 parts.push(vec![item]);
-                size = more;
+                size = item_size;
             }
         }
     }
@@ -70,11 +71,11 @@ pub fn pack<T>(items: impl IntoIterator<Item = T>, weight: impl Fn(&T) -> usize)
 }
 
 /// Returns the first items that fit into one message: at least one.
-pub fn first_part<T>(items: impl IntoIterator<Item = T>, weight: impl Fn(&T) -> usize) -> Vec<T> {
+pub fn first_part<T>(items: impl IntoIterator<Item = T>, size_of_item: impl Fn(&T) -> usize) -> Vec<T> {
     let (mut part, mut size) = (Vec::new(), 0);
     for item in items {
-        size += weight(&item);
-        if !part.is_empty() && size > PART_BYTES {
+        size += size_of_item(&item);
+        if !part.is_empty() && size > MAX_PART_BYTES {
             break;
         }
         part.push(item);
@@ -84,17 +85,17 @@ pub fn first_part<T>(items: impl IntoIterator<Item = T>, weight: impl Fn(&T) -> 
 
 /// Returns the first items that fit into one message, as texts.
 pub fn first_texts<T: ToString>(items: impl IntoIterator<Item = T>) -> Vec<String> {
-    first_part(items.into_iter().map(|item| item.to_string()), |text| text.len() + FIELD)
+    first_part(items.into_iter().map(|item| item.to_string()), |text| text.len() + TEXT_OVERHEAD_BYTES)
 }
 
 /// Maximum encoding overhead of a text in a list of texts, in bytes.
-const FIELD: usize = 4;
+const TEXT_OVERHEAD_BYTES: usize = 4;
 
 /// One kind of listing: the parameters that must stay the same from page to page.
 #[derive(Clone, Copy, Debug)]
-pub struct Listing(u64);
+pub struct PageTokens(u64);
 
-impl Listing {
+impl PageTokens {
     /// The listing of `kind` with these parameters.
     #[must_use]
     pub fn of(kind: &str, parameters: &str) -> Self {
@@ -108,11 +109,11 @@ impl Listing {
         URL_SAFE_NO_PAD.encode(bytes)
     }
 
-    fn entry<T>(self, token: &str, read: impl FnOnce(&mut &[u8]) -> Option<T>) -> Result<Option<T>, ApiError> {
+    fn read_entry<T>(self, token: &str, read: impl FnOnce(&mut &[u8]) -> Option<T>) -> Result<Option<T>, ApiError> {
         if token.is_empty() {
             return Ok(None);
         }
-        let decoded = if token.len() > MAX_TEXT { None } else { URL_SAFE_NO_PAD.decode(token).ok() };
+        let decoded = if token.len() > MAX_TOKEN_BYTES { None } else { URL_SAFE_NO_PAD.decode(token).ok() };
         let bytes = decoded.ok_or(ApiError::BadPageToken)?;
         let mut rest = bytes.as_slice();
         let fits = take(&mut rest) == Some([VERSION]) && take(&mut rest) == Some(self.0.to_be_bytes());
@@ -130,8 +131,8 @@ impl Listing {
     ///
     /// # Errors
     /// [`ApiError::BadPageToken`].
-    pub fn text(self, token: &str) -> Result<Option<String>, ApiError> {
-        self.entry(token, |bytes| String::from_utf8(std::mem::take(bytes).to_vec()).ok())
+    pub fn read_text(self, token: &str) -> Result<Option<String>, ApiError> {
+        self.read_entry(token, |bytes| String::from_utf8(std::mem::take(bytes).to_vec()).ok())
     }
 
     /// The token of a page that ends with this node.
@@ -146,8 +147,8 @@ impl Listing {
     ///
     /// # Errors
     /// [`ApiError::BadPageToken`].
-    pub fn node(self, token: &str) -> Result<Option<(bool, NodeName)>, ApiError> {
-        self.entry(token, |bytes| {
+    pub fn read_node(self, token: &str) -> Result<Option<(bool, NodeName)>, ApiError> {
+        self.read_entry(token, |bytes| {
             let [is_member] = take(bytes)?;
             let name = NodeName::new(std::str::from_utf8(std::mem::take(bytes)).ok()?).ok()?;
             Some((is_member == 1, name))
@@ -164,8 +165,8 @@ impl Listing {
     ///
     /// # Errors
     /// [`ApiError::BadPageToken`].
-    pub fn number(self, token: &str) -> Result<Option<u64>, ApiError> {
-        self.entry(token, |bytes| take(bytes).map(u64::from_be_bytes))
+    pub fn read_number(self, token: &str) -> Result<Option<u64>, ApiError> {
+        self.read_entry(token, |bytes| take(bytes).map(u64::from_be_bytes))
     }
 
     /// The token of a page that ends with this view.
@@ -180,8 +181,8 @@ impl Listing {
     ///
     /// # Errors
     /// [`ApiError::BadPageToken`].
-    pub fn view(self, token: &str) -> Result<Option<ViewId>, ApiError> {
-        self.entry(token, read_view_id)
+    pub fn read_view(self, token: &str) -> Result<Option<ViewId>, ApiError> {
+        self.read_entry(token, read_view_id)
     }
 }
 
@@ -189,26 +190,26 @@ impl Listing {
 mod tests {
     #![allow(clippy::unwrap_used)]
 
-    use super::{ApiError, Listing, size};
+    use super::{ApiError, PageTokens, size};
     use crate::driver::fake::{name, view_id};
 
     #[test]
-    fn a_token_is_good_for_its_own_listing_only() {
-        let (nodes, events) = (Listing::of("nodes", ""), Listing::of("events", "since 3"));
+    fn token_is_valid_only_for_its_listing() {
+        let (nodes, events) = (PageTokens::of("nodes", ""), PageTokens::of("events", "since 3"));
         let token = nodes.after_node(true, &name("n7"));
-        assert_eq!(nodes.node(&token), Ok(Some((true, name("n7")))));
-        assert_eq!(nodes.node(""), Ok(None));
-        assert_eq!(events.view(&token), Err(ApiError::BadPageToken));
+        assert_eq!(nodes.read_node(&token), Ok(Some((true, name("n7")))));
+        assert_eq!(nodes.read_node(""), Ok(None));
+        assert_eq!(events.read_view(&token), Err(ApiError::BadPageToken));
         let token = events.after_view(&view_id(4));
-        assert_eq!(events.view(&token), Ok(Some(view_id(4))));
-        assert_eq!(Listing::of("events", "since 4").view(&token), Err(ApiError::BadPageToken));
+        assert_eq!(events.read_view(&token), Ok(Some(view_id(4))));
+        assert_eq!(PageTokens::of("events", "since 4").read_view(&token), Err(ApiError::BadPageToken));
         for bad in ["x", "AQ", "%%%", &"A".repeat(4000)] {
-            assert_eq!(nodes.node(bad), Err(ApiError::BadPageToken));
+            assert_eq!(nodes.read_node(bad), Err(ApiError::BadPageToken));
         }
     }
 
     #[test]
-    fn a_page_has_1_to_1000_entries() {
+    fn page_size_is_1_to_1000() {
         assert_eq!((size(0, 100), size(1, 100), size(1000, 100)), (Ok(100), Ok(1), Ok(1000)));
         assert!(size(1001, 100).is_err());
     }

@@ -22,7 +22,7 @@ impl Context {
                 continue;
             }
             let mut suspects = before.fencing.suspect_nodes(name);
-            let why = if before.is_unmanaged(name) {
+            let reason = if before.is_unmanaged(name) {
                 "it is in maintenance, and may have been moved by hand: end the maintenance first".to_owned()
             } else if let Some(node) =
                 suspects.find(|node| view.as_ref().is_some_and(|view| view.member(node).is_none()))
@@ -32,7 +32,7 @@ impl Context {
                 continue;
             };
             return Err(ApiError::ServiceInvalid(format!(
-                "service {name}: a probe could not find its resource after this change, and {why}, or set probe = false if it is on no other node"
+                "service {name}: a probe could not find its resource after this change, and {reason}, or set probe = false if it is on no other node"
             )));
         }
         Ok(())

@@ -1,13 +1,13 @@
 //! Texts that say why something was refused, broken or lost.
 
 use quorate_core::{
-    coordination::{AbortReason, End},
+    coordination::{AbortReason, EndCause},
     wire::{LimitKind, RangeKind},
 };
 
 /// Returns the name of the limited resource.
 #[must_use]
-pub fn limit_of(kind: LimitKind) -> &'static str {
+pub fn limit_name(kind: LimitKind) -> &'static str {
     match kind {
         LimitKind::Sessions => "sessions",
         LimitKind::ClientSessions => "sessions of one client",
@@ -26,7 +26,7 @@ pub fn limit_of(kind: LimitKind) -> &'static str {
 
 /// Returns the field and the allowed range for a value that is out of range.
 #[must_use]
-pub fn range_of(kind: RangeKind) -> (&'static str, &'static str) {
+pub fn field_and_range(kind: RangeKind) -> (&'static str, &'static str) {
     match kind {
         RangeKind::Ttl => ("ttl", "must be 1 s to 1 h"),
         RangeKind::Delay => ("delay", "must be 0 to 60 s"),
@@ -38,9 +38,9 @@ pub fn range_of(kind: RangeKind) -> (&'static str, &'static str) {
 
 /// Describes why a generation of a barrier was broken.
 #[must_use]
-pub fn why_broken(why: &AbortReason) -> String {
-    match why {
-        AbortReason::Asked(reason) => format!("aborted: {reason}"),
+pub fn abort_text(cause: &AbortReason) -> String {
+    match cause {
+        AbortReason::Requested(reason) => format!("aborted: {reason}"),
         AbortReason::Overdue => "not all participants arrived in time".to_owned(),
         AbortReason::Departed(session) => format!("session {session} ended"),
         AbortReason::MemberDeparted(node) => format!("node {node} left the view"),
@@ -49,11 +49,11 @@ pub fn why_broken(why: &AbortReason) -> String {
 
 /// Describes why something was lost.
 #[must_use]
-pub fn lost(end: End) -> &'static str {
+pub fn end_text(end: EndCause) -> &'static str {
     match end {
-        End::Closed => "released, or the session was closed",
-        End::Expired => "the session expired: no keep-alive arrived in time",
-        End::Lost => "most voters restarted",
-        End::Ended => "an operator ended the session",
+        EndCause::Closed => "released, or the session was closed",
+        EndCause::Expired => "the session expired: no keep-alive arrived in time",
+        EndCause::Lost => "most voters restarted",
+        EndCause::Ended => "an operator ended the session",
     }
 }

@@ -8,25 +8,25 @@ use std::{
     time::Duration,
 };
 
-use quorate_core::values::{Changed, Since};
+use quorate_core::values::{ChangeEvent, ChangesSince};
 use tokio::time::timeout;
 
-use super::{context::Context, error::ApiError, watch::QUIET};
+use super::{context::Context, error::ApiError, watch::BOOKMARK_INTERVAL};
 use crate::{
-    audience::{Audience, Interest, Item, Reader, Topic},
     lock,
+    subscribers::{Interest, Item, Reader, Subscribers, Topic},
 };
 
 /// Batches by which a stream may lag before it reads the changes itself. A batch may have megabytes.
-const BATCHES: usize = 16;
+const MAX_LAG_BATCHES: usize = 16;
 
 /// The subscribers of the task, while it runs.
 #[derive(Debug, Default)]
-pub struct Relay(Mutex<Weak<Audience<Batch>>>);
+pub struct ValueRelay(Mutex<Weak<Subscribers<Batch>>>);
 
 /// The changes up to a revision, or the error from reading them.
 #[derive(Clone, Debug)]
-struct Batch(u64, Result<Vec<Arc<Changed>>, ApiError>);
+struct Batch(u64, Result<Vec<Arc<ChangeEvent>>, ApiError>);
 
 impl Item for Batch {
     type Head = u64;
@@ -43,15 +43,15 @@ impl Item for Batch {
 
 /// The changes for one stream.
 #[derive(Debug)]
-pub struct Changes {
+pub struct ValueChangeReader {
     interest: Interest,
     reader: Option<Reader<Batch>>,
 }
 
-impl Changes {
+impl ValueChangeReader {
     /// Creates a reader for the changes of the paths that begin with `prefix`.
     #[must_use]
-    pub fn under(prefix: &str) -> Self {
+    pub fn for_prefix(prefix: &str) -> Self {
         Self { interest: Interest::paths(prefix), reader: None }
     }
 
@@ -60,57 +60,64 @@ impl Changes {
         self.reader = None;
     }
 
-    /// Returns the changes after `at`, waiting about `quiet` for them. Changes of other paths may be left out; `at`
+    /// Returns the changes after `position`, waiting about `max_wait` for them. Changes of other paths may be left out; `position`
     /// then moves past them.
     ///
     /// # Errors
     /// Those of [`Context::values_after`].
-    pub async fn after(&mut self, context: &Arc<Context>, at: &mut u64, quiet: Duration) -> Result<Since, ApiError> {
+    pub async fn after(
+        &mut self,
+        context: &Arc<Context>,
+        position: &mut u64,
+        max_wait: Duration,
+    ) -> Result<ChangesSince, ApiError> {
         if let Some(reader) = &mut self.reader {
-            let next = timeout(quiet, reader.next()).await;
+            let next = timeout(max_wait, reader.next()).await;
             if let Ok(Ok(batch)) = next {
                 let changes = batch.1.as_ref().map_err(Clone::clone)?;
-                return Ok(Since::Changes(changes.iter().filter(|one| one.revision > *at).cloned().collect()));
+                return Ok(ChangesSince::Changes(
+                    changes.iter().filter(|change| change.revision > *position).cloned().collect(),
+                ));
             }
-            *at = reader.passed().max(*at);
+            *position = reader.position().max(*position);
             if next.is_err() {
-                return Ok(Since::Changes(Vec::new()));
+                return Ok(ChangesSince::Changes(Vec::new()));
             }
             self.reader = None;
         }
-        let since = Box::pin(context.values_after(*at, quiet)).await?;
-        if let Since::Changes(changes) = &since {
-            let reached = changes.last().map_or(*at, |last| last.revision);
-            self.reader = join(context, self.interest.clone(), reached);
+        let since = Box::pin(context.values_after(*position, max_wait)).await?;
+        if let ChangesSince::Changes(changes) = &since {
+            let reached = changes.last().map_or(*position, |last| last.revision);
+            self.reader = subscribe(context, self.interest.clone(), reached);
         }
         Ok(since)
     }
 }
 
 /// Subscribes to all changes after a revision; none if the task has passed that revision.
-fn join(context: &Arc<Context>, interest: Interest, revision: u64) -> Option<Reader<Batch>> {
+fn subscribe(context: &Arc<Context>, interest: Interest, revision: u64) -> Option<Reader<Batch>> {
     let mut running = lock(&context.value_relay.0);
-    if let Some(audience) = running.upgrade() {
-        return Some(audience.join(interest)).filter(|reader| reader.passed() <= revision);
+    if let Some(subscribers) = running.upgrade() {
+        return Some(subscribers.subscribe(interest)).filter(|reader| reader.position() <= revision);
     }
-    let audience = Arc::new(Audience::new(BATCHES, revision));
-    *running = Arc::downgrade(&audience);
-    let reader = audience.join(interest);
-    tokio::spawn(follow(Arc::clone(context), audience, revision));
+    let subscribers = Arc::new(Subscribers::new(MAX_LAG_BATCHES, revision));
+    *running = Arc::downgrade(&subscribers);
+    let reader = subscribers.subscribe(interest);
+    tokio::spawn(run_relay(Arc::clone(context), subscribers, revision));
     Some(reader)
 }
 
 /// Publishes changes to the subscribers. After this task ends, they read the changes themselves.
-async fn follow(context: Arc<Context>, audience: Arc<Audience<Batch>>, mut at: u64) {
-    while !audience.is_empty() {
-        match context.values_after(at, QUIET).await {
-            Ok(Since::Changes(changes)) => {
+async fn run_relay(context: Arc<Context>, subscribers: Arc<Subscribers<Batch>>, mut position: u64) {
+    while !subscribers.is_empty() {
+        match context.values_after(position, BOOKMARK_INTERVAL).await {
+            Ok(ChangesSince::Changes(changes)) => {
                 let Some(last) = changes.last() else { continue };
-                at = last.revision;
-                audience.publish(&Batch(at, Ok(changes)));
+                position = last.revision;
+                subscribers.publish(&Batch(position, Ok(changes)));
             }
-            Ok(Since::Forgotten | Since::BulkDeletion(_)) => return,
-            Err(why) => return audience.publish(&Batch(at, Err(why))),
+            Ok(ChangesSince::Compacted | ChangesSince::BulkDeletion(_)) => return,
+            Err(error) => return subscribers.publish(&Batch(position, Err(error))),
         }
     }
 }

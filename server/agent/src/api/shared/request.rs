@@ -3,8 +3,8 @@
 use std::{sync::Arc, time::Duration};
 
 use quorate_core::{
-    access::{Need, Reach},
-    types::{Epoch, MAX_LABEL, MAX_PATH, NodeName, Path, Secret, SessionId, WallTime},
+    access::{Need, PathAccess},
+    types::{Epoch, MAX_LABEL_BYTES, MAX_PATH_BYTES, NodeName, Path, Secret, SessionId, WallTime},
     wire::Denial,
 };
 use quorate_proto::v1::Consistency;
@@ -14,10 +14,10 @@ use super::{context::Caller, error::ApiError};
 use crate::transport::SocketInfo;
 
 /// First segment of the names reserved for the cluster, such as those of service instances.
-const OWN: &str = "_quorate";
+const RESERVED_SEGMENT: &str = "_quorate";
 
 /// A session's id and secret, with which each request proves its caller.
-pub type Proof = (SessionId, Secret);
+pub type SessionProof = (SessionId, Secret);
 
 /// Returns the token that proves ownership of a session: `7-42.` and 32 hexadecimal digits.
 #[must_use]
@@ -38,14 +38,14 @@ impl Caller {
     ///
     /// # Errors
     /// [`ApiError::BadRequest`], [`ApiError::Access`], or [`ApiError::Denied`] when there is none.
-    pub fn proof(&self, text: &str) -> Result<Proof, ApiError> {
+    pub fn session_proof(&self, text: &str) -> Result<SessionProof, ApiError> {
         if text.is_empty() {
             return Err(ApiError::Denied(Denial::NoSession));
         }
         let read = || {
             let (id, secret) = text.split_once('.')?;
             let secret = u128::from_str_radix(secret, 16).ok().filter(|_| secret.len() == 32)?;
-            Some((session_id_of(id)?, Secret(secret.to_be_bytes())))
+            Some((parse_session_id(id)?, Secret(secret.to_be_bytes())))
         };
         let proof = read()
             .ok_or_else(|| ApiError::bad_request("session", "is not a session token that OpenSession returned"))?;
@@ -57,9 +57,9 @@ impl Caller {
     ///
     /// # Errors
     /// [`ApiError::BadRequest`], [`ApiError::Access`].
-    pub fn readable(&self, field: &'static str, text: &str) -> Result<Path, ApiError> {
+    pub fn readable_path(&self, field: &'static str, text: &str) -> Result<Path, ApiError> {
         let path = path(field, text)?;
-        self.require(Need::Path(path.clone(), Reach::See))?;
+        self.require(Need::Path(path.clone(), PathAccess::See))?;
         Ok(path)
     }
 
@@ -67,14 +67,14 @@ impl Caller {
     ///
     /// # Errors
     /// [`ApiError::BadRequest`]; [`ApiError::Access`] when all these paths are hidden.
-    pub fn prefix(&self, field: &'static str, text: String) -> Result<String, ApiError> {
-        check_text(field, &text, MAX_PATH)?;
+    pub fn readable_prefix(&self, field: &'static str, text: String) -> Result<String, ApiError> {
+        check_text(field, &text, MAX_PATH_BYTES)?;
         self.require(Need::Prefix(text.clone()))?;
         Ok(text)
     }
 }
 
-fn session_id_of(text: &str) -> Option<SessionId> {
+fn parse_session_id(text: &str) -> Option<SessionId> {
     let (epoch, number) = text.split_once('-')?;
     Some(SessionId { epoch: Epoch(epoch.parse().ok()?), number: number.parse().ok()? })
 }
@@ -84,7 +84,7 @@ fn session_id_of(text: &str) -> Option<SessionId> {
 /// # Errors
 /// [`ApiError::BadRequest`].
 pub fn session_id(field: &'static str, text: &str) -> Result<SessionId, ApiError> {
-    session_id_of(text)
+    parse_session_id(text)
         .ok_or_else(|| ApiError::bad_request(field, format!("{text:?} is not a session id such as 7-42")))
 }
 
@@ -100,9 +100,12 @@ pub fn path(field: &'static str, text: &str) -> Result<Path, ApiError> {
 ///
 /// # Errors
 /// [`ApiError::BadRequest`], also for a path reserved for the cluster.
-pub fn claimable(field: &'static str, text: &str) -> Result<Path, ApiError> {
-    if text.split('/').next() == Some(OWN) {
-        return Err(ApiError::bad_request(field, format!("paths that begin with {OWN}/ are reserved for the cluster")));
+pub fn claimable_path(field: &'static str, text: &str) -> Result<Path, ApiError> {
+    if text.split('/').next() == Some(RESERVED_SEGMENT) {
+        return Err(ApiError::bad_request(
+            field,
+            format!("paths that begin with {RESERVED_SEGMENT}/ are reserved for the cluster"),
+        ));
     }
     path(field, text)
 }
@@ -112,7 +115,7 @@ pub fn claimable(field: &'static str, text: &str) -> Result<Path, ApiError> {
 /// # Errors
 /// [`ApiError::BadRequest`].
 pub fn label(field: &'static str, text: &str) -> Result<Arc<str>, ApiError> {
-    check_text(field, text, MAX_LABEL).map(|()| text.into())
+    check_text(field, text, MAX_LABEL_BYTES).map(|()| text.into())
 }
 
 /// Checks that a text has at most `max` bytes, and no control characters.
@@ -135,8 +138,8 @@ pub fn request_id(text: &str) -> Result<Option<Arc<str>>, ApiError> {
 ///
 /// # Errors
 /// [`ApiError::BadRequest`] when it is negative or out of range.
-pub fn span(field: &'static str, span: prost_types::Duration) -> Result<Duration, ApiError> {
-    Duration::try_from(span).map_err(|_| ApiError::bad_request(field, "must not be negative"))
+pub fn parse_duration(field: &'static str, duration: prost_types::Duration) -> Result<Duration, ApiError> {
+    Duration::try_from(duration).map_err(|_| ApiError::bad_request(field, "must not be negative"))
 }
 
 /// Whether a request asks for the latest state.
@@ -154,25 +157,27 @@ pub fn node_name(field: &'static str, text: &str) -> Result<NodeName, ApiError> 
 }
 
 /// Reads an optional timestamp, truncated to milliseconds.
-pub fn wall_time(field: &'static str, asked: Option<prost_types::Timestamp>) -> Result<Option<WallTime>, ApiError> {
-    let Some(asked) = asked else { return Ok(None) };
-    if !(0..1_000_000_000).contains(&asked.nanos) {
+pub fn wall_time(field: &'static str, timestamp: Option<prost_types::Timestamp>) -> Result<Option<WallTime>, ApiError> {
+    let Some(timestamp) = timestamp else { return Ok(None) };
+    if !(0..1_000_000_000).contains(&timestamp.nanos) {
         return Err(ApiError::bad_request(field, "nanos must be 0 to 999,999,999"));
     }
-    let seconds = u64::try_from(asked.seconds).unwrap_or(0);
-    let millis = seconds.saturating_mul(1000).saturating_add(u64::from(asked.nanos.unsigned_abs()) / 1_000_000);
+    let seconds = u64::try_from(timestamp.seconds).unwrap_or(0);
+    let millis = seconds.saturating_mul(1000).saturating_add(u64::from(timestamp.nanos.unsigned_abs()) / 1_000_000);
     Ok(Some(WallTime(millis)))
 }
 
 /// The client of a request that another agent has forwarded.
 #[derive(Clone, Debug)]
-pub struct Passed(pub Arc<str>);
+pub struct ForwardedClient(pub Arc<str>);
 
 /// Returns the client name under which sessions are counted: the name in the client's certificate, or its address.
 #[must_use]
 pub fn client_of(extensions: &Extensions) -> Arc<str> {
     let Some(socket) = extensions.get::<SocketInfo>() else {
-        return extensions.get::<Passed>().map_or_else(|| "unknown".into(), |Passed(client)| client.clone());
+        return extensions
+            .get::<ForwardedClient>()
+            .map_or_else(|| "unknown".into(), |ForwardedClient(client)| client.clone());
     };
     let named = socket.names.as_ref().and_then(|names| names.first().cloned());
     named.unwrap_or_else(|| socket.remote.ip().to_string()).into()

@@ -10,11 +10,11 @@ use super::error::ApiError;
 /// Name of the setting for how long missing voters keep their place.
 pub const VOTER_GRACE: &str = "voter_grace";
 /// Allowed range of that setting, as in the configuration file.
-const VOTER_GRACE_RANGE: RangeInclusive<Duration> = quorate_core::settings::VOTER_GRACE;
+const VOTER_GRACE_RANGE: RangeInclusive<Duration> = quorate_core::settings::VOTER_GRACE_RANGE;
 
 /// Formats a duration as the value of a setting.
 #[must_use]
-pub fn show(duration: Duration) -> String {
+pub fn format_duration(duration: Duration) -> String {
     humantime::format_duration(duration).to_string()
 }
 
@@ -23,14 +23,14 @@ pub fn show(duration: Duration) -> String {
 pub fn list(rules: &Rules) -> Vec<Setting> {
     vec![Setting {
         name: VOTER_GRACE.into(),
-        value: rules.voter_grace.map(show).unwrap_or_default(),
-        allowed: allowed(),
+        value: rules.voter_grace.map(format_duration).unwrap_or_default(),
+        allowed: allowed_range(),
         description: "how long a missing voter keeps its place before another node replaces it".into(),
     }]
 }
 
-fn allowed() -> String {
-    format!("{} to {}", show(*VOTER_GRACE_RANGE.start()), show(*VOTER_GRACE_RANGE.end()))
+fn allowed_range() -> String {
+    format!("{} to {}", format_duration(*VOTER_GRACE_RANGE.start()), format_duration(*VOTER_GRACE_RANGE.end()))
 }
 
 /// Returns the change that gives a setting this value, or removes it.
@@ -48,7 +48,7 @@ pub fn change(name: &str, value: &str) -> Result<ChangeKind, ApiError> {
         return Ok(ChangeKind::VoterGrace(None));
     }
     let grace = humantime::parse_duration(value).ok().filter(|grace| VOTER_GRACE_RANGE.contains(grace));
-    let refused = || ApiError::bad_request("value", format!("is {value:?}; allowed are {}", allowed()));
+    let refused = || ApiError::bad_request("value", format!("is {value:?}; allowed are {}", allowed_range()));
     grace.map(|grace| ChangeKind::VoterGrace(Some(grace))).ok_or_else(refused)
 }
 
@@ -61,7 +61,7 @@ mod tests {
     use super::{change, list};
 
     #[test]
-    fn a_setting_is_written_as_it_is_read() {
+    fn setting_round_trips() {
         assert_eq!(change("voter_grace", "2m"), Ok(ChangeKind::VoterGrace(Some(Duration::from_secs(120)))));
         assert_eq!(change("voter_grace", ""), Ok(ChangeKind::VoterGrace(None)));
         let rules = Rules { voter_grace: Some(Duration::from_secs(120)), ..Rules::default() };
@@ -70,7 +70,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_allowed_is_named() {
+    fn unknown_name_or_bad_value_is_refused() {
         for (name, value) in [("voters", "5"), ("", ""), ("voter_grace", "soon"), ("voter_grace", "1ms")] {
             assert!(change(name, value).is_err(), "{name} {value}");
         }

@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use futures_util::FutureExt;
-use quorate_core::values::{Page, Query, RevisionUnavailable, Since};
+use quorate_core::values::{ChangesSince, Page, Query, RevisionUnavailable};
 
 use super::{
     context::{Caller, Context},
@@ -18,37 +18,37 @@ impl Caller {
     /// Reads a page: from this node if it votes and the page need not be the latest, otherwise from the leader.
     ///
     /// # Errors
-    /// [`ApiError::Compacted`], [`ApiError::BadRequest`] for a future revision, and those of [`Self::ask_leader`].
+    /// [`ApiError::Compacted`], [`ApiError::BadRequest`] for a future revision, and those of [`Self::request_leader`].
     pub async fn read_values(&self, query: Query, latest: bool) -> Result<Page, ApiError> {
         self.check_cluster()?;
         let revision = query.revision;
         if !latest && let Some(store) = self.handle.store().await? {
             let query = query.clone();
-            let found = read_blocking(&store, move |store| store.view()?.page(&query)).await;
+            let result = read_blocking(&store, move |store| store.view()?.page(&query)).await;
             // The values must not be newer than the rules by which the caller sees them.
-            self.permit.review(0).await?;
-            match found {
+            self.permit.recheck(0).await?;
+            match result {
                 Ok(Ok(page)) => return Ok(page),
-                Ok(Err(known)) if revision <= known.newest => return Err(unavailable(revision, known)),
+                Ok(Err(available)) if revision <= available.newest => return Err(revision_error(revision, available)),
                 // This copy lags, or its store has reported a failure.
                 _ => {}
             }
         }
-        match self.ask_leader(query).await {
+        match self.request_leader(query).await {
             Err(ApiError::QuorumLost) if !latest && self.is_disk_failing() => Err(ApiError::NoReadableCopy),
-            page => page?.map_err(|known| unavailable(revision, known)),
+            page => page?.map_err(|available| revision_error(revision, available)),
         }
     }
 }
 
 impl Context {
-    /// Returns the changes after a revision, and waits about `quiet` if there are none.
+    /// Returns the changes after a revision, and waits about `max_wait` if there are none.
     ///
     /// # Errors
-    /// Those of [`Caller::ask_leader`].
-    pub async fn values_after(self: &Arc<Self>, revision: u64, quiet: Duration) -> Result<Since, ApiError> {
+    /// Those of [`Caller::request_leader`].
+    pub async fn values_after(self: &Arc<Self>, revision: u64, max_wait: Duration) -> Result<ChangesSince, ApiError> {
         if let Some(store) = self.handle.store().await? {
-            let since = self.stopping.run_until_cancelled(changes_after(&store, revision, quiet)).await;
+            let since = self.stopping.run_until_cancelled(changes_after(&store, revision, max_wait)).await;
             if let Ok(since) = since.ok_or(ApiError::Stopping)? {
                 return Ok(since);
             }
@@ -56,12 +56,12 @@ impl Context {
         self.check_cluster()?;
         // All streams share the response, and each filters it.
         let system = Caller::system(self);
-        let ask = async move { system.ask_leader(ChangesAfter(revision)).await };
-        self.value_news.ask(revision, || ask.boxed()).await
+        let request = async move { system.request_leader(ChangesAfter(revision)).await };
+        self.value_requests.request(revision, || request.boxed()).await
     }
 }
 
-fn unavailable(revision: u64, RevisionUnavailable { oldest, newest }: RevisionUnavailable) -> ApiError {
+fn revision_error(revision: u64, RevisionUnavailable { oldest, newest }: RevisionUnavailable) -> ApiError {
     if revision > newest {
         return ApiError::bad_request("revision", format!("is {revision}, but the current revision is {newest}"));
     }

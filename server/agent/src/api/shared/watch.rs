@@ -22,48 +22,51 @@ use tokio_util::sync::WaitForCancellationFutureOwned;
 use tonic::Status;
 
 use super::{
-    context::{Caller, Context, Watcher},
+    context::{Caller, Context, WatchSlot},
     error::ApiError,
 };
 use crate::{
     access::Permit,
-    driver::{Beginning, ClusterEvent, Reason, Seen, Subscription},
+    driver::{ClusterEvent, StartReason, StreamStart, Subscription, ViewCursor},
 };
 
 /// Time between two bookmarks while there are no events.
-pub const QUIET: Duration = Duration::from_secs(2);
+pub const BOOKMARK_INTERVAL: Duration = Duration::from_secs(2);
 
 /// The bookmark timer and the stop signal of a watch stream. Both stay registered from one message to the next, since a
 /// change may wake up thousands of streams.
 #[derive(Debug)]
-pub struct Lull {
-    quiet: Pin<Box<Sleep>>,
+pub struct IdleTimer {
+    bookmark: Pin<Box<Sleep>>,
     stopping: Pin<Box<WaitForCancellationFutureOwned>>,
 }
 
-impl Lull {
+impl IdleTimer {
     /// Creates the waits for a stream that begins now.
     #[must_use]
     pub fn new(context: &Context) -> Self {
-        Self { quiet: Box::pin(sleep(QUIET)), stopping: Box::pin(context.stopping.clone().cancelled_owned()) }
+        Self {
+            bookmark: Box::pin(sleep(BOOKMARK_INTERVAL)),
+            stopping: Box::pin(context.stopping.clone().cancelled_owned()),
+        }
     }
 
     /// Postpones the next bookmark after a message was sent.
-    pub fn sent(&mut self) {
-        self.quiet.as_mut().reset(Instant::now() + QUIET);
+    pub fn on_sent(&mut self) {
+        self.bookmark.as_mut().reset(Instant::now() + BOOKMARK_INTERVAL);
     }
 
     /// Waits for `event`. Returns none when it is time for a bookmark.
     ///
     /// # Errors
     /// [`ApiError::Stopping`].
-    pub async fn or<T>(&mut self, event: impl Future<Output = T>) -> Result<Option<T>, ApiError> {
+    pub async fn wait_for<T>(&mut self, event: impl Future<Output = T>) -> Result<Option<T>, ApiError> {
         tokio::select! {
             biased;
             () = &mut self.stopping => Err(ApiError::Stopping),
             event = event => Ok(Some(event)),
-            () = &mut self.quiet => {
-                self.sent();
+            () = &mut self.bookmark => {
+                self.on_sent();
                 Ok(None)
             }
         }
@@ -72,33 +75,33 @@ impl Lull {
 
 /// The next input of a watch stream.
 #[derive(Debug)]
-pub enum Step {
+pub enum ClusterFeedItem {
     /// The stream begins, or starts over.
-    Begin(Beginning, SnapshotReason),
+    Snapshot(StreamStart, SnapshotReason),
     /// An event of the cluster.
     Event(Arc<ClusterEvent>),
     /// A node changed.
-    Changed(NodeName),
+    NodeChanged(NodeName),
     /// Any node may have changed.
-    AllChanged,
+    AllNodesChanged,
     /// Nothing was sent for a while.
-    Quiet,
+    Idle,
 }
 
 /// The common part of a watch stream. It holds one of the agent's watcher slots.
 #[derive(Debug)]
-pub struct Feed {
+pub struct ClusterFeed {
     context: Arc<Context>,
-    beginning: Option<(Beginning, SnapshotReason)>,
+    start: Option<(StreamStart, SnapshotReason)>,
     backlog: VecDeque<ClusterEvent>,
     live: broadcast::Receiver<Arc<ClusterEvent>>,
     changes: Option<broadcast::Receiver<NodeName>>,
-    lagged: bool,
-    lull: Lull,
-    _watcher: Watcher,
+    has_lagged: bool,
+    idle: IdleTimer,
+    _watcher: WatchSlot,
 }
 
-impl Feed {
+impl ClusterFeed {
     /// Opens a stream after `cursor`, or from now on if the cursor is empty. Node changes are included only
     /// `with_nodes`. If the cursor is unknown here while the node is between two views, waits for the next view.
     ///
@@ -110,71 +113,71 @@ impl Feed {
         if caller.stopping.is_cancelled() {
             return Err(ApiError::Stopping);
         }
-        let watcher = caller.watcher()?;
-        let Subscription { beginning, backlog, live, changes } = subscribe(caller, cursor).await?;
-        let reason = match beginning.reason {
-            Reason::Start => SnapshotReason::Start,
-            Reason::Resumed => SnapshotReason::Resumed,
-            Reason::Dropped => SnapshotReason::HistoryDropped,
+        let watcher = caller.watch_slot()?;
+        let Subscription { start, backlog, live, changes } = subscribe(caller, cursor).await?;
+        let reason = match start.reason {
+            StartReason::Start => SnapshotReason::Start,
+            StartReason::Resumed => SnapshotReason::Resumed,
+            StartReason::Dropped => SnapshotReason::HistoryDropped,
         };
         Ok(Self {
             context: Arc::clone(&caller.context),
-            beginning: Some((beginning, reason)),
+            start: Some((start, reason)),
             backlog: backlog.into(),
             live,
             changes: with_nodes.then_some(changes),
-            lagged: false,
-            lull: Lull::new(caller),
+            has_lagged: false,
+            idle: IdleTimer::new(caller),
             _watcher: watcher,
         })
     }
 
     /// Postpones the next bookmark after a message was sent.
-    pub fn sent(&mut self) {
-        self.lull.sent();
+    pub fn on_sent(&mut self) {
+        self.idle.on_sent();
     }
 
     /// Returns the next step. Cancel-safe.
     ///
     /// # Errors
     /// [`ApiError::Stopping`] ends the stream.
-    pub async fn next(&mut self) -> Result<Step, ApiError> {
+    pub async fn next(&mut self) -> Result<ClusterFeedItem, ApiError> {
         loop {
-            if self.lagged {
-                self.begin_anew().await?;
+            if self.has_lagged {
+                self.restart().await?;
             }
-            if let Some((beginning, reason)) = self.beginning.take() {
-                return Ok(Step::Begin(beginning, reason));
+            if let Some((start, reason)) = self.start.take() {
+                return Ok(ClusterFeedItem::Snapshot(start, reason));
             }
             if let Some(event) = self.backlog.pop_front() {
-                return Ok(Step::Event(Arc::new(event)));
+                return Ok(ClusterFeedItem::Event(Arc::new(event)));
             }
             let next = async {
                 tokio::select! {
                     biased;
-                    event = self.live.recv() => event.map(Step::Event),
+                    event = self.live.recv() => event.map(ClusterFeedItem::Event),
                     Some(name) = OptionFuture::from(self.changes.as_mut().map(broadcast::Receiver::recv)) => match name {
-                        Err(RecvError::Lagged(_)) => Ok(Step::AllChanged),
-                        name => name.map(Step::Changed),
+                        Err(RecvError::Lagged(_)) => Ok(ClusterFeedItem::AllNodesChanged),
+                        name => name.map(ClusterFeedItem::NodeChanged),
                     },
                 }
             };
-            match self.lull.or(next).await?.unwrap_or(Ok(Step::Quiet)) {
+            match self.idle.wait_for(next).await?.unwrap_or(Ok(ClusterFeedItem::Idle)) {
                 Ok(step) => return Ok(step),
-                Err(RecvError::Lagged(_)) => self.lagged = true,
+                Err(RecvError::Lagged(_)) => self.has_lagged = true,
                 Err(RecvError::Closed) => return Err(ApiError::Stopping),
             }
         }
     }
 
-    async fn begin_anew(&mut self) -> Result<(), ApiError> {
+    async fn restart(&mut self) -> Result<(), ApiError> {
         let subscription = self.context.handle.subscribe(None).await?;
-        self.beginning = Some((subscription.beginning, SnapshotReason::Lagged));
+        self.start = Some((subscription.start, SnapshotReason::Lagged));
         self.live = subscription.live;
         if let Some(changes) = &mut self.changes {
             *changes = subscription.changes;
         }
-        self.lagged = false;
+        self.has_lagged = false;
         Ok(())
     }
 }
@@ -184,12 +187,12 @@ impl Feed {
 ///
 /// # Errors
 /// [`ApiError::Stopping`], and [`ApiError::NoView`] for a cursor while the node is forming.
-pub async fn subscribe(context: &Context, cursor: Option<Seen>) -> Result<Subscription, ApiError> {
+pub async fn subscribe(context: &Context, cursor: Option<ViewCursor>) -> Result<Subscription, ApiError> {
     loop {
         let mut subscription = context.handle.subscribe(cursor.clone()).await?;
-        match &subscription.beginning {
-            Beginning { reason: Reason::Dropped, head: None, .. } => return Err(ApiError::NoView),
-            Beginning { reason: Reason::Dropped, state: ViewState::Transition, .. } => {}
+        match &subscription.start {
+            StreamStart { reason: StartReason::Dropped, head: None, .. } => return Err(ApiError::NoView),
+            StreamStart { reason: StartReason::Dropped, state: ViewState::Transition, .. } => {}
             _ => return Ok(subscription),
         }
         tokio::select! {
@@ -216,7 +219,7 @@ pub trait Watch: Send + 'static {
 pub fn stream<W: Watch>(mut watch: W, permit: Permit) -> impl Stream<Item = Result<W::Message, Status>> + Send {
     let mut batches = Box::pin(async_stream::try_stream! {
         loop {
-            yield allowed_next(&mut watch, &permit).await?;
+            yield next_if_allowed(&mut watch, &permit).await?;
         }
     });
     // A generator would copy each message into its state. With many streams, that memory is not in the processor's cache.
@@ -237,8 +240,8 @@ pub fn stream<W: Watch>(mut watch: W, permit: Permit) -> impl Stream<Item = Resu
     })
 }
 
-async fn allowed_next<W: Watch>(watch: &mut W, permit: &Permit) -> Result<Vec<W::Message>, ApiError> {
+async fn next_if_allowed<W: Watch>(watch: &mut W, permit: &Permit) -> Result<Vec<W::Message>, ApiError> {
     let messages = watch.next().await?;
-    permit.review(0).await?;
+    permit.recheck(0).await?;
     Ok(messages)
 }

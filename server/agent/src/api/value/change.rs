@@ -1,11 +1,11 @@
 //! Sends each change of values to the leader, and converts the outcome for the caller.
 
 use quorate_core::{
-    access::{Need, Reach},
+    access::{Need, PathAccess},
     database::was_skipped_within,
     types::{Epoch, Features},
     values::{
-        Limit, MAX_CHANGE_BYTES, MAX_LEASES, MAX_REQUESTS, MAX_VALUES, MAX_VALUES_BYTES, Outcome, RETRY_WINDOW,
+        Limit, MAX_CHANGE_BYTES, MAX_LEASES, MAX_REQUESTS, MAX_TOTAL_BYTES, MAX_VALUES, Outcome, RETRY_WINDOW,
         ValuesChange,
     },
     wire::Denial,
@@ -17,14 +17,14 @@ use crate::{
     api::shared::{
         context::Caller,
         error::ApiError,
-        request::{request_id, span},
+        request::{parse_duration, request_id},
     },
     clock::wall,
     requests::Change,
 };
 
 /// The result of a change that was made.
-pub struct Receipt {
+pub struct ChangeReceipt {
     pub revision: u64,
     pub changed: u32,
     pub lease: u64,
@@ -37,10 +37,10 @@ impl Caller {
         conditions: Conditions,
         id: &str,
         age: Option<prost_types::Duration>,
-    ) -> Result<Receipt, ApiError> {
+    ) -> Result<ChangeReceipt, ApiError> {
         let change = ValuesChange { is_retry: age.is_some(), ..change };
-        let (begun, age) = (Instant::now(), span("request_age", age.unwrap_or_default())?);
-        change.edits.iter().try_for_each(|edit| self.require(Need::Path(edit.path.clone(), Reach::Use)))?;
+        let (started, age) = (Instant::now(), parse_duration("request_age", age.unwrap_or_default())?);
+        change.edits.iter().try_for_each(|edit| self.require(Need::Path(edit.path.clone(), PathAccess::Use)))?;
         let mut write = Change { change, held: Vec::new() };
         add_conditions(self, &mut write, conditions)?;
         // A change without an id gets one, so that this agent's retries apply it only once.
@@ -50,37 +50,37 @@ impl Caller {
             return Err(ApiError::bad_request("edits", problem));
         }
         self.check_cluster()?;
-        if write.change.needs_history() || !self.uses(Features::VALUE_HISTORY) {
+        if write.change.needs_history() || !self.is_feature_in_use(Features::VALUE_HISTORY) {
             Box::pin(self.start_value_history(write.change.needs_history())).await?;
         }
-        let _turn = self.memory.admit(write.change.bytes()).await?;
-        let age = age.saturating_add(begun.elapsed());
+        let _memory = self.memory.admit(write.change.bytes()).await?;
+        let age = age.saturating_add(started.elapsed());
         // A backup can have the effect of the first attempt, but lacks its response.
         write.change.is_late =
             age >= RETRY_WINDOW || write.change.is_retry && was_skipped_within(self.newest_epoch(), wall(), age);
-        receipt(self.ask_leader(write).await?)
+        receipt(self.request_leader(write).await?)
     }
 
     /// Returns the newest epoch that this node knows. A voter knows that of a restore before the next grant.
     fn newest_epoch(&self) -> Epoch {
-        Epoch(self.handle.epoch()).max(self.handle.own_values().map(|values| values.least_epoch()).unwrap_or_default())
+        Epoch(self.handle.epoch()).max(self.handle.local_values().map(|values| values.min_epoch()).unwrap_or_default())
     }
 }
 
-fn receipt(outcome: Outcome) -> Result<Receipt, ApiError> {
-    let full = |what, most: u64| ApiError::LimitReached { what, limit: usize::try_from(most).ok() };
+fn receipt(outcome: Outcome) -> Result<ChangeReceipt, ApiError> {
+    let full = |resource, max: u64| ApiError::LimitReached { resource, limit: usize::try_from(max).ok() };
     Err(match outcome {
-        Outcome::Done { revision, changed, lease } => return Ok(Receipt { revision, changed, lease }),
+        Outcome::Done { revision, changed, lease } => return Ok(ChangeReceipt { revision, changed, lease }),
         Outcome::Unmet { path, modified } => ApiError::ValueChanged { path: path.to_string(), modified },
         Outcome::NotHeld => ApiError::Denied(Denial::NotHeld),
         Outcome::NoLease(id) => ApiError::LeaseNotFound(id),
         Outcome::OtherRequest => ApiError::Denied(Denial::OtherRequest),
         Outcome::Forgotten => ApiError::RequestForgotten,
         Outcome::Fenced => ApiError::QuorumLost,
-        Outcome::AccountValues(most) => full("values of one account", most),
-        Outcome::AccountBytes(most) => full("bytes of the values of one account", most),
+        Outcome::AccountValues(max) => full("values of one account", max),
+        Outcome::AccountBytes(max) => full("bytes of the values of one account", max),
         Outcome::Limit(Limit::Values) => full("values", MAX_VALUES),
-        Outcome::Limit(Limit::Bytes) => full("bytes of all values", MAX_VALUES_BYTES),
+        Outcome::Limit(Limit::Bytes) => full("bytes of all values", MAX_TOTAL_BYTES),
         Outcome::Limit(Limit::Leases) => full("leases", MAX_LEASES),
         Outcome::Limit(Limit::Requests) => full("recent changes of values", MAX_REQUESTS),
         Outcome::Limit(Limit::Disk) => ApiError::DISK_FULL,

@@ -14,10 +14,10 @@ pub fn value(path: &Path, value: &Value) -> v1::Value {
     v1::Value {
         path: path.to_string(),
         value: value.value.to_vec(),
-        created_revision: value.mark.created,
-        modified_revision: value.mark.modified,
-        modified_time: Some(map::timestamp(value.mark.time)),
-        lease_id: value.mark.lease,
+        created_revision: value.meta.created,
+        modified_revision: value.meta.modified,
+        modified_time: Some(map::timestamp(value.meta.time)),
+        lease_id: value.meta.lease,
     }
 }
 

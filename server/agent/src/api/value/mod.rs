@@ -10,7 +10,7 @@ mod watch;
 use quorate_core::{
     access::Need,
     types::Features,
-    values::{Edit, LeaseTimes, OWN, PathRange, Query, ValuesChange},
+    values::{Edit, INTERNAL_PREFIX, LeaseTimes, PathRange, Query, ValuesChange},
 };
 use quorate_proto::{
     store::v1::LeaseQuery,
@@ -18,18 +18,20 @@ use quorate_proto::{
 };
 use tonic::{Request, Response};
 
-use self::{change::Receipt, message::value, request::check_own, visible::at_revision, watch::ValueWatch};
+use self::{
+    change::ChangeReceipt, message::value, request::check_reserved_path, visible::check_revision, watch::ValueWatch,
+};
 use super::shared::{
-    context::{Caller, Handlers, RpcResult, RpcStream, filtered},
+    context::{Caller, Handlers, RpcResult, RpcStream, mark_filtered},
     error::ApiError,
-    page::{self, Listing},
-    request::{claimable, is_latest},
+    page::{self, PageTokens},
+    request::{claimable_path, is_latest},
     watch::stream,
 };
 use super::staleness::LocalRead;
 
 /// Default number of values in a page.
-const PAGE: usize = 100;
+const DEFAULT_PAGE_SIZE: usize = 100;
 
 impl Caller {
     /// Returns the header of a response that a quorum has confirmed.
@@ -77,7 +79,7 @@ impl Caller {
         let query = LeaseQuery { id: request::lease_id(id)?, renew };
         self.check_cluster()?;
         self.check_features(Features::VALUE_HISTORY).await?;
-        let (revision, times) = self.ask_leader(query).await?;
+        let (revision, times) = self.request_leader(query).await?;
         Ok((self.confirmed_header(revision), Some(message::lease(id, times.ok_or(ApiError::LeaseNotFound(id))?))))
     }
 }
@@ -89,10 +91,10 @@ impl ValueService for Handlers {
     async fn get_value(&self, request: Request<v1::GetValueRequest>) -> RpcResult<v1::GetValueResponse> {
         let caller = Caller::of(&request)?;
         let v1::GetValueRequest { path, consistency, revision, .. } = request.into_inner();
-        let query = Query { path: Some(caller.readable("path", &path)?), revision, ..Query::default() };
-        check_own(&caller, &path)?;
-        let page = at_revision(revision, caller.read_values(query, caller.needs_leader(consistency).await?).await?)?;
-        let value = page.values.first().map(|(path, found)| value(path, found));
+        let query = Query { path: Some(caller.readable_path("path", &path)?), revision, ..Query::default() };
+        check_reserved_path(&caller, &path)?;
+        let page = check_revision(revision, caller.read_values(query, caller.needs_leader(consistency).await?).await?)?;
+        let value = page.values.first().map(|(path, stored)| value(path, stored));
         caller.read_response(consistency, page.revision, |header| v1::GetValueResponse { header, value })
     }
 
@@ -103,10 +105,14 @@ impl ValueService for Handlers {
         if ttl.is_some() && lease_id != 0 {
             return Err(ApiError::bad_request("ttl", "must not be set together with lease_id").into());
         }
-        let edit =
-            Edit { path: claimable("path", &path)?, value: Some(request::content("value", value)?), lease: lease_id };
-        let change = ValuesChange { edits: vec![edit], grant: ttl.map(request::grant).transpose()?, ..<_>::default() };
-        let Receipt { revision, lease, .. } = caller
+        let edit = Edit {
+            path: claimable_path("path", &path)?,
+            value: Some(request::check_content("value", value)?),
+            lease: lease_id,
+        };
+        let change =
+            ValuesChange { edits: vec![edit], grant: ttl.map(request::lease_grant).transpose()?, ..<_>::default() };
+        let ChangeReceipt { revision, lease, .. } = caller
             .change_values(change, request::Conditions { all: conditions, period }, &request_id, request_age)
             .await?;
         let header = caller.confirmed_header(revision);
@@ -116,7 +122,7 @@ impl ValueService for Handlers {
     async fn delete_value(&self, request: Request<v1::DeleteValueRequest>) -> RpcResult<v1::DeleteValueResponse> {
         let caller = Caller::of(&request)?;
         let v1::DeleteValueRequest { path, conditions, request_id, request_age } = request.into_inner();
-        let edits = vec![Edit { path: claimable("path", &path)?, value: None, lease: 0 }];
+        let edits = vec![Edit { path: claimable_path("path", &path)?, value: None, lease: 0 }];
         let change = ValuesChange { edits, ..<_>::default() };
         let receipt = caller.change_values(change, conditions.into(), &request_id, request_age).await?;
         Ok(Response::new(v1::DeleteValueResponse {
@@ -129,7 +135,7 @@ impl ValueService for Handlers {
         let caller = Caller::of(&request)?;
         let v1::ChangeValuesRequest { conditions, edits, request_id, period, request_age } = request.into_inner();
         let change = ValuesChange { edits: request::edits(edits)?, ..<_>::default() };
-        let Receipt { revision, changed, .. } = caller
+        let ChangeReceipt { revision, changed, .. } = caller
             .change_values(change, request::Conditions { all: conditions, period }, &request_id, request_age)
             .await?;
         Ok(Response::new(v1::ChangeValuesResponse { header: caller.confirmed_header(revision), revision, changed }))
@@ -143,12 +149,16 @@ impl ValueService for Handlers {
         if range == PathRange::default() && !all {
             return Err(ApiError::bad_request("prefix", "is empty: set `all` to delete all values").into());
         }
-        if range.prefix.starts_with(OWN) {
-            return Err(ApiError::bad_request("prefix", format!("paths under {OWN} belong to the cluster")).into());
+        if range.prefix.starts_with(INTERNAL_PREFIX) {
+            return Err(ApiError::bad_request(
+                "prefix",
+                format!("paths under {INTERNAL_PREFIX} belong to the cluster"),
+            )
+            .into());
         }
         caller.require(Need::UseAll(range.prefix.clone()))?;
         let change = ValuesChange { delete_range: Some(range), ..<_>::default() };
-        let Receipt { revision, changed, .. } =
+        let ChangeReceipt { revision, changed, .. } =
             caller.change_values(change, conditions.into(), &request_id, request_age).await?;
         Ok(Response::new(v1::DeleteValuesResponse {
             header: caller.confirmed_header(revision),
@@ -165,10 +175,10 @@ impl ValueService for Handlers {
             revision,
             ..Query::default()
         };
-        let sight = caller.permit.sight();
-        let (revision, count) = caller.count_values(query, caller.needs_leader(consistency).await?, &sight).await?;
+        let filter = caller.permit.path_filter();
+        let (revision, count) = caller.count_values(query, caller.needs_leader(consistency).await?, &filter).await?;
         caller.read_response(consistency, revision, |header| v1::CountValuesResponse {
-            header: filtered(header, &sight, &prefix),
+            header: mark_filtered(header, &filter, &prefix),
             count,
         })
     }
@@ -176,7 +186,7 @@ impl ValueService for Handlers {
     async fn grant_lease(&self, request: Request<v1::GrantLeaseRequest>) -> RpcResult<v1::GrantLeaseResponse> {
         let caller = Caller::of(&request)?;
         let v1::GrantLeaseRequest { ttl, request_id, request_age } = request.into_inner();
-        let grant = request::grant(ttl.unwrap_or_default())?;
+        let grant = request::lease_grant(ttl.unwrap_or_default())?;
         let change = ValuesChange { grant: Some(grant), ..<_>::default() };
         let receipt = caller.change_values(change, Vec::new().into(), &request_id, request_age).await?;
         let age = request_age.and_then(|age| age.try_into().ok()).unwrap_or_default();
@@ -204,7 +214,7 @@ impl ValueService for Handlers {
         let caller = Caller::of(&request)?;
         let v1::RevokeLeaseRequest { lease_id, request_id, request_age } = request.into_inner();
         let change = ValuesChange { revoke: Some(request::lease_id(lease_id)?), ..<_>::default() };
-        let Receipt { revision, changed, .. } =
+        let ChangeReceipt { revision, changed, .. } =
             caller.change_values(change, Vec::new().into(), &request_id, request_age).await?;
         Ok(Response::new(v1::RevokeLeaseResponse {
             header: caller.confirmed_header(revision),
@@ -217,23 +227,24 @@ impl ValueService for Handlers {
         let caller = Caller::of(&request)?;
         let request = request.into_inner();
         let range = caller.range_to_read(request.prefix.clone(), request.start_path, request.end_path).await?;
-        let (count, listing) = (page::size(request.page_size, PAGE)? as u32, Listing::of("values", &request.prefix));
-        let token = listing.text(&request.page_token)?.unwrap_or_default();
+        let (count, listing) =
+            (page::size(request.page_size, DEFAULT_PAGE_SIZE)? as u32, PageTokens::of("values", &request.prefix));
+        let token = listing.read_text(&request.page_token)?.unwrap_or_default();
         if !token.is_empty() {
             caller.check_joined()?;
         }
         let (after, revision) = position::parse(&token, request.revision, caller.handle.cluster())?;
         let _memory = caller.memory.admit_page().await;
         let query = Query { range, after, count, paths_only: request.paths_only, revision, ..Query::default() };
-        let sight = caller.permit.sight();
-        let page = at_revision(
+        let filter = caller.permit.path_filter();
+        let page = check_revision(
             request.revision,
-            caller.visible_values(query, caller.needs_leader(request.consistency).await?, &sight).await?,
+            caller.visible_values(query, caller.needs_leader(request.consistency).await?, &filter).await?,
         )?;
         let last = page.values.last().filter(|_| page.more);
         caller.read_response(request.consistency, page.revision, |header| v1::ListValuesResponse {
-            header: filtered(header, &sight, &request.prefix),
-            values: page.values.iter().map(|(path, found)| value(path, found)).collect(),
+            header: mark_filtered(header, &filter, &request.prefix),
+            values: page.values.iter().map(|(path, stored)| value(path, stored)).collect(),
             next_page_token: last
                 .map(|(path, _)| {
                     listing.after_text(&position::format(path.as_str(), page.revision, caller.handle.cluster()))

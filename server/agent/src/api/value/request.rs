@@ -4,8 +4,8 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use quorate_core::{
     access::{Need, Right},
-    types::{Epoch, MAX_PATH, Token},
-    values::{Condition, Edit, LeaseGrant, MAX_EDITS, MAX_VALUE_BYTES, OWN, PathRange},
+    types::{Epoch, MAX_PATH_BYTES, Token},
+    values::{Condition, Edit, INTERNAL_PREFIX, LeaseGrant, MAX_EDITS, MAX_VALUE_BYTES, PathRange},
 };
 use quorate_proto::v1::{self, value_condition, value_edit};
 
@@ -13,16 +13,16 @@ use crate::{
     api::shared::{
         context::Caller,
         error::ApiError,
-        request::{check_text, claimable, span},
+        request::{check_text, claimable_path, parse_duration},
     },
     requests::Change,
 };
 
-const LONGEST_TTL: Duration = Duration::from_secs(365 * 24 * 3600);
+const MAX_TTL: Duration = Duration::from_secs(365 * 24 * 3600);
 
 /// Requires `root` for the cluster's own values. They hold the whole state of the cluster above, including its secrets.
-pub fn check_own(caller: &Caller, path: &str) -> Result<(), ApiError> {
-    if path.starts_with(OWN) { caller.require(Need::Right(Right::Root)) } else { Ok(()) }
+pub fn check_reserved_path(caller: &Caller, path: &str) -> Result<(), ApiError> {
+    if path.starts_with(INTERNAL_PREFIX) { caller.require(Need::Right(Right::Root)) } else { Ok(()) }
 }
 
 /// The conditions of a request.
@@ -51,20 +51,20 @@ pub fn add_conditions(
             format!("has {} entries; at most {MAX_EDITS} are allowed", all.len()),
         ));
     }
-    let period = period.map(|period| span("period", period)).transpose()?;
-    if period.is_some() && !all.iter().any(|one| matches!(one.condition, Some(Kind::OlderThan(_)))) {
+    let period = period.map(|period| parse_duration("period", period)).transpose()?;
+    if period.is_some() && !all.iter().any(|entry| matches!(entry.condition, Some(Kind::OlderThan(_)))) {
         return Err(ApiError::bad_request("period", "needs a condition with older_than"));
     }
     for v1::ValueCondition { path: text, condition } in all {
-        let path = caller.readable("conditions.path", &text)?;
+        let path = caller.readable_path("conditions.path", &text)?;
         if !matches!(condition, Some(Kind::HeldUnder(_))) {
-            check_own(caller, &text)?;
+            check_reserved_path(caller, &text)?;
         }
         match condition.ok_or_else(|| ApiError::bad_request("conditions.condition", "is missing"))? {
             Kind::OlderThan(age) => {
                 write.change.conditions.push(Condition::OlderThan {
                     path,
-                    age: span("conditions.older_than", age)?,
+                    age: parse_duration("conditions.older_than", age)?,
                     period,
                 });
             }
@@ -81,18 +81,18 @@ pub fn edits(all: Vec<v1::ValueEdit>) -> Result<Vec<Edit>, ApiError> {
     if all.is_empty() || all.len() > MAX_EDITS {
         return Err(ApiError::bad_request("edits", format!("has {} entries; 1 to {MAX_EDITS} are allowed", all.len())));
     }
-    let mut seen = BTreeSet::new();
+    let mut paths = BTreeSet::new();
     let edit = |v1::ValueEdit { path: text, edit }| {
-        let path = claimable("edits.path", &text)?;
-        if !seen.insert(text) {
+        let path = claimable_path("edits.path", &text)?;
+        if !paths.insert(text) {
             return Err(ApiError::bad_request("edits.path", format!("{:?} appears twice", path.as_str())));
         }
         match edit {
             Some(value_edit::Edit::Put(value)) => {
-                Ok(Edit { path, value: Some(content("edits.put", value)?), lease: 0 })
+                Ok(Edit { path, value: Some(check_content("edits.put", value)?), lease: 0 })
             }
             Some(value_edit::Edit::PutLeased(v1::LeasedValue { value, lease_id: lease })) => {
-                Ok(Edit { path, value: Some(content("edits.put_leased.value", value)?), lease })
+                Ok(Edit { path, value: Some(check_content("edits.put_leased.value", value)?), lease })
             }
             Some(value_edit::Edit::Delete(true)) => Ok(Edit { path, value: None, lease: 0 }),
             _ => Err(ApiError::bad_request("edits.edit", "must be put, or delete with true")),
@@ -101,7 +101,7 @@ pub fn edits(all: Vec<v1::ValueEdit>) -> Result<Vec<Edit>, ApiError> {
     all.into_iter().map(edit).collect()
 }
 
-pub fn content(field: &'static str, value: Vec<u8>) -> Result<Arc<[u8]>, ApiError> {
+pub fn check_content(field: &'static str, value: Vec<u8>) -> Result<Arc<[u8]>, ApiError> {
     if value.len() > MAX_VALUE_BYTES {
         return Err(ApiError::bad_request(
             field,
@@ -112,24 +112,24 @@ pub fn content(field: &'static str, value: Vec<u8>) -> Result<Arc<[u8]>, ApiErro
 }
 
 pub fn range(caller: &Caller, prefix: String, start: String, end: String) -> Result<PathRange, ApiError> {
-    let prefix = caller.prefix("prefix", prefix)?;
-    check_own(caller, &prefix)?;
-    check_text("start_path", &start, MAX_PATH)?;
-    check_text("end_path", &end, MAX_PATH)?;
+    let prefix = caller.readable_prefix("prefix", prefix)?;
+    check_reserved_path(caller, &prefix)?;
+    check_text("start_path", &start, MAX_PATH_BYTES)?;
+    check_text("end_path", &end, MAX_PATH_BYTES)?;
     if !end.is_empty() && end < start {
         return Err(ApiError::bad_request("end_path", "comes before start_path"));
     }
     // All paths between two bounds share their prefix, which may be hidden.
     let shared: String = start.chars().zip(end.chars()).map_while(|(a, b)| (a == b).then_some(a)).collect();
     if shared.len() > prefix.len() {
-        caller.prefix("start_path", shared)?;
+        caller.readable_prefix("start_path", shared)?;
     }
     Ok(PathRange { prefix, start, end })
 }
 
-pub fn grant(ttl: prost_types::Duration) -> Result<LeaseGrant, ApiError> {
-    let ttl = span("ttl", ttl)?;
-    if !(Duration::from_secs(1)..=LONGEST_TTL).contains(&ttl) {
+pub fn lease_grant(ttl: prost_types::Duration) -> Result<LeaseGrant, ApiError> {
+    let ttl = parse_duration("ttl", ttl)?;
+    if !(Duration::from_secs(1)..=MAX_TTL).contains(&ttl) {
         return Err(ApiError::bad_request("ttl", format!("is {ttl:?}; allowed is 1 s to 365 days")));
     }
     Ok(LeaseGrant { seed: uuid::Uuid::new_v4().as_u64_pair().1, ttl })

@@ -8,8 +8,8 @@ use quorate_proto::peer::v1 as pb;
 
 use crate::wire::{
     bounds::{WireError, list},
+    primitives::{identity, identity_out, nanos, view_id, view_id_out},
     quorum::{labels, labels_out},
-    words::{identity, identity_out, nanos, view_id, view_id_out},
 };
 
 pub(super) fn begin_out(begin: &Begin) -> pb::Begin {

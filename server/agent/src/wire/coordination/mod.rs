@@ -1,18 +1,18 @@
 //! Converts the messages between coordination layers to and from protobuf.
 
-mod answer;
 mod common;
 mod record;
 mod request;
+mod response;
 
 use std::sync::Arc;
 
 use prost::Message;
 use quorate_core::{
     types::{Epoch, Incarnation, Revision},
-    wire::{Batch, Entry, EntryKind, Head, Memory, Piece, Request, Talk},
+    wire::{Batch, CoordinationMessage, Entry, EntryKind, Head, Memory, Piece, Request},
 };
-use quorate_proto::peer::v1::{self as pb, coordination_talk::Talk as Kind, entry::Kind as EntryOut};
+use quorate_proto::peer::v1::{self as pb, coordination_talk::Talk as Kind, entry::Kind as PbEntryKind};
 
 use self::common::{begin, begin_out, delay_out, overdue_out, path, session, session_out};
 pub(crate) use self::record::{record, record_out};
@@ -32,46 +32,48 @@ pub fn decode_request(from: Option<pb::ClientRequest>) -> Result<Request, WireEr
     request::request(required("request", from)?)
 }
 
-pub(super) fn talk_out(talk: &Talk) -> pb::CoordinationTalk {
-    let (epoch, talk) = match talk {
-        Talk::Recall { epoch } => (epoch, Kind::Recall(pb::Recall {})),
-        Talk::Recalled { epoch, memory } => (epoch, Kind::Recalled(memory_out(memory))),
-        Talk::Fetch { epoch, after } => {
+pub(super) fn message_out(message: &CoordinationMessage) -> pb::CoordinationTalk {
+    let (epoch, message) = match message {
+        CoordinationMessage::Recall { epoch } => (epoch, Kind::Recall(pb::Recall {})),
+        CoordinationMessage::Recalled { epoch, memory } => (epoch, Kind::Recalled(memory_out(memory))),
+        CoordinationMessage::Fetch { epoch, after } => {
             let after_revision = after.unwrap_or_default().0;
             (epoch, Kind::Fetch(pb::Fetch { has_copy: after.is_some(), after_revision }))
         }
-        Talk::Entries(batch) => (&batch.epoch, Kind::Entries(batch_out(batch))),
-        Talk::Held { epoch, revision } => (epoch, Kind::HeldRevision(revision.0)),
-        Talk::Snapshot(piece) => (&piece.epoch, Kind::Piece(piece_out(piece))),
-        Talk::Ask { epoch, least, requests } => {
-            let out = |(number, request): &(u64, _)| pb::NumberedRequest {
+        CoordinationMessage::Entries(batch) => (&batch.epoch, Kind::Entries(batch_out(batch))),
+        CoordinationMessage::Held { epoch, revision } => (epoch, Kind::HeldRevision(revision.0)),
+        CoordinationMessage::Snapshot(piece) => (&piece.epoch, Kind::Piece(piece_out(piece))),
+        CoordinationMessage::Ask { epoch, first_pending: least, requests } => {
+            let convert = |(number, request): &(u64, _)| pb::NumberedRequest {
                 number: *number,
                 request: Some(request::request_out(request)),
             };
-            let requests = requests.iter().map(out).collect();
+            let requests = requests.iter().map(convert).collect();
             (epoch, Kind::Ask(pb::Ask { least_number: *least, requests }))
         }
-        Talk::Answers { epoch, denials } => {
-            let out = |(number, revision, denial): &(u64, Revision, _)| pb::NumberedAnswer {
+        CoordinationMessage::Answers { epoch, denials } => {
+            let convert = |(number, revision, denial): &(u64, Revision, _)| pb::NumberedAnswer {
                 number: *number,
                 revision: revision.0,
-                denial: Some(answer::denial_out(denial)),
+                denial: Some(response::denial_out(denial)),
             };
-            (epoch, Kind::Answers(pb::Answers { answers: denials.iter().map(out).collect() }))
+            (epoch, Kind::Answers(pb::Answers { answers: denials.iter().map(convert).collect() }))
         }
     };
-    pb::CoordinationTalk { epoch: epoch.0, talk: Some(talk) }
+    pb::CoordinationTalk { epoch: epoch.0, talk: Some(message) }
 }
 
-pub(super) fn talk(from: pb::CoordinationTalk) -> Result<Talk, WireError> {
+pub(super) fn message(from: pb::CoordinationTalk) -> Result<CoordinationMessage, WireError> {
     let epoch = Epoch(from.epoch);
     Ok(match required("coordination.talk", from.talk)? {
-        Kind::Recall(pb::Recall {}) => Talk::Recall { epoch },
-        Kind::Recalled(from) => Talk::Recalled { epoch, memory: memory(from)? },
-        Kind::Fetch(from) => Talk::Fetch { epoch, after: from.has_copy.then_some(Revision(from.after_revision)) },
-        Kind::Entries(from) => Talk::Entries(batch(epoch, from)?),
-        Kind::HeldRevision(revision) => Talk::Held { epoch, revision: Revision(revision) },
-        Kind::Piece(from) => Talk::Snapshot(Piece {
+        Kind::Recall(pb::Recall {}) => CoordinationMessage::Recall { epoch },
+        Kind::Recalled(from) => CoordinationMessage::Recalled { epoch, memory: memory(from)? },
+        Kind::Fetch(from) => {
+            CoordinationMessage::Fetch { epoch, after: from.has_copy.then_some(Revision(from.after_revision)) }
+        }
+        Kind::Entries(from) => CoordinationMessage::Entries(batch(epoch, from)?),
+        Kind::HeldRevision(revision) => CoordinationMessage::Held { epoch, revision: Revision(revision) },
+        Kind::Piece(from) => CoordinationMessage::Snapshot(Piece {
             epoch,
             number: from.number,
             last: from.last,
@@ -82,14 +84,14 @@ pub(super) fn talk(from: pb::CoordinationTalk) -> Result<Talk, WireError> {
             let requests = list("ask.requests", from.requests, |from| {
                 Ok((from.number, request::request(required("ask.request", from.request)?)?))
             })?;
-            Talk::Ask { epoch, least: from.least_number, requests }
+            CoordinationMessage::Ask { epoch, first_pending: from.least_number, requests }
         }
         Kind::Answers(from) => {
             let denials = list("answers", from.answers, |from| {
-                let denial = answer::denial(required("answer.denial", from.denial)?)?;
+                let denial = response::denial(required("answer.denial", from.denial)?)?;
                 Ok((from.number, Revision(from.revision), denial))
             })?;
-            Talk::Answers { epoch, denials }
+            CoordinationMessage::Answers { epoch, denials }
         }
     })
 }
@@ -156,37 +158,37 @@ fn piece_out(piece: &Piece) -> pb::Piece {
 
 pub(crate) fn entry_out(entry: &Entry) -> pb::Entry {
     let kind = match &entry.kind {
-        EntryKind::Begin(begin) => EntryOut::Begin(begin_out(begin)),
-        EntryKind::Request { from: (node, number), request } => EntryOut::Asked(pb::Asked {
+        EntryKind::Begin(begin) => PbEntryKind::Begin(begin_out(begin)),
+        EntryKind::Request { from: (node, number), request } => PbEntryKind::Asked(pb::Asked {
             node: node.to_string(),
             number: *number,
             request: Some(request::request_out(request)),
         }),
-        EntryKind::Expire(session) => EntryOut::Expire(session_out(*session)),
-        EntryKind::DelayOver { path, since } => EntryOut::DelayOver(delay_out(path, *since)),
-        EntryKind::Overdue { path, generation } => EntryOut::Overdue(overdue_out(path, *generation)),
-        EntryKind::Rules(revision) => EntryOut::RulesRevision(*revision),
-        EntryKind::HoldOffOver => EntryOut::HoldOffOver(pb::Plain {}),
+        EntryKind::Expire(session) => PbEntryKind::Expire(session_out(*session)),
+        EntryKind::DelayOver { path, since } => PbEntryKind::DelayOver(delay_out(path, *since)),
+        EntryKind::Overdue { path, generation } => PbEntryKind::Overdue(overdue_out(path, *generation)),
+        EntryKind::Rules(revision) => PbEntryKind::RulesRevision(*revision),
+        EntryKind::HoldOffOver => PbEntryKind::HoldOffOver(pb::Plain {}),
     };
     pb::Entry { revision: entry.revision.0, epoch: entry.epoch.0, kind: Some(kind) }
 }
 
 pub(crate) fn entry(from: pb::Entry) -> Result<Arc<Entry>, WireError> {
     let kind = match required("entry.kind", from.kind)? {
-        EntryOut::Begin(from) => EntryKind::Begin(begin(from)?),
-        EntryOut::Asked(from) => EntryKind::Request {
+        PbEntryKind::Begin(from) => EntryKind::Begin(begin(from)?),
+        PbEntryKind::Asked(from) => EntryKind::Request {
             from: (name("asked.node", &from.node)?, from.number),
             request: request::request(required("asked.request", from.request)?)?,
         },
-        EntryOut::Expire(from) => EntryKind::Expire(session(from)),
-        EntryOut::DelayOver(from) => {
+        PbEntryKind::Expire(from) => EntryKind::Expire(session(from)),
+        PbEntryKind::DelayOver(from) => {
             EntryKind::DelayOver { path: path("delay_over.path", &from.path)?, since: Revision(from.since_revision) }
         }
-        EntryOut::Overdue(from) => {
+        PbEntryKind::Overdue(from) => {
             EntryKind::Overdue { path: path("overdue.path", &from.path)?, generation: from.generation }
         }
-        EntryOut::RulesRevision(revision) => EntryKind::Rules(revision),
-        EntryOut::HoldOffOver(pb::Plain {}) => EntryKind::HoldOffOver,
+        PbEntryKind::RulesRevision(revision) => EntryKind::Rules(revision),
+        PbEntryKind::HoldOffOver(pb::Plain {}) => EntryKind::HoldOffOver,
     };
     Ok(Arc::new(Entry { revision: Revision(from.revision), epoch: Epoch(from.epoch), kind }))
 }

@@ -5,21 +5,21 @@ use std::sync::Arc;
 use quorate_core::{
     coordination::{
         Record,
-        state::{Arrival, Barrier, Clock, Delay, Holder, Past, Phase, Remembered, Session, Waiter},
+        state::{Arrival, Barrier, Clock, Holder, PastGeneration, Phase, Remembered, Reservation, Session, Waiter},
     },
     types::{Duration, Epoch, Revision, SessionId},
     wire::Opening,
 };
-use quorate_proto::peer::v1::{self as pb, clock_record::Clock as ClockOut, record::Kind};
+use quorate_proto::peer::v1::{self as pb, clock_record::Clock as PbClock, record::Kind};
 
 use super::{
-    answer::{abortion, abortion_out, done, done_out},
     common::{begin, begin_out, delay_out, overdue_out, path, session, session_out},
     request::{kind, kind_out, mode, mode_out, opening, opening_out, plan, plan_out, secret, token, token_out},
+    response::{abort_reason, abort_reason_out, done, done_out},
 };
 use crate::wire::{
     bounds::{WireError, list, name, names, required, text},
-    words::nanos,
+    primitives::nanos,
 };
 
 pub(crate) fn record_out(record: &Record) -> pb::Record {
@@ -35,7 +35,7 @@ pub(crate) fn record_out(record: &Record) -> pb::Record {
                 rules_revision: *rules_revision,
             })
         }
-        Record::Session(known) => Kind::Session(known_session_out(known)),
+        Record::Session(state) => Kind::Session(session_record_out(state)),
         Record::Name { path, kind, delayed } => Kind::Name(pb::NameRecord {
             path: path.to_string(),
             kind: kind_out(*kind),
@@ -53,7 +53,7 @@ pub(crate) fn record_out(record: &Record) -> pb::Record {
             modified_revision: holder.modified.0,
             delay_nanos: nanos(holder.delay),
         }),
-        Record::Waiter { path, place, waiter } => Kind::Waiter(pb::WaiterRecord {
+        Record::Waiter { path, position: place, waiter } => Kind::Waiter(pb::WaiterRecord {
             path: path.to_string(),
             place_revision: place.0,
             session: Some(session_out(waiter.session)),
@@ -81,13 +81,13 @@ pub(crate) fn record(from: pb::Record) -> Result<Record, WireError> {
             held_off: from.held_off,
             rules_revision: from.rules_revision,
         },
-        Kind::Session(from) => Record::Session(known_session(from)?),
+        Kind::Session(from) => Record::Session(session_record(from)?),
         Kind::Name(from) => {
             let since = Revision(from.delayed_since_revision);
             let delayed = (since.0 > 0).then(|| {
                 let token = token(required("name.delayed_token", from.delayed_token)?);
                 let secret = secret("name.delayed_secret", &from.delayed_secret)?;
-                Ok(Delay { since, time: Duration::from_nanos(from.delayed_nanos), token, secret })
+                Ok(Reservation { since, time: Duration::from_nanos(from.delayed_nanos), token, secret })
             });
             let delayed = delayed.transpose()?;
             Record::Name { path: path("name.path", &from.path)?, kind: kind(from.kind)?, delayed }
@@ -107,7 +107,7 @@ pub(crate) fn record(from: pb::Record) -> Result<Record, WireError> {
         },
         Kind::Waiter(from) => Record::Waiter {
             path: path("waiter.path", &from.path)?,
-            place: Revision(from.place_revision),
+            position: Revision(from.place_revision),
             waiter: Waiter {
                 session: session(required("waiter.session", from.session)?),
                 mode: mode(from.mode),
@@ -124,24 +124,24 @@ pub(crate) fn record(from: pb::Record) -> Result<Record, WireError> {
     })
 }
 
-fn known_session_out(known: &Session) -> pb::SessionRecord {
-    let Session { secret, ttl, label, group, client, node, member, .. } = known.clone();
-    let remembered = |known: &Remembered| pb::Remembered {
-        id: known.id.to_string(),
-        kind: u32::from(known.about.0),
-        path: known.about.1.as_ref().map(ToString::to_string).unwrap_or_default(),
-        outcome: Some(done_out(&known.done)),
+fn session_record_out(state: &Session) -> pb::SessionRecord {
+    let Session { secret, ttl, label, group, client, node, member, .. } = state.clone();
+    let remembered = |state: &Remembered| pb::Remembered {
+        id: state.id.to_string(),
+        kind: u32::from(state.action.0),
+        path: state.action.1.as_ref().map(ToString::to_string).unwrap_or_default(),
+        outcome: Some(done_out(&state.done)),
     };
     pb::SessionRecord {
-        id: Some(session_out(known.id)),
-        account: known.account.to_string(),
+        id: Some(session_out(state.id)),
+        account: state.account.to_string(),
         opening: Some(opening_out(&Opening { ttl, secret, label, group, client, node, member })),
-        request_id: known.request.as_deref().unwrap_or_default().to_owned(),
-        done: known.done.iter().map(remembered).collect(),
+        request_id: state.request.as_deref().unwrap_or_default().to_owned(),
+        done: state.done.iter().map(remembered).collect(),
     }
 }
 
-fn known_session(from: pb::SessionRecord) -> Result<Session, WireError> {
+fn session_record(from: pb::SessionRecord) -> Result<Session, WireError> {
     let Opening { ttl, secret, label, group, client, node, member } =
         opening(required("session.opening", from.opening)?)?;
     let remembered = |from: pb::Remembered| {
@@ -150,7 +150,7 @@ fn known_session(from: pb::SessionRecord) -> Result<Session, WireError> {
         let about = if from.path.is_empty() { None } else { Some(path("remembered.path", &from.path)?) };
         let outcome = done(required("remembered.outcome", from.outcome)?)?;
         let id: Arc<str> = text("remembered.id", from.id)?.into();
-        Ok(Remembered { id: id.into(), about: (kind, about), done: outcome })
+        Ok(Remembered { id: id.into(), action: (kind, about), done: outcome })
     };
     let request = text("session.request_id", from.request_id)?;
     Ok(Session {
@@ -176,10 +176,10 @@ fn barrier_out(path: String, barrier: &Barrier) -> pb::BarrierRecord {
         node: arrival.node.to_string(),
         participant: arrival.participant.to_string(),
     };
-    let past = |past: &Past| pb::PastGeneration {
+    let past = |past: &PastGeneration| pb::PastGeneration {
         generation: past.generation,
         released: past.released,
-        aborted: past.aborted.as_ref().map(abortion_out),
+        aborted: past.aborted.as_ref().map(abort_reason_out),
     };
     pb::BarrierRecord {
         path,
@@ -203,8 +203,8 @@ fn barrier(from: pb::BarrierRecord) -> Result<Barrier, WireError> {
         Ok((session(required("arrival.session", from.session)?), arrival))
     };
     let past = |from: pb::PastGeneration| {
-        let aborted = from.aborted.map(abortion).transpose()?;
-        Ok(Past { generation: from.generation, released: from.released, aborted })
+        let aborted = from.aborted.map(abort_reason).transpose()?;
+        Ok(PastGeneration { generation: from.generation, released: from.released, aborted })
     };
     Ok(Barrier {
         plan: plan(required("barrier.plan", from.plan)?)?,
@@ -225,21 +225,21 @@ fn barrier(from: pb::BarrierRecord) -> Result<Barrier, WireError> {
 }
 
 fn clock_out(clock: &Clock) -> pb::ClockRecord {
-    let (clock, left) = match clock {
-        Clock::Session(id, left) => (ClockOut::Session(session_out(*id)), left),
-        Clock::Delay(path, since, left) => (ClockOut::Delay(delay_out(path, *since)), left),
-        Clock::Barrier(path, generation, left) => (ClockOut::Barrier(overdue_out(path, *generation)), left),
-        Clock::HoldOff(left) => (ClockOut::HoldOff(pb::Plain {}), left),
+    let (clock, remaining) = match clock {
+        Clock::Session(id, remaining) => (PbClock::Session(session_out(*id)), remaining),
+        Clock::Delay(path, since, remaining) => (PbClock::Delay(delay_out(path, *since)), remaining),
+        Clock::Barrier(path, generation, remaining) => (PbClock::Barrier(overdue_out(path, *generation)), remaining),
+        Clock::HoldOff(remaining) => (PbClock::HoldOff(pb::Plain {}), remaining),
     };
-    pb::ClockRecord { clock: Some(clock), left_nanos: nanos(*left) }
+    pb::ClockRecord { clock: Some(clock), left_nanos: nanos(*remaining) }
 }
 
 fn clock(from: pb::ClockRecord) -> Result<Clock, WireError> {
-    let left = Duration::from_nanos(from.left_nanos);
+    let remaining = Duration::from_nanos(from.left_nanos);
     Ok(match required("clock", from.clock)? {
-        ClockOut::Session(id) => Clock::Session(session(id), left),
-        ClockOut::Delay(from) => Clock::Delay(path("clock.path", &from.path)?, Revision(from.since_revision), left),
-        ClockOut::Barrier(from) => Clock::Barrier(path("clock.path", &from.path)?, from.generation, left),
-        ClockOut::HoldOff(pb::Plain {}) => Clock::HoldOff(left),
+        PbClock::Session(id) => Clock::Session(session(id), remaining),
+        PbClock::Delay(from) => Clock::Delay(path("clock.path", &from.path)?, Revision(from.since_revision), remaining),
+        PbClock::Barrier(from) => Clock::Barrier(path("clock.path", &from.path)?, from.generation, remaining),
+        PbClock::HoldOff(pb::Plain {}) => Clock::HoldOff(remaining),
     })
 }

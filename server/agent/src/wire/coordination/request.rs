@@ -6,18 +6,18 @@ use quorate_core::{
     types::{Duration, Epoch, Revision, Secret, Token},
     wire::{Act, Claim, Departure, Mode, NameKind, Opening, Parties, Permission, Plan, Request},
 };
-use quorate_proto::peer::v1::{self as pb, client_request::Act as Kind, plan::Parties as PartiesOut};
+use quorate_proto::peer::v1::{self as pb, client_request::Act as Kind, plan::Parties as PbParties};
 
 use super::common::{self, path, session, session_out};
 use crate::wire::{
     bounds::{WireError, id, name, required, text},
+    primitives::{enum_conversions, identity, identity_out, nanos},
     quorum::{labels, labels_out},
-    words::{both_ways, identity, identity_out, nanos},
 };
 
-both_ways!(kind_out, kind, NameKind, pb::NameKind, "name.kind", { Binding, Lock, Election });
+enum_conversions!(kind_out, kind, NameKind, pb::NameKind, "name.kind", { Binding, Lock, Election });
 
-both_ways!(departure_out, departure, Departure, pb::Departure, "plan.departure", { Abort, Wait, Shrink });
+enum_conversions!(departure_out, departure, Departure, pb::Departure, "plan.departure", { Abort, Wait, Shrink });
 
 pub(super) fn request_out(request: &Request) -> pb::ClientRequest {
     let (session, secret) = request.session.map(|(session, secret)| (session_out(session), secret.0.to_vec())).unzip();
@@ -198,9 +198,9 @@ pub(super) fn token(from: pb::Token) -> Token {
 
 pub(super) fn plan_out(plan: &Plan) -> pb::Plan {
     let parties = match &plan.parties {
-        Parties::Count(count) => PartiesOut::Count(*count),
-        Parties::Members { labels } => PartiesOut::Members(pb::Selector { labels: labels_out(labels) }),
-        Parties::Group { name, least } => PartiesOut::Group(pb::Group { name: name.to_string(), least: *least }),
+        Parties::Count(count) => PbParties::Count(*count),
+        Parties::Members { labels } => PbParties::Members(pb::Selector { labels: labels_out(labels) }),
+        Parties::Group { name, least } => PbParties::Group(pb::Group { name: name.to_string(), least: *least }),
     };
     pb::Plan {
         parties: Some(parties),
@@ -213,9 +213,9 @@ pub(super) fn plan_out(plan: &Plan) -> pb::Plan {
 
 pub(super) fn plan(from: pb::Plan) -> Result<Plan, WireError> {
     let parties = match required("plan.parties", from.parties)? {
-        PartiesOut::Count(count) => Parties::Count(count),
-        PartiesOut::Members(from) => Parties::Members { labels: labels(from.labels)? },
-        PartiesOut::Group(from) => Parties::Group { name: text("group.name", from.name)?.into(), least: from.least },
+        PbParties::Count(count) => Parties::Count(count),
+        PbParties::Members(from) => Parties::Members { labels: labels(from.labels)? },
+        PbParties::Group(from) => Parties::Group { name: text("group.name", from.name)?.into(), least: from.least },
     };
     Ok(Plan {
         parties,

@@ -17,7 +17,7 @@ enum Step {
 #[derive(Debug, Default, Clone)]
 pub struct Content {
     durable: Vec<u8>,
-    now: Vec<u8>,
+    current: Vec<u8>,
     pending: Vec<Step>,
 }
 
@@ -27,13 +27,13 @@ pub struct Inner {
     /// The database, and its journal.
     files: [Content; 2],
     /// Steps until the power fails.
-    fuse: Option<u64>,
+    steps_until_power_cut: Option<u64>,
     /// The capacity in bytes.
-    room: Option<u64>,
+    capacity: Option<u64>,
     /// Every sync fails.
     broken: bool,
     /// Whether syncs report success without syncing.
-    lies: bool,
+    ignores_syncs: bool,
 }
 
 /// A disk in memory. Clones share it.
@@ -94,10 +94,10 @@ impl Step {
 
 impl Inner {
     fn tick(&mut self) -> io::Result<()> {
-        match &mut self.fuse {
+        match &mut self.steps_until_power_cut {
             Some(0) => Err(io::Error::other("the power is gone")),
-            Some(left) => {
-                *left -= 1;
+            Some(remaining) => {
+                *remaining -= 1;
                 Ok(())
             }
             None => Ok(()),
@@ -107,19 +107,19 @@ impl Inner {
 
 impl Content {
     fn with(bytes: Vec<u8>) -> Self {
-        Self { durable: bytes.clone(), now: bytes, pending: Vec::new() }
+        Self { durable: bytes.clone(), current: bytes, pending: Vec::new() }
     }
 
     fn put(&mut self, step: Step) {
-        step.apply(&mut self.now);
+        step.apply(&mut self.current);
         self.pending.push(step);
     }
 
     /// Keeps a random subset of the unsynced sectors, in any order.
     fn lose_power(&mut self, seed: &mut Seed) {
         let mut steps: Vec<Step> = self.pending.drain(..).flat_map(Step::sectors).collect();
-        let keep = seed.below(101);
-        steps.retain(|_| seed.below(100) < keep);
+        let keep_percent = seed.below(101);
+        steps.retain(|_| seed.below(100) < keep_percent);
         if seed.below(2) == 0 {
             for at in (1..steps.len()).rev() {
                 steps.swap(at, seed.below(at as u64 + 1) as usize);
@@ -145,7 +145,7 @@ impl Disk {
 
     /// Returns a new disk with the current content of this one.
     pub fn copy(&self) -> Self {
-        let files = self.0.lock().unwrap().files.clone().map(|file| Content::with(file.now));
+        let files = self.0.lock().unwrap().files.clone().map(|file| Content::with(file.current));
         let copy = Self::default();
         copy.set(|inner| inner.files = files);
         copy
@@ -156,31 +156,31 @@ impl Disk {
     }
 
     pub fn bytes(&self) -> Vec<u8> {
-        self.0.lock().unwrap().files[0].now.clone()
+        self.0.lock().unwrap().files[0].current.clone()
     }
 
     /// Makes the power fail after this many steps.
-    pub fn light_fuse(&self, steps: u64) {
-        self.set(|inner| inner.fuse = Some(steps));
+    pub fn cut_power_after(&self, steps: u64) {
+        self.set(|inner| inner.steps_until_power_cut = Some(steps));
     }
 
     /// Makes the disk full.
     pub fn fill(&self) {
-        self.set(|inner| inner.room = Some(inner.files[0].now.len() as u64));
+        self.set(|inner| inner.capacity = Some(inner.files[0].current.len() as u64));
     }
 
-    pub fn break_down(&self) {
+    pub fn fail_syncs(&self) {
         self.set(|inner| inner.broken = true);
     }
 
-    pub fn lie(&self) {
-        self.set(|inner| inner.lies = true);
+    pub fn ignore_syncs(&self) {
+        self.set(|inner| inner.ignores_syncs = true);
     }
 
     pub fn repair(&self) {
         self.set(|inner| {
             inner.broken = false;
-            inner.room = None;
+            inner.capacity = None;
         });
     }
 
@@ -188,19 +188,19 @@ impl Disk {
     pub fn lose_power(&self, seed: &mut Seed) {
         self.set(|inner| {
             inner.files.iter_mut().for_each(|file| file.lose_power(seed));
-            inner.fuse = None;
+            inner.steps_until_power_cut = None;
         });
     }
 }
 
 impl StorageBackend for File {
     fn len(&self) -> io::Result<u64> {
-        Ok(self.0.0.lock().unwrap().files[self.1].now.len() as u64)
+        Ok(self.0.0.lock().unwrap().files[self.1].current.len() as u64)
     }
 
     fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
         let inner = self.0.0.lock().unwrap();
-        let part = inner.files[self.1].now.get(offset as usize..offset as usize + out.len());
+        let part = inner.files[self.1].current.get(offset as usize..offset as usize + out.len());
         out.copy_from_slice(part.ok_or(io::ErrorKind::UnexpectedEof)?);
         Ok(())
     }
@@ -208,7 +208,7 @@ impl StorageBackend for File {
     fn set_len(&self, len: u64) -> io::Result<()> {
         let mut inner = self.0.0.lock().unwrap();
         inner.tick()?;
-        if inner.room.is_some_and(|room| len > room) {
+        if inner.capacity.is_some_and(|capacity| len > capacity) {
             return Err(io::ErrorKind::StorageFull.into());
         }
         inner.files[self.1].put(Step::Len(len));
@@ -221,9 +221,9 @@ impl StorageBackend for File {
         if inner.broken {
             return Err(io::Error::other("the disk does not answer"));
         }
-        if !inner.lies {
+        if !inner.ignores_syncs {
             let file = &mut inner.files[self.1];
-            *file = Content::with(std::mem::take(&mut file.now));
+            *file = Content::with(std::mem::take(&mut file.current));
         }
         Ok(())
     }

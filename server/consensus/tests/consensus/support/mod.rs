@@ -22,15 +22,15 @@ use quorate_consensus::{
 use tokio::{sync::mpsc, task::JoinHandle};
 
 pub const CLUSTER: ClusterUid = ClusterUid([0xC1; 16]);
-pub const OTHER: ClusterUid = ClusterUid([0xC2; 16]);
+pub const OTHER_CLUSTER: ClusterUid = ClusterUid([0xC2; 16]);
 
 /// Remembers every change, in order.
 #[derive(Default, Clone, PartialEq, Eq, Debug)]
-pub struct Diary {
+pub struct RecordingMachine {
     pub changes: Vec<Vec<u8>>,
 }
 
-impl Machine for Diary {
+impl Machine for RecordingMachine {
     fn apply(&mut self, _: u64, change: &[u8]) -> std::io::Result<Vec<u8>> {
         self.changes.push(change.to_vec());
         Ok(format!("{}", self.changes.len()).into_bytes())
@@ -58,7 +58,7 @@ impl Machine for Diary {
     }
 }
 
-pub type Node = Consensus<Diary>;
+pub type Node = Consensus<RecordingMachine>;
 
 pub fn id(number: u8) -> NodeId {
     NodeId([number; 16])
@@ -79,12 +79,12 @@ pub fn options() -> Options {
         heartbeat: Duration::from_millis(100),
         lease: Duration::from_secs(1),
         request_timeout: Duration::from_secs(20),
-        ..simulated()
+        ..simulated_options()
     }
 }
 
 /// Returns options for nodes whose clock is simulated.
-pub fn simulated() -> Options {
+pub fn simulated_options() -> Options {
     Options {
         heartbeat: Duration::from_millis(50),
         lease: Duration::from_millis(200),
@@ -94,9 +94,9 @@ pub fn simulated() -> Options {
 }
 
 /// Waits for a condition, with a timeout. Returns whether it became true.
-pub async fn holds(mut is_so: impl FnMut() -> bool) -> bool {
+pub async fn becomes_true(mut condition: impl FnMut() -> bool) -> bool {
     let wait = async {
-        while !is_so() {
+        while !condition() {
             tokio::time::sleep(Duration::from_millis(2)).await;
         }
     };
@@ -104,12 +104,12 @@ pub async fn holds(mut is_so: impl FnMut() -> bool) -> bool {
 }
 
 /// Waits for a condition, and panics at the timeout.
-pub async fn until(what: &str, is_so: impl FnMut() -> bool) {
-    assert!(holds(is_so).await, "never: {what}");
+pub async fn wait_until(description: &str, condition: impl FnMut() -> bool) {
+    assert!(becomes_true(condition).await, "never: {description}");
 }
 
-pub async fn soon<T>(what: &str, work: impl Future<Output = T>) -> T {
-    tokio::time::timeout(Duration::from_secs(30), work).await.unwrap_or_else(|_| panic!("never: {what}"))
+pub async fn with_timeout<T>(description: &str, work: impl Future<Output = T>) -> T {
+    tokio::time::timeout(Duration::from_secs(30), work).await.unwrap_or_else(|_| panic!("never: {description}"))
 }
 
 /// Campaigns at a single voter. Returns whether it leads in time.
@@ -125,65 +125,65 @@ pub async fn try_lead(node: &Node) -> bool {
 }
 
 #[derive(Default)]
-struct Wires {
+struct NetworkState {
     nodes: BTreeMap<NodeId, Node>,
     cut: BTreeSet<(NodeId, NodeId)>,
-    seen: BTreeMap<NodeId, Seen>,
+    events: BTreeMap<NodeId, EventLog>,
 }
 
 /// The events that a node has reported.
 #[derive(Default, Clone)]
-pub struct Seen {
+pub struct EventLog {
     pub state: State,
-    pub states: usize,
-    pub failed: Option<String>,
-    pub mended: usize,
+    pub state_count: usize,
+    pub failure: Option<String>,
+    pub recoveries: usize,
 }
 
 /// Carries messages between nodes.
 #[derive(Clone, Default)]
 pub struct Network {
-    wires: Arc<Mutex<Wires>>,
+    state: Arc<Mutex<NetworkState>>,
     /// Bytes of the largest message.
-    pub largest: Arc<AtomicU64>,
+    pub max_message_bytes: Arc<AtomicU64>,
     /// A checksum of all that was sent. It is the same for two identical runs.
     pub trace: Arc<AtomicU64>,
     /// Samples of delivered messages, for tests that corrupt them.
-    pub carried: Arc<Mutex<Vec<Vec<u8>>>>,
+    pub samples: Arc<Mutex<Vec<Vec<u8>>>>,
 }
 
 impl Network {
     pub fn attach(&self, number: u8, node: &Node, mut events: mpsc::Receiver<Event>) -> JoinHandle<()> {
         let (network, from) = (self.clone(), id(number));
-        let mut wires = self.wires.lock().unwrap();
-        wires.nodes.insert(from, node.clone());
-        wires.seen.insert(from, Seen::default());
-        drop(wires);
+        let mut state = self.state.lock().unwrap();
+        state.nodes.insert(from, node.clone());
+        state.events.insert(from, EventLog::default());
+        drop(state);
         tokio::spawn(async move {
             while let Some(event) = events.recv().await {
-                network.take(from, event);
+                network.on_event(from, event);
             }
         })
     }
 
-    fn take(&self, from: NodeId, event: Event) {
-        let mut wires = self.wires.lock().unwrap();
-        let seen = wires.seen.entry(from).or_default();
+    fn on_event(&self, from: NodeId, event: Event) {
+        let mut shared = self.state.lock().unwrap();
+        let log = shared.events.entry(from).or_default();
         match event {
             Event::State(state) => {
-                seen.states += 1;
-                seen.state = state;
+                log.state_count += 1;
+                log.state = state;
             }
-            Event::Failed { why } => seen.failed = Some(why),
+            Event::Failed { reason } => log.failure = Some(reason),
             Event::Damaged { .. } => {}
-            Event::Mended => seen.mended += 1,
+            Event::Recovered => log.recoveries += 1,
             Event::Send { to, message } => {
-                self.largest.fetch_max(message.len() as u64, Ordering::Relaxed);
-                self.note(from, to, &message);
-                let open = !wires.cut.contains(&(from.min(to), from.max(to)));
-                let (sender, receiver) = (wires.nodes.get(&from).cloned(), wires.nodes.get(&to).cloned());
-                drop(wires);
-                if let Some(receiver) = receiver.filter(|_| open) {
+                self.max_message_bytes.fetch_max(message.len() as u64, Ordering::Relaxed);
+                self.update_trace(from, to, &message);
+                let is_connected = !shared.cut.contains(&(from.min(to), from.max(to)));
+                let (sender, receiver) = (shared.nodes.get(&from).cloned(), shared.nodes.get(&to).cloned());
+                drop(shared);
+                if let Some(receiver) = receiver.filter(|_| is_connected) {
                     self.sample(&message);
                     receiver.deliver(from, message);
                 } else if let Some(sender) = sender {
@@ -193,33 +193,33 @@ impl Network {
         }
     }
 
-    fn note(&self, from: NodeId, to: NodeId, message: &[u8]) {
+    fn update_trace(&self, from: NodeId, to: NodeId, message: &[u8]) {
         let mut hasher = crc32fast::Hasher::new_with_initial(self.trace.load(Ordering::Relaxed) as u32);
         [from.0.as_slice(), &to.0, message].iter().for_each(|part| hasher.update(part));
         self.trace.store(u64::from(hasher.finalize()), Ordering::Relaxed);
     }
 
     fn sample(&self, message: &[u8]) {
-        let mut carried = self.carried.lock().unwrap();
-        if carried.len() < 200 {
-            carried.push(message.to_vec());
+        let mut samples = self.samples.lock().unwrap();
+        if samples.len() < 200 {
+            samples.push(message.to_vec());
         }
     }
 
-    pub fn seen(&self, number: u8) -> Seen {
-        self.wires.lock().unwrap().seen.get(&id(number)).cloned().unwrap_or_default()
+    pub fn events(&self, number: u8) -> EventLog {
+        self.state.lock().unwrap().events.get(&id(number)).cloned().unwrap_or_default()
     }
 
     pub fn detach(&self, number: u8) {
-        self.wires.lock().unwrap().nodes.remove(&id(number));
+        self.state.lock().unwrap().nodes.remove(&id(number));
     }
 
-    pub fn cut(&self, one: u8, other: u8) {
-        self.wires.lock().unwrap().cut.insert((id(one.min(other)), id(one.max(other))));
+    pub fn cut(&self, first: u8, second: u8) {
+        self.state.lock().unwrap().cut.insert((id(first.min(second)), id(first.max(second))));
     }
 
     pub fn heal(&self) {
-        self.wires.lock().unwrap().cut.clear();
+        self.state.lock().unwrap().cut.clear();
     }
 }
 
@@ -239,14 +239,14 @@ impl Cluster {
     }
 
     /// Nodes 1 to `count`, founded, and led by node 1.
-    pub async fn led(count: u8, options: Options) -> Self {
+    pub async fn with_leader(count: u8, options: Options) -> Self {
         let mut cluster = Self::new(options);
         let all: Vec<u8> = (1..=count).collect();
         for &number in &all {
             cluster.open(number).await;
             cluster.nodes[&number].found(CLUSTER, voters(&all)).await.unwrap();
         }
-        cluster.lead(1).await;
+        cluster.elect(1).await;
         cluster
     }
 
@@ -258,7 +258,8 @@ impl Cluster {
 
     pub async fn try_open(&mut self, number: u8) -> Result<(), OpenError> {
         let folder = self.folder(number);
-        let (node, events) = Consensus::open(&folder, voter(number), Diary::default(), self.options.clone()).await?;
+        let (node, events) =
+            Consensus::open(&folder, voter(number), RecordingMachine::default(), self.options.clone()).await?;
         self.tasks.insert(number, self.network.attach(number, &node, events));
         self.nodes.insert(number, node);
         Ok(())
@@ -285,13 +286,13 @@ impl Cluster {
     }
 
     /// Campaigns at a node until it leads.
-    pub async fn lead(&self, number: u8) {
+    pub async fn elect(&self, number: u8) {
         let node = &self.nodes[&number];
-        let mut wait = 0_u32;
-        until("the node leads", || {
-            wait += 1;
+        let mut polls = 0_u32;
+        wait_until("the node leads", || {
+            polls += 1;
             // Each campaign ends the one before it, which may need longer on a slow machine.
-            if wait.is_power_of_two() {
+            if polls.is_power_of_two() {
                 node.campaign();
             }
             node.state().leading
@@ -300,36 +301,36 @@ impl Cluster {
     }
 
     /// Waits until one of these nodes leads, and returns it.
-    pub async fn leader(&self, numbers: &[u8]) -> u8 {
-        let mut found = None;
-        until("one leads", || {
-            found = numbers.iter().copied().find(|number| self.nodes[number].state().leading);
-            found.is_some()
+    pub async fn wait_for_leader(&self, numbers: &[u8]) -> u8 {
+        let mut leader = None;
+        wait_until("one leads", || {
+            leader = numbers.iter().copied().find(|number| self.nodes[number].state().leading);
+            leader.is_some()
         })
         .await;
-        found.unwrap()
+        leader.unwrap()
     }
 
     /// Campaigns at the node with the longest log: another one might not get the votes.
-    pub async fn lead_any(&self) -> u8 {
+    pub async fn elect_any(&self) -> u8 {
         let longest = self.nodes.keys().copied().max_by_key(|number| self.nodes[number].state().last).unwrap();
-        self.lead(longest).await;
+        self.elect(longest).await;
         longest
     }
 
     pub fn changes(&self, number: u8) -> Vec<Vec<u8>> {
-        self.nodes[&number].read(|diary| diary.changes.clone())
+        self.nodes[&number].read(|machine| machine.changes.clone())
     }
 
     pub async fn propose(&self, number: u8, change: &str) -> Result<Vec<u8>, ProposeError> {
-        soon("a proposal ends", self.nodes[&number].propose(change.as_bytes().to_vec())).await
+        with_timeout("a proposal ends", self.nodes[&number].propose(change.as_bytes().to_vec())).await
     }
 
     /// Waits until some nodes have applied the same changes as this one.
-    pub async fn same(&self, number: u8, others: &[u8]) {
+    pub async fn wait_replicated(&self, number: u8, others: &[u8]) {
         let changes = self.changes(number);
         for &other in others {
-            until("the others have it too", || self.changes(other) == changes).await;
+            wait_until("the others have it too", || self.changes(other) == changes).await;
         }
     }
 }

@@ -14,18 +14,18 @@ use alloc::{
     vec::Vec,
 };
 
-use super::{AbortReason, Arrival, Barrier, Past, Phase};
+use super::{AbortReason, Arrival, Barrier, PastGeneration, Phase};
 use crate::{
     types::{NodeName, SessionId},
     wire::{Departure, Participant, Parties, Plan},
 };
 
 /// Number of ended generations that are remembered.
-const REMEMBERED: usize = 16;
+const MAX_PAST_GENERATIONS: usize = 16;
 
 /// The missing participants.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct Missing {
+pub struct MissingParties {
     /// Members of the view from which no session has arrived.
     pub nodes: Vec<NodeName>,
     /// Sessions that are known to be missing.
@@ -40,7 +40,7 @@ pub enum Passage {
     /// The participant waits for others.
     Waiting,
     /// The participant has passed.
-    Through,
+    Passed,
     /// The generation was aborted.
     Aborted(AbortReason),
     /// The generation is too old to be known.
@@ -70,19 +70,19 @@ impl Barrier {
 
     /// Gives a session the place of an earlier session of the same participant. Returns the earlier session and the
     /// generation.
-    pub(super) fn replace(&mut self, session: SessionId, arrival: &Arrival) -> Option<(SessionId, u64)> {
+    pub(super) fn replace_session(&mut self, session: SessionId, arrival: &Arrival) -> Option<(SessionId, u64)> {
         if arrival.participant.is_empty() {
             return None;
         }
-        for (places, generation) in [(&mut self.arrived, self.generation), (&mut self.early, self.generation + 1)] {
-            let same = |(id, known): (&SessionId, &Arrival)| {
+        for (arrivals, generation) in [(&mut self.arrived, self.generation), (&mut self.early, self.generation + 1)] {
+            let same_participant = |(id, known): (&SessionId, &Arrival)| {
                 (known.participant == arrival.participant && *id != session).then_some(*id)
             };
-            if let Some(before) = places.iter().find_map(same) {
-                places.remove(&before);
-                places.insert(session, arrival.clone());
-                self.leaving.remove(&before);
-                return Some((before, generation));
+            if let Some(previous) = arrivals.iter().find_map(same_participant) {
+                arrivals.remove(&previous);
+                arrivals.insert(session, arrival.clone());
+                self.leaving.remove(&previous);
+                return Some((previous, generation));
             }
         }
         None
@@ -98,8 +98,8 @@ impl Barrier {
         match &self.plan.parties {
             Parties::Count(count) => self.wanted = *count,
             Parties::Members { labels } => {
-                let has = |member: &&Participant| labels.iter().all(|label| member.labels.contains(label));
-                self.nodes = members.iter().filter(has).map(|member| member.identity.name.clone()).collect();
+                let has_labels = |member: &&Participant| labels.iter().all(|label| member.labels.contains(label));
+                self.nodes = members.iter().filter(has_labels).map(|member| member.identity.name.clone()).collect();
             }
             Parties::Group { least, .. } => self.wanted = (*least).max(group as u32),
         }
@@ -107,9 +107,9 @@ impl Barrier {
 
     /// The missing participants, as far as they are known, and their number.
     #[must_use]
-    pub fn missing(&self, group: &BTreeSet<SessionId>) -> Missing {
-        let outside = |session: &&SessionId| !self.arrived.contains_key(*session);
-        let mut missing = Missing::default();
+    pub fn missing(&self, group: &BTreeSet<SessionId>) -> MissingParties {
+        let is_absent = |session: &&SessionId| !self.arrived.contains_key(*session);
+        let mut missing = MissingParties::default();
         match &self.plan.parties {
             _ if self.phase == Phase::Open => return missing,
             _ if self.phase == Phase::Inside => {
@@ -118,36 +118,36 @@ impl Barrier {
             }
             Parties::Count(_) => {}
             Parties::Members { .. } => {
-                let came: BTreeSet<&NodeName> = self.arrived.values().map(|arrival| &arrival.node).collect();
-                missing.nodes = self.nodes.iter().filter(|node| !came.contains(node)).cloned().collect();
+                let arrived_nodes: BTreeSet<&NodeName> = self.arrived.values().map(|arrival| &arrival.node).collect();
+                missing.nodes = self.nodes.iter().filter(|node| !arrived_nodes.contains(node)).cloned().collect();
             }
-            Parties::Group { .. } => missing.sessions = group.iter().filter(outside).copied().collect(),
+            Parties::Group { .. } => missing.sessions = group.iter().filter(is_absent).copied().collect(),
         }
         let known = missing.nodes.len().max(missing.sessions.len());
-        let short = match (self.phase, &self.plan.parties) {
+        let shortfall = match (self.phase, &self.plan.parties) {
             (Phase::Inside, _) | (_, Parties::Members { .. }) => 0,
             _ => (self.wanted as usize).saturating_sub(self.arrived.len()),
         };
-        missing.count = known.max(short);
+        missing.count = known.max(shortfall);
         missing
     }
 
     /// Whether all participants have arrived.
     pub(super) fn is_full(&self, group: &BTreeSet<SessionId>) -> bool {
-        let came = self.arrived.len();
+        let arrived = self.arrived.len();
         self.phase == Phase::Gathering
-            && came > 0
+            && arrived > 0
             && match &self.plan.parties {
-                Parties::Count(_) => came >= self.wanted as usize,
-                Parties::Members { .. } => came >= self.nodes.len() && self.missing(group).count == 0,
+                Parties::Count(_) => arrived >= self.wanted as usize,
+                Parties::Members { .. } => arrived >= self.nodes.len() && self.missing(group).count == 0,
                 Parties::Group { .. } => {
-                    came >= (self.wanted as usize).max(group.len()) && self.missing(group).count == 0
+                    arrived >= (self.wanted as usize).max(group.len()) && self.missing(group).count == 0
                 }
             }
     }
 
     /// Whether all participants inside have asked to leave.
-    pub(super) fn is_empty_inside(&self) -> bool {
+    pub(super) fn is_everyone_leaving(&self) -> bool {
         self.phase == Phase::Inside && self.arrived.keys().all(|session| self.leaving.contains(session))
     }
 
@@ -162,10 +162,10 @@ impl Barrier {
     /// Ends the generation. Participants that arrived early are the first of the next generation.
     pub(super) fn end(&mut self, aborted: Option<AbortReason>) {
         let released = self.phase == Phase::Inside || aborted.is_none();
-        if self.past.len() == REMEMBERED {
+        if self.past.len() == MAX_PAST_GENERATIONS {
             self.past.pop_front();
         }
-        self.past.push_back(Past { generation: self.generation, released, aborted });
+        self.past.push_back(PastGeneration { generation: self.generation, released, aborted });
         self.generation += 1;
         self.phase = Phase::Gathering;
         self.arrived = core::mem::take(&mut self.early);
@@ -189,19 +189,19 @@ impl Barrier {
 
     /// The position of a participant that wants to enter, or to leave.
     #[must_use]
-    pub fn passage(&self, generation: u64, out: bool) -> Passage {
+    pub fn passage(&self, generation: u64, is_leaving: bool) -> Passage {
         if generation == self.generation {
-            let through = !out && self.phase != Phase::Gathering;
-            return if through { Passage::Through } else { Passage::Waiting };
+            let has_passed = !is_leaving && self.phase != Phase::Gathering;
+            return if has_passed { Passage::Passed } else { Passage::Waiting };
         }
         if generation > self.generation {
             return Passage::Waiting;
         }
         match self.past.iter().find(|past| past.generation == generation) {
-            Some(Past { released: true, aborted: None, .. }) => Passage::Through,
-            Some(Past { released: true, .. }) if !out => Passage::Through,
-            Some(Past { aborted: Some(why), .. }) => Passage::Aborted(why.clone()),
-            Some(Past { released: false, aborted: None, .. }) | None => Passage::Forgotten,
+            Some(PastGeneration { released: true, aborted: None, .. }) => Passage::Passed,
+            Some(PastGeneration { released: true, .. }) if !is_leaving => Passage::Passed,
+            Some(PastGeneration { aborted: Some(reason), .. }) => Passage::Aborted(reason.clone()),
+            Some(PastGeneration { released: false, aborted: None, .. }) | None => Passage::Forgotten,
         }
     }
 }

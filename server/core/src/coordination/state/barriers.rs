@@ -7,8 +7,8 @@ use alloc::{
 };
 
 use super::{
-    AbortReason, Arrival, Barrier, BarrierStep, Clock, Missing, Passage, Phase, Session, State, Step, What,
-    limits::fits, passed, remove_from_group,
+    AbortReason, Arrival, Barrier, BarrierStep, Clock, MissingParties, Passage, Phase, Session, State, StateEvent,
+    Step, limits::check_limit, passage_outcome, remove_from_group,
 };
 use crate::{
     types::{NodeName, Path, SessionId},
@@ -17,7 +17,7 @@ use crate::{
 
 /// The size of a barrier, and of each visit to it, in bytes and without strings.
 const BARRIER_BYTES: usize = 256;
-const PLACE_BYTES: usize = 64;
+const VISIT_BYTES: usize = 64;
 
 impl Step<'_> {
     pub(super) fn enter(
@@ -26,7 +26,7 @@ impl Step<'_> {
         path: &Path,
         plan: &Plan,
         arrival: &Arrival,
-        wanted: Option<u64>,
+        requested: Option<u64>,
     ) -> Result<Done, Denial> {
         if plan.parties == Parties::Count(0) {
             return Err(Denial::OutOfRange(RangeKind::Parties));
@@ -36,8 +36,8 @@ impl Step<'_> {
         {
             return Err(Denial::OtherGroup);
         }
-        if let Some(wanted) = wanted
-            && let Some(ended) = self.has_ended(path, wanted)?
+        if let Some(requested) = requested
+            && let Some(ended) = self.past_outcome(path, requested)?
         {
             return Ok(ended);
         }
@@ -55,55 +55,55 @@ impl Step<'_> {
                 return Ok(Done::Entered { generation: known.generation });
             }
         }
-        self.check_place(session, path, plan)?;
+        self.check_barrier_limits(session, path, plan)?;
         self.visit(session, path, plan);
-        if let Some(done) = self.take_place(session, path, arrival) {
+        if let Some(done) = self.rejoin(session, path, arrival) {
             return Ok(done);
         }
         let Some(barrier) = self.state.barriers.get_mut(path) else { return Err(Denial::NotThere) };
         if barrier.phase == Phase::Inside {
             barrier.early.insert(session, arrival.clone());
             let generation = barrier.generation + 1;
-            self.tell_step(path, generation, BarrierStep::Arrived(session));
+            self.emit_step(path, generation, BarrierStep::Arrived(session));
             return Ok(Done::Entered { generation });
         }
-        let first = barrier.arrived.is_empty();
+        let is_first = barrier.arrived.is_empty();
         barrier.arrived.insert(session, arrival.clone());
         let generation = barrier.generation;
-        if first {
+        if is_first {
             self.begin_generation(path);
         }
-        self.tell_step(path, generation, BarrierStep::Arrived(session));
+        self.emit_step(path, generation, BarrierStep::Arrived(session));
         self.advance(path);
         Ok(Done::Entered { generation })
     }
 
     /// The result of a generation that has ended.
-    fn has_ended(&self, path: &Path, generation: u64) -> Result<Option<Done>, Denial> {
-        let known = self.state.barriers.get(path);
-        let (now, last) = match known {
-            Some(known) => (known.generation, known.generation + u64::from(known.phase == Phase::Inside)),
-            None => (self.state.generations + 1, self.state.generations + 1),
+    fn past_outcome(&self, path: &Path, generation: u64) -> Result<Option<Done>, Denial> {
+        let barrier = self.state.barriers.get(path);
+        let (current, last) = match barrier {
+            Some(barrier) => (barrier.generation, barrier.generation + u64::from(barrier.phase == Phase::Inside)),
+            None => (self.state.max_generation + 1, self.state.max_generation + 1),
         };
-        match known.map(|known| known.passage(generation, false)) {
+        match barrier.map(|barrier| barrier.passage(generation, false)) {
             _ if generation == 0 || generation > last => Err(Denial::OutOfRange(RangeKind::Generation)),
-            _ if generation >= now => Ok(None),
+            _ if generation >= current => Ok(None),
             passage => {
-                let through = Done::Passed { generation };
-                passed(passage.unwrap_or(Passage::Forgotten), generation, through.clone(), through).map(Some)
+                let done = Done::Passed { generation };
+                passage_outcome(passage.unwrap_or(Passage::Forgotten), generation, done.clone(), done).map(Some)
             }
         }
     }
 
     /// Gives this session the place of the same participant's earlier session, which has ended or soon will.
-    fn take_place(&mut self, session: SessionId, path: &Path, arrival: &Arrival) -> Option<Done> {
+    fn rejoin(&mut self, session: SessionId, path: &Path, arrival: &Arrival) -> Option<Done> {
         let barrier = self.state.barriers.get_mut(path)?;
-        let (before, generation) = barrier.replace(session, arrival)?;
+        let (previous, generation) = barrier.replace_session(session, arrival)?;
         let is_inside = barrier.phase == Phase::Inside && generation == barrier.generation;
         // No participant waits for the other session any more.
-        self.state.leave_group(before);
-        self.tell_step(path, generation, BarrierStep::Gone(before));
-        self.tell_step(path, generation, BarrierStep::Arrived(session));
+        self.state.leave_group(previous);
+        self.emit_step(path, generation, BarrierStep::Withdrawn(previous));
+        self.emit_step(path, generation, BarrierStep::Arrived(session));
         self.advance(path);
         Some(if is_inside { Done::Passed { generation } } else { Done::Entered { generation } })
     }
@@ -112,15 +112,15 @@ impl Step<'_> {
     fn visit(&mut self, session: SessionId, path: &Path, plan: &Plan) {
         let state = &mut *self.state;
         if state.barriers.get(path).is_some_and(|barrier| barrier.plan != *plan) {
-            state.unlist(path);
+            state.remove_group_barrier(path);
         }
         match state.barriers.get_mut(path) {
             Some(barrier) => barrier.plan = plan.clone(),
-            None => state.add_barrier(path.clone(), Barrier::new(plan.clone(), state.generations + 1)),
+            None => state.add_barrier(path.clone(), Barrier::new(plan.clone(), state.max_generation + 1)),
         }
-        state.note_visit(session, path);
+        state.add_visitor(session, path);
         if let Parties::Group { name, .. } = &plan.parties {
-            state.gatherings.entry(name.clone()).or_default().insert(path.clone());
+            state.group_barriers.entry(name.clone()).or_default().insert(path.clone());
         }
     }
 
@@ -129,30 +129,30 @@ impl Step<'_> {
         let members = self.members();
         let state = &mut *self.state;
         let Some(barrier) = state.barriers.get_mut(path) else { return };
-        let group = awaited(&state.groups, &barrier.plan).len();
+        let group = awaited_group(&state.groups, &barrier.plan).len();
         barrier.begin(&members, group);
         if let Some(span) = barrier.plan.deadline {
             self.clocks.push(Clock::Barrier(path.clone(), barrier.generation, span));
         }
     }
 
-    fn check_place(&self, session: SessionId, path: &Path, plan: &Plan) -> Result<(), Denial> {
+    fn check_barrier_limits(&self, session: SessionId, path: &Path, plan: &Plan) -> Result<(), Denial> {
         let Some(limits) = self.limits else { return Ok(()) };
         // Refuse a count that could never be reached.
         let wanted = match &plan.parties {
             Parties::Count(count) | Parties::Group { least: count, .. } => *count as usize,
             Parties::Members { .. } => 0,
         };
-        fits(LimitKind::Participants, wanted.saturating_sub(1), limits.participants)?;
+        check_limit(LimitKind::Participants, wanted.saturating_sub(1), limits.participants)?;
         let known = self.state.sessions.get(&session);
         if !known.is_some_and(|session| session.barriers.contains(path)) {
-            fits(LimitKind::SessionNames, known.map_or(0, Session::places), limits.session_names)?;
-            self.state.accounts.check_place(self.permission, known)?;
+            check_limit(LimitKind::SessionNames, known.map_or(0, Session::claim_count), limits.session_names)?;
+            self.state.accounts.check_claim(self.permission, known)?;
         }
-        fits(LimitKind::StateBytes, self.state.bytes, limits.state_bytes)?;
+        check_limit(LimitKind::StateBytes, self.state.bytes, limits.state_bytes)?;
         match self.state.barriers.get(path) {
-            Some(barrier) => fits(LimitKind::Participants, barrier.size(), limits.participants),
-            None => fits(LimitKind::Names, self.state.paths(), limits.names),
+            Some(barrier) => check_limit(LimitKind::Participants, barrier.size(), limits.participants),
+            None => check_limit(LimitKind::Names, self.state.path_count(), limits.names),
         }
     }
 
@@ -160,7 +160,7 @@ impl Step<'_> {
         let barrier = self.state.barriers.get_mut(path).ok_or(Denial::NotThere)?;
         let generation = barrier.generation;
         if barrier.early.remove(&session).is_some() {
-            self.tell_step(path, generation + 1, BarrierStep::Gone(session));
+            self.emit_step(path, generation + 1, BarrierStep::Withdrawn(session));
             return Ok(Done::Left { generation: generation + 1 });
         }
         if !barrier.arrived.contains_key(&session) {
@@ -168,14 +168,14 @@ impl Step<'_> {
         }
         if barrier.phase == Phase::Inside {
             if barrier.leaving.insert(session) {
-                self.tell_step(path, generation, BarrierStep::Left(session));
+                self.emit_step(path, generation, BarrierStep::Left(session));
             }
             self.advance(path);
             return Ok(Done::Leaving { generation });
         }
         // A participant that stops waiting does not count as departed: the others continue to wait.
         barrier.arrived.remove(&session);
-        self.tell_step(path, generation, BarrierStep::Gone(session));
+        self.emit_step(path, generation, BarrierStep::Withdrawn(session));
         Ok(Done::Left { generation })
     }
 
@@ -189,7 +189,7 @@ impl Step<'_> {
         if !barrier.arrived.contains_key(&session) {
             return Err(Denial::NotThere);
         }
-        self.give_up(path, AbortReason::Asked(reason.clone()));
+        self.abort_generation(path, AbortReason::Requested(reason.clone()));
         Ok(Done::Aborted { generation })
     }
 
@@ -198,39 +198,39 @@ impl Step<'_> {
         let Some(barrier) = self.state.barriers.get_mut(path) else { return };
         let generation = barrier.generation;
         barrier.end(None);
-        self.tell_step(path, generation, BarrierStep::Closed);
-        self.forget_barrier(path);
+        self.emit_step(path, generation, BarrierStep::Closed);
+        self.remove_if_unused(path);
     }
 
     pub(super) fn overdue(&mut self, path: &Path, generation: u64) {
-        let gathers = |barrier: &Barrier| {
+        let is_gathering = |barrier: &Barrier| {
             barrier.generation == generation && barrier.phase == Phase::Gathering && !barrier.arrived.is_empty()
         };
-        if self.state.barriers.get(path).is_some_and(gathers) {
-            self.give_up(path, AbortReason::Overdue);
+        if self.state.barriers.get(path).is_some_and(is_gathering) {
+            self.abort_generation(path, AbortReason::Overdue);
         }
     }
 
     /// Handles the end of a session that took part in the barrier.
     pub(super) fn depart(&mut self, session: SessionId, path: &Path) {
         let Some(barrier) = self.state.barriers.get_mut(path) else { return };
-        self.state.bytes -= PLACE_BYTES;
+        self.state.bytes -= VISIT_BYTES;
         barrier.visitors -= 1;
         let generation = barrier.generation;
         if barrier.early.remove(&session).is_some() {
-            self.tell_step(path, generation + 1, BarrierStep::Gone(session));
+            self.emit_step(path, generation + 1, BarrierStep::Withdrawn(session));
         } else if let Some(Arrival { node, .. }) = barrier.arrived.remove(&session) {
             barrier.leaving.remove(&session);
-            let others = !barrier.arrived.is_empty();
+            let has_others = !barrier.arrived.is_empty();
             let is_member = !matches!(barrier.plan.parties, Parties::Group { .. });
-            let ends = is_member && barrier.remove_departed(Some(&node));
-            self.tell_step(path, generation, BarrierStep::Gone(session));
-            if ends && others {
-                self.give_up(path, AbortReason::Departed(session));
+            let aborts = is_member && barrier.remove_departed(Some(&node));
+            self.emit_step(path, generation, BarrierStep::Withdrawn(session));
+            if aborts && has_others {
+                self.abort_generation(path, AbortReason::Departed(session));
             }
         }
         self.advance(path);
-        self.forget_barrier(path);
+        self.remove_if_unused(path);
     }
 
     /// Handles the end of a session of a group, whether the session had arrived or not.
@@ -238,12 +238,13 @@ impl Step<'_> {
         if group.is_empty() {
             return;
         }
-        let gatherings = self.state.gatherings.get(group);
-        let waits = |path: &&Path| self.state.barriers.get(*path).is_some_and(|barrier| !barrier.arrived.is_empty());
-        let paths: Vec<Path> = gatherings.into_iter().flatten().filter(waits).cloned().collect();
+        let barriers = self.state.group_barriers.get(group);
+        let is_waiting =
+            |path: &&Path| self.state.barriers.get(*path).is_some_and(|barrier| !barrier.arrived.is_empty());
+        let paths: Vec<Path> = barriers.into_iter().flatten().filter(is_waiting).cloned().collect();
         for path in paths {
             if self.state.barriers.get_mut(&path).is_some_and(|barrier| barrier.remove_departed(None)) {
-                self.give_up(&path, AbortReason::Departed(session));
+                self.abort_generation(&path, AbortReason::Departed(session));
             }
             self.advance(&path);
         }
@@ -251,20 +252,20 @@ impl Step<'_> {
 
     /// Handles a change of the view. Barriers may be waiting for nodes that are gone.
     pub(super) fn on_members(&mut self, members: &[Participant]) {
-        let here: BTreeSet<&NodeName> = members.iter().map(|member| &member.identity.name).collect();
-        let waits = |barrier: &Barrier| {
-            barrier.phase == Phase::Gathering && barrier.nodes.iter().any(|node| !here.contains(node))
+        let present: BTreeSet<&NodeName> = members.iter().map(|member| &member.identity.name).collect();
+        let is_waiting = |barrier: &Barrier| {
+            barrier.phase == Phase::Gathering && barrier.nodes.iter().any(|node| !present.contains(node))
         };
-        let concerned = self.state.barriers.iter().filter(|(_, barrier)| waits(barrier));
-        let paths: Vec<Path> = concerned.map(|(path, _)| path.clone()).collect();
+        let affected = self.state.barriers.iter().filter(|(_, barrier)| is_waiting(barrier));
+        let paths: Vec<Path> = affected.map(|(path, _)| path.clone()).collect();
         for path in paths {
             let Some(barrier) = self.state.barriers.get_mut(&path) else { continue };
-            let gone: Vec<NodeName> = barrier.nodes.iter().filter(|node| !here.contains(node)).cloned().collect();
+            let gone: Vec<NodeName> = barrier.nodes.iter().filter(|node| !present.contains(node)).cloned().collect();
             for node in gone {
                 // The client of such a session may still exist, and move to another node.
-                let came = barrier.arrived.values().any(|arrival| arrival.node == node);
-                if !came && barrier.remove_departed(Some(&node)) {
-                    self.give_up(&path, AbortReason::MemberDeparted(node));
+                let has_arrived = barrier.arrived.values().any(|arrival| arrival.node == node);
+                if !has_arrived && barrier.remove_departed(Some(&node)) {
+                    self.abort_generation(&path, AbortReason::MemberDeparted(node));
                     break;
                 }
             }
@@ -276,7 +277,7 @@ impl Step<'_> {
     fn advance(&mut self, path: &Path) {
         let State { barriers, groups, .. } = &mut *self.state;
         let Some(barrier) = barriers.get_mut(path) else { return };
-        let group = awaited(groups, &barrier.plan);
+        let group = awaited_group(groups, &barrier.plan);
         let generation = barrier.generation;
         if barrier.is_full(group) {
             match &barrier.plan {
@@ -284,24 +285,24 @@ impl Step<'_> {
                 Plan { stays_open: true, .. } => barrier.open(),
                 _ => barrier.end(None),
             }
-            self.tell_step(path, generation, BarrierStep::Released);
-        } else if barrier.is_empty_inside() {
+            self.emit_step(path, generation, BarrierStep::Released);
+        } else if barrier.is_everyone_leaving() {
             barrier.end(None);
-            self.tell_step(path, generation, BarrierStep::Completed);
-            self.resume(path);
+            self.emit_step(path, generation, BarrierStep::Completed);
+            self.begin_with_early(path);
         }
     }
 
-    fn give_up(&mut self, path: &Path, why: AbortReason) {
+    fn abort_generation(&mut self, path: &Path, reason: AbortReason) {
         let Some(barrier) = self.state.barriers.get_mut(path) else { return };
         let generation = barrier.generation;
-        barrier.end(Some(why.clone()));
-        self.tell_step(path, generation, BarrierStep::Aborted(why));
-        self.resume(path);
+        barrier.end(Some(reason.clone()));
+        self.emit_step(path, generation, BarrierStep::Aborted(reason));
+        self.begin_with_early(path);
     }
 
     /// Starts a generation with the participants that arrived early, if any.
-    fn resume(&mut self, path: &Path) {
+    fn begin_with_early(&mut self, path: &Path) {
         if self.state.barriers.get(path).is_some_and(|barrier| !barrier.arrived.is_empty()) {
             self.begin_generation(path);
             self.advance(path);
@@ -309,24 +310,24 @@ impl Step<'_> {
     }
 
     /// Removes a barrier when all sessions that ever visited it have ended, unless it stays open.
-    fn forget_barrier(&mut self, path: &Path) {
-        let is_over = |barrier: &Barrier| barrier.visitors == 0 && barrier.phase != Phase::Open;
-        if self.state.barriers.get(path).is_some_and(is_over) {
-            self.state.unlist(path);
+    fn remove_if_unused(&mut self, path: &Path) {
+        let is_unused = |barrier: &Barrier| barrier.visitors == 0 && barrier.phase != Phase::Open;
+        if self.state.barriers.get(path).is_some_and(is_unused) {
+            self.state.remove_group_barrier(path);
             if let Some(barrier) = self.state.barriers.remove(path) {
-                self.state.generations = self.state.generations.max(barrier.generation);
+                self.state.max_generation = self.state.max_generation.max(barrier.generation);
             }
             self.state.bytes -= BARRIER_BYTES + path.as_str().len();
         }
     }
 
-    fn tell_step(&mut self, path: &Path, generation: u64, step: BarrierStep) {
-        self.tell(What::Barrier { path: path.clone(), generation, step });
+    fn emit_step(&mut self, path: &Path, generation: u64, step: BarrierStep) {
+        self.emit(StateEvent::Barrier { path: path.clone(), generation, step });
     }
 }
 
 /// Returns the sessions of the group that a barrier waits for; empty if it does not wait for a group.
-fn awaited<'a>(groups: &'a BTreeMap<Arc<str>, BTreeSet<SessionId>>, plan: &Plan) -> &'a BTreeSet<SessionId> {
+fn awaited_group<'a>(groups: &'a BTreeMap<Arc<str>, BTreeSet<SessionId>>, plan: &Plan) -> &'a BTreeSet<SessionId> {
     static NOBODY: BTreeSet<SessionId> = BTreeSet::new();
     match &plan.parties {
         Parties::Group { name, .. } => groups.get(name).unwrap_or(&NOBODY),
@@ -337,8 +338,8 @@ fn awaited<'a>(groups: &'a BTreeMap<Arc<str>, BTreeSet<SessionId>>, plan: &Plan)
 impl State {
     /// The missing participants of a barrier.
     #[must_use]
-    pub fn missing(&self, barrier: &Barrier) -> Missing {
-        barrier.missing(awaited(&self.groups, &barrier.plan))
+    pub fn missing(&self, barrier: &Barrier) -> MissingParties {
+        barrier.missing(awaited_group(&self.groups, &barrier.plan))
     }
 
     pub(super) fn add_barrier(&mut self, path: Path, barrier: Barrier) {
@@ -347,21 +348,21 @@ impl State {
     }
 
     /// Records the session as a visitor of the barrier.
-    pub(super) fn note_visit(&mut self, session: SessionId, path: &Path) {
+    pub(super) fn add_visitor(&mut self, session: SessionId, path: &Path) {
         let Some(session) = self.sessions.get_mut(&session) else { return };
         if let Some(barrier) = self.barriers.get_mut(path)
             && session.barriers.insert(path.clone())
         {
             barrier.visitors += 1;
-            self.accounts.add_places(session, 1);
-            self.bytes += PLACE_BYTES;
+            self.accounts.add_claims(session, 1);
+            self.bytes += VISIT_BYTES;
         }
     }
 
     /// Removes the barrier from the list of barriers that wait for its group.
-    fn unlist(&mut self, path: &Path) {
+    fn remove_group_barrier(&mut self, path: &Path) {
         if let Some(Parties::Group { name, .. }) = self.barriers.get(path).map(|barrier| &barrier.plan.parties) {
-            remove_from_group(&mut self.gatherings, name, path);
+            remove_from_group(&mut self.group_barriers, name, path);
         }
     }
 }

@@ -10,10 +10,10 @@
 mod accounts;
 mod barrier;
 mod barriers;
+mod changes;
 mod limits;
 mod name;
 mod names;
-mod news;
 mod record;
 mod session;
 mod sessions;
@@ -26,14 +26,17 @@ use alloc::{
     vec::Vec,
 };
 
-pub use barrier::{Missing, Passage};
-pub use limits::{MAX_DELAY, TTL};
+pub use barrier::{MissingParties, Passage};
+pub use changes::{BarrierStep, Binding, EndCause, SessionInfo, StateChange, StateEvent};
+pub use limits::{MAX_DELAY, TTL_RANGE};
 pub use name::Name;
-pub use news::{About, BarrierStep, Binding, End, News, What};
 
 pub use crate::wire::{
     AbortReason,
-    snapshot::{Arrival, Barrier, Clock, Delay, Holder, Past, Phase, Record, Remembered, RequestKey, Session, Waiter},
+    snapshot::{
+        Arrival, Barrier, Clock, Holder, PastGeneration, Phase, Record, Remembered, RequestKey, Reservation, Session,
+        Waiter,
+    },
 };
 use crate::{
     settings::Limits,
@@ -54,10 +57,10 @@ pub struct State {
     revision: Revision,
     sessions: BTreeMap<SessionId, Session>,
     /// The sessions by the ids of the requests that opened them.
-    opened: BTreeMap<Arc<str>, SessionId>,
+    by_request_id: BTreeMap<Arc<str>, SessionId>,
     /// Number of sessions of each client.
     clients: BTreeMap<Arc<str>, usize>,
-    accounts: accounts::Accounts,
+    accounts: accounts::AccountCounts,
     /// The revision of the access rules.
     rules_revision: u64,
     /// The sessions of each group.
@@ -68,9 +71,9 @@ pub struct State {
     held_off: bool,
     barriers: BTreeMap<Path, Barrier>,
     /// The highest generation of any removed barrier. New barriers continue from there.
-    generations: u64,
+    max_generation: u64,
     /// The barriers that wait for each group.
-    gatherings: BTreeMap<Arc<str>, BTreeSet<Path>>,
+    group_barriers: BTreeMap<Arc<str>, BTreeSet<Path>>,
     /// Approximate size of the whole state, in bytes.
     bytes: usize,
 }
@@ -81,7 +84,7 @@ pub struct Applied {
     /// The answer to the requester.
     pub outcome: Result<Done, Denial>,
     /// Changes for watchers, in order.
-    pub news: Vec<News>,
+    pub changes: Vec<StateChange>,
     /// The timers that this entry starts.
     pub clocks: Vec<Clock>,
 }
@@ -94,8 +97,8 @@ struct Step<'a> {
     limits: Option<&'a Limits>,
     permission: Option<&'a Permission>,
     /// How long the members whose sessions end with this entry have already been unable to act.
-    over: Duration,
-    news: Vec<News>,
+    inactive_for: Duration,
+    changes: Vec<StateChange>,
     clocks: Vec<Clock>,
 }
 
@@ -188,7 +191,7 @@ impl State {
     }
 
     /// Returns the total number of names and barriers.
-    fn paths(&self) -> usize {
+    fn path_count(&self) -> usize {
         self.names.len() + self.barriers.len()
     }
 
@@ -202,16 +205,16 @@ impl State {
     ///
     /// # Errors
     /// [`Denial`] if the session does not exist, or the secret is wrong.
-    pub fn check(&self, id: SessionId, secret: Secret) -> Result<&Session, Denial> {
+    pub fn check_session(&self, id: SessionId, secret: Secret) -> Result<&Session, Denial> {
         match self.sessions.get(&id) {
             Some(session) if session.secret == secret => Ok(session),
             Some(_) => Err(Denial::WrongSecret),
-            None => Err(self.absence(id)),
+            None => Err(self.missing_session(id)),
         }
     }
 
     /// Returns the denial that explains why a session does not exist.
-    fn absence(&self, id: SessionId) -> Denial {
+    fn missing_session(&self, id: SessionId) -> Denial {
         match id {
             _ if id.epoch < self.origin => Denial::SessionLost,
             _ if id.number <= self.revision.0 && id.epoch <= self.epoch => Denial::SessionEnded,
@@ -221,17 +224,17 @@ impl State {
 
     /// Applies an entry. With `limits`, requests that exceed them are refused, and change nothing.
     pub fn apply(&mut self, entry: &Entry, limits: Option<&Limits>) -> Applied {
-        let before = self.revision;
+        let previous = self.revision;
         let (revision, epoch) = (entry.revision, entry.epoch);
-        let (news, clocks, over) = (Vec::new(), Vec::new(), Duration::ZERO);
+        let (changes, clocks, inactive_for) = (Vec::new(), Vec::new(), Duration::ZERO);
         let permission =
             if let EntryKind::Request { request, .. } = &entry.kind { request.permission.as_ref() } else { None };
-        let mut step = Step { state: self, revision, epoch, limits, permission, over, news, clocks };
+        let mut step = Step { state: self, revision, epoch, limits, permission, inactive_for, changes, clocks };
         let outcome = step.run(&entry.kind);
-        let Step { news, clocks, .. } = step;
+        let Step { changes, clocks, .. } = step;
         // Without `limits` the entry comes from the log, so the primary has accepted it.
-        self.revision = if outcome.is_ok() || limits.is_none() { revision } else { before };
-        Applied { outcome, news, clocks }
+        self.revision = if outcome.is_ok() || limits.is_none() { revision } else { previous };
+        Applied { outcome, changes, clocks }
     }
 }
 
@@ -240,13 +243,13 @@ impl Step<'_> {
         match kind {
             EntryKind::Begin(begin) => self.begin(begin),
             EntryKind::Request { request, .. } => return self.request(request),
-            EntryKind::Expire(session) => self.end_session(*session, End::Expired, false),
+            EntryKind::Expire(session) => self.end_session(*session, EndCause::Expired, false),
             EntryKind::DelayOver { path, since } => self.delay_over(path, *since),
             EntryKind::Overdue { path, generation } => self.overdue(path, *generation),
             EntryKind::HoldOffOver => self.hold_off_over(),
             EntryKind::Rules(revision) => {
                 self.state.rules_revision = *revision;
-                self.tell(What::Rules(*revision));
+                self.emit(StateEvent::Rules(*revision));
             }
         }
         Ok(Done::Synced)
@@ -255,8 +258,8 @@ impl Step<'_> {
     fn begin(&mut self, begin: &Begin) {
         self.state.epoch = self.epoch;
         self.state.begin = Some(begin.clone());
-        self.tell(What::Begun { epoch: self.epoch, view: begin.view.clone() });
-        self.over = begin.over;
+        self.emit(StateEvent::GrantBegan { epoch: self.epoch, view: begin.view.clone() });
+        self.inactive_for = begin.over;
         self.end_departed(&begin.members);
         self.on_members(&begin.members);
     }
@@ -270,12 +273,12 @@ impl Step<'_> {
             // Anybody may know the current revision.
             Act::Sync => return Ok(Done::Synced),
             // Actions of operators need no session.
-            Act::EndSession { session, at_once } => return self.end_other(*session, *at_once),
+            Act::EndSession { session, at_once } => return self.end_by_operator(*session, *at_once),
             Act::EndReservation { path } => return self.end_reservation(path.as_ref()),
             _ => {}
         }
         let (id, secret) = request.session.ok_or(Denial::NoSession)?;
-        let session = match (self.state.check(id, secret), &request.act) {
+        let session = match (self.state.check_session(id, secret), &request.act) {
             // A repeated close succeeds: the session has ended already.
             (Err(Denial::SessionEnded), Act::Close) => return Ok(Done::Closed),
             (Err(Denial::SessionEnded), Act::HolderEnded { path, token }) => {
@@ -284,12 +287,12 @@ impl Step<'_> {
             (known, _) => known?,
         };
         let key = request.id.clone().map(RequestKey::from);
-        if let Some(known) = key.as_ref().and_then(|key| session.recall(key)) {
-            if known.about != session::subject(&request.act) {
+        if let Some(known) = key.as_ref().and_then(|key| session.find_completed(key)) {
+            if known.action != session::action_key(&request.act) {
                 return Err(Denial::OtherRequest);
             }
             let done = known.done.clone();
-            return self.again(id, &request.act, done);
+            return self.answer_repeat(id, &request.act, done);
         }
         let done = self.act(id, &request.act)?;
         if let (Some(key), Some(session)) = (key, self.state.sessions.get_mut(&id)) {
@@ -299,10 +302,10 @@ impl Step<'_> {
     }
 
     /// Answers a repeat of a completed request. A session that still waits receives its current position.
-    fn again(&self, session: SessionId, act: &Act, done: Done) -> Result<Done, Denial> {
-        let at_barrier = |path: &Path, generation: u64, out: bool, waiting: Done, through: Done| {
-            let passage = self.state.barriers.get(path).map(|barrier| barrier.passage(generation, out));
-            passed(passage.unwrap_or(Passage::Forgotten), generation, waiting, through)
+    fn answer_repeat(&self, session: SessionId, act: &Act, done: Done) -> Result<Done, Denial> {
+        let at_barrier = |path: &Path, generation: u64, is_leaving: bool, waiting: Done, done_passing: Done| {
+            let passage = self.state.barriers.get(path).map(|barrier| barrier.passage(generation, is_leaving));
+            passage_outcome(passage.unwrap_or(Passage::Forgotten), generation, waiting, done_passing)
         };
         match (act, done) {
             (Act::Acquire(claim), Done::Queued { .. }) => {
@@ -326,11 +329,11 @@ impl Step<'_> {
         match act {
             Act::Open(_) | Act::Sync | Act::EndSession { .. } | Act::EndReservation { .. } => Ok(Done::Synced),
             Act::Renew => {
-                self.run_session(session);
+                self.restart_timer(session);
                 Ok(Done::Renewed { ttl: self.state.sessions.get(&session).map(|known| known.ttl).unwrap_or_default() })
             }
             Act::Close => {
-                self.end_session(session, End::Closed, true);
+                self.end_session(session, EndCause::Closed, true);
                 Ok(Done::Closed)
             }
             Act::Bind { path, value, shared, expected } => self.bind(session, path, value, *shared, *expected),
@@ -348,8 +351,8 @@ impl Step<'_> {
         }
     }
 
-    fn tell(&mut self, what: What) {
-        self.news.push(News { revision: self.revision, what });
+    fn emit(&mut self, event: StateEvent) {
+        self.changes.push(StateChange { revision: self.revision, event });
     }
 
     fn token(&self) -> Token {
@@ -361,11 +364,11 @@ impl Step<'_> {
     }
 }
 
-fn passed(passage: Passage, generation: u64, waiting: Done, through: Done) -> Result<Done, Denial> {
+fn passage_outcome(passage: Passage, generation: u64, waiting: Done, done_passing: Done) -> Result<Done, Denial> {
     match passage {
         Passage::Waiting => Ok(waiting),
-        Passage::Through => Ok(through),
-        Passage::Aborted(why) => Err(Denial::Broken { generation, why }),
+        Passage::Passed => Ok(done_passing),
+        Passage::Aborted(reason) => Err(Denial::Broken { generation, reason }),
         Passage::Forgotten => Err(Denial::Forgotten),
     }
 }

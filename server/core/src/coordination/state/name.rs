@@ -10,7 +10,7 @@
 
 use alloc::collections::BTreeMap;
 
-use super::{Delay, Holder, Waiter, news::Binding};
+use super::{Holder, Reservation, Waiter, changes::Binding};
 use crate::{
     types::{Path, Revision, SessionId},
     wire::{Mode, NameKind},
@@ -26,14 +26,14 @@ pub struct Name {
     /// The queue, in order of arrival.
     pub queue: BTreeMap<Revision, Waiter>,
     /// The position of each session in the queue.
-    places: BTreeMap<SessionId, Revision>,
+    positions: BTreeMap<SessionId, Revision>,
     /// The reservation after an unclean end, if any.
-    pub delayed: Option<Delay>,
+    pub delayed: Option<Reservation>,
 }
 
 impl Name {
     pub(super) fn new(kind: NameKind) -> Self {
-        Self { kind, holders: BTreeMap::new(), queue: BTreeMap::new(), places: BTreeMap::new(), delayed: None }
+        Self { kind, holders: BTreeMap::new(), queue: BTreeMap::new(), positions: BTreeMap::new(), delayed: None }
     }
 
     /// Whether the name has no holder, no queue and no reservation.
@@ -48,9 +48,9 @@ impl Name {
     }
 
     /// Whether a claim in this mode is compatible with the existing claims.
-    pub(super) fn admits(&self, mode: Mode) -> bool {
+    pub(super) fn is_compatible(&self, mode: Mode) -> bool {
         match (self.mode(), mode) {
-            (Some(Mode::Counted(there)), Mode::Counted(wanted)) => there == wanted,
+            (Some(Mode::Counted(existing)), Mode::Counted(requested)) => existing == requested,
             (Some(Mode::Counted(_)), _) | (Some(_), Mode::Counted(_)) => false,
             _ => true,
         }
@@ -69,25 +69,25 @@ impl Name {
     /// The number of sessions before this one in the queue.
     #[must_use]
     pub fn ahead(&self, session: SessionId) -> Option<u32> {
-        let place = self.places.get(&session)?;
-        Some(self.queue.range(..place).count() as u32)
+        let position = self.positions.get(&session)?;
+        Some(self.queue.range(..position).count() as u32)
     }
 
-    pub(super) fn place(&self, session: SessionId) -> Option<&Waiter> {
-        self.places.get(&session).and_then(|place| self.queue.get(place))
+    pub(super) fn waiter(&self, session: SessionId) -> Option<&Waiter> {
+        self.positions.get(&session).and_then(|position| self.queue.get(position))
     }
 
-    pub(super) fn enqueue(&mut self, at: Revision, waiter: Waiter) {
-        self.places.insert(waiter.session, at);
-        self.queue.insert(at, waiter);
+    pub(super) fn enqueue(&mut self, position: Revision, waiter: Waiter) {
+        self.positions.insert(waiter.session, position);
+        self.queue.insert(position, waiter);
     }
 
     pub(super) fn dequeue(&mut self, session: SessionId) -> Option<Waiter> {
-        self.places.remove(&session).and_then(|place| self.queue.remove(&place))
+        self.positions.remove(&session).and_then(|position| self.queue.remove(&position))
     }
 
     /// Removes and returns the first waiter of the queue, if it may hold the name now.
-    pub(super) fn next(&mut self) -> Option<Waiter> {
+    pub(super) fn pop_grantable(&mut self) -> Option<Waiter> {
         let first = self.queue.values().next().filter(|first| self.is_free(first.mode))?;
         let session = first.session;
         self.dequeue(session)

@@ -2,7 +2,10 @@
 
 use alloc::{sync::Arc, vec::Vec};
 
-use super::{Clock, Delay, End, Holder, MAX_DELAY, Name, Session, State, Step, Waiter, What, limits::fits};
+use super::{
+    Clock, EndCause, Holder, MAX_DELAY, Name, Reservation, Session, State, StateEvent, Step, Waiter,
+    limits::check_limit,
+};
 use crate::{
     settings::Limits,
     types::{Duration, Path, Revision, Secret, SessionId, Token},
@@ -22,11 +25,11 @@ impl Step<'_> {
         expected: Option<Revision>,
     ) -> Result<Done, Denial> {
         let mode = if shared { Mode::Shared } else { Mode::Exclusive };
-        let known = self.name_of_kind(path, NameKind::Binding)?;
-        let own = known.and_then(|name| name.holders.get(&session)).map(|own| (own.mode, own.modified));
+        let existing = self.name_of_kind(path, NameKind::Binding)?;
+        let own = existing.and_then(|name| name.holders.get(&session)).map(|own| (own.mode, own.modified));
         let modified = own.map(|(_, modified)| modified).unwrap_or_default();
-        if own.is_none() && !self.is_free(known, mode) {
-            return Err(self.held_by(known));
+        if own.is_none() && !self.is_free(existing, mode) {
+            return Err(self.conflict(existing));
         }
         if expected.is_some_and(|expected| expected != modified) {
             return Err(Denial::Changed { modified });
@@ -35,16 +38,16 @@ impl Step<'_> {
             return Err(Denial::OtherMode { mode });
         }
         if own.is_some() {
-            self.revalue(session, path, value)?;
+            self.set_value(session, path, value)?;
         } else {
-            self.check_room(session, path, value)?;
+            self.check_name_limits(session, path, value)?;
             self.acquire_new(
                 path,
                 NameKind::Binding,
                 Waiter { session, mode, value: value.clone(), delay: Duration::ZERO },
             );
         }
-        let token = self.state.held(session, path).map(|held| held.token).unwrap_or_default();
+        let token = self.state.holder(session, path).map(|held| held.token).unwrap_or_default();
         Ok(Done::Bound { token, modified: self.revision })
     }
 
@@ -55,11 +58,11 @@ impl Step<'_> {
         expected: Option<Revision>,
     ) -> Result<Done, Denial> {
         self.name_of_kind(path, NameKind::Binding)?;
-        let modified = self.state.held(session, path).ok_or(Denial::NotHeld)?.modified;
+        let modified = self.state.holder(session, path).ok_or(Denial::NotHeld)?.modified;
         if expected.is_some_and(|expected| expected != modified) {
             return Err(Denial::Changed { modified });
         }
-        self.let_go(session, path, End::Closed, None);
+        self.remove_holder(session, path, EndCause::Closed, None);
         Ok(Done::Unbound)
     }
 
@@ -72,37 +75,37 @@ impl Step<'_> {
         if claim.mode == Mode::Counted(0) {
             return Err(Denial::OutOfRange(RangeKind::Holders));
         }
-        let known = self.name_of_kind(&claim.path, claim.kind)?;
-        if let Some(name) = known {
+        let existing = self.name_of_kind(&claim.path, claim.kind)?;
+        if let Some(name) = existing {
             if let Some(own) = name.holders.get(&session) {
                 let Holder { mode, token, .. } = *own;
                 return if mode == claim.mode { Ok(Done::Held { token }) } else { Err(Denial::OtherMode { mode }) };
             }
-            if let Some(waiter) = name.place(session) {
+            if let Some(waiter) = name.waiter(session) {
                 return match name.ahead(session) {
                     _ if waiter.mode != claim.mode => Err(Denial::OtherMode { mode: waiter.mode }),
                     Some(ahead) if claim.wait => Ok(Done::Queued { ahead }),
-                    _ => Err(self.held_by(known)),
+                    _ => Err(self.conflict(existing)),
                 };
             }
-            if !name.admits(claim.mode) {
+            if !name.is_compatible(claim.mode) {
                 return Err(name.mode().map_or(Denial::NotHeld, |mode| Denial::OtherMode { mode }));
             }
         }
-        let free = known.is_none_or(|name| name.queue.is_empty()) && self.is_free(known, claim.mode);
-        if !free && !claim.wait {
-            return Err(self.held_by(known));
+        let is_free = existing.is_none_or(|name| name.queue.is_empty()) && self.is_free(existing, claim.mode);
+        if !is_free && !claim.wait {
+            return Err(self.conflict(existing));
         }
-        if let (Some(Limits { queue, .. }), Some(name), false) = (self.limits, known, free) {
-            fits(LimitKind::Queue, name.queue.len(), *queue)?;
+        if let (Some(Limits { queue, .. }), Some(name), false) = (self.limits, existing, is_free) {
+            check_limit(LimitKind::Queue, name.queue.len(), *queue)?;
         }
-        self.check_room(session, &claim.path, &claim.value)?;
+        self.check_name_limits(session, &claim.path, &claim.value)?;
         let waiter = Waiter { session, mode: claim.mode, value: claim.value.clone(), delay: claim.delay };
-        if free {
+        if is_free {
             self.acquire_new(&claim.path, claim.kind, waiter);
             return Ok(Done::Held { token: self.token() });
         }
-        self.state.occupy(session, &claim.path, claim.value.len());
+        self.state.add_claim(session, &claim.path, claim.value.len());
         let name = self.state.names.entry(claim.path.clone()).or_insert_with(|| Name::new(claim.kind));
         name.enqueue(self.revision, waiter);
         Ok(Done::Queued { ahead: name.ahead(session).unwrap_or_default() })
@@ -116,14 +119,14 @@ impl Step<'_> {
         token: Option<Token>,
     ) -> Result<Done, Denial> {
         let Some(name) = self.name_of_kind(path, kind)? else { return Err(Denial::NotHeld) };
-        if let Some(held) = name.holders.get(&session) {
-            if token.is_some_and(|token| token != held.token) {
+        if let Some(holder) = name.holders.get(&session) {
+            if token.is_some_and(|token| token != holder.token) {
                 return Err(Denial::NotHeld);
             }
-            self.let_go(session, path, End::Closed, None);
-        } else if name.place(session).is_some() && token.is_none() {
+            self.remove_holder(session, path, EndCause::Closed, None);
+        } else if name.waiter(session).is_some() && token.is_none() {
             self.unqueue(session, path);
-            self.assign(path);
+            self.grant_waiters(path);
         } else {
             return Err(Denial::NotHeld);
         }
@@ -132,24 +135,24 @@ impl Step<'_> {
 
     pub(super) fn proclaim(&mut self, session: SessionId, path: &Path, value: &Arc<[u8]>) -> Result<Done, Denial> {
         self.name_of_kind(path, NameKind::Election)?;
-        self.state.held(session, path).ok_or(Denial::NotHeld)?;
-        self.revalue(session, path, value)?;
+        self.state.holder(session, path).ok_or(Denial::NotHeld)?;
+        self.set_value(session, path, value)?;
         Ok(Done::Proclaimed { modified: self.revision })
     }
 
     /// Handles the end of a session that held a name, or queued for it.
-    pub(super) fn drop_name(&mut self, session: &Session, path: &Path, end: End, at_once: bool) {
-        if let Some(held) = self.state.held(session.id, path) {
+    pub(super) fn drop_name(&mut self, session: &Session, path: &Path, end: EndCause, at_once: bool) {
+        if let Some(holder) = self.state.holder(session.id, path) {
             let time = match end {
                 _ if at_once => Duration::ZERO,
                 // The session time of the client has passed already.
-                End::Expired => held.delay.saturating_sub(self.over),
-                _ => held.delay.max(session.ttl),
+                EndCause::Expired => holder.delay.saturating_sub(self.inactive_for),
+                _ => holder.delay.max(session.ttl),
             };
-            self.let_go(session.id, path, end, (!time.is_zero()).then_some((time, session.secret)));
+            self.remove_holder(session.id, path, end, (!time.is_zero()).then_some((time, session.secret)));
         } else {
             self.unqueue(session.id, path);
-            self.assign(path);
+            self.grant_waiters(path);
         }
     }
 
@@ -183,7 +186,7 @@ impl Step<'_> {
         let Some(name) = self.state.names.get_mut(path) else { return };
         if name.delayed.is_some_and(|delay| delay.since == since) {
             name.delayed = None;
-            self.assign(path);
+            self.grant_waiters(path);
         }
     }
 
@@ -192,7 +195,7 @@ impl Step<'_> {
         self.state.held_off = false;
         let queued = self.state.names.iter().filter(|(_, name)| !name.queue.is_empty());
         let queued: Vec<Path> = queued.map(|(path, _)| path.clone()).collect();
-        queued.iter().for_each(|path| self.assign(path));
+        queued.iter().for_each(|path| self.grant_waiters(path));
     }
 
     /// Whether a session may hold a name in this mode now.
@@ -201,7 +204,7 @@ impl Step<'_> {
     }
 
     /// Returns the denial that explains why other sessions may not hold a name now.
-    fn held_by(&self, name: Option<&Name>) -> Denial {
+    fn conflict(&self, name: Option<&Name>) -> Denial {
         let holder = name.and_then(|name| name.holders.keys().next().copied());
         let first = || name.and_then(|name| name.queue.values().next()).map(|waiter| waiter.session);
         match holder.or_else(first) {
@@ -219,63 +222,63 @@ impl Step<'_> {
     }
 
     /// Checks that the limits allow one more claim on a name.
-    fn check_room(&self, session: SessionId, path: &Path, value: &[u8]) -> Result<(), Denial> {
+    fn check_name_limits(&self, session: SessionId, path: &Path, value: &[u8]) -> Result<(), Denial> {
         let Some(limits) = self.limits else { return Ok(()) };
         self.check_value(value)?;
         let known = self.state.sessions.get(&session);
-        fits(LimitKind::SessionNames, known.map_or(0, Session::places), limits.session_names)?;
-        self.state.accounts.check_place(self.permission, known)?;
-        fits(LimitKind::StateBytes, self.state.bytes, limits.state_bytes)?;
+        check_limit(LimitKind::SessionNames, known.map_or(0, Session::claim_count), limits.session_names)?;
+        self.state.accounts.check_claim(self.permission, known)?;
+        check_limit(LimitKind::StateBytes, self.state.bytes, limits.state_bytes)?;
         match self.state.names.get(path) {
-            Some(name) => fits(LimitKind::Holders, name.holders.len(), limits.holders),
-            None => fits(LimitKind::Names, self.state.paths(), limits.names),
+            Some(name) => check_limit(LimitKind::Holders, name.holders.len(), limits.holders),
+            None => check_limit(LimitKind::Names, self.state.path_count(), limits.names),
         }
     }
 
     fn check_value(&self, value: &[u8]) -> Result<(), Denial> {
-        let most = self.limits.map_or(usize::MAX, |limits| limits.value_bytes);
-        if value.len() <= most {
+        let max_bytes = self.limits.map_or(usize::MAX, |limits| limits.value_bytes);
+        if value.len() <= max_bytes {
             Ok(())
         } else {
-            Err(Denial::Limit { what: LimitKind::ValueBytes, limit: most as u64 })
+            Err(Denial::Limit { what: LimitKind::ValueBytes, limit: max_bytes as u64 })
         }
     }
 
-    fn revalue(&mut self, session: SessionId, path: &Path, value: &Arc<[u8]>) -> Result<(), Denial> {
+    fn set_value(&mut self, session: SessionId, path: &Path, value: &Arc<[u8]>) -> Result<(), Denial> {
         self.check_value(value)?;
         let (revision, state) = (self.revision, &mut *self.state);
-        let Some(held) = state.names.get_mut(path).and_then(|name| name.holders.get_mut(&session)) else {
+        let Some(holder) = state.names.get_mut(path).and_then(|name| name.holders.get_mut(&session)) else {
             return Err(Denial::NotHeld);
         };
-        state.bytes = state.bytes + value.len() - held.value.len();
-        held.value = value.clone();
-        held.modified = revision;
-        self.tell_bound(session, path);
+        state.bytes = state.bytes + value.len() - holder.value.len();
+        holder.value = value.clone();
+        holder.modified = revision;
+        self.emit_bound(session, path);
         Ok(())
     }
 
     fn acquire_new(&mut self, path: &Path, kind: NameKind, waiter: Waiter) {
-        self.state.occupy(waiter.session, path, waiter.value.len());
+        self.state.add_claim(waiter.session, path, waiter.value.len());
         self.state.names.entry(path.clone()).or_insert_with(|| Name::new(kind));
-        self.hold(path, waiter);
+        self.add_holder(path, waiter);
     }
 
-    fn hold(&mut self, path: &Path, waiter: Waiter) {
+    fn add_holder(&mut self, path: &Path, waiter: Waiter) {
         let Waiter { session, mode, value, delay } = waiter;
         let label = self.state.label(session);
         let holder = Holder { mode, token: self.token(), value, modified: self.revision, delay, label };
         if let Some(name) = self.state.names.get_mut(path) {
             name.holders.insert(session, holder);
         }
-        self.tell_bound(session, path);
+        self.emit_bound(session, path);
     }
 
     /// Gives the name to the next sessions in the queue.
-    fn assign(&mut self, path: &Path) {
+    fn grant_waiters(&mut self, path: &Path) {
         while !self.state.held_off
-            && let Some(waiter) = self.state.names.get_mut(path).and_then(Name::next)
+            && let Some(waiter) = self.state.names.get_mut(path).and_then(Name::pop_grantable)
         {
-            self.hold(path, waiter);
+            self.add_holder(path, waiter);
         }
         if self.state.names.get(path).is_some_and(Name::is_idle) {
             self.state.names.remove(path);
@@ -284,29 +287,29 @@ impl Step<'_> {
 
     /// A session loses a name. If its client may not know this yet, the name stays reserved for the delay, with the
     /// session's secret.
-    fn let_go(&mut self, session: SessionId, path: &Path, end: End, reserved: Option<(Duration, Secret)>) {
+    fn remove_holder(&mut self, session: SessionId, path: &Path, end: EndCause, reserved: Option<(Duration, Secret)>) {
         let Some(name) = self.state.names.get_mut(path) else { return };
         let Some(binding) = name.binding(path, session) else { return };
-        let Some(held) = name.holders.remove(&session) else { return };
+        let Some(holder) = name.holders.remove(&session) else { return };
         if let Some((time, secret)) = reserved {
-            name.delayed = Some(Delay { since: self.revision, time, token: held.token, secret });
+            name.delayed = Some(Reservation { since: self.revision, time, token: holder.token, secret });
             self.clocks.push(Clock::Delay(path.clone(), self.revision, time));
         }
-        self.state.vacate(session, path, held.value.len());
-        self.tell(What::Unbound { binding, end });
-        self.assign(path);
+        self.state.remove_claim(session, path, holder.value.len());
+        self.emit(StateEvent::Unbound { binding, end });
+        self.grant_waiters(path);
     }
 
     fn unqueue(&mut self, session: SessionId, path: &Path) {
         if let Some(waiter) = self.state.names.get_mut(path).and_then(|name| name.dequeue(session)) {
-            self.state.vacate(session, path, waiter.value.len());
-            self.tell(What::Unqueued { path: path.clone(), session });
+            self.state.remove_claim(session, path, waiter.value.len());
+            self.emit(StateEvent::Unqueued { path: path.clone(), session });
         }
     }
 
-    fn tell_bound(&mut self, session: SessionId, path: &Path) {
+    fn emit_bound(&mut self, session: SessionId, path: &Path) {
         if let Some(binding) = self.state.names.get(path).and_then(|name| name.binding(path, session)) {
-            self.tell(What::Bound(binding));
+            self.emit(StateEvent::Bound(binding));
         }
     }
 }
@@ -318,25 +321,25 @@ impl State {
     }
 
     /// Returns a session's hold on a name.
-    fn held(&self, session: SessionId, path: &Path) -> Option<&Holder> {
+    fn holder(&self, session: SessionId, path: &Path) -> Option<&Holder> {
         self.names.get(path).and_then(|name| name.holders.get(&session))
     }
 
-    pub(super) fn occupy(&mut self, session: SessionId, path: &Path, value: usize) {
-        self.bytes += NAME_BYTES + path.as_str().len() + value;
+    pub(super) fn add_claim(&mut self, session: SessionId, path: &Path, value_bytes: usize) {
+        self.bytes += NAME_BYTES + path.as_str().len() + value_bytes;
         if let Some(session) = self.sessions.get_mut(&session)
             && session.names.insert(path.clone())
         {
-            self.accounts.add_places(session, 1);
+            self.accounts.add_claims(session, 1);
         }
     }
 
-    fn vacate(&mut self, session: SessionId, path: &Path, value: usize) {
-        self.bytes -= NAME_BYTES + path.as_str().len() + value;
+    fn remove_claim(&mut self, session: SessionId, path: &Path, value_bytes: usize) {
+        self.bytes -= NAME_BYTES + path.as_str().len() + value_bytes;
         if let Some(session) = self.sessions.get_mut(&session)
             && session.names.remove(path)
         {
-            self.accounts.add_places(session, -1);
+            self.accounts.add_claims(session, -1);
         }
     }
 }

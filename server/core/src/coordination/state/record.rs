@@ -10,7 +10,7 @@ impl State {
     #[must_use]
     pub fn records(&self) -> Vec<Record> {
         let (origin, epoch, begin, revision) = (self.origin, self.epoch, self.begin.clone(), self.revision);
-        let (generations, held_off, rules_revision) = (self.generations, self.held_off, self.rules_revision);
+        let (generations, held_off, rules_revision) = (self.max_generation, self.held_off, self.rules_revision);
         let mut records =
             Vec::from([Record::Head { origin, epoch, begin, revision, generations, held_off, rules_revision }]);
         records.extend(self.sessions.values().cloned().map(|mut session| {
@@ -27,9 +27,9 @@ impl State {
                 // The record of the session has its label.
                 holder: Holder { label: Arc::default(), ..holder.clone() },
             }));
-            records.extend(queue.iter().map(|(place, waiter)| Record::Waiter {
+            records.extend(queue.iter().map(|(position, waiter)| Record::Waiter {
                 path: path.clone(),
-                place: *place,
+                position: *position,
                 waiter: waiter.clone(),
             }));
         }
@@ -48,10 +48,18 @@ impl State {
     pub fn restore(&mut self, record: Record) {
         match record {
             Record::Head { origin, epoch, begin, revision, generations, held_off, rules_revision } => {
-                *self =
-                    Self { origin, epoch, begin, revision, generations, held_off, rules_revision, ..Self::default() };
+                *self = Self {
+                    origin,
+                    epoch,
+                    begin,
+                    revision,
+                    max_generation: generations,
+                    held_off,
+                    rules_revision,
+                    ..Self::default()
+                };
             }
-            Record::Session(session) => self.admit(session),
+            Record::Session(session) => self.add_session(session),
             Record::Name { path, kind, delayed } => {
                 let mut name = Name::new(kind);
                 name.delayed = delayed;
@@ -60,24 +68,24 @@ impl State {
             Record::Holder { path, session, holder } => {
                 if self.sessions.contains_key(&session) && self.names.contains_key(&path) {
                     let holder = Holder { label: self.label(session), ..holder };
-                    self.occupy(session, &path, holder.value.len());
+                    self.add_claim(session, &path, holder.value.len());
                     self.names.entry(path).and_modify(|name| drop(name.holders.insert(session, holder)));
                 }
             }
-            Record::Waiter { path, place, waiter } => {
+            Record::Waiter { path, position, waiter } => {
                 if self.sessions.contains_key(&waiter.session) && self.names.contains_key(&path) {
-                    self.occupy(waiter.session, &path, waiter.value.len());
-                    self.names.entry(path).and_modify(|name| name.enqueue(place, waiter));
+                    self.add_claim(waiter.session, &path, waiter.value.len());
+                    self.names.entry(path).and_modify(|name| name.enqueue(position, waiter));
                 }
             }
             Record::Barrier { path, barrier } => {
                 let barrier = Barrier { visitors: 0, ..barrier };
                 if let Parties::Group { name, .. } = &barrier.plan.parties {
-                    self.gatherings.entry(name.clone()).or_default().insert(path.clone());
+                    self.group_barriers.entry(name.clone()).or_default().insert(path.clone());
                 }
                 self.add_barrier(path, barrier);
             }
-            Record::Visit { path, session } => self.note_visit(session, &path),
+            Record::Visit { path, session } => self.add_visitor(session, &path),
             Record::Clock(_) => {}
         }
     }

@@ -1,6 +1,6 @@
 //! A session: its properties, its names and barriers, and its completed requests.
 
-use super::{Remembered, RequestKey, Session, news::About};
+use super::{Remembered, RequestKey, Session, changes::SessionInfo};
 use crate::{
     types::{Path, SessionId},
     wire::{Act, Done, Opening},
@@ -11,7 +11,7 @@ use alloc::{
 };
 
 /// Number of completed requests that a session remembers by id.
-const REMEMBERED: usize = 64;
+const MAX_REMEMBERED: usize = 64;
 
 impl Session {
     pub(super) fn new(id: SessionId, opening: &Opening, request: Option<Arc<str>>, account: Arc<str>) -> Self {
@@ -34,8 +34,8 @@ impl Session {
 
     /// Returns the session's properties for watchers.
     #[must_use]
-    pub fn about(&self) -> About {
-        About {
+    pub fn info(&self) -> SessionInfo {
+        SessionInfo {
             account: self.account.clone(),
             label: self.label.clone(),
             group: self.group.clone(),
@@ -45,25 +45,25 @@ impl Session {
     }
 
     /// Returns the total number of the session's names and barriers.
-    pub(super) fn places(&self) -> usize {
+    pub(super) fn claim_count(&self) -> usize {
         self.names.len() + self.barriers.len()
     }
 
     /// Returns the completed request with this id, if it is remembered.
-    pub(super) fn recall(&self, id: &RequestKey) -> Option<&Remembered> {
+    pub(super) fn find_completed(&self, id: &RequestKey) -> Option<&Remembered> {
         self.done.iter().rev().find(|known| known.id == *id)
     }
 
     pub(super) fn remember(&mut self, id: RequestKey, act: &Act, done: Done) {
-        if self.done.len() == REMEMBERED {
+        if self.done.len() == MAX_REMEMBERED {
             self.done.pop_front();
         }
-        self.done.push_back(Remembered { id, about: subject(act), done });
+        self.done.push_back(Remembered { id, action: action_key(act), done });
     }
 }
 
 /// Returns the kind and the path of a request. Two requests with one id must agree in both.
-pub(super) fn subject(act: &Act) -> (u8, Option<Path>) {
+pub(super) fn action_key(act: &Act) -> (u8, Option<Path>) {
     match act {
         Act::Open(_) => (0, None),
         Act::Renew => (1, None),

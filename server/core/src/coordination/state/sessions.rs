@@ -2,7 +2,7 @@
 
 use alloc::{sync::Arc, vec::Vec};
 
-use super::{Clock, End, Session, Step, TTL, What, limits::fits, remove_from_group};
+use super::{Clock, EndCause, Session, StateEvent, Step, TTL_RANGE, limits::check_limit, remove_from_group};
 use crate::{
     types::{Identity, SessionId},
     wire::{Denial, Done, LimitKind, Opening, Participant, RangeKind},
@@ -11,38 +11,38 @@ use crate::{
 impl Step<'_> {
     pub(super) fn open(&mut self, opening: &Opening, request: Option<&Arc<str>>) -> Result<Done, Denial> {
         let account = self.permission.map(|permission| permission.account.clone()).unwrap_or_default();
-        if let Some(id) = request.and_then(|request| self.state.opened.get(request))
-            && let Some(known) = self.state.sessions.get(id)
+        if let Some(id) = request.and_then(|request| self.state.by_request_id.get(request))
+            && let Some(existing) = self.state.sessions.get(id)
         {
-            if known.client != opening.client || known.account != account {
+            if existing.client != opening.client || existing.account != account {
                 return Err(Denial::OtherRequest);
             }
             // The repeated request counts as a keep-alive.
-            let (id, known) = (*id, known.clone());
-            self.run_session(id);
-            return Ok(Done::Opened { session: id, secret: known.secret, ttl: known.ttl });
+            let (id, existing) = (*id, existing.clone());
+            self.restart_timer(id);
+            return Ok(Done::Opened { session: id, secret: existing.secret, ttl: existing.ttl });
         }
-        if !TTL.contains(&opening.ttl) {
+        if !TTL_RANGE.contains(&opening.ttl) {
             return Err(Denial::OutOfRange(RangeKind::Ttl));
         }
         if let Some(limits) = self.limits {
-            fits(LimitKind::Sessions, self.state.sessions.len(), limits.sessions)?;
-            let own = self.state.clients.get(&opening.client).copied().unwrap_or_default();
-            fits(LimitKind::ClientSessions, own, limits.client_sessions)?;
+            check_limit(LimitKind::Sessions, self.state.sessions.len(), limits.sessions)?;
+            let client_sessions = self.state.clients.get(&opening.client).copied().unwrap_or_default();
+            check_limit(LimitKind::ClientSessions, client_sessions, limits.client_sessions)?;
             self.state.accounts.check_session(self.permission)?;
-            fits(LimitKind::StateBytes, self.state.bytes, limits.state_bytes)?;
+            check_limit(LimitKind::StateBytes, self.state.bytes, limits.state_bytes)?;
         }
         let id = SessionId { epoch: self.epoch, number: self.revision.0 };
         let session = Session::new(id, opening, request.cloned(), account);
-        let about = session.about();
-        self.state.admit(session);
-        self.run_session(id);
-        self.tell(What::Opened { session: id, about });
+        let info = session.info();
+        self.state.add_session(session);
+        self.restart_timer(id);
+        self.emit(StateEvent::Opened { session: id, info });
         Ok(Done::Opened { session: id, secret: opening.secret, ttl: opening.ttl })
     }
 
     /// Restarts the timer of a session. Sessions of members have no timer.
-    pub(super) fn run_session(&mut self, id: SessionId) {
+    pub(super) fn restart_timer(&mut self, id: SessionId) {
         if let Some(session) = self.state.sessions.get(&id).filter(|session| session.member.is_none()) {
             self.clocks.push(Clock::Session(id, session.ttl));
         }
@@ -54,16 +54,16 @@ impl Step<'_> {
         let gone = self.state.sessions.values().filter(|session| session.member.as_ref().is_some_and(is_gone));
         let gone: Vec<SessionId> = gone.map(|session| session.id).collect();
         for session in gone {
-            self.end_session(session, End::Expired, false);
+            self.end_session(session, EndCause::Expired, false);
         }
     }
 
     /// Ends a session on the order of an operator.
-    pub(super) fn end_other(&mut self, id: SessionId, at_once: bool) -> Result<Done, Denial> {
+    pub(super) fn end_by_operator(&mut self, id: SessionId, at_once: bool) -> Result<Done, Denial> {
         match self.state.sessions.get(&id) {
             Some(session) if session.member.is_some() => return Err(Denial::OfAgent),
-            Some(_) => self.end_session(id, End::Ended, at_once),
-            None => match self.state.absence(id) {
+            Some(_) => self.end_session(id, EndCause::Ended, at_once),
+            None => match self.state.missing_session(id) {
                 // A repeated request succeeds: the session has ended already.
                 Denial::SessionEnded => {}
                 denial => return Err(denial),
@@ -73,8 +73,8 @@ impl Step<'_> {
     }
 
     /// Ends a session and releases all that it holds: `at_once`, or after its client must have noticed.
-    pub(super) fn end_session(&mut self, id: SessionId, end: End, at_once: bool) {
-        let Some(session) = self.state.dismiss(id) else { return };
+    pub(super) fn end_session(&mut self, id: SessionId, end: EndCause, at_once: bool) {
+        let Some(session) = self.state.remove_session(id) else { return };
         for path in &session.names {
             self.drop_name(&session, path, end, at_once);
         }
@@ -82,17 +82,17 @@ impl Step<'_> {
             self.depart(id, path);
         }
         self.on_group_left(&session.group, id);
-        self.tell(What::Ended { session: id, label: session.label, end });
+        self.emit(StateEvent::Ended { session: id, label: session.label, end });
     }
 }
 
 impl super::State {
-    pub(super) fn admit(&mut self, session: Session) {
+    pub(super) fn add_session(&mut self, session: Session) {
         self.bytes += session.bytes();
         self.accounts.add_session(&session);
         *self.clients.entry(session.client.clone()).or_default() += 1;
         if let Some(request) = &session.request {
-            self.opened.insert(request.clone(), session.id);
+            self.by_request_id.insert(request.clone(), session.id);
         }
         if !session.group.is_empty() {
             self.groups.entry(session.group.clone()).or_default().insert(session.id);
@@ -100,7 +100,7 @@ impl super::State {
         self.sessions.insert(session.id, session);
     }
 
-    fn dismiss(&mut self, id: SessionId) -> Option<Session> {
+    fn remove_session(&mut self, id: SessionId) -> Option<Session> {
         let session = self.sessions.remove(&id)?;
         self.bytes -= session.bytes();
         self.accounts.remove_session(&session);
@@ -111,7 +111,7 @@ impl super::State {
             }
         }
         if let Some(request) = &session.request {
-            self.opened.remove(request);
+            self.by_request_id.remove(request);
         }
         remove_from_group(&mut self.groups, &session.group, &id);
         Some(session)

@@ -17,7 +17,7 @@ impl Catalog {
     pub fn index_groups(&mut self) {
         let members = self.services.values().filter(|service| self.has_own_fencing(service));
         let singles = members.flat_map(|member| self.single_members(member));
-        self.groups = GroupIndex(singles.map(|one| one.name.clone()).collect());
+        self.groups = GroupIndex(singles.map(|single| single.name.clone()).collect());
     }
 
     /// Returns a service and its predecessors in its chain of `with`.
@@ -28,7 +28,7 @@ impl Catalog {
 
     /// Returns whether a service is `other`, or a later member of its group.
     #[must_use]
-    pub fn follows(&self, name: &ServiceName, other: &ServiceName) -> bool {
+    pub fn is_same_or_later_member(&self, name: &ServiceName, other: &ServiceName) -> bool {
         self.services.get(name).is_some_and(|service| self.group_chain(service).any(|member| member.name == *other))
     }
 
@@ -45,8 +45,8 @@ impl Catalog {
 
     /// Returns whether placement keeps two services on one node.
     #[must_use]
-    pub fn share_a_node(&self, one: &Service, other: &Service) -> bool {
-        let first = self.first_member(one);
+    pub fn share_a_node(&self, service: &Service, other: &Service) -> bool {
+        let first = self.first_member(service);
         first.is_some_and(|first| self.group_chain(other).any(|member| member.name == first.name))
     }
 
@@ -65,10 +65,13 @@ impl Catalog {
     /// Returns the tickets that leave a lost site only after a proof: a member of a group with the ticket has `fencing = "required"`.
     #[must_use]
     pub fn fenced_tickets(&self) -> BTreeSet<&ServiceName> {
-        let required = self.services.values().filter(|one| one.safeguards.fencing == Fencing::Required);
-        let groups: BTreeSet<_> = required.map(|one| &self.first_member(one).unwrap_or(one).name).collect();
-        let members = self.services.values().filter(|one| groups.contains(&self.first_member(one).unwrap_or(one).name));
-        members.filter_map(|one| self.ticket_of(one)).collect()
+        let required = self.services.values().filter(|service| service.safeguards.fencing == Fencing::Required);
+        let groups: BTreeSet<_> = required.map(|service| &self.first_member(service).unwrap_or(service).name).collect();
+        let members = self
+            .services
+            .values()
+            .filter(|service| groups.contains(&self.first_member(service).unwrap_or(service).name));
+        members.filter_map(|service| self.ticket_of(service)).collect()
     }
 
     fn has_own_fencing(&self, service: &Service) -> bool {
@@ -81,7 +84,7 @@ impl Catalog {
 
     /// Returns the earlier members of a service's group that are storage. The service runs only while they do.
     pub fn storage_of<'a>(&'a self, service: &'a Service) -> impl Iterator<Item = &'a ServiceName> {
-        self.group_chain(service).skip(1).filter(|one| one.is_storage()).map(|one| &one.name)
+        self.group_chain(service).skip(1).filter(|member| member.is_storage()).map(|member| &member.name)
     }
 
     /// Returns the services without which a service stops: those that it requires, and its storage.

@@ -37,7 +37,9 @@ impl Catalog {
     /// Returns the members of a usage that were removed, or have another resource now.
     pub fn former_members<'a>(&'a self, usage: &'a Usage) -> impl Iterator<Item = &'a (ServiceName, Fingerprint)> {
         let members = usage.members.iter();
-        members.filter(|(name, known)| self.services.get(name).is_none_or(|one| one.resource.fingerprint != *known))
+        members.filter(|(name, fingerprint)| {
+            self.services.get(name).is_none_or(|service| service.resource.fingerprint != *fingerprint)
+        })
     }
 
     /// Notes in each duty since which revision one of its resources is free for other services.

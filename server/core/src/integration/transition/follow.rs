@@ -2,7 +2,7 @@
 
 use alloc::{collections::BTreeSet, sync::Arc, vec::Vec};
 
-use super::{Following, Settling, Stage, history::send_history};
+use super::{FollowerState, Settling, Stage, history::send_history};
 use crate::{
     integration::{Effect, Integration, causes, effect::Out},
     types::{Duration, Identity, Member, NodeName, Now, ViewId, ViewRecord},
@@ -27,27 +27,27 @@ impl Integration {
             _ => {}
         }
         // The sender works as a controller, so it may lead again.
-        self.passed_over.remove(&from.name);
-        if let Some(reason) = self.objection(from, &proposal) {
+        self.skipped.remove(&from.name);
+        if let Some(reason) = self.reject_reason(from, &proposal) {
             return self.reject(&from.name, proposal.id.clone(), reason, out);
         }
         let settling = match &self.stage {
             Stage::Settling(settling) => settling.clone(),
-            stage => stage.under_way().map_or_else(|| Settling::new(now), |(_, settling)| settling.clone()),
+            stage => stage.current_proposal().map_or_else(|| Settling::new(now), |(_, settling)| settling.clone()),
         };
         let causes = self.causes();
         self.leave_view(Some(from.name.clone()), causes::summary(&causes), out);
         let write = self.promise(proposal.id.incarnation, out);
         let in_map = |member: &&Member| self.map.get(&member.identity.name) == Some(&member.identity);
         let expected = proposal.members.iter().filter(in_map).map(|member| member.identity.name.clone()).collect();
-        let until = now.at + self.settings.phase_timeout + self.settings.phase_timeout / 2;
-        let following = Following { proposal, expected, until, settling, learned: Vec::new() };
+        let deadline = now.at + self.settings.phase_timeout + self.settings.phase_timeout / 2;
+        let following = FollowerState { proposal, expected, deadline, settling, learned: Vec::new() };
         self.stage = Stage::Promising(following, write);
-        self.arm(until, out);
+        self.arm(deadline, out);
     }
 
     /// Returns the reason to reject a proposal, if any.
-    pub(in crate::integration) fn objection(&self, from: &Identity, proposal: &Proposal) -> Option<RejectReason> {
+    pub(in crate::integration) fn reject_reason(&self, from: &Identity, proposal: &Proposal) -> Option<RejectReason> {
         if self.leaving {
             return Some(RejectReason::Leaving);
         }
@@ -57,8 +57,8 @@ impl Integration {
         if proposal.id.incarnation <= self.promised {
             return Some(RejectReason::Promised);
         }
-        let picture = self.picture();
-        let rank = |name| self.reports.roster().number(name).map(|number| picture.rank(number));
+        let topology = self.topology();
+        let rank = |name| self.reports.roster().number(name).map(|number| topology.rank(number));
         let better = self.candidate().filter(|candidate| match (rank(candidate), rank(&from.name)) {
             (Some(candidate), Some(from)) => candidate < from,
             (candidate, _) => candidate.is_some(),
@@ -80,8 +80,8 @@ impl Integration {
             return self.reject(from, id, RejectReason::Promised, out);
         }
         let known: BTreeSet<&ViewId> = known.iter().collect();
-        let lacking: Vec<_> = self.history.iter().filter(|view| !known.contains(&view.id)).cloned().collect();
-        send_history(from, &id, lacking, out);
+        let missing: Vec<_> = self.history.iter().filter(|view| !known.contains(&view.id)).cloned().collect();
+        send_history(from, &id, missing, out);
     }
 
     /// Handles a commit, the second phase, at a member.
@@ -103,12 +103,12 @@ impl Integration {
             return self.reject(from, view.id.clone(), RejectReason::Promised, out);
         }
         let learned = core::mem::take(&mut following.learned);
-        let following = Following { until: now.at + self.settings.phase_timeout, ..following.clone() };
-        self.take_history(learned, out);
+        let following = FollowerState { deadline: now.at + self.settings.phase_timeout, ..following.clone() };
+        self.merge_history(learned, out);
         self.install(now, view, out);
-        let until = following.until;
+        let deadline = following.deadline;
         self.stage = Stage::Installed(following);
-        self.arm(until, out);
+        self.arm(deadline, out);
         out.push(Effect::send(from, Payload::Installed { id: view.id.clone() }));
     }
 

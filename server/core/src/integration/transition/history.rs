@@ -2,7 +2,7 @@
 
 use alloc::{sync::Arc, vec::Vec};
 
-use super::{Lead, Phase, Stage};
+use super::{ControllerState, Phase, Stage};
 use crate::{
     integration::{Effect, Integration, effect::Out},
     types::{NodeName, Now, ViewId, ViewRecord},
@@ -10,9 +10,9 @@ use crate::{
 };
 
 /// Maximum number of views in one message, and of members listed in them.
-const VIEW_CHUNK: (usize, usize) = (64, 2_000);
+const MESSAGE_LIMITS: (usize, usize) = (64, 2_000);
 /// Maximum number of views that a controller may send ahead of a commit (L1).
-const LEARN_LIMIT: usize = 8_192;
+const MAX_LEARNED_VIEWS: usize = 8_192;
 
 impl Integration {
     /// Handles earlier views that were fetched, or sent ahead of a commit. Buffers them until the view is installed.
@@ -27,12 +27,12 @@ impl Integration {
     ) {
         match &mut self.stage {
             Stage::Promised(following) if following.proposal.id == *id && id.controller == *from => {
-                take_bounded(&mut following.learned, views);
+                extend_bounded(&mut following.learned, views);
             }
-            Stage::Leading(Lead { phase: Phase::Fetching(holders), learned, proposal, .. })
+            Stage::Leading(ControllerState { phase: Phase::Fetching(holders), learned, proposal, .. })
                 if proposal.id == *id && holders.contains(from) =>
             {
-                take_bounded(learned, views);
+                extend_bounded(learned, views);
                 if last && holders.remove(from) && holders.is_empty() {
                     self.commit(now, out);
                 }
@@ -42,7 +42,7 @@ impl Integration {
     }
 
     /// Adds the views that this node did not know, oldest first, each once (V4).
-    pub(in crate::integration) fn take_history(&mut self, mut views: Vec<Arc<ViewRecord>>, out: Out<'_>) {
+    pub(in crate::integration) fn merge_history(&mut self, mut views: Vec<Arc<ViewRecord>>, out: Out<'_>) {
         views.sort_by(|a, b| a.id.cmp(&b.id));
         for view in views {
             if self.history.insert(view.clone()) {
@@ -52,8 +52,8 @@ impl Integration {
     }
 }
 
-fn take_bounded(learned: &mut Vec<Arc<ViewRecord>>, views: Vec<Arc<ViewRecord>>) {
-    let room = LEARN_LIMIT.saturating_sub(learned.len());
+fn extend_bounded(learned: &mut Vec<Arc<ViewRecord>>, views: Vec<Arc<ViewRecord>>) {
+    let room = MAX_LEARNED_VIEWS.saturating_sub(learned.len());
     learned.extend(views.into_iter().take(room));
 }
 
@@ -62,8 +62,8 @@ pub(super) fn send_history(to: &NodeName, id: &ViewId, views: Vec<Arc<ViewRecord
     let mut chunks = Vec::from([Vec::new()]);
     let mut members = 0;
     for view in views {
-        let full = chunks.last().is_some_and(|chunk: &Vec<_>| chunk.len() >= VIEW_CHUNK.0);
-        if full || members + view.members.len() > VIEW_CHUNK.1 {
+        let full = chunks.last().is_some_and(|chunk: &Vec<_>| chunk.len() >= MESSAGE_LIMITS.0);
+        if full || members + view.members.len() > MESSAGE_LIMITS.1 {
             chunks.push(Vec::new());
             members = 0;
         }

@@ -7,45 +7,45 @@ use alloc::{
     vec::Vec,
 };
 
-use super::{Lead, Phase, Settling, Stage, history::send_history};
+use super::{ControllerState, Phase, Settling, Stage, history::send_history};
 use crate::{
-    integration::{Effect, Integration, causes, effect::Out, map::Picture},
+    integration::{Effect, Integration, causes, effect::Out, map::Topology},
     types::{Duration, Incarnation, Member, NodeName, Now, ViewId, ViewRecord},
     wire::{Payload, Proposal, RejectReason},
 };
 
 impl Integration {
     /// Starts to lead a transition. The controller makes its own promise first, like all members.
-    pub(in crate::integration) fn lead(&mut self, now: Now, out: Out<'_>) {
+    pub(in crate::integration) fn start_leading(&mut self, now: Now, out: Out<'_>) {
         let Stage::Settling(settling) = &self.stage else { return };
-        let settling = Settling { attempts: settling.attempts + 1, patience: None, ..settling.clone() };
+        let settling = Settling { attempts: settling.attempts + 1, lead_deadline: None, ..settling.clone() };
         let id = ViewId { incarnation: self.promised.next(), controller: self.me.name.clone() };
-        let picture = self.picture();
-        let member = |name| self.member(&picture, name, id.incarnation);
-        let members = self.order.iter().filter_map(member).collect();
+        let topology = self.topology();
+        let member = |name| self.next_member(&topology, name, id.incarnation);
+        let members = self.ranking.iter().filter_map(member).collect();
         let causes = self.causes();
         let proposal = Arc::new(Proposal { id: id.clone(), members });
         self.leave_view(Some(self.me.name.clone()), causes::summary(&causes), out);
         let write = self.promise(id.incarnation, out);
-        let until = now.at + self.settings.phase_timeout;
-        self.stage = Stage::Leading(Lead {
+        let deadline = now.at + self.settings.phase_timeout;
+        self.stage = Stage::Leading(ControllerState {
             proposal,
             settling,
             started: now.at,
-            until,
+            deadline,
             causes,
             heads: BTreeMap::new(),
             learned: Vec::new(),
             phase: Phase::Promising(write),
         });
-        self.arm(until, out);
+        self.arm(deadline, out);
     }
 
     /// Converts a member of the map to a member of the next view.
-    fn member(&self, picture: &Picture<'_>, name: &NodeName, next: Incarnation) -> Option<Member> {
+    fn next_member(&self, topology: &Topology<'_>, name: &NodeName, next: Incarnation) -> Option<Member> {
         let identity = self.map.get(name)?.clone();
         let number = self.reports.roster().number(name);
-        let since = number.and_then(|number| picture.rank(number).since()).unwrap_or(next);
+        let since = number.and_then(|number| topology.rank(number).since()).unwrap_or(next);
         Some(Member { identity, since })
     }
 
@@ -74,10 +74,10 @@ impl Integration {
             }
         }
         let holders: BTreeSet<NodeName> = unknown.into_values().collect();
-        lead.until = now.at + self.settings.phase_timeout;
+        lead.deadline = now.at + self.settings.phase_timeout;
         lead.phase = Phase::Fetching(holders.clone());
-        let (id, until) = (id.clone(), lead.until);
-        self.arm(until, out);
+        let (id, deadline) = (id.clone(), lead.deadline);
+        self.arm(deadline, out);
         for peer in &holders {
             self.send_fetch(peer, id.clone(), out);
         }
@@ -103,21 +103,21 @@ impl Integration {
             parents: parents.into_iter().collect(),
             causes: lead.causes.clone(),
             committed: now.wall,
-            settle: lead.started.since(settling.first),
+            settle: lead.started.since(settling.started),
             prepare: now.at.since(lead.started),
             attempts: settling.attempts,
         });
         let others = proposal.members.iter().map(|member| &member.identity).filter(|identity| **identity != self.me);
         let waiting: BTreeSet<NodeName> = others.map(|identity| identity.name.clone()).collect();
-        lead.until = now.at + self.settings.phase_timeout;
+        lead.deadline = now.at + self.settings.phase_timeout;
         lead.phase = Phase::Committing { view: view.clone(), waiting: waiting.clone(), since: now.at };
-        let until = lead.until;
-        self.arm(until, out);
-        self.take_history(learned, out);
-        let mut lacking: BTreeMap<&Option<ViewId>, Vec<Arc<ViewRecord>>> = BTreeMap::new();
+        let deadline = lead.deadline;
+        self.arm(deadline, out);
+        self.merge_history(learned, out);
+        let mut missing: BTreeMap<&Option<ViewId>, Vec<Arc<ViewRecord>>> = BTreeMap::new();
         for name in &waiting {
             let Some(head) = heads.get(name) else { continue };
-            let views = lacking.entry(head).or_insert_with(|| self.history.missing_from(head.as_ref()));
+            let views = missing.entry(head).or_insert_with(|| self.history.missing_from(head.as_ref()));
             send_history(name, &view.id, views.clone(), out);
             out.push(Effect::send(name, Payload::Commit(view.clone())));
         }
@@ -166,7 +166,7 @@ impl Integration {
         if lead.proposal.id != *id {
             return;
         }
-        let why = match reason {
+        let message = match reason {
             RejectReason::Promised => format!("{from} has promised a higher view, or stopped waiting"),
             RejectReason::Outranked => format!("{from} prefers another controller"),
             RejectReason::NotMember => format!("{from} restarted"),
@@ -174,37 +174,39 @@ impl Integration {
         };
         self.promised = self.promised.max(promised);
         // The member answers, so it may lead again.
-        self.passed_over.remove(from);
-        self.give_up(now, why, out);
+        self.skipped.remove(from);
+        self.abort(now, message, out);
     }
 
     /// Handles the timeout of a phase. Members without an answer are reported, and excluded for a while.
     pub(in crate::integration) fn on_phase_timeout(&mut self, now: Now, out: Out<'_>) {
         let Stage::Leading(lead) = &self.stage else { return };
-        let until = lead.until;
-        if now.at < until {
-            return self.arm(until, out);
+        let deadline = lead.deadline;
+        if now.at < deadline {
+            return self.arm(deadline, out);
         }
         let names = lead.proposal.members.iter().map(|member| &member.identity.name);
         let silent: Vec<NodeName> = match &lead.phase {
-            Phase::Promising(_) => return self.give_up_writing(now, until, out),
+            Phase::Promising(_) => return self.abort_on_slow_disk(now, deadline, out),
             Phase::Preparing => names.filter(|name| !lead.heads.contains_key(*name)).cloned().collect(),
             Phase::Fetching(holders) => holders.iter().cloned().collect(),
             Phase::Committing { waiting, .. } => waiting.iter().cloned().collect(),
         };
         let list: Vec<&str> = silent.iter().map(NodeName::as_str).collect();
-        let why = format!("no answer in time from {}", list.join(", "));
-        if self.is_in_time(now, until) {
+        let reason = format!("no answer in time from {}", list.join(", "));
+        if self.is_in_time(now, deadline) {
             self.unresponsive.extend(silent.into_iter().map(|name| (name, now.at)));
         }
-        self.give_up(now, why, out);
+        self.abort(now, reason, out);
     }
 
     /// Resends the messages of the transition when a link comes up, since the earlier link may have lost them.
-    pub(in crate::integration) fn resume_with(&self, peer: &NodeName, out: Out<'_>) {
+    pub(in crate::integration) fn resend_transition(&self, peer: &NodeName, out: Out<'_>) {
         let Stage::Leading(lead) = &self.stage else {
-            let leads = self.stable.then_some(self.current.as_ref()).flatten();
-            if let Some(view) = leads.filter(|view| view.id.controller == self.me.name && view.member(peer).is_some()) {
+            let stable_view = self.stable.then_some(self.current.as_ref()).flatten();
+            if let Some(view) =
+                stable_view.filter(|view| view.id.controller == self.me.name && view.member(peer).is_some())
+            {
                 out.push(Effect::send(peer, Payload::Stable { id: view.id.clone(), install: Duration::ZERO }));
             }
             return;

@@ -39,7 +39,7 @@ use crate::{
 
 /// Factor by which the map must be steady for longer before a first view. Forming nodes also collect their updates for
 /// longer.
-const FORMING: u32 = 4;
+const FORMING_SETTLE_FACTOR: u32 = 4;
 
 /// The stage of this node in a transition.
 #[derive(Clone, Hash, Debug)]
@@ -49,23 +49,23 @@ pub enum Stage {
     /// A transition is needed; the map is not steady yet, or another node is to lead.
     Settling(Settling),
     /// A proposal was accepted; the promise is being made durable.
-    Promising(Following, u64),
+    Promising(FollowerState, u64),
     /// The promise was given.
-    Promised(Following),
+    Promised(FollowerState),
     /// The view is installed here.
-    Installed(Following),
+    Installed(FollowerState),
     /// This node leads.
-    Leading(Lead),
+    Leading(ControllerState),
 }
 
 impl Stage {
     /// Whether a transition is under way.
     pub(super) fn is_under_way(&self) -> bool {
-        self.under_way().is_some()
+        self.current_proposal().is_some()
     }
 
     /// The current proposal, and the settling before it.
-    fn under_way(&self) -> Option<(&Arc<Proposal>, &Settling)> {
+    fn current_proposal(&self) -> Option<(&Arc<Proposal>, &Settling)> {
         match self {
             Self::Promising(following, _) | Self::Promised(following) | Self::Installed(following) => {
                 Some((&following.proposal, &following.settling))
@@ -80,29 +80,29 @@ impl Stage {
 #[derive(Clone, Hash, Debug)]
 pub struct Settling {
     /// Time at which the need was first seen.
-    first: Instant,
+    started: Instant,
     /// Time of the last change of the map.
-    changed: Instant,
+    changed_at: Instant,
     /// Number of attempts that this node has led so far.
     attempts: u32,
     /// Deadline for the first choice of controller to start leading.
-    patience: Option<Instant>,
+    lead_deadline: Option<Instant>,
 }
 
 impl Settling {
     /// Starts the settling now.
     fn new(now: Now) -> Self {
-        Self { first: now.at, changed: now.at, attempts: 0, patience: None }
+        Self { started: now.at, changed_at: now.at, attempts: 0, lead_deadline: None }
     }
 }
 
 /// State of a transition that another node leads.
 #[derive(Clone, Hash, Debug)]
-pub struct Following {
+pub struct FollowerState {
     proposal: Arc<Proposal>,
     /// Members that were in this node's map when it accepted. If one leaves the map, the transition is disturbed.
     expected: BTreeSet<NodeName>,
-    until: Instant,
+    deadline: Instant,
     settling: Settling,
     /// Earlier views that came ahead of the commit.
     learned: Vec<Arc<ViewRecord>>,
@@ -110,11 +110,11 @@ pub struct Following {
 
 /// State of a transition that this node leads.
 #[derive(Clone, Hash, Debug)]
-pub struct Lead {
+pub struct ControllerState {
     proposal: Arc<Proposal>,
     settling: Settling,
     started: Instant,
-    until: Instant,
+    deadline: Instant,
     causes: Vec<crate::types::Cause>,
     /// The view that each member had, according to its promise.
     heads: BTreeMap<NodeName, Option<ViewId>>,
@@ -137,30 +137,30 @@ enum Phase {
 
 impl Integration {
     /// Starts, continues or abandons a transition after the map was recomputed.
-    pub(super) fn consider(&mut self, now: Now, changed: bool, out: Out<'_>) {
-        if matches!(self.stage, Stage::Idle | Stage::Settling(_)) && !self.is_needed() {
+    pub(super) fn update_transition(&mut self, now: Now, changed: bool, out: Out<'_>) {
+        if matches!(self.stage, Stage::Idle | Stage::Settling(_)) && !self.needs_transition() {
             self.stage = Stage::Idle;
             return;
         }
         match &mut self.stage {
             Stage::Idle => self.settle(Settling::new(now), out),
             Stage::Settling(settling) if changed => {
-                settling.changed = now.at;
-                settling.patience = None;
+                settling.changed_at = now.at;
+                settling.lead_deadline = None;
                 let settling = settling.clone();
                 self.settle(settling, out);
             }
             Stage::Settling(_) => {}
             _ => {
-                if let Some(why) = self.disturbance(now) {
-                    self.give_up(now, why, out);
+                if let Some(reason) = self.abort_reason(now) {
+                    self.abort(now, reason, out);
                 }
             }
         }
     }
 
     /// Whether the view differs from the map.
-    fn is_needed(&self) -> bool {
+    fn needs_transition(&self) -> bool {
         let Some(current) = &self.current else { return true };
         if !self.in_view || !self.stable {
             return true;
@@ -176,39 +176,39 @@ impl Integration {
     }
 
     fn settle(&mut self, settling: Settling, out: Out<'_>) {
-        let limit = self.limit(&settling);
-        let soon = self.expected.iter().filter(|(name, at)| **at <= limit && !self.map.has(name));
-        let last = soon.map(|(_, at)| *at).max().unwrap_or_default().max(settling.changed);
-        let due = (last + self.steady_time()).max(self.silences_until).min(limit).max(settling.changed);
+        let limit = self.settle_deadline(&settling);
+        let upcoming = self.trusted_at.iter().filter(|(name, at)| **at <= limit && !self.map.has(name));
+        let last = upcoming.map(|(_, at)| *at).max().unwrap_or_default().max(settling.changed_at);
+        let due = (last + self.steady_time()).max(self.silences_until).min(limit).max(settling.changed_at);
         self.stage = Stage::Settling(settling);
         self.arm(due, out);
     }
 
     /// Returns the latest time to which changes of the map can delay the transition.
-    fn limit(&self, settling: &Settling) -> Instant {
+    fn settle_deadline(&self, settling: &Settling) -> Instant {
         let forming = self.current.is_none();
-        let first = if forming { settling.first.max(self.form_until) } else { settling.first };
+        let first = if forming { settling.started.max(self.form_until) } else { settling.started };
         first + self.settings.settle_max
     }
 
     /// Returns the time for which the map must have been steady.
     fn steady_time(&self) -> Duration {
-        self.settings.settle_time * if self.current.is_none() { FORMING } else { 1 }
+        self.settings.settle_time * if self.current.is_none() { FORMING_SETTLE_FACTOR } else { 1 }
     }
 
     fn arm(&mut self, at: Instant, out: Out<'_>) {
-        self.token += 1;
-        out.push(Effect::ArmTransition { token: self.token, at });
+        self.timer_token += 1;
+        out.push(Effect::ArmTransition { token: self.timer_token, at });
     }
 
     /// The node that must lead: the best-ranked one of the map that was not skipped.
     pub(super) fn candidate(&self) -> Option<&NodeName> {
-        self.order.iter().find(|name| !self.passed_over.contains(*name)).or(self.order.first())
+        self.ranking.iter().find(|name| !self.skipped.contains(*name)).or(self.ranking.first())
     }
 
     /// Returns a reason in the map to abandon the transition, if there is one.
-    fn disturbance(&self, now: Now) -> Option<String> {
-        let (proposal, _) = self.stage.under_way()?;
+    fn abort_reason(&self, now: Now) -> Option<String> {
+        let (proposal, _) = self.stage.current_proposal()?;
         let expected = match &self.stage {
             Stage::Promising(following, _) | Stage::Promised(following) | Stage::Installed(following) => {
                 Some(&following.expected)
@@ -224,7 +224,7 @@ impl Integration {
         }
         let Stage::Leading(lead) = &self.stage else { return None };
         let early = matches!(lead.phase, Phase::Promising(_) | Phase::Preparing)
-            && now.at.since(lead.settling.first) < self.settings.settle_max;
+            && now.at.since(lead.settling.started) < self.settings.settle_max;
         // A lost member that returns is not a newcomer: it joins again only after it has been stable for a while.
         // Admitting it at once would change the view, and its next outage would change the view again (V6).
         let was_member = |identity: &Identity| self.current.as_ref().is_some_and(|view| view.contains(identity));
@@ -234,15 +234,15 @@ impl Integration {
     }
 
     /// Abandons the transition and returns to Settling. The next attempt has a higher incarnation.
-    fn give_up(&mut self, now: Now, why: String, out: Out<'_>) {
-        let Some((proposal, settling)) = self.stage.under_way() else { return };
+    fn abort(&mut self, now: Now, reason: String, out: Out<'_>) {
+        let Some((proposal, settling)) = self.stage.current_proposal() else { return };
         let (id, mut settling) = (proposal.id.clone(), settling.clone());
-        out.push(Effect::GivenUp { id, why });
-        settling.changed = now.at;
-        settling.patience = None;
-        if now.at.since(settling.first) > self.settings.settle_max {
+        out.push(Effect::Aborted { id, reason });
+        settling.changed_at = now.at;
+        settling.lead_deadline = None;
+        if now.at.since(settling.started) > self.settings.settle_max {
             // The next attempt waits for a steady map again, but not for ever.
-            settling.first = now.at;
+            settling.started = now.at;
         }
         self.settle(settling, out);
         self.arm_batch(now, out);
@@ -250,19 +250,19 @@ impl Integration {
 
     /// Handles the timer of the transition.
     pub fn on_transition_timer(&mut self, now: Now, token: u64, out: Out<'_>) {
-        if token != self.token || self.leaving {
+        if token != self.timer_token || self.leaving {
             return;
         }
         match &self.stage {
             Stage::Idle => {}
-            Stage::Settling(_) => self.stand(now, out),
-            Stage::Promising(following, _) => self.give_up_writing(now, following.until, out),
+            Stage::Settling(_) => self.on_settled(now, out),
+            Stage::Promising(following, _) => self.abort_on_slow_disk(now, following.deadline, out),
             Stage::Promised(following) | Stage::Installed(following) => {
                 let controller = following.proposal.id.controller.clone();
-                if self.is_in_time(now, following.until) {
-                    self.passed_over.insert(controller.clone());
+                if self.is_in_time(now, following.deadline) {
+                    self.skipped.insert(controller.clone());
                 }
-                self.give_up(now, format!("{controller} did not respond in time"), out);
+                self.abort(now, format!("{controller} did not respond in time"), out);
             }
             Stage::Leading(_) => self.on_phase_timeout(now, out),
         }
@@ -270,79 +270,79 @@ impl Integration {
 
     /// Abandons the transition because this node's promise is not durable in time. The node reports this and does not
     /// lead, so no member waits for it while its disk hangs.
-    fn give_up_writing(&mut self, now: Now, until: Instant, out: Out<'_>) {
-        if self.is_in_time(now, until) {
+    fn abort_on_slow_disk(&mut self, now: Now, deadline: Instant, out: Out<'_>) {
+        if self.is_in_time(now, deadline) {
             self.unresponsive.insert(self.me.name.clone(), now.at);
         }
-        self.give_up(now, String::from("the disk did not store the promise in time"), out);
+        self.abort(now, String::from("the disk did not store the promise in time"), out);
     }
 
     /// Whether a timeout is handled on time. Otherwise this node was suspended, and no other node is to blame.
-    fn is_in_time(&self, now: Now, until: Instant) -> bool {
-        now.at.since(until) < self.settings.heartbeat
+    fn is_in_time(&self, now: Now, deadline: Instant) -> bool {
+        now.at.since(deadline) < self.settings.heartbeat
     }
 
     /// Acts on a steady map: leads the transition, or gives the first choice of controller time to lead.
-    fn stand(&mut self, now: Now, out: Out<'_>) {
+    fn on_settled(&mut self, now: Now, out: Out<'_>) {
         let Stage::Settling(settling) = self.stage.clone() else { return };
-        let patience = settling.patience;
-        let limit = self.limit(&settling);
+        let lead_deadline = settling.lead_deadline;
+        let limit = self.settle_deadline(&settling);
         if now.at < self.silences_until.min(limit) {
             return self.arm(self.silences_until.min(limit), out);
         }
         if self.unresponsive.contains_key(&self.me.name) {
             return self.arm(now.at + self.settings.phase_timeout, out);
         }
-        if now.at < limit && self.is_awaiting() {
+        if now.at < limit && self.expects_joiners() {
             return self.arm(limit.min(now.at + self.steady_time()), out);
         }
-        if patience.is_some_and(|until| until <= now.at) {
-            self.stage = Stage::Settling(Settling { patience: None, ..settling });
+        if lead_deadline.is_some_and(|deadline| deadline <= now.at) {
+            self.stage = Stage::Settling(Settling { lead_deadline: None, ..settling });
             if let Some(candidate) = self.candidate().cloned() {
-                self.passed_over.insert(candidate);
+                self.skipped.insert(candidate);
             }
         }
         let leads = self.candidate() == Some(&self.me.name);
-        if leads && self.current.is_none() && now.at < self.forms_at() {
+        if leads && self.current.is_none() && now.at < self.first_view_time() {
             // The awaited node may be gone before that.
-            return self.arm(self.forms_at().min(now.at + self.settings.settle_max), out);
+            return self.arm(self.first_view_time().min(now.at + self.settings.settle_max), out);
         }
-        if patience.is_none() {
-            out.push(Effect::MapChanged { members: self.order.clone() });
+        if lead_deadline.is_none() {
+            out.push(Effect::MapChanged { members: self.ranking.clone() });
         }
         if leads {
-            return self.lead(now, out);
+            return self.start_leading(now, out);
         }
-        let until = now.at.max(self.form_until) + self.settings.phase_timeout;
+        let deadline = now.at.max(self.form_until) + self.settings.phase_timeout;
         if let Stage::Settling(settling) = &mut self.stage {
-            let until = *settling.patience.get_or_insert(until);
-            self.arm(until, out);
+            let deadline = *settling.lead_deadline.get_or_insert(deadline);
+            self.arm(deadline, out);
         }
     }
 
     /// Whether the map only grows, and some reachable nodes without a view are not in it yet. Their reports are
     /// in transit, and waiting lets all of them join at once (V7).
-    fn is_awaiting(&self) -> bool {
+    fn expects_joiners(&self) -> bool {
         if self.members().any(|identity| self.map.get(&identity.name) != Some(identity)) {
             return false;
         }
-        let comes = |report: &Arc<crate::wire::Report>| {
+        let is_joining = |report: &Arc<crate::wire::Report>| {
             let name = &report.origin.name;
             let unresponsive = self.unresponsive.contains_key(name) || report.unresponsive.contains(name);
-            let out = self.evictions.has(name) || unresponsive || !self.is_connected(name);
-            report.view.is_none() && !report.leaving && !out && !self.map.has(name)
+            let is_excluded = self.evictions.has(name) || unresponsive || !self.is_connected(name);
+            report.view.is_none() && !report.leaving && !is_excluded && !self.map.has(name)
         };
-        self.reports.iter().any(comes)
+        self.reports.iter().any(is_joining)
     }
 
     /// Returns when a node without a view may form its first view. The node waits ten times as long while it can reach
     /// nodes that are not in its map, or that rank before it. These are likely to admit it, and it would then have to
     /// leave its own view again.
-    fn forms_at(&self) -> Instant {
+    fn first_view_time(&self) -> Instant {
         let alone = self.map.len() == 1 && self.peers.values().any(|peer| peer.up);
-        let best = self.best(&self.picture(), 1);
-        let second = best.first().is_some_and(|&best| *self.reports.roster().name(best) != self.me.name);
-        if alone || second { self.form_until + self.settings.form_time * 9 } else { self.form_until }
+        let best = self.best_connected(&self.topology(), 1);
+        let is_outranked = best.first().is_some_and(|&best| *self.reports.roster().name(best) != self.me.name);
+        if alone || is_outranked { self.form_until + self.settings.form_time * 9 } else { self.form_until }
     }
 
     /// Makes a promise durable. Everything that relies on it waits for the write.
@@ -354,11 +354,11 @@ impl Integration {
 
     /// Writes the durable data, and returns the number of the write.
     pub(super) fn persist(&mut self, out: Out<'_>) -> u64 {
-        self.writes += 1;
+        self.last_write += 1;
         let evictions = self.evictions.all();
-        let (number, promised, cluster) = (self.writes, self.promised, self.cluster);
+        let (number, promised, cluster) = (self.last_write, self.promised, self.cluster);
         out.push(Effect::Persist { number, promised, evictions, cluster, features_used: self.features_used });
-        self.writes
+        self.last_write
     }
 
     /// Leaves the view, unless it was left before. From then on this member does not act on it (V3).
@@ -371,7 +371,7 @@ impl Integration {
 
     /// Handles the confirmation that a write is durable.
     pub fn on_persisted(&mut self, now: Now, number: u64, out: Out<'_>) {
-        self.durable = self.durable.max(number);
+        self.durable_write = self.durable_write.max(number);
         match &mut self.stage {
             Stage::Promising(following, write) if number >= *write => {
                 let (following, controller) = (following.clone(), following.proposal.id.controller.clone());
@@ -400,10 +400,10 @@ impl Integration {
         self.current = Some(view.clone());
         self.in_view = true;
         self.stable = false;
-        self.passed_over.clear();
-        self.peers.values_mut().for_each(|peer| peer.told = false);
+        self.skipped.clear();
+        self.peers.values_mut().for_each(|peer| peer.has_view = false);
         for member in &view.members {
-            self.reports.enter(&member.identity.name);
+            self.reports.intern(&member.identity.name);
         }
         self.overlay = Overlay::of_view(self.reports.roster(), view);
         self.history.insert(view.clone());

@@ -5,7 +5,7 @@ use alloc::{
     vec::Vec,
 };
 
-use super::{EXECUTORS, Fencer, Input};
+use super::{Fencer, Input, MAX_EXECUTORS};
 use crate::{
     database::fencing::{FenceChange, FenceState},
     types::{DeviceName, Duration, Instant, NodeName},
@@ -13,11 +13,11 @@ use crate::{
 };
 
 /// Time between two checks of a device by one member.
-const INTERVAL: Duration = Duration::from_secs(60);
+const CHECK_INTERVAL: Duration = Duration::from_secs(60);
 /// A check starts only while fewer than this many jobs are open.
-const AT_ONCE: usize = 8;
+const MAX_OPEN_JOBS: usize = 8;
 /// A report that comes this long after a device said "off" was sent by a running node.
-const IN_FLIGHT: Duration = Duration::from_secs(2);
+const MAX_REPORT_DELAY: Duration = Duration::from_secs(2);
 
 /// The check of one device for one node, by one member.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
@@ -35,7 +35,7 @@ pub struct DeviceCheck {
 /// All checks.
 #[derive(Clone, Hash, Debug, Default)]
 pub(super) struct Checks {
-    first: Instant,
+    first_due: Instant,
     by_target: BTreeMap<NodeName, Vec<DeviceCheck>>,
     /// Members that a device has reported as off, and when.
     suspects: BTreeMap<(DeviceName, NodeName), Instant>,
@@ -45,7 +45,7 @@ pub(super) struct Checks {
 
 impl Checks {
     pub fn starting_at(first: Instant) -> Self {
-        Self { first, ..Self::default() }
+        Self { first_due: first, ..Self::default() }
     }
 
     pub fn failing_executors(&self, target: &NodeName) -> BTreeSet<&NodeName> {
@@ -56,7 +56,7 @@ impl Checks {
 
     /// Notes that a device reports a node as off. A member may just have failed, so only its next report proves the
     /// device wrong.
-    pub fn suspect(&mut self, input: &Input<'_>, device: &DeviceName, node: &NodeName) {
+    pub fn add_suspect(&mut self, input: &Input<'_>, device: &DeviceName, node: &NodeName) {
         if input.members.contains(&node) {
             self.suspects.entry((device.clone(), node.clone())).or_insert(input.now);
         }
@@ -71,8 +71,8 @@ impl Fencer {
         }
         for device in state.config.devices.values().filter(|device| !device.is_watchdog) {
             for target in &device.nodes {
-                let executors = members.iter().copied().filter(|member| *member != target).take(EXECUTORS).cloned();
-                let due = self.checks.first;
+                let executors = members.iter().copied().filter(|member| *member != target).take(MAX_EXECUTORS).cloned();
+                let due = self.checks.first_due;
                 let check =
                     |executor| DeviceCheck { device: device.name.clone(), executor, result: None, due, job: None };
                 self.checks.by_target.entry(target.clone()).or_default().extend(executors.map(check));
@@ -93,7 +93,7 @@ impl Fencer {
 
     /// Makes all checks due, and forgets their results.
     pub fn check_now(&mut self) {
-        self.checks.first = Instant::ZERO;
+        self.checks.first_due = Instant::ZERO;
         for check in self.checks.by_target.values_mut().flatten() {
             self.jobs.cancel(check.job.take());
             (check.result, check.due) = (None, Instant::ZERO);
@@ -102,8 +102,9 @@ impl Fencer {
 
     /// Returns the members whose next report would show that a device has not switched them off.
     pub fn suspects(&self, now: Instant) -> impl Iterator<Item = &NodeName> {
-        let all = self.checks.suspects.iter().map(|((_, node), since)| (node, since)).chain(&self.checks.unconfirmed);
-        all.filter(move |(_, since)| now.since(**since) >= IN_FLIGHT).map(|(node, _)| node)
+        let entries =
+            self.checks.suspects.iter().map(|((_, node), since)| (node, since)).chain(&self.checks.unconfirmed);
+        entries.filter(move |(_, since)| now.since(**since) >= MAX_REPORT_DELAY).map(|(node, _)| node)
     }
 
     /// Returns whether a power-off test must stay open: its device may have hit another member, whose loss is not known yet.
@@ -111,13 +112,13 @@ impl Fencer {
         !self.checks.unconfirmed.is_empty()
     }
 
-    pub(super) fn on_sign_of_life(&mut self, now: Instant, from: &NodeName) {
-        self.checks.unconfirmed.retain(|node, since| node != from || now.since(*since) < IN_FLIGHT);
+    pub(super) fn on_member_alive(&mut self, now: Instant, from: &NodeName) {
+        self.checks.unconfirmed.retain(|node, since| node != from || now.since(*since) < MAX_REPORT_DELAY);
         if self.awaits_reports() {
             return;
         }
         for ((device, node), since) in self.checks.suspects.clone() {
-            if node == *from && now.since(since) >= IN_FLIGHT {
+            if node == *from && now.since(since) >= MAX_REPORT_DELAY {
                 self.record(FenceChange::Trust(device, node, false));
             }
         }
@@ -139,7 +140,8 @@ impl Fencer {
     fn step_check(&mut self, input: &Input<'_>, target: &NodeName, check: &mut DeviceCheck) {
         // Many devices allow only one session.
         let is_free = || {
-            self.jobs.open.len() < AT_ONCE && self.jobs.open.values().all(|(_, job, _)| job.device.name != check.device)
+            self.jobs.open.len() < MAX_OPEN_JOBS
+                && self.jobs.open.values().all(|(_, job, _)| job.device.name != check.device)
         };
         let is_switching_on = self.attempts.get(target).is_some_and(|attempt| attempt.switches_on);
         if check.job.is_none() && !is_switching_on && check.due <= input.now && is_free() {
@@ -147,9 +149,9 @@ impl Fencer {
         }
         let Some(result) = check.job.and_then(|id| self.jobs.finish(input.now, id)) else { return };
         // A device that switches the wrong machine also says "on". So no check restores trust.
-        if result == FenceResult::Off && !input.state.outlets.contains(&(check.device.clone(), target.clone())) {
-            self.checks.suspect(input, &check.device, target);
+        if result == FenceResult::Off && !input.state.power_offs.contains(&(check.device.clone(), target.clone())) {
+            self.checks.add_suspect(input, &check.device, target);
         }
-        (check.job, check.due, check.result) = (None, input.now + INTERVAL, Some(result));
+        (check.job, check.due, check.result) = (None, input.now + CHECK_INTERVAL, Some(result));
     }
 }

@@ -4,7 +4,7 @@ use alloc::{collections::BTreeSet, string::String, sync::Arc, vec::Vec};
 
 use super::Member;
 use crate::{
-    recovery::unit::{State, Unit, Want},
+    recovery::unit::{DesiredState, State, Unit},
     types::{Epoch, Instant, Slot, fencing::Device},
     wire::{FenceJob, FenceResult, Watchdog},
 };
@@ -15,7 +15,7 @@ pub struct FenceWork {
     /// The grant of the jobs.
     pub epoch: Epoch,
     /// The end of the right to act. No job starts later (F2).
-    pub right: Instant,
+    pub right_end: Instant,
     /// The jobs without a result. The agent cancels all others.
     pub jobs: Vec<FenceJob>,
     /// The watchdog to arm.
@@ -26,7 +26,7 @@ pub struct FenceWork {
 
 /// A result of fencing work.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum FenceFact {
+pub enum FenceEvent {
     /// The job with this grant and id has ended.
     Job(Epoch, u64, FenceResult),
     /// The state of the watchdog, and the serial numbers whose deadlines its feeder has.
@@ -38,26 +38,26 @@ impl Member {
     /// single instance (F5).
     pub(super) fn update_serial(&mut self, slot: &Slot) {
         let Some(unit) = self.units.get_mut(slot).filter(|unit| unit.service.is_exclusive()) else { return };
-        let may_run =
-            unit.is_live() || unit.want == Want::Run && unit.may_start && !matches!(unit.state, State::Failed(_));
+        let may_run = unit.is_live()
+            || unit.desired == DesiredState::Run && unit.may_start && !matches!(unit.state, State::Failed(_));
         if may_run != (unit.safety.serial != 0) {
-            self.serials += 1;
-            (unit.safety.serial, unit.safety.watchdog) = (if may_run { self.serials } else { 0 }, None);
-            self.unsaid = true;
+            self.last_serial += 1;
+            (unit.safety.serial, unit.safety.watchdog) = (if may_run { self.last_serial } else { 0 }, None);
+            self.needs_report = true;
         }
     }
 
     /// Returns the fencing work that the agent must be doing now.
     pub fn fence_work(&self, now: Instant) -> FenceWork {
-        let is_open = |job: &&FenceJob| self.right > now && !self.safety.results.contains_key(&job.id);
+        let is_open = |job: &&FenceJob| self.right_end > now && !self.safety.results.contains_key(&job.id);
         let deadline = |(slot, unit): (&Slot, &Unit)| {
-            let is_guarded = unit.guard.watchdog && unit.safety.serial != 0 && !unit.kept;
+            let is_guarded = unit.guard.watchdog && unit.safety.serial != 0 && !unit.keep_sent;
             is_guarded
-                .then(|| (slot.clone(), unit.safety.serial, self.right + unit.safety.loss_time + unit.stop_delay()))
+                .then(|| (slot.clone(), unit.safety.serial, self.right_end + unit.safety.loss_time + unit.stop_delay()))
         };
         FenceWork {
             epoch: self.epoch(),
-            right: self.right,
+            right_end: self.right_end,
             jobs: self.orders.jobs.iter().filter(is_open).cloned().collect(),
             watchdog: self.orders.watchdog.clone(),
             deadlines: self.orders.watchdog.iter().flat_map(|_| &self.units).filter_map(deadline).collect(),
@@ -65,15 +65,15 @@ impl Member {
     }
 
     /// Handles a result of fencing work.
-    pub fn on_fence_fact(&mut self, fact: FenceFact) {
-        self.unsaid = true;
-        match fact {
-            FenceFact::Job(epoch, id, result) => {
+    pub fn on_fence_event(&mut self, event: FenceEvent) {
+        self.needs_report = true;
+        match event {
+            FenceEvent::Job(epoch, id, result) => {
                 if epoch == self.epoch() && self.orders.jobs.iter().any(|job| job.id == id) {
                     self.safety.results.insert(id, result);
                 }
             }
-            FenceFact::Watchdog(state, serials) => {
+            FenceEvent::Watchdog(state, serials) => {
                 let term = state.as_ref().ok().map(|watchdog| watchdog.term);
                 for unit in self.units.values_mut() {
                     unit.safety.watchdog = term.filter(|_| serials.contains(&unit.safety.serial));

@@ -3,7 +3,7 @@
 
 use alloc::{collections::BTreeSet, string::String, sync::Arc, vec::Vec};
 
-use super::{Member, stops::STOP_SLACK};
+use super::{Member, stops::STOP_MARGIN};
 use crate::{
     recovery::{
         effect::{Effect, Out, ProbeResult, ProcessOrder},
@@ -16,15 +16,15 @@ use crate::{
 };
 
 /// Pause between two probes of storage on a node in maintenance. Its operator may mount the storage at any time (F1).
-const MAINTENANCE_PAUSE: Duration = Duration::from_secs(1);
+const MAINTENANCE_INTERVAL: Duration = Duration::from_secs(1);
 /// Age at which the result of such a probe expires, while the next one is under way.
 const MAINTENANCE_EXPIRY: Duration = Duration::from_secs(3);
 /// Pause between two probes of a resource whose programs are missing.
-const INSTALLATION_PAUSE: Duration = Duration::from_secs(30);
+const NOT_INSTALLED_INTERVAL: Duration = Duration::from_secs(30);
 
 impl Member {
     /// Begins the probes that are ordered and not done. A service that drops out of the orders is probed again later.
-    pub(super) fn probe(&mut self, out: Out<'_>) {
+    pub(super) fn start_probes(&mut self, out: Out<'_>) {
         let ordered: BTreeSet<_> = self.orders.probes.iter().collect();
         self.safety.probes.retain(|name, _| ordered.contains(name));
         self.probe_times.retain(|name, _| ordered.contains(name));
@@ -42,11 +42,11 @@ impl Member {
             }
         }
         due.into_iter().for_each(|service| self.begin_probe(service, out));
-        let (probing, before) = (&self.probing, self.safety.failed_probes.len());
+        let (probing, count_before) = (&self.probing, self.safety.failed_probes.len());
         self.safety.failed_probes.retain(|name, _| probing.contains_key(name));
-        self.unsaid |= self.safety.failed_probes.len() != before;
+        self.needs_report |= self.safety.failed_probes.len() != count_before;
         if probing.len() == self.safety.failed_probes.len() {
-            self.unsaid |= core::mem::take(&mut self.safety.is_new);
+            self.needs_report |= core::mem::take(&mut self.safety.is_new);
         }
     }
 
@@ -74,10 +74,10 @@ impl Member {
                 self.orders.in_maintenance && (service.is_storage() || self.orders.fenced_resources.contains(name));
             let age = now.since(*time);
             if is_in_doubt && age >= MAINTENANCE_EXPIRY {
-                self.unsaid |= self.safety.probes.remove(name).is_some();
+                self.needs_report |= self.safety.probes.remove(name).is_some();
             }
-            if is_in_doubt && age >= MAINTENANCE_PAUSE
-                || self.safety.not_installed.contains(name) && age >= INSTALLATION_PAUSE
+            if is_in_doubt && age >= MAINTENANCE_INTERVAL
+                || self.safety.not_installed.contains(name) && age >= NOT_INSTALLED_INTERVAL
             {
                 due.push(service.clone());
             }
@@ -88,17 +88,17 @@ impl Member {
     /// Repeats the probe of a service, if it has a result.
     pub(super) fn probe_again(&mut self, name: &ServiceName, out: Out<'_>) {
         if self.safety.probes.remove(name).is_some() {
-            self.probe(out);
+            self.start_probes(out);
         }
     }
 
     /// Reports a probe without a result, and repeats it.
-    pub(super) fn on_probe_failure(&mut self, slot: Slot, why: String, out: Out<'_>) {
+    pub(super) fn on_probe_failure(&mut self, slot: Slot, reason: String, out: Out<'_>) {
         self.probing.remove(&slot.service);
         self.safety.probes.remove(&slot.service);
-        self.unsaid |= self.safety.failed_probes.get(&slot.service) != Some(&why);
-        self.safety.failed_probes.insert(slot.service, why);
-        self.probe(out);
+        self.needs_report |= self.safety.failed_probes.get(&slot.service) != Some(&reason);
+        self.safety.failed_probes.insert(slot.service, reason);
+        self.start_probes(out);
     }
 
     pub(super) fn on_probe(&mut self, now: Instant, slot: Slot, result: ProbeResult, out: Out<'_>) {
@@ -107,22 +107,22 @@ impl Member {
         self.probe_times.insert(slot.service.clone(), now);
         self.safety.not_installed.retain(|name| *name != slot.service);
         self.safety.not_installed.extend((result == ProbeResult::NotInstalled).then(|| slot.service.clone()));
-        self.unsaid = true;
+        self.needs_report = true;
         if result == ProbeResult::Present {
-            let known = self.units.remove(&slot).filter(|unit| unit.service.version == service.version);
-            if known.is_none() {
+            let existing = self.units.remove(&slot).filter(|unit| unit.service.version == service.version);
+            if existing.is_none() {
                 self.claims.release(&slot, out);
             }
-            let mut unit = known.unwrap_or_else(|| Unit::new(service, 0, 0));
+            let mut unit = existing.unwrap_or_else(|| Unit::new(service, 0, 0));
             (unit.state, unit.may_start) = (State::Stray, false);
             unit.safety.is_from_probe = true;
             self.add_stray(slot, unit, "a probe found it running");
         }
-        self.probe(out);
+        self.start_probes(out);
     }
 
     pub(super) fn on_leftover(&mut self, now: Instant, slot: Slot, mut unit: Unit) {
-        self.runs = self.runs.max(unit.run);
+        self.last_run = self.last_run.max(unit.run);
         // The duty of the instance may name the watchdog.
         unit.guard.watchdog = unit.service.safeguards.fencing != Fencing::None;
         // An instance without a definition may be in maintenance, so the primary decides when it ends.
@@ -131,13 +131,13 @@ impl Member {
             return self.add_stray(slot, unit, "its files in the data folder are lost or damaged, so it must restart");
         }
         unit.state = State::Stopping { failed: false };
-        unit.stop_deadline = Some(now + unit.service.stop_timeout + STOP_SLACK);
+        unit.stop_deadline = Some(now + unit.service.stop_timeout + STOP_MARGIN);
         self.add_stray(slot, unit, "an earlier run of it has not ended");
     }
 
-    fn add_stray(&mut self, slot: Slot, mut unit: Unit, why: &str) {
+    fn add_stray(&mut self, slot: Slot, mut unit: Unit, reason: &str) {
         unit.safety.is_stray = true;
-        unit.say(why);
+        unit.set_reason(reason);
         self.units.insert(slot.clone(), unit);
         self.update_serial(&slot);
         self.dirty.insert(slot);

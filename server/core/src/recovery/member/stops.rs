@@ -6,8 +6,8 @@ use core::iter::successors;
 use super::Member;
 use crate::{
     recovery::{
-        effect::{Effect, FailureKind, News, Out, ProcessOrder},
-        unit::{State, Unit, Want},
+        effect::{Effect, FailureKind, Out, ProcessOrder, RecoveryUpdate},
+        unit::{DesiredState, State, Unit},
     },
     types::{
         Duration, Instant, ServiceName, Slot,
@@ -18,22 +18,22 @@ use crate::{
 /// Reason for an instance that stops without quorum. It stays until the next orders.
 pub(super) const NO_QUORUM: &str = "there is no quorum";
 /// Time beyond the stop timeout after which a stop counts as failed.
-pub(super) const STOP_SLACK: Duration = Duration::from_secs(1);
+pub(super) const STOP_MARGIN: Duration = Duration::from_secs(1);
 /// Time for which an agent stays after the last stop of a shutdown, so that clients see the result.
 const SHUTDOWN_LINGER: Duration = Duration::from_secs(1);
 
 impl Unit {
     /// Returns whether the dependencies of this instance should wait for its end.
     fn holds_dependencies(&self) -> bool {
-        (self.is_up() || matches!(self.state, State::Stopping { .. })) && !self.kept && !self.safety.is_stuck
+        (self.is_up() || matches!(self.state, State::Stopping { .. })) && !self.keep_sent && !self.safety.is_stuck
     }
 }
 
 impl Member {
     fn dependents<'a>(&'a self, slot: &'a Slot) -> impl Iterator<Item = &'a Unit> {
-        self.units
-            .values()
-            .filter(|unit| unit.holds_dependencies() && unit.service.needs().any(|on| *on == slot.service))
+        self.units.values().filter(|unit| {
+            unit.holds_dependencies() && unit.service.dependencies().any(|dependency| *dependency == slot.service)
+        })
     }
 
     /// Returns whether a dependent is stopping, or is going to stop because it requires the instance.
@@ -60,31 +60,31 @@ impl Member {
             self.units.values().filter(|unit| unit.safety.is_stuck && !unit.service.safeguards.fence_on_stop_failure);
         !self.leaving
             && self.claims.token(slot).is_some()
-            && self.units.get(slot).is_some_and(|unit| !self.is_over(unit, now))
+            && self.units.get(slot).is_some_and(|unit| !self.is_right_expired(unit, now))
             && stuck.any(|unit| self.earlier_members(unit).any(|name| *name == slot.service))
     }
 
     /// Stops an instance that has lost its name, within its `loss_timeout`. A duty keeps other nodes from starting the
     /// instance, so with a duty it may also use the rest of its `grace` (U7). Its runner gets no further right, and so
     /// enforces that limit.
-    pub(super) fn lose(&mut self, now: Instant, slot: &Slot, why: &str, out: Out<'_>) {
+    pub(super) fn on_name_lost(&mut self, now: Instant, slot: &Slot, reason: &str, out: Out<'_>) {
         let has_dependents = self.dependents(slot).next().is_some();
         let has_duty = self.units.get(slot).filter(|unit| unit.has_duty());
-        let rest = has_duty.map_or(Duration::ZERO, |unit| self.deadline(unit).since(now));
-        let Some(unit) = self.units.get_mut(slot).filter(|unit| !unit.kept) else { return };
+        let remaining = has_duty.map_or(Duration::ZERO, |unit| self.deadline(unit).since(now));
+        let Some(unit) = self.units.get_mut(slot).filter(|unit| !unit.keep_sent) else { return };
         self.dirty.insert(slot.clone());
         if unit.is_live() {
             // A runner names the cause of a failed stop only once.
             if !unit.safety.is_stuck {
-                unit.say(why);
+                unit.set_reason(reason);
             }
             let Service { loss_timeout, stop_timeout, .. } = *unit.service;
-            let (within, delay) = ((loss_timeout + rest).min(stop_timeout.max(loss_timeout)), unit.stop_delay());
+            let (timeout, delay) = ((loss_timeout + remaining).min(stop_timeout.max(loss_timeout)), unit.stop_delay());
             if has_dependents && unit.is_up() && !delay.is_zero() {
                 (unit.state, unit.deferred_stop) =
-                    (State::Stopping { failed: false }, Some((now + delay.max(rest), within)));
+                    (State::Stopping { failed: false }, Some((now + delay.max(remaining), timeout)));
             } else {
-                self.stop(now, slot, within, false, out);
+                self.stop(now, slot, timeout, false, out);
             }
         } else if matches!(unit.state, State::Claiming | State::Backoff(_)) {
             unit.state = State::Waiting;
@@ -92,9 +92,9 @@ impl Member {
     }
 
     /// Stops an instance that has failed. All its processes must end before it starts again.
-    pub(super) fn fail_live(&mut self, now: Instant, slot: &Slot, why: &str, out: Out<'_>) {
+    pub(super) fn stop_failed(&mut self, now: Instant, slot: &Slot, reason: &str, out: Out<'_>) {
         if let Some(unit) = self.units.get_mut(slot) {
-            unit.say(why);
+            unit.set_reason(reason);
         }
         self.stop_after_dependents(now, slot, true, out);
     }
@@ -104,13 +104,13 @@ impl Member {
     pub(super) fn stop_after_dependents(&mut self, now: Instant, slot: &Slot, failed: bool, out: Out<'_>) {
         let delay = self.own_stop_time().filter(|_| self.awaits_dependents(slot) || self.is_pinned(now, slot));
         let Some(unit) = self.units.get_mut(slot) else { return };
-        let within = unit.service.stop_timeout;
+        let timeout = unit.service.stop_timeout;
         match delay.filter(|_| unit.state == State::Ready) {
             Some(delay) => {
-                (unit.state, unit.deferred_stop) = (State::Stopping { failed }, Some((now + delay, within)));
+                (unit.state, unit.deferred_stop) = (State::Stopping { failed }, Some((now + delay, timeout)));
                 self.dirty.insert(slot.clone());
             }
-            None => self.stop(now, slot, within, failed, out),
+            None => self.stop(now, slot, timeout, failed, out),
         }
     }
 
@@ -120,48 +120,54 @@ impl Member {
             Some((until, _)) => (until <= now || !self.awaits_dependents(slot)) && !self.is_pinned(now, slot),
             None => {
                 let lacks_quorum =
-                    unit.needs_right() && !unit.inherits && self.right_of(unit) + unit.service.grace <= now;
+                    unit.needs_right() && !unit.is_inherited && self.right_end_of(unit) + unit.service.grace <= now;
                 unit.is_up()
-                    && (self.is_over(unit, now) || lacks_quorum && !self.dependents(slot).any(Unit::needs_right))
+                    && (self.is_right_expired(unit, now)
+                        || lacks_quorum && !self.dependents(slot).any(Unit::needs_right))
             }
         };
         let slots: Vec<Slot> = self.units.iter().filter(is_due).map(|(slot, _)| slot.clone()).collect();
         for slot in slots {
             let Some(unit) = self.units.get_mut(&slot) else { continue };
-            if let (Some((_, within)), State::Stopping { failed }) = (unit.deferred_stop, unit.state) {
-                self.stop(now, &slot, within, failed, out);
+            if let (Some((_, timeout)), State::Stopping { failed }) = (unit.deferred_stop, unit.state) {
+                self.stop(now, &slot, timeout, failed, out);
                 continue;
             }
             let has_ticket = self.leases.deadline(&unit.service).is_none_or(|deadline| deadline > now);
-            unit.say(if has_ticket { NO_QUORUM } else { "its ticket was not renewed" });
+            unit.set_reason(if has_ticket { NO_QUORUM } else { "its ticket was not renewed" });
             if unit.service.without_quorum == WithoutQuorum::Freeze && unit.state == State::Ready {
                 unit.state = State::Frozen;
                 out.push(Effect::Order(ProcessOrder::Freeze { slot: slot.clone(), run: unit.run }));
                 self.dirty.insert(slot);
             } else {
-                let within = unit.service.loss_timeout;
-                self.stop(now, &slot, within, false, out);
+                let timeout = unit.service.loss_timeout;
+                self.stop(now, &slot, timeout, false, out);
             }
         }
     }
 
-    pub(super) fn stop(&mut self, now: Instant, slot: &Slot, within: Duration, failed: bool, out: Out<'_>) {
+    pub(super) fn stop(&mut self, now: Instant, slot: &Slot, timeout: Duration, failed: bool, out: Out<'_>) {
         let Some(unit) = self.units.get_mut(slot) else { return };
-        let is_lost = is_lost(&unit.service, &self.lost);
-        let within = if is_lost { self.leases.stop_time(now, &unit.service).min(within) } else { within };
+        let is_lost = is_ticket_lost(&unit.service, &self.lost_tickets);
+        let timeout = if is_lost { self.leases.stop_time(now, &unit.service).min(timeout) } else { timeout };
         if unit.state == State::Stray && unit.safety.is_from_probe {
-            out.push(Effect::Publish(News::Failure(FailureKind::Stray, unit.report(slot, None))));
+            out.push(Effect::Publish(RecoveryUpdate::Failure(FailureKind::Stray, unit.report(slot, None))));
         }
         out.push(Effect::Order(if unit.state == State::Stray {
-            self.runs += 1;
-            (unit.run, unit.is_adoption) = (self.runs, false);
+            self.last_run += 1;
+            (unit.run, unit.is_adoption) = (self.last_run, false);
             let requires_fencing = self.orders.fenced_resources.contains(&slot.service);
-            ProcessOrder::Clean { slot: slot.clone(), run: unit.run, service: unit.service.clone(), requires_fencing }
+            ProcessOrder::StopStray {
+                slot: slot.clone(),
+                run: unit.run,
+                service: unit.service.clone(),
+                requires_fencing,
+            }
         } else {
-            ProcessOrder::Stop { slot: slot.clone(), run: unit.run, within }
+            ProcessOrder::Stop { slot: slot.clone(), run: unit.run, timeout }
         }));
         (unit.state, unit.deferred_stop) = (State::Stopping { failed }, None);
-        unit.stop_deadline.get_or_insert(now + within.max(unit.service.stop_timeout) + STOP_SLACK);
+        unit.stop_deadline.get_or_insert(now + timeout.max(unit.service.stop_timeout) + STOP_MARGIN);
         self.dirty.insert(slot.clone());
     }
 
@@ -181,22 +187,26 @@ impl Member {
     }
 
     /// Shortens the stops of instances whose ticket was lost during the stop.
-    pub(super) fn hurry(&self, now: Instant, out: Out<'_>) {
-        let ends = |unit: &Unit| matches!(unit.state, State::Stopping { .. }) && is_lost(&unit.service, &self.lost);
-        for (slot, unit) in self.units.iter().filter(|(_, unit)| ends(unit)) {
-            let (slot, within) = (slot.clone(), self.leases.stop_time(now, &unit.service));
-            out.push(Effect::Order(ProcessOrder::Stop { slot, run: unit.run, within }));
+    pub(super) fn shorten_stops(&self, now: Instant, out: Out<'_>) {
+        let must_shorten = |unit: &Unit| {
+            matches!(unit.state, State::Stopping { .. }) && is_ticket_lost(&unit.service, &self.lost_tickets)
+        };
+        for (slot, unit) in self.units.iter().filter(|(_, unit)| must_shorten(unit)) {
+            let (slot, timeout) = (slot.clone(), self.leases.stop_time(now, &unit.service));
+            out.push(Effect::Order(ProcessOrder::Stop { slot, run: unit.run, timeout }));
         }
     }
 
     /// Tells each runner which instances must end before its own instance if the agent is gone.
-    pub(super) fn tell_dependents(&mut self, out: Out<'_>) {
-        let mut all: BTreeMap<ServiceName, Vec<Slot>> = BTreeMap::new();
+    pub(super) fn send_dependents(&mut self, out: Out<'_>) {
+        let mut by_service: BTreeMap<ServiceName, Vec<Slot>> = BTreeMap::new();
         for (slot, unit) in self.units.iter().filter(|(_, unit)| unit.holds_dependencies() && unit.needs_right()) {
-            unit.service.needs().for_each(|on| all.entry(on.clone()).or_default().push(slot.clone()));
+            unit.service
+                .dependencies()
+                .for_each(|dependency| by_service.entry(dependency.clone()).or_default().push(slot.clone()));
         }
         for (slot, unit) in &mut self.units {
-            let dependents = all.get(&slot.service).cloned().unwrap_or_default();
+            let dependents = by_service.get(&slot.service).cloned().unwrap_or_default();
             if unit.state == State::Ready && unit.dependents != dependents && !self.is_seat {
                 unit.dependents.clone_from(&dependents);
                 out.push(Effect::Order(ProcessOrder::Dependents { slot: slot.clone(), run: unit.run, dependents }));
@@ -213,21 +223,21 @@ impl Member {
             if unit.stop_deadline.is_some_and(|deadline| deadline <= now)
                 && !core::mem::replace(&mut unit.safety.is_stuck, true)
             {
-                self.unsaid = true;
-                out.push(Effect::Publish(News::Failure(FailureKind::Stop, unit.report(slot, None))));
+                self.needs_report = true;
+                out.push(Effect::Publish(RecoveryUpdate::Failure(FailureKind::Stop, unit.report(slot, None))));
             }
             if unit.retry_end.is_some_and(|end| end <= now) || pinned.contains(slot) {
-                self.unsaid |= !core::mem::replace(&mut unit.late, true);
+                self.needs_report |= !core::mem::replace(&mut unit.late, true);
             }
         }
-        self.tell_dependents(out);
-        if self.shutdown.is_some() && self.patience().is_some() {
+        self.send_dependents(out);
+        if self.shutdown.is_some() && self.leave_timeout().is_some() {
             self.shutdown = Some(now);
         }
     }
 
     /// Stops the instances of a leaving node that has no primary to order it.
-    pub fn stop_alone(&mut self, now: Instant, out: Out<'_>) {
+    pub fn stop_without_primary(&mut self, now: Instant, out: Out<'_>) {
         if !self.leaving {
             return;
         }
@@ -237,8 +247,8 @@ impl Member {
             !self.is_seat && Some(unit.level) >= barrier && self.dependents(slot).next().is_none()
         };
         for slot in self.units.iter().filter(is_next).map(|(slot, _)| slot.clone()).collect::<Vec<_>>() {
-            if let Some(unit) = self.units.get_mut(&slot).filter(|unit| !unit.kept) {
-                unit.want = Want::Stop;
+            if let Some(unit) = self.units.get_mut(&slot).filter(|unit| !unit.keep_sent) {
+                unit.desired = DesiredState::Stop;
                 self.advance(now, &slot, out);
             }
         }
@@ -248,17 +258,19 @@ impl Member {
         stop_time(
             self.units
                 .values()
-                .filter(|unit| unit.is_live() && !unit.kept && (unit.state, unit.want) != (State::Stray, Want::Run))
+                .filter(|unit| {
+                    unit.is_live() && !unit.keep_sent && (unit.state, unit.desired) != (State::Stray, DesiredState::Run)
+                })
                 .filter(|unit| !(self.leaving && unit.safety.is_stuck && unit.late))
                 .map(|unit| (unit.level, &*unit.service)),
         )
     }
 
     /// Returns how long a departure may have to wait for services; none if it need not wait.
-    pub fn patience(&self) -> Option<Duration> {
+    pub fn leave_timeout(&self) -> Option<Duration> {
         let for_others = Some(self.orders.stop_time).filter(|time| !time.is_zero());
         // A failed stop must reach the cluster database first.
-        self.own_stop_time().max(for_others).map(|time| time + STOP_SLACK * 2)
+        self.own_stop_time().max(for_others).map(|time| time + STOP_MARGIN * 2)
     }
 
     /// Returns the time at which the agent leaves, if the cluster shuts down. The time is postponed while services
@@ -269,6 +281,6 @@ impl Member {
 }
 
 /// Returns whether the cluster has lost the ticket of a service, so that another site may run it soon.
-fn is_lost(service: &Service, lost: &[ServiceName]) -> bool {
+fn is_ticket_lost(service: &Service, lost: &[ServiceName]) -> bool {
     service.ticket.as_ref().is_some_and(|ticket| lost.contains(ticket))
 }

@@ -5,13 +5,13 @@ use core::{cmp::Reverse, hash::Hasher};
 
 use siphasher::sip::SipHasher13;
 
-use super::{Facts, Places, Site, of_service};
+use super::{PlacementFacts, PlacementHost, Placer, of_service};
 use crate::{
     types::{NodeName, ServiceName, Slot, service::Service},
     wire::Trouble,
 };
 
-/// A failure as in [`Facts::failed`]. The default means no failure, and an earlier failure ranks lower.
+/// A failure as in [`PlacementFacts::failed`]. The default means no failure, and an earlier failure ranks lower.
 type FailureRank = (bool, u64);
 
 /// The cost of a node for an instance. The first field that differs decides, and the lower value wins.
@@ -33,7 +33,7 @@ struct Cost {
     /// The position of the node among the preferred ones.
     preference: usize,
     /// The number of the service's instances on nodes with the same value of the `spread` label.
-    in_domain: usize,
+    domain_count: usize,
     /// Whether the instance does not run on this node yet (U1).
     is_move: bool,
     /// The number of all instances on this node.
@@ -64,24 +64,31 @@ struct GroupCost {
     failed_members: usize,
 }
 
-impl Places<'_> {
+impl Placer<'_> {
     /// Returns the node for one of `count` instances of a service.
-    pub(super) fn best_site<'s>(&self, service: &Service, count: u32, sites: Vec<&'s Site>) -> Option<&'s Site> {
+    pub(super) fn best_site<'s>(
+        &self,
+        service: &Service,
+        count: u32,
+        sites: Vec<&'s PlacementHost>,
+    ) -> Option<&'s PlacementHost> {
         let mut candidates = sites.into_iter().map(|site| (self.cost(service, count, site), site)).collect();
-        self.drop_vain_moves(service, &mut candidates);
+        self.drop_useless_moves(service, &mut candidates);
         rank_by_latest_failure(&mut candidates);
         candidates.into_iter().min_by_key(|(cost, _)| *cost).map(|(_, site)| site)
     }
 
     /// Removes the nodes on which a group would only repeat the failures of its later members. A move restarts the
     /// working members (U1).
-    fn drop_vain_moves(&self, service: &Service, candidates: &mut Vec<(Cost, &Site)>) {
-        let Facts { failed, recent_failures, .. } = self.facts;
-        let runs = |site: &Site| self.is_running_on(&service.name, site);
+    fn drop_useless_moves(&self, service: &Service, candidates: &mut Vec<(Cost, &PlacementHost)>) {
+        let PlacementFacts { failed, recent_failures, .. } = self.facts;
+        let runs = |site: &PlacementHost| self.is_running_on(&service.name, site);
         let has_failed = |cost: &Cost| cost.failure == FailureRank::default() && cost.group.failed_members > 0;
-        let Some(&(cost, home)) = candidates.iter().find(|(cost, site)| has_failed(cost) && runs(site)) else { return };
-        let names = failed.keys().filter(|(_, node)| *node == home.name).map(|(name, _)| name);
-        let names: Vec<_> = names.filter(|name| self.catalog.follows(name, &service.name)).collect();
+        let Some(&(cost, current_site)) = candidates.iter().find(|(cost, site)| has_failed(cost) && runs(site)) else {
+            return;
+        };
+        let names = failed.keys().filter(|(_, node)| *node == current_site.name).map(|(name, _)| name);
+        let names: Vec<_> = names.filter(|name| self.catalog.is_same_or_later_member(name, &service.name)).collect();
         candidates.retain(|(other, site)| {
             let has_more_members = other.group.members < cost.group.members;
             runs(site)
@@ -90,18 +97,18 @@ impl Places<'_> {
         });
     }
 
-    fn cost(&self, service: &Service, count: u32, site: &Site) -> Cost {
+    fn cost(&self, service: &Service, count: u32, site: &PlacementHost) -> Cost {
         let placement = &service.placement;
-        let own = |slot: &Slot| slot.service == service.name && slot.index < count;
-        let wanted = self.facts.moves.iter().any(|(slot, node)| own(slot) && *node == site.name);
+        let is_own_slot = |slot: &Slot| slot.service == service.name && slot.index < count;
+        let is_move_target = self.facts.moves.iter().any(|(slot, node)| is_own_slot(slot) && *node == site.name);
         let stays = |slot: &Slot| self.facts.moves.get(slot).is_none_or(|node| *node == site.name);
         let mut running = of_service(&self.facts.running, &service.name);
-        let runs = running.any(|(slot, node)| own(slot) && *node == site.name && stays(slot));
+        let runs = running.any(|(slot, node)| is_own_slot(slot) && *node == site.name && stays(slot));
         let preferred = placement.preferred.iter().position(|name| *name == site.name);
         Cost {
-            is_unwanted: !wanted && !self.is_immobile(service, site),
+            is_unwanted: !is_move_target && !self.is_immobile(service, site),
             displaced_rank: self.displaced_rank(service, site, runs),
-            misses_requirement: self.misses(service, &site.name),
+            misses_requirement: self.lacks_requirement(service, &site.name),
             health: match self.facts.troubles.get(&(service.name.clone(), site.name.clone())) {
                 None => SiteHealth::Good,
                 Some((Trouble::EarlierFailure, _)) => SiteHealth::EarlierFailure,
@@ -112,56 +119,65 @@ impl Places<'_> {
             group: self.group_cost(&service.name, site),
             breaks_keep: placement.keep && !runs,
             preference: preferred.unwrap_or(placement.preferred.len()),
-            in_domain: placement.spread.as_ref().map_or(0, |key| self.in_domain(service, key, site)),
+            domain_count: placement.spread.as_ref().map_or(0, |key| self.count_in_domain(service, key, site)),
             is_move: !runs,
             load: self.load.get(&site.name).copied().unwrap_or_default(),
-            hash: rendezvous(&service.name, &site.name),
+            hash: rendezvous_hash(&service.name, &site.name),
         }
     }
 
     /// Returns the rivals of a service that are on a node now.
-    fn conflicts<'b>(&'b self, service: &'b Service, site: &'b Site) -> impl Iterator<Item = &'b ServiceName> {
-        self.rivals(service).filter(move |other| self.catalog.is_wanted(other) && self.is_running_on(other, site))
+    fn running_rivals<'b>(
+        &'b self,
+        service: &'b Service,
+        site: &'b PlacementHost,
+    ) -> impl Iterator<Item = &'b ServiceName> {
+        self.anti_affinities(service)
+            .filter(move |other| self.catalog.is_wanted(other) && self.is_running_on(other, site))
     }
 
     /// Returns whether a service runs on a node now, wherever it is being placed.
-    pub(super) fn is_running_on(&self, service: &ServiceName, site: &Site) -> bool {
+    pub(super) fn is_running_on(&self, service: &ServiceName, site: &PlacementHost) -> bool {
         of_service(&self.facts.running, service).any(|(_, node)| *node == site.name)
     }
 
     /// Returns the highest rank among the services that would have to leave a node for this service. If this service
     /// already `runs` there, only services without another place count.
-    fn displaced_rank(&self, service: &Service, site: &Site, runs: bool) -> Option<usize> {
+    fn displaced_rank(&self, service: &Service, site: &PlacementHost, runs: bool) -> Option<usize> {
         // A rival that fails to stop makes no room.
-        let mut failed_stops = self.rivals(service).flat_map(|other| of_service(&self.facts.failed_stops, other));
+        let mut failed_stops =
+            self.anti_affinities(service).flat_map(|other| of_service(&self.facts.failed_stops, other));
         if failed_stops.any(|(_, node)| *node == site.name) {
             return Some(usize::MAX);
         }
-        let has_other_place = |other: &Service| {
-            self.facts.sites.iter().any(|to| to.name != site.name && self.obstacle(other, &[], to).is_none())
+        let has_other_node = |other: &Service| {
+            self.facts
+                .hosts
+                .iter()
+                .any(|target| target.name != site.name && self.obstacle(other, &[], target).is_none())
         };
-        let displaced = self.conflicts(service, site).filter_map(|other| self.pending.get(other));
-        displaced.filter(|(_, other)| !runs || !has_other_place(other)).map(|(rank, _)| *rank).max()
+        let displaced = self.running_rivals(service, site).filter_map(|other| self.pending.get(other));
+        displaced.filter(|(_, other)| !runs || !has_other_node(other)).map(|(rank, _)| *rank).max()
     }
 
     /// Counts the services that can follow this service to a node, directly or in a chain (U6), and how many of them
     /// have failed there. Failures may be temporary, so they do not drive a group to a node where it can never run
     /// (U2). On a node where this service runs, `apart` counts only for a member that it keeps down. Otherwise the
     /// group would move whenever other services come and go (U1).
-    fn group_cost(&self, service: &ServiceName, site: &Site) -> GroupCost {
+    fn group_cost(&self, service: &ServiceName, site: &PlacementHost) -> GroupCost {
         let runs = self.is_running_on(service, site);
         let can_run = |other: &&Service| {
-            let has_rival =
-                self.conflicts(other, site).next().is_some() || self.rivals(other).any(|rival| self.runs(rival, site));
+            let has_rival = self.running_rivals(other, site).next().is_some()
+                || self.anti_affinities(other).any(|rival| self.is_placed_on(rival, site));
             let is_excluded = has_rival && (!runs || self.is_displaced(other, site));
             !is_excluded && other.placement.allows(&site.name) && self.unmet_need(other, site).is_none()
         };
         let followers = |name: &ServiceName| self.followers.get(name).into_iter().flatten().copied().filter(can_run);
-        let (mut open, mut members, mut failures) = (Vec::from_iter(followers(service)), 0, Vec::new());
-        while let Some(member) = open.pop() {
+        let (mut unvisited, mut members, mut failures) = (Vec::from_iter(followers(service)), 0, Vec::new());
+        while let Some(member) = unvisited.pop() {
             members += 1;
             failures.extend(self.facts.failed.get(&(member.name.clone(), site.name.clone())).copied());
-            open.extend(followers(&member.name).filter(|next| next.name != *service));
+            unvisited.extend(followers(&member.name).filter(|next| next.name != *service));
         }
         let failure = failures.iter().copied().max().unwrap_or_default();
         GroupCost { members: Reverse(members), failure, failed_members: failures.len() }
@@ -169,27 +185,30 @@ impl Places<'_> {
 
     /// Returns whether a group member that requires its predecessor runs nowhere, and a rival of higher rank occupies
     /// this node.
-    fn is_displaced(&self, member: &Service, site: &Site) -> bool {
+    fn is_displaced(&self, member: &Service, site: &PlacementHost) -> bool {
         let rank = |name: &ServiceName| self.pending.get(name).map_or(usize::MAX, |(rank, _)| *rank);
         // A rival in the same group would move along with it.
         let first = |service: &Service| self.catalog.group_chain(service).last().map(|first| first.name.clone());
-        let is_stranger =
+        let is_in_other_group =
             |name: &ServiceName| self.catalog.services.get(name).is_some_and(|rival| first(rival) != first(member));
         member.placement.with.as_ref().is_some_and(|with| member.requires.contains(with))
             && of_service(&self.facts.running, &member.name).next().is_none()
-            && self.conflicts(member, site).any(|rival| rank(rival) > rank(&member.name) && is_stranger(rival))
+            && self
+                .running_rivals(member, site)
+                .any(|rival| rank(rival) > rank(&member.name) && is_in_other_group(rival))
     }
 
     /// Returns the number of instances on nodes that have the same value of a label as this node.
-    fn in_domain(&self, service: &Service, key: &str, site: &Site) -> usize {
-        let value = |site: &Site| site.labels.iter().find(|(other, _)| other == key).map(|(_, value)| value.clone());
-        let own = value(site);
-        self.facts.sites.iter().filter(|site| self.runs(&service.name, site) && value(site) == own).count()
+    fn count_in_domain(&self, service: &Service, key: &str, site: &PlacementHost) -> usize {
+        let value =
+            |site: &PlacementHost| site.labels.iter().find(|(other, _)| other == key).map(|(_, value)| value.clone());
+        let domain = value(site);
+        self.facts.hosts.iter().filter(|site| self.is_placed_on(&service.name, site) && value(site) == domain).count()
     }
 }
 
 /// Makes a group that has failed on all its nodes try them in turn, whichever member has failed there (U3).
-fn rank_by_latest_failure(candidates: &mut [(Cost, &Site)]) {
+fn rank_by_latest_failure(candidates: &mut [(Cost, &PlacementHost)]) {
     let latest = |cost: &Cost| cost.failure.max(cost.group.failure);
     if candidates.iter().all(|(cost, _)| latest(cost) != FailureRank::default()) {
         for (cost, _) in candidates {
@@ -198,7 +217,7 @@ fn rank_by_latest_failure(candidates: &mut [(Cost, &Site)]) {
     }
 }
 
-fn rendezvous(service: &ServiceName, node: &NodeName) -> u64 {
+fn rendezvous_hash(service: &ServiceName, node: &NodeName) -> u64 {
     let mut hasher = SipHasher13::new();
     hasher.write(service.as_str().as_bytes());
     hasher.write(node.as_str().as_bytes());

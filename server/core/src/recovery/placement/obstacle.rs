@@ -3,7 +3,7 @@
 use alloc::string::String;
 use core::fmt;
 
-use super::{Places, Site, of_service};
+use super::{PlacementHost, Placer, of_service};
 use crate::types::{
     Network, Reach, ServiceName, Slot,
     service::{Service, Units, WithoutQuorum},
@@ -21,7 +21,7 @@ pub enum Obstacle {
     /// Maintenance is active, so nothing is started.
     Maintenance,
     /// The instance may still run on the node: it was in maintenance when the node left, and has not been seen since.
-    Kept,
+    Unconfirmed,
     /// The instance may still run on the node: the node is lost, and there is no proof yet.
     Unfenced,
     /// Quorum is about to end.
@@ -37,11 +37,11 @@ pub enum Obstacle {
     /// Another instance of the service runs on the node.
     Occupied,
     /// No instance of this other service runs on the node.
-    Without(ServiceName),
+    MissingColocated(ServiceName),
     /// This other service runs on the node, and the two must run apart.
     Apart(ServiceName),
     /// This required service runs nowhere.
-    Lacks(ServiceName),
+    MissingRequirement(ServiceName),
     /// The instance starts after this service, which waits for a proof.
     After(ServiceName),
     /// This cluster does not have this ticket.
@@ -59,7 +59,7 @@ impl fmt::Display for Obstacle {
             Self::Leaving => f.write_str("leaving the cluster"),
             Self::Drained => f.write_str("drained"),
             Self::Maintenance => f.write_str("in maintenance, so nothing is started"),
-            Self::Kept => f.write_str(
+            Self::Unconfirmed => f.write_str(
                 "absent since maintenance, a failed stop or a start with fencing, and the instance may still run there \
                  (see `quorate maintenance confirm-stopped NODE`)",
             ),
@@ -70,24 +70,24 @@ impl fmt::Display for Obstacle {
             Self::NoCarrier(network) => write!(f, "network {network} has no carrier"),
             Self::CutOff(network) => write!(f, "network {network} reaches no other node"),
             Self::Occupied => f.write_str("another instance already runs there"),
-            Self::Without(service) => write!(f, "{service} does not run there"),
+            Self::MissingColocated(service) => write!(f, "{service} does not run there"),
             Self::Apart(service) => write!(f, "{service} runs there, and the two must run apart"),
-            Self::Lacks(service) => write!(f, "the required service {service} runs nowhere"),
+            Self::MissingRequirement(service) => write!(f, "the required service {service} runs nowhere"),
             Self::After(service) => {
                 write!(f, "it starts after {service}, which waits for a lost node (see `quorate fence list`)")
             }
             Self::Ticket(ticket) => write!(f, "this cluster does not have the ticket {ticket}"),
             Self::Unlisted => f.write_str("not among the nodes of the service"),
-            Self::Site(why) => f.write_str(why),
+            Self::Site(reason) => f.write_str(reason),
         }
     }
 }
 
-impl Places<'_> {
+impl Placer<'_> {
     /// Returns the reason why none of these instances of a service can run on a node.
-    pub(super) fn obstacle(&self, service: &Service, slots: &[Slot], site: &Site) -> Option<Obstacle> {
+    pub(super) fn obstacle(&self, service: &Service, slots: &[Slot], site: &PlacementHost) -> Option<Obstacle> {
         let placement = &service.placement;
-        if !site.runs {
+        if !site.runs_services {
             return Some(Obstacle::Witness);
         }
         if let Some(ticket) = service.ticket.as_ref().filter(|ticket| !self.has_ticket(service, ticket, site)) {
@@ -114,75 +114,87 @@ impl Places<'_> {
         {
             return Some(Obstacle::Drained);
         }
-        if let Some(why) = self.facts.site_obstacles.get(&(service.name.clone(), site.name.clone())) {
-            return Some(Obstacle::Site(why.clone()));
+        if let Some(reason) = self.facts.site_obstacles.get(&(service.name.clone(), site.name.clone())) {
+            return Some(Obstacle::Site(reason.clone()));
         }
         if let Some(obstacle) = self.unmet_need(service, site) {
             return Some(obstacle);
         }
-        if self.runs(&service.name, site) {
+        if self.is_placed_on(&service.name, site) {
             return Some(Obstacle::Occupied);
         }
-        if let Some(with) = placement.with.as_ref().filter(|with| !self.runs(with, site)) {
-            return Some(Obstacle::Without(with.clone()));
+        if let Some(with) = placement.with.as_ref().filter(|with| !self.is_placed_on(with, site)) {
+            return Some(Obstacle::MissingColocated(with.clone()));
         }
-        let apart =
-            self.rivals(service).find(|other| self.runs(other, site)).map(|other| Obstacle::Apart(other.clone()));
+        let apart = self
+            .anti_affinities(service)
+            .find(|other| self.is_placed_on(other, site))
+            .map(|other| Obstacle::Apart(other.clone()));
         apart
-            .or_else(|| self.lacks(service).map(|on| Obstacle::Lacks(on.clone())))
+            .or_else(|| {
+                self.missing_requirement(service).map(|dependency| Obstacle::MissingRequirement(dependency.clone()))
+            })
             .or_else(|| self.awaited_proof(service))
     }
 
     /// Returns whether a service runs beside an earlier member of its group that maintenance keeps on the node (U9).
-    fn follows_maintenance(&self, service: &Service, site: &Site) -> bool {
-        let is_kept = |one: &Service| self.catalog.is_maintained(&one.name, &site.name) && self.runs(&one.name, site);
+    fn follows_maintenance(&self, service: &Service, site: &PlacementHost) -> bool {
+        let is_pinned = |member: &Service| {
+            self.catalog.is_maintained(&member.name, &site.name) && self.is_placed_on(&member.name, site)
+        };
         !self.catalog.maintained.is_empty()
             && self.is_running_on(&service.name, site)
-            && self.catalog.group_chain(service).skip(1).any(is_kept)
+            && self.catalog.group_chain(service).skip(1).any(is_pinned)
     }
 
     /// Returns the obstacle of a service that does not run, and starts after a service that waits for a proof.
     fn awaited_proof(&self, service: &Service) -> Option<Obstacle> {
-        let waits = |on: &&ServiceName| {
-            let obstacles = self.goal.unplaced.get(&Slot { service: (*on).clone(), index: 0 });
-            !self.hosts.contains_key(*on)
+        let awaits_proof = |dependency: &&ServiceName| {
+            let obstacles = self.goal.unplaced.get(&Slot { service: (*dependency).clone(), index: 0 });
+            !self.assigned.contains_key(*dependency)
                 && obstacles.is_some_and(|all| {
-                    all.iter().any(|(_, why)| matches!(why, Obstacle::Unfenced | Obstacle::After(_)))
+                    all.iter().any(|(_, reason)| matches!(reason, Obstacle::Unfenced | Obstacle::After(_)))
                 })
         };
-        let on = service.after.iter().find(waits)?;
-        of_service(&self.facts.running, &service.name).next().is_none().then(|| Obstacle::After(on.clone()))
+        let dependency = service.after.iter().find(awaits_proof)?;
+        of_service(&self.facts.running, &service.name).next().is_none().then(|| Obstacle::After(dependency.clone()))
     }
 
     /// Returns a label or a network that a service needs and a node lacks.
-    pub(super) fn unmet_need(&self, Service { name, placement, .. }: &Service, site: &Site) -> Option<Obstacle> {
+    pub(super) fn unmet_need(
+        &self,
+        Service { name, placement, .. }: &Service,
+        site: &PlacementHost,
+    ) -> Option<Obstacle> {
         let label = placement.selector.iter().find(|label| !site.labels.contains(label));
         let network =
             placement.network.as_ref().filter(|_| !self.facts.in_grace.contains(&(name.clone(), site.name.clone())));
-        label.map(|(key, _)| Obstacle::Label(key.clone())).or_else(|| self.obstacle_on(network?, site))
+        label.map(|(key, _)| Obstacle::Label(key.clone())).or_else(|| self.network_obstacle(network?, site))
     }
 
     /// Whether the cluster has the ticket of a service. While that is not known, running instances stay on their nodes.
-    fn has_ticket(&self, service: &Service, ticket: &ServiceName, site: &Site) -> bool {
+    fn has_ticket(&self, service: &Service, ticket: &ServiceName, site: &PlacementHost) -> bool {
         self.facts.tickets.as_ref().map_or_else(|| self.is_running_on(&service.name, site), |all| all.contains(ticket))
     }
 
     /// Returns a required service that runs nowhere. If that service may run in maintenance, running instances
     /// continue.
-    fn lacks<'b>(&self, service: &'b Service) -> Option<&'b ServiceName> {
-        let has = |units: &Units, name: &ServiceName| of_service(units, name).next().is_some();
-        let may_run = |on: &ServiceName| has(&self.catalog.kept, on) && has(&self.facts.running, &service.name);
-        service.requires.iter().find(|on| !self.hosts.contains_key(*on) && !may_run(on))
+    fn missing_requirement<'b>(&self, service: &'b Service) -> Option<&'b ServiceName> {
+        let has_instance = |units: &Units, name: &ServiceName| of_service(units, name).next().is_some();
+        let may_run = |dependency: &ServiceName| {
+            has_instance(&self.catalog.unsupervised, dependency) && has_instance(&self.facts.running, &service.name)
+        };
+        service.requires.iter().find(|dependency| !self.assigned.contains_key(*dependency) && !may_run(dependency))
     }
 
     /// Returns the reason why a service that needs a network cannot run on a node. If no node reaches others over the
     /// network, a carrier is enough.
-    fn obstacle_on(&self, network: &Network, site: &Site) -> Option<Obstacle> {
-        let reach = |site: &Site| site.networks.get(network).copied();
+    fn network_obstacle(&self, network: &Network, site: &PlacementHost) -> Option<Obstacle> {
+        let reach = |site: &PlacementHost| site.networks.get(network).copied();
         match reach(site) {
             None => Some(Obstacle::NoNetwork(network.clone())),
             Some(Reach::Down) => Some(Obstacle::NoCarrier(network.clone())),
-            Some(Reach::Alone) if self.facts.sites.iter().any(|site| reach(site) == Some(Reach::Linked)) => {
+            Some(Reach::Alone) if self.facts.hosts.iter().any(|site| reach(site) == Some(Reach::Linked)) => {
                 Some(Obstacle::CutOff(network.clone()))
             }
             Some(Reach::Alone | Reach::Linked) => None,

@@ -4,43 +4,46 @@ use super::*;
 use crate::types::service::Fencing;
 
 /// Defines `fs` and `db`, which follows it, while these copies run. Returns the starts and stops.
-fn define_beside(strays: &[(&str, &str)], drained: Option<&str>) -> Vec<String> {
-    let mut cluster = Cluster::of(&["n1", "n2", "n3"], vec![]);
-    cluster.strays = strays.iter().map(|(at, service)| (node(at), slot(service))).collect();
+fn define_with_strays(strays: &[(&str, &str)], drained: Option<&str>) -> Vec<String> {
+    let mut cluster = Cluster::new(&["n1", "n2", "n3"], vec![]);
+    cluster.strays = strays.iter().map(|(host, service)| (node(host), slot(service))).collect();
     let (mut fs, mut db) = (service("fs", &[]), service("db", &["fs"]));
     (fs.placement.preferred, db.placement.with) = (vec![node("n1")], Some(name("fs")));
     (fs.safeguards.probe, db.safeguards.probe) = (true, true);
-    let drain = drained.map(|at| Edit::Drain(node(at), Some(String::new())));
+    let drain = drained.map(|host| Edit::Drain(node(host), Some(String::new())));
     cluster.edit([Edit::Put(fs.into()), Edit::Put(db.into())].into_iter().chain(drain).collect());
-    cluster.pass(1000);
+    cluster.advance(1000);
     assert_eq!(cluster.stage(), Stage::Recovered);
     cluster.take_log()
 }
 
 #[test]
 fn running_group_is_adopted_on_its_node() {
-    assert_eq!(define_beside(&[("n2", "fs"), ("n2", "db")], None), ["n2: start fs", "n2: start db"]);
+    assert_eq!(define_with_strays(&[("n2", "fs"), ("n2", "db")], None), ["n2: start fs", "n2: start db"]);
 }
 
 #[test]
 fn second_copy_stops_before_the_adoption() {
-    assert_eq!(define_beside(&[("n2", "fs"), ("n3", "fs")], None), ["n3: clean fs", "n2: start fs", "n2: start db"]);
+    assert_eq!(
+        define_with_strays(&[("n2", "fs"), ("n3", "fs")], None),
+        ["n3: clean fs", "n2: start fs", "n2: start db"]
+    );
 }
 
 #[test]
 fn group_on_a_drained_node_stops_in_order() {
-    let log = define_beside(&[("n2", "fs"), ("n2", "db")], Some("n2"));
+    let log = define_with_strays(&[("n2", "fs"), ("n2", "db")], Some("n2"));
     assert_eq!(log, ["n2: clean db", "n2: clean fs", "n1: start fs", "n1: start db"]);
 }
 
 /// Returns a cluster in which storage keeps failing on n1, while n2 is in maintenance.
 fn failing_storage_beside_maintenance() -> Cluster {
-    let mut cluster = Cluster::of(&["n1", "n2"], vec![]);
+    let mut cluster = Cluster::new(&["n1", "n2"], vec![]);
     let mut fs = service("fs", &[]);
     (fs.safeguards.probe, fs.safeguards.fencing) = (true, Fencing::IfConfigured);
     cluster.fails.insert((node("n1"), "fs".into()));
     cluster.edit(vec![Edit::Maintain(Scope::Node(node("n2")), Some(String::new())), Edit::Put(fs.into())]);
-    cluster.pass(20_000);
+    cluster.advance(20_000);
     assert!(cluster.take_log().contains(&"n1: start fs".into()));
     cluster.fails.clear();
     cluster
@@ -49,12 +52,12 @@ fn failing_storage_beside_maintenance() -> Cluster {
 #[test]
 fn f1_retry_needs_a_recent_probe_of_a_node_in_maintenance() {
     let mut cluster = failing_storage_beside_maintenance();
-    cluster.pass(60_000);
+    cluster.advance(60_000);
     assert_eq!(cluster.take_log(), ["n1: start fs"]);
 
     let mut cluster = failing_storage_beside_maintenance();
     cluster.strays.insert((node("n2"), slot("fs")));
-    cluster.pass(60_000);
+    cluster.advance(60_000);
     assert_eq!(cluster.take_log(), [""; 0]);
 }
 
@@ -62,6 +65,6 @@ fn f1_retry_needs_a_recent_probe_of_a_node_in_maintenance() {
 fn f1_result_of_a_probe_expires_in_maintenance() {
     let mut cluster = failing_storage_beside_maintenance();
     cluster.hangs.insert((node("n2"), "probe of fs".into()));
-    cluster.pass(60_000);
+    cluster.advance(60_000);
     assert_eq!(cluster.take_log(), [""; 0]);
 }

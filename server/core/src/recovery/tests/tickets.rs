@@ -14,25 +14,25 @@ fn shop() -> Service {
 
 impl Cluster {
     /// Tells the primary that the cluster holds the tickets `held`, and is returning the tickets `ending`.
-    fn tickets(&mut self, held: &[&str], ending: &[&str]) {
+    fn set_tickets(&mut self, held: &[&str], ending: &[&str]) {
         let names = |texts: &[&str]| texts.iter().map(|text| name(text)).collect();
         let tickets = Tickets { held: names(held), ending: names(ending) };
-        self.act(&self.primary(), |recovery, now, out| recovery.on_tickets(now, &tickets, out));
+        self.with_node(&self.primary(), |recovery, now, out| recovery.on_tickets(now, &tickets, out));
     }
 
     /// Gives the seat on the primary the right to the ticket for `seconds`.
-    fn renew(&mut self, seconds: u64) {
+    fn renew_right(&mut self, seconds: u64) {
         let right =
             TicketRight { until: self.now + Duration::from_secs(seconds), stop_within: STOP_WITHIN, token: None };
-        self.act(&self.primary(), |recovery, _, _| recovery.on_ticket_rights([(name("shop"), right)].into()));
+        self.with_node(&self.primary(), |recovery, _, _| recovery.on_ticket_rights([(name("shop"), right)].into()));
     }
 
     /// A cluster in which the service runs on n3, under a right of five seconds.
     fn with_ticket(mut shop: Service) -> Self {
         shop.placement.preferred = vec![node("n3")];
-        let mut cluster = Self::of(&["n1", "n2", "n3"], vec![shop]);
-        cluster.renew(5);
-        cluster.tickets(&["shop"], &[]);
+        let mut cluster = Self::new(&["n1", "n2", "n3"], vec![shop]);
+        cluster.renew_right(5);
+        cluster.set_tickets(&["shop"], &[]);
         assert_eq!(cluster.host("db").as_deref(), Some("n3"));
         cluster
     }
@@ -47,43 +47,47 @@ impl Cluster {
 fn h3_a_service_runs_only_while_the_cluster_has_its_ticket() {
     let shop = shop();
     let (stop_timeout, rest_of_lease) = (shop.stop_timeout, STOP_WITHIN..=STOP_WITHIN + Duration::from_secs(5));
-    let mut cluster = Cluster::of(&["n1", "n2"], vec![shop]);
+    let mut cluster = Cluster::new(&["n1", "n2"], vec![shop]);
     assert_eq!(cluster.host("db"), None, "nobody knows yet whether there is the ticket");
-    cluster.renew(60);
-    cluster.tickets(&["shop"], &[]);
-    let at = cluster.host("db").unwrap();
+    cluster.renew_right(60);
+    cluster.set_tickets(&["shop"], &[]);
+    let host = cluster.host("db").unwrap();
     cluster.take_log();
-    cluster.form();
-    assert_eq!((cluster.host("db"), cluster.take_log()), (Some(at), vec![]), "it goes on until the next primary knows");
-    cluster.tickets(&[], &["shop"]);
-    assert_eq!((cluster.host("db"), cluster.within), (None, stop_timeout));
-    cluster.tickets(&["shop"], &[]);
-    let at = cluster.host("db").unwrap();
-    cluster.lingers.insert(String::from("db"));
-    cluster.renew(5);
-    cluster.pass(400);
-    cluster.tickets(&[], &["shop"]);
-    assert_eq!(cluster.within, stop_timeout);
-    cluster.tickets(&[], &[]);
-    assert!(rest_of_lease.contains(&cluster.within), "it has less time when the ticket is lost meanwhile");
-    cluster.lingers.clear();
-    cluster.end(&node(&at), &slot("db"), "asked to");
-    cluster.tickets(&["shop"], &[]);
+    cluster.run_transition();
+    assert_eq!(
+        (cluster.host("db"), cluster.take_log()),
+        (Some(host), vec![]),
+        "it goes on until the next primary knows"
+    );
+    cluster.set_tickets(&[], &["shop"]);
+    assert_eq!((cluster.host("db"), cluster.stop_timeout), (None, stop_timeout));
+    cluster.set_tickets(&["shop"], &[]);
+    let host = cluster.host("db").unwrap();
+    cluster.slow_stops.insert(String::from("db"));
+    cluster.renew_right(5);
+    cluster.advance(400);
+    cluster.set_tickets(&[], &["shop"]);
+    assert_eq!(cluster.stop_timeout, stop_timeout);
+    cluster.set_tickets(&[], &[]);
+    assert!(rest_of_lease.contains(&cluster.stop_timeout), "it has less time when the ticket is lost meanwhile");
+    cluster.slow_stops.clear();
+    cluster.end_process(&node(&host), &slot("db"), "asked to");
+    cluster.set_tickets(&["shop"], &[]);
     assert!(cluster.host("db").is_some());
     cluster.edit(vec![Edit::Maintain(Scope::Cluster, Some(String::from("upgrade")))]);
-    cluster.tickets(&[], &[]);
+    cluster.set_tickets(&[], &[]);
     assert_eq!(cluster.host("db"), None);
-    assert!(rest_of_lease.contains(&cluster.within), "another site may run it soon");
+    assert!(rest_of_lease.contains(&cluster.stop_timeout), "another site may run it soon");
 }
 
 #[test]
 fn h3_the_name_of_a_ticket_alone_starts_nothing() {
-    let mut cluster = Cluster::of(&["n1", "n2"], vec![shop()]);
-    cluster.tickets(&["shop"], &[]);
-    cluster.pass(1000);
+    let mut cluster = Cluster::new(&["n1", "n2"], vec![shop()]);
+    cluster.set_tickets(&["shop"], &[]);
+    cluster.advance(1000);
     assert_eq!(cluster.host("db"), None);
-    cluster.renew(5);
-    cluster.pass(100);
+    cluster.renew_right(5);
+    cluster.advance(100);
     assert!(cluster.host("db").is_some());
 }
 
@@ -91,28 +95,28 @@ fn h3_the_name_of_a_ticket_alone_starts_nothing() {
 fn h3_a_new_primary_neither_ends_nor_extends_the_lease() {
     let mut cluster = Cluster::with_ticket(shop());
     let deadline = cluster.deadline();
-    cluster.kill("n1");
+    cluster.kill_node("n1");
     for _ in 0..6 {
-        cluster.form();
-        cluster.tickets(&["shop"], &[]);
-        cluster.pass(1000);
+        cluster.run_transition();
+        cluster.set_tickets(&["shop"], &[]);
+        cluster.advance(1000);
         assert_eq!(cluster.deadline(), deadline);
     }
-    cluster.pass(1000);
-    assert_eq!((cluster.host("db"), cluster.within), (None, shop().loss_timeout));
-    cluster.pass(10_000);
+    cluster.advance(1000);
+    assert_eq!((cluster.host("db"), cluster.stop_timeout), (None, shop().loss_timeout));
+    cluster.advance(10_000);
     assert_eq!(cluster.host("db"), None, "the name is still bound, but the right is over");
 }
 
 #[test]
-fn h3_no_question_of_a_member_extends_the_lease() {
+fn h3_member_requests_do_not_extend_the_lease() {
     let mut cluster = Cluster::with_ticket(shop());
     let latest = cluster.now + Duration::from_secs(5) + STOP_WITHIN - shop().loss_timeout;
     for _ in 0..4 {
-        cluster.pass(1000);
+        cluster.advance(1000);
         assert!(cluster.deadline() <= latest);
     }
-    cluster.pass(2600);
+    cluster.advance(2600);
     assert_eq!(cluster.host("db"), None);
 }
 
@@ -121,8 +125,8 @@ fn h2_a_lease_that_is_renewed_keeps_the_service_running() {
     let mut cluster = Cluster::with_ticket(shop());
     cluster.take_log();
     for _ in 0..10 {
-        cluster.pass(4000);
-        cluster.renew(5);
+        cluster.advance(4000);
+        cluster.renew_right(5);
     }
     assert_eq!((cluster.host("db").as_deref(), cluster.take_log()), (Some("n3"), vec![]));
 }
@@ -137,13 +141,14 @@ fn h4_a_service_that_stops_slowly_begins_to_stop_earlier() {
 }
 
 #[test]
-fn h3_a_late_answer_counts_from_its_question() {
-    let (asked, left, mut leases) = (Instant::default(), Duration::from_secs(4), Leases::default());
+fn h3_late_response_counts_from_its_request() {
+    let (sent_at, left, mut leases) = (Instant::default(), Duration::from_secs(4), Leases::default());
     // The request is repeated before the first one has its response.
-    for now in [asked, asked + Duration::from_secs(3)] {
-        leases.need(now, &[&name("shop")]);
-        assert!(leases.ask(now));
+    for now in [sent_at, sent_at + Duration::from_secs(3)] {
+        leases.set_needed(now, &[&name("shop")]);
+        assert!(leases.take_request(now));
     }
-    leases.on_answer(asked, vec![TicketLease { ticket: name("shop"), left, stop_within: STOP_WITHIN, token: None }]);
-    assert_eq!(leases.last_start(&shop()), Some(asked + left));
+    leases
+        .on_response(sent_at, vec![TicketLease { ticket: name("shop"), left, stop_within: STOP_WITHIN, token: None }]);
+    assert_eq!(leases.latest_start(&shop()), Some(sent_at + left));
 }

@@ -3,23 +3,25 @@
 
 use alloc::{collections::BTreeMap, format, string::String, sync::Arc, vec::Vec};
 
-use super::{ENDING_TICKETS, Survey, TICKET_TOKENS, TICKETS, TicketRight, TicketRights, TicketSurvey};
+use super::{
+    ENDING_TICKETS_PREFIX, SiteSurvey, TICKET_TOKENS_PREFIX, TICKETS_PREFIX, TicketRight, TicketRights, TicketSurvey,
+};
 use crate::{
-    recovery::{ProcessFact, ProcessFactKind, ProcessOrder},
+    recovery::{ProcessEvent, ProcessEventKind, ProcessOrder},
     types::{Duration, Instant, Path, ServiceName, Slot, Token, service::Service},
     wire::{SiteState, SiteTicket, Trouble},
 };
 
 /// Time for which a new seat keeps the names of the last seat, until it has a right of its own.
-const INHERITED: Duration = Duration::from_secs(5);
+const INHERITED_RIGHT_TIME: Duration = Duration::from_secs(5);
 /// Time before the end of its right at which a ticket lapses.
-const MARGIN: Duration = Duration::from_millis(500);
+const LAPSE_MARGIN: Duration = Duration::from_millis(500);
 /// Length of the lease of a ticket whose right has no end.
 const ENDLESS_LEASE: Duration = Duration::from_secs(5);
 /// Time for which a service may be without a node before its ticket may leave. It covers the restart of an agent.
 const PLACEMENT_TIMEOUT: Duration = Duration::from_secs(10);
 /// Time for which the services of a ticket must be ready before their earlier failure is forgotten.
-const PROBATION: Duration = Duration::from_secs(10);
+const FAILURE_RESET_TIME: Duration = Duration::from_secs(10);
 /// Initial and maximum pause before a ticket returns to a site that it has left after a failure. It doubles each time.
 const RETURN_PAUSE: (Duration, Duration) = (Duration::from_secs(60), Duration::from_secs(600));
 
@@ -52,10 +54,10 @@ pub enum TicketName<'a> {
 pub struct TicketHolder {
     tickets: BTreeMap<Slot, Ticket>,
     /// The last survey.
-    survey: Option<Survey>,
+    survey: Option<SiteSurvey>,
     /// The tickets that have left this site after a failure, and have not been ready here since.
     failures: BTreeMap<ServiceName, Failure>,
-    facts: Vec<ProcessFact>,
+    facts: Vec<ProcessEvent>,
 }
 
 #[derive(Clone, Debug)]
@@ -67,7 +69,7 @@ struct Ticket {
     /// Whether that end is a guess, because an earlier seat has started the run.
     is_inherited: bool,
     /// The last health fact that was sent to the seat.
-    health: Option<ProcessFactKind>,
+    health: Option<ProcessEventKind>,
     /// The time since which one of the ticket's services has had no node.
     unplaced_since: Option<Instant>,
     /// The time since which all the ticket's services have been ready.
@@ -88,7 +90,7 @@ enum Stage {
 
 #[derive(Clone, Debug)]
 struct Failure {
-    why: String,
+    reason: String,
     count: u32,
     pause_end: Instant,
     /// The [`TicketSurvey::generation`] that has failed.
@@ -101,16 +103,16 @@ impl Ticket {
     }
 
     /// Returns the reason why the ticket's services do not work in this site.
-    fn trouble(&self, now: Instant, survey: &Survey) -> Option<(Trouble, String)> {
+    fn trouble(&self, now: Instant, survey: &SiteSurvey) -> Option<(Trouble, String)> {
         let services = survey.tickets.get(&self.run.service.name)?;
         let has_waited = self.unplaced_since.is_some_and(|since| now.since(since) >= PLACEMENT_TIMEOUT);
-        let obstacle = services.obstacle.clone().filter(|_| has_waited).map(|why| (Trouble::NoNode, why));
-        shutdown(survey).or(services.failure.clone().map(|why| (Trouble::Failure, why))).or(obstacle)
+        let obstacle = services.obstacle.clone().filter(|_| has_waited).map(|reason| (Trouble::NoNode, reason));
+        shutdown_trouble(survey).or(services.failure.clone().map(|reason| (Trouble::Failure, reason))).or(obstacle)
     }
 }
 
 /// Returns the trouble of all tickets in a site that shuts down. They move while the site can still report their end.
-fn shutdown(survey: &Survey) -> Option<(Trouble, String)> {
+fn shutdown_trouble(survey: &SiteSurvey) -> Option<(Trouble, String)> {
     survey.shuts_down.then(|| (Trouble::NoNode, String::from("the site shuts down")))
 }
 
@@ -119,11 +121,12 @@ impl TicketHolder {
     pub fn adopt(&mut self, now: Instant, slot: Slot, run: TicketRun, is_ending: bool) {
         let TicketRun { run: number, ref service, generation, level, .. } = run;
         let (service, ready) = (service.clone(), !is_ending);
-        let kind = ProcessFactKind::Adopted { service, generation, level, ready, kept: false };
-        let ticket = Ticket::new(run, if is_ending { Stage::Ending } else { Stage::Held }, Some(now + INHERITED));
-        let ticket = Ticket { is_inherited: true, health: ready.then_some(ProcessFactKind::Ready), ..ticket };
+        let kind = ProcessEventKind::Adopted { service, generation, level, ready, in_maintenance: false };
+        let ticket =
+            Ticket::new(run, if is_ending { Stage::Ending } else { Stage::Held }, Some(now + INHERITED_RIGHT_TIME));
+        let ticket = Ticket { is_inherited: true, health: ready.then_some(ProcessEventKind::Ready), ..ticket };
         if self.tickets.insert(slot.clone(), ticket).is_none() {
-            self.facts.push(ProcessFact { slot, run: number, kind });
+            self.facts.push(ProcessEvent { slot, run: number, kind });
         }
     }
 
@@ -131,33 +134,33 @@ impl TicketHolder {
     pub fn on_order(&mut self, now: Instant, order: ProcessOrder, until: Option<Instant>) {
         match order {
             ProcessOrder::Launch { slot, run, service, generation, level, token, .. } => {
-                if let Some(why) = self.survey.as_ref().and_then(|_| self.site_state(now).obstacle(&service)) {
-                    return self.facts.push(ProcessFact { slot, run, kind: ProcessFactKind::Unfit(why) });
+                if let Some(reason) = self.survey.as_ref().and_then(|_| self.site_state(now).obstacle(&service)) {
+                    return self.facts.push(ProcessEvent { slot, run, kind: ProcessEventKind::CannotRun(reason) });
                 }
                 let run = TicketRun { run, service, generation, level, token };
                 self.tickets.insert(slot, Ticket::new(run, Stage::Waiting, until));
             }
             ProcessOrder::Stop { slot, run, .. } => self.stop(now, &slot, run),
-            ProcessOrder::Define { slot, run, service } => {
-                if let Some(ticket) = self.ticket(&slot, run) {
+            ProcessOrder::Redefine { slot, run, service } => {
+                if let Some(ticket) = self.ticket_mut(&slot, run) {
                     ticket.run.service = service;
                 }
             }
             ProcessOrder::Keep { slot, run, keep } => {
-                self.facts.push(ProcessFact { slot, run, kind: ProcessFactKind::Kept(keep) });
+                self.facts.push(ProcessEvent { slot, run, kind: ProcessEventKind::KeepAcknowledged(keep) });
             }
             ProcessOrder::Freeze { .. }
             | ProcessOrder::Thaw { .. }
             | ProcessOrder::Signal { .. }
             | ProcessOrder::Probe { .. }
-            | ProcessOrder::Clean { .. }
+            | ProcessOrder::StopStray { .. }
             | ProcessOrder::RequireFencing { .. }
             | ProcessOrder::StopTimeout { .. }
             | ProcessOrder::Dependents { .. } => {}
         }
     }
 
-    fn ticket(&mut self, slot: &Slot, run: u64) -> Option<&mut Ticket> {
+    fn ticket_mut(&mut self, slot: &Slot, run: u64) -> Option<&mut Ticket> {
         self.tickets.get_mut(slot).filter(|ticket| ticket.run.run == run)
     }
 
@@ -167,16 +170,18 @@ impl TicketHolder {
         let Some(ticket) = self.tickets.get_mut(slot).filter(is_up) else { return };
         ticket.stage = Stage::Ending;
         let services = self.survey.as_ref().and_then(|survey| survey.tickets.get(&slot.service));
-        if let Some((why, generation)) = services.and_then(|one| Some((one.failure.clone()?, one.generation))) {
+        if let Some((reason, generation)) =
+            services.and_then(|ticket_survey| Some((ticket_survey.failure.clone()?, ticket_survey.generation)))
+        {
             let count = self.failures.get(&slot.service).map_or(0, |failure| failure.count + 1);
             let pause_end = now + RETURN_PAUSE.0.saturating_mul(1 << count.min(8)).min(RETURN_PAUSE.1);
-            self.failures.insert(slot.service.clone(), Failure { why, count, pause_end, generation });
+            self.failures.insert(slot.service.clone(), Failure { reason, count, pause_end, generation });
         }
     }
 
     /// Notes the end of a run's right, as the seat has it now.
     pub fn on_right(&mut self, slot: &Slot, run: u64, until: Option<Instant>) {
-        if let Some(ticket) = self.ticket(slot, run) {
+        if let Some(ticket) = self.ticket_mut(slot, run) {
             (ticket.until, ticket.is_inherited) = (until, false);
         }
     }
@@ -185,7 +190,7 @@ impl TicketHolder {
     pub fn check_rights(&mut self, now: Instant) -> Vec<ServiceName> {
         let mut lapsed = Vec::new();
         for (slot, ticket) in &mut self.tickets {
-            match (ticket.stage, ticket.until.is_none_or(|until| until >= now + MARGIN)) {
+            match (ticket.stage, ticket.until.is_none_or(|until| until >= now + LAPSE_MARGIN)) {
                 (Stage::Waiting, true) => ticket.stage = Stage::Held,
                 (Stage::Held | Stage::Ending, false) => {
                     ticket.stage = Stage::Lapsed;
@@ -198,7 +203,7 @@ impl TicketHolder {
     }
 
     /// Handles a new survey of the site, and reports the health and the end of its tickets to the seat.
-    pub fn on_survey(&mut self, now: Instant, survey: Survey) {
+    pub fn on_survey(&mut self, now: Instant, survey: SiteSurvey) {
         self.failures.retain(|name, failure| {
             survey.tickets.get(name).is_some_and(|services| services.generation == failure.generation)
         });
@@ -209,32 +214,34 @@ impl TicketHolder {
             let is_free = survey.is_free(&slot.service);
             let failed_stop = survey.failed_stops.get(&slot.service).map(|name| format!("{name} has failed to stop"));
             let fact = match (ticket.stage, ticket.trouble(now, &survey)) {
-                (Stage::Ending, _) if is_free => Some(ProcessFactKind::Gone(String::from("stopped"))),
-                (Stage::Lapsed, _) if is_free => Some(ProcessFactKind::Lapsed),
-                (Stage::Ending | Stage::Lapsed, _) if failed_stop.is_some() => failed_stop.map(ProcessFactKind::Stuck),
-                (Stage::Held, _) if failed_stop.is_some() => failed_stop.map(ProcessFactKind::Degraded),
+                (Stage::Ending, _) if is_free => Some(ProcessEventKind::Exited(String::from("stopped"))),
+                (Stage::Lapsed, _) if is_free => Some(ProcessEventKind::RightExpired),
+                (Stage::Ending | Stage::Lapsed, _) if failed_stop.is_some() => failed_stop.map(ProcessEventKind::Stuck),
+                (Stage::Held, _) if failed_stop.is_some() => failed_stop.map(ProcessEventKind::Degraded),
                 // The next primary of the cluster above may not know that the ticket ends.
                 (Stage::Ending, _) => {
-                    Some(ProcessFactKind::Degraded(String::from("its services have not stopped yet")))
+                    Some(ProcessEventKind::Degraded(String::from("its services have not stopped yet")))
                 }
-                (Stage::Held, Some((_, why))) => Some(ProcessFactKind::Degraded(why)),
-                (Stage::Held, None) if let Some(why) = services.and_then(|one| one.missing_proof.clone()) => {
-                    Some(ProcessFactKind::Degraded(why))
+                (Stage::Held, Some((_, reason))) => Some(ProcessEventKind::Degraded(reason)),
+                (Stage::Held, None)
+                    if let Some(reason) = services.and_then(|ticket_survey| ticket_survey.missing_proof.clone()) =>
+                {
+                    Some(ProcessEventKind::Degraded(reason))
                 }
                 (Stage::Held, None) if services.is_none_or(|services| services.is_ready) => {
-                    Some(ProcessFactKind::Ready)
+                    Some(ProcessEventKind::Ready)
                 }
                 _ => None,
             };
-            let has_ended = matches!(fact, Some(ProcessFactKind::Gone(_) | ProcessFactKind::Lapsed));
+            let has_ended = matches!(fact, Some(ProcessEventKind::Exited(_) | ProcessEventKind::RightExpired));
             if let Some(kind) = fact.filter(|fact| ticket.health.as_ref() != Some(fact)) {
                 ticket.health = Some(kind.clone());
-                self.facts.push(ProcessFact { slot: slot.clone(), run: ticket.run.run, kind });
+                self.facts.push(ProcessEvent { slot: slot.clone(), run: ticket.run.run, kind });
             }
             // A service without a readiness check is ready for a moment at each start.
             let is_ready = ticket.stage == Stage::Held && services.is_some_and(|services| services.is_ready);
             ticket.ready_since = ticket.ready_since.or(Some(now)).filter(|_| is_ready);
-            if ticket.ready_since.is_some_and(|since| now.since(since) >= PROBATION) {
+            if ticket.ready_since.is_some_and(|since| now.since(since) >= FAILURE_RESET_TIME) {
                 self.failures.remove(&slot.service);
             }
             if !has_ended {
@@ -245,7 +252,7 @@ impl TicketHolder {
     }
 
     /// Returns the facts for the seat since the last call.
-    pub fn take_facts(&mut self) -> Vec<ProcessFact> {
+    pub fn take_facts(&mut self) -> Vec<ProcessEvent> {
         core::mem::take(&mut self.facts)
     }
 
@@ -258,9 +265,12 @@ impl TicketHolder {
     /// Returns whether processes are to end. Only a survey that is made after this call may show that end.
     #[must_use]
     pub fn awaits_end(&self) -> bool {
-        let is_left = |name: &ServiceName| self.tickets.keys().all(|slot| slot.service != *name);
+        let is_leftover = |name: &ServiceName| self.tickets.keys().all(|slot| slot.service != *name);
         self.tickets.values().any(|ticket| matches!(ticket.stage, Stage::Ending | Stage::Lapsed))
-            || self.survey.as_ref().is_some_and(|one| one.has_unknown_process || one.in_use.iter().any(is_left))
+            || self
+                .survey
+                .as_ref()
+                .is_some_and(|survey| survey.has_unknown_process || survey.in_use.iter().any(is_leftover))
     }
 
     /// Returns the rights for the leases of the site's members. A right that this seat has only inherited does not
@@ -283,12 +293,12 @@ impl TicketHolder {
         for (slot, Ticket { run, stage, .. }) in &self.tickets {
             let path = |prefix: &str| Path::new(&format!("{prefix}{}", slot.service)).ok();
             let prefix = match stage {
-                Stage::Held => TICKETS,
-                Stage::Ending => ENDING_TICKETS,
+                Stage::Held => TICKETS_PREFIX,
+                Stage::Ending => ENDING_TICKETS_PREFIX,
                 Stage::Waiting | Stage::Lapsed => continue,
             };
             names.extend(
-                path(TICKET_TOKENS).zip(run.token).map(|(path, token)| TicketName::Token(path, run.run, token)),
+                path(TICKET_TOKENS_PREFIX).zip(run.token).map(|(path, token)| TicketName::Token(path, run.run, token)),
             );
             names.extend(path(prefix).map(|path| TicketName::Run(path, slot, run)));
         }
@@ -307,12 +317,14 @@ impl TicketHolder {
         };
         for (name, services) in &survey.tickets {
             let ticket = self.tickets.get(&Slot { service: name.clone(), index: 0 });
-            let failure = self.failures.get(name).map(|Failure { why, pause_end, .. }| {
-                (if now < *pause_end { Trouble::Failure } else { Trouble::EarlierFailure }, why.clone())
+            let failure = self.failures.get(name).map(|Failure { reason, pause_end, .. }| {
+                (if now < *pause_end { Trouble::Failure } else { Trouble::EarlierFailure }, reason.clone())
             });
             let trouble = match ticket.filter(|ticket| matches!(ticket.stage, Stage::Waiting | Stage::Held)) {
                 Some(ticket) => ticket.trouble(now, survey),
-                None => shutdown(survey).or(services.obstacle.clone().map(|why| (Trouble::NoNode, why))).or(failure),
+                None => shutdown_trouble(survey)
+                    .or(services.obstacle.clone().map(|reason| (Trouble::NoNode, reason)))
+                    .or(failure),
             };
             let TicketSurvey { slowest, requires_fencing, is_disabled, .. } = services.clone();
             state.tickets.insert(name.clone(), SiteTicket { slowest, trouble, requires_fencing, is_disabled });

@@ -16,7 +16,7 @@ use crate::{
 };
 
 /// Pause between two requests of a member whose leases are valid.
-const RENEWAL: Duration = Duration::from_millis(250);
+const RENEWAL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The right of a site to run the services of a ticket, by the clock of this node.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
@@ -50,37 +50,38 @@ pub fn leases(rights: &TicketRights, now: Instant) -> Vec<TicketLease> {
 pub struct Leases {
     rights: TicketRights,
     /// Time of the last request to the primary.
-    asked: Instant,
+    last_request: Instant,
     /// Whether a request is due now.
     is_due: bool,
 }
 
 impl Leases {
     /// Sets the tickets that are needed now. A request is due if a lease is missing or needs a renewal.
-    pub fn need(&mut self, now: Instant, tickets: &[&ServiceName]) {
+    pub fn set_needed(&mut self, now: Instant, tickets: &[&ServiceName]) {
         self.rights.retain(|ticket, _| tickets.contains(&ticket));
         let is_missing = |ticket: &&ServiceName| self.right(ticket).until <= now;
-        self.is_due = tickets.iter().any(is_missing) || !tickets.is_empty() && now.since(self.asked) >= RENEWAL;
+        self.is_due =
+            tickets.iter().any(is_missing) || !tickets.is_empty() && now.since(self.last_request) >= RENEWAL_INTERVAL;
     }
 
     /// Returns whether a request is due. If so, the request counts as sent.
-    pub fn ask(&mut self, now: Instant) -> bool {
+    pub fn take_request(&mut self, now: Instant) -> bool {
         if self.is_due {
-            self.asked = now;
+            self.last_request = now;
         }
         core::mem::take(&mut self.is_due)
     }
 
     /// Handles the response to the request that was sent at `asked`.
-    pub fn on_answer(&mut self, asked: Instant, leases: Vec<TicketLease>) {
-        let from = asked.min(self.asked);
+    pub fn on_response(&mut self, sent_at: Instant, leases: Vec<TicketLease>) {
+        let from = sent_at.min(self.last_request);
         for TicketLease { ticket, left, stop_within, token } in leases {
             self.rights.insert(ticket, TicketRight { until: from + left, stop_within, token });
         }
     }
 
     /// Returns the latest start time of a service, if it needs a ticket.
-    pub fn last_start(&self, service: &Service) -> Option<Instant> {
+    pub fn latest_start(&self, service: &Service) -> Option<Instant> {
         Some(self.right(service.ticket.as_ref()?).until.min(self.deadline(service)?))
     }
 
@@ -92,8 +93,8 @@ impl Leases {
 
     /// Returns the time that a service has to stop after the loss of its ticket. The next site waits for that long.
     pub fn stop_time(&self, now: Instant, service: &Service) -> Duration {
-        let rest = self.deadline(service).map_or(Duration::ZERO, |deadline| deadline.since(now));
-        (service.loss_timeout + rest).min(service.stop_timeout.max(service.loss_timeout))
+        let remaining = self.deadline(service).map_or(Duration::ZERO, |deadline| deadline.since(now));
+        (service.loss_timeout + remaining).min(service.stop_timeout.max(service.loss_timeout))
     }
 
     /// Returns the token with which an instance starts: its `own` token, nested in the token of its ticket.

@@ -9,7 +9,7 @@ use crate::types::{Duration, ServiceName};
 
 /// The services of a site, grouped by ticket.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct Survey {
+pub struct SiteSurvey {
     /// The services that have a ready instance.
     pub ready: BTreeSet<ServiceName>,
     /// The tickets that service definitions refer to.
@@ -45,7 +45,7 @@ pub struct TicketSurvey {
     pub generation: u64,
 }
 
-impl Survey {
+impl SiteSurvey {
     /// Returns whether no process runs or starts under a ticket.
     #[must_use]
     pub fn is_free(&self, ticket: &ServiceName) -> bool {

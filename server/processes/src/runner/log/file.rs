@@ -10,12 +10,12 @@ use std::{
 
 use crate::{
     end::time_now,
-    folder::{ignore_missing, numbered},
+    folder::{ignore_missing, rotated_path},
     program::LogLimits,
 };
 
 /// Size of the write buffer, in bytes.
-const BUFFER: usize = 64 * 1024;
+const BUFFER_BYTES: usize = 64 * 1024;
 
 /// The current log file, and the rotated files beside it.
 pub(super) struct LogFile {
@@ -28,47 +28,47 @@ pub(super) struct LogFile {
     /// Lines in the buffer.
     lines: u64,
     /// Number of dropped lines that a note in the log has already reported.
-    told: u64,
+    reported_drops: u64,
 }
 
 impl LogFile {
     pub(super) fn new(path: PathBuf, limits: LogLimits) -> Self {
-        Self { path, limits, file: None, size: 0, buffer: Vec::new(), lines: 0, told: 0 }
+        Self { path, limits, file: None, size: 0, buffer: Vec::new(), lines: 0, reported_drops: 0 }
     }
 
     /// Writes a line, including its newline. Lines that cannot be written are dropped and counted.
     pub(super) fn write(&mut self, line: &[u8], dropped: &AtomicU64) {
         let lost = dropped.load(Ordering::Relaxed);
-        if lost > self.told && self.lines == 0 {
-            let note = format!("{} runner {} lines were dropped\n", time_now(), lost - self.told);
+        if lost > self.reported_drops && self.lines == 0 {
+            let note = format!("{} runner {} lines were dropped\n", time_now(), lost - self.reported_drops);
             // The note is not a line of the service, so its loss is not counted.
-            if self.put(note.as_bytes()).and_then(|()| self.save()).is_ok() {
-                self.told = lost;
+            if self.append(note.as_bytes()).and_then(|()| self.write_buffer()).is_ok() {
+                self.reported_drops = lost;
             }
         }
-        match self.put(line) {
+        match self.append(line) {
             Ok(()) => self.lines += 1,
-            Err(_) => self.lose(dropped, 1),
+            Err(_) => self.drop_buffer(dropped, 1),
         }
-        if self.buffer.len() >= BUFFER {
+        if self.buffer.len() >= BUFFER_BYTES {
             self.flush(dropped);
         }
     }
 
     /// Writes the buffer to the file.
     pub(super) fn flush(&mut self, dropped: &AtomicU64) {
-        if self.save().is_err() {
-            self.lose(dropped, 0);
+        if self.write_buffer().is_err() {
+            self.drop_buffer(dropped, 0);
         }
     }
 
-    fn put(&mut self, line: &[u8]) -> io::Result<()> {
+    fn append(&mut self, line: &[u8]) -> io::Result<()> {
         let len = line.len() as u64;
         if self.file.is_none() {
             self.open()?;
         }
         if self.size + len > self.limits.bytes {
-            self.save()?;
+            self.write_buffer()?;
             self.rotate()?;
         }
         self.buffer.extend_from_slice(line);
@@ -76,7 +76,7 @@ impl LogFile {
         Ok(())
     }
 
-    fn save(&mut self) -> io::Result<()> {
+    fn write_buffer(&mut self) -> io::Result<()> {
         if let Some(file) = &mut self.file {
             file.write_all(&self.buffer)?;
         }
@@ -85,14 +85,14 @@ impl LogFile {
         Ok(())
     }
 
-    /// Counts the buffered lines and `more` lines as dropped. Truncates a partial write, and has the file reopened.
-    fn lose(&mut self, dropped: &AtomicU64, more: u64) {
-        let kept = self.size - self.buffer.len() as u64;
-        dropped.fetch_add(self.lines + more, Ordering::Relaxed);
+    /// Counts the buffered lines and `extra` lines as dropped. Truncates a partial write, and has the file reopened.
+    fn drop_buffer(&mut self, dropped: &AtomicU64, extra: u64) {
+        let written_size = self.size - self.buffer.len() as u64;
+        dropped.fetch_add(self.lines + extra, Ordering::Relaxed);
         self.buffer.clear();
         self.lines = 0;
         if let Some(file) = self.file.take() {
-            let _ = file.set_len(kept);
+            let _ = file.set_len(written_size);
         }
     }
 
@@ -106,7 +106,7 @@ impl LogFile {
     fn rotate(&mut self) -> io::Result<()> {
         self.file = None;
         self.size = 0;
-        let older = |number: u32| numbered(&self.path, number);
+        let older = |number: u32| rotated_path(&self.path, number);
         for number in (1..self.limits.files).rev() {
             ignore_missing(fs::rename(older(number), older(number + 1)))?;
         }
@@ -134,18 +134,18 @@ mod tests {
         log.flush(&dropped);
         let mut files: Vec<_> = fs::read_dir(folder.path()).unwrap().map(|entry| entry.unwrap().path()).collect();
         files.sort();
-        assert_eq!(files, [path.clone(), numbered(&path, 1), numbered(&path, 2)]);
+        assert_eq!(files, [path.clone(), rotated_path(&path, 1), rotated_path(&path, 2)]);
         for file in &files {
             let size = fs::metadata(file).unwrap().len();
             assert!(size > 0 && size <= 100, "{file:?} has {size} bytes");
         }
         assert!(fs::read_to_string(&path).unwrap().ends_with("line 0099\n"));
-        assert!(fs::read_to_string(numbered(&path, 2)).unwrap().starts_with("line 0070\n"));
+        assert!(fs::read_to_string(rotated_path(&path, 2)).unwrap().starts_with("line 0070\n"));
         assert_eq!(dropped.into_inner(), 0);
     }
 
     #[test]
-    fn a_full_disk_costs_lines_and_they_are_counted() {
+    fn full_disk_drops_and_counts_lines() {
         let folder = tempfile::tempdir().unwrap();
         let (path, dropped) = (folder.path().join("log"), AtomicU64::new(0));
         std::os::unix::fs::symlink("/dev/full", &path).unwrap();

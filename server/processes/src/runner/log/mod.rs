@@ -31,9 +31,9 @@ use super::thread::thread;
 use crate::{folder::Folder, program::LogLimits};
 
 /// Capacity of the queue of batches for the disk. A batch has the contents of a pipe: at most 64 KiB by default.
-const QUEUE: usize = 16;
+const QUEUE_CAPACITY: usize = 16;
 /// Number of attempts of a reader to queue a batch, and the pause between attempts.
-const PATIENCE: (u32, Duration) = (50, Duration::from_millis(10));
+const ENQUEUE_RETRY: (u32, Duration) = (50, Duration::from_millis(10));
 
 /// The pipes that a service writes to, and the threads that read them.
 pub(super) struct Log {
@@ -47,7 +47,7 @@ pub(super) struct Log {
 impl Log {
     pub(super) fn start(folder: &Folder, limits: LogLimits) -> io::Result<Self> {
         let dropped = Arc::new(AtomicU64::new(0));
-        let (batches, queue) = sync_channel(QUEUE);
+        let (batches, queue) = sync_channel(QUEUE_CAPACITY);
         let (finished, done) = channel();
         let file = LogFile::new(folder.log(), limits);
         let count = dropped.clone();
@@ -73,7 +73,7 @@ impl Log {
     }
 
     /// Returns stdout and stderr for a new process.
-    pub(super) fn ends(&self) -> io::Result<(PipeWriter, PipeWriter)> {
+    pub(super) fn writers(&self) -> io::Result<(PipeWriter, PipeWriter)> {
         Ok((self.out.try_clone()?, self.err.try_clone()?))
     }
 
@@ -93,7 +93,7 @@ fn read(pipe: &Pipe, batches: &SyncSender<Batch>, dropped: &AtomicU64) {
     loop {
         let (batch, closed) = pipe.next_batch();
         if batch.lines > 0 {
-            stuck = hand_over(batch, batches, dropped, stuck);
+            stuck = enqueue(batch, batches, dropped, stuck);
         }
         if closed {
             return;
@@ -103,12 +103,12 @@ fn read(pipe: &Pipe, batches: &SyncSender<Batch>, dropped: &AtomicU64) {
 
 /// Queues a batch, or drops it. Returns whether the writer is stuck: then later calls do not wait until it accepts a
 /// batch again.
-fn hand_over(mut batch: Batch, to: &SyncSender<Batch>, dropped: &AtomicU64, stuck: bool) -> bool {
-    let (times, wait) = if stuck { (1, Duration::ZERO) } else { PATIENCE };
-    for _ in 0..times {
-        match to.try_send(batch) {
+fn enqueue(mut batch: Batch, queue: &SyncSender<Batch>, dropped: &AtomicU64, stuck: bool) -> bool {
+    let (attempts, wait) = if stuck { (1, Duration::ZERO) } else { ENQUEUE_RETRY };
+    for _ in 0..attempts {
+        match queue.try_send(batch) {
             Ok(()) => return false,
-            Err(TrySendError::Full(back)) => batch = back,
+            Err(TrySendError::Full(rejected)) => batch = rejected,
             Err(TrySendError::Disconnected(_)) => return true,
         }
         sleep(wait);

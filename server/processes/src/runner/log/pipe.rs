@@ -15,7 +15,7 @@ use rustix::{
     io::{ioctl_fionread, read, retry_on_intr, write},
 };
 
-use super::{exit_reasons::ExitReasons, lines::Lines};
+use super::{exit_reasons::ExitReasons, lines::LineSplitter};
 
 /// Lines with their timestamps, ready to be written.
 #[derive(Default)]
@@ -35,7 +35,7 @@ pub(super) struct Pipe {
 
 #[derive(Default)]
 struct Buffer {
-    lines: Lines,
+    lines: LineSplitter,
     batch: Batch,
     reasons: ExitReasons,
 }
@@ -74,16 +74,16 @@ impl Pipe {
         let _ = (&self.reader).take(count).read_to_end(&mut bytes);
         let stamp = format!("{} {} ", humantime::format_rfc3339_micros(SystemTime::now()), self.name);
         let Buffer { lines, batch, reasons } = &mut *buffer;
-        let mut take = |line: &[u8]| {
+        let mut on_line = |line: &[u8]| {
             reasons.scan(line);
             batch.bytes.extend_from_slice(stamp.as_bytes());
             batch.bytes.extend_from_slice(line);
             batch.bytes.push(b'\n');
             batch.lines += 1;
         };
-        lines.feed(&bytes, &mut take);
+        lines.feed(&bytes, &mut on_line);
         if closed {
-            lines.end(&mut take);
+            lines.finish(&mut on_line);
         }
         buffer
     }

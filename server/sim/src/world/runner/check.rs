@@ -11,32 +11,35 @@ use crate::{
 impl World {
     /// Whether all ready processes are in maintenance.
     #[must_use]
-    pub fn is_kept(&self) -> bool {
-        self.runners.all.iter().flatten().all(|process| process.kept || !process.ready)
+    pub fn all_in_maintenance(&self) -> bool {
+        self.runners.processes.iter().flatten().all(|process| process.in_maintenance || !process.ready)
     }
 
     /// Returns an instance that the status shows as in maintenance although its process is not.
     #[must_use]
-    pub fn is_told_wrongly(&self) -> Option<(usize, Slot)> {
-        let status = |host: &Host| host.node.as_ref()?.recovers().status(host.now(self.time).at);
+    pub fn misreported_instance(&self) -> Option<(usize, Slot)> {
+        let status = |host: &Host| host.node.as_ref()?.recovery_layer().status(host.now(self.time).at);
         let units = self.hosts.iter().filter_map(status).flat_map(|status| status.units);
-        let told = units.filter(|unit| unit.report.as_ref().is_some_and(|report| report.unattended));
+        let reported = units.filter(|unit| unit.report.as_ref().is_some_and(|report| report.unattended));
         // The process of a task that is finished may be about to end.
         let catalog = self.catalog().unwrap_or_default();
-        let told = told.filter(|unit| !catalog.is_finished(&unit.slot, &unit.node));
-        let mut told = told.map(|unit| (number(&unit.node), unit.slot));
-        told.find(|(host, slot)| self.runners.all[*host].iter().any(|process| process.slot == *slot && !process.kept))
+        let reported = reported.filter(|unit| !catalog.is_finished(&unit.slot, &unit.node));
+        let mut reported = reported.map(|unit| (number(&unit.node), unit.slot));
+        reported.find(|(host, slot)| {
+            self.runners.processes[*host].iter().any(|process| process.slot == *slot && !process.in_maintenance)
+        })
     }
 
     /// Checks that a process is stopped after its dependents, and with its full timeout (U7). The model has no stop
     /// order without an agent.
     pub(super) fn check_stop(&mut self, host: usize, at: usize, within: Duration) {
-        let (all, is_checked) = (&self.runners.all[host], self.runners.is_scripted && !self.fences.is_active);
+        let (all, is_checked) = (&self.runners.processes[host], self.runners.is_scripted && !self.fencing.is_active);
         let Process { slot, service, .. } = &all[at];
         let dependent = all.iter().find(|other| other.service.requires.contains(&slot.service));
         let disks = service.body.strip_prefix(DISK).filter(|_| within >= service.stop_timeout).unwrap_or_default();
-        let is_user =
-            |other: &Process| !other.ending && !other.kept && disks.iter().any(|disk| other.disks.contains(disk));
+        let is_user = |other: &Process| {
+            !other.is_stopping && !other.in_maintenance && disks.iter().any(|disk| other.disks.contains(disk))
+        };
         if let Some(other) = dependent.filter(|_| is_checked && self.hosts[host].node.is_some()) {
             self.fail("U7", format!("n{host} stops {slot} before {}", other.slot));
         } else if let Some(other) = all.iter().find(|other| other.slot != *slot && is_user(other)) {
@@ -48,15 +51,17 @@ impl World {
 
     /// Whether a process does work. On a machine that woke up too late, work before the runner acts does not count:
     /// only the fencing token guards against that.
-    fn works(&self, host: usize, process: &Process) -> bool {
-        !process.frozen && !process.stunned && !self.hosts[host].suspended
+    fn is_working(&self, host: usize, process: &Process) -> bool {
+        !process.frozen && !process.is_overdue && !self.hosts[host].suspended
     }
 
     /// Checks that a single instance that begins to work on this host works nowhere else.
     pub(super) fn check_single(&mut self, host: usize, slot: &Slot) {
         let works = |host: usize| {
-            let mut own = self.runners.all[host].iter();
-            own.find(|process| process.slot == *slot && process.service.is_exclusive() && self.works(host, process))
+            let mut own = self.runners.processes[host].iter();
+            own.find(|process| {
+                process.slot == *slot && process.service.is_exclusive() && self.is_working(host, process)
+            })
         };
         if works(host).is_none() {
             return;
@@ -71,10 +76,10 @@ impl World {
 
     /// Checks that a group of services that has started in a site has no process left in any other site (H3, H4).
     fn check_ticket(&mut self, host: usize, slot: &Slot) {
-        let is_there = |other: &usize| self.runners.all[*other].iter().any(|process| process.slot == *slot);
+        let is_there = |other: &usize| self.runners.processes[*other].iter().any(|process| process.slot == *slot);
         let Some(other) = (0..self.hosts.len()).find(|other| *other != host && is_there(other)) else { return };
-        let ends = self.runners.all[other].iter().any(|process| process.slot == *slot && process.ending);
-        let (invariant, how) = if ends { ("H4", "has not stopped") } else { ("H3", "still runs") };
-        self.fail(invariant, format!("{slot} starts in n{host}, and {how} in n{other}"));
+        let ends = self.runners.processes[other].iter().any(|process| process.slot == *slot && process.is_stopping);
+        let (invariant, state) = if ends { ("H4", "has not stopped") } else { ("H3", "still runs") };
+        self.fail(invariant, format!("{slot} starts in n{host}, and {state} in n{other}"));
     }
 }

@@ -2,20 +2,20 @@
 
 use quorate_core::types::service::{Fencing, Safeguards};
 use quorate_sim::{
-    dice::Dice,
     fault::Fault,
     host,
+    rng::Rng,
     world::{
         DeviceFault::{Fails, Hangs, IgnoresOff},
         World,
     },
 };
 
-use crate::common::{S, clean, drain, expect, quorate, run_services};
+use crate::common::{S, assert_no_violation, drain, expect, run_services, with_quorum};
 
 /// Returns a cluster in which host 0 runs storage with fencing, and a service that needs it.
 fn with_storage(seed: u64, hosts: usize, has_agent: bool, has_watchdog: bool) -> World {
-    let mut world = quorate(seed, hosts);
+    let mut world = with_quorum(seed, hosts);
     let (mut storage, user) = (world.script_service(0, None), world.script_service(1, Some(0)));
     storage.safeguards =
         Safeguards { fencing: Fencing::Required, fence_on_stop_failure: true, ..Safeguards::default() };
@@ -29,12 +29,12 @@ fn has_moved(world: &World) -> bool {
 }
 
 fn cut_off_stuck(world: &mut World) {
-    world.fences.stuck.insert(0);
+    world.fencing.stuck.insert(0);
     Fault::Split(vec![0]).apply(world);
 }
 
 #[test]
-fn f1_without_devices_only_the_node_ends_the_wait() {
+fn f1_without_devices_failover_waits_for_node_report() {
     let mut world = with_storage(1, 3, false, false);
     cut_off_stuck(&mut world);
     world.run_for(S * 30);
@@ -42,7 +42,7 @@ fn f1_without_devices_only_the_node_ends_the_wait() {
     world.heal();
     world.start(0);
     world.run_for(S * 30);
-    world.fences.stuck.clear();
+    world.fencing.stuck.clear();
     expect(&mut world, "recovery", S * 30, |world| world.instances().len() == 2);
 }
 
@@ -52,7 +52,7 @@ fn f1_a_forced_cluster_neither_fences_nor_starts_storage() {
     world.power_off(2);
     cut_off_stuck(&mut world);
     world.run_for(S * 10);
-    world.force(1);
+    world.force_cluster(1);
     world.run_for(S * 90);
     let host = &world.hosts[1];
     assert_eq!(host.node.as_ref().unwrap().quorum_status(host.now(world.time)).lack, None);
@@ -62,22 +62,22 @@ fn f1_a_forced_cluster_neither_fences_nor_starts_storage() {
 #[test]
 fn f2_an_executor_without_quorum_cancels_its_job() {
     let mut world = with_storage(2, 3, true, false);
-    world.fences.fault = Some(Hangs);
+    world.fencing.fault = Some(Hangs);
     cut_off_stuck(&mut world);
     world.run_for(S * 6);
     Fault::Split(vec![1]).apply(&mut world);
     world.run_for(S * 10);
-    clean(&world);
+    assert_no_violation(&world);
 }
 
 #[test]
 fn f3_a_faulty_device_gives_no_proof_until_it_is_repaired() {
     for fault in [IgnoresOff, Fails, Hangs] {
         let mut world = with_storage(3, 3, true, false);
-        world.fences.fault = Some(fault);
+        world.fencing.fault = Some(fault);
         cut_off_stuck(&mut world);
         world.run_for(S * 40);
-        world.fences.fault = None;
+        world.fencing.fault = None;
         expect(&mut world, "recovery", S * 90, has_moved);
     }
 }
@@ -86,9 +86,9 @@ fn f3_a_faulty_device_gives_no_proof_until_it_is_repaired() {
 fn f4_a_failed_stop_fences_a_member_only_when_quorum_can_spare_it() {
     let mut world = with_storage(4, 3, true, false);
     world.power_off(2);
-    world.fences.stuck.insert(0);
+    world.fencing.stuck.insert(0);
     world.run_for(S * 3);
-    assert!(world.amend(vec![drain(0)]));
+    assert!(world.edit_catalog(vec![drain(0)]));
     world.run_for(S * 30);
     world.start(2);
     expect(&mut world, "recovery", S * 60, has_moved);
@@ -97,36 +97,36 @@ fn f4_a_failed_stop_fences_a_member_only_when_quorum_can_spare_it() {
 #[test]
 fn f4_no_member_is_fenced_just_after_another_voter_has_fallen_silent() {
     let mut world = with_storage(4, 3, true, false);
-    world.fences.stuck.insert(0);
-    assert!(world.amend(vec![drain(0)]));
+    world.fencing.stuck.insert(0);
+    assert!(world.edit_catalog(vec![drain(0)]));
     let is_stuck = |world: &World| {
-        world.hosts[0].node.as_ref().unwrap().recovers().units().iter().any(|unit| unit.safety.is_stuck)
+        world.hosts[0].node.as_ref().unwrap().recovery_layer().units().iter().any(|unit| unit.safety.is_stuck)
     };
     expect(&mut world, "recovery", S * 30, is_stuck);
     Fault::Split(vec![2]).apply(&mut world);
     world.run_for(S * 30);
-    expect(&mut world, "F4", S, |world| world.fences.power_offs == 0);
+    expect(&mut world, "F4", S, |world| world.fencing.power_offs == 0);
 }
 
 #[test]
-fn f5_a_node_that_leaves_in_order_is_not_fenced() {
+fn f5_clean_leave_is_not_fenced() {
     for seed in 0..8 {
         let mut world = with_storage(seed, 3, true, true);
-        world.fences.spared.insert(0);
+        world.fencing.spared.insert(0);
         world.leave(0);
         expect(&mut world, "recovery", S * 60, has_moved);
     }
 }
 
 #[test]
-fn f5_the_last_report_of_a_killed_agent_does_not_undo_the_proof_of_its_runner() {
+fn f5_killed_agents_last_report_keeps_runner_proof() {
     for seed in 0..60 {
-        let mut world = quorate(seed, 3);
+        let mut world = with_quorum(seed, 3);
         let mut storage = world.script_service(0, None);
         (storage.safeguards.fencing, storage.placement.preferred) = (Fencing::Required, vec![host::name(2)]);
         assert!(world.install_fencing(true, false));
         run_services(&mut world, vec![storage], 1);
-        world.fences.spared.insert(2);
+        world.fencing.spared.insert(2);
         world.crash(2);
         expect(&mut world, "recovery", S * 30, |world| world.instances().iter().any(|(host, ..)| *host != 2));
     }
@@ -140,7 +140,7 @@ fn f5_a_node_that_is_connected_again_is_not_fenced_during_its_damping() {
         world.run_for(S * 2);
         world.heal();
         world.run_for(S * 60);
-        assert_eq!((world.fences.power_offs, world.instances().len()), (0, 2));
+        assert_eq!((world.fencing.power_offs, world.instances().len()), (0, 2));
     }
 }
 
@@ -159,7 +159,7 @@ fn f5_damping_delays_the_only_proof_by_30_s_at_most() {
 }
 
 #[test]
-fn f6_duties_outlast_all_agents() {
+fn f6_pending_fencing_survives_restart_of_all_agents() {
     let mut world = with_storage(6, 3, true, false);
     cut_off_stuck(&mut world);
     (0..3).for_each(|host| world.crash(host));
@@ -171,10 +171,10 @@ fn f6_duties_outlast_all_agents() {
 fn f7_the_watchdog_resets_only_a_node_whose_instance_is_left() {
     for is_stuck in [false, true] {
         let mut world = with_storage(7, 3, false, true);
-        world.fences.stuck.extend(is_stuck.then_some(0));
+        world.fencing.stuck.extend(is_stuck.then_some(0));
         Fault::Split(vec![0]).apply(&mut world);
         expect(&mut world, "recovery", S * 30, has_moved);
-        assert_eq!(world.fences.power_offs, usize::from(is_stuck));
+        assert_eq!(world.fencing.power_offs, usize::from(is_stuck));
     }
 }
 
@@ -183,32 +183,32 @@ fn random_faults_never_run_storage_twice() {
     let mut power_offs = 0;
     for seed in 0..std::env::var("QUORATE_FENCING_SEEDS").map_or(40, |seeds| seeds.parse().unwrap()) {
         println!("seed {seed}");
-        let mut dice = Dice::new(seed);
-        let mut world = with_storage(seed, dice.between(3, 5), seed % 2 == 0, seed % 4 < 2);
+        let mut rng = Rng::new(seed);
+        let mut world = with_storage(seed, rng.between(3, 5), seed % 2 == 0, seed % 4 < 2);
         for _ in 0..30 {
-            strike(&mut world, &mut dice);
-            let longest = *dice.pick(&[S / 2, S * 3, S * 12]);
-            world.run_for(dice.span(S / 100, longest));
+            inject(&mut world, &mut rng);
+            let longest = *rng.pick(&[S / 2, S * 3, S * 12]);
+            world.run_for(rng.duration(S / 100, longest));
         }
         repair(&mut world);
         expect(&mut world, "recovery", S * 120, |world| world.instances().len() == 2);
-        power_offs += world.fences.power_offs;
+        power_offs += world.fencing.power_offs;
     }
     assert!(power_offs > 10, "{power_offs}");
 }
 
 /// Applies a random fault, or ends the faults of the network.
-pub fn strike(world: &mut World, dice: &mut Dice) {
+pub fn inject(world: &mut World, rng: &mut Rng) {
     let owner = (0..world.hosts.len()).find(|host| !world.runners.of(*host).is_empty());
-    let host = owner.filter(|_| dice.chance(0.6)).unwrap_or_else(|| dice.below(world.hosts.len()));
-    world.fences.stuck.extend(dice.chance(0.3).then_some(host));
-    match dice.below(14) {
+    let host = owner.filter(|_| rng.chance(0.6)).unwrap_or_else(|| rng.below(world.hosts.len()));
+    world.fencing.stuck.extend(rng.chance(0.3).then_some(host));
+    match rng.below(14) {
         0 | 1 => Fault::Split(vec![host]).apply(world),
         2 => world.crash(host),
         3 => world.power_off(host),
-        4 | 5 => world.pause(host, dice.span(S / 10, S * 15), dice.chance(0.5)),
+        4 | 5 => world.pause(host, rng.duration(S / 10, S * 15), rng.chance(0.5)),
         6 => world.leave(host),
-        7 => world.fences.fault = *dice.pick(&[None, None, Some(Fails), Some(Hangs), Some(IgnoresOff)]),
+        7 => world.fencing.fault = *rng.pick(&[None, None, Some(Fails), Some(Hangs), Some(IgnoresOff)]),
         8 => (0..world.hosts.len()).for_each(|host| world.crash(host)),
         9 => world.start_all(),
         _ => {
@@ -220,9 +220,9 @@ pub fn strike(world: &mut World, dice: &mut Dice) {
 
 /// Ends all faults.
 pub fn repair(world: &mut World) {
-    world.fences.stuck.clear();
-    world.fences.stuck_services.clear();
-    world.fences.fault = None;
+    world.fencing.stuck.clear();
+    world.fencing.stuck_services.clear();
+    world.fencing.fault = None;
     world.heal();
     for _ in 0..3 {
         world.run_for(S * 30);

@@ -1,0 +1,366 @@
+//! Tracks the coordination requests made at this node: forwarding to the primary, and callers that wait for results.
+//!
+//! ```text
+//!   unsent --> sent to the primary --applied here, or refused there--> answered --granted, passed--> done
+//!     ^           |
+//!     +-----------+  a new primary lacks it
+//! ```
+//!
+//! A changing request is answered when this node applies the resulting log entry. When it applies the first entry of a
+//! new grant, no earlier request that is still open can take effect any more, so the node sends these requests again.
+//! So each request takes effect only once, whichever node fails, and no other node needs to remember it.
+
+use alloc::{
+    collections::{BTreeMap, BTreeSet},
+    vec::Vec,
+};
+
+use super::{
+    effect::{Effect, Out, Reply, WaitUntil},
+    state::{BarrierStep, StateChange, StateEvent},
+};
+use crate::{
+    types::{Epoch, Path, Revision, SessionId},
+    wire::{Act, Answer, Denial, Done, Request},
+};
+
+/// Maximum number of requests that are sent and not answered.
+const MAX_IN_FLIGHT: usize = 1024;
+/// Up to this number, each request is sent on its own. Above it, new requests wait and are sent together.
+const BATCH_THRESHOLD: usize = 32;
+
+/// The requests made at this node.
+#[derive(Clone, Hash, Debug, Default)]
+pub struct PendingRequests {
+    last_number: u64,
+    /// Open requests by number.
+    unanswered: BTreeMap<u64, PendingRequest>,
+    /// Requests that were not sent under any grant yet.
+    unsent: BTreeSet<u64>,
+    /// Answers that are held back until this revision of this grant is committed.
+    deferred: BTreeMap<(Epoch, Revision), Vec<(u64, Answer)>>,
+    /// Answered requests that wait for a further event, by the object that they wait on.
+    waits: BTreeMap<WaitKey, BTreeMap<u64, Wait>>,
+    /// Location of each open request and each wait, by ticket.
+    tickets: BTreeMap<u64, Location>,
+}
+
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+enum Location {
+    Unanswered(u64),
+    Waiting(WaitKey),
+}
+
+#[derive(Clone, Hash, Debug)]
+struct PendingRequest {
+    ticket: u64,
+    request: Request,
+    until: WaitUntil,
+    sent_in: Option<Epoch>,
+}
+
+/// The object that a request waits on.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
+enum WaitKey {
+    Name(Path, SessionId),
+    Barrier(Path),
+    Session(SessionId),
+}
+
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+struct Wait {
+    session: SessionId,
+    until: WaitUntil,
+    event: WaitEvent,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+enum WaitEvent {
+    Hold,
+    Loss,
+    Passage { generation: u64, is_leaving: bool },
+}
+
+impl PendingRequests {
+    /// Creates an empty table. New requests get numbers higher than `last`.
+    pub fn after(last: u64) -> Self {
+        Self { last_number: last, ..Self::default() }
+    }
+
+    /// Returns the number of waiting callers.
+    pub fn len(&self) -> usize {
+        self.tickets.len()
+    }
+
+    /// Queues the request of a caller.
+    pub fn push(&mut self, ticket: u64, request: Request, until: WaitUntil) {
+        self.last_number += 1;
+        self.unsent.insert(self.last_number);
+        self.tickets.insert(ticket, Location::Unanswered(self.last_number));
+        self.unanswered.insert(self.last_number, PendingRequest { ticket, request, until, sent_in: None });
+    }
+
+    /// Forgets a request whose caller has stopped waiting. The request may still take effect.
+    pub fn forget(&mut self, ticket: u64) {
+        match self.tickets.remove(&ticket) {
+            Some(Location::Unanswered(number)) => {
+                self.unsent.remove(&number);
+                self.unanswered.remove(&number);
+            }
+            Some(Location::Waiting(key)) => self.remove_wait(&key, ticket),
+            None => {}
+        }
+    }
+
+    /// Returns the requests to send to the primary of `epoch` now, and marks them as sent.
+    pub fn take_unsent(&mut self, epoch: Epoch, is_limited: bool) -> Vec<(u64, Request)> {
+        let in_flight = self.unanswered.len() - self.unsent.len();
+        let capacity = match is_limited {
+            true if in_flight >= BATCH_THRESHOLD && self.unsent.len() < BATCH_THRESHOLD => 0,
+            true => MAX_IN_FLIGHT.saturating_sub(in_flight),
+            false => usize::MAX,
+        };
+        let numbers: Vec<u64> = self.unsent.iter().copied().take(capacity).collect();
+        let mut taken = Vec::with_capacity(numbers.len());
+        for number in numbers {
+            self.unsent.remove(&number);
+            if let Some(pending) = self.unanswered.get_mut(&number) {
+                pending.sent_in = Some(epoch);
+                taken.push((number, pending.request.clone()));
+            }
+        }
+        taken
+    }
+
+    /// Returns the lowest request number without an answer.
+    pub fn first_pending(&self) -> u64 {
+        self.unanswered.keys().next().copied().unwrap_or(self.last_number + 1)
+    }
+
+    /// Handles the first entry of a new grant. Earlier requests without a log entry can no longer take effect, and are
+    /// sent again. Held-back answers of earlier grants depend on lost entries, and are dropped.
+    pub fn on_begin(&mut self, epoch: Epoch) {
+        self.deferred = self.deferred.split_off(&(epoch, Revision::default()));
+        let lost = self.unanswered.iter().filter(|(_, pending)| pending.sent_in.is_some_and(|sent| sent < epoch));
+        self.unsent.extend(lost.map(|(number, _)| *number));
+    }
+
+    /// Handles the start of the next seat of the same primary. Anything that the previous seat had not shared is lost.
+    pub fn on_next_seat(&mut self) {
+        self.deferred.clear();
+        self.resend();
+    }
+
+    /// Queues all sent requests again, since they may be lost. The primary ignores duplicates.
+    pub fn resend(&mut self) {
+        self.unsent.extend(self.unanswered.keys().copied());
+    }
+
+    /// Ends all sent requests and all waits with `answer`, because their results are unknown. The callers must retry.
+    pub fn fail_all(&mut self, answer: &Answer, out: Out<'_>) {
+        let sent: Vec<u64> = self.unanswered.keys().filter(|number| !self.unsent.contains(number)).copied().collect();
+        for number in sent {
+            if let Some(pending) = self.unanswered.remove(&number) {
+                self.tickets.remove(&pending.ticket);
+                out.push(last_reply(pending.ticket, Reply::Answer(answer.clone())));
+            }
+        }
+        for (_, waits) in core::mem::take(&mut self.waits) {
+            for ticket in waits.into_keys() {
+                self.tickets.remove(&ticket);
+                out.push(last_reply(ticket, Reply::Answer(answer.clone())));
+            }
+        }
+        self.deferred.clear();
+    }
+
+    /// Holds an answer back until the log is committed up to its revision, under the grant that gave the answer.
+    pub fn defer(&mut self, number: u64, answer: Answer) {
+        self.deferred.entry((answer.epoch, answer.revision)).or_default().push((number, answer));
+    }
+
+    /// Delivers the held-back answers that are due: everything before `below` is published, and `latest` is the latest
+    /// grant.
+    pub fn deliver_deferred(&mut self, latest: Epoch, below: Revision, out: Out<'_>) {
+        while let Some(entry) = self.deferred.first_entry().filter(|entry| *entry.key() < (latest, below)) {
+            for (number, answer) in entry.remove() {
+                self.on_answer(number, answer, out);
+            }
+        }
+    }
+
+    /// Handles the answer to a request.
+    pub fn on_answer(&mut self, number: u64, answer: Answer, out: Out<'_>) {
+        let Some(pending) = self.unanswered.remove(&number) else { return };
+        self.unsent.remove(&number);
+        self.tickets.remove(&pending.ticket);
+        let PendingRequest { ticket, request, until, .. } = pending;
+        let session = match &answer.outcome {
+            Ok(Done::Opened { session, .. }) => Some(*session),
+            _ => request.session.map(|(session, _)| session),
+        };
+        let awaited = answer.outcome.as_ref().ok().and_then(|done| next_event(done, &request.act, until));
+        let (Some(session), Some((event, path))) = (session, awaited) else {
+            return out.push(last_reply(ticket, Reply::Answer(answer)));
+        };
+        // A waiting caller receives its result now, and another reply when it loses what it holds.
+        if event == WaitEvent::Loss {
+            out.push(Effect::Reply { ticket, reply: Reply::Answer(answer), last: false });
+        }
+        let key = match (event, path) {
+            (WaitEvent::Passage { .. }, Some(path)) => WaitKey::Barrier(path),
+            (_, Some(path)) => WaitKey::Name(path, session),
+            (_, None) => WaitKey::Session(session),
+        };
+        self.add_wait(key, ticket, Wait { session, until, event });
+    }
+
+    fn add_wait(&mut self, key: WaitKey, ticket: u64, wait: Wait) {
+        self.tickets.insert(ticket, Location::Waiting(key.clone()));
+        self.waits.entry(key).or_default().insert(ticket, wait);
+    }
+
+    fn remove_wait(&mut self, key: &WaitKey, ticket: u64) {
+        if let Some(waits) = self.waits.get_mut(key) {
+            waits.remove(&ticket);
+            if waits.is_empty() {
+                self.waits.remove(key);
+            }
+        }
+    }
+
+    /// Ends the waits that a committed change resolves. `has_ended` says whether a session has ended; if so, that is the
+    /// reason in the reply.
+    pub fn on_change(
+        &mut self,
+        epoch: Epoch,
+        change: &StateChange,
+        has_ended: impl Fn(SessionId) -> bool,
+        out: Out<'_>,
+    ) {
+        let answer = |outcome| Answer { epoch, revision: change.revision, outcome };
+        match &change.event {
+            StateEvent::Bound(binding) => {
+                let key = WaitKey::Name(binding.path.clone(), binding.session);
+                self.resolve_waits(&key, out, |wait| {
+                    let held = answer(Ok(Done::Held { token: binding.token }));
+                    (wait.event == WaitEvent::Hold).then_some(Reply::Answer(held))
+                });
+            }
+            StateEvent::Unbound { binding, end } => {
+                let key = WaitKey::Name(binding.path.clone(), binding.session);
+                self.resolve_waits(&key, out, |wait| (wait.event == WaitEvent::Loss).then_some(Reply::Lost(*end)));
+            }
+            StateEvent::Unqueued { path, session } => {
+                let key = WaitKey::Name(path.clone(), *session);
+                let outcome = if has_ended(*session) { Err(Denial::SessionEnded) } else { Ok(Done::Released) };
+                self.resolve_waits(&key, out, |wait| {
+                    (wait.event == WaitEvent::Hold).then(|| Reply::Answer(answer(outcome.clone())))
+                });
+            }
+            StateEvent::Ended { session, end, .. } => {
+                self.resolve_waits(&WaitKey::Session(*session), out, |_| Some(Reply::Lost(*end)));
+            }
+            StateEvent::Barrier { path, generation, step } => {
+                let key = WaitKey::Barrier(path.clone());
+                let met = |wait: &Wait| match barrier_outcome(wait, *generation, step)? {
+                    Err(Denial::NotThere) if has_ended(wait.session) => Some(Err(Denial::SessionEnded)),
+                    outcome => Some(outcome),
+                };
+                self.resolve_waits(&key, out, |wait| met(wait).map(|outcome| Reply::Answer(answer(outcome))));
+            }
+            StateEvent::GrantBegan { .. } | StateEvent::Rules(_) | StateEvent::Opened { .. } => {}
+        }
+    }
+
+    /// Ends each wait on an object for which `end` returns a reply.
+    fn resolve_waits(&mut self, key: &WaitKey, out: Out<'_>, reply_for: impl Fn(&Wait) -> Option<Reply>) {
+        let Some(waits) = self.waits.get(key) else { return };
+        let resolved: Vec<(u64, Wait, Reply)> =
+            waits.iter().filter_map(|(ticket, wait)| Some((*ticket, wait.clone(), reply_for(wait)?))).collect();
+        for (ticket, wait, reply) in resolved {
+            self.remove_wait(key, ticket);
+            self.tickets.remove(&ticket);
+            let continues = wait.event == WaitEvent::Hold
+                && wait.until == WaitUntil::Lost
+                && matches!(&reply, Reply::Answer(Answer { outcome: Ok(Done::Held { .. }), .. }));
+            out.push(Effect::Reply { ticket, reply, last: !continues });
+            if continues {
+                self.add_wait(key.clone(), ticket, Wait { event: WaitEvent::Loss, ..wait });
+            }
+        }
+    }
+}
+
+/// Returns the event that the caller still waits for after an answer, and where: a name, a barrier, or the session
+/// itself.
+fn next_event(done: &Done, act: &Act, until: WaitUntil) -> Option<(WaitEvent, Option<Path>)> {
+    match (done, act, until) {
+        (_, _, WaitUntil::Answer) => None,
+        (Done::Queued { .. }, Act::Acquire(claim), _) => Some((WaitEvent::Hold, Some(claim.path.clone()))),
+        (Done::Held { .. }, Act::Acquire(claim), WaitUntil::Lost) => Some((WaitEvent::Loss, Some(claim.path.clone()))),
+        (Done::Bound { .. }, Act::Bind { path, .. }, WaitUntil::Lost) => Some((WaitEvent::Loss, Some(path.clone()))),
+        (Done::Opened { .. } | Done::Renewed { .. }, _, WaitUntil::Lost) => Some((WaitEvent::Loss, None)),
+        (Done::Entered { generation }, Act::Enter { path, .. }, _) => {
+            Some((WaitEvent::Passage { generation: *generation, is_leaving: false }, Some(path.clone())))
+        }
+        (Done::Leaving { generation }, Act::Leave { path }, _) => {
+            Some((WaitEvent::Passage { generation: *generation, is_leaving: true }, Some(path.clone())))
+        }
+        _ => None,
+    }
+}
+
+/// Returns the result of a wait at a barrier, if this step ends the wait.
+fn barrier_outcome(wait: &Wait, step_generation: u64, step: &BarrierStep) -> Option<Result<Done, Denial>> {
+    let WaitEvent::Passage { generation, is_leaving } = wait.event else { return None };
+    match step {
+        BarrierStep::Released if step_generation == generation && !is_leaving => Some(Ok(Done::Passed { generation })),
+        BarrierStep::Completed if step_generation == generation && is_leaving => Some(Ok(Done::Left { generation })),
+        BarrierStep::Aborted(reason) if step_generation == generation => {
+            Some(Err(Denial::Broken { generation, reason: reason.clone() }))
+        }
+        BarrierStep::Withdrawn(session) if *session == wait.session => Some(Err(Denial::NotThere)),
+        _ => None,
+    }
+}
+
+/// Builds the last reply to a request.
+pub fn last_reply(ticket: u64, reply: Reply) -> Effect {
+    Effect::Reply { ticket, reply, last: true }
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use alloc::{vec, vec::Vec};
+
+    use super::{PendingRequests, last_reply};
+    use crate::{
+        coordination::effect::{Reply, WaitUntil},
+        types::{Epoch, Revision},
+        wire::{Act, Answer, Denial, Request},
+    };
+
+    fn refusal(epoch: u64) -> Answer {
+        Answer { epoch: Epoch(epoch), revision: Revision(5), outcome: Err(Denial::SessionEnded) }
+    }
+
+    #[test]
+    fn s1_denial_is_valid_only_under_its_own_grant() {
+        let (mut requests, mut out) = (PendingRequests::default(), Vec::new());
+        requests.push(7, Request { session: None, id: None, act: Act::Renew, permission: None }, WaitUntil::Answer);
+        let (number, _) = requests.take_unsent(Epoch(3), true).pop().unwrap();
+        requests.defer(number, refusal(3));
+        // The next primary lacks the entries that the refusal depends on, and has other entries in their place.
+        requests.on_begin(Epoch(4));
+        requests.deliver_deferred(Epoch(4), Revision(9), &mut out);
+        assert_eq!(out, []);
+        assert_eq!(requests.take_unsent(Epoch(4), true).len(), 1, "it is asked again");
+        requests.defer(number, refusal(4));
+        requests.deliver_deferred(Epoch(3), Revision(9), &mut out);
+        assert_eq!(out, [], "that grant has not begun here");
+        requests.deliver_deferred(Epoch(4), Revision(6), &mut out);
+        assert_eq!(out, vec![last_reply(7, Reply::Answer(refusal(4)))]);
+    }
+}

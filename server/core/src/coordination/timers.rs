@@ -1,0 +1,177 @@
+//! Timers of sessions, delays and barriers. Every replica runs them by its own clock, and the primary appends an entry
+//! when one expires. So a new primary keeps the remaining times.
+//!
+//! A member hears of a change later than the primary, so its timers expire later, never earlier. Time without a primary
+//! does not count, since no client can be heard then. Time by which this node itself was late does not count either.
+
+use alloc::{
+    collections::{BTreeMap, BTreeSet},
+    vec::Vec,
+};
+
+use super::state::{Clock, State};
+use crate::types::{Duration, Instant, Path, Revision, SessionId};
+
+/// The purpose of a timer.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
+pub enum TimerKey {
+    /// A session expires.
+    Session(SessionId),
+    /// A name is free again.
+    Delay(Path, Revision),
+    /// A generation of a barrier is over.
+    Barrier(Path, u64),
+    /// Names are granted again.
+    HoldOff,
+}
+
+/// The timers of a replica. Their deadlines are on a time scale that omits the spans that do not count.
+#[derive(Clone, Hash, Debug, Default)]
+pub struct Timers {
+    deadlines: BTreeMap<TimerKey, Instant>,
+    due: BTreeSet<(Instant, TimerKey)>,
+    /// Total time that did not count.
+    uncounted: Duration,
+    /// Since when there has been no primary.
+    paused_since: Option<Instant>,
+}
+
+/// Extends a time span by 1/32, so that it is over by every client's clock. The client's clock may be 1 % slow, and
+/// this node's 1 % fast.
+fn with_margin(span: Duration) -> Duration {
+    span + span / 32
+}
+
+impl Timers {
+    /// Starts or restarts a timer.
+    pub fn start(&mut self, now: Instant, clock: Clock) {
+        let (key, span) = match clock {
+            Clock::Session(id, span) => (TimerKey::Session(id), span),
+            Clock::Delay(path, since, span) => (TimerKey::Delay(path, since), span),
+            Clock::Barrier(path, generation, span) => (TimerKey::Barrier(path, generation), span),
+            Clock::HoldOff(span) => (TimerKey::HoldOff, span),
+        };
+        let deadline = self.counted_time(now) + with_margin(span);
+        self.stop(&key);
+        self.due.insert((deadline, key.clone()));
+        self.deadlines.insert(key, deadline);
+    }
+
+    fn counted_time(&self, now: Instant) -> Instant {
+        self.paused_since.unwrap_or(now) - self.uncounted
+    }
+
+    /// Stops a timer.
+    pub fn stop(&mut self, key: &TimerKey) {
+        if let Some(deadline) = self.deadlines.remove(key) {
+            self.due.remove(&(deadline, key.clone()));
+        }
+    }
+
+    /// Removes and returns the expired timers.
+    pub fn due(&mut self, now: Instant) -> Vec<TimerKey> {
+        let (mut due, now) = (Vec::new(), self.counted_time(now));
+        while let Some((_, key)) = self.due.first().filter(|(deadline, _)| *deadline <= now).cloned() {
+            self.stop(&key);
+            due.push(key);
+        }
+        due
+    }
+
+    /// Pauses all timers, because there is no primary.
+    pub fn pause(&mut self, now: Instant) {
+        self.paused_since.get_or_insert(now);
+    }
+
+    /// Resumes all timers with their remaining times, because there is a primary again.
+    pub fn resume(&mut self, now: Instant) {
+        if let Some(since) = self.paused_since.take() {
+            self.extend(now.since(since));
+        }
+    }
+
+    /// Extends all timers by a span during which this node may have missed keep-alives.
+    pub fn extend(&mut self, span: Duration) {
+        self.uncounted += span;
+    }
+
+    /// Returns the remaining time of a timer.
+    pub fn remaining(&self, now: Instant, key: &TimerKey) -> Option<Duration> {
+        let now = self.counted_time(now);
+        self.deadlines.get(key).map(|deadline| deadline.since(now))
+    }
+
+    /// The running timers of a state, with their remaining times.
+    pub fn running(&self, now: Instant, state: &State) -> Vec<Clock> {
+        let now = self.counted_time(now);
+        let clock = |(key, deadline): (&TimerKey, &Instant)| {
+            let remaining = deadline.since(now);
+            match key {
+                TimerKey::Session(id) => state.session(*id).map(|_| Clock::Session(*id, remaining)),
+                TimerKey::Delay(path, since) => Some(Clock::Delay(path.clone(), *since, remaining)),
+                TimerKey::Barrier(path, generation) => Some(Clock::Barrier(path.clone(), *generation, remaining)),
+                TimerKey::HoldOff => Some(Clock::HoldOff(remaining)),
+            }
+        };
+        self.deadlines.iter().filter_map(clock).collect()
+    }
+
+    /// Returns the number of running timers.
+    pub fn len(&self) -> usize {
+        self.deadlines.len()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use alloc::vec;
+
+    use super::{TimerKey, Timers};
+    use crate::{
+        coordination::state::Clock,
+        types::{Duration, Epoch, Instant, SessionId},
+    };
+
+    const ID: SessionId = SessionId { epoch: Epoch(1), number: 1 };
+
+    fn at(millis: u64) -> Instant {
+        Instant::ZERO + Duration::from_millis(millis)
+    }
+
+    fn session(millis: u64) -> Clock {
+        Clock::Session(ID, Duration::from_millis(millis))
+    }
+
+    #[test]
+    fn s1_timer_outlasts_a_slow_client_clock() {
+        let mut timers = Timers::default();
+        timers.start(at(0), session(1000));
+        // The client's clock is 1 % slow, this one 1 % fast: when the client's second is over, this clock shows 1.0202
+        // s.
+        assert_eq!(timers.due(at(1021)), []);
+        assert_eq!(timers.due(at(1032)), vec![TimerKey::Session(ID)]);
+        assert_eq!(timers.due(at(2000)), [], "once");
+    }
+
+    #[test]
+    fn restart_replaces_the_deadline() {
+        let mut timers = Timers::default();
+        timers.start(at(0), session(1000));
+        timers.start(at(900), session(1000));
+        assert_eq!(timers.due(at(1900)), []);
+        assert_eq!(timers.len(), 1);
+        assert_eq!(timers.due(at(2000)), vec![TimerKey::Session(ID)]);
+    }
+
+    #[test]
+    fn pause_keeps_the_remaining_time() {
+        let mut timers = Timers::default();
+        timers.start(at(0), session(1000));
+        timers.pause(at(400));
+        assert_eq!(timers.remaining(at(5000), &TimerKey::Session(ID)), Some(Duration::from_micros(631_250)));
+        timers.pause(at(4000));
+        timers.resume(at(5000));
+        assert_eq!(timers.due(at(5631)), []);
+        assert_eq!(timers.due(at(5632)), vec![TimerKey::Session(ID)]);
+    }
+}

@@ -1,0 +1,338 @@
+//! Forecasts of a failure, a drain or a change of definitions. They use the same decisions as recovery itself (U9).
+
+use alloc::{
+    collections::{BTreeMap, BTreeSet},
+    format,
+    string::{String, ToString},
+    sync::Arc,
+    vec::Vec,
+};
+
+use super::{Primary, conflicts::Conflict, dependency_order, duties::stop_delays, fencing::with_drift_margin};
+use crate::{
+    database::{
+        catalog::{Catalog, Intent},
+        fencing::{Duty, DutyKind},
+    },
+    recovery::{
+        placement::{Goal, Obstacle, PlacementFacts, of_service, place},
+        status::{ForecastInput, Shift},
+    },
+    types::{
+        Duration, NodeName, ServiceName, Slot,
+        service::{Failover, InTransition, LossTimes, WithoutQuorum},
+    },
+};
+
+/// Maximum number of nodes that an explanation names when it says why an instance does not run on them.
+const MAX_LISTED_NODES: usize = 16;
+
+/// Returns the longest time from the first grant without a lost node to the start of each single instance elsewhere, if
+/// only a timeout decides that start.
+#[must_use]
+pub fn failover_times(catalog: &Catalog) -> BTreeMap<ServiceName, Duration> {
+    let order = dependency_order(catalog, &catalog.levels());
+    let delays = stop_delays(order.iter().rev().map(AsRef::as_ref));
+    let mut unbounded = BTreeSet::new();
+    let mut times = BTreeMap::new();
+    for service in order.iter().filter(|service| service.is_exclusive()) {
+        if service.failover == Failover::Manual
+            || catalog.requires_fencing(service)
+            || service.dependencies().any(|dependency| unbounded.contains(dependency))
+        {
+            unbounded.insert(&service.name);
+            continue;
+        }
+        let own_time = match delays.get(&service.name) {
+            None if service.loss_time() <= LossTimes::LOCAL.max => service.loss_time() + LossTimes::LOCAL.margin,
+            delay => with_drift_margin(service.loss_time() + delay.copied().unwrap_or_default()),
+        };
+        let time = service
+            .dependencies()
+            .filter_map(|dependency| times.get(dependency).copied())
+            .fold(own_time, Duration::max);
+        times.insert(service.name.clone(), time);
+    }
+    times
+}
+
+/// Returns the longest time that each service with fencing and its dependents have to stop on a lost node. No device acts before that.
+#[must_use]
+pub fn fence_waits(catalog: &Catalog) -> BTreeMap<ServiceName, Duration> {
+    let order = dependency_order(catalog, &catalog.levels());
+    let delays = stop_delays(order.iter().rev().map(AsRef::as_ref));
+    let fenced = order.iter().filter(|service| catalog.requires_fencing(service));
+    fenced
+        .map(|definition| {
+            (
+                definition.name.clone(),
+                definition.loss_time() + delays.get(&definition.name).copied().unwrap_or_default(),
+            )
+        })
+        .collect()
+}
+
+impl Primary {
+    /// Returns the instances that would move or restart, if the cluster keeps quorum.
+    pub(in crate::recovery) fn forecast(&self, question: &ForecastInput) -> Vec<Shift> {
+        let mut catalog = question.catalog.clone().unwrap_or_else(|| Catalog::clone(&self.catalog));
+        catalog.drained.extend(question.drained.iter().map(|node| (node.clone(), String::new())));
+        catalog.fencing.duties.retain(|_, duty| !question.gone.contains(&duty.holder.name));
+        let mut future = Self { rollouts: <_>::default(), ..self.clone() };
+        future.set_catalog(Arc::new(catalog));
+        future.members.retain(|node, _| !question.gone.contains(node));
+        future.goal.units.retain(|(_, node)| !question.gone.contains(node));
+        future.update_placement();
+        let current = place(&self.catalog, &self.levels, &PlacementFacts { immobile: BTreeMap::new(), ..self.facts() });
+        let mut shifts = goal_diff(
+            &self.before_moves(current, &(&question.gone | &question.drained)),
+            &future.final_goal(),
+            &future.catalog,
+        );
+        for shift in shifts.iter_mut().filter(|shift| shift.to.is_some()) {
+            if shift.to.as_ref().is_some_and(|node| future.catalog.is_finished(&shift.slot, node)) {
+                shift.reason = String::from("it has finished, and does not run again");
+            } else if let Some(node) = shift.from.as_ref().filter(|node| question.gone.contains(*node)) {
+                shift.reason = self.failover_condition(&shift.slot, node);
+            } else if let Some(reason) = shift.to.as_ref().and_then(|node| future.start_condition(&shift.slot, node)) {
+                shift.reason = reason;
+            }
+        }
+        for shift in shifts.iter_mut().filter(|shift| shift.to.is_some()) {
+            let name = &shift.slot.service;
+            let current_obstacle = || self.group_obstacle(name).filter(|_| question.catalog.is_none());
+            if let Some(reason) = future.group_obstacle(name).or_else(current_obstacle) {
+                let stays =
+                    shift.from.clone().is_some_and(|node| future.goal.units.contains(&(shift.slot.clone(), node)));
+                shift.reason =
+                    format!("it starts nowhere while {reason}{}", if stays { ", so its group stays" } else { "" });
+                shift.to.take_if(|_| question.catalog.is_none());
+            } else if let Some(node) = shift.to.as_ref().filter(|node| self.lacks_programs(name, node)) {
+                let separator = if shift.reason.is_empty() { "" } else { "; " };
+                shift.reason += &format!("{separator}it may fail: its probe misses a program on {node}");
+            }
+        }
+        if question.catalog.is_none() {
+            self.drop_troubled_sites(&mut shifts);
+        }
+        for shift in shifts.iter_mut().filter(|shift| shift.to.is_none()) {
+            // A move may be under way.
+            let is_live = |node: &&NodeName| self.is_live_on(&shift.slot, node);
+            if !self.is_rolling(&shift.slot.service) && shift.from.as_ref().is_some_and(|node| !is_live(&node)) {
+                shift.from = self.members.keys().find(is_live).or(shift.from.as_ref()).cloned();
+            }
+            if let Some(duty) =
+                self.catalog.fencing.duties.get(&shift.slot).filter(|duty| self.reporting_member(duty).is_none())
+            {
+                shift.from = None;
+                shift.reason += &format!("; but it may still run on {}, which is lost", duty.holder.name);
+            }
+        }
+        let rollouts = if question.catalog.is_some() { future.find_rollouts() } else { self.rollouts.clone() };
+        // A version that fails soon after each start halts its rolling change only between its starts.
+        let is_halted = |name: &ServiceName| rollouts.halted.contains_key(name) || rollouts.failures.contains_key(name);
+        for shift in shifts.iter_mut().filter(|entry| is_halted(&entry.slot.service)) {
+            let stays = |node: &NodeName| {
+                !question.gone.contains(node) && rollouts.queued.contains(&(shift.slot.clone(), node.clone()))
+            };
+            let Some(node) = shift.from.clone().filter(stays) else { continue };
+            if question.catalog.is_none() {
+                shift.reason = format!("not while its change is halted: it runs on unchanged on {node}");
+            } else if shift.to.is_none() {
+                shift.from = None;
+                shift.reason += &format!("; so the change halts, and it runs on unchanged on {node}");
+            }
+        }
+        shifts.extend(future.forecast_restarts(!question.gone.is_empty()));
+        shifts
+    }
+
+    /// Returns the goal after the stops of the instances that lose their places. Their groups may move only then.
+    fn final_goal(&self) -> Goal {
+        let mut facts = PlacementFacts { immobile: BTreeMap::new(), ..self.facts() };
+        loop {
+            let (goal, count_before) = (place(&self.catalog, &self.levels, &facts), facts.running.len());
+            facts.running.retain(|(slot, _)| !goal.unplaced.contains_key(slot) || self.is_rolling(&slot.service));
+            if facts.running.len() == count_before {
+                return goal;
+            }
+        }
+    }
+
+    /// Returns whether the instances of a service stop one at a time, and so keep running while they are unplaced.
+    fn is_rolling(&self, name: &ServiceName) -> bool {
+        self.catalog.services.get(name).is_some_and(|service| service.has_rolling_changes())
+    }
+
+    /// Returns a text that names the instance whose end a start would wait for, unless an orderly stop ends that
+    /// instance.
+    fn start_condition(&self, slot: &Slot, node: &NodeName) -> Option<String> {
+        let service = self.service_of(slot)?;
+        let is_in_group = |other: &Slot| {
+            other == slot || self.service_of(other).is_some_and(|member| self.catalog.share_a_node(service, member))
+        };
+        let stuck = self.reported_units().find(|(unit, _)| unit.safety.is_stuck && is_in_group(&unit.slot));
+        let failed_stop =
+            stuck.map(|(unit, at)| format!("only after {} has ended on {at}, where it fails to stop", unit.slot));
+        failed_stop.or_else(|| {
+            self.conflicts(service, slot, node).find_map(|Conflict { slot, duty }| {
+                let at = &duty.holder.name;
+                if !self.catalog.services.contains_key(&slot.service) {
+                    return Some(format!("only after the removed service {slot} is known to have ended"));
+                }
+                let stays = self.unit(slot, at).is_none_or(|unit| unit.safety.is_stuck || unit.in_maintenance);
+                stays.then(|| format!("only after {slot} has ended on {at}, since it may use the same storage"))
+            })
+        })
+    }
+
+    /// Returns a goal in which the instances that have yet to leave these nodes, or to reach them, have not moved.
+    fn before_moves(&self, mut goal: Goal, nodes: &BTreeSet<NodeName>) -> Goal {
+        for (unit, node) in self.reported_units().filter(|(unit, _)| unit.state.is_live()) {
+            let is_awaited = |(slot, at): &(Slot, NodeName)| {
+                *slot == unit.slot && (nodes.contains(node) || nodes.contains(at)) && !self.is_live_on(slot, at)
+            };
+            let target = of_service(&goal.units, &unit.slot.service).find(|target| is_awaited(target)).cloned();
+            if let Some(target) = target {
+                goal.units.remove(&target);
+                goal.units.insert((unit.slot.clone(), node.clone()));
+            }
+        }
+        goal
+    }
+
+    /// Returns the proof that an instance needs after the loss of its node; empty if it needs none.
+    fn failover_condition(&self, slot: &Slot, node: &NodeName) -> String {
+        let mut group = self.service_of(slot).into_iter().flat_map(|definition| self.catalog.group_chain(definition));
+        let level = self.service_of(slot).map_or(0, |service| service.level);
+        let is_below = |(other, duty): (&Slot, &Duty)| {
+            duty.kind == DutyKind::Manual && duty.holder.name == *node && self.level_of(&other.service) < level
+        };
+        let is_manual = group.any(|definition| definition.failover == Failover::Manual)
+            || self.catalog.fencing.duties.iter().any(is_below);
+        let is_awaited = |(other, duty): &(&Slot, &Duty)| {
+            let pair = self.service_of(slot).zip(self.service_of(other));
+            let is_in_group = pair.is_some_and(|(own, other)| {
+                self.catalog.share_a_node(own, other) && self.catalog.requires_fencing(own)
+            });
+            duty.kind != DutyKind::Timed && (*other == slot || duty.holder.name == *node && is_in_group)
+        };
+        let duties = &self.catalog.fencing.duties;
+        let awaited = duties.iter().filter(is_awaited);
+        match awaited.max_by_key(|(other, duty)| (duty.kind != DutyKind::Fencing, *other == slot)) {
+            Some((slot, duty))
+                if duty.kind == DutyKind::Fencing && (self.would_fence(node) || self.expiry(slot, duty).is_some()) =>
+            {
+                format!("after {node} is fenced")
+            }
+            None if !is_manual => {
+                let waits = |dependency: &&ServiceName| {
+                    let duty = duties.get(&Slot { service: (*dependency).clone(), index: 0 });
+                    duty.is_some_and(|duty| duty.kind != DutyKind::Timed && duty.holder.name == *node)
+                };
+                let dependency = self.service_of(slot).and_then(|service| service.dependencies().find(waits));
+                dependency.map(|dependency| format!("only after {dependency} has its proof")).unwrap_or_default()
+            }
+            _ => String::from("only after an operator has confirmed that it has ended"),
+        }
+    }
+
+    /// Returns the instances that restart on their nodes although their definitions stay, or whose restart must wait or cannot succeed.
+    fn forecast_restarts(mut self, has_transition: bool) -> Vec<Shift> {
+        let services = self
+            .catalog
+            .services
+            .values()
+            .filter(|definition| has_transition && definition.in_transition == InTransition::Restart);
+        let by_transition: BTreeSet<_> = services.map(|service| service.name.clone()).collect();
+        for name in &by_transition {
+            *self.generations.entry(name.clone()).or_default() += 1;
+        }
+        let ending = self.units_to_stop();
+        let restart = |(slot, node): &(Slot, NodeName)| {
+            let obstacle = self.obstacle_after_stops(&slot.service, &ending);
+            let reason = if let Some(obstacle) = &obstacle {
+                format!("it stops, and starts nowhere while {obstacle}")
+            } else if by_transition.contains(&slot.service) {
+                String::from("it restarts at each change of members")
+            } else if !self.is_current(self.unit(slot, node)?) {
+                format!("it stops, and starts {}", self.start_condition(slot, node)?)
+            } else {
+                let mut required = self.catalog.requirements(self.service_of(slot)?);
+                format!(
+                    "it restarts, since it requires {}",
+                    required.find(|dependency| !self.is_available(dependency, node, &ending))?
+                )
+            };
+            let to = obstacle.is_none().then(|| node.clone());
+            Some(Shift { slot: slot.clone(), from: Some(node.clone()), to, reason })
+        };
+        let units = ending.intersection(&self.goal.units);
+        units.filter(|(slot, node)| !self.catalog.is_finished(slot, node)).filter_map(restart).collect()
+    }
+
+    /// Returns the instances that would stop if the loss of these nodes ended quorum.
+    pub(in crate::recovery) fn without_quorum(&self, lost_nodes: &BTreeSet<NodeName>, reason: &str) -> Vec<Shift> {
+        let stops = |unit @ (slot, node): &&(Slot, NodeName)| {
+            let carries_on =
+                self.service_of(slot).is_some_and(|service| service.without_quorum == WithoutQuorum::CarryOn);
+            let survives = !lost_nodes.contains(node)
+                && (carries_on || self.catalog.unsupervised.contains(*unit) && !self.is_ticket_record(unit));
+            !survives && !self.catalog.is_finished(slot, node)
+        };
+        let units = self.goal.units.iter().filter(stops).cloned();
+        units.map(|(slot, node)| Shift { slot, from: Some(node), to: None, reason: reason.into() }).collect()
+    }
+}
+
+/// Returns the differences between two goals.
+fn goal_diff(current: &Goal, future: &Goal, catalog: &Catalog) -> Vec<Shift> {
+    let mut shifts = Vec::new();
+    let mut added: BTreeSet<&(Slot, NodeName)> = future.units.difference(&current.units).collect();
+    for (slot, from) in current.units.difference(&future.units) {
+        let to = added.iter().find(|(other, _)| other == slot).copied();
+        if let Some(to) = to {
+            added.remove(to);
+        }
+        let reason = match (to, future.unplaced.get(slot)) {
+            (Some(_), _) => String::new(),
+            (None, Some(obstacles)) => obstacles_text(obstacles),
+            (None, None) => String::from(match catalog.intents.get(&slot.service) {
+                _ if !catalog.services.contains_key(&slot.service) => "the service was removed",
+                Some(Intent::Stopped) => "the service is stopped",
+                Some(Intent::Disabled(_)) => "the service is disabled",
+                None => "fewer instances are needed",
+            }),
+        };
+        shifts.push(Shift {
+            slot: slot.clone(),
+            from: Some(from.clone()),
+            to: to.map(|(_, node)| node.clone()),
+            reason,
+        });
+    }
+    for (slot, to) in added {
+        shifts.push(Shift { slot: slot.clone(), from: None, to: Some(to.clone()), reason: String::new() });
+    }
+    for (slot, obstacles) in future.unplaced.iter().filter(|(slot, _)| !current.unplaced.contains_key(*slot)) {
+        if !shifts.iter().any(|shift| shift.slot == *slot) {
+            let reason = obstacles_text(obstacles);
+            shifts.push(Shift { slot: slot.clone(), from: None, to: None, reason });
+        }
+    }
+    shifts.sort_by(|a, b| a.slot.cmp(&b.slot));
+    shifts
+}
+
+pub(super) fn obstacles_text(obstacles: &[(NodeName, Obstacle)]) -> String {
+    // A missing ticket is the same obstacle on every node.
+    if let [(_, ticket @ Obstacle::Ticket(_)), others @ ..] = obstacles
+        && others.iter().all(|(_, other)| other == ticket)
+    {
+        return ticket.to_string();
+    }
+    let listed = obstacles.iter().take(MAX_LISTED_NODES).map(|(node, obstacle)| format!("{node}: {obstacle}"));
+    let more = obstacles.len().checked_sub(MAX_LISTED_NODES).filter(|more| *more > 0);
+    let texts: Vec<String> = listed.chain(more.map(|more| format!("and {more} more"))).collect();
+    if texts.is_empty() { String::from("there is no node") } else { texts.join("; ") }
+}

@@ -1,0 +1,109 @@
+//! Tickets at the primary. The primary of a site acts on the tickets that the site holds; the primary of the cluster
+//! above places them.
+
+use alloc::{collections::BTreeSet, format};
+
+use super::{Outbox, Primary};
+use crate::{
+    recovery::{Shift, placement::PlacementFacts},
+    types::{Instant, NodeName, ServiceName, Slot, service::Failover},
+    wire::{Trouble, UnitReport, UnitState},
+};
+
+/// The tickets of a cluster in the cluster above.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
+pub struct Tickets {
+    /// Tickets that the cluster holds.
+    pub held: BTreeSet<ServiceName>,
+    /// Tickets that the cluster returns once all services that need them have stopped.
+    pub ending: BTreeSet<ServiceName>,
+}
+
+impl Primary {
+    /// Handles an update of the cluster's tickets.
+    pub fn on_tickets(&mut self, now: Instant, tickets: &Tickets) -> Outbox {
+        let has_changed = self.update_ticket_handover(now, *tickets != Tickets::default());
+        if self.tickets.as_ref() == Some(tickets) && !has_changed {
+            return Outbox::new();
+        }
+        if let Some(previous) = self.tickets.replace(tickets.clone()) {
+            tickets.held.difference(&previous.held).for_each(|ticket| self.reset_failures(ticket));
+            for ticket in previous.held.difference(&tickets.held) {
+                if self.has_unconfirmed_start(ticket) {
+                    self.unconfirmed_starts.insert(ticket.clone(), now);
+                }
+            }
+        }
+        self.reconcile(now)
+    }
+
+    /// Resets the failed attempts of the services of a ticket.
+    fn reset_failures(&mut self, ticket: &ServiceName) {
+        let units = self.reported_units();
+        let failed =
+            units.filter(|(unit, _)| unit.state == UnitState::Failed && self.reported_ticket(unit) == Some(ticket));
+        let failed: BTreeSet<_> = failed.map(|(unit, node)| (unit.slot.clone(), node.clone())).collect();
+        self.restarts.extend(failed);
+    }
+
+    /// Returns whether a member may be starting an instance that neither a report nor a name shows yet.
+    fn has_unconfirmed_start(&self, ticket: &ServiceName) -> bool {
+        self.members.values().any(|member| {
+            let mut orders = member.sent_orders.iter().flat_map(|orders| &orders.units).filter(|order| order.start);
+            orders.any(|order| {
+                let service = self.service_of(&order.slot);
+                service.is_some_and(|service| service.ticket.as_ref() == Some(ticket) && !service.is_exclusive())
+                    && member.units.get(&order.slot).is_none_or(|unit| unit.state == UnitState::Failed)
+            })
+        })
+    }
+
+    /// Whether the cluster has a ticket.
+    pub(in crate::recovery) fn has_ticket(&self, ticket: &ServiceName) -> bool {
+        self.tickets.as_ref().is_some_and(|tickets| tickets.held.contains(ticket))
+    }
+
+    /// Whether the cluster has lost a ticket, with no time for an orderly stop.
+    pub(super) fn has_lost_ticket(&self, ticket: &ServiceName) -> bool {
+        let has = |tickets: &Tickets| tickets.held.contains(ticket) || tickets.ending.contains(ticket);
+        self.tickets.as_ref().is_some_and(|tickets| !has(tickets))
+    }
+
+    /// Returns the ticket under which an instance runs. A member of an earlier release does not report it.
+    pub(super) fn reported_ticket<'a>(&'a self, unit: &'a UnitReport) -> Option<&'a ServiceName> {
+        unit.ticket.as_ref().or_else(|| self.catalog.services.get(&unit.slot.service)?.ticket.as_ref())
+    }
+
+    /// Adds the seats' reports about their sites. A site keeps its ticket regardless of the ticket's `needs`.
+    pub(super) fn add_site_facts(&self, facts: &mut PlacementFacts) {
+        for (node, member) in &self.members {
+            let Some(site) = self.site_state(node) else { continue };
+            for (name, ticket) in &self.catalog.services {
+                let key = (name.clone(), node.clone());
+                let unit =
+                    member.units.get(&Slot { service: name.clone(), index: 0 }).filter(|unit| unit.state.is_live());
+                // A ticket that has to restart is placed anew, and its plan must say so.
+                let (is_there, runs_on) = (unit.is_some(), unit.is_some_and(|unit| self.is_current(unit)));
+                facts
+                    .site_obstacles
+                    .extend(site.obstacle(ticket).filter(|_| !runs_on).map(|reason| (key.clone(), reason)));
+                let trouble = site.tickets.get(name).and_then(|services| services.trouble.clone());
+                let stays = is_there && ticket.failover == Failover::Manual;
+                facts.troubles.extend(trouble.filter(|_| !stays).map(|trouble| (key, trouble)));
+            }
+        }
+    }
+
+    /// Removes the target from each forecast move of a ticket to a site where its services would not work.
+    pub(super) fn drop_troubled_sites(&self, shifts: &mut [Shift]) {
+        for shift in shifts {
+            let trouble = |site: &NodeName| {
+                let (kind, reason) = self.site_state(site)?.tickets.get(&shift.slot.service)?.trouble.as_ref()?;
+                (*kind != Trouble::EarlierFailure).then(|| format!("{site}: {reason}"))
+            };
+            if let Some(reason) = shift.to.as_ref().and_then(trouble) {
+                (shift.to, shift.reason) = (None, reason);
+            }
+        }
+    }
+}

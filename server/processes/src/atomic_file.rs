@@ -1,0 +1,52 @@
+//! Atomic writes of small files. They also work on a full disk, because each folder reserves some space.
+
+use std::{
+    fs::{self, OpenOptions},
+    io::{self, Write as _},
+    os::unix::fs::OpenOptionsExt as _,
+    path::Path,
+};
+
+/// Name of the file that reserves the space.
+const RESERVE_FILE: &str = "reserve";
+/// Size of that file in bytes: enough for all writes from one start of a service to the next.
+const RESERVE_BYTES: usize = 16 * 1024;
+
+/// Writes a file that only its owner may read. A reader in the same boot finds the old or the new content. On a full
+/// disk, uses the folder's reserved space.
+///
+/// # Errors
+/// File system errors.
+pub fn write_atomically(path: &Path, content: &[u8]) -> io::Result<()> {
+    match try_write(path, content) {
+        Err(error) if is_full(&error) && fs::remove_file(path.with_file_name(RESERVE_FILE)).is_ok() => {
+            try_write(path, content)
+        }
+        result => result,
+    }
+}
+
+/// Reserves space in a folder for the next files, if the disk has any.
+pub(crate) fn reserve_space(folder: &Path) {
+    let reserve = folder.join(RESERVE_FILE);
+    let is_reserved = fs::metadata(&reserve).is_ok_and(|metadata| metadata.len() == RESERVE_BYTES as u64);
+    if !is_reserved && fs::write(&reserve, [0; RESERVE_BYTES]).is_err() {
+        let _ = fs::remove_file(&reserve);
+    }
+}
+
+fn try_write(path: &Path, content: &[u8]) -> io::Result<()> {
+    let mut name = path.file_name().unwrap_or_default().to_owned();
+    name.push(".new");
+    let new = path.with_file_name(name);
+    let mut file = OpenOptions::new().create(true).write(true).truncate(true).mode(0o600).open(&new)?;
+    let result = file.write_all(content).and_then(|()| fs::rename(&new, path));
+    if result.is_err() {
+        let _ = fs::remove_file(&new);
+    }
+    result
+}
+
+fn is_full(error: &io::Error) -> bool {
+    matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
+}

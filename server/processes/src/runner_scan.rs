@@ -1,0 +1,56 @@
+//! Finds runners in the process table, for when their folders were deleted, moved or emptied.
+
+use std::{
+    ffi::OsStr,
+    fs,
+    os::unix::{ffi::OsStrExt as _, fs::MetadataExt as _},
+    path::{Path, PathBuf},
+};
+
+use crate::{
+    launch::RunId,
+    process::{ProcessId, ProcessTable},
+    run_record::RunRecord,
+};
+
+/// The runner's process name. It differs from the agent's, so that killing agents by name spares the runners.
+pub(crate) const RUNNER_NAME: &str = "quorate-runner";
+/// Environment variable of a runner that holds the original path of its folder.
+pub(crate) const FOLDER_VARIABLE: &str = "QUORATE_RUNNER_FOLDER";
+/// Environment variable of a runner that holds its run, as JSON.
+pub(crate) const ID_VARIABLE: &str = "QUORATE_RUNNER_RUN";
+
+/// Returns the runners of this user that were started in a folder directly below `root`. `root` need not exist.
+pub(crate) fn find_runners(root: &Path) -> Vec<(PathBuf, RunRecord)> {
+    let Some(parent) = root.parent().and_then(|parent| parent.canonicalize().ok()) else { return Vec::new() };
+    let real_root = root.canonicalize().unwrap_or_else(|_| parent.join(root.file_name().unwrap_or_default()));
+    let find = |runner: ProcessId| {
+        let (folder, run) = read_runner(runner).filter(|(folder, _)| folder.parent() == Some(&real_root))?;
+        // A container may use the same path for another folder.
+        let runner_parent = Path::new(&format!("/proc/{}/root", runner.pid)).join(parent.strip_prefix("/").ok()?);
+        file_id(&runner_parent).filter(|id| file_id(&parent) == Some(*id))?;
+        Some((root.join(folder.file_name()?), RunRecord::of_runner(run, runner).ok()?))
+    };
+    ProcessTable::read().iter().flat_map(ProcessTable::all).filter_map(|stat| find(stat.id())).collect()
+}
+
+/// Returns the device and the inode of a file.
+pub(crate) fn file_id(path: &Path) -> Option<(u64, u64)> {
+    path.metadata().ok().map(|file| (file.dev(), file.ino()))
+}
+
+fn read_runner(process: ProcessId) -> Option<(PathBuf, RunId)> {
+    let entry = PathBuf::from(format!("/proc/{}", process.pid));
+    fs::read_to_string(entry.join("comm")).ok().filter(|name| name.trim_end() == RUNNER_NAME)?;
+    // Any user can give a process this name. The owner of the `/proc` entry does not show the user, since it is root
+    // for a setuid program.
+    let status = fs::read_to_string(entry.join("status")).ok()?;
+    let user =
+        status.lines().find_map(|line| line.strip_prefix("Uid:")?.split_whitespace().next()?.parse::<u32>().ok());
+    user.filter(|user| *user == rustix::process::getuid().as_raw())?;
+    let environment = fs::read(entry.join("environ")).ok()?;
+    let variable = |name: &str| {
+        environment.split(|byte| *byte == 0).find_map(|pair| pair.strip_prefix(name.as_bytes())?.strip_prefix(b"="))
+    };
+    Some((OsStr::from_bytes(variable(FOLDER_VARIABLE)?).into(), serde_json::from_slice(variable(ID_VARIABLE)?).ok()?))
+}

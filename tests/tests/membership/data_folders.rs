@@ -1,0 +1,67 @@
+//! Tests of machines that return with a data folder that differs from what the cluster knows: they harm no other node
+//! (U5).
+
+use std::fs;
+
+use quorate_tests::{MAX_WAIT, Plan, Probe, id_of, services::LONG_TIMEOUTS, wait_for};
+
+use super::{copy, wait_for_all_voters, wait_for_view};
+
+/// As after a restore from a backup that is some starts old.
+#[tokio::test]
+async fn u5_restored_data_folder_is_moved_aside() {
+    let mut cluster = Plan::new(3).flags(&LONG_TIMEOUTS).form_quorate().await;
+    let data = cluster.agent("n1").spec().data.clone();
+    let old = data.with_extension("old");
+    copy(&data, &old);
+    for _ in 0..2 {
+        cluster.agent_mut("n1").sigkill();
+        cluster.quorum_of(&["n2", "n3"]).await;
+        cluster.agent_mut("n1").restart();
+        cluster.quorum_all().await;
+    }
+    cluster.agent_mut("n1").sigkill();
+    cluster.quorum_of(&["n2", "n3"]).await;
+    fs::remove_dir_all(&data).unwrap();
+    fs::rename(old, &data).unwrap();
+    let probe = Probe::start(&cluster);
+    cluster.agent_mut("n1").restart();
+    cluster.agent("n1").wait_for_log(&["WARN", "old copy", "joins as a new one", "set-aside"]).await;
+    cluster.quorum_all().await;
+    wait_for_all_voters(&cluster, "n1").await;
+    probe.assert_no_gap(&["n2", "n3"]);
+}
+
+/// As when a virtual machine is cloned.
+#[tokio::test]
+async fn u5_clone_is_refused_while_original_runs() {
+    let mut cluster = Plan::new(3).flags(&LONG_TIMEOUTS).form_quorate().await;
+    let (view, probe) = (cluster.agree_all().await, Probe::start(&cluster));
+    let data = cluster.agent("n2").spec().data.clone();
+    let mut clone = cluster.add("clone", |spec| {
+        spec.name = "n2".to_owned();
+        copy(&data, &spec.data);
+    });
+    clone.wait_for_log(&["WARN", "refused by a peer", "NameTaken"]).await;
+    for (name, expected) in
+        [("n1", "! n2 at 127.0.0.1 is refused: n2 is already running"), ("n2", "is refused: n2 is already running")]
+    {
+        wait_for(format!("{name} to tell of the copy"), MAX_WAIT, async || {
+            let nodes = cluster.cli(&[name]).stdout(&["nodes"]).await;
+            if nodes.contains(expected) { Ok(()) } else { Err(nodes) }
+        })
+        .await;
+    }
+    wait_for_all_voters(&cluster, "n1").await;
+    assert_eq!(id_of(&cluster.agree_all().await), id_of(&view));
+    probe.assert_no_gap(&["n1", "n2", "n3"]);
+    // The clone replaces the original node once that node is gone. The original returns once the clone is gone.
+    cluster.agent_mut("n2").sigkill();
+    wait_for_view(&clone, "the clone to be in the view", |view| view.members.len() == 3).await;
+    clone.sigkill();
+    cluster.quorum_of(&["n1", "n3"]).await;
+    cluster.agent_mut("n2").restart();
+    cluster.quorum_all().await;
+    wait_for_all_voters(&cluster, "n2").await;
+    probe.assert_no_gap(&["n1", "n3"]);
+}
