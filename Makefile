@@ -56,7 +56,7 @@ stubs: tools ## Generates the stubs of all SDKs from the schema
 	proto/tools/generate
 
 page: check-node-modules ## Bundles the page that agents serve to browsers
-	npm --prefix $(TYPESCRIPT) run --silent page >server/agent/src/http/page/page.js
+	npm --prefix $(TYPESCRIPT) run --silent page >server/agent/api/src/http/page/page.js
 
 page-dev: check-node-modules ## Serves that page from this checkout at port 7600; AGENT=127.0.0.1:7601
 	@node $(TYPESCRIPT)/tools/serve_page.mjs $(or $(AGENT),127.0.0.1:7601)

@@ -12,6 +12,7 @@ WITH_CLUSTER := sdk-bindings/tools/with-cluster $(BIN)
 MAVEN := mvn --quiet --batch-mode -Dstyle.color=never
 # Every command selects the same crates, so that cargo builds each library with one set of features.
 CRATES := --locked --workspace --exclude quorate-benchmark
+AGENT_CRATES := quorate-agent $(patsubst server/agent/%/Cargo.toml,quorate-agent-%,$(wildcard server/agent/*/Cargo.toml))
 NEXTEST := cargo nextest run --no-fail-fast --tool-config-file retries:$(abspath .config/retries.toml)
 COMMITS := $(file <tests/released/commits)
 RELEASES ?= $(lastword $(COMMITS))
@@ -83,7 +84,7 @@ node-modules:
 programs:
 	mkdir -p $(BIN)/examples
 	nice cargo test $(CRATES) --no-run --test process \
-	  --config 'profile.test.package.quorate-agent.opt-level=1' --config 'profile.test.package.quorate-agent.debug-assertions=false'
+	  $(foreach crate,$(AGENT_CRATES),--config=profile.test.package.$(crate).{opt-level=1,debug-assertions=false})
 	ln -f $(TARGET)/debug/quorated $(BIN)
 	nice cargo test $(CRATES) --no-run
 	ln -f $(TARGET)/debug/quorate{,-conformance,-conformance-rust,-sim} $(BIN)
@@ -201,7 +202,7 @@ sdk-typescript: build-typescript
 	needs node
 	cd sdk-bindings/typescript
 	for script in format lint types test docs; do npm run --silent "$$script"; done
-	npm run --silent page | cmp - ../../server/agent/src/http/page/page.js
+	npm run --silent page | cmp - ../../server/agent/api/src/http/page/page.js
 
 sdk-java:
 	needs java

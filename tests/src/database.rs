@@ -1,6 +1,7 @@
 //! Reads the cluster database from the data folder of an agent that has ended.
 
-use quorate_agent::{consensus::ConsensusHandle, problems::Problems, store::Store};
+use quorate_agent_host::{problems::Problems, store::Store};
+use quorate_agent_runtime::consensus::ConsensusHandle;
 use quorate_core::{database::Database, types::NodeName};
 
 use crate::agent::Agent;

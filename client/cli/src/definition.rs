@@ -18,7 +18,7 @@ use std::collections::BTreeMap;
 use quorate::v1;
 
 pub use self::form::Definition;
-pub use self::parse_error::{line_number, most_similar};
+pub use self::parse_error::most_similar;
 pub use self::source::{Definitions, read, read_text};
 
 /// Error text for a definition that is invalid, or cannot be written as TOML.

@@ -77,7 +77,7 @@ impl Rules {
         toml::from_str(text).map_err(|error| {
             format!(
                 "line {}: {}",
-                crate::definition::line_number(text, error.span().unwrap_or_default().start),
+                crate::formatting::line_number(text, error.span().unwrap_or_default().start),
                 error.message()
             )
         })

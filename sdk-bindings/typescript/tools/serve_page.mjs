@@ -9,7 +9,7 @@ import { build } from "esbuild";
 const [agent, port = "7600"] = process.argv.slice(2);
 if (!agent) throw new Error("the HTTP address of an agent is missing, as in 127.0.0.1:7601");
 const [host, agentPort] = agent.split(":");
-const files = new URL("../../../server/agent/src/http/page/", import.meta.url);
+const files = new URL("../../../server/agent/api/src/http/page/", import.meta.url);
 const entry = new URL("../page/main.ts", import.meta.url).pathname;
 /** The same policy as that of the agent, so that a forbidden resource fails here, too. */
 const policy = "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src data:";

@@ -20,6 +20,22 @@ mod starts;
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
+use quorate_agent_access::{admission, certificates::CertificateMonitor};
+use quorate_agent_api as api;
+use quorate_agent_api::{AllowedHosts, ApiLayers, LevelRouterLayer, RequestLimitLayer, http};
+use quorate_agent_config::{Config, LimitsConfig};
+use quorate_agent_definition as definition;
+use quorate_agent_host::{dns::Dns, own_program::OWN_PROGRAM, problems::Problems, store};
+use quorate_agent_level::{Level, LevelInputs, VERSION, upgrade};
+use quorate_agent_runtime::{
+    driver::{DriverExit, Handle, NodeStorage},
+    metrics::Metrics,
+};
+use quorate_agent_services as services;
+use quorate_agent_services::{Supervisor, SupervisorChannels, ended::Reporter, keys::ServiceKeys};
+use quorate_agent_sites::{ClusterAbove, ClusterBelow, SeatTls, http_address};
+use quorate_agent_tls::{ApiTls, KnownCertificates, PeerTls};
+use quorate_agent_transport::{ConnectionLimits, Connector, EndedHolder, ListenSockets};
 use quorate_core::{
     Node,
     coordination::{Reply, WaitUntil},
@@ -41,29 +57,7 @@ use self::{
     health::{HealthMonitor, LastResponse},
     signals::Signals,
 };
-use crate::{
-    above::{ClusterAbove, ClusterBelow, SeatTls, http_address},
-    access::keys::ServiceKeys,
-    admission,
-    api::{self, AllowedHosts, ApiLayers, LevelRouterLayer, RequestLimitLayer},
-    certificates::CertificateMonitor,
-    config::{Config, LimitsConfig},
-    definition,
-    dns::Dns,
-    driver::{DriverExit, Handle, NodeStorage},
-    ended::Reporter,
-    error::AgentError,
-    http,
-    level::{Level, LevelInputs, VERSION},
-    metrics::Metrics,
-    own_program::OWN_PROGRAM,
-    problems::Problems,
-    services::{self, Supervisor, SupervisorChannels},
-    store,
-    tls::{ApiTls, KnownCertificates, PeerTls},
-    transport::{ConnectionLimits, Connector, EndedHolder, ListenSockets},
-    upgrade,
-};
+use crate::error::AgentError;
 
 /// A second signal within this time counts as a duplicate of the first. Some supervisors send a signal twice.
 const DUPLICATE_SIGNAL_WINDOW: Duration = Duration::from_secs(1);
@@ -185,7 +179,16 @@ impl Agent {
             restart,
         } = level;
         if let Some((admission, calls)) = admission.zip(admissions) {
-            admission.start(&context, calls, serving, &cancel);
+            admission.start(
+                admission::Context {
+                    handle: context.handle.clone(),
+                    problems: context.problems.clone(),
+                    metrics: context.metrics().clone(),
+                },
+                calls,
+                serving,
+                &cancel,
+            );
         }
         let above = config.above.as_deref().zip(seat_tls).map(|(above, seat_tls)| {
             let (serving, consensus) = (serving.clone(), runtimes.consensus.clone());

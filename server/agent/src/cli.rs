@@ -1,13 +1,9 @@
 //! The command line of `quorated`.
 
-use std::path::PathBuf;
+use std::{net::SocketAddr, path::PathBuf, time::Duration};
 
 use clap::{ArgMatches, Args, CommandFactory, FromArgMatches, Parser, Subcommand, error::ErrorKind};
-
-use crate::{
-    admission::join::{self, JoinArgs},
-    config::SettingsArgs,
-};
+use quorate_agent_config::SettingsArgs;
 
 const EXIT_CODES: &str = "\
 Exit codes:
@@ -22,6 +18,18 @@ const INIT_EXAMPLES: &str = "\
 Run the same command on every machine. Examples:
   quorated init --cluster prod 10.0.0.1 10.0.0.2 10.0.0.3
   quorated init --print n1.example.org n2.example.org n3.example.org";
+
+const JOIN_HELP: &str = "\
+Make the invitation with `quorate node invite NODE`. It is safe to repeat this command. Examples:
+  quorated join quorate-join-1.CgRwcm9kEgJuNBoQ...
+  quorate node invite n4 | ssh n4 quorated join -
+
+Exit codes:
+  0  the node is admitted: start its agent
+  1  no member answered in time
+  2  wrong usage or configuration, or the invitation cannot be read
+  3  the data folder cannot be used
+  5  the cluster refused the invitation";
 
 /// The node agent of Quorate: run one on every machine
 #[derive(Parser, Debug)]
@@ -51,7 +59,7 @@ pub enum Command {
     #[command(after_help = INIT_EXAMPLES)]
     Init(InitArgs),
     /// Admit this machine to a running cluster, with an invitation
-    #[command(after_help = join::HELP)]
+    #[command(after_help = JOIN_HELP)]
     Join(JoinArgs),
     /// Start a test cluster of real agents on this machine
     Dev(DevArgs),
@@ -101,6 +109,31 @@ pub struct InitArgs {
     /// Replace the file if it exists
     #[arg(long, conflicts_with = "print")]
     pub force: bool,
+}
+
+/// For `quorated join`.
+#[derive(Args, Debug)]
+pub struct JoinArgs {
+    /// The invitation, or "-" to read it from standard input
+    pub invitation: String,
+    /// The configuration file; written if it does not exist
+    #[arg(long, alias = "config", default_value = "/etc/quorate/quorated.toml", value_name = "FILE")]
+    pub file: PathBuf,
+    /// For a new file: the data folder [default: /var/lib/quorate]
+    #[arg(long, value_name = "DIR")]
+    pub data_dir: Option<PathBuf>,
+    /// For a new file: where to listen for peers [default: the address that reaches the cluster, port 7501]
+    #[arg(long, value_name = "ADDR")]
+    pub peer_listen: Option<SocketAddr>,
+    /// For a new file: let programs on other machines call the agent too, in TLS
+    #[arg(long)]
+    pub open_api: bool,
+    /// A DNS server to ask instead of the system's, also for a new file; may be given several times
+    #[arg(long, env = "QUORATE_DNS_SERVER", value_name = "ADDR", value_delimiter = ',')]
+    pub dns_server: Vec<SocketAddr>,
+    /// How long to try
+    #[arg(long, default_value = "30s", value_name = "DURATION", value_parser = humantime::parse_duration)]
+    pub timeout: Duration,
 }
 
 /// For `quorated dev`.

@@ -2,11 +2,14 @@
 
 use std::{io, net::SocketAddr, process::ExitCode};
 
+use quorate_agent_access::admission::refusal;
+use quorate_agent_config::ConfigError;
+use quorate_agent_host::store::error::StoreError;
+use quorate_agent_tls::SetupError;
 use quorate_consensus::OpenError;
 use quorate_core::types::Features;
+use quorate_proto::store::v1::AdmissionRefusal as Refusal;
 use quorate_tls::FileError;
-
-use crate::{admission::join::JoinError, config::ConfigError, store::error::StoreError};
 
 /// The reason why the agent ended.
 #[derive(Debug, thiserror::Error)]
@@ -79,6 +82,17 @@ pub enum AgentError {
     Runtime(String),
 }
 
+impl From<SetupError> for AgentError {
+    fn from(error: SetupError) -> Self {
+        match error {
+            SetupError::Files(source) => Self::Tls { key: "tls.peer", source },
+            SetupError::Store(error) => Self::Store(error),
+            SetupError::Key(error) => Self::runtime(error),
+            SetupError::NodeName(_) => Self::Setup(error.to_string()),
+        }
+    }
+}
+
 impl AgentError {
     /// Wraps an error that ends the agent and has no variant of its own.
     pub fn runtime(error: impl std::fmt::Display) -> Self {
@@ -96,5 +110,36 @@ impl AgentError {
             Self::Shutdown => 6,
             Self::Join(error) => error.exit_code(),
         })
+    }
+}
+
+/// Error of `quorated join`.
+#[derive(Debug, thiserror::Error)]
+pub enum JoinError {
+    /// The argument is no invitation.
+    #[error("the invitation is incomplete or mistyped: copy the whole output of `quorate node invite`")]
+    Unreadable,
+    /// No member gave a final answer. Each text has an address and its last failure.
+    #[error("no member admitted this node in time; it is safe to try again:\n  {}", .0.join("\n  "))]
+    NoResponse(Vec<String>),
+    /// The cluster refused.
+    #[error("{}", refusal::text(*refusal, node))]
+    Refused {
+        /// The invited node.
+        node: String,
+        /// The reason.
+        refusal: Refusal,
+    },
+}
+
+impl JoinError {
+    /// The exit code, as `quorated join --help` documents it.
+    #[must_use]
+    pub fn exit_code(&self) -> u8 {
+        match self {
+            Self::NoResponse(_) => 1,
+            Self::Unreadable => 2,
+            Self::Refused { .. } => 5,
+        }
     }
 }

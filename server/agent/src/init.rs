@@ -7,9 +7,10 @@ use std::{
     path::Path,
 };
 
+use quorate_agent_config::Config;
 use quorate_core::settings::MAX_VOTERS;
 
-use crate::{cli::InitArgs, config::Config, error::AgentError};
+use crate::{cli::InitArgs, error::AgentError};
 
 pub(crate) const API_PORT: u16 = 7401;
 pub(crate) const PEER_PORT: u16 = 7501;
@@ -175,8 +176,10 @@ pub(crate) fn write(file: &Path, force: bool, text: &str) -> Result<(), String> 
 mod tests {
     use std::path::PathBuf;
 
+    use quorate_agent_config::Config;
+
     use super::{Machines, write};
-    use crate::{cli::InitArgs, config::Config};
+    use crate::cli::InitArgs;
 
     fn args(machines: &[&str]) -> InitArgs {
         let machines = machines.iter().map(|&machine| machine.to_owned()).collect();

@@ -4,20 +4,19 @@ use std::{io::Write, os::unix::process::CommandExt, path::Path, process::ExitCod
 
 use clap::{ArgMatches, parser::ValueSource};
 use quorate_agent::{
-    admission::join,
-    agent::{self, Runtimes},
-    cli::{self, Command, ConfigCommand, RunArgs},
-    config::{Config, memory::memory_limit},
-    definition::{UNIT_COMMAND, UNMOUNT},
+    agent,
+    agent::Runtimes,
+    cli,
+    cli::{Command, ConfigCommand, RunArgs},
     dev,
-    ended::{self, ENDED_COMMAND},
     error::AgentError,
-    init, logging,
-    own_program::OWN_PROGRAM,
-    parent, scheduling,
-    services::{CALL_GUARD_COMMAND, FEEDER_COMMAND, unmount},
-    upgrade::installed::{self, Description},
+    init, join, parent,
 };
+use quorate_agent_config::{Config, memory::memory_limit};
+use quorate_agent_definition::{UNIT_COMMAND, UNMOUNT};
+use quorate_agent_host::{logging, own_program::OWN_PROGRAM, scheduling};
+use quorate_agent_level::upgrade::{installed, installed::Description};
+use quorate_agent_services::{CALL_GUARD_COMMAND, FEEDER_COMMAND, ended, ended::ENDED_COMMAND, unmount};
 use quorate_processes::UNAVAILABLE;
 use quorate_tls::FileError;
 use rustix::process::{getpriority_process, setpriority_process};

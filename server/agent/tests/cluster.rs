@@ -8,11 +8,11 @@ use std::{fs, path::Path, time::Duration};
 use futures_util::{StreamExt, TryStreamExt, stream};
 use quorate_agent::{
     agent::{Agent, Listeners, Runtimes},
-    config::Config,
-    driver::{ClusterEventKind, Handle},
     error::AgentError,
-    problems::Problems,
 };
+use quorate_agent_config::Config;
+use quorate_agent_host::problems::Problems;
+use quorate_agent_runtime::driver::{ClusterEventKind, Handle};
 use quorate_core::{
     status::{ViewState, ViewStatus},
     types::ViewId,

@@ -1,6 +1,6 @@
 //! Incremental decoder of a backup file.
 
-use quorate_files::frame::HEADER_BYTES;
+use quorate_atomic_file::frame::HEADER_BYTES;
 
 use crate::{BLOCK_HEADER_BYTES, Error, FORMAT, MAX_HEAD_BYTES, Summary, VALUES_MARKER, decode_head};
 

@@ -16,7 +16,7 @@ use std::io::{self, Read};
 
 pub use decoder::{Decoder, Part};
 use prost::Message;
-use quorate_files::frame::{FileFormat, FrameError};
+use quorate_atomic_file::frame::{FileFormat, FrameError};
 use quorate_proto::store::v1::Backup;
 
 const FORMAT: FileFormat = FileFormat { magic: b"QRTBKUP\n", version: 1 };

@@ -1,6 +1,6 @@
 //! Fuzzes the parser of the configuration file.
 
-use quorate_agent::config::Config;
+use quorate_agent_config::Config;
 
 /// Parses the bytes as a configuration file. A valid configuration must stay the same when it is printed and parsed
 /// again.

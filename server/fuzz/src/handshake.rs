@@ -8,7 +8,7 @@
 use std::collections::BTreeMap;
 
 use prost::Message;
-use quorate_agent::wire::decode;
+use quorate_agent_wire::decode;
 use quorate_core::{
     DurableState, Effect, Event, Node, Settings, Timer,
     types::{Address, Boot, ConnId, Duration, Identity, Instant, Network, NodeId, NodeName, Now, WallTime},

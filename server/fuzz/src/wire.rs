@@ -1,7 +1,7 @@
 //! Fuzzes the decoding of peer frames: from bytes to protobuf to the core's types, and back.
 
 use prost::Message;
-use quorate_agent::wire::{decode, encode};
+use quorate_agent_wire::{decode, encode};
 use quorate_proto::{codec::has_too_many_parts, peer::v1 as pb};
 
 /// Decodes the bytes as a frame, as the transport does. A valid frame must stay the same when it is encoded and decoded

@@ -7,7 +7,7 @@ use std::{
 };
 
 use quorate_core::values::{Machine, StorageError, Table};
-use quorate_volume::{ChecksummedStorage, Files, temporary_name};
+use quorate_paged_store::{ChecksummedStorage, Files, temporary_name};
 use redb::{Database, StorageBackend, backends::InMemoryBackend};
 
 use crate::tables::{Result, WriteTables, storage_error};

@@ -20,7 +20,7 @@ use quorate_core::{
     types::WallTime,
     values::{ChangesSince, Command, Entry, Export, Machine, Outcome, StorageError, Table, Tables, TablesMut, Usage},
 };
-use quorate_volume::{CompactionPolicy, Files};
+use quorate_paged_store::{CompactionPolicy, Files};
 use redb::Database;
 use tokio::sync::watch;
 

@@ -3,7 +3,7 @@
 use std::ops::RangeInclusive;
 
 use prost::Message;
-use quorate_agent::wire::{decode, encode};
+use quorate_agent_wire::{decode, encode};
 use quorate_core::wire::{Frame, Payload};
 use quorate_proto::peer::v1 as pb;
 use quorate_sim::run::{RunConfig, random_with_frame_size};

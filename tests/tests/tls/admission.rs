@@ -7,7 +7,10 @@ use std::{
 
 use futures_util::stream::pending;
 use hyper_util::rt::TokioIo;
-use quorate_agent::{admission::invitation, dns::Dns, tls::issued, transport::request_admission};
+use quorate_agent_access::admission::invitation;
+use quorate_agent_host::dns::Dns;
+use quorate_agent_tls::issued;
+use quorate_agent_transport::request_admission;
 use quorate_proto::{
     peer::v1::{EndHolderRequest, peer_service_client::PeerServiceClient},
     store::v1::{AdmissionRefusal, admission_request::Kind as AdmissionKind},

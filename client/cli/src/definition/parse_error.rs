@@ -2,6 +2,8 @@
 
 use toml::de::Error;
 
+use crate::formatting::line_number;
+
 /// Minimum similarity, from 0 to 1, for a name to count as a misspelling of another name.
 const MIN_SIMILARITY: f64 = 0.6;
 
@@ -60,12 +62,6 @@ fn parse_unknown_key(message: &str) -> Option<(String, Vec<String>)> {
     let (key, rest) = rest.split_once('`')?;
     let allowed = rest.split('`').skip(1).step_by(2).map(str::to_owned).collect();
     Some((key.to_owned(), allowed))
-}
-
-/// Returns the line number, from 1, of a byte offset in a text.
-pub fn line_number(text: &str, offset: usize) -> usize {
-    let before = text.as_bytes().get(..offset).unwrap_or(text.as_bytes());
-    before.iter().filter(|byte| **byte == b'\n').count() + 1
 }
 
 #[cfg(test)]

@@ -47,7 +47,7 @@ fn hints(source: &str) -> Vec<(String, String)> {
 #[test]
 fn every_hint_is_a_whole_command_and_gets_the_level() {
     let (root, mut files) = (Path::new(env!("CARGO_MANIFEST_DIR")).join("../.."), Vec::new());
-    for folder in ["client/cli/src", "server/agent/src", "server/core/src"] {
+    for folder in ["client/cli/src", "server/agent", "server/core/src"] {
         collect_sources(&root.join(folder), &mut files);
     }
     let all: Vec<_> = files.iter().flat_map(|file| hints(&fs::read_to_string(file).unwrap())).collect();

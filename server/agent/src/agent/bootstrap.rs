@@ -6,15 +6,13 @@
 use std::{net::IpAddr, time::Duration};
 
 use futures_util::{StreamExt, stream::FuturesUnordered};
+use quorate_agent_config::{Config, PeerMode};
+use quorate_agent_tls::PeerTls;
+use quorate_agent_transport::TLS_HANDSHAKE;
 use quorate_core::{DurableState, types::Network};
 use tokio::{io::AsyncReadExt, net::TcpListener, time::timeout};
 
-use crate::{
-    config::{Config, PeerMode},
-    error::AgentError,
-    tls::PeerTls,
-    transport::TLS_HANDSHAKE,
-};
+use crate::error::AgentError;
 
 /// Time for a dial to arrive, beyond the longest pause between two.
 const DIAL_MARGIN: Duration = Duration::from_secs(1);

@@ -8,10 +8,9 @@ use std::{
 };
 
 use if_addrs::{Interface, get_if_addrs};
+use quorate_agent_config::NetworkConfig;
 use quorate_core::types::Network;
 use tokio::{sync::watch, time::sleep};
-
-use crate::config::NetworkConfig;
 
 /// Time between two checks of the interfaces.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);

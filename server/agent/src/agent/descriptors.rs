@@ -1,13 +1,10 @@
 //! Divides the limit of open files among the listeners. Each connection needs a descriptor, and clients must never use
 //! up those that the agent itself needs.
 
+use quorate_agent_config::Config;
+use quorate_agent_host::problems::{Problems, Subject};
 use quorate_processes::file_limit;
 use rustix::process::{Resource, getrlimit};
-
-use crate::{
-    config::Config,
-    problems::{Problems, Subject},
-};
 
 /// Descriptors reserved for the agent itself: data folder, log, timers, look-ups, HTTP.
 const RESERVED: usize = 512;
@@ -74,8 +71,9 @@ fn needed_descriptors(config: &Config) -> usize {
 
 #[cfg(test)]
 mod tests {
+    use quorate_agent_config::Config;
+
     use super::{ConnectionBudget, MAX_HTTP_CONNECTIONS, needed_descriptors};
-    use crate::config::Config;
 
     #[test]
     fn connections_leave_descriptors_for_the_agent() {

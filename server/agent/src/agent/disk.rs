@@ -5,16 +5,14 @@ use std::{
     time::{Duration, Instant},
 };
 
-use quorate_consensus::DiskStats;
-use quorate_core::DurableState;
-
-use crate::{
-    driver::Writer,
+use quorate_agent_host::{
     lock,
-    metrics::Metrics,
     problems::{Problems, Subject},
     store::Store,
 };
+use quorate_agent_runtime::{driver::Writer, metrics::Metrics};
+use quorate_consensus::DiskStats;
+use quorate_core::DurableState;
 
 /// Duration from which a write counts as slow, since it delays other work.
 const SLOW_WRITE: Duration = Duration::from_secs(2);

@@ -6,22 +6,23 @@ use std::{
     time::Duration,
 };
 
+use quorate_agent_config::Config;
+use quorate_agent_host::{
+    problems::{Problems, Subject},
+    store,
+    store::{Store, error::StoreError},
+};
+use quorate_agent_runtime::consensus::ConsensusHandle;
 use quorate_consensus::OpenError;
 use quorate_core::{DurableState, types::Identity};
-use quorate_volume::Files;
+use quorate_paged_store::Files;
 use tokio::{
     runtime::Handle as Runtime,
     time::{sleep, timeout},
 };
 
 use super::signals::Signals;
-use crate::{
-    config::Config,
-    consensus::ConsensusHandle,
-    error::AgentError,
-    problems::{Problems, Subject},
-    store::{self, Store, error::StoreError},
-};
+use crate::error::AgentError;
 
 /// Retry interval for a disk that refuses all writes.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);

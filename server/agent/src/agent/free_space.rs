@@ -2,17 +2,12 @@
 
 use std::time::Duration;
 
+use quorate_agent_host::problems::{Problems, Subject};
+use quorate_agent_runtime::{driver::Handle, members::voter_disks, values::read_blocking};
+use quorate_paged_store::Files;
 use quorate_proto::store::v1::DiskSpace;
 use quorate_values::Store;
-use quorate_volume::Files;
 use tokio::time::{sleep, timeout};
-
-use crate::{
-    driver::Handle,
-    members::voter_disks,
-    problems::{Problems, Subject},
-    values::read_blocking,
-};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// Time between two checks of the local disk while no value changes. Other programs may fill it.

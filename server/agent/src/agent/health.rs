@@ -5,20 +5,24 @@ use std::{
     time::Duration,
 };
 
+use quorate_agent_api as api;
+use quorate_agent_api::{AllowedHosts, ApiService, http};
+use quorate_agent_host::{
+    lock,
+    problems::{Problems, Subject},
+};
+use quorate_agent_runtime::{
+    driver::{Handle, HandleError},
+    metrics::Metrics,
+    sampling::SAMPLE_INTERVAL,
+};
+use quorate_agent_transport::Traffic;
 use quorate_core::StaleReason;
 use tokio::time::{Instant, MissedTickBehavior, interval};
 
 use super::{
     disk::DiskMonitor,
     folder::{Damage, SET_ASIDE_PROBLEM},
-};
-use crate::{
-    api::{self, AllowedHosts, ApiService},
-    driver::{Handle, HandleError},
-    http, lock,
-    metrics::{Metrics, SAMPLE_INTERVAL},
-    problems::{Problems, Subject},
-    transport::Traffic,
 };
 
 /// Time between two liveness checks of the driver.

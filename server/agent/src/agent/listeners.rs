@@ -9,15 +9,13 @@ use std::{
     time::Duration,
 };
 
+use quorate_agent_config::Config;
+use quorate_agent_host::problems::{Problems, Subject};
 use quorate_core::types::Network;
 use socket2::{Domain, Protocol, Socket, Type};
 use tokio::{net::TcpListener, runtime::Handle as Runtime, time::sleep};
 
-use crate::{
-    config::Config,
-    error::AgentError,
-    problems::{Problems, Subject},
-};
+use crate::error::AgentError;
 
 /// Retry interval for an unavailable address.
 const RETRY_INTERVAL: Duration = Duration::from_secs(2);

@@ -8,13 +8,10 @@ use std::{
     time::Duration,
 };
 
+use quorate_agent_host::problems::{Problems, Subject};
+use quorate_agent_runtime::values::read_blocking;
 use quorate_values::Store;
 use tokio::{task::spawn_blocking, time::sleep};
-
-use crate::{
-    problems::{Problems, Subject},
-    values::read_blocking,
-};
 
 /// Time between two checks.
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);

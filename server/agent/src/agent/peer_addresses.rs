@@ -5,14 +5,15 @@
 
 use std::{collections::BTreeSet, path::PathBuf};
 
+use quorate_agent_host::store::peers;
+use quorate_agent_runtime::driver::Handle;
+use quorate_agent_transport::discovery::Sink;
 use quorate_core::{
     REMEMBERED,
     status::{MembershipState, NodeStatus, ViewState},
     types::{Address, NodeName},
 };
 use tokio::task::spawn_blocking;
-
-use crate::{discovery::Sink, driver::Handle, store::peers};
 
 /// Offers the stored addresses to discovery until this node is in a view with others. From then on, stores the
 /// addresses of the view's members.

@@ -10,14 +10,12 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use quorate_agent_config::Config;
+use quorate_agent_host::problems::{Problems, Subject};
 use socket2::{Domain, SockAddr, Socket, Type};
 use tokio::net::UnixListener;
 
 use super::listeners::BACKLOG;
-use crate::{
-    config::Config,
-    problems::{Problems, Subject},
-};
 
 /// File name of the socket in the data folder.
 const FILE: &str = "api.sock";

@@ -2,10 +2,10 @@
 
 use std::sync::Weak;
 
+use quorate_agent_host::store::Store;
+use quorate_agent_runtime::driver::Handle;
 use quorate_core::types::Identity;
 use tokio::task::spawn_blocking;
-
-use crate::{driver::Handle, store::Store};
 
 /// Runs until the driver ends. The reference is weak because the store holds the lock of the data folder.
 pub(super) async fn record(store: Weak<Store>, handle: Handle) {

@@ -3,13 +3,11 @@
 use std::{net::TcpListener, path::Path};
 
 use clap::{Args, Command};
+use quorate_agent_config::{Config, SettingsArgs};
+use quorate_agent_tls::{ApiTls, KnownCertificates, PeerTls};
 
 use super::{Certificates, Plan, check_addresses_free, commands::examples};
-use crate::{
-    cli::DevArgs,
-    config::{Config, SettingsArgs},
-    tls::{ApiTls, KnownCertificates, PeerTls},
-};
+use crate::cli::DevArgs;
 
 fn args(nodes: u16, base_port: u16, extra: &[&str]) -> DevArgs {
     let extra = extra.iter().map(ToString::to_string).collect();

@@ -13,14 +13,14 @@ use std::{
     time::Duration,
 };
 
-use quorate_agent::{
-    clock::Clock,
-    consensus::{self, ConsensusHandle, Proposal, StateMachine},
+use quorate_agent_host::{clock::Clock, problems::Problems};
+use quorate_agent_runtime::{
+    consensus,
+    consensus::{ConsensusHandle, Proposal, StateMachine},
     driver::{Driver, DriverExit, DriverParts, Handle, NodeStorage, Writer},
     metrics::Metrics,
-    problems::Problems,
-    services::SupervisorChannels,
 };
+use quorate_agent_services::SupervisorChannels;
 use quorate_consensus::{Consensus, Options, Voter};
 use quorate_core::{
     DurableState, Event, Node, Settings,

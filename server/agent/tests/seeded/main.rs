@@ -29,7 +29,7 @@ mod world;
 
 use std::{cell::Cell, ops::Range, panic::catch_unwind};
 
-use quorate_agent::config::filter;
+use quorate_agent_config::filter;
 use tracing_subscriber::{
     Layer,
     fmt::{self, format::Writer, time::FormatTime},

@@ -4,7 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use prost::Message;
-use quorate_agent::{transport::Connections, wire};
+use quorate_agent_transport::Connections;
+use quorate_agent_wire as wire;
 use quorate_core::{
     Event,
     types::{Address, ConnId, Loss, Network as NetworkName},

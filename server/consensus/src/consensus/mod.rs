@@ -31,7 +31,7 @@ use std::{
 
 use openraft::{Config, RaftMetrics};
 use quorate_core::types::NodeId;
-use quorate_volume::Files;
+use quorate_paged_store::Files;
 use tokio::{
     runtime::Handle,
     sync::{Mutex, mpsc},
@@ -122,7 +122,7 @@ struct Inner<M: Machine> {
 }
 
 impl<M: Machine> Consensus<M> {
-    /// Opens the database among the files of this node: in a folder, or in a [paged store](quorate_volume::Volume). A node
+    /// Opens the database among the files of this node: in a folder, or in a [paged store](quorate_paged_store::Volume). A node
     /// that took part in a cluster resumes that, with the machine at the last entry known to be committed. The node
     /// campaigns only on request.
     ///

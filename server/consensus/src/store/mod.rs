@@ -36,7 +36,7 @@ use std::{
 };
 
 use quorate_core::types::NodeId;
-use quorate_volume::{CompactionPolicy, Files};
+use quorate_paged_store::{CompactionPolicy, Files};
 use redb::{Database, Durability, ReadTransaction, ReadableDatabase, WriteTransaction};
 
 use self::{

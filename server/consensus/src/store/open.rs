@@ -12,7 +12,7 @@ use std::{
 };
 
 use quorate_core::types::NodeId;
-use quorate_volume::{ChecksummedStorage, Files, temporary_name};
+use quorate_paged_store::{ChecksummedStorage, Files, temporary_name};
 use redb::{Database, Durability, ReadableDatabase, StorageBackend};
 
 use super::{

@@ -8,12 +8,12 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-use quorate_volume::split_by_page;
+use quorate_paged_store::split_by_page;
 use redb::{BackendError, StorageBackend};
 
 use crate::lock::lock;
 
-const PAGE_BYTES: u64 = quorate_volume::PAGE_BYTES as u64;
+const PAGE_BYTES: u64 = quorate_paged_store::PAGE_BYTES as u64;
 
 /// Storage that leaves the underlying storage unchanged. Locks are taken on the underlying storage, so that no other
 /// process writes it meanwhile.

@@ -3,7 +3,7 @@
 
 use std::{io, sync::Arc};
 
-use quorate_volume::{Files, temporary_name};
+use quorate_paged_store::{Files, temporary_name};
 use redb::StorageBackend;
 
 use super::{

@@ -8,7 +8,7 @@
 use std::sync::Arc;
 
 use quorate_core::types::NodeId;
-use quorate_volume::Files;
+use quorate_paged_store::Files;
 use redb::StorageBackend;
 
 use super::{

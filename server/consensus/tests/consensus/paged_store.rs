@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use quorate_consensus::{Consensus, Event, OpenError, Options, ProposeError};
-use quorate_volume::{BackendStats, MemoryBackend, PagedStore};
+use quorate_paged_store::{BackendStats, MemoryBackend, PagedStore};
 use tokio::{sync::mpsc, task::JoinHandle, time::sleep};
 
 use crate::support::{CLUSTER, Node, RecordingMachine, disk::Seed, simulated_options, try_lead, voter, voters};

@@ -1,4 +1,4 @@
-//! The reports of idle sites, with the requests and times of `server/agent/src/above/report.rs`.
+//! The reports of idle sites, with the requests and times of `server/agent/sites/src/report.rs`.
 
 use quorate_core::{
     Command, Event, Node,

@@ -1,4 +1,4 @@
-//! Connects the [`TicketHolder`] of each seat to both worlds, as `server/agent/src/above/tickets.rs` does.
+//! Connects the [`TicketHolder`] of each seat to both worlds, as `server/agent/sites/src/tickets.rs` does.
 
 use std::{collections::BTreeMap, sync::Arc};
 

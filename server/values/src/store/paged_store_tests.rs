@@ -9,7 +9,7 @@ use std::{
 };
 
 use quorate_core::types::WallTime;
-use quorate_volume::{Edit, MemoryBackend, PageBackend, PagedStore};
+use quorate_paged_store::{Edit, MemoryBackend, PageBackend, PagedStore};
 
 use super::{
     Store,

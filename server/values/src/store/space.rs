@@ -44,12 +44,12 @@ impl Store {
 
     /// Makes the reserve for deletions, if there is room. Blocks.
     pub fn ensure_reserve(&self) {
-        self.0.location.files.iter().for_each(quorate_volume::Files::ensure_reserve);
+        self.0.location.files.iter().for_each(quorate_paged_store::Files::ensure_reserve);
     }
 
     /// Gives up the reserve if the disk is full. Blocks.
     pub fn release_reserve_if_full(&self) {
-        self.0.location.files.iter().for_each(quorate_volume::Files::release_reserve_if_full);
+        self.0.location.files.iter().for_each(quorate_paged_store::Files::release_reserve_if_full);
     }
 
     /// Gives up the reserve if the disk is full, and returns whether a few small writes fit. Blocks.

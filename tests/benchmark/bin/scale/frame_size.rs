@@ -52,6 +52,6 @@ fn cached(key: CacheKey, compute: impl FnOnce() -> u64) -> u64 {
 
 /// Returns the size of a frame in bytes, without the cache.
 pub fn encoded_size(frame: &Frame) -> u64 {
-    let length = quorate_agent::wire::encode(frame).encoded_len();
+    let length = quorate_agent_wire::encode(frame).encoded_len();
     (length + encoded_len_varint(length as u64)) as u64
 }

@@ -3,7 +3,7 @@
 
 use std::sync::LazyLock;
 
-use quorate_agent::config::Config;
+use quorate_agent_config::Config;
 use quorate_core::{Settings, types::Duration};
 use quorate_sim::{
     fault::Fault,

@@ -1,0 +1,98 @@
+//! Admission of nodes by the cluster's own certificate authority (CA): invitations, renewal and revocation (A9, A10, A11).
+//!
+//! ```text
+//!   quorated join --peer port--> port --+
+//!   API --------------------------------+--links--> issuer (on the leader) --log--> registry
+//!   renewal (on each node) -------------+
+//!   key_distribution (on each voter) --peer port, TLS at both ends--> port of a holder: the key of the CA
+//! ```
+//!
+//! `registry` and `trust` are pure. The registry has no secret: the key of the CA never enters the log.
+
+mod api_certificate;
+mod ask;
+mod authority_keys;
+pub mod invitation;
+mod issuer;
+mod key_distribution;
+mod port;
+pub mod refusal;
+mod renewal;
+#[cfg(test)]
+mod tests;
+
+use std::sync::Arc;
+
+use quorate_agent_config::Config;
+use quorate_agent_host::{dns::Dns, problems::Problems};
+use quorate_agent_runtime::{consensus::ConsensusHandle, driver::Handle, metrics::Metrics};
+use quorate_agent_tls::{PeerTls, SetupError};
+use quorate_agent_transport::AdmissionCall;
+use quorate_core::DurableState;
+use tokio::{runtime::Handle as Runtime, sync::mpsc};
+use tokio_util::sync::CancellationToken;
+
+pub use self::{ask::ask, issuer::Issuer};
+
+/// Admission state of a node before its driver starts.
+#[derive(Debug)]
+pub struct PreparedAdmission {
+    issuer: Arc<Issuer>,
+    tls: PeerTls,
+    dns: Dns,
+    /// The hosts for the certificate of the API, if the CA issues one.
+    api_hosts: Option<Vec<String>>,
+}
+
+/// The running parts of the agent that the tasks of admission use.
+#[derive(Debug)]
+pub struct Context {
+    /// The handle to the driver.
+    pub handle: Handle,
+    /// The current problems of the agent.
+    pub problems: Problems,
+    /// The metrics of the agent.
+    pub metrics: Metrics,
+}
+
+/// Gives the node a key if it has none, and lets it answer as the leader. Returns none unless certificates come from the
+/// cluster's own CA. The data folder must be locked.
+///
+/// # Errors
+/// [`SetupError`] when the key cannot be written, or no certificate can have the node's name.
+pub fn prepare(
+    config: &Config,
+    tls: Option<&PeerTls>,
+    durable: &DurableState,
+    consensus_handle: &ConsensusHandle,
+) -> Result<Option<PreparedAdmission>, SetupError> {
+    let Some((tls, credentials)) = tls.zip(tls.and_then(PeerTls::credentials)) else { return Ok(None) };
+    if rustls::pki_types::DnsName::try_from(config.node_name.as_str()).is_err() {
+        return Err(SetupError::NodeName(config.node_name.clone()));
+    }
+    credentials.ensure_key()?;
+    credentials.set_evictions(&durable.evictions);
+    let issuer = consensus_handle.install_issuer(|consensus| Issuer::new(config, consensus, credentials.clone()));
+    let api_hosts = config.tls.api_authority.then(|| api_certificate::hosts(config));
+    Ok(Some(PreparedAdmission { issuer, tls: tls.clone(), dns: Dns::new(&config.discovery.dns_servers), api_hosts }))
+}
+
+impl PreparedAdmission {
+    /// Starts the tasks, which end with `cancel`.
+    pub fn start(
+        self,
+        context: Context,
+        calls: mpsc::Receiver<AdmissionCall>,
+        runtime: &Runtime,
+        cancel: &CancellationToken,
+    ) {
+        let Self { issuer, tls, dns, api_hosts } = self;
+        runtime.spawn(cancel.clone().run_until_cancelled_owned(async move {
+            tokio::join!(
+                renewal::run(&issuer, &context, api_hosts.as_deref()),
+                key_distribution::run(&issuer, &context, &tls, &dns),
+                port::serve(&issuer, &context.handle, calls),
+            )
+        }));
+    }
+}

@@ -1,0 +1,204 @@
+//! Authentication: derives a caller's credentials from its connection and request.
+
+use std::{net::IpAddr, sync::Arc};
+
+use base64::{Engine, prelude::BASE64_STANDARD};
+use hyper::{
+    header::{AUTHORIZATION, HeaderMap},
+    http::Extensions,
+};
+use prost::Message;
+use quorate_agent_services::keys;
+use quorate_agent_transport::{LocalAddr, SocketInfo};
+use quorate_core::access::{Credentials, KeyError};
+use quorate_proto::store::v1 as pb;
+use rustix::process::geteuid;
+use rustls::pki_types::CertificateDer;
+
+use super::{
+    expiry,
+    gate::{ApiTrust, Gate},
+    local_user,
+};
+
+/// Marks a call from the web page. The browser's OS user is ignored, since any page in that browser could act as this
+/// user.
+#[derive(Clone, Copy, Debug)]
+pub struct BrowserCaller {
+    /// IP address of the browser.
+    pub address: IpAddr,
+    /// Whether the call changes something. If so, the rules apply in every mode.
+    pub is_change: bool,
+}
+
+/// The credentials of a caller, already checked by a lower level.
+#[derive(Clone, Debug, Default)]
+pub struct VerifiedCredentials(pub Arc<Credentials>);
+
+impl VerifiedCredentials {
+    /// Encodes the credentials as a header for the agent that holds the seat.
+    #[must_use]
+    pub fn encode(&self) -> String {
+        let Credentials { shows, address, is_owner: owner, is_unix_socket: socket, proven, weak, strict } =
+            (*self.0).clone();
+        let (shows, address) = (shows.iter().map(ToString::to_string).collect(), address.to_string());
+        BASE64_STANDARD.encode(pb::Credentials { shows, address, owner, socket, proven, weak, strict }.encode_to_vec())
+    }
+
+    /// Decodes the credentials from a header.
+    #[must_use]
+    pub fn decode(header: &[u8]) -> Option<Self> {
+        let message = pb::Credentials::decode(BASE64_STANDARD.decode(header).ok()?.as_slice()).ok()?;
+        let pb::Credentials { shows, address, owner, socket, proven, weak, strict } = message;
+        let (shows, address) = (shows.into_iter().map(Arc::from).collect(), address.into());
+        Some(Self(Arc::new(Credentials {
+            shows,
+            address,
+            is_owner: owner,
+            is_unix_socket: socket,
+            proven,
+            weak,
+            strict,
+        })))
+    }
+}
+
+/// The credentials that a request presents, and their faults.
+#[derive(Debug, Default)]
+pub(super) struct Authentication {
+    pub credentials: Arc<Credentials>,
+    /// Reason why the access key is not accepted.
+    pub bad_key: Option<KeyError>,
+    /// Whether the request has a bearer token that is not a key, such as a proxy's token.
+    pub has_other_token: bool,
+    /// Whether the request came in plain text where only services may use it.
+    pub lacks_tls: bool,
+    /// Whether the key is the client certificate of the connection.
+    pub key_is_certificate: bool,
+}
+
+pub(super) async fn authenticate(gate: &Gate, headers: &HeaderMap, extensions: &Extensions) -> Authentication {
+    let without_faults = |credentials| Authentication { credentials, ..Authentication::default() };
+    let (credentials, is_local, is_tls) = match (
+        extensions.get::<VerifiedCredentials>(),
+        extensions.get::<SocketInfo>(),
+        extensions.get::<BrowserCaller>(),
+    ) {
+        (Some(VerifiedCredentials(credentials)), ..) => return without_faults(credentials.clone()),
+        (_, Some(socket), _) => (cached_credentials(gate, socket), socket.is_local(), socket.is_tls),
+        (_, _, Some(BrowserCaller { address, is_change })) => {
+            let credentials =
+                Credentials { address: address.to_string().into(), strict: *is_change, ..Credentials::default() };
+            (Arc::new(credentials), address.is_loopback(), false)
+        }
+        _ => (Arc::default(), false, false),
+    };
+    let (mut auth, mut key, mut is_service) = (without_faults(credentials), None, false);
+    let socket = extensions.get::<SocketInfo>();
+    match bearer_token(headers) {
+        None => {}
+        // Only the agent on a service's node knows the service's key. Other agents use the caller's remaining
+        // credentials.
+        Some(key) if key.starts_with(keys::SERVICE_PREFIX) => {
+            if let Some(service) = gate.options.service_keys.credential(key).filter(|_| is_local) {
+                let shows = &mut Arc::make_mut(&mut auth.credentials).shows;
+                shows.insert(shows.iter().take_while(|auth| !auth.starts_with("os:")).count(), service);
+                is_service = true;
+            }
+        }
+        Some(key) if !key.starts_with(keys::ACCOUNT_PREFIX) => auth.has_other_token = true,
+        Some(_) if !is_local && !is_tls => auth.bad_key = Some(KeyError::PlainText),
+        Some(text) => key = Some((text.split('.').nth(1).unwrap_or_default().to_owned(), keys::hash(text))),
+    }
+    let certificate = socket.and_then(|socket| socket.certificate.as_deref());
+    if let Some(certificate) = certificate.filter(|_| key.is_none() && gate.options.api_tls == ApiTrust::OwnAuthority) {
+        (key, auth.key_is_certificate) = (certificate_key(certificate), true);
+        auth.bad_key = key.is_none().then_some(KeyError::ForeignCertificate);
+    }
+    match key {
+        Some((id, hash)) if is_known_key(gate, &id, hash).await => {
+            let credentials = Arc::make_mut(&mut auth.credentials);
+            credentials.shows.insert(0, format!("key:{id}").into());
+            // A caller that shows a key gets the rights of that key, even if it is root.
+            (credentials.proven, credentials.is_owner) = (true, false);
+        }
+        Some(_) => auth.bad_key = Some(KeyError::Unknown),
+        None => {}
+    }
+    let is_plain = socket.is_some_and(|socket| !socket.is_tls && matches!(socket.local, LocalAddr::Tcp(_)));
+    auth.lacks_tls = is_plain && gate.options.api_tls == ApiTrust::Files && !is_service;
+    auth
+}
+
+fn bearer_token(headers: &HeaderMap) -> Option<&str> {
+    let (scheme, token) = headers.get(AUTHORIZATION)?.to_str().ok()?.split_once(' ')?;
+    scheme.eq_ignore_ascii_case("bearer").then(|| token.trim())
+}
+
+/// Returns whether the rules have a key with this id and this hash. The key may be newer than this agent's rules.
+async fn is_known_key(gate: &Gate, id: &str, hash: [u8; 32]) -> bool {
+    let stored = || gate.rules.get().keys.get(id).map(|key| key.hash);
+    if stored().is_none() {
+        gate.rules.refresh().await;
+    }
+    stored() == Some(hash)
+}
+
+/// Returns the id and the hash of the access key that a certificate claims to be.
+fn certificate_key(certificate: &CertificateDer<'_>) -> Option<(String, [u8; 32])> {
+    let names = quorate_tls::identities(certificate);
+    let id = names
+        .iter()
+        .find_map(|name| name.strip_prefix("uri:")?.strip_prefix(quorate_agent_tls::x509::CERTIFICATE_URI))?;
+    Some((id.to_owned(), quorate_tls::key_hash(certificate)?))
+}
+
+/// Returns the credentials that a connection proves. They are computed on the first call, and cached.
+pub(super) fn cached_credentials(gate: &Gate, socket: &SocketInfo) -> Arc<Credentials> {
+    socket.credentials.get_or_init(|| Arc::new(connection_credentials(gate, socket))).clone()
+}
+
+/// Returns the credentials of a connection: the names in the client's certificate, then the client's OS user.
+fn connection_credentials(gate: &Gate, socket: &SocketInfo) -> Credentials {
+    let (uid, address) = match socket.local {
+        LocalAddr::Unix { uid } => (Some(uid), "socket".to_owned()),
+        LocalAddr::Tcp(local) => {
+            let uid = socket.is_local().then(|| local_user::uid(socket.remote, local)).flatten();
+            (uid, socket.remote.ip().to_canonical().to_string())
+        }
+    };
+    let certificate = socket.certificate.as_deref().filter(|_| gate.options.api_tls != ApiTrust::OwnAuthority);
+    certificate.inspect(|certificate| expiry::check_certificate(gate, certificate));
+    let names = certificate.into_iter().flat_map(quorate_tls::identities);
+    let users = uid.and_then(local_user::name).into_iter().chain(uid.map(|uid| uid.to_string()));
+    Credentials {
+        shows: names.chain(users.map(|user| format!("os:{user}"))).map(Arc::from).collect(),
+        address: address.into(),
+        is_owner: uid.is_some_and(|uid| uid == 0 || uid == geteuid().as_raw()),
+        is_unix_socket: matches!(socket.local, LocalAddr::Unix { .. }),
+        proven: certificate.is_some(),
+        ..Credentials::default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_agent_runtime::{driver::fake::FakeDriver, metrics::Metrics};
+
+    use super::*;
+    use crate::GateOptions;
+
+    #[tokio::test]
+    async fn remote_key_in_plain_text_is_not_accepted() {
+        let gate = Gate::new(FakeDriver::new(1).handle.clone(), GateOptions::default(), Metrics::new("", "", ""));
+        let _valid = gate.options.service_keys.add("qs.1", "web");
+        let from = async |address: [u8; 4], key: &str| {
+            let (headers, mut from) = ([(AUTHORIZATION, format!("Bearer {key}").parse().unwrap())], Extensions::new());
+            from.insert(BrowserCaller { address: address.into(), is_change: false });
+            let shown = authenticate(&gate, &headers.into_iter().collect(), &from).await;
+            (shown.bad_key, shown.credentials.shows.len())
+        };
+        assert_eq!(from([192, 0, 2, 1], "qk.1.2").await, (Some(KeyError::PlainText), 0));
+        assert_eq!([from([192, 0, 2, 1], "qs.1").await, from([127, 0, 0, 1], "qs.1").await], [(None, 0), (None, 1)]);
+    }
+}

@@ -1,0 +1,239 @@
+//! `BarrierService`: points that participants pass together or not at all.
+
+use std::time::Duration;
+
+use quorate_agent_runtime::{driver::NodeReader, subscribers::Interest};
+use quorate_core::{
+    coordination::{StateChange, StateEvent},
+    types::Path,
+    wire::{Act, Denial, Departure, Done, Parties, Plan},
+};
+use quorate_proto::v1::{
+    self, AbortBarrierRequest, AbortBarrierResponse, AwaitBarrierRequest, AwaitBarrierResponse, BarrierPassed,
+    BarrierPlan, Bookmark, DeparturePolicy, EnterBarrierRequest, EnterBarrierResponse, GetBarrierRequest,
+    GetBarrierResponse, GroupParties, LeaveBarrierRequest, LeaveBarrierResponse, ListBarriersRequest,
+    ListBarriersResponse, MemberParties, NoBarrier, WatchBarrierRequest, WatchBarrierResponse, await_barrier_response,
+    barrier_plan, barrier_service_server::BarrierService, watch_barrier_response::Message,
+};
+use tokio::time::timeout;
+use tonic::{Extensions, Request, Response};
+
+use super::shared::{
+    context::{Caller, Handlers, RpcResult, RpcStream, mark_filtered},
+    coordination::{barrier, barriers},
+    error::ApiError,
+    implicit::ImplicitSession,
+    object_watch::{ObjectUpdate, ObjectWatch},
+    page::{self, PageTokens},
+    request::{claimable_path, label, parse_duration, path, request_id},
+    watch::{BOOKMARK_INTERVAL, Watch, stream},
+};
+
+/// TTL of an implicit session, which lasts for one call.
+const IMPLICIT_SESSION_TTL: Duration = Duration::from_secs(5);
+/// Default number of barriers in a page.
+const DEFAULT_PAGE_SIZE: usize = 100;
+
+fn parse_plan(plan: Option<BarrierPlan>) -> Result<Plan, ApiError> {
+    let invalid = |field, problem: &str| ApiError::bad_request(field, problem.to_owned());
+    let plan = plan.ok_or_else(|| invalid("plan", "is missing"))?;
+    let departure = match plan.departure() {
+        DeparturePolicy::Unspecified | DeparturePolicy::Abort => Departure::Abort,
+        DeparturePolicy::Wait => Departure::Wait,
+        DeparturePolicy::Shrink => Departure::Shrink,
+    };
+    let parties = match plan.parties.ok_or_else(|| invalid("plan.parties", "needs count, members or group"))? {
+        barrier_plan::Parties::Count(count) => Parties::Count(count),
+        barrier_plan::Parties::Members(MemberParties { labels }) => {
+            let mut labels: Vec<_> = labels.into_iter().collect();
+            labels.sort();
+            for (key, value) in &labels {
+                label("plan.members.labels", key)?;
+                label("plan.members.labels", value)?;
+            }
+            Parties::Members { labels }
+        }
+        barrier_plan::Parties::Group(GroupParties { name, least }) => {
+            if name.is_empty() {
+                return Err(invalid("plan.group.name", "is missing"));
+            }
+            Parties::Group { name: label("plan.group.name", &name)?, least }
+        }
+    };
+    let deadline = plan.deadline.map(|deadline| parse_duration("plan.deadline", deadline)).transpose()?;
+    if deadline.is_some_and(|deadline| deadline.is_zero()) {
+        return Err(invalid("plan.deadline", "must be more than 0; unset for no limit"));
+    }
+    if plan.stays_open && plan.is_double {
+        return Err(invalid("plan.stays_open", "is not allowed together with is_double"));
+    }
+    Ok(Plan { parties, double: plan.is_double, departure, deadline, stays_open: plan.stays_open })
+}
+
+fn read_barrier(access: NodeReader<'_>, path: &Path) -> Option<v1::Barrier> {
+    let state = access.state()?;
+    state.barrier(path.as_str()).map(|known| barrier(state, path, known))
+}
+
+/// Refuses a new barrier with `stays_open` if the account has a limit of names. The barrier would outlast the
+/// sessions that the limit counts.
+async fn check_latch(caller: &Caller, act: &Act) -> Result<(), ApiError> {
+    let Act::Enter { path, plan: Plan { stays_open: true, .. }, .. } = act else { return Ok(()) };
+    let (path, is_limited) = (path.clone(), caller.permit.permission().is_some_and(|permission| permission.names > 0));
+    if is_limited && caller.handle.inspect(move |access| read_barrier(access, &path)).await?.is_none() {
+        let resource = "new barriers that stay open, for an account with a limit of names";
+        return Err(ApiError::LimitReached { resource, limit: Some(0) });
+    }
+    Ok(())
+}
+
+async fn enter(
+    caller: &Caller,
+    request: EnterBarrierRequest,
+    extensions: &Extensions,
+) -> Result<EnterBarrierResponse, ApiError> {
+    let node = caller.info.identity.name.clone();
+    let act = Act::Enter {
+        path: claimable_path("path", &request.path)?,
+        plan: parse_plan(request.plan)?,
+        node,
+        participant: label("participant", &request.participant)?,
+        generation: (request.generation > 0).then_some(request.generation),
+    };
+    let id = request_id(&request.request_id)?;
+    check_latch(caller, &act).await?;
+    let implicit;
+    let needs_session = |plan: &Plan| plan.double || matches!(plan.parties, Parties::Group { .. });
+    let proof = if request.session.is_empty() {
+        // A participant of a double barrier, or of a group, needs a session that outlasts the call.
+        if matches!(&act, Act::Enter { plan, .. } if needs_session(plan)) {
+            return Err(ApiError::Denied(Denial::NoSession));
+        }
+        implicit =
+            ImplicitSession::open(caller, IMPLICIT_SESSION_TTL, "a call of EnterBarrier".into(), extensions).await?;
+        implicit.proof()
+    } else {
+        caller.session_proof(&request.session)?
+    };
+    let (done, revision) = caller.coordinate_queued(Some(proof), id, act).await?;
+    let Done::Passed { generation } = done else {
+        return Err(ApiError::Internal("unexpected response to EnterBarrier"));
+    };
+    Ok(EnterBarrierResponse { header: caller.header_at_revision(revision), generation })
+}
+
+#[tonic::async_trait]
+impl BarrierService for Handlers {
+    type AwaitBarrierStream = RpcStream<AwaitBarrierResponse>;
+    type WatchBarrierStream = RpcStream<WatchBarrierResponse>;
+
+    async fn enter_barrier(&self, request: Request<EnterBarrierRequest>) -> RpcResult<EnterBarrierResponse> {
+        let caller = Caller::of(&request)?;
+        let (_, extensions, request) = request.into_parts();
+        Ok(Response::new(enter(&caller, request, &extensions).await?))
+    }
+
+    async fn await_barrier(&self, request: Request<AwaitBarrierRequest>) -> RpcResult<Self::AwaitBarrierStream> {
+        use await_barrier_response::Message;
+        let caller = Caller::of(&request)?;
+        let (_, extensions, request) = request.into_parts();
+        let request = request.enter.ok_or_else(|| ApiError::bad_request("enter", "is missing"))?;
+        Ok(Response::new(Box::pin(async_stream::try_stream! {
+            let mut entering = std::pin::pin!(enter(&caller, request, &extensions));
+            let entered = loop {
+                match timeout(BOOKMARK_INTERVAL, &mut entering).await {
+                    Ok(entered) => break entered,
+                    Err(_) => yield AwaitBarrierResponse { header: caller.header(), message: Some(Message::Bookmark(Bookmark {})) },
+                }
+            };
+            let EnterBarrierResponse { header, generation } = entered?;
+            yield AwaitBarrierResponse { header, message: Some(Message::Passed(BarrierPassed { generation })) };
+        })))
+    }
+
+    async fn leave_barrier(&self, request: Request<LeaveBarrierRequest>) -> RpcResult<LeaveBarrierResponse> {
+        let caller = Caller::of(&request)?;
+        let request = request.into_inner();
+        let (proof, id) = (caller.session_proof(&request.session)?, request_id(&request.request_id)?);
+        let act = Act::Leave { path: path("path", &request.path)? };
+        let (done, revision) = caller.coordinate_queued(Some(proof), id, act).await?;
+        let Done::Left { generation } = done else {
+            return Err(ApiError::Internal("unexpected response to LeaveBarrier").into());
+        };
+        Ok(Response::new(LeaveBarrierResponse { header: caller.header_at_revision(revision), generation }))
+    }
+
+    async fn get_barrier(&self, request: Request<GetBarrierRequest>) -> RpcResult<GetBarrierResponse> {
+        let caller = Caller::of(&request)?;
+        let barrier_path = caller.readable_path("path", &request.into_inner().path)?;
+        let (result, revision) = caller.read_state(false, move |access| read_barrier(access, &barrier_path)).await?;
+        let barrier = Some(result.ok_or(ApiError::Denied(Denial::NotThere))?);
+        Ok(Response::new(GetBarrierResponse { header: caller.header_at_revision(revision), barrier }))
+    }
+
+    async fn list_barriers(&self, request: Request<ListBarriersRequest>) -> RpcResult<ListBarriersResponse> {
+        let caller = Caller::of(&request)?;
+        let request = request.into_inner();
+        let prefix = caller.readable_prefix("prefix", request.prefix)?;
+        let (size, listing) = (page::size(request.page_size, DEFAULT_PAGE_SIZE)?, PageTokens::of("barriers", &prefix));
+        let after = listing.read_text(&request.page_token)?;
+        let filter = caller.permit.path_filter();
+        let (reader_filter, reader_prefix) = (filter.clone(), prefix.clone());
+        let page = move |access: NodeReader<'_>| {
+            let after = after.as_deref().unwrap_or_default();
+            let all =
+                access.state().into_iter().flat_map(|state| barriers(state, &reader_filter, &reader_prefix, after));
+            all.filter(|barrier| barrier.path != after).take(size + 1).collect::<Vec<_>>()
+        };
+        let (mut barriers, revision) = caller.read_state(false, page).await?;
+        let next_page_token =
+            page::truncate(&mut barriers, size).map(|last| listing.after_text(&last.path)).unwrap_or_default();
+        Ok(Response::new(ListBarriersResponse {
+            header: mark_filtered(caller.header_at_revision(revision), &filter, &prefix),
+            barriers,
+            next_page_token,
+        }))
+    }
+
+    async fn watch_barrier(&self, request: Request<WatchBarrierRequest>) -> RpcResult<Self::WatchBarrierStream> {
+        let caller = Caller::of(&request)?;
+        let barrier_path = caller.readable_path("path", &request.into_inner().path)?;
+        let name = barrier_path.clone();
+        let is_relevant = move |change: &StateChange| match &change.event {
+            StateEvent::Barrier { path, .. } => *path == name,
+            // A barrier that is not retained disappears with the last session that entered it.
+            StateEvent::Ended { .. } => true,
+            _ => false,
+        };
+        let interest = Interest::paths(barrier_path.as_str()).and_sessions();
+        let watch =
+            ObjectWatch::new(&caller, interest, move |access| read_barrier(access, &barrier_path), is_relevant)?;
+        Ok(Response::new(Box::pin(stream(watch, caller.permit))))
+    }
+
+    async fn abort_barrier(&self, request: Request<AbortBarrierRequest>) -> RpcResult<AbortBarrierResponse> {
+        let caller = Caller::of(&request)?;
+        let request = request.into_inner();
+        let (proof, id) = (caller.session_proof(&request.session)?, request_id(&request.request_id)?);
+        let act = Act::Abort { path: path("path", &request.path)?, reason: label("reason", &request.reason)? };
+        let (done, revision) = caller.coordinate(Some(proof), id, act).await?;
+        let Done::Aborted { generation } = done else {
+            return Err(ApiError::Internal("unexpected response to AbortBarrier").into());
+        };
+        Ok(Response::new(AbortBarrierResponse { header: caller.header_at_revision(revision), generation }))
+    }
+}
+
+/// One stream of `WatchBarrier`.
+impl Watch for ObjectWatch<Option<v1::Barrier>> {
+    type Message = WatchBarrierResponse;
+
+    async fn next(&mut self) -> Result<Vec<WatchBarrierResponse>, ApiError> {
+        let (revision, message) = match self.next_update().await? {
+            ObjectUpdate::Changed(revision, Some(barrier)) => (revision, Message::Barrier(barrier)),
+            ObjectUpdate::Changed(revision, None) => (revision, Message::NoBarrier(NoBarrier {})),
+            ObjectUpdate::Idle(revision) => (revision, Message::Bookmark(Bookmark {})),
+        };
+        Ok(vec![WatchBarrierResponse { header: self.caller.header_at_revision(revision), message: Some(message) }])
+    }
+}

@@ -1,0 +1,284 @@
+//! The coordination part of an event stream: a snapshot of the requested sessions, names and barriers, then each
+//! change.
+//!
+//! This part begins as soon as this agent has a copy of the state, and starts over when the agent gets another copy. The rest of
+//! the stream does not wait for it.
+
+use prost::Message;
+use quorate_agent_runtime::{
+    driver::{CommitPosition, NodeReader},
+    subscribers::Interest,
+};
+use quorate_core::{
+    access::PathFilter,
+    coordination::{State, StateChange, StateEvent, state::BarrierStep},
+};
+use quorate_proto::v1::{
+    self, BarrierStepKind, CoordinationSnapshot, EventKind, NameChange, NameUnbound, SessionChange, SessionEnded,
+    SnapshotReason, event, name_change, session_change,
+};
+use tokio::sync::watch;
+
+use crate::shared::{
+    change_feed::{ChangeFeed, ChangeFeedItem},
+    context::{Caller, Context},
+    coordination::{barriers, binding, binding_size, bindings, duration, end_reason, free_text, session},
+    cursor::LogPosition,
+    error::ApiError,
+    page::split_by_size,
+    reasons::abort_text,
+};
+
+/// Filter for events of sessions, names and barriers.
+#[derive(Clone, Debug)]
+pub struct CoordinationFilter {
+    sessions: bool,
+    names: bool,
+    barriers: bool,
+    /// Prefix of the wanted paths.
+    prefix: String,
+}
+
+impl CoordinationFilter {
+    /// Builds the filter for these event kinds. An empty list selects all kinds. Returns none if no kind concerns
+    /// sessions, names or barriers.
+    #[must_use]
+    pub fn of(kinds: &[EventKind], prefix: String) -> Option<Self> {
+        let has = |kind| kinds.is_empty() || kinds.contains(&kind);
+        let (sessions, names, barriers) = (has(EventKind::Session), has(EventKind::Name), has(EventKind::Barrier));
+        (sessions || names || barriers).then_some(Self { sessions, names, barriers, prefix })
+    }
+
+    fn read_state(&self, access: NodeReader<'_>, path_filter: &PathFilter) -> CoordinationState {
+        let Some(state) = access.state() else { return CoordinationState::default() };
+        let if_selected = |is_selected: bool| is_selected.then_some(state).into_iter();
+        CoordinationState {
+            sessions: if_selected(self.sessions)
+                .flat_map(State::sessions)
+                .map(|known| session(known, access, path_filter))
+                .collect(),
+            bindings: if_selected(self.names)
+                .flat_map(|state| bindings(state, path_filter, &self.prefix, ""))
+                .map(|bound| binding(&bound, path_filter))
+                .collect(),
+            barriers: if_selected(self.barriers)
+                .flat_map(|state| barriers(state, path_filter, &self.prefix, ""))
+                .collect(),
+        }
+    }
+
+    /// Converts a change to an event; none if the filter excludes it.
+    #[must_use]
+    pub fn event(
+        &self,
+        StateChange { revision, event }: &StateChange,
+        path_filter: &PathFilter,
+    ) -> Option<event::Kind> {
+        let revision = revision.0;
+        let has_prefix = |path: &str| path.starts_with(&self.prefix);
+        Some(match event {
+            StateEvent::Opened { session, info } if self.sessions => {
+                let opened = v1::Session {
+                    session_id: session.to_string(),
+                    account: info.account.to_string(),
+                    label: free_text(&info.label, path_filter),
+                    group: free_text(&info.group, path_filter),
+                    ttl: duration(info.ttl),
+                    node_name: info.node.to_string(),
+                    ..v1::Session::default()
+                };
+                let change = Some(session_change::Change::Opened(opened));
+                event::Kind::Session(SessionChange { revision, change })
+            }
+            StateEvent::Ended { session, label, end } if self.sessions => {
+                let (session_id, label) = (session.to_string(), free_text(label, path_filter));
+                let ended = SessionEnded { session_id, label, reason: end_reason(*end).into() };
+                let change = Some(session_change::Change::Ended(ended));
+                event::Kind::Session(SessionChange { revision, change })
+            }
+            StateEvent::Bound(bound) if self.names && has_prefix(bound.path.as_str()) => {
+                let change = Some(name_change::Change::Bound(binding(bound, path_filter)));
+                event::Kind::Name(NameChange { revision, change })
+            }
+            StateEvent::Unbound { binding: previous, end } if self.names && has_prefix(previous.path.as_str()) => {
+                let unbound =
+                    NameUnbound { binding: Some(binding(previous, path_filter)), reason: end_reason(*end).into() };
+                event::Kind::Name(NameChange { revision, change: Some(name_change::Change::Unbound(unbound)) })
+            }
+            StateEvent::Barrier { path, generation, step } if self.barriers && has_prefix(path.as_str()) => {
+                event::Kind::Barrier(barrier_step(revision, path.as_str(), *generation, step))
+            }
+            _ => return None,
+        })
+    }
+}
+
+fn barrier_step(revision: u64, path: &str, generation: u64, step: &BarrierStep) -> v1::BarrierStep {
+    let (kind, session, broken) = match step {
+        BarrierStep::Arrived(session) => (BarrierStepKind::Arrived, Some(session), None),
+        BarrierStep::Withdrawn(session) => (BarrierStepKind::Gone, Some(session), None),
+        BarrierStep::Released => (BarrierStepKind::Released, None, None),
+        BarrierStep::Left(session) => (BarrierStepKind::Left, Some(session), None),
+        BarrierStep::Completed => (BarrierStepKind::Completed, None, None),
+        BarrierStep::Closed => (BarrierStepKind::Closed, None, None),
+        BarrierStep::Aborted(reason) => (BarrierStepKind::Broken, None, Some(abort_text(reason))),
+    };
+    v1::BarrierStep {
+        revision,
+        path: path.to_owned(),
+        generation,
+        kind: kind.into(),
+        session_id: session.map(ToString::to_string).unwrap_or_default(),
+        broken: broken.unwrap_or_default(),
+    }
+}
+
+/// The current state of sessions, names and barriers.
+#[derive(Clone, Default, Debug)]
+pub struct CoordinationState {
+    sessions: Vec<v1::Session>,
+    bindings: Vec<v1::Binding>,
+    barriers: Vec<v1::Barrier>,
+}
+
+impl CoordinationState {
+    /// Splits the state into snapshot messages. Returns at least one.
+    #[must_use]
+    pub fn into_messages(self, position: LogPosition, reason: SnapshotReason) -> Vec<CoordinationSnapshot> {
+        let sessions = split_by_size(self.sessions, Message::encoded_len);
+        let bindings = split_by_size(self.bindings, binding_size);
+        let barriers = split_by_size(self.barriers, Message::encoded_len);
+        let part =
+            CoordinationSnapshot { reason: reason.into(), revision: position.revision.0, more: true, ..<_>::default() };
+        let sessions = sessions.into_iter().map(|sessions| CoordinationSnapshot { sessions, ..part.clone() });
+        let bindings = bindings.into_iter().map(|bindings| CoordinationSnapshot { bindings, ..part.clone() });
+        let barriers = barriers.into_iter().map(|barriers| CoordinationSnapshot { barriers, ..part.clone() });
+        let mut parts: Vec<_> = sessions.chain(bindings).chain(barriers).collect();
+        match parts.last_mut() {
+            Some(last) => last.more = false,
+            None => parts.push(CoordinationSnapshot { more: false, ..part }),
+        }
+        parts
+    }
+}
+
+/// Feed of changes for one reader. The reader may have to wait for the first snapshot.
+pub struct CoordinationFeed {
+    filter: CoordinationFilter,
+    /// The reader's position; none before the first snapshot.
+    position: Option<LogPosition>,
+    feed: Option<ChangeFeed<CoordinationState>>,
+    committed: watch::Receiver<CommitPosition>,
+}
+
+impl CoordinationFeed {
+    /// Creates a feed of the changes after `cursor`, or from the time when this agent has a copy.
+    #[must_use]
+    pub fn new(context: &Context, filter: CoordinationFilter, cursor: Option<LogPosition>) -> Self {
+        Self { filter, position: cursor, feed: None, committed: context.handle.watch_committed() }
+    }
+
+    /// Returns the reader's position after all delivered messages.
+    #[must_use]
+    pub fn position(&self) -> Option<LogPosition> {
+        self.position
+    }
+
+    /// Whether the access rules hide some of the wanted paths.
+    #[must_use]
+    pub fn is_filtered(&self) -> bool {
+        self.path_filter().hides_some(&self.filter.prefix)
+    }
+
+    fn path_filter(&self) -> PathFilter {
+        self.feed.as_ref().map(|feed| feed.path_filter().clone()).unwrap_or_default()
+    }
+
+    /// Returns the next snapshot or events, with the position after each. Cancel-safe.
+    ///
+    /// # Errors
+    /// [`ApiError::Stopping`] ends the stream.
+    pub async fn next(&mut self, caller: &Caller) -> Result<CoordinationUpdate, ApiError> {
+        let step = loop {
+            match self.step(caller).await {
+                Ok(step) => break step,
+                // This agent has no copy at present. The next copy continues from here, if it can.
+                Err(ApiError::NotServed) => {
+                    self.feed = None;
+                    self.committed.changed().await.map_err(|_| ApiError::Stopping)?;
+                }
+                Err(error) => return Err(error),
+            }
+        };
+        Ok(match step {
+            ChangeFeedItem::Snapshot(position, reason, state) => {
+                self.position = Some(position);
+                CoordinationUpdate::Snapshot(state.into_messages(position, reason))
+            }
+            ChangeFeedItem::Changes(changes) => {
+                self.position = changes.last().map(|(position, _)| *position).or(self.position);
+                let path_filter = self.path_filter();
+                CoordinationUpdate::Events(
+                    changes
+                        .iter()
+                        .filter_map(|(position, change)| Some((*position, self.filter.event(change, &path_filter)?)))
+                        .collect(),
+                )
+            }
+            ChangeFeedItem::Idle(position) => {
+                self.position = Some(position);
+                CoordinationUpdate::Events(Vec::new())
+            }
+        })
+    }
+
+    async fn step(&mut self, caller: &Caller) -> Result<ChangeFeedItem<CoordinationState>, ApiError> {
+        if let Some(feed) = &mut self.feed {
+            return feed.next(caller).await;
+        }
+        self.committed
+            .wait_for(|committed| committed.origin != <_>::default())
+            .await
+            .map_err(|_| ApiError::Stopping)?;
+        let filter = self.filter.clone();
+        // Follow all changes: the cursors of the other sources' events include the position in this log, which must
+        // stay current.
+        let all = Interest::paths("").and_sessions();
+        let feed = ChangeFeed::open(caller, all, self.position, move |access, path_filter| {
+            filter.read_state(access, path_filter)
+        })
+        .await?;
+        self.feed.insert(feed).next(caller).await
+    }
+}
+
+/// The next output of the feed.
+#[derive(Debug)]
+pub enum CoordinationUpdate {
+    /// The complete current state.
+    Snapshot(Vec<CoordinationSnapshot>),
+    /// The changes, with the position after each change.
+    Events(Vec<(LogPosition, event::Kind)>),
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_core::types::{Epoch, Revision};
+
+    use super::*;
+    use crate::shared::cursor::ALL_CHANGES;
+
+    #[test]
+    fn large_snapshot_is_split_into_small_messages() {
+        let texts = |count: usize| vec!["x".repeat(1000); count];
+        let session = v1::Session { barrier_paths: texts(500), ..v1::Session::default() };
+        let barrier = v1::Barrier { missing_session_ids: texts(500), ..v1::Barrier::default() };
+        let position = LogPosition { origin: Epoch(1), revision: Revision(1), changes_sent: ALL_CHANGES };
+        let state =
+            CoordinationState { sessions: vec![session; 20], bindings: Vec::new(), barriers: vec![barrier; 20] };
+        let parts = state.into_messages(position, SnapshotReason::Start);
+        assert!(parts.iter().all(|part| part.encoded_len() < 2 * 1024 * 1024));
+        let count: usize = parts.iter().map(|part| part.sessions.len() + part.barriers.len()).sum();
+        assert_eq!((count, parts.iter().filter(|part| !part.more).count()), (40, 1));
+    }
+}

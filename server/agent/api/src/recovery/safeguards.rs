@@ -1,0 +1,239 @@
+//! Checks of new definitions against the fence devices and the nodes of the cluster.
+
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
+
+use quorate_agent_definition as definition;
+use quorate_core::{
+    database::{
+        Database,
+        catalog::{Catalog, Edit},
+        fencing::{FenceChange, format_names},
+    },
+    recovery::{fence_waits, freeze_warning, storage_warning},
+    types::{
+        NodeName, ServiceName,
+        service::{Count, Failover, Fencing, Service},
+    },
+};
+use quorate_proto::v1::{self, service::Kind};
+
+use super::{ApiError, MAX_ATTEMPTS, RecoveryRpc};
+
+impl RecoveryRpc {
+    /// Returns the voters, and the recent members that are not evicted.
+    async fn recent_nodes(&self, database: &Database) -> Result<Vec<NodeName>, ApiError> {
+        let voters = self.0.handle.quorum().await?.voters.into_iter().map(|voter| voter.name);
+        let members = database.recent_members().filter(|node| !database.rules.evictions.has(node)).cloned();
+        Ok(Vec::from_iter(voters.chain(members).collect::<BTreeSet<_>>()))
+    }
+
+    /// Records the probes that `select` demands of the voters and recent members, also of those that are absent (F1).
+    pub(super) async fn record_suspects(
+        &self,
+        select: impl Fn(&Catalog, &[NodeName]) -> Vec<(ServiceName, NodeName)> + Send,
+    ) -> Result<(), ApiError> {
+        let mut result = Ok(());
+        for _ in 0..MAX_ATTEMPTS {
+            let database = self.0.latest_database().await?;
+            let nodes = self.recent_nodes(&database).await?;
+            let suspects = select(&database.rules.catalog, &nodes);
+            let changes = suspects.into_iter().map(|pair| FenceChange::Suspect(pair, true)).collect();
+            result = self.0.change_fencing(database.epoch, changes).await;
+            if !matches!(result, Err(ApiError::Conflict(_))) {
+                break;
+            }
+        }
+        result
+    }
+
+    /// Returns warnings if an absent node cannot probe a new or changed resource, or may run a service that gets fencing only now. Refuses new
+    /// resources that require fencing.
+    pub(super) async fn check_absences(&self, database: &Database, after: &Catalog) -> Result<Vec<String>, ApiError> {
+        let before = &database.rules.catalog;
+        let new = after
+            .services
+            .values()
+            .filter(|service| service.safeguards.probe && !before.services.contains_key(&service.name));
+        let new = new.max_by_key(|service| after.fencing.unprobed.contains(&service.name));
+        let newly_fenced = before.services.values().find(|old| {
+            !before.requires_fencing(old)
+                && after.services.get(&old.name).is_some_and(|service| after.requires_fencing(service))
+        });
+        let is_redefined = |old: &&Arc<Service>| {
+            let new = after.services.get(&old.name).filter(|service| service.version != old.version);
+            new.is_some_and(|new| {
+                after.needs_all_probes(&new.name) && definition::message(new).kind != definition::message(old).kind
+            })
+        };
+        let new = new.or_else(|| before.services.values().find(is_redefined));
+        if new.is_none() && newly_fenced.is_none() {
+            return Ok(Vec::new());
+        }
+        let (nodes, view) = (self.recent_nodes(database).await?, self.0.handle.view().view);
+        let is_absent = |name| view.as_ref().is_some_and(|view| view.member(name).is_none());
+        let absent = format_names(nodes.iter().filter(|name| is_absent(name)));
+        if absent.is_empty() {
+            return Ok(Vec::new());
+        }
+        let mut warnings = Vec::from_iter(newly_fenced.map(AsRef::as_ref).map(|Service { name, .. }| {
+            format!("service {name}: fencing does not cover an instance that has failed over from {absent} already")
+        }));
+        if let Some(Service { name, .. }) = new.map(AsRef::as_ref) {
+            let text = format!("service {name} may already run on absent nodes, which cannot be probed: {absent}");
+            if after.fencing.unprobed.contains(name) && !before.services.contains_key(name) {
+                let advice =
+                    "bring them back, evict those that are gone for good, or set probe = false if it runs nowhere";
+                return Err(ApiError::ServiceInvalid(format!("{text}; {advice}")));
+            }
+            warnings.push(text);
+        }
+        Ok(warnings)
+    }
+}
+
+/// Returns a warning if the fencing of a service does less than its keys suggest. `fenced` are the tickets that wait for a proof.
+pub(super) fn fencing_warning(catalog: &Catalog, fenced: &BTreeSet<&ServiceName>, service: &Service) -> Option<String> {
+    let (name, devices) = (&service.name, &catalog.fencing.config.devices);
+    if let Some(warning) = freeze_warning(catalog, service) {
+        Some(warning)
+    } else if service.failover == Failover::Manual
+        && !catalog.requires_fencing(service)
+        && let Some(first) = catalog.first_member(service).filter(|first| first.failover == Failover::Auto)
+    {
+        Some(format!(
+            "service {name}: its manual failover does not hold {0} back, which starts elsewhere while {name} may still run; give {0} that key too",
+            first.name
+        ))
+    } else if catalog.ticket_of(service).is_some_and(|ticket| !fenced.contains(ticket))
+        && service.safeguards.fencing == Fencing::None
+        && let message = definition::message(service)
+        && matches!(message.kind, Some(Kind::Ocf(_)))
+        && message.fencing() == v1::Fencing::Unspecified
+    {
+        Some(format!(
+            "service {name}: if its stop fails in a site that is cut off or cannot write to its disks, another site starts it too: set fencing = \"required\", or \"none\" to accept that"
+        ))
+    } else if service.safeguards.fencing == Fencing::None {
+        None
+    } else if catalog.requires_fencing(service) && devices.is_empty() {
+        Some(format!(
+            "service {name}: the cluster has no fence device, so its failover waits for the node or for `quorate fence confirm NODE`"
+        ))
+    } else if service.safeguards.fence_on_stop_failure && devices.values().all(|device| device.is_watchdog) {
+        Some(format!("service {name}: fence_on_stop_failure has no effect without a fence agent"))
+    } else if catalog.requires_fencing(service)
+        && service.ticket.as_ref().is_some_and(|ticket| !fenced.contains(ticket))
+    {
+        Some(format!("service {name}: fencing holds within this site; another site waits only for the ticket"))
+    } else {
+        storage_warning(catalog, service)
+    }
+}
+
+/// Returns a warning if a service leaves its ticket, or follows a member with a ticket and has none itself.
+pub(super) fn ticket_warning(before: &Catalog, after: &Catalog, service: &Service) -> Option<String> {
+    let (name, ticket) = (&service.name, after.ticket_of(service));
+    let earlier = before.services.get(name).and_then(|old| before.ticket_of(old));
+    if let Some(earlier) = earlier.filter(|earlier| Some(*earlier) != ticket && after.is_wanted(name)) {
+        return Some(format!(
+            "service {name}: it may start here while another site still runs it under the ticket {earlier}; stop it in all sites first"
+        ));
+    }
+    let ticket = ticket.filter(|_| service.ticket.is_none())?;
+    Some(format!(
+        "service {name}: its group has a ticket, so give it ticket = \"{ticket}\" too; otherwise its token does not rise across sites, and it may outlast the ticket in a site that is cut off"
+    ))
+}
+
+/// Returns warnings about services with fencing that newly delay the fencing of their node, beyond a few seconds.
+pub(super) fn fence_wait_warnings(before: &Catalog, after: &Catalog) -> impl Iterator<Item = String> + use<> {
+    const WARN_THRESHOLD: Duration = Duration::from_secs(10);
+    let known = fence_waits(before);
+    let waits = fence_waits(after).into_iter();
+    waits.filter(move |(name, wait)| *wait > WARN_THRESHOLD && Some(wait) > known.get(name)).map(|(name, wait)| {
+        format!(
+            "service {name}: its lost node is fenced only after {} s, which it and its dependents have to stop; all services with fencing on that node wait as long",
+            wait.as_secs()
+        )
+    })
+}
+
+/// Returns a warning about a unit with fencing that has the default time to stop. Such a unit is often a database.
+pub(super) fn stop_timeout_warning(_: &Catalog, after: &Catalog, service: &Service) -> Option<String> {
+    let message = definition::message(service);
+    let is_daemon = matches!(&message.kind, Some(Kind::Systemd(systemd)) if systemd.unit.ends_with(".service"));
+    (is_daemon && message.stop_timeout.is_none() && after.requires_fencing(service)).then(|| {
+        format!(
+            "service {}: a stop kills its unit after {} s, whatever its TimeoutStopSec is: set stop_timeout",
+            service.name,
+            service.stop_timeout.as_secs()
+        )
+    })
+}
+
+/// Returns a warning if a service leaves a group with storage, as when its definition is applied without the list of the group.
+pub(super) fn group_warning(before: &Catalog, after: &Catalog, service: &Service) -> Option<String> {
+    let is_left = |member: &&Service| {
+        member.is_storage()
+            && after.services.contains_key(&member.name)
+            && after.group_chain(service).all(|other| other.name != member.name)
+    };
+    let storage = before.group_chain(before.services.get(&service.name)?).find(is_left)?;
+    Some(format!(
+        "service {} leaves the group of {}, and may then run without that storage and its fencing: is the list in [groups] missing?",
+        service.name, storage.name
+    ))
+}
+
+/// Returns a warning if a later member of a group prefers nodes that its first member does not.
+pub(super) fn preference_warning(_: &Catalog, after: &Catalog, service: &Service) -> Option<String> {
+    let (own, first) = (&service.placement, after.first_member(service)?);
+    let is_ignored = !own.preferred.is_empty() && !own.only_preferred && own.preferred != first.placement.preferred;
+    is_ignored.then(|| {
+        format!(
+            "service {}: placement.preferred has no effect in a group; give it to {}, the first member",
+            service.name, first.name
+        )
+    })
+}
+
+/// Returns a warning if the change of a service cannot take one instance at a time.
+pub(super) fn rolling_warning(before: &Catalog, after: &Catalog, service: &Service) -> Option<String> {
+    let old = before.services.get(&service.name).filter(|old| old.has_rolling_changes())?;
+    let reason = if old.is_exclusive() == service.is_exclusive() {
+        let removed = old.requires.iter().find(|dependency| {
+            !after.services.contains_key(*dependency) && !definition::can_keep_running(old, service)
+        })?;
+        format!("{removed} is removed: remove it after this change")
+    } else {
+        "it changes between instances and every_member".into()
+    };
+    Some(format!("service {}: all instances stop at once, since {reason}", service.name))
+}
+
+/// Returns a warning if a service gets fewer instances while its last change is unfinished.
+pub(super) fn shrink_warning(before: &Catalog, after: &Catalog, edit: &Edit) -> Option<String> {
+    let Edit::KeepPrevious(old) = edit else { return None };
+    let (name, count) = (&old.name, |catalog: &Catalog| Some(catalog.services.get(&old.name)?.placement.count));
+    matches!((count(before)?, count(after)?), (Count::Exactly(from), Count::Exactly(to)) if to < from).then(|| {
+        format!(
+            "service {name}: its last change is unfinished, and the instances that stop may be the only ones that work; run `quorate service rollback {name}` first"
+        )
+    })
+}
+
+/// Returns a warning about a database with fencing that has the default time to stop without quorum.
+pub(super) fn loss_timeout_warning(_: &Catalog, after: &Catalog, service: &Service) -> Option<String> {
+    const DATABASES: [&str; 6] = ["db2", "galera", "mariadb", "mysql", "oracle", "pgsql"];
+    let message = definition::message(service);
+    let is_database = match &message.kind {
+        Some(Kind::Ocf(ocf)) => definition::agent_name(&ocf.agent).is_ok_and(|(_, kind)| DATABASES.contains(&kind)),
+        _ => false,
+    };
+    (is_database && message.loss_timeout.is_none() && after.requires_fencing(service)).then(|| {
+        format!(
+            "service {}: a node without quorum kills it after {:?}, and it must then replay its log; set loss_timeout",
+            service.name, service.loss_timeout
+        )
+    })
+}

@@ -1,0 +1,17 @@
+//! Access to the machine on which an agent runs: clocks, DNS, the log, thread priorities and the data folder.
+//!
+//! This crate knows nothing of peers, clients or the driver.
+
+pub mod clock;
+pub mod dns;
+pub mod expiry;
+pub mod logging;
+pub mod own_program;
+pub mod problems;
+pub mod scheduling;
+pub mod store;
+
+/// Locks a mutex whose data is valid after a panic.
+pub fn lock<T>(mutex: &std::sync::Mutex<T>) -> std::sync::MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
+}

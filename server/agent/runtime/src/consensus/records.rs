@@ -1,0 +1,456 @@
+//! Converts the cluster database and its changes to and from protobuf.
+
+use std::sync::Arc;
+
+use prost::Message;
+use quorate_agent_definition as definition;
+use quorate_agent_wire::{WireError, access, fencing, parts, values, values::millis};
+use quorate_core::{
+    database::{
+        Applied, Change, ChangeKind, Database, History, Record, RecordKind, Rules,
+        catalog::{Catalog, Edit, FinishedInstance, Intent, Scope, TicketOrigin},
+    },
+    integration::Evictions,
+    types::{Duration, Epoch, Features, NodeId, NodeName, ServiceName, Slot, VoterPolicy, WallTime, service::Service},
+    values::Outcome,
+};
+use quorate_proto::store::v1::{
+    self as pb, applied::Kind as AppliedKind, catalog_edit::Kind as EditKind, change::Kind,
+    record::Kind as StoredRecordKind,
+};
+
+/// Error of reading a record.
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+pub enum RecordError {
+    /// The bytes are not a valid message.
+    #[error("{0}")]
+    Bytes(#[from] prost::DecodeError),
+    /// A field is missing or malformed.
+    #[error("{0}")]
+    Field(#[from] WireError),
+    /// Access rules are malformed.
+    #[error("access rules: {0}")]
+    Access(String),
+    /// The record is of a kind that this version does not know.
+    #[error("it is of a kind that this version does not know")]
+    Kind,
+}
+
+/// Encodes a change.
+#[must_use]
+pub fn change_out(change: &Change) -> Vec<u8> {
+    let kind = match &change.kind {
+        ChangeKind::Grant { view, primary, views } => {
+            let views = views.iter().map(|view| parts::view_out(view)).collect();
+            Kind::Grant(pb::Grant {
+                view: Some(parts::view_id_out(view)),
+                holder: Some(parts::identity_out(primary)),
+                views,
+            })
+        }
+        ChangeKind::Access(state) => Kind::Access(access::state_out(state)),
+        ChangeKind::Features(features) => Kind::Features(features.0),
+        ChangeKind::Policy(policy) => Kind::Policy(policy_out(policy)),
+        ChangeKind::VoterGrace(grace) => Kind::VoterGrace(grace_out(*grace)),
+        ChangeKind::Evictions(entries) => Kind::Evictions(parts::evictions_out(entries.iter())),
+        ChangeKind::Catalog { edits, expected } => Kind::Catalog(pb::CatalogChange {
+            expected_revision: *expected,
+            edits: edits.iter().map(edit_out).collect(),
+        }),
+        ChangeKind::Finished { finished, version } => Kind::Finished(finished_out(finished, *version)),
+        ChangeKind::Unsupervised { unit, unsupervised: kept, origin } => {
+            Kind::Kept(kept_out(unit, *kept, origin.as_ref()))
+        }
+        ChangeKind::Fencing { epoch, changes } => Kind::Fencing(pb::FenceChanges {
+            epoch: epoch.0,
+            changes: changes.iter().map(fencing::change_out).collect(),
+        }),
+        ChangeKind::LongestTtl { ttl, epoch } => {
+            Kind::LongestTtl(pb::LongestTtl { millis: millis(*ttl), epoch: epoch.0 })
+        }
+    };
+    pb::Change { unix_millis: change.wall.0, author: None, kind: Some(kind) }.encode_to_vec()
+}
+
+/// Reads a change.
+///
+/// # Errors
+/// [`RecordError`] when the change is malformed, or from a later version.
+pub fn change(message: pb::Change) -> Result<Change, RecordError> {
+    let kind = match message.kind.ok_or(RecordError::Kind)? {
+        Kind::Grant(from) => ChangeKind::Grant {
+            view: parts::view_id("grant.view", from.view)?,
+            primary: parts::identity("grant.holder", from.holder)?,
+            views: from.views.into_iter().map(parts::view).collect::<Result<_, _>>()?,
+        },
+        Kind::Features(bits) => ChangeKind::Features(Features(bits)),
+        Kind::Policy(from) => ChangeKind::Policy(policy(from)?),
+        Kind::VoterGrace(from) => ChangeKind::VoterGrace(grace(from)),
+        Kind::Evictions(from) => ChangeKind::Evictions(parts::evictions(from)?),
+        Kind::Catalog(from) => {
+            let edits = from.edits.into_iter().map(edit).collect::<Result<_, _>>()?;
+            ChangeKind::Catalog { edits, expected: from.expected_revision }
+        }
+        Kind::Finished(from) => {
+            let (finished, version) = finished(from)?;
+            ChangeKind::Finished { finished, version }
+        }
+        Kind::Kept(from) => {
+            ChangeKind::Unsupervised { unit: kept_unit(&from)?, unsupervised: from.kept, origin: origin(&from) }
+        }
+        Kind::Fencing(from) => ChangeKind::Fencing {
+            epoch: Epoch(from.epoch),
+            changes: from.changes.into_iter().map(fencing::change).collect::<Result<_, _>>()?,
+        },
+        Kind::LongestTtl(from) => {
+            ChangeKind::LongestTtl { ttl: Duration::from_millis(from.millis), epoch: Epoch(from.epoch) }
+        }
+        Kind::Access(from) => ChangeKind::Access(Arc::new(access::state(from).map_err(RecordError::Access)?)),
+        Kind::Restore(_)
+        | Kind::Audit(_)
+        | Kind::Values(_)
+        | Kind::ValuesCleanup(_)
+        | Kind::StagedValues(_)
+        | Kind::Registry(_) => {
+            return Err(RecordError::Kind);
+        }
+    };
+    Ok(Change { wall: WallTime(message.unix_millis), kind })
+}
+
+/// Encodes the outcome of a change.
+#[must_use]
+pub fn applied_out(applied: Applied) -> Vec<u8> {
+    let kind = match applied {
+        Applied::Granted { epoch } => AppliedKind::GrantedEpoch(epoch.0),
+        Applied::Outdated(revision) => AppliedKind::Outdated(revision),
+        Applied::Done => AppliedKind::Done(true),
+        Applied::Stale { revision } => AppliedKind::StaleRevision(revision),
+        Applied::Unknown => AppliedKind::Unknown(true),
+    };
+    pb::Applied { kind: Some(kind) }.encode_to_vec()
+}
+
+/// Decodes the outcome of a change.
+///
+/// # Errors
+/// [`RecordError`] when the bytes are not an outcome.
+pub fn applied(bytes: &[u8]) -> Result<Applied, RecordError> {
+    Ok(match pb::Applied::decode(bytes)?.kind.ok_or(RecordError::Kind)? {
+        AppliedKind::GrantedEpoch(epoch) => Applied::Granted { epoch: Epoch(epoch) },
+        AppliedKind::Outdated(revision) => Applied::Outdated(revision),
+        AppliedKind::Done(_) => Applied::Done,
+        AppliedKind::StaleRevision(revision) => Applied::Stale { revision },
+        AppliedKind::Unknown(_) => Applied::Unknown,
+        AppliedKind::Values(_) => return Err(RecordError::Kind),
+    })
+}
+
+/// Encodes the outcome of a change of values.
+#[must_use]
+pub fn values_out(outcome: &Outcome) -> Vec<u8> {
+    pb::Applied { kind: Some(AppliedKind::Values(values::outcome_out(outcome))) }.encode_to_vec()
+}
+
+/// Converts the whole database to protobuf.
+#[must_use]
+pub fn database_out(database: &Database) -> pb::Database {
+    let Database { grant, epoch, rules, history, refusals, revision } = database;
+    let Rules { policy, voter_grace, evictions, least_epoch, longest_ttl, catalog, access, features } = rules;
+    pb::Database {
+        epoch: epoch.0,
+        regime: grant.as_ref().map(parts::grant_out),
+        policy: Some(policy_out(policy)),
+        voter_grace: Some(grace_out(*voter_grace)),
+        evictions: Some(parts::evictions_out(evictions.iter())),
+        history: history.iter().map(record_out).collect(),
+        refusals: refusals.iter().map(record_out).collect(),
+        access: (access.revision > 0).then(|| access::state_out(access)),
+        next_record: history.next(),
+        revision: *revision,
+        least_epoch: least_epoch.0,
+        restore: None,
+        values_revision: 0,
+        values_index: 0,
+        registry: None,
+        features: features.0,
+        longest_ttl_millis: millis(*longest_ttl),
+        catalog: Some(catalog_out(catalog)),
+    }
+}
+
+/// Reads the whole database.
+///
+/// # Errors
+/// [`RecordError`] for the first part that cannot be read.
+pub fn database(from: pb::Database) -> Result<Database, RecordError> {
+    let records = from.history.into_iter().map(record).collect::<Result<Vec<_>, RecordError>>()?;
+    let rules = Rules {
+        policy: from.policy.map(policy).transpose()?.unwrap_or_default(),
+        voter_grace: from.voter_grace.and_then(grace),
+        evictions: Evictions::new(parts::evictions(from.evictions.unwrap_or_default())?),
+        access: Arc::new(from.access.map(access::state).transpose().map_err(RecordError::Access)?.unwrap_or_default()),
+        features: Features(from.features),
+        least_epoch: Epoch(from.least_epoch),
+        longest_ttl: Duration::from_millis(from.longest_ttl_millis),
+        catalog: Arc::new(catalog(from.catalog.unwrap_or_default())?),
+    };
+    Ok(Database {
+        grant: from.regime.map(parts::grant).transpose()?,
+        epoch: Epoch(from.epoch),
+        rules,
+        history: History::restore(from.next_record, records),
+        refusals: History::restore(0, from.refusals.into_iter().map(record).collect::<Result<_, _>>()?),
+        revision: from.revision,
+    })
+}
+
+fn record_out(record: &Record) -> pb::Record {
+    let kind = match &record.kind {
+        RecordKind::View { id, members, came, went, causes } => StoredRecordKind::View(pb::ViewSummary {
+            id: Some(parts::view_id_out(id)),
+            members: *members,
+            came: came.iter().map(NodeName::to_string).collect(),
+            went: went.iter().map(NodeName::to_string).collect(),
+            causes: causes.clone(),
+        }),
+        RecordKind::Granted { view, primary } => StoredRecordKind::Granted(pb::GrantSummary {
+            view: Some(parts::view_id_out(view)),
+            holder: primary.to_string(),
+        }),
+        RecordKind::Policy(policy) => StoredRecordKind::Policy(policy_out(policy)),
+        RecordKind::VoterGrace(grace) => StoredRecordKind::VoterGrace(grace_out(*grace)),
+        RecordKind::Evicted { name, reason } => {
+            StoredRecordKind::Evicted(pb::EvictedNode { name: name.to_string(), reason: reason.clone() })
+        }
+        RecordKind::Readmitted { name } => StoredRecordKind::Readmitted(name.to_string()),
+        RecordKind::Catalog(changes) => StoredRecordKind::Catalog(pb::CatalogSummary { changes: changes.clone() }),
+        RecordKind::Restored { made, epoch } => {
+            StoredRecordKind::Restored(pb::RestoredBackup { made_unix_millis: made.0, epoch: epoch.0 })
+        }
+        RecordKind::Action(text) => StoredRecordKind::Audit(pb::AuditText { text: text.clone(), refused: 0 }),
+        RecordKind::Refused { text, count } => {
+            StoredRecordKind::Audit(pb::AuditText { text: text.clone(), refused: *count })
+        }
+        RecordKind::Forced { by } => StoredRecordKind::Forced(by.to_string()),
+    };
+    pb::Record {
+        number: record.number,
+        unix_millis: record.time.0,
+        epoch: record.epoch.0,
+        author: record.author.as_ref().map(access::author_out),
+        kind: Some(kind),
+    }
+}
+
+fn record(from: pb::Record) -> Result<Record, RecordError> {
+    let kind = match from.kind.ok_or(RecordError::Kind)? {
+        StoredRecordKind::View(from) => RecordKind::View {
+            id: parts::view_id("record.view.id", from.id)?,
+            members: from.members,
+            came: parts::names("record.view.came", from.came)?,
+            went: parts::names("record.view.went", from.went)?,
+            causes: from.causes,
+        },
+        StoredRecordKind::Granted(from) => RecordKind::Granted {
+            view: parts::view_id("record.granted.view", from.view)?,
+            primary: parts::name("record.granted.holder", &from.holder)?,
+        },
+        StoredRecordKind::Policy(from) => RecordKind::Policy(policy(from)?),
+        StoredRecordKind::VoterGrace(from) => RecordKind::VoterGrace(grace(from)),
+        StoredRecordKind::Evicted(from) => {
+            RecordKind::Evicted { name: parts::name("record.evicted", &from.name)?, reason: from.reason }
+        }
+        StoredRecordKind::Readmitted(name) => RecordKind::Readmitted { name: parts::name("record.readmitted", &name)? },
+        StoredRecordKind::Catalog(from) => RecordKind::Catalog(from.changes),
+        StoredRecordKind::Restored(from) => {
+            RecordKind::Restored { made: WallTime(from.made_unix_millis), epoch: Epoch(from.epoch) }
+        }
+        StoredRecordKind::Audit(from) => access::audit_record(from),
+        StoredRecordKind::Forced(by) => RecordKind::Forced { by: parts::name("record.forced", &by)? },
+    };
+    Ok(Record {
+        number: from.number,
+        time: WallTime(from.unix_millis),
+        epoch: Epoch(from.epoch),
+        kind,
+        author: from.author.map(access::author),
+    })
+}
+
+fn grace_out(grace: Option<Duration>) -> pb::VoterGrace {
+    pb::VoterGrace { millis: grace.map_or(0, millis) }
+}
+
+fn grace(from: pb::VoterGrace) -> Option<Duration> {
+    (from.millis > 0).then(|| Duration::from_millis(from.millis))
+}
+
+fn policy_out(policy: &VoterPolicy) -> pb::Policy {
+    match policy {
+        VoterPolicy::Auto { most } => pb::Policy { auto_most: *most, pinned: Vec::new() },
+        VoterPolicy::Pinned { names } => {
+            pb::Policy { auto_most: 0, pinned: names.iter().map(NodeName::to_string).collect() }
+        }
+    }
+}
+
+fn policy(from: pb::Policy) -> Result<VoterPolicy, WireError> {
+    if from.auto_most > 0 {
+        return Ok(VoterPolicy::Auto { most: from.auto_most });
+    }
+    Ok(VoterPolicy::Pinned { names: parts::names("policy.pinned", from.pinned)?.into_iter().collect() })
+}
+
+/// Converts a change of the catalog to protobuf.
+#[must_use]
+pub fn edit_out(edit: &Edit) -> pb::CatalogEdit {
+    let kind = match edit {
+        Edit::Put(service) => EditKind::Put(service.body.to_vec()),
+        Edit::UpdateInPlace(service) => EditKind::Refine(service.body.to_vec()),
+        Edit::KeepPrevious(service) => EditKind::Retain(parts::service_out(service)),
+        Edit::Revert(service) => EditKind::Revert(parts::service_out(service)),
+        Edit::Fencing(config) => EditKind::Fencing(fencing::config_out(config)),
+        Edit::Remove(name) => EditKind::Remove(name.to_string()),
+        Edit::SetIntent(name, intent) => EditKind::Intend(intent_out(name, intent.as_ref())),
+        Edit::Drain(node, Some(reason)) => EditKind::Drain(drained_out(node, reason)),
+        Edit::Drain(node, None) => EditKind::Undrain(node.to_string()),
+        Edit::Maintain(scope, Some(reason)) => EditKind::Maintain(maintenance_out(scope, reason)),
+        Edit::Maintain(scope, None) => EditKind::EndMaintenance(maintenance_out(scope, "")),
+        Edit::ConfirmStopped(node) => EditKind::Confirm(node.to_string()),
+    };
+    pb::CatalogEdit { kind: Some(kind) }
+}
+
+/// Reads a change of the catalog.
+///
+/// # Errors
+/// [`RecordError`] when it cannot be read.
+pub fn edit(from: pb::CatalogEdit) -> Result<Edit, RecordError> {
+    Ok(match from.kind.ok_or(RecordError::Kind)? {
+        EditKind::Put(bytes) => Edit::Put(edited_service(&bytes)?),
+        EditKind::Refine(bytes) => Edit::UpdateInPlace(edited_service(&bytes)?),
+        EditKind::Retain(from) => Edit::KeepPrevious(parts::service(from)?),
+        EditKind::Revert(from) => Edit::Revert(parts::service(from)?),
+        EditKind::Fencing(from) => Edit::Fencing(fencing::config(from)?),
+        EditKind::Remove(name) => Edit::Remove(parts::service_name("edit.remove", &name)?),
+        EditKind::Intend(from) => {
+            let (name, intent) = intent(from)?;
+            Edit::SetIntent(name, intent)
+        }
+        EditKind::Drain(from) => Edit::Drain(parts::name("edit.drain", &from.name)?, Some(from.reason)),
+        EditKind::Undrain(name) => Edit::Drain(parts::name("edit.undrain", &name)?, None),
+        EditKind::Maintain(from) => Edit::Maintain(scope(&from)?, Some(from.reason)),
+        EditKind::EndMaintenance(from) => Edit::Maintain(scope(&from)?, None),
+        EditKind::Confirm(name) => Edit::ConfirmStopped(parts::name("edit.confirm", &name)?),
+    })
+}
+
+fn edited_service(bytes: &[u8]) -> Result<Arc<Service>, WireError> {
+    definition::decode(0, bytes).map(Arc::new).map_err(|error| WireError::Service(error.to_string()))
+}
+
+fn finished_out((slot, node): &FinishedInstance, version: u64) -> pb::FinishedTask {
+    let node = node.as_ref().map(NodeName::to_string).unwrap_or_default();
+    pb::FinishedTask { service: slot.service.to_string(), index: slot.index, node, version }
+}
+
+fn finished(from: pb::FinishedTask) -> Result<(FinishedInstance, u64), WireError> {
+    let slot = Slot { service: parts::service_name("finished.service", &from.service)?, index: from.index };
+    let node = if from.node.is_empty() { None } else { Some(parts::name("finished.node", &from.node)?) };
+    Ok(((slot, node), from.version))
+}
+
+fn kept_out((slot, node): &(Slot, NodeName), kept: bool, origin: Option<&TicketOrigin>) -> pb::KeptInstance {
+    let (site_id, revision) = origin.map(|entry| (entry.site_id.0.to_vec(), entry.revision)).unwrap_or_default();
+    let (service, node) = (slot.service.to_string(), node.to_string());
+    pb::KeptInstance { service, index: slot.index, node, kept, site_id, revision }
+}
+
+fn kept_unit(from: &pb::KeptInstance) -> Result<(Slot, NodeName), WireError> {
+    let slot = Slot { service: parts::service_name("kept.service", &from.service)?, index: from.index };
+    Ok((slot, parts::name("kept.node", &from.node)?))
+}
+
+fn origin(from: &pb::KeptInstance) -> Option<TicketOrigin> {
+    Some(TicketOrigin { site_id: NodeId(from.site_id[..].try_into().ok()?), revision: from.revision })
+}
+
+fn drained_out(node: &NodeName, reason: &str) -> pb::DrainedNode {
+    pb::DrainedNode { name: node.to_string(), reason: reason.to_owned() }
+}
+
+fn maintenance_out(scope: &Scope, reason: &str) -> pb::Maintenance {
+    let (node, service) = scope.names();
+    pb::Maintenance { node, service, reason: reason.to_owned() }
+}
+
+fn scope(from: &pb::Maintenance) -> Result<Scope, WireError> {
+    Ok(match (from.node.as_str(), from.service.as_str()) {
+        ("", "") => Scope::Cluster,
+        ("", service) => Scope::Service(parts::service_name("maintenance.service", service)?),
+        (node, _) => Scope::Node(parts::name("maintenance.node", node)?),
+    })
+}
+
+fn intent_out(name: &ServiceName, intent: Option<&Intent>) -> pb::ServiceIntent {
+    pb::ServiceIntent {
+        service: name.to_string(),
+        stopped: intent == Some(&Intent::Stopped),
+        disabled: matches!(intent, Some(Intent::Disabled(_))),
+        reason: if let Some(Intent::Disabled(reason)) = intent { reason.clone() } else { String::new() },
+    }
+}
+
+fn intent(from: pb::ServiceIntent) -> Result<(ServiceName, Option<Intent>), WireError> {
+    let name = parts::service_name("intent.service", &from.service)?;
+    let intent = match (from.stopped, from.disabled) {
+        (_, true) => Some(Intent::Disabled(from.reason)),
+        (true, false) => Some(Intent::Stopped),
+        (false, false) => None,
+    };
+    Ok((name, intent))
+}
+
+fn catalog_out(catalog: &Catalog) -> pb::Catalog {
+    pb::Catalog {
+        revision: catalog.revision,
+        services: catalog.services.values().map(|service| parts::service_out(service)).collect(),
+        intents: catalog.intents.iter().map(|(name, intent)| intent_out(name, Some(intent))).collect(),
+        drained: catalog.drained.iter().map(|(node, reason)| drained_out(node, reason)).collect(),
+        finished: catalog.finished.iter().map(|(finished, version)| finished_out(finished, *version)).collect(),
+        maintained: catalog.maintained.iter().map(|(scope, reason)| maintenance_out(scope, reason)).collect(),
+        kept: catalog.unsupervised.iter().map(|unit| kept_out(unit, true, catalog.origins.get(unit))).collect(),
+        previous: catalog.previous.values().map(|service| parts::service_out(service)).collect(),
+        fencing: (catalog.fencing != <_>::default()).then(|| fencing::state_out(&catalog.fencing)),
+    }
+}
+
+fn catalog(from: pb::Catalog) -> Result<Catalog, WireError> {
+    let mut catalog = Catalog { revision: from.revision, ..Catalog::default() };
+    for service in from.services {
+        let service = parts::service(service)?;
+        catalog.services.insert(service.name.clone(), service);
+    }
+    for service in from.previous {
+        let service = parts::service(service)?;
+        catalog.previous.insert(service.name.clone(), service);
+    }
+    catalog.fencing = fencing::state(from.fencing.unwrap_or_default())?;
+    catalog.index_groups();
+    for stored_intent in from.intents {
+        let (name, intent) = intent(stored_intent)?;
+        catalog.intents.extend(intent.map(|intent| (name, intent)));
+    }
+    for node in from.drained {
+        catalog.drained.insert(parts::name("catalog.drained", &node.name)?, node.reason);
+    }
+    catalog.finished = from.finished.into_iter().map(finished).collect::<Result<_, _>>()?;
+    for entry in from.maintained {
+        catalog.maintained.insert(scope(&entry)?, entry.reason);
+    }
+    for entry in from.kept {
+        catalog.set_unsupervised(kept_unit(&entry)?, true, origin(&entry));
+    }
+    Ok(catalog)
+}

@@ -1,0 +1,41 @@
+//! Runs the services of this node: executes the core's orders on processes, and reports their events to the core.
+//!
+//! ```text
+//!   core  --ProcessOrder, rights-->  Supervisor  --> Unit (a task for each instance)  --> runner (a process)  --> service
+//!   core  <--ProcessEvent----------              <--                                  <--
+//! ```
+//!
+//! This module decides nothing. The core decides which instance runs, and for how long without quorum. The runner makes
+//! sure that no process is left behind.
+
+mod block_device;
+pub mod ended;
+mod failures;
+pub mod fence_agent;
+mod fencing;
+mod fencing_file;
+mod installation;
+mod journal;
+mod key_file;
+pub mod keys;
+mod launch;
+mod lineage;
+pub mod metadata;
+mod monitoring;
+pub mod output;
+mod reasons;
+mod record;
+mod strays;
+mod supervisor;
+mod unit;
+pub mod unmount;
+
+pub use failures::record_failures;
+pub use fence_agent::CALL_GUARD_COMMAND;
+pub use fencing::{FEEDER_COMMAND, TimedWork};
+pub use lineage::former_ids;
+pub use record::Record;
+pub use strays::machine_id;
+pub use supervisor::{
+    InheritedInstance, Rights, ServiceEnv, Supervisor, SupervisorChannels, SupervisorOrder, find_inherited, right_for,
+};

@@ -1,0 +1,90 @@
+//! Remembers the last valid certificate of each node, so that peers still trust it after it expires.
+//!
+//! The expiry of a certificate says nothing new about the node that had it before. Nodes that run together continue to
+//! trust each other, so a forgotten renewal does not split a cluster. An expired certificate is refused if it was never
+//! seen while it was valid, or if it has been replaced. The list is stored in the data folder, like `known_hosts` of
+//! SSH, so that a restart changes nothing.
+
+use std::{
+    collections::BTreeMap,
+    fs,
+    path::Path,
+    sync::{Arc, Mutex, PoisonError},
+};
+
+use quorate_agent_host::store::{error::StoreError, replace};
+use quorate_tls::dns_names;
+use rustls::{crypto::ring::cipher_suite::TLS13_AES_128_GCM_SHA256, pki_types::CertificateDer};
+
+/// The file.
+const FILE: &str = "known-certificates.txt";
+/// The first lines of the file.
+const HEADER: &str = "# The last valid certificate of each node (SHA-256, DNS names). Written by quorated. Delete a line to trust that\n\
+                    # certificate no more after it expired.\n";
+/// Maximum number of stored fingerprints (L1).
+const MAX_FINGERPRINTS: usize = 4096;
+
+/// The fingerprint of the last valid certificate of each set of names; clones share it.
+#[derive(Clone, Debug, Default)]
+pub struct KnownCertificates(Arc<Mutex<Inner>>);
+
+#[derive(Debug, Default)]
+struct Inner {
+    fingerprints: BTreeMap<String, String>,
+    is_dirty: bool,
+}
+
+impl KnownCertificates {
+    /// Loads the fingerprints from the data folder.
+    #[must_use]
+    pub fn load(folder: &Path) -> Self {
+        let text = fs::read_to_string(folder.join(FILE)).unwrap_or_default();
+        let lines = text.lines().map(str::trim).filter(|line| !line.starts_with('#'));
+        let fingerprints = lines.filter_map(|line| line.split_once(' '));
+        let fingerprints =
+            fingerprints.take(MAX_FINGERPRINTS).map(|(hash, names)| (names.to_owned(), hash.to_lowercase())).collect();
+        Self(Arc::new(Mutex::new(Inner { fingerprints, is_dirty: false })))
+    }
+
+    /// Writes the file if the fingerprints have changed. Blocks.
+    ///
+    /// # Errors
+    /// [`StoreError`]. The next call tries again.
+    pub fn save(&self, folder: &Path) -> Result<(), StoreError> {
+        let lock = || self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let text = {
+            let mut inner = lock();
+            // A certificate that is recorded during the write sets the flag again.
+            if !std::mem::replace(&mut inner.is_dirty, false) {
+                return Ok(());
+            }
+            inner.fingerprints.iter().fold(HEADER.to_owned(), |text, (names, hash)| text + hash + " " + names + "\n")
+        };
+        replace(folder, FILE, text.as_bytes()).inspect_err(|_| lock().is_dirty = true)
+    }
+
+    /// Records a valid certificate that a node has presented.
+    pub(super) fn record(&self, certificate: &CertificateDer<'_>) {
+        let (names, hash) = (dns_names(certificate).join(" "), fingerprint(certificate));
+        let mut inner = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let has_room = inner.fingerprints.len() < MAX_FINGERPRINTS || inner.fingerprints.contains_key(&names);
+        if has_room && inner.fingerprints.get(&names) != Some(&hash) {
+            inner.fingerprints.insert(names, hash);
+            inner.is_dirty = true;
+        }
+    }
+
+    /// Whether this is the last certificate with these names that was valid when it was shown.
+    pub(super) fn contains(&self, certificate: &CertificateDer<'_>) -> bool {
+        let names = dns_names(certificate).join(" ");
+        let inner = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        inner.fingerprints.get(&names) == Some(&fingerprint(certificate))
+    }
+}
+
+/// SHA-256, by the library that TLS uses anyway.
+fn fingerprint(certificate: &CertificateDer<'_>) -> String {
+    let suite = TLS13_AES_128_GCM_SHA256.tls13().expect("a suite of TLS 1.3");
+    let hash = suite.common.hash_provider.hash(certificate);
+    hash.as_ref().iter().map(|byte| format!("{byte:02x}")).collect()
+}

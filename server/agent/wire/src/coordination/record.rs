@@ -1,0 +1,247 @@
+//! Converts the records of the coordination state to and from protobuf.
+
+use std::sync::Arc;
+
+use quorate_core::{
+    coordination::{
+        Record,
+        state::{Arrival, Barrier, Clock, Holder, PastGeneration, Phase, Remembered, Reservation, Session, Waiter},
+    },
+    types::{Duration, Epoch, Revision, SessionId},
+    wire::Opening,
+};
+use quorate_proto::peer::v1::{self as pb, clock_record::Clock as PbClock, record::Kind};
+
+use super::{
+    common::{begin, begin_out, delay_out, overdue_out, path, session, session_out},
+    request::{kind, kind_out, mode, mode_out, opening, opening_out, plan, plan_out, secret, token, token_out},
+    response::{abort_reason, abort_reason_out, done, done_out},
+};
+use crate::{
+    bounds::{WireError, list, name, names, required, text},
+    primitives::nanos,
+};
+
+/// Converts a record of the coordination state to protobuf.
+pub fn record_out(record: &Record) -> pb::Record {
+    let kind = match record {
+        Record::Head { origin, epoch, begin, revision, generations, held_off, rules_revision } => {
+            Kind::Head(pb::StateHead {
+                origin_epoch: origin.0,
+                epoch: epoch.0,
+                begin: begin.as_ref().map(begin_out),
+                revision: revision.0,
+                generations: *generations,
+                held_off: *held_off,
+                rules_revision: *rules_revision,
+            })
+        }
+        Record::Session(state) => Kind::Session(session_record_out(state)),
+        Record::Name { path, kind, delayed } => Kind::Name(pb::NameRecord {
+            path: path.to_string(),
+            kind: kind_out(*kind),
+            delayed_since_revision: delayed.map(|delay| delay.since.0).unwrap_or_default(),
+            delayed_nanos: delayed.map(|delay| nanos(delay.time)).unwrap_or_default(),
+            delayed_token: delayed.map(|delay| token_out(delay.token)),
+            delayed_secret: delayed.map(|delay| delay.secret.0.to_vec()).unwrap_or_default(),
+        }),
+        Record::Holder { path, session, holder } => Kind::Holder(pb::HolderRecord {
+            path: path.to_string(),
+            session: Some(session_out(*session)),
+            mode: Some(mode_out(holder.mode)),
+            token: Some(token_out(holder.token)),
+            value: holder.value.to_vec(),
+            modified_revision: holder.modified.0,
+            delay_nanos: nanos(holder.delay),
+        }),
+        Record::Waiter { path, position: place, waiter } => Kind::Waiter(pb::WaiterRecord {
+            path: path.to_string(),
+            place_revision: place.0,
+            session: Some(session_out(waiter.session)),
+            mode: Some(mode_out(waiter.mode)),
+            value: waiter.value.to_vec(),
+            delay_nanos: nanos(waiter.delay),
+        }),
+        Record::Barrier { path, barrier } => Kind::Barrier(barrier_out(path.to_string(), barrier)),
+        Record::Visit { path, session } => {
+            Kind::Visit(pb::VisitRecord { path: path.to_string(), session: Some(session_out(*session)) })
+        }
+        Record::Clock(clock) => Kind::Clock(clock_out(clock)),
+    };
+    pb::Record { kind: Some(kind) }
+}
+
+/// Reads and checks a record of the coordination state.
+pub fn record(from: pb::Record) -> Result<Record, WireError> {
+    Ok(match required("record.kind", from.kind)? {
+        Kind::Head(from) => Record::Head {
+            origin: Epoch(from.origin_epoch),
+            epoch: Epoch(from.epoch),
+            begin: from.begin.map(begin).transpose()?,
+            revision: Revision(from.revision),
+            generations: from.generations,
+            held_off: from.held_off,
+            rules_revision: from.rules_revision,
+        },
+        Kind::Session(from) => Record::Session(session_record(from)?),
+        Kind::Name(from) => {
+            let since = Revision(from.delayed_since_revision);
+            let delayed = (since.0 > 0).then(|| {
+                let token = token(required("name.delayed_token", from.delayed_token)?);
+                let secret = secret("name.delayed_secret", &from.delayed_secret)?;
+                Ok(Reservation { since, time: Duration::from_nanos(from.delayed_nanos), token, secret })
+            });
+            let delayed = delayed.transpose()?;
+            Record::Name { path: path("name.path", &from.path)?, kind: kind(from.kind)?, delayed }
+        }
+        Kind::Holder(from) => Record::Holder {
+            path: path("holder.path", &from.path)?,
+            session: session(required("holder.session", from.session)?),
+            holder: Holder {
+                mode: mode(from.mode),
+                token: token(required("holder.token", from.token)?),
+                value: from.value.into(),
+                modified: Revision(from.modified_revision),
+                delay: Duration::from_nanos(from.delay_nanos),
+                // The label comes with the session.
+                label: Arc::default(),
+            },
+        },
+        Kind::Waiter(from) => Record::Waiter {
+            path: path("waiter.path", &from.path)?,
+            position: Revision(from.place_revision),
+            waiter: Waiter {
+                session: session(required("waiter.session", from.session)?),
+                mode: mode(from.mode),
+                value: from.value.into(),
+                delay: Duration::from_nanos(from.delay_nanos),
+            },
+        },
+        Kind::Barrier(from) => Record::Barrier { path: path("barrier.path", &from.path)?, barrier: barrier(from)? },
+        Kind::Visit(from) => Record::Visit {
+            path: path("visit.path", &from.path)?,
+            session: session(required("visit.session", from.session)?),
+        },
+        Kind::Clock(from) => Record::Clock(clock(from)?),
+    })
+}
+
+fn session_record_out(state: &Session) -> pb::SessionRecord {
+    let Session { secret, ttl, label, group, client, node, member, .. } = state.clone();
+    let remembered = |state: &Remembered| pb::Remembered {
+        id: state.id.to_string(),
+        kind: u32::from(state.action.0),
+        path: state.action.1.as_ref().map(ToString::to_string).unwrap_or_default(),
+        outcome: Some(done_out(&state.done)),
+    };
+    pb::SessionRecord {
+        id: Some(session_out(state.id)),
+        account: state.account.to_string(),
+        opening: Some(opening_out(&Opening { ttl, secret, label, group, client, node, member })),
+        request_id: state.request.as_deref().unwrap_or_default().to_owned(),
+        done: state.done.iter().map(remembered).collect(),
+    }
+}
+
+fn session_record(from: pb::SessionRecord) -> Result<Session, WireError> {
+    let Opening { ttl, secret, label, group, client, node, member } =
+        opening(required("session.opening", from.opening)?)?;
+    let remembered = |from: pb::Remembered| {
+        let kind = u8::try_from(from.kind);
+        let kind = kind.map_err(|_| WireError::Unknown { field: "remembered.kind", value: i64::from(from.kind) })?;
+        let about = if from.path.is_empty() { None } else { Some(path("remembered.path", &from.path)?) };
+        let outcome = done(required("remembered.outcome", from.outcome)?)?;
+        let id: Arc<str> = text("remembered.id", from.id)?.into();
+        Ok(Remembered { id: id.into(), action: (kind, about), done: outcome })
+    };
+    let request = text("session.request_id", from.request_id)?;
+    Ok(Session {
+        id: session(required("session.id", from.id)?),
+        secret,
+        ttl,
+        label,
+        group,
+        client,
+        account: text("session.account", from.account)?.into(),
+        node,
+        member,
+        request: (!request.is_empty()).then(|| Arc::from(request)),
+        names: <_>::default(),
+        barriers: <_>::default(),
+        done: list("session.done", from.done, remembered)?.into(),
+    })
+}
+
+fn barrier_out(path: String, barrier: &Barrier) -> pb::BarrierRecord {
+    let arrival = |(session, arrival): (&SessionId, &Arrival)| pb::Arrival {
+        session: Some(session_out(*session)),
+        node: arrival.node.to_string(),
+        participant: arrival.participant.to_string(),
+    };
+    let past = |past: &PastGeneration| pb::PastGeneration {
+        generation: past.generation,
+        released: past.released,
+        aborted: past.aborted.as_ref().map(abort_reason_out),
+    };
+    pb::BarrierRecord {
+        path,
+        plan: Some(plan_out(&barrier.plan)),
+        generation: barrier.generation,
+        inside: barrier.phase == Phase::Inside,
+        open: barrier.phase == Phase::Open,
+        arrived: barrier.arrived.iter().map(arrival).collect(),
+        leaving: barrier.leaving.iter().map(|session| session_out(*session)).collect(),
+        early: barrier.early.iter().map(arrival).collect(),
+        nodes: barrier.nodes.iter().map(ToString::to_string).collect(),
+        wanted: barrier.wanted,
+        past: barrier.past.iter().map(past).collect(),
+    }
+}
+
+fn barrier(from: pb::BarrierRecord) -> Result<Barrier, WireError> {
+    let arrival = |from: pb::Arrival| {
+        let participant = text("arrival.participant", from.participant)?.into();
+        let arrival = Arrival { node: name("arrival.node", &from.node)?, participant };
+        Ok((session(required("arrival.session", from.session)?), arrival))
+    };
+    let past = |from: pb::PastGeneration| {
+        let aborted = from.aborted.map(abort_reason).transpose()?;
+        Ok(PastGeneration { generation: from.generation, released: from.released, aborted })
+    };
+    Ok(Barrier {
+        plan: plan(required("barrier.plan", from.plan)?)?,
+        generation: from.generation,
+        phase: match (from.inside, from.open) {
+            (true, _) => Phase::Inside,
+            (false, true) => Phase::Open,
+            (false, false) => Phase::Gathering,
+        },
+        arrived: list("barrier.arrived", from.arrived, arrival)?.into_iter().collect(),
+        leaving: from.leaving.into_iter().map(session).collect(),
+        early: list("barrier.early", from.early, arrival)?.into_iter().collect(),
+        nodes: names("barrier.nodes", from.nodes)?.into_iter().collect(),
+        wanted: from.wanted,
+        past: list("barrier.past", from.past, past)?.into(),
+        visitors: 0,
+    })
+}
+
+fn clock_out(clock: &Clock) -> pb::ClockRecord {
+    let (clock, remaining) = match clock {
+        Clock::Session(id, remaining) => (PbClock::Session(session_out(*id)), remaining),
+        Clock::Delay(path, since, remaining) => (PbClock::Delay(delay_out(path, *since)), remaining),
+        Clock::Barrier(path, generation, remaining) => (PbClock::Barrier(overdue_out(path, *generation)), remaining),
+        Clock::HoldOff(remaining) => (PbClock::HoldOff(pb::Plain {}), remaining),
+    };
+    pb::ClockRecord { clock: Some(clock), left_nanos: nanos(*remaining) }
+}
+
+fn clock(from: pb::ClockRecord) -> Result<Clock, WireError> {
+    let remaining = Duration::from_nanos(from.left_nanos);
+    Ok(match required("clock", from.clock)? {
+        PbClock::Session(id) => Clock::Session(session(id), remaining),
+        PbClock::Delay(from) => Clock::Delay(path("clock.path", &from.path)?, Revision(from.since_revision), remaining),
+        PbClock::Barrier(from) => Clock::Barrier(path("clock.path", &from.path)?, from.generation, remaining),
+        PbClock::HoldOff(pb::Plain {}) => Clock::HoldOff(remaining),
+    })
+}
