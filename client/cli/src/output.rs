@@ -235,7 +235,9 @@ impl Tone {
         match state {
             "stable" | "up" | "member" | "yes" | "ready" | "recovered" => Self::Good,
             "installed" | "transition" | "forming" | "reset" | "greeted" | "leaving" => Self::Warning,
-            "waiting" | "claiming" | "starting" | "stopping" | "backoff" | "frozen" | "degraded" => Self::Warning,
+            "waiting" | "waiting for lock" | "starting" | "stopping" | "backoff" | "frozen" | "degraded" => {
+                Self::Warning
+            }
             "down" | "evicted" | "no" | "failed" | "blocked" | "unplaced" => Self::Bad,
             _ => Self::Plain,
         }

@@ -51,8 +51,9 @@ function channels(node: v1.Node | undefined): Node {
   return table(["network", "connection", "round trip", "loss", "last failure"], rows, "There is no connection.");
 }
 
-function stateOf({ state, trusted, hold }: v1.Channel): ["up" | "down" | string, "good" | "busy" | "bad"] {
+function stateOf({ state, trusted, hold, relayedBy }: v1.Channel): ["up" | "down" | string, "good" | "busy" | "bad"] {
   if (state !== ChannelState.UP) return ["down", "bad"];
   if (trusted) return ["up", "good"];
-  return [`up, on trial${hold ? ` for ${age(durationMs(hold))} more` : ""}`, "busy"];
+  if (relayedBy) return ["up, relayed", "busy"];
+  return [hold ? `up, stable in ${age(durationMs(hold))}` : "up, unstable", "busy"];
 }

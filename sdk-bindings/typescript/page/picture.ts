@@ -134,7 +134,7 @@ function connection(node: v1.Node, network: string): Connection {
   if (!up) return { network, state: "down", text: channels[0]?.lastFailure || "no connection" };
   const lost = up.loss >= 0.01 ? `, ${(up.loss * 100).toFixed(0)} % lost` : "";
   const trip = up.roundTripTime ? `${durationMs(up.roundTripTime).toFixed(1)} ms${lost}` : "up";
-  return up.trusted ? { network, state: "up", text: trip } : { network, state: "trial", text: `${trip}, on trial` };
+  return up.trusted ? { network, state: "up", text: trip } : { network, state: "trial", text: `${trip}, unstable` };
 }
 
 /** The instances on each node. Those with problems come first. */

@@ -17,7 +17,7 @@ export const NOBODY_LEADS = "recovery has no leader: there is no quorum, or the 
 /** Names of the states of an instance. */
 export const INSTANCE: Readonly<Record<number, readonly [string, Tone]>> = {
   [InstanceState.WAITING]: ["waiting", "busy"],
-  [InstanceState.CLAIMING]: ["waiting for its name", "busy"],
+  [InstanceState.CLAIMING]: ["waiting for lock", "busy"],
   [InstanceState.STARTING]: ["starting", "busy"],
   [InstanceState.READY]: ["ready", "good"],
   [InstanceState.BACKOFF]: ["failed, starts again", "bad"],

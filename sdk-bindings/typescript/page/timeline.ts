@@ -238,7 +238,7 @@ function recoveryText(
 
 /** The account of a caller, or its credential if it has no account. */
 function callerName({ account, credential }: v1.Caller): string {
-  return account === "anonymous" && credential ? credential : account;
+  return account === "anonymous" && credential ? credential.replace(/^os:/, "OS user ") : account;
 }
 
 function callerFacts({ account, credential, address, nodeName }: v1.Caller): [string, string][] {

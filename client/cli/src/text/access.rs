@@ -14,9 +14,14 @@ fn table<const N: usize>(header: [&str; N], rows: impl Iterator<Item = [String; 
 
 /// Formats a caller on one line.
 pub fn caller(v1::Caller { account, credential, address, node_name }: &v1::Caller) -> String {
-    let credential = if credential.is_empty() { String::new() } else { format!(" ({credential})") };
+    let name = match (account.as_str(), credential.strip_prefix("os:")) {
+        _ if credential.is_empty() => account.clone(),
+        ("anonymous", Some(user)) => format!("OS user {user} (no account)"),
+        ("anonymous", None) => format!("{credential} (no account)"),
+        _ => format!("{account} ({credential})"),
+    };
     let address = if address.is_empty() { String::new() } else { format!(" from {address}") };
-    escape(&format!("by {account}{credential}{address} at {node_name}"))
+    escape(&format!("by {name}{address} at {node_name}"))
 }
 
 /// Refused calls, without their caller.

@@ -5,19 +5,8 @@ use quorate::v1;
 use crate::formatting::{duration_or_dash, duration_text, enum_name, or_dash};
 use crate::output::{Paint, render_table};
 
-const COLUMNS: [&str; 11] = [
-    "PEER",
-    "LINK",
-    "NETWORK",
-    "RELAYED BY",
-    "CHANNEL",
-    "ACTIVE",
-    "RTT",
-    "LOSS",
-    "TRUSTED",
-    "FAILURES",
-    "LAST FAILURE",
-];
+const COLUMNS: [&str; 11] =
+    ["PEER", "LINK", "NETWORK", "RELAYED BY", "CHANNEL", "ACTIVE", "RTT", "LOSS", "STABLE", "FAILURES", "LAST FAILURE"];
 
 /// Formats one row per channel. A link without channels gets a single row.
 pub fn links<'a>(nodes: impl IntoIterator<Item = &'a v1::Node>, paint: Paint) -> String {

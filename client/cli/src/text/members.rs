@@ -19,5 +19,5 @@ pub fn members(response: &v1::GetViewResponse, paint: Paint) -> String {
         let since = member.since_incarnation.to_string();
         [rank.to_string(), member.node_name, role.to_owned(), since, member.node_id, member.boot_id]
     });
-    head + &paint.plain_table(["RANK", "NODE", "ROLE", "SINCE", "NODE ID", "BOOT ID"], rows)
+    head + &paint.plain_table(["RANK", "NODE", "ROLE", "JOINED IN VIEW", "NODE ID", "BOOT ID"], rows)
 }

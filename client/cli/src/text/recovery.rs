@@ -85,9 +85,17 @@ fn tree(recovery: &v1::Recovery, paint: Paint) -> String {
     render_table(&table)
 }
 
+/// Formats the state of an instance.
+fn instance_state(state: i32) -> String {
+    match InstanceState::try_from(state) {
+        Ok(InstanceState::Claiming) => "waiting for lock".to_owned(),
+        _ => enum_name::<InstanceState>(state),
+    }
+}
+
 /// Adds a row for an instance.
 pub fn add_instance_row(table: &mut comfy_table::Table, instance: &v1::ServiceInstance, indent: &str, paint: Paint) {
-    let state = enum_name::<InstanceState>(instance.state);
+    let state = instance_state(instance.state);
     let mut notes = Vec::new();
     if !instance.wanted && instance.state() != InstanceState::Failed {
         notes.push("should not run here".to_owned());
@@ -97,6 +105,8 @@ pub fn add_instance_row(table: &mut comfy_table::Table, instance: &v1::ServiceIn
     }
     if !instance.reason.is_empty() {
         notes.push(instance.reason.clone());
+    } else if instance.state() == InstanceState::Claiming {
+        notes.push("another instance may still be running".to_owned());
     }
     table.add_row([
         paint.plain_cell(format!("{indent}{}/{}", instance.service, instance.instance)),
@@ -211,7 +221,7 @@ pub fn change(change: &v1::RecoveryChange, paint: Paint) -> String {
             titled("recovery", stage_tone(step.stage()), text)
         }
         Some(Change::Instance(entry)) => {
-            titled("service", Tone::of_state(&enum_name::<InstanceState>(entry.state)), instance_line(entry, None))
+            titled("service", Tone::of_state(&instance_state(entry.state)), instance_line(entry, None))
         }
         Some(Change::Gone(entry)) => titled("service", Tone::Plain, gone_line(&key_and_state(entry).0)),
         Some(Change::Unplaced(entry)) => {
@@ -227,14 +237,10 @@ pub fn change(change: &v1::RecoveryChange, paint: Paint) -> String {
 
 /// Formats the state of an instance, and its previous state.
 pub fn instance_line(instance: &v1::ServiceInstance, previous: Option<i32>) -> String {
-    let previous = previous.map(|previous| format!("{} -> ", enum_name::<InstanceState>(previous))).unwrap_or_default();
+    let previous = previous.map(|previous| format!("{} -> ", instance_state(previous))).unwrap_or_default();
     let reason = if instance.reason.is_empty() { String::new() } else { format!(" ({})", escape(&instance.reason)) };
     let (service, node) = (escape(&instance.service), escape(&instance.node_name));
-    format!(
-        "{service}/{} on {node}: {previous}{}{reason}",
-        instance.instance,
-        enum_name::<InstanceState>(instance.state)
-    )
+    format!("{service}/{} on {node}: {previous}{}{reason}", instance.instance, instance_state(instance.state))
 }
 
 /// Formats the stage. The duration appears only when everything is recovered for the first time.
@@ -368,6 +374,12 @@ mod tests {
         assert_eq!(last(&at_level(vec![]), &waiting), "incomplete: waits for a proof for n1");
         assert_eq!(last(&waiting, &done), "recovered");
         assert!(!recovery(&waiting, Paint::NONE).contains("recovered"));
+    }
+
+    #[test]
+    fn a_claiming_instance_waits_for_its_lock() {
+        let line = instance_line(&instance(0, InstanceState::Claiming), Some(InstanceState::Waiting.into()));
+        assert_eq!(line, "web/0 on n1: waiting -> waiting for lock");
     }
 
     #[test]

@@ -4,7 +4,8 @@ use std::time::SystemTime;
 
 use quorate::v1;
 
-use crate::formatting::{enum_name, escape, or_dash, short_duration, system_time};
+use super::nodes::node_state;
+use crate::formatting::{escape, or_dash, short_duration, system_time};
 use crate::output::{Paint, Tone, render_table};
 
 /// Formats one row per site, then the problems of each site.
@@ -12,7 +13,7 @@ pub fn sites(response: &v1::ListSitesResponse, paint: Paint) -> String {
     let mut table = paint.table(["SITE", "STATE", "MEMBERS", "SERVICES", "TICKETS", "REPORTED", "AGENT", "API"]);
     let mut problems = String::new();
     for site in &response.sites {
-        let state = enum_name::<v1::NodeState>(site.state);
+        let state = node_state(site.state);
         let report = site.report.as_ref();
         let number =
             |get: fn(&v1::SiteReport) -> u32| report.map_or_else(|| "-".to_owned(), |entry| get(entry).to_string());

@@ -408,7 +408,7 @@ impl Primary {
 fn describe_action(report: &UnitReport) -> String {
     let state = match report.state {
         UnitState::Waiting => "waits",
-        UnitState::Claiming => "waits for its name",
+        UnitState::Claiming => "waits for its lock",
         UnitState::Starting => "starts",
         UnitState::Ready => "still runs with the earlier definition",
         UnitState::Backoff => "failed, and is started again",

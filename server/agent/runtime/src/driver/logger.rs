@@ -8,8 +8,9 @@ use quorate_agent_host::{
 };
 use quorate_core::{
     LogEvent, Publication,
+    quorum::NoQuorumReason,
     recovery::{FailureKind, RecoveryUpdate},
-    types::{Duration, Voter},
+    types::{Duration, NodeName, Voter},
     wire::{Refusal, UnitReport, UnitState},
 };
 use tracing::{debug, info, trace, warn};
@@ -145,10 +146,30 @@ pub(super) fn write_publication(publication: &Publication) {
         Publication::View { view, .. } => info!(view = %view.id, "learned of an earlier view"),
         Publication::Stable { id, .. } => info!(view = %id, "view stable"),
         Publication::Quorum { granted: Some((epoch, view)), .. } => info!(%epoch, %view, "quorum granted"),
-        Publication::Quorum { granted: None, lack } => warn!(?lack, "no quorum"),
+        Publication::Quorum { granted: None, lack } => {
+            let lack = lack.as_ref().map_or_else(|| "unknown".to_owned(), describe_lack);
+            warn!(lack = lack.as_str(), "no quorum");
+        }
         Publication::Coordination(update) => trace!(revision = %update.revision, "sessions, names or barriers changed"),
         Publication::Recovery(recovery_update) => write_recovery(recovery_update),
         Publication::NodeChanged { name } => trace!(%name, "node changed"),
+    }
+}
+
+/// Explains a lack of quorum. The text begins with the name of the reason, which log filters match.
+fn describe_lack(lack: &NoQuorumReason) -> String {
+    match lack {
+        NoQuorumReason::Leaving => "Leaving: this node is leaving the cluster".to_owned(),
+        NoQuorumReason::Unformed { expected: 0 } => "Unformed: quorum.bootstrap_expect is not set".to_owned(),
+        NoQuorumReason::Unformed { expected } => format!("Unformed: waiting for {expected} nodes to form the cluster"),
+        NoQuorumReason::Transition => "Transition: the members are agreeing on a new view".to_owned(),
+        NoQuorumReason::Minority { missing, for_good } => {
+            let names: Vec<_> = missing.iter().map(NodeName::as_str).collect();
+            let suffix = if *for_good { "; too many have lost their data to regain a majority" } else { "" };
+            format!("Minority: too few voters, missing {}{suffix}", names.join(", "))
+        }
+        NoQuorumReason::Pending => "Pending: waiting for the voters to grant quorum".to_owned(),
+        NoQuorumReason::Renewing => "Renewing: waiting for the voters to grant quorum again".to_owned(),
     }
 }
 
@@ -160,6 +181,11 @@ fn write_recovery(recovery_update: &RecoveryUpdate) {
         }
         RecoveryUpdate::Unit(UnitReport { slot, state: UnitState::Backoff, reason: why, tries, .. }) => {
             warn!(%slot, why, tries, "service failed, and is started again");
+        }
+        RecoveryUpdate::Unit(UnitReport { slot, state: state @ UnitState::Claiming, reason, .. })
+            if reason.is_empty() =>
+        {
+            info!(%slot, ?state, why = "waits for its lock", "service");
         }
         RecoveryUpdate::Unit(UnitReport { slot, state, reason: why, .. }) => info!(%slot, ?state, why, "service"),
         RecoveryUpdate::Failure(kind, UnitReport { slot, reason: why, .. }) => match kind {
