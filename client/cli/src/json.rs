@@ -11,6 +11,7 @@ mod database;
 mod event;
 mod fencing;
 mod membership;
+mod object;
 mod quorum;
 mod recovery;
 mod services;

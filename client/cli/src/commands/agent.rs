@@ -11,5 +11,5 @@ pub async fn run(mut app: App, args: AgentArgs) -> Result<(), Failure> {
     if args.config {
         return Ok(app.out.text(&text::agent::config(&agent))?);
     }
-    Ok(app.out.show(&json::Agent::new(response.header.as_ref(), &agent), |paint| text::agent::agent(&agent, paint))?)
+    Ok(app.out.show(&json::Agent::new(&agent, response.header.as_ref()), |paint| text::agent::agent(&agent, paint))?)
 }

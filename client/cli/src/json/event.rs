@@ -14,7 +14,7 @@ use crate::formatting::{enum_name, rfc3339, seconds};
 #[derive(Debug, Serialize)]
 pub struct Event {
     #[serde(flatten)]
-    what: EventKind,
+    kind: EventKind,
     cursor: Option<String>,
     observed_time: Option<String>,
 }
@@ -61,11 +61,7 @@ impl From<&v1::Event> for Event {
             }
             None => EventKind::Unknown {},
         };
-        Self {
-            what: kind,
-            cursor: non_empty(&event.cursor),
-            observed_time: event.observed_time.as_ref().and_then(rfc3339),
-        }
+        Self { kind, cursor: non_empty(&event.cursor), observed_time: event.observed_time.as_ref().and_then(rfc3339) }
     }
 }
 
@@ -73,20 +69,20 @@ impl Event {
     /// Returns the gap marker for dropped history before the first listed event.
     pub fn history_dropped() -> Self {
         let kind = EventKind::Gap { reason: "history_dropped".to_owned(), view: None, state: None };
-        Self { what: kind, cursor: None, observed_time: None }
+        Self { kind, cursor: None, observed_time: None }
     }
 
     /// Returns the gap marker for changes of sessions, names and barriers that are missing before this snapshot.
     pub fn coordination_gap(cursor: &str, snapshot: &v1::CoordinationSnapshot) -> Self {
         let reason = enum_name::<v1::SnapshotReason>(snapshot.reason);
         let kind = EventKind::CoordinationGap { reason, revision: snapshot.revision };
-        Self { what: kind, cursor: non_empty(cursor), observed_time: None }
+        Self { kind, cursor: non_empty(cursor), observed_time: None }
     }
 
     /// Returns the gap marker for changes of services and their recovery that may be missing before this snapshot.
     pub fn recovery_gap(cursor: &str, snapshot: &v1::RecoverySnapshot) -> Self {
         let kind = EventKind::RecoveryGap { recovery: snapshot.recovery.as_ref().map(Recovery::from) };
-        Self { what: kind, cursor: non_empty(cursor), observed_time: None }
+        Self { kind, cursor: non_empty(cursor), observed_time: None }
     }
 
     /// Returns the gap marker for events that are missing before this snapshot.
@@ -96,6 +92,6 @@ impl Event {
             view: snapshot.view.as_ref().map(View::from),
             state: Some(enum_name::<v1::ViewState>(snapshot.state)),
         };
-        Self { what: kind, cursor: non_empty(cursor), observed_time: None }
+        Self { kind, cursor: non_empty(cursor), observed_time: None }
     }
 }

@@ -5,19 +5,15 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::common::{list, non_empty};
+use super::object::objects;
 use crate::formatting::{enum_name, rfc3339, seconds};
 
-/// The fencing of all nodes.
-#[derive(Debug, Serialize)]
-pub struct Fencing {
-    epoch: u64,
-    nodes: Vec<NodeFencing>,
-    warnings: Vec<String>,
-}
-
-impl From<&v1::Recovery> for Fencing {
-    fn from(recovery: &v1::Recovery) -> Self {
-        Self { epoch: recovery.epoch, nodes: list(&recovery.fencing), warnings: recovery.warnings.clone() }
+objects! {
+    /// The fencing of all nodes.
+    pub struct Fencing from(recovery: &v1::Recovery) {
+        epoch: u64,
+        nodes: Vec<NodeFencing> = list(&recovery.fencing),
+        warnings: Vec<String>,
     }
 }
 

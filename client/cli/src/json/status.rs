@@ -4,29 +4,31 @@ use serde::Serialize;
 
 use super::common::{ViewId, list, non_empty};
 use super::membership::View;
+use super::object::objects;
 use super::quorum::Quorum;
 use super::services::{DrainedNode, MaintenanceScope};
 use crate::health::{EndpointReport, Health, LevelSummary, Problem, short_error};
 
-/// `status`.
-#[derive(Debug, Serialize)]
-pub struct Status {
-    cluster_id: Option<String>,
-    /// The node whose response the summary is taken from.
-    answered_by: Option<String>,
-    state: String,
-    view: Option<View>,
-    member_count: usize,
-    /// The members that the answering node reaches, including itself.
-    reachable_members: Vec<String>,
-    agents: Vec<AgentStatus>,
-    quorum: Option<Quorum>,
-    problems: Vec<Problem>,
-    drained: Vec<DrainedNode>,
-    maintenance: Vec<MaintenanceScope>,
-    /// The clusters of clusters above, the nearest first.
-    above: Vec<LevelSummary>,
-    access_trial_end_time: Option<String>,
+objects! {
+    /// `status`.
+    pub struct Status from(health: &Health) {
+        cluster_id: Option<String> = non_empty(health.best().cluster_id()),
+        /// The node whose response the summary is taken from.
+        answered_by: Option<String> = non_empty(health.best().node()),
+        state: String = health.best().state(),
+        view: Option<View> = health.best().view().map(View::from),
+        member_count: usize = health.best().members().len(),
+        /// The members that the answering node reaches, including itself.
+        reachable_members: Vec<String> = health.best().reachable_members(),
+        agents: Vec<AgentStatus> = list(&health.reports),
+        quorum: Option<Quorum> = health.best().quorum().map(Quorum::from),
+        problems: Vec<Problem>,
+        drained: Vec<DrainedNode> = list(health.drained()),
+        maintenance: Vec<MaintenanceScope> = list(health.maintenance()),
+        /// The clusters of clusters above, the nearest first.
+        above: Vec<LevelSummary> = health.levels.clone(),
+        access_trial_end_time: Option<String> = health.trial_end.as_ref().and_then(crate::formatting::rfc3339),
+    }
 }
 
 /// The response of the agent at one endpoint; only `error` if the agent does not answer.
@@ -40,27 +42,6 @@ struct AgentStatus {
     reachable_member_count: Option<usize>,
     error: Option<String>,
     quorum: Option<Quorum>,
-}
-
-impl From<&Health> for Status {
-    fn from(health: &Health) -> Self {
-        let best = health.best();
-        Self {
-            cluster_id: non_empty(best.cluster_id()),
-            answered_by: non_empty(best.node()),
-            state: best.state(),
-            view: best.view().map(View::from),
-            member_count: best.members().len(),
-            reachable_members: best.reachable_members(),
-            agents: health.reports.iter().map(AgentStatus::from).collect(),
-            quorum: best.quorum().map(Quorum::from),
-            problems: health.problems.clone(),
-            drained: list(health.drained()),
-            maintenance: list(health.maintenance()),
-            above: health.levels.clone(),
-            access_trial_end_time: health.trial_end.as_ref().and_then(crate::formatting::rfc3339),
-        }
-    }
 }
 
 impl From<&EndpointReport> for AgentStatus {

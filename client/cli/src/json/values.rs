@@ -6,45 +6,34 @@ use quorate::v1;
 use serde::Serialize;
 
 use super::common::{Header, list};
+use super::object::objects;
 use crate::formatting::{rfc3339, seconds};
 
-/// A value.
-#[derive(Debug, Serialize)]
-pub struct Value {
-    path: String,
-    /// The value as text; null if it is not text.
-    value: Option<String>,
-    value_base64: String,
-    created_revision: u64,
-    modified_revision: u64,
-    modified_time: Option<String>,
-    lease_id: Option<u64>,
-}
-
-impl From<&v1::Value> for Value {
-    fn from(value: &v1::Value) -> Self {
-        Self {
-            path: value.path.clone(),
-            value: String::from_utf8(value.value.clone()).ok(),
-            value_base64: STANDARD.encode(&value.value),
-            created_revision: value.created_revision,
-            modified_revision: value.modified_revision,
-            modified_time: value.modified_time.as_ref().and_then(rfc3339),
-            lease_id: (value.lease_id != 0).then_some(value.lease_id),
-        }
+objects! {
+    /// A value.
+    pub struct Value from(value: &v1::Value) {
+        path: String,
+        /// The value as text; null if it is not text.
+        value: Option<String> = String::from_utf8(value.value.clone()).ok(),
+        value_base64: String = STANDARD.encode(&value.value),
+        created_revision: u64,
+        modified_revision: u64,
+        modified_time: Option<String> = value.modified_time.as_ref().and_then(rfc3339),
+        lease_id: Option<u64> = (value.lease_id != 0).then_some(value.lease_id),
     }
-}
 
-/// `value list`.
-#[derive(Debug, Serialize)]
-pub struct Values {
-    header: Option<Header>,
-    values: Vec<Value>,
-}
+    /// `value list`.
+    pub struct Values from(response: &v1::ListValuesResponse) {
+        header: Option<Header> = response.header.as_ref().map(Header::from),
+        values: Vec<Value> = list(&response.values),
+    }
 
-impl From<&v1::ListValuesResponse> for Values {
-    fn from(response: &v1::ListValuesResponse) -> Self {
-        Self { header: response.header.as_ref().map(Header::from), values: list(&response.values) }
+    /// `value lease grant`, `renew` and `show`.
+    pub struct Lease new(header: Option<v1::ResponseHeader>, lease: &v1::ValueLease) {
+        header: Option<Header> = header.as_ref().map(Header::from),
+        lease_id: u64 = lease.id,
+        ttl_seconds: Option<f64> = lease.ttl.as_ref().and_then(seconds),
+        remaining_seconds: Option<f64> = lease.remaining.as_ref().and_then(seconds),
     }
 }
 
@@ -82,26 +71,6 @@ pub struct ChangedValues {
 impl ChangedValues {
     pub fn new(header: Option<v1::ResponseHeader>, revision: u64, changed: u32) -> Self {
         Self { header: header.as_ref().map(Header::from), revision, changed, lease_id: None }
-    }
-}
-
-/// `value lease grant`, `renew` and `show`.
-#[derive(Debug, Serialize)]
-pub struct Lease {
-    header: Option<Header>,
-    lease_id: u64,
-    ttl_seconds: Option<f64>,
-    remaining_seconds: Option<f64>,
-}
-
-impl Lease {
-    pub fn new(header: Option<v1::ResponseHeader>, lease: &v1::ValueLease) -> Self {
-        Self {
-            header: header.as_ref().map(Header::from),
-            lease_id: lease.id,
-            ttl_seconds: lease.ttl.as_ref().and_then(seconds),
-            remaining_seconds: lease.remaining.as_ref().and_then(seconds),
-        }
     }
 }
 
