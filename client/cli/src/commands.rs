@@ -31,6 +31,7 @@ mod quorum;
 mod recovery;
 mod recovery_wait;
 mod restore;
+mod retry;
 mod services;
 mod sessions;
 mod settings;

@@ -180,11 +180,17 @@ pub fn has_unrecorded_end(recovery: &v1::Recovery) -> bool {
     members.any(|node| node.instances.iter().any(|entry| !instances.contains(&(&node.node_name, entry.clone()))))
 }
 
-/// Returns a function that follows `placement.with` from a service to the first service of its group.
-pub fn first_in_group<'a>(services: impl IntoIterator<Item = &'a v1::Service>) -> impl Fn(&'a str) -> Option<&'a str> {
+/// Returns a function that follows `placement.with`: it lists a service, and then the earlier members of its group.
+pub fn group_chain<'a>(services: impl IntoIterator<Item = &'a v1::Service>) -> impl Fn(&'a str) -> Vec<&'a str> {
     let link = |service: &'a v1::Service| Some((service.name.as_str(), service.placement.as_ref()?.with.as_str()));
     let with: BTreeMap<_, _> = services.into_iter().filter_map(link).filter(|(_, to)| !to.is_empty()).collect();
-    move |name| successors(Some(name), |name| with.get(name).copied()).take(with.len() + 1).last()
+    move |name| successors(Some(name), |name| with.get(name).copied()).take(with.len() + 1).collect()
+}
+
+/// Returns a function that finds the first service of a service's group.
+pub fn first_in_group<'a>(services: impl IntoIterator<Item = &'a v1::Service>) -> impl Fn(&'a str) -> Option<&'a str> {
+    let chain = group_chain(services);
+    move |name| chain(name).pop()
 }
 
 /// Returns whether an instance waits for an operator to free its lock.

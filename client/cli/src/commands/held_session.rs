@@ -8,6 +8,7 @@ use quorate::{Client, Error, Loss, Reason, Session, SessionOptions, v1};
 use rustix::process::Signal;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
+use super::retry::retry_while;
 use crate::app::App;
 use crate::args::SessionArgs;
 use crate::failure::Failure;
@@ -70,30 +71,17 @@ async fn open_session(
     options: SessionOptions,
     deadline: Option<(Instant, Duration)>,
 ) -> Result<Session, Error> {
-    loop {
-        match client.open_session(options.clone()).await {
-            Err(Error::Unavailable { .. } | Error::Deadline { .. })
-                if deadline.is_some_and(|(deadline, _)| Instant::now() + RETRY_INTERVAL < deadline) =>
-            {
-                sleep(RETRY_INTERVAL).await;
-            }
-            result => return result,
-        }
-    }
+    let has_time = || deadline.is_some_and(|(deadline, _)| Instant::now() + RETRY_INTERVAL < deadline);
+    let can_retry = |error: &Error| matches!(error, Error::Unavailable { .. } | Error::Deadline { .. }) && has_time();
+    retry_while(RETRY_INTERVAL, can_retry, async || client.open_session(options.clone()).await).await
 }
 
 impl HeldSession {
     /// Binds a name. With a deadline, retries until no other session holds the name.
     pub async fn bind(&mut self, subject: &str, request: v1::BindNameRequest) -> Result<v1::BindNameResponse, Failure> {
         let (session, has_deadline) = (self.session.clone(), self.deadline.is_some());
-        let bind = async {
-            loop {
-                match session.bind_name(request.clone()).await {
-                    Err(error) if has_deadline && is_taken(&error) => sleep(RETRY_INTERVAL).await,
-                    result => return result,
-                }
-            }
-        };
+        let can_retry = |error: &Error| has_deadline && is_taken(error);
+        let bind = retry_while(RETRY_INTERVAL, can_retry, async || session.bind_name(request.clone()).await);
         self.wait_for(subject, async { Some("another session holds the name".to_owned()) }, bind).await
     }
 

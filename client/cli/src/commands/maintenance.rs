@@ -1,7 +1,6 @@
 //! `quorate maintenance`: starts and ends maintenance.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::iter::successors;
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use quorate::v1::{self, FenceStage, Fencing, Maintenance, service::Kind};
@@ -13,6 +12,7 @@ use crate::confirm::confirm;
 use crate::failure::Failure;
 use crate::formatting::escape;
 use crate::json::Decision;
+use crate::service_status::first_in_group;
 use crate::text::services as text;
 
 /// Timeout until services run on without their agents. Only then can the agents be stopped.
@@ -117,20 +117,16 @@ async fn confirm_starts(app: &App, scope: &ScopeArgs) -> Result<(), Failure> {
 /// Returns the commands in groups that may require fencing. With a fence device, any resource may be storage that
 /// requires it by default.
 fn fenced_commands<'a>(services: &[&'a v1::Service], has_device: bool) -> Vec<&'a str> {
-    let predecessors: BTreeMap<_, _> =
-        services.iter().filter_map(|service| Some((&service.name, &service.placement.as_ref()?.with))).collect();
-    let group_head = |service: &'a v1::Service| {
-        successors(Some(&service.name), |name| predecessors.get(name).copied().filter(|with| !with.is_empty())).last()
-    };
+    let first = first_in_group(services.iter().copied());
     let may_require = |service: &v1::Service| match service.fencing() {
         Fencing::Required => true,
         Fencing::None => false,
         Fencing::Unspecified => has_device && matches!(service.kind, Some(Kind::Ocf(_) | Kind::Systemd(_))),
     };
     let groups: BTreeSet<_> =
-        services.iter().filter(|service| may_require(service)).map(|service| group_head(service)).collect();
+        services.iter().filter(|service| may_require(service)).map(|service| first(&service.name)).collect();
     let commands = services.iter().filter(|service| matches!(service.kind, Some(Kind::Program(_))));
-    commands.filter(|service| groups.contains(&group_head(service))).map(|service| service.name.as_str()).collect()
+    commands.filter(|service| groups.contains(&first(&service.name))).map(|service| service.name.as_str()).collect()
 }
 
 /// Names the instances that wait for absent nodes.

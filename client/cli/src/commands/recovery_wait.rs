@@ -15,7 +15,7 @@ use crate::app::App;
 use crate::args::RecoveryWaitArgs;
 use crate::failure::Failure;
 use crate::formatting::{escape, short_duration};
-use crate::service_status::{ServiceStatus, describe_stage, diagnose};
+use crate::service_status::{ServiceStatus, describe_stage, diagnose, group_chain};
 use crate::text::recovery as text;
 use crate::text::services::scope;
 
@@ -98,25 +98,19 @@ async fn await_goal(
 /// Returns the earlier members of a service's group, and the others that require fencing.
 pub fn covered_group(name: &str, services: &[v1::Service], recovery: &v1::Recovery) -> Vec<String> {
     let by_name: BTreeMap<_, _> = services.iter().map(|service| (service.name.as_str(), service)).collect();
-    let chain = |name: &str| {
-        std::iter::successors(by_name.get(name), |service| by_name.get(service.placement.as_ref()?.with.as_str()))
-    };
+    let chain = group_chain(services);
+    let members: Vec<_> = chain(name).into_iter().filter_map(|name| by_name.get(name).copied()).collect();
     let is_single = |service: &&&v1::Service| {
-        matches!(
-            service.placement.as_ref().and_then(|placement| placement.count),
-            None | Some(v1::placement::Count::Instances(1))
-        )
+        let count = service.placement.as_ref().and_then(|placement| placement.count);
+        matches!(count, None | Some(v1::placement::Count::Instances(1)))
     };
-    let first = chain(name).filter(is_single).last();
-    let fenced = recovery
-        .fencing
-        .iter()
-        .flat_map(|node| &node.instances)
-        .filter_map(|service| by_name.get(service.split('/').next()?));
+    let first = members.iter().rfind(is_single).map(|service| service.name.as_str());
+    let instances = recovery.fencing.iter().flat_map(|node| &node.instances);
+    let fenced = instances.filter_map(|instance| by_name.get(instance.split('/').next()?).copied());
     let others = fenced.filter(|service| {
-        service.failover() != v1::Failover::Manual && chain(&service.name).any(|member| Some(member) == first)
+        service.failover() != v1::Failover::Manual && first.is_some_and(|first| chain(&service.name).contains(&first))
     });
-    chain(name).chain(others).map(|service| service.name.clone()).collect()
+    members.iter().copied().chain(others).map(|service| service.name.clone()).collect()
 }
 
 /// Watches recovery until the goal is reached, and prints the progress for the user.
@@ -215,19 +209,16 @@ pub fn check_still_running(before: &BTreeSet<String>, after: Option<&v1::Recover
     ))))
 }
 
-fn describe_not_running(
+fn describe_not_running<'a>(
     up: &ServiceSet<'_>,
-    defined: &[v1::DefinedService],
-    recovery: &v1::Recovery,
+    defined: &'a [v1::DefinedService],
+    recovery: &'a v1::Recovery,
 ) -> Option<String> {
-    let services = defined.iter().filter_map(|service| service.service.as_ref());
-    let predecessors: BTreeMap<_, _> = services
-        .filter_map(|service| Some((service.name.as_str(), service.placement.as_ref()?.with.as_str())))
-        .collect();
+    let chain = group_chain(defined.iter().filter_map(|service| service.service.as_ref()));
     // A later member of the group that lacks a proof does not come back with the others.
-    let is_relevant = |service: &ServiceStatus<'_>| {
-        let mut group = std::iter::successors(Some(service.name()), |name| predecessors.get(name).copied());
-        up.contains(service.name()) || !service.unfenced.is_empty() && group.any(|name| up.contains(name))
+    let is_relevant = |service: &ServiceStatus<'a>| {
+        up.contains(service.name())
+            || !service.unfenced.is_empty() && chain(service.name()).into_iter().any(|name| up.contains(name))
     };
     let statuses = defined.iter().map(|service| ServiceStatus::new(service, recovery)).filter(is_relevant);
     let is_down = |service: &ServiceStatus<'_>| {
@@ -235,7 +226,7 @@ fn describe_not_running(
     };
     let names: Vec<_> = statuses.filter(is_down).map(|service| service.name().to_owned()).collect();
     let first = names.first()?;
-    let cause = diagnose(first, defined, recovery).and_then(|why| why.causes.into_iter().next());
+    let cause = diagnose(first, defined, recovery).and_then(|diagnosis| diagnosis.causes.into_iter().next());
     let cause = cause.map_or_else(|| format!("{first} does not run"), |cause| cause.text);
     let suffix = if names.len() > 1 { format!("; also not running: {}", names[1..].join(", ")) } else { String::new() };
     Some(escape(&format!("{cause}{suffix}; see `quorate service why {first}`")))

@@ -8,6 +8,7 @@ use serde::Serialize;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::recovery_wait::{RecoveryGoal, ServiceSet, await_recovery, print_progress};
+use super::retry::retry_while;
 use super::status::query_health;
 use crate::app::App;
 use crate::args::{GlobalArgs, RecoveryWaitArgs, ScopeArgs, UpgradeArgs};
@@ -321,12 +322,7 @@ async fn end_maintenance(app: &App, node: &str, limit: Duration) -> Result<(), F
 /// Repeats a change while it fails for this reason. An agent of 0.2.0 also reports a conflict while it catches up after a restart.
 async fn retry_on<T>(reason: Reason, limit: Duration, change: impl AsyncFn() -> Result<T, Error>) -> Result<T, Error> {
     let start = Instant::now();
-    loop {
-        match change().await {
-            Err(error) if may_have_reason(&error, &reason) && start.elapsed() < limit => sleep(POLL_INTERVAL).await,
-            result => return result,
-        }
-    }
+    retry_while(POLL_INTERVAL, |error| may_have_reason(error, &reason) && start.elapsed() < limit, change).await
 }
 
 /// Whether an agent may have refused for this reason. The unknown outcome of an earlier attempt can hide the reason.

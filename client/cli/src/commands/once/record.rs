@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use quorate::{Attempt, Client, Error, Reason, Safety, retry_at_limit, v1};
-use tokio::time::{Instant, sleep, timeout_at};
+use tokio::time::{Instant, timeout_at};
+
+use crate::commands::retry::retry_while;
 
 /// Pause between two calls while the values are not served.
 pub const RETRY_INTERVAL: Duration = Duration::from_millis(250);
@@ -26,9 +28,8 @@ pub async fn apply_change(
     let deadline = start + RETRY_WINDOW;
     match retry_at_limit(LIMIT_TIMEOUT, || send(client, &request, None)).await {
         Err(error) if error.outcome_unknown() && Instant::now() < deadline => {
-            timeout_at(deadline, retry_while(|_| true, async || send(client, &request, Some(start)).await))
-                .await
-                .unwrap_or(Err(error))
+            let retry = retry_while(RETRY_INTERVAL, |_| true, async || send(client, &request, Some(start)).await);
+            timeout_at(deadline, retry).await.unwrap_or(Err(error))
         }
         result => result,
     }
@@ -49,18 +50,5 @@ async fn send(
     match client.call(Safety::Idempotent, call).await {
         Err(error) if error.reason() == Some(&Reason::ValueChanged) => Ok(None),
         result => Ok(Some(result?.revision)),
-    }
-}
-
-/// Repeats a call after each error that `can_retry` accepts.
-pub async fn retry_while<T>(
-    can_retry: impl Fn(&Error) -> bool,
-    call: impl AsyncFn() -> Result<T, Error>,
-) -> Result<T, Error> {
-    loop {
-        match call().await {
-            Err(error) if can_retry(&error) => sleep(RETRY_INTERVAL).await,
-            result => return result,
-        }
     }
 }

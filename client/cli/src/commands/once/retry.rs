@@ -11,10 +11,11 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use quorate::{Cause, Client, Error, Reason, new_period, retry_at_limit, v1};
 use tokio::time::{Instant, timeout};
 
-use super::record::{LIMIT_TIMEOUT, RETRY_INTERVAL, apply_change, retry_while};
+use super::record::{LIMIT_TIMEOUT, RETRY_INTERVAL, apply_change};
 use super::{JOB_NAME_VARIABLE, MARKER_SUFFIX};
 use crate::args::values::OnceArgs;
 use crate::commands::held_session::{HeldSession, with_session};
+use crate::commands::retry::retry_while;
 use crate::edits::{changed_at, delete, put};
 use crate::failure::Failure;
 use crate::formatting::{escape, system_time};
@@ -98,7 +99,7 @@ pub async fn run(client: &Client, args: &OnceArgs, claim_path: &str, owner: &str
 /// Repeats a read during an outage.
 async fn retry_during_outage<T>(read: impl AsyncFn() -> Result<T, Error>) -> Result<T, Error> {
     let deadline = Instant::now() + MAX_OUTAGE;
-    retry_while(|error| is_no_response(error) && Instant::now() < deadline, read).await
+    retry_while(RETRY_INTERVAL, |error| is_no_response(error) && Instant::now() < deadline, read).await
 }
 
 /// Whether a response was lost. A wrong endpoint must fail at once.
@@ -129,7 +130,7 @@ impl Candidate<'_> {
         let acquire = async {
             let grant = retry_at_limit(LIMIT_TIMEOUT, || session.acquire(lock.clone())).await?;
             let can_retry = |error: &Error| is_no_response(error) && session.is_live();
-            Ok((grant, retry_while(can_retry, async || self.begin(&period.marker.value).await).await?))
+            Ok((grant, retry_while(RETRY_INTERVAL, can_retry, async || self.begin(&period.marker.value).await).await?))
         };
         let wait_reason = async { Some("another machine runs it".to_owned()) };
         let (grant, Some(revision)) = held.wait_for(&subject, wait_reason, acquire).await? else {
@@ -166,7 +167,7 @@ impl Candidate<'_> {
         let finish = async || self.finish(revision, &period.marker.value).await;
         let wait_reason = async { Some("its success is not recorded yet".to_owned()) };
         let can_retry = |error: &Error| Instant::now() < deadline || is_no_response(error) && session.is_live();
-        let mut record = pin!(retry_while(can_retry, finish));
+        let mut record = pin!(retry_while(RETRY_INTERVAL, can_retry, finish));
         match held.wait_for(&subject, wait_reason, &mut record).await {
             Err(Failure::Interrupted(signal)) => match timeout(RECORD_GRACE, record).await {
                 Ok(Ok(())) => Ok(true),
