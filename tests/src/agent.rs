@@ -14,6 +14,7 @@ use tonic::transport::Channel;
 use crate::{
     binaries::binaries,
     process::Process,
+    views::names_of,
     wait::{MAX_WAIT, wait_for},
 };
 
@@ -228,6 +229,20 @@ impl Agent {
         self.client.view().await
     }
 
+    /// Waits until `condition` is true of the agent's view.
+    pub async fn wait_for_view(&self, description: &str, condition: impl Fn(&v1::View) -> bool) {
+        wait_for(description, MAX_WAIT, async || match self.view().await.map(|response| response.view) {
+            Ok(Some(view)) if condition(&view) => Ok(()),
+            other => Err(format!("{other:?}")),
+        })
+        .await;
+    }
+
+    /// Waits until the agent is in a view of exactly these members, given in sorted order.
+    pub async fn wait_for_members(&self, members: &[&str]) {
+        self.wait_for_view(&format!("a view of {members:?}"), |view| names_of(view) == members).await;
+    }
+
     /// Whether the process was started and not waited for.
     #[must_use]
     pub fn is_running(&self) -> bool {
@@ -268,6 +283,12 @@ impl Agent {
         let status = process.exit(&self.spec.name).await;
         self.process = None;
         status
+    }
+
+    /// Sends SIGTERM, and waits until the agent has ended.
+    pub async fn terminate(&mut self) -> ExitStatus {
+        self.sigterm();
+        self.exit().await
     }
 
     /// Returns the agent's log so far, over all its starts.

@@ -11,7 +11,10 @@ use tokio::{
     time::timeout,
 };
 
-use crate::{binaries::binaries, wait::MAX_WAIT};
+use crate::{
+    binaries::binaries,
+    wait::{MAX_WAIT, wait_for},
+};
 
 /// `quorate` with its endpoints.
 #[derive(Debug, Clone)]
@@ -29,6 +32,14 @@ pub struct Output {
     pub stdout: String,
     /// Its standard error.
     pub stderr: String,
+}
+
+impl Output {
+    /// Checks the exit code, and that standard error contains `text`.
+    #[track_caller]
+    pub fn assert_exit(&self, code: i32, text: &str) {
+        assert!(self.code == code && self.stderr.contains(text), "{self:?}");
+    }
 }
 
 impl Cli {
@@ -73,6 +84,38 @@ impl Cli {
         let text = self.stdout(&[args, &["-o", "json"]].concat()).await;
         let read = |line: &str| serde_json::from_str(line).unwrap_or_else(|error| panic!("{error} in {line}"));
         text.lines().map(read).collect()
+    }
+
+    /// Repeats a command until it succeeds. Returns what it printed.
+    pub async fn wait_for_success(&self, args: &[&str]) -> String {
+        self.repeat(args, "succeed", |output| output.code == 0).await
+    }
+
+    /// Waits until `status --check` finds no problem. Returns what it printed.
+    pub async fn wait_until_healthy(&self) -> String {
+        self.wait_for_success(&["status", "--check"]).await
+    }
+
+    /// Repeats a command until it prints this text, with any exit code. Returns what it printed.
+    pub async fn wait_for_output(&self, args: &[&str], expected: &str) -> String {
+        self.repeat(args, &format!("say {expected:?}"), |output| output.stdout.contains(expected)).await
+    }
+
+    /// Like `wait_for_output`, but every run must succeed.
+    pub async fn wait_for_successful_output(&self, args: &[&str], expected: &str) -> String {
+        let is_done = |output: &Output| {
+            output.assert_exit(0, "");
+            output.stdout.contains(expected)
+        };
+        self.repeat(args, &format!("say {expected:?}"), is_done).await
+    }
+
+    async fn repeat(&self, args: &[&str], goal: &str, is_done: impl Fn(&Output) -> bool) -> String {
+        wait_for(format!("{args:?} to {goal}"), MAX_WAIT, async || {
+            let output = self.run(args).await;
+            if is_done(&output) { Ok(output.stdout) } else { Err(format!("{output:?}")) }
+        })
+        .await
     }
 
     /// Starts a command. The process is killed when the caller drops the returned child.

@@ -1,8 +1,11 @@
 //! Test cluster: starts agents on this machine, and waits for their views and quorum.
 
-use std::{collections::BTreeMap, ops::Range};
+use std::{collections::BTreeMap, fs, ops::Range};
 
-use quorate::v1::{self, Recovery, RecoveryStage, ViewState};
+use quorate::{
+    Client, ClientOptions,
+    v1::{self, Recovery, RecoveryStage, ViewState},
+};
 use tempfile::TempDir;
 
 use crate::{
@@ -122,6 +125,20 @@ impl Plan {
         cluster
     }
 
+    /// Like `quorate` and `form` together. Also waits until all agents have quorum.
+    pub async fn form_quorate(self) -> Cluster {
+        let cluster = self.quorate().form().await;
+        cluster.quorum_all().await;
+        cluster
+    }
+
+    /// Starts all agents, and waits until they have quorum. The flags must let the cluster get it.
+    pub async fn start_with_quorum(self) -> Cluster {
+        let cluster = self.start();
+        cluster.quorum_all().await;
+        cluster
+    }
+
     /// Like `form`, but the first two agents get the first two ranks, also on a busy machine: each joins before the
     /// next agents start.
     pub async fn form_around_first(self) -> Cluster {
@@ -132,7 +149,7 @@ impl Plan {
         cluster.agree(&[first]).await;
         cluster.agent_mut(second).restart();
         cluster.agree(&[first, second]).await;
-        others.iter().for_each(|name| cluster.agent_mut(name).restart());
+        cluster.restart(others);
         cluster.agree_all().await;
         cluster
     }
@@ -187,6 +204,61 @@ impl Cluster {
         Agent::start(spec)
     }
 
+    /// Kills these agents.
+    pub fn kill(&mut self, names: &[impl AsRef<str>]) {
+        names.iter().for_each(|name| self.agent_mut(name.as_ref()).sigkill());
+    }
+
+    /// Kills all agents that run.
+    pub fn kill_all(&mut self) {
+        self.agents.iter_mut().filter(|agent| agent.is_running()).for_each(Agent::sigkill);
+    }
+
+    /// Starts these agents again.
+    pub fn restart(&mut self, names: &[impl AsRef<str>]) {
+        names.iter().for_each(|name| self.agent_mut(name.as_ref()).restart());
+    }
+
+    /// Kills these agents, and then starts them again.
+    pub fn kill_and_restart(&mut self, names: &[impl AsRef<str>]) {
+        self.kill(names);
+        self.restart(names);
+    }
+
+    /// Kills all agents, starts them again with their data or as a new cluster, and waits for quorum.
+    pub async fn restart_all(&mut self, keeps_data: bool) {
+        self.kill_all();
+        for agent in &mut self.agents {
+            if !keeps_data {
+                fs::remove_dir_all(&agent.spec().data).expect("the data folder can be removed");
+            }
+            agent.restart();
+        }
+        self.quorum_all().await;
+    }
+
+    /// Sends SIGTERM to all these agents at once, and checks that each exits with code 0.
+    pub async fn stop(&mut self, names: &[impl AsRef<str>]) {
+        names.iter().for_each(|name| self.agent(name.as_ref()).sigterm());
+        for name in names {
+            let agent = self.agent_mut(name.as_ref());
+            let status = agent.exit().await;
+            assert_eq!(status.code(), Some(0), "{}", agent.name());
+        }
+    }
+
+    /// Kills an agent, and waits until the remaining agents agree on a view of themselves.
+    pub async fn kill_and_agree(&mut self, name: &str) -> v1::View {
+        self.agent_mut(name).sigkill();
+        self.agree_all().await
+    }
+
+    /// Restarts an agent, and waits until all running agents agree on a view of themselves.
+    pub async fn restart_and_agree(&mut self, name: &str) -> v1::View {
+        self.agent_mut(name).restart();
+        self.agree_all().await
+    }
+
     /// Returns the `Lab` that the agents run in.
     #[must_use]
     pub fn lab(&self) -> &Lab {
@@ -199,6 +271,12 @@ impl Cluster {
         let start = self.agents.iter().position(|agent| agent.name() == first).unwrap_or(0);
         let rotated = self.agents[start..].iter().chain(&self.agents[..start]);
         rotated.map(|agent| agent.api().to_owned()).collect()
+    }
+
+    /// Returns a client of all agents that tries `first` first. Its timeout lets busy disks write large values.
+    #[must_use]
+    pub fn client(&self, first: &str) -> Client {
+        Client::new(ClientOptions::new(self.endpoints(first)).call_timeout(MAX_WAIT)).expect("there are endpoints")
     }
 
     /// The command line client with these endpoints.
@@ -287,7 +365,7 @@ impl Cluster {
         self.quorum(first.name()).await.holder
     }
 
-    /// Waits until the primary is a node other than `previous`, according to the agent `asked`.
+    /// Waits until the primary is a node other than `previous`, according to the agent `observer`.
     pub async fn wait_for_new_primary(&self, observer: &str, previous: &str) {
         wait_for(format!("another than {previous} to hold quorum"), MAX_WAIT, async || {
             let quorum = self.quorum(observer).await;
@@ -327,6 +405,16 @@ impl Cluster {
             if voters.len() == count { Ok(voters) } else { Err(format!("{voters:?}")) }
         })
         .await
+    }
+
+    /// Waits until all nodes vote and are present, according to the agent `name`.
+    pub async fn wait_for_all_voters(&self, name: &str) {
+        wait_for("all to vote", MAX_WAIT, async || {
+            let voters = self.agent(name).client().voters().await.map_err(|error| error.to_string())?.voters;
+            let all = voters.len() == self.agents().len() && voters.iter().all(|voter| voter.present);
+            if all { Ok(()) } else { Err(format!("{voters:?}")) }
+        })
+        .await;
     }
 
     /// Waits until recovery is complete at these nodes and `condition` holds. Queries the first node.

@@ -7,7 +7,7 @@
 //! condition ([`wait_for`]), and report what they saw on a timeout.
 //!
 //! Agents on a busy machine may lose quorum or each other for a moment. Where a test would notice that, and is not about the
-//! defaults, its agents have the flags [`PATIENT`](services::PATIENT).
+//! defaults, its agents have the flags [`LONG_TIMEOUTS`](services::LONG_TIMEOUTS).
 //!
 //! `make check-tests` runs everything; the tests of failing networks need root and `ip netns`.
 //! `QUORATE_TEST_PROGRAMS` names a folder with `quorated` and `quorate` to test instead of fresh ones.
@@ -26,7 +26,6 @@ mod cluster;
 mod database;
 mod disk;
 pub mod failover;
-mod forward;
 mod health;
 pub mod history;
 mod lab;

@@ -23,13 +23,13 @@ pub async fn wait_for_link(
     .await;
 }
 
-/// Like `link`, in both directions.
+/// Like `wait_for_link`, in both directions.
 pub async fn both_directions(cluster: &Cluster, description: &str, pair: [&str; 2], condition: impl Fn(&Link) -> bool) {
     wait_for_link(cluster, description, pair[0], pair[1], &condition).await;
     wait_for_link(cluster, description, pair[1], pair[0], &condition).await;
 }
 
-/// Like `link`, for every pair of these nodes, in both directions.
+/// Like `wait_for_link`, for every pair of these nodes, in both directions.
 pub async fn every_pair(cluster: &Cluster, description: &str, names: &[&str], condition: impl Fn(&Link) -> bool) {
     for from in names {
         for to in names.iter().filter(|to| *to != from) {

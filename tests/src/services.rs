@@ -163,25 +163,26 @@ pub fn millis(millis: u64) -> Option<prost_types::Duration> {
 }
 
 /// The recovery service of an agent.
-pub async fn recovery_client(agent: &Agent) -> RecoveryServiceClient<Channel> {
+#[must_use]
+pub fn recovery_client(agent: &Agent) -> RecoveryServiceClient<Channel> {
     RecoveryServiceClient::new(agent.channel())
 }
 
 /// Applies definitions, and removes all others.
 pub async fn apply(agent: &Agent, services: Vec<v1::Service>) -> Result<v1::ApplyServicesResponse, Status> {
     let request = ApplyServicesRequest { services, prune: true, ..<_>::default() };
-    Ok(recovery_client(agent).await.apply_services(request).await?.into_inner())
+    Ok(recovery_client(agent).apply_services(request).await?.into_inner())
 }
 
 /// Sends a control action for a service.
 pub async fn control(agent: &Agent, action: v1::control_service_request::Action) -> Result<(), Status> {
     let request = v1::ControlServiceRequest { action: Some(action) };
-    recovery_client(agent).await.control_service(request).await.map(drop)
+    recovery_client(agent).control_service(request).await.map(drop)
 }
 
 /// Returns the recovery status.
 pub async fn recovery(agent: &Agent) -> Result<Recovery, Status> {
-    let response = recovery_client(agent).await.get_recovery(GetRecoveryRequest {}).await?.into_inner();
+    let response = recovery_client(agent).get_recovery(GetRecoveryRequest {}).await?.into_inner();
     response.recovery.ok_or_else(|| Status::internal("no recovery"))
 }
 

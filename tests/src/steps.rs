@@ -4,33 +4,7 @@ use quorate::v1;
 use tokio::time::timeout;
 use tonic::Streaming;
 
-use crate::{
-    cluster::{Cluster, Plan},
-    wait::MAX_WAIT,
-};
-
-impl Plan {
-    /// Like `quorate` and `form` together. Also waits until all agents have quorum.
-    pub async fn form_quorate(self) -> Cluster {
-        let cluster = self.quorate().form().await;
-        cluster.quorum_all().await;
-        cluster
-    }
-}
-
-impl Cluster {
-    /// Kills an agent, and waits until the remaining agents agree on a view of themselves.
-    pub async fn kill_and_agree(&mut self, name: &str) -> v1::View {
-        self.agent_mut(name).sigkill();
-        self.agree_all().await
-    }
-
-    /// Restarts an agent, and waits until all running agents agree on a view of themselves.
-    pub async fn restart_and_agree(&mut self, name: &str) -> v1::View {
-        self.agent_mut(name).restart();
-        self.agree_all().await
-    }
-}
+use crate::wait::MAX_WAIT;
 
 /// Returns a claim that waits for the lock at `path`.
 #[must_use]

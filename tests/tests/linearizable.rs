@@ -433,9 +433,9 @@ impl Fault {
                 if killed.len() > 1 {
                     shared.state_losses.fetch_add(1, Ordering::Relaxed);
                 }
-                killed.iter().for_each(|name| cluster.agent_mut(name).sigkill());
+                cluster.kill(&killed);
                 sleep(duration).await;
-                killed.iter().for_each(|name| cluster.agent_mut(name).restart());
+                cluster.restart(&killed);
             }
             Self::FreezeLeader | Self::FreezeOne => {
                 cluster.agent(&victim).sigstop();

@@ -21,7 +21,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(2);
 pub struct AddressProbe {
     owners: OwnerLog,
     /// Number of polls of each node.
-    looks: Vec<Arc<AtomicU64>>,
+    polls: Vec<Arc<AtomicU64>>,
     stop: Arc<AtomicBool>,
     threads: Vec<JoinHandle<()>>,
 }
@@ -44,15 +44,15 @@ impl AddressProbe {
             })
         };
         let threads = (1..=nodes).map(watch).collect();
-        Self { owners, looks: polls, stop, threads }
+        Self { owners, polls, stop, threads }
     }
 
     /// Waits until every node was polled `more` more times.
-    pub async fn looks(&self, more: u64) {
+    pub async fn wait_for_polls(&self, more: u64) {
         let count = |polls: &Arc<AtomicU64>| polls.load(Ordering::Relaxed);
-        let before: Vec<u64> = self.looks.iter().map(count).collect();
-        let all = async || self.looks.iter().zip(&before).all(|(polls, before)| count(polls) >= before + more);
-        wait_until("more looks at all nodes", all).await;
+        let before: Vec<u64> = self.polls.iter().map(count).collect();
+        let all = async || self.polls.iter().zip(&before).all(|(polls, before)| count(polls) >= before + more);
+        wait_until("more polls of all nodes", all).await;
     }
 
     /// Returns the observations.

@@ -13,7 +13,7 @@ use tokio::{
 };
 
 use super::owner_log::OwnerLog;
-use crate::{forward::NamespaceTask, lab::Lab};
+use crate::lab::{Lab, NamespaceTask};
 
 /// Time between two requests. The next one is made whether or not the last one was answered.
 const REQUEST_INTERVAL: Duration = Duration::from_millis(5);

@@ -13,6 +13,7 @@
 
 mod capture;
 mod faults;
+mod forward;
 mod impairment;
 mod namespaces;
 mod processes;
@@ -26,15 +27,14 @@ use std::{
     },
 };
 
+pub(crate) use self::forward::NamespaceTask;
 pub use self::{capture::Capture, impairment::Impairment};
 use self::{
+    forward::Forwarder,
     namespaces::{PREFIX, check_privileges, ip, remove, remove_stale},
     wire::Wire,
 };
-use crate::{
-    agent::{NamespaceAccess, Spec},
-    forward::Forwarder,
-};
+use crate::agent::{NamespaceAccess, Spec};
 
 const API_ADDRESS: &str = "127.0.0.1:7401";
 const HTTP_ADDRESS: &str = "127.0.0.1:7601";

@@ -40,8 +40,7 @@ mod as_root {
         let refusal_history = async || cli.json_lines(&["history", "--kind=refusal"]).await;
         wait_until("the refusal is recorded", async || !refusal_history().await.is_empty()).await;
 
-        cluster.agent_mut("n1").sigkill();
-        cluster.agent_mut("n1").restart();
+        cluster.kill_and_restart(&["n1"]);
         admin.put_value("up", "").await.unwrap();
         let refusal_history = refusal_history().await;
         assert!(refusal_history.len() < 5 && refusal_history[0]["caller"]["account"] == "bob", "{refusal_history:?}");

@@ -67,11 +67,12 @@ async fn a15_repeated_actions_of_an_account_are_folded_in_the_history() {
         team.restart_service("web").await.unwrap();
     }
     cli.stdout(&["service", "restart", "web"]).await;
-    let history = wait_for("the last action", MAX_WAIT, async || {
-        let history = cli.stdout(&["history", "--kind=action", "--last=1000"]).await;
-        if history.contains("restart of web requested\n    by root") { Ok(history) } else { Err(history) }
-    })
-    .await;
+    let history = cli
+        .wait_for_successful_output(
+            &["history", "--kind=action", "--last=1000"],
+            "restart of web requested\n    by root",
+        )
+        .await;
     assert!((60..=200).contains(&history.matches("restart of web").count()), "{history}");
 }
 
@@ -84,7 +85,7 @@ async fn a15_removed_account_stays_removed_after_force_and_restore() {
     // A read of a value waits until the agent has applied all earlier changes.
     admin.put_value("a", "1").await.unwrap();
     admin.value("a").await.unwrap();
-    ["n2", "n3"].into_iter().for_each(|name| cluster.agent_mut(name).sigkill());
+    cluster.kill(&["n2", "n3"]);
     wait_until("a forced cluster", async || admin.force_new_cluster(&uid, false).await.is_ok()).await;
     admin.restore(&backup, Some(&uid), false).await.unwrap();
     let former = Client::new(options(cluster.agent("n1").api()).key(&secret).rounds(1)).unwrap();
@@ -102,11 +103,7 @@ async fn service_reaches_an_agent_that_asks_for_client_certificates() {
     let script = format!("echo $({} access whoami 2>&1); exec sleep 600", cli_program().display());
     define(&root(cluster.agent("n1")), fixture.script("job", &script), false).await.unwrap();
     let cli = Cli::new([cluster.agent("n1").socket()]);
-    wait_for("the answer", MAX_WAIT, async || {
-        let logs = cli.run(&["service", "logs", "job"]).await.stdout;
-        if logs.contains("service:job") { Ok(()) } else { Err(logs) }
-    })
-    .await;
+    cli.wait_for_output(&["service", "logs", "job"], "service:job").await;
     let plain_options = ClientOptions::new([cluster.agent("n1").api()]).rounds(1);
     assert!(Client::new(plain_options).unwrap().view().await.is_err(), "others may not speak plain text");
 }

@@ -235,7 +235,7 @@ async fn a8_spaces_survive_restart_damaged_copy_and_restore() {
         String::from_utf8_lossy(&fs::read(&file).unwrap_or_default()).contains(&bob[3..15])
     })
     .await;
-    ["n1", "n2", "n3", "n4"].into_iter().for_each(|name| cluster.agent_mut(name).sigkill());
+    cluster.kill(&["n1", "n2", "n3", "n4"]);
     cluster.agent_mut("n4").restart();
     denied(with_key(cluster.agent("n4"), &bob).value("secret/a").await);
 
@@ -248,7 +248,7 @@ async fn a8_spaces_survive_restart_damaged_copy_and_restore() {
     root(cluster.agent("n4")).agent().await.unwrap();
     let stranger = Client::new(options(cluster.agent("n4").api()).rounds(1)).unwrap();
     assert!(stranger.agent().await.unwrap_err().to_string().contains("access rules"));
-    ["n1", "n2"].into_iter().for_each(|name| cluster.agent_mut(name).restart());
+    cluster.restart(&["n1", "n2"]);
     denied(with_key(cluster.agent("n4"), &bob).value("secret/a").await);
 
     let mut plan = Plan::new(1).quorate();

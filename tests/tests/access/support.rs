@@ -17,9 +17,7 @@ spaces.secret.owner = "alice"
 /// A cluster with quorum, whose folders other users can pass through.
 pub async fn form(mut plan: Plan) -> Cluster {
     fs::set_permissions(plan.specs()[0].data.parent().unwrap(), fs::Permissions::from_mode(0o711)).unwrap();
-    let cluster = plan.flags(&LONG_TIMEOUTS).start();
-    cluster.quorum_all().await;
-    cluster
+    plan.flags(&LONG_TIMEOUTS).start_with_quorum().await
 }
 
 /// Starts a cluster of `size` agents that enforces these rules. Only `n1` to `n3` vote.

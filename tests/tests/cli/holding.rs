@@ -10,7 +10,7 @@ use std::{
 use quorate_tests::{Agent, Cli, Plan, agent_program, wait_until};
 use serde_json::Value;
 
-use crate::support::{assert_exit, is_running, send_signal, spawn, three_nodes};
+use crate::support::{is_running, send_signal, spawn, three_nodes};
 
 async fn holders(cli: &Cli, lock: &str) -> Vec<Value> {
     cli.json(&["lock", lock, "--show"]).await["holders"].as_array().unwrap().clone()
@@ -37,8 +37,8 @@ async fn a_command_runs_while_a_lock_is_held() {
     let event = held.next().await;
     assert_eq!((&event["event"], &event["path"]), (&"held".into(), &"a/b".into()));
     assert_eq!(holders(&cli, "a/b").await[0]["value"], "me");
-    assert_exit(cli.run(&["lock", "a/b", "--no-wait", "--", "true"]).await, 8, "NAME_HELD");
-    assert_exit(cli.run(&["lock", "a/b", "--wait", "200ms", "--", "true"]).await, 8, "timed out after 200ms");
+    cli.run(&["lock", "a/b", "--no-wait", "--", "true"]).await.assert_exit(8, "NAME_HELD");
+    cli.run(&["lock", "a/b", "--wait", "200ms", "--", "true"]).await.assert_exit(8, "timed out after 200ms");
     let waiting = spawn(&cli, &["lock", "a/b", "--", "echo", "mine"]);
     wait_until("it queues", async || cli.json(&["lock", "a/b", "--show"]).await["waiting"] == 1).await;
     assert_eq!(held.interrupt().await, Some(0));
@@ -79,7 +79,7 @@ async fn s1_a_command_is_stopped_before_anybody_else_has_its_lock() {
         cluster.agent(name).sigstop();
     }
     let stopped = running.await.unwrap();
-    assert!(stopped.code == 9 && stopped.stderr.contains("lock 'a' was lost"), "{stopped:?}");
+    stopped.assert_exit(9, "lock 'a' was lost");
     assert!(!stopped.stderr.contains("cannot run"), "{stopped:?}");
     assert!(Path::new(&term_marker).exists(), "it was asked first");
     cluster.agents().iter().filter(|agent| agent.is_running()).for_each(Agent::sigcont);
@@ -133,7 +133,7 @@ async fn wait_flag_covers_held_names_and_missing_agent() {
     assert_eq!(cli.run(&["lock", "free", "--wait", "0s", "--", "true"]).await.code, 0);
     let mut web = cli.follow(&["bind", "web", "1"]);
     web.next().await;
-    assert_exit(cli.run(&["bind", "web", "2", "--wait", "300ms", "--", "true"]).await, 8, "timed out after 300ms");
+    cli.run(&["bind", "web", "2", "--wait", "300ms", "--", "true"]).await.assert_exit(8, "timed out after 300ms");
     let next = spawn(&cli, &["bind", "web", "2", "--wait", "1m", "--", "echo", "bound"]);
     assert_eq!(web.interrupt().await, Some(0));
     assert_eq!(next.await.unwrap().stdout, "bound\n");
@@ -197,7 +197,7 @@ async fn names_are_bound_listed_and_watched() {
     assert_eq!(web.next().await["event"], "bound");
     let event = watch.next().await;
     assert_eq!((&event["event"], &event["binding"]["value"]), (&"bound".into(), &"10.0.0.1:80".into()));
-    assert_exit(cli.run(&["bind", "services/web", "10.0.0.2:80", "--", "true"]).await, 5, "");
+    cli.run(&["bind", "services/web", "10.0.0.2:80", "--", "true"]).await.assert_exit(5, "");
     let names = cli.json(&["names", "services"]).await;
     assert_eq!(
         (&names["bindings"][0]["path"], &names["bindings"][0]["kind"]),
@@ -223,7 +223,7 @@ async fn b1_scripts_pass_barrier_together() {
     })
     .await;
     assert!(cli.stdout(&["barrier", "list"]).await.contains("gathering"));
-    assert_exit(cli.run(&["barrier", "enter", "start", "--count", "2"]).await, 5, "BARRIER_MISMATCH");
+    cli.run(&["barrier", "enter", "start", "--count", "2"]).await.assert_exit(5, "BARRIER_MISMATCH");
     let third = enter("start", &[]).await.unwrap();
     for passed in first {
         assert_eq!(passed.await.unwrap().stdout, "start\n");
@@ -236,8 +236,8 @@ async fn b1_scripts_pass_barrier_together() {
         assert_eq!((left.code, left.stdout.as_str()), (0, "work\n"), "{left:?}");
     }
     let broken = cli.run(&["barrier", "enter", "late", "--count", "2", "--deadline", "300ms"]).await;
-    assert!(broken.code == 5 && broken.stderr.contains("BARRIER_BROKEN"), "{broken:?}");
-    assert_exit(cli.run(&["barrier", "enter", "late", "--count", "2", "--wait", "300ms"]).await, 8, "");
+    broken.assert_exit(5, "BARRIER_BROKEN");
+    cli.run(&["barrier", "enter", "late", "--count", "2", "--wait", "300ms"]).await.assert_exit(8, "");
     assert_eq!(cli.run(&["barrier", "enter", "late"]).await.code, 2, "it must be said whom it waits for");
     assert_eq!(cli.run(&["barrier", "show", "nowhere"]).await.code, 4);
 
@@ -252,7 +252,7 @@ async fn b1_scripts_pass_barrier_together() {
     // A worker dies silently and returns: it counts as one of the two participants, not as both.
     let worker = ["barrier", "enter", "round", "--count", "2", "--participant", "w1"];
     let mut crashed = cli.start(&worker);
-    wait_until("it is there", async || cli.run(&["barrier", "show", "round"]).await.code == 0).await;
+    cli.wait_for_success(&["barrier", "show", "round"]).await;
     crashed.kill().await.unwrap();
     let again = spawn(&cli, &worker);
     wait_until("it has its place again", async || {

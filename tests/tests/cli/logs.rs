@@ -72,11 +72,8 @@ async fn output_needs_no_quorum() {
     let mut cluster = Plan::new(3).flags(&LONG_TIMEOUTS).form_quorate().await;
     define(&cluster, "[services.talk]\ncommand = ['/bin/sh', '-c', 'echo here; exec sleep 1000']\nplacement = { every_member = true }\n").await;
     let cli = cluster.cli(&["n1"]);
-    wait_until("a line", async || cli.stdout(&["service", "logs", "talk", "--node", "n1"]).await.contains("here"))
-        .await;
-    for name in ["n2", "n3"] {
-        cluster.agent_mut(name).sigkill();
-    }
+    cli.wait_for_successful_output(&["service", "logs", "talk", "--node", "n1"], "here").await;
+    cluster.kill(&["n2", "n3"]);
     cluster.agree(&["n1"]).await;
     assert!(cli.stdout(&["service", "logs", "talk"]).await.contains("here"));
 }
@@ -94,7 +91,7 @@ async fn why_command_shows_failing_check_and_last_lines() {
     let cli = cluster.cli(&["n1"]);
     let failure = format!("its readiness check fails: tcp 127.0.0.1:{port}: cannot connect");
     for expected in [failure.clone(), format!("not ready within 1s: {failure}")] {
-        wait_until(&expected, async || cli.run(&["service", "why", "deaf"]).await.stdout.contains(&expected)).await;
+        cli.wait_for_output(&["service", "why", "deaf"], &expected).await;
     }
     let output = cli.run(&["service", "why", "deaf"]).await;
     assert!(

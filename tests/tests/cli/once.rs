@@ -11,7 +11,7 @@ use tokio::{
     sync::Notify,
 };
 
-use crate::support::{assert_exit, single_node, spawn};
+use crate::support::{single_node, spawn};
 
 /// A job whose period does not end during a test.
 fn job(script: &str) -> [&str; 11] {
@@ -170,7 +170,7 @@ async fn import_does_not_repeat_the_job_that_made_the_export() {
     let (_cluster, cli) = single_node().await;
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&file, cli.stdout(&job("/proc/$PPID/exe value export")).await).unwrap();
-    assert_exit(cli.run(&["value", "import", file.path().to_str().unwrap()]).await, 0, "1 job under once/");
+    cli.run(&["value", "import", file.path().to_str().unwrap()]).await.assert_exit(0, "1 job under once/");
     assert_eq!(cli.stdout(&job("echo again")).await, "");
 }
 
@@ -181,8 +181,7 @@ async fn waiting_machine_takes_over_after_a_restart_of_the_cluster() {
     wait_for_queue(&cli, 0).await;
     let second = spawn(&cli, &job("echo ran"));
     wait_for_queue(&cli, 1).await;
-    cluster.agent_mut("n1").sigkill();
-    cluster.agent_mut("n1").restart();
+    cluster.kill_and_restart(&["n1"]);
     let second = second.await.unwrap();
     assert_eq!(second.stdout, "ran\n", "{second:?}");
 }
@@ -210,7 +209,7 @@ async fn success_is_recorded_after_an_outage_that_ends_the_session() {
 #[tokio::test]
 async fn c1_job_learns_that_its_change_was_made_although_the_output_failed() {
     let (_cluster, cli) = single_node().await;
-    assert_exit(cli.run(&job("/proc/$PPID/exe value put a 1 >/dev/full")).await, 1, "change has been made");
+    cli.run(&job("/proc/$PPID/exe value put a 1 >/dev/full")).await.assert_exit(1, "change has been made");
     assert_eq!(cli.stdout(&["value", "get", "a"]).await.trim(), "1");
 }
 
@@ -243,7 +242,7 @@ async fn signal_before_the_record_reports_the_success() {
     // The signal comes when quorate has reaped the guard, which is the parent of the shell.
     let signal = "(while [ -e /proc/$PPID ]; do sleep 0.1; done; kill $quorate) >/dev/null 2>&1 &";
     let script = format!("kill -9 {}; read _ _ _ quorate _ </proc/$PPID/stat; {signal}", cluster.agent("n1").pid());
-    assert_exit(cli.run(&job(&script)).await, 143, "succeeded, but");
+    cli.run(&job(&script)).await.assert_exit(143, "succeeded, but");
 }
 
 /// A proxy that holds the responses back from the first request for the job until `release` is notified. Then it closes that connection.
@@ -279,7 +278,7 @@ async fn late_claim_does_not_run_beside_the_next_period() {
     let ((cluster, cli), release) = (single_node().await, Arc::new(Notify::new()));
     let args = ["once", "job", "--every", "2s", "--", "echo", "ran"];
     let late = spawn(&lossy_proxy(cluster.agent("n1").api(), release.clone()).await, &args);
-    wait_until("the claim", async || cli.run(&["value", "get", "once/job"]).await.code == 0).await;
+    cli.wait_for_success(&["value", "get", "once/job"]).await;
     for _ in 0..2 {
         wait_until("a later period", async || cli.stdout(&args).await == "ran\n").await;
     }
@@ -304,7 +303,7 @@ async fn signal_during_a_claim_reports_the_missed_run() {
     let (cluster, cli) = single_node().await;
     let proxy = lossy_proxy(cluster.agent("n1").api(), Arc::default()).await;
     let job = spawn(&proxy, &["once", "job", "--every", "1day", "--", "true"]);
-    wait_until("the claim", async || cli.run(&["value", "get", "once/job"]).await.code == 0).await;
+    cli.wait_for_success(&["value", "get", "once/job"]).await;
     let claim = cli.stdout(&["value", "get", "once/job"]).await;
     let pid = claim.split_whitespace().last().unwrap().parse().unwrap();
     kill_process(Pid::from_raw(pid).unwrap(), Signal::TERM).unwrap();

@@ -5,7 +5,7 @@ use std::fs;
 use quorate_tests::{Cli, services::LONG_TIMEOUTS};
 use serde_json::Value;
 
-use crate::support::{assert_exit, three_nodes};
+use crate::support::three_nodes;
 
 /// How long recovery may take on a busy machine.
 const WAIT: &str = "--wait=60s";
@@ -120,17 +120,17 @@ async fn operators_stop_move_drain_and_remove() {
     let drained = cli.json(&["drain", "n2", "--reason", "new disk", WAIT]).await;
     let remaining = drained["recovery"]["instances"].as_array().unwrap();
     assert!(remaining.iter().all(|entry| entry["node_name"] != "n2"), "{drained}");
-    assert_exit(cli.run(&["service", "move", "db", "n2"]).await, 5, "");
+    cli.run(&["service", "move", "db", "n2"]).await.assert_exit(5, "");
     cli.json(&["undrain", "n2", WAIT]).await;
 
     cli.json(&["service", "disable", "beacon", "--reason", "too loud", WAIT]).await;
-    assert_exit(cli.run(&["service", "start", "beacon"]).await, 5, "");
+    cli.run(&["service", "start", "beacon"]).await.assert_exit(5, "");
     cli.json(&["service", "enable", "beacon", WAIT]).await;
     let removed = cli.json(&["service", "remove", "beacon", "web", "--yes", WAIT]).await;
     assert_eq!(removed["changes"].as_array().unwrap().len(), 2, "{removed}");
     let list = cli.json(&["service", "list"]).await;
     assert_eq!(states(&list), [("db", "ready"), ("seed", "ready")], "{list}");
-    assert_exit(cli.run(&["service", "why", "web"]).await, 4, "");
+    cli.run(&["service", "why", "web"]).await.assert_exit(4, "");
 }
 
 #[tokio::test]
@@ -144,9 +144,9 @@ async fn u4_a_wait_succeeds_only_when_services_stay_up() {
     let definition = format!("[services.bad]\ncommand = ['/bin/sh', '-c', '{command}']\nrestart = {{ tries = 1 }}\n");
     fs::write(&path, definition).unwrap();
     let failed = cli.run(&["service", "apply", path.to_str().unwrap(), "--yes", WAIT]).await;
-    assert_exit(failed, 10, "keeps failing: exited with 1 (failed 2 times); see `quorate service why bad`");
+    failed.assert_exit(10, "keeps failing: exited with 1 (failed 2 times); see `quorate service why bad`");
     for command in [&["service", "restart", "bad", WAIT][..], &["recovery", WAIT]] {
-        assert_exit(cli.run(command).await, 10, "keeps failing");
+        cli.run(command).await.assert_exit(10, "keeps failing");
     }
     let others = cli.run(&["service", "restart", "web", WAIT]).await;
     assert_eq!(others.code, 0, "what it does not need does not matter: {others:?}");

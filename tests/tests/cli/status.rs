@@ -8,9 +8,7 @@ use serde_json::Value;
 async fn status_detects_two_clusters_with_one_name() {
     let mut cluster = Plan::new(3).flags(&LONG_TIMEOUTS).form_quorate().await;
     let uid = cluster.quorum("n1").await.cluster_uid;
-    for name in ["n2", "n3"] {
-        cluster.agent_mut(name).sigkill();
-    }
+    cluster.kill(&["n2", "n3"]);
     cluster.wait_for_minority("n1").await;
     cluster.cli(&["n1"]).stdout(&["force-new-cluster", "--cluster-uid", &uid]).await;
     // The old majority would stop if it found n1 at a known address.
@@ -19,9 +17,7 @@ async fn status_detects_two_clusters_with_one_name() {
     forced.spec_mut().peers[0].1 = free_address("127.0.0.1");
     forced.restart();
     cluster.quorum_of(&["n1"]).await;
-    for name in ["n2", "n3"] {
-        cluster.agent_mut(name).restart();
-    }
+    cluster.restart(&["n2", "n3"]);
     cluster.quorum_of(&["n2", "n3"]).await;
 
     let cli = cluster.cli(&["n2", "n1", "n3"]);
@@ -46,11 +42,7 @@ async fn an_endpoint_that_does_not_answer_is_unknown() {
     let cluster = Plan::new(1).form_quorate().await;
     let dead = free_address("127.0.0.1");
     let cli = Cli::new([dead.as_str(), cluster.agent("n1").api()]);
-    let text = wait_for("a good status", MAX_WAIT, async || match cli.run(&["status", "--check"]).await {
-        output if output.code == 0 => Ok(output.stdout),
-        output => Err(format!("{output:?}")),
-    })
-    .await;
+    let text = cli.wait_until_healthy().await;
     let row = text.lines().find(|line| line.starts_with(&dead)).unwrap();
     assert!(row.contains("unknown") && row.contains("no answer") && !row.contains("down"), "{text}");
 }

@@ -3,7 +3,7 @@
 use quorate_tests::wait_until;
 use serde_json::Value;
 
-use crate::support::{assert_exit, three_nodes};
+use crate::support::three_nodes;
 
 #[tokio::test]
 async fn an_operator_frees_a_lock_whose_program_is_stuck() {
@@ -27,7 +27,7 @@ async fn an_operator_frees_a_lock_whose_program_is_stuck() {
     assert_eq!(freed["reserved_seconds"], Value::Null, "{freed}");
     cli.stdout(&["lock", "job", "--no-wait", "--", "true"]).await;
 
-    assert_exit(cli.run(&["sessions", "end", "1-999999", "--yes"]).await, 4, "");
+    cli.run(&["sessions", "end", "1-999999", "--yes"]).await.assert_exit(4, "");
 }
 
 #[tokio::test]
@@ -36,12 +36,12 @@ async fn operator_frees_reserved_names_after_full_restart() {
     let mut holder = cli.start(&["lock", "job", "--ttl", "5m", "--", "sleep", "600"]);
     wait_until("the lock is held", async || self::holder(&cli.json(&["lock", "job", "--show"]).await).is_some()).await;
     let names = ["n1", "n2", "n3"];
-    names.iter().for_each(|name| cluster.agent_mut(name).sigkill());
+    cluster.kill(&names);
     holder.kill().await.unwrap();
-    names.iter().for_each(|name| cluster.agent_mut(name).restart());
+    cluster.restart(&names);
     cluster.quorum_all().await;
 
-    assert_exit(cli.run(&["lock", "other", "--no-wait", "--", "true"]).await, 8, "");
+    cli.run(&["lock", "other", "--no-wait", "--", "true"]).await.assert_exit(8, "");
     let seconds = cli.json(&["names"]).await["all_reserved_seconds"].as_f64();
     assert!(seconds.is_some_and(|seconds| seconds > 60.0), "{seconds:?}");
     let status = cli.stdout(&["status"]).await;

@@ -2,14 +2,14 @@
 
 use std::{fs, process::Command};
 
-use quorate_tests::{Cli, Cluster, Output, Plan, wait_until};
+use quorate_tests::{Cli, Cluster, Output, Plan};
 use tokio::task::JoinHandle;
 
 /// Starts a cluster of one node.
 pub async fn single_node() -> (Cluster, Cli) {
     let cluster = Plan::new(1).quorate().form().await;
     let cli = cluster.cli(&["n1"]);
-    wait_until("values are served", async || cli.run(&["value", "count"]).await.code == 0).await;
+    cli.wait_for_success(&["value", "count"]).await;
     (cluster, cli)
 }
 
@@ -24,12 +24,6 @@ pub async fn three_nodes(flags: &[&str]) -> (Cluster, Cli) {
 pub fn spawn(cli: &Cli, args: &[&str]) -> JoinHandle<Output> {
     let (cli, args) = (cli.clone(), args.iter().map(ToString::to_string).collect::<Vec<_>>());
     tokio::spawn(async move { cli.run(&args.iter().map(String::as_str).collect::<Vec<_>>()).await })
-}
-
-/// Checks the exit code of a command, and that its standard error contains `text`.
-#[track_caller]
-pub fn assert_exit(output: Output, code: i32, text: &str) {
-    assert!(output.code == code && output.stderr.contains(text), "{output:?}");
 }
 
 /// Sends a signal to a process, or with a negative id to a process group.

@@ -4,7 +4,7 @@ use std::{fs, process::Command};
 
 use quorate_tests::{Plan, agent_program, wait_until};
 
-use crate::support::{assert_exit, single_node};
+use crate::support::single_node;
 
 fn split_args(line: &str) -> Vec<&str> {
     line.split(' ').collect()
@@ -56,7 +56,7 @@ async fn local_read_works_without_quorum() {
     let mut cluster = Plan::new(3).form_quorate().await;
     let cli = cluster.cli(&["n1"]);
     cli.stdout(&split_args("value put a 1")).await;
-    wait_until("n1 has it", async || cli.run(&split_args("value get a --local")).await.code == 0).await;
+    cli.wait_for_success(&split_args("value get a --local")).await;
     cluster.agent_mut("n2").sigkill();
     cluster.agent_mut("n3").sigkill();
     wait_until("quorum is lost", async || cli.run(&split_args("value get a --timeout 1s")).await.code != 0).await;
@@ -76,7 +76,7 @@ async fn import_restores_export_exactly_and_writes_nothing_of_cut_file() {
     assert_eq!(cli.json(&["value", "export", "--file", &export]).await["value_count"], 3);
     cli.stdout(&split_args("value delete --all")).await;
     fs::write(&cut, fs::read_to_string(&export).unwrap().trim_end().rsplit_once('\n').unwrap().0).unwrap();
-    assert_exit(cli.run(&["value", "import", &cut]).await, 2, "cut short");
+    cli.run(&["value", "import", &cut]).await.assert_exit(2, "cut short");
     assert_eq!(cli.stdout(&split_args("value count")).await, "0\n");
     assert_eq!(cli.stdout(&["value", "import", &export]).await, "3 values imported\n");
     assert!(cli.start(&["value", "get", "ü/c d"]).wait_with_output().await.unwrap().stdout == content);
@@ -186,9 +186,8 @@ async fn watch_without_agent_warns() {
 #[tokio::test]
 async fn confirmed_read_after_a_restart_gives_no_warning() {
     let mut cluster = Plan::new(1).flags(&quorate_tests::services::LONG_TIMEOUTS).form_quorate().await;
-    cluster.agent_mut("n1").sigkill();
-    cluster.agent_mut("n1").restart();
+    cluster.kill_and_restart(&["n1"]);
     let cli = cluster.cli(&["n1"]);
-    wait_until("a write", async || cli.run(&split_args("value put a 1")).await.code == 0).await;
+    cli.wait_for_success(&split_args("value put a 1")).await;
     assert_eq!(cli.run(&split_args("value get a")).await.stderr, "");
 }

@@ -142,8 +142,7 @@ async fn s1_state_loss_delays_grants_until_lost_sessions_expire() {
     let lost = open(cluster.agent("n1"), 10).await;
     let token = acquire(cluster.agent("n1"), &lost.session, "lock").await.unwrap();
     let all = ["n1", "n2", "n3"];
-    all.iter().for_each(|name| cluster.agent_mut(name).sigkill());
-    all.iter().for_each(|name| cluster.agent_mut(name).restart());
+    cluster.kill_and_restart(&all);
     cluster.quorum_all().await;
     let next = open(cluster.agent("n2"), 10).await;
     // Keep the session alive at two agents, of which at most one will be killed.
@@ -168,7 +167,7 @@ async fn wait_for_missing_voter_follows_voter_grace_setting() {
     let mut cluster = Plan::new(3).flags(&["--voter-grace=1h"]).form_quorate().await;
     cluster.agent("n1").client().set_setting("voter_grace", "1s").await.unwrap();
     let lost = open(cluster.agent("n1"), 2).await;
-    ["n2", "n3"].iter().for_each(|name| cluster.agent_mut(name).sigkill());
+    cluster.kill(&["n2", "n3"]);
     cluster.agent_mut("n2").restart();
     let next = wait_for("a session", MAX_WAIT, async || {
         let request = OpenSessionRequest { ttl: secs(2), ..OpenSessionRequest::default() };

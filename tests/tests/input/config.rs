@@ -3,7 +3,7 @@
 
 use std::{fs, net::TcpListener};
 
-use quorate_tests::{Agent, Cluster, Spec, StabilityCheck, wait_until};
+use quorate_tests::{Agent, Cluster, Spec, StabilityCheck};
 
 /// Starts an extra agent that must end with this exit code. Returns its output.
 async fn expect_exit(cluster: &mut Cluster, label: &str, code: i32, change: impl FnOnce(&mut Spec)) -> String {
@@ -87,10 +87,7 @@ async fn agent_starts_without_http_port_or_second_network() {
     });
     third.wait_for_log(&["WARN", "http.listen", "as soon as the address is free"]).await;
     third.wait_for_log(&["WARN", "this machine has no address 192.0.2.1 yet", "storage"]).await;
-    wait_until("all three to be in the view", async || {
-        third.view().await.is_ok_and(|response| response.view.is_some_and(|view| view.members.len() == 3))
-    })
-    .await;
+    third.wait_for_view("all three to be in the view", |view| view.members.len() == 3).await;
     drop(occupant);
     third.wait_for_log(&["INFO", "resolved", "http.listen", &http]).await;
 }

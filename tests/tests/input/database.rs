@@ -58,11 +58,7 @@ async fn assert_set_aside(cluster: &mut Cluster, file: &Path, expected: &str) {
     })
     .await;
     cluster.quorum_all().await;
-    wait_until("all to vote, and to be there", async || {
-        let voters = cluster.agent("n1").client().voters().await.map(|response| response.voters).unwrap_or_default();
-        voters.len() == 3 && voters.iter().all(|voter| voter.present)
-    })
-    .await;
+    cluster.wait_for_all_voters("n1").await;
     cluster.agent_mut("n3").sigkill();
     cluster.quorum_of(&["n1", "n2"]).await;
 }

@@ -36,8 +36,7 @@ async fn a_page_that_rebinds_its_name_cannot_run_programs() {
     for expected in ["rebound.example", "api.allowed_hosts", "grpc-status-details-bin"] {
         assert!(refused.head.contains(expected), "{expected}: {refused:?}");
     }
-    let defined =
-        recovery_client(n1).await.list_services(v1::ListServicesRequest::default()).await.unwrap().into_inner();
+    let defined = recovery_client(n1).list_services(v1::ListServicesRequest::default()).await.unwrap().into_inner();
     assert!(defined.services.is_empty(), "{defined:?}");
     assert!(metrics(n1).await.unwrap().contains("quorate_requests_refused_total{reason=\"host\"} 1"));
 

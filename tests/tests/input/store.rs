@@ -180,12 +180,7 @@ mod as_root {
         third.wait_for_log(&["ERROR", "cannot write", "No space left on device", "starts as soon as it can"]).await;
         baseline.verify(&cluster).await;
         disk.unwrap().free();
-        wait_for("three members", MAX_WAIT, async || {
-            let members =
-                third.view().await.ok().and_then(|response| response.view).map_or(0, |view| view.members.len());
-            if members == 3 { Ok(()) } else { Err(members) }
-        })
-        .await;
+        third.wait_for_view("three members", |view| view.members.len() == 3).await;
     }
 
     /// A member with a full disk can still store promises: each promise reuses the space of the previous one.

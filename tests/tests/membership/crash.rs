@@ -87,9 +87,7 @@ async fn two_of_five_crash_together() {
     let checker = StreamChecker::follow(&cluster).await;
     let first = cluster.agree_all().await;
     let killed = Instant::now();
-    for name in ["n4", "n2"] {
-        cluster.agent_mut(name).sigkill();
-    }
+    cluster.kill(&["n4", "n2"]);
     let view = cluster.agree(&["n1", "n3", "n5"]).await;
     checker.wait_for_view(&view).await;
     let reported = checker.report_delays(killed, |reported| reported.members.len() == 3);

@@ -3,9 +3,9 @@
 
 use std::fs;
 
-use quorate_tests::{MAX_WAIT, Plan, Probe, id_of, services::LONG_TIMEOUTS, wait_for};
+use quorate_tests::{Plan, Probe, id_of, services::LONG_TIMEOUTS};
 
-use super::{copy, wait_for_all_voters, wait_for_view};
+use super::copy;
 
 /// As after a restore from a backup that is some starts old.
 #[tokio::test]
@@ -28,7 +28,7 @@ async fn u5_restored_data_folder_is_moved_aside() {
     cluster.agent_mut("n1").restart();
     cluster.agent("n1").wait_for_log(&["WARN", "old copy", "joins as a new one", "set-aside"]).await;
     cluster.quorum_all().await;
-    wait_for_all_voters(&cluster, "n1").await;
+    cluster.wait_for_all_voters("n1").await;
     probe.assert_no_gap(&["n2", "n3"]);
 }
 
@@ -46,22 +46,18 @@ async fn u5_clone_is_refused_while_original_runs() {
     for (name, expected) in
         [("n1", "! n2 at 127.0.0.1 is refused: n2 is already running"), ("n2", "is refused: n2 is already running")]
     {
-        wait_for(format!("{name} to tell of the copy"), MAX_WAIT, async || {
-            let nodes = cluster.cli(&[name]).stdout(&["nodes"]).await;
-            if nodes.contains(expected) { Ok(()) } else { Err(nodes) }
-        })
-        .await;
+        cluster.cli(&[name]).wait_for_successful_output(&["nodes"], expected).await;
     }
-    wait_for_all_voters(&cluster, "n1").await;
+    cluster.wait_for_all_voters("n1").await;
     assert_eq!(id_of(&cluster.agree_all().await), id_of(&view));
     probe.assert_no_gap(&["n1", "n2", "n3"]);
     // The clone replaces the original node once that node is gone. The original returns once the clone is gone.
     cluster.agent_mut("n2").sigkill();
-    wait_for_view(&clone, "the clone to be in the view", |view| view.members.len() == 3).await;
+    clone.wait_for_view("the clone to be in the view", |view| view.members.len() == 3).await;
     clone.sigkill();
     cluster.quorum_of(&["n1", "n3"]).await;
     cluster.agent_mut("n2").restart();
     cluster.quorum_all().await;
-    wait_for_all_voters(&cluster, "n2").await;
+    cluster.wait_for_all_voters("n2").await;
     probe.assert_no_gap(&["n1", "n3"]);
 }

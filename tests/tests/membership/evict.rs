@@ -1,7 +1,7 @@
 //! Tests of evictions: an evicted node stays out, and learns the reason, until it is readmitted.
 
 use quorate::v1::{CauseKind, NodeState};
-use quorate_tests::{Cluster, StreamChecker, causes_of, id_of, names_of, wait_until};
+use quorate_tests::{Cluster, StreamChecker, causes_of, id_of, wait_until};
 
 const REASON: &str = "its disk is failing";
 
@@ -28,15 +28,10 @@ async fn an_evicted_node_stays_out_until_it_is_readmitted() {
     }
 
     // A restart does not help: the node is refused with the operator's reason, and both sides log that.
-    cluster.agent_mut("n3").sigkill();
-    cluster.agent_mut("n3").restart();
+    cluster.kill_and_restart(&["n3"]);
     cluster.agent("n3").wait_for_log(&["WARN", "refused by a peer", "Evicted", REASON]).await;
     cluster.agent("n1").wait_for_log(&["WARN", "peer refused", "peer=\"n3\"", "Evicted", REASON]).await;
-    wait_until("n3 to have a view of its own", async || {
-        let view = cluster.agent("n3").view().await.ok().and_then(|response| response.view);
-        view.is_some_and(|view| names_of(&view) == ["n3"])
-    })
-    .await;
+    cluster.agent("n3").wait_for_members(&["n3"]).await;
     assert_eq!(id_of(&cluster.agree(&["n1", "n2"]).await), id_of(&without), "the others are not disturbed");
 
     cluster.agent("n2").client().readmit("n3").await.unwrap();
@@ -60,9 +55,7 @@ async fn an_eviction_survives_a_stop_of_all() {
     for name in ["n1", "n2"] {
         cluster.agent_mut(name).exit().await;
     }
-    for name in ["n1", "n2", "n3"] {
-        cluster.agent_mut(name).restart();
-    }
+    cluster.restart(&["n1", "n2", "n3"]);
     let view = cluster.agree(&["n1", "n2"]).await;
     cluster.agent("n3").wait_for_log(&["refused by a peer", "Evicted", REASON]).await;
     assert_eq!(id_of(&cluster.agree(&["n1", "n2"]).await), id_of(&view));

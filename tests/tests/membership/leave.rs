@@ -5,8 +5,6 @@ use std::time::{Duration, Instant};
 use quorate::v1::{self, CauseKind};
 use quorate_tests::{Cluster, Plan, StreamChecker, causes_of, id_of};
 
-use super::stop;
-
 /// Detection timeout of the agents in these tests. A departure is seen much sooner.
 const DETECT_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -24,7 +22,7 @@ async fn sigterm_is_a_clean_leave() {
     let mut cluster = slow_detection_plan().form().await;
     let checker = StreamChecker::follow(&cluster).await;
     let started = Instant::now();
-    stop(&mut cluster, &["n3"]).await;
+    cluster.stop(&["n3"]).await;
     let exit_time = started.elapsed();
     let view = cluster.agree(&["n1", "n2"]).await;
     check_left(&view, "n3");
@@ -58,7 +56,7 @@ async fn the_controller_leaves_by_command() {
 async fn all_nodes_leave_in_sequence() {
     let mut cluster = Cluster::form(3).await;
     for name in ["n1", "n2", "n3"] {
-        stop(&mut cluster, &[name]).await;
+        cluster.stop(&[name]).await;
         if name != "n3" {
             check_left(&cluster.agree_all().await, name);
         }
@@ -70,7 +68,7 @@ async fn all_nodes_leave_in_sequence() {
 async fn all_nodes_leave_at_once() {
     let mut cluster = Cluster::form(3).await;
     let started = Instant::now();
-    stop(&mut cluster, &["n1", "n2", "n3"]).await;
+    cluster.stop(&["n1", "n2", "n3"]).await;
     println!("all three have ended {:?} after SIGTERM", started.elapsed());
 }
 
@@ -78,7 +76,7 @@ async fn all_nodes_leave_at_once() {
 async fn only_member_leaves_cleanly_with_long_timeouts() {
     let long_timeouts = ["--lease=3s", "--heartbeat=500ms", "--detect-timeout=5s"];
     let mut cluster = Plan::new(1).flags(&long_timeouts).form_quorate().await;
-    stop(&mut cluster, &["n1"]).await;
+    cluster.stop(&["n1"]).await;
     let log = cluster.agent("n1").log();
     assert!(!log.contains("took too long"), "{log}");
 }

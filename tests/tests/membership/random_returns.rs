@@ -9,7 +9,7 @@ use std::{
 use fastrand::Rng;
 use quorate_tests::{Cluster, MAX_WAIT, Plan, Probe, seeded, services::LONG_TIMEOUTS, wait_for, wrong_clock};
 
-use super::{copy, wait_for_all_voters};
+use super::copy;
 
 /// Environment variable that overrides the number of returns.
 const RETURNS_VARIABLE: &str = "QUORATE_RETURNS";
@@ -82,13 +82,11 @@ async fn u5_random_returns_disturb_nobody() {
 impl Machines {
     async fn new(rng: Rng) -> Self {
         let plan = || Plan::new(NODES.len()).quorate().flags(&LONG_TIMEOUTS).flags(&["--damping-min", "1s"]);
-        let mut foreign = plan().start();
-        foreign.quorum_all().await;
-        NODES.into_iter().for_each(|name| foreign.agent_mut(name).sigkill());
+        let mut foreign = plan().start_with_quorum().await;
+        foreign.kill(&NODES);
         let mut plan = plan();
         plan.specs().iter_mut().for_each(|spec| spec.cluster.clone_from(&foreign.agent("n1").spec().cluster));
-        let cluster = plan.start();
-        cluster.quorum_all().await;
+        let cluster = plan.start_with_quorum().await;
         for agent in cluster.agents() {
             copy(&agent.spec().data, &old_copy_path(&agent.spec().data));
         }
@@ -116,7 +114,7 @@ impl Machines {
             self.follow_advice(name, &data, state).await;
         }
         self.cluster.quorum_all().await;
-        wait_for_all_voters(&self.cluster, name).await;
+        self.cluster.wait_for_all_voters(name).await;
     }
 
     fn prepare(&mut self, name: &str, data: &Path, state: ReturnState) {

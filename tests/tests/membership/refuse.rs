@@ -2,7 +2,7 @@
 
 use quorate_tests::{Cluster, StreamChecker, id_of, names_of, wait_until};
 
-use super::{copy, wait_for_view};
+use super::copy;
 
 #[tokio::test]
 async fn an_agent_of_another_cluster_is_refused() {
@@ -30,7 +30,7 @@ async fn newcomer_with_duplicate_name_is_refused() {
     cluster.agent("n1").wait_for_log(&["WARN", "peer refused", "NameTaken"]).await;
     cluster.agent("n2").wait_for_log(&["WARN", "peer refused", "NameTaken"]).await;
     // The newcomer stays alone, and the others continue without a view change.
-    wait_for_view(&newcomer, "the newcomer to be alone", |view| names_of(view) == ["n2"]).await;
+    newcomer.wait_for_members(&["n2"]).await;
     assert_eq!(id_of(&cluster.agree_all().await), id_of(&view));
     assert!(checker.reported_views("n1").is_empty(), "V6");
     checker.verify(&cluster, &[]).await;
@@ -60,10 +60,8 @@ async fn a_copied_data_folder_is_refused() {
     // admitted, the other learns the reason, and the name is in the view once.
     let is_refused = async || [cluster.agent("n2").log(), copy.log()].iter().any(|log| was_refused(log));
     wait_until("one of the two to be refused", is_refused).await;
-    wait_for_view(cluster.agent("n1"), "n1 to be in a view with one n2", |current| {
-        names_of(current) == ["n1", "n2"] && id_of(current) >= id_of(&view)
-    })
-    .await;
+    let has_one_n2 = |current: &quorate::v1::View| names_of(current) == ["n1", "n2"] && id_of(current) >= id_of(&view);
+    cluster.agent("n1").wait_for_view("n1 to be in a view with one n2", has_one_n2).await;
 }
 
 fn was_refused(log: &str) -> bool {

@@ -2,15 +2,13 @@
 
 use quorate_tests::{Cluster, StreamChecker, id_of};
 
-use super::{kill_and_restart, stop};
-
 /// Each of the three agents gets SIGTERM, exits and restarts, with a stream open on each agent throughout.
 #[tokio::test]
 async fn e1_streams_survive_a_rolling_restart() {
     let mut cluster = Cluster::form(3).await;
     let checker = StreamChecker::follow(&cluster).await;
     for name in ["n1", "n2", "n3"] {
-        stop(&mut cluster, &[name]).await;
+        cluster.stop(&[name]).await;
         let view_without = cluster.agree_all().await;
         checker.wait_for_view(&view_without).await;
         let view_with = cluster.restart_and_agree(name).await;
@@ -29,7 +27,7 @@ async fn e1_streams_survive_a_fast_rolling_restart() {
     let mut cluster = Cluster::form(3).await;
     let checker = StreamChecker::follow(&cluster).await;
     for name in ["n3", "n2", "n1"] {
-        stop(&mut cluster, &[name]).await;
+        cluster.stop(&[name]).await;
         cluster.restart_and_agree(name).await;
     }
     checker.verify(&cluster, &[]).await;
@@ -42,10 +40,8 @@ async fn v2_incarnations_rise_after_all_agents_stop() {
     let mut last = id_of(&cluster.agree_all().await);
     let checker = StreamChecker::follow(&cluster).await;
     for _ in 0..2 {
-        stop(&mut cluster, &["n1", "n2", "n3"]).await;
-        for name in ["n1", "n2", "n3"] {
-            cluster.agent_mut(name).restart();
-        }
+        cluster.stop(&["n1", "n2", "n3"]).await;
+        cluster.restart(&["n1", "n2", "n3"]);
         let view = cluster.agree_all().await;
         assert!(id_of(&view).0 > last.0, "V2: {:?} after {last:?}", id_of(&view));
         last = id_of(&view);
@@ -58,7 +54,7 @@ async fn v2_incarnations_rise_after_all_agents_stop() {
 async fn v2_incarnations_rise_after_all_agents_crash() {
     let mut cluster = Cluster::form(3).await;
     let before = id_of(&cluster.agree_all().await);
-    kill_and_restart(&mut cluster, &["n1", "n2", "n3"]);
+    cluster.kill_and_restart(&["n1", "n2", "n3"]);
     let after = id_of(&cluster.agree_all().await);
     assert!(after.0 > before.0, "V2: {after:?} after {before:?}");
 }

@@ -5,8 +5,6 @@ use std::fs;
 use quorate::v1::{ChannelState, LinkState, Node};
 use quorate_tests::{MAX_WAIT, Plan, StreamChecker, services::LONG_TIMEOUTS, wait_for, wait_until};
 
-use super::kill_and_restart;
-
 /// The only seed is down when the others start. Once up, it introduces them to each other.
 #[tokio::test]
 async fn late_seed_merges_all_nodes() {
@@ -40,7 +38,7 @@ async fn saved_addresses_reconnect_nodes_without_a_seed() {
         let is_saved = async || fs::read_to_string(&file).is_ok_and(|text| text.contains(address));
         wait_until(format!("{name} to have saved the address of {other}"), is_saved).await;
     }
-    kill_and_restart(&mut cluster, &["n2", "n3"]);
+    cluster.kill_and_restart(&["n2", "n3"]);
     cluster.agree(&["n2", "n3"]).await;
 }
 

@@ -50,17 +50,13 @@ async fn v7_controller_and_next_in_rank_crash_together() {
     let mut scenario = FaultScenario::start(5, &FAST_RETRY_FLAGS, &rest).await;
     assert_eq!(id_of(&scenario.first_view).1, "n1");
     let killed_at = Instant::now();
-    for name in ["n1", "n2"] {
-        scenario.cluster.agent_mut(name).sigkill();
-    }
+    scenario.cluster.kill(&["n1", "n2"]);
     let view_without = scenario.cluster.agree(&rest).await;
     println!("controller and next killed: {:?} after {:?}", id_of(&view_without), killed_at.elapsed());
     wait_for_frames(&scenario.cluster, &rest, SETTLE_FRAMES).await;
     // One change for both, or one for each when the machine was busy between the two signals.
     scenario.assert_max_views(&rest, 2);
-    for name in ["n1", "n2"] {
-        scenario.cluster.agent_mut(name).restart();
-    }
+    scenario.cluster.restart(&["n1", "n2"]);
     let dropped = ["pinned n1", "pinned n2"];
     let full_view = scenario.end("controller and next killed", &dropped).await;
     assert!(full_view > id_of(&view_without), "V2: {full_view:?} after {:?}", id_of(&view_without));
@@ -76,17 +72,13 @@ async fn v2_view_ids_rise_over_twenty_random_restarts() {
         let mut names = ALL;
         rng.shuffle(&mut names);
         let down = &names[..rng.usize(1..=ALL.len())];
-        for name in down {
-            scenario.cluster.agent_mut(name).sigkill();
-        }
+        scenario.cluster.kill(down);
         // Freshly restarted agents that have not met yet find each other only through a seed.
         let has_seed_left = ALL[..3].iter().any(|seed| !down.contains(seed));
         if rng.bool() && has_seed_left {
             scenario.cluster.agree_all().await;
         }
-        for name in down {
-            scenario.cluster.agent_mut(name).restart();
-        }
+        scenario.cluster.restart(down);
         // Half of the time, the next round begins while the cluster still recovers from this one.
         if rng.bool() || round == 20 {
             let full_view = scenario.cluster.agree_all().await;

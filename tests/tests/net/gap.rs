@@ -107,8 +107,7 @@ impl ProbedCluster {
         let plan = Plan::inside(Lab::new(size, 2)).quorate().flags(&FAST_RETURN_FLAGS);
         let is_soak = soak_duration().is_some();
         let (plan, pause) = if is_soak { (plan, 600) } else { (plan.flags(&LONG_TIMEOUTS), 2_300) };
-        let cluster = plan.start();
-        cluster.quorum_all().await;
+        let cluster = plan.start_with_quorum().await;
         let poll_interval = Duration::from_millis(if is_soak { 1 } else { 20 });
         let (probe, pause) = (Probe::with_streams(poll_interval, &cluster), Duration::from_millis(pause));
         let scenario = Self { cluster, probe, pause, gaps: Vec::new() };
@@ -186,21 +185,17 @@ impl ProbedCluster {
                 victims.iter().for_each(|name| cluster.lab().reconnect(node_number(name)));
             }
             Fault::Kill => {
-                victims.iter().for_each(|name| cluster.agent_mut(name).sigkill());
+                cluster.kill(victims);
                 cluster.quorum_of(rest).await;
-                victims.iter().for_each(|name| cluster.agent_mut(name).restart());
+                cluster.restart(victims);
             }
             Fault::Restart => {
-                victims.iter().for_each(|name| cluster.agent_mut(name).sigkill());
-                victims.iter().for_each(|name| cluster.agent_mut(name).restart());
+                cluster.kill_and_restart(victims);
             }
             Fault::Leave => {
-                victims.iter().for_each(|name| cluster.agent(name).sigterm());
-                for name in victims {
-                    assert!(cluster.agent_mut(name).exit().await.success(), "{name} leaves");
-                }
+                cluster.stop(victims).await;
                 cluster.quorum_of(rest).await;
-                victims.iter().for_each(|name| cluster.agent_mut(name).restart());
+                cluster.restart(victims);
             }
         }
     }

@@ -27,6 +27,6 @@ const SETTLE_FRAMES: u64 = 60;
 const DAMPING_FLAGS: [&str; 4] = ["--damping-max", "10s", "--redial-max", "1s"];
 
 /// Flags with which a failed link is tried again soon, and agents on a busy machine do not lose each other. The last
-/// three are those of [`PATIENT`](quorate_tests::services::PATIENT).
+/// three are those of [`LONG_TIMEOUTS`](quorate_tests::services::LONG_TIMEOUTS).
 const FAST_RETRY_FLAGS: [&str; 5] =
     ["--damping-min=1s", "--redial-max=1s", "--heartbeat=200ms", "--detect-timeout=3s", "--lease=2s"];

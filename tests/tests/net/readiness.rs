@@ -20,8 +20,7 @@ async fn rolling_restart(is_network_late: bool, is_ready: impl AsyncFn(&Agent) -
     for node in [3, 2, 1, 3, 2, 1] {
         let name = format!("n{node}");
         let probe = Probe::start(&cluster);
-        cluster.agent(&name).sigterm();
-        cluster.agent_mut(&name).exit().await;
+        cluster.agent_mut(&name).terminate().await;
         if is_network_late {
             cluster.lab().cut_off(node);
         }
@@ -91,8 +90,7 @@ async fn c5_new_node_is_not_ready_while_seeds_do_not_resolve() {
 async fn c5_q7_node_that_relays_between_voters_may_not_leave() {
     let mut cluster = Plan::inside(Lab::new(3, 1)).flags(&FAST_RETRY_FLAGS).form_quorate().await;
     cluster.wait_for_voters("n1", 3).await;
-    cluster.agent("n3").sigterm();
-    cluster.agent_mut("n3").exit().await;
+    cluster.agent_mut("n3").terminate().await;
     cluster.lab().block_pair(0, [2, 3]);
     cluster.agent_mut("n3").restart();
     cluster.agree(&["n1", "n2", "n3"]).await;

@@ -54,15 +54,13 @@ async fn q5_quorum_returns_soon_after_switch_flaps() {
 #[tokio::test]
 async fn q5_damped_node_counts_when_needed_for_quorum() {
     let mut cluster = start_cluster().await;
-    cluster.agent_mut("n1").sigkill();
-    cluster.agent_mut("n1").restart();
+    cluster.kill_and_restart(&["n1"]);
     cluster.quorum_all().await;
     cluster.agent("n1").sigstop();
     cluster.quorum_of(&["n2", "n3"]).await;
     cluster.agent("n1").sigcont();
     every_pair(&cluster, "up", &ALL, |link| link.channels.iter().any(is_up)).await;
-    cluster.agent_mut("n2").sigkill();
-    cluster.agent_mut("n2").restart();
+    cluster.kill_and_restart(&["n2"]);
     wait_for_sessions(&cluster, "n3").await;
     cluster.quorum_all().await;
 }

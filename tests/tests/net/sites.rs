@@ -125,8 +125,7 @@ async fn h3_isolated_site_loses_ticket_despite_leader_changes() {
     while !shop.sites().contains(&"paris".to_owned()) {
         assert!(start.elapsed() < MAX_WAIT, "the ticket moves to paris");
         let leader = sites.site("berlin").primary().await;
-        sites.site_mut("berlin").agent_mut(&leader).sigkill();
-        sites.site_mut("berlin").agent_mut(&leader).restart();
+        sites.site_mut("berlin").kill_and_restart(&[&leader]);
         sites.site("berlin").quorum_all().await;
     }
     sites.for_each_uplink("berlin", Lab::plug_in);

@@ -104,7 +104,7 @@ async fn c3_cli_fails_over_from_isolated_agent_or_warns() {
 
     let (moved, alone) = (cli.run(&["members"]).await, cluster.cli(&["n3"]).run(&["members"]).await);
     assert!(moved.code == 0 && moved.stdout.contains("n2") && moved.stderr.is_empty(), "{moved:?}");
-    assert!(alone.code == 0 && alone.stderr.contains("may be stale"), "{alone:?}");
+    alone.assert_exit(0, "may be stale");
     let folder = tempfile::tempdir().unwrap();
     let backup = cluster.cli(&["n3"]).run(&["backup", folder.path().join("backup").to_str().unwrap()]).await;
     assert!(backup.stderr.contains("may be stale"), "{backup:?}");

@@ -101,7 +101,7 @@ async fn a_program_that_was_frozen_does_not_renew_the_address() {
     lab.signal_all(1, Signal::STOP);
     let is_gone = async || {
         let before = probe.owners().span_of("n1");
-        probe.looks(POLL_COUNT).await;
+        probe.wait_for_polls(POLL_COUNT).await;
         probe.owners().span_of("n1") == before
     };
     wait_until("the address to be gone for a while", is_gone).await;

@@ -52,23 +52,6 @@ async fn wait_for_voter_grace(client: &Client, value: &str) {
     wait_until(format!("voter_grace to be {value}"), is_set).await;
 }
 
-/// Kills all running agents, starts all agents with or without their data, and waits until all have quorum.
-async fn restart_all(cluster: &mut Cluster, keeps_data: bool) {
-    let names: Vec<_> = cluster.agents().iter().map(|agent| agent.name().to_owned()).collect();
-    for name in &names {
-        if cluster.agent(name).is_running() {
-            cluster.agent_mut(name).sigkill();
-        }
-    }
-    for name in &names {
-        if !keeps_data {
-            fs::remove_dir_all(&cluster.agent(name).spec().data).unwrap();
-        }
-        cluster.agent_mut(name).restart();
-    }
-    cluster.quorum_all().await;
-}
-
 #[tokio::test]
 async fn d1_setting_applies_everywhere_and_survives_crash_of_all() {
     let mut cluster = start_cluster(4).await;
@@ -77,7 +60,7 @@ async fn d1_setting_applies_everywhere_and_survives_crash_of_all() {
     let non_voter = non_voter.into_iter().find(|name| !voters.contains(name)).unwrap();
     let client = cluster.agent(&non_voter).client();
     client.set_setting("voter_grace", "1s").await.unwrap();
-    restart_all(&mut cluster, true).await;
+    cluster.restart_all(true).await;
     for agent in cluster.agents() {
         // The agent's copy may be a moment behind.
         let response = wait_for(format!("the setting at {}", agent.name()), MAX_WAIT, async || {
@@ -107,8 +90,7 @@ async fn invalid_settings_are_refused() {
         let refusal = client.set_setting(name, value).await.unwrap_err();
         assert_eq!(refusal.reason(), Some(&Reason::BadRequest), "{name} {value}");
     }
-    let output = cluster.cli(&["n1"]).run(&["settings", "set", "voter_grace", "8d"]).await;
-    assert!(output.code == 2 && output.stderr.contains("allowed are 1s to 7days"), "{output:?}");
+    cluster.cli(&["n1"]).run(&["settings", "set", "voter_grace", "8d"]).await.assert_exit(2, "allowed are 1s to 7days");
 }
 
 #[tokio::test]
@@ -117,7 +99,7 @@ async fn history_survives_crash_of_all() {
     let start_time = SystemTime::now() - Duration::from_secs(60);
     cluster.agent_mut("n4").sigkill();
     cluster.quorum_of(&["n1", "n2", "n3"]).await;
-    restart_all(&mut cluster, true).await;
+    cluster.restart_all(true).await;
     let is_loss_of_n4 = |record: &v1::HistoryRecord| match &record.kind {
         Some(Kind::View(view)) => view.went == ["n4"] && view.causes.iter().any(|cause| cause.contains("n4")),
         _ => false,
@@ -177,7 +159,7 @@ async fn q2_backup_is_restored_into_running_cluster() {
     let output = cluster.cli(&["n3"]).run(&["backup", file]).await;
     assert_eq!(output.code, 0, "{output:?}");
     let again = cluster.cli(&["n3"]).run(&["backup", file]).await;
-    assert!(again.code == 2 && again.stderr.contains("--force"), "{again:?}");
+    again.assert_exit(2, "--force");
 
     client.set_setting("voter_grace", "5m").await.unwrap();
     wait_for_voter_grace(client, "5m").await;
@@ -222,8 +204,7 @@ async fn invalid_or_foreign_backup_changes_nothing() {
     assert_eq!(client.settings().await.unwrap().header.unwrap().revision, revision, "something was changed");
     let huge = client.restore(&vec![0; 17 * 1024 * 1024], None, false).await.unwrap_err();
     assert_eq!(huge.reason(), Some(&Reason::BadBackup), "{huge}");
-    let output = cluster.cli(&["n1"]).run(&["restore", "/nonexistent", "--yes"]).await;
-    assert!(output.code == 2 && output.stderr.contains("/nonexistent"), "{output:?}");
+    cluster.cli(&["n1"]).run(&["restore", "/nonexistent", "--yes"]).await.assert_exit(2, "/nonexistent");
 }
 
 #[tokio::test]
@@ -234,7 +215,7 @@ async fn q2_new_cluster_restores_backup_of_lost_cluster() {
     let backup = client.backup().await.unwrap();
     let lost = cluster.quorum("n1").await;
     let cursor = cluster_cursor(&cluster, "n1").await;
-    restart_all(&mut cluster, false).await;
+    cluster.restart_all(false).await;
     let refusal = client.restore(&backup, None, false).await.unwrap_err();
     assert_eq!(refusal.reason(), Some(&Reason::BadBackup), "{refusal}");
     assert!(refusal.to_string().contains(&lost.cluster_uid), "{refusal}");
@@ -274,9 +255,7 @@ async fn forced_cluster_from_minority_excludes_old_majority() {
     let refusal = cli.run(&["force-new-cluster", "--cluster-uid", &uid]).await;
     assert!(refusal.code == 5 && refusal.stderr.contains("CLUSTER_STATE"), "with quorum: {refusal:?}");
 
-    for name in ["n1", "n2", "n3"] {
-        cluster.agent_mut(name).sigkill();
-    }
+    cluster.kill(&["n1", "n2", "n3"]);
     cluster.wait_for_minority("n4").await;
     cluster.agree(&["n4", "n5"]).await;
     // The last leader may have sent an entry to only one of them.
@@ -284,7 +263,7 @@ async fn forced_cluster_from_minority_excludes_old_majority() {
     let node = if is_behind { "n5" } else { "n4" };
     let cli = cluster.cli(&[node]);
     let wrong = cli.run(&["force-new-cluster", "--cluster-uid", "0b2a"]).await;
-    assert!(wrong.code == 2 && wrong.stderr.contains(&uid), "{wrong:?}");
+    wrong.assert_exit(2, &uid);
     let output = cli.run(&["force-new-cluster"]).await;
     assert!(output.code == 0 && output.stdout.contains("Nothing was done"), "{output:?}");
     assert!(output.stdout.contains("n1, n2, n3") && output.stdout.contains(&uid), "{output:?}");
@@ -299,9 +278,7 @@ async fn forced_cluster_from_minority_excludes_old_majority() {
     assert_eq!(resume_reason(&cluster, "n5", cursor).await, SnapshotReason::HistoryDropped);
 
     // The old majority comes back, and stops (D4).
-    for name in ["n1", "n2", "n3"] {
-        cluster.agent_mut(name).restart();
-    }
+    cluster.restart(&["n1", "n2", "n3"]);
     for name in ["n1", "n2", "n3"] {
         assert_eq!(cluster.agent_mut(name).exit().await.code(), Some(2));
     }

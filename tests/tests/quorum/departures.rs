@@ -124,11 +124,11 @@ async fn force_is_advised_after_two_voters_lose_their_disks() {
         cluster.agent_mut(name).sigkill();
         fs::remove_dir_all(&cluster.agent(name).spec().data).unwrap();
     }
-    ["n2", "n3"].into_iter().for_each(|name| cluster.agent_mut(name).restart());
+    cluster.restart(&["n2", "n3"]);
     cluster.agree_all().await;
     for name in ["n1", "n2"] {
         let cli = cluster.cli(&[name]);
-        wait_until("the advice", async || cli.run(&["quorum"]).await.stdout.contains("force-new-cluster")).await;
+        cli.wait_for_output(&["quorum"], "force-new-cluster").await;
         wait_until("not ready", async || !cluster.agent(name).is_ready().await).await;
     }
 }

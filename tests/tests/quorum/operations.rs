@@ -27,8 +27,7 @@ async fn leave(cluster: &mut Cluster, name: &str) {
 /// The new machines are there already, and the old ones leave at once, one after the other.
 #[tokio::test]
 async fn q6_old_machines_leave_after_new_ones_have_joined() {
-    let mut cluster = Plan::new(6).flags(&LONG_TIMEOUTS).flags(&["--bootstrap-expect", "3"]).start();
-    cluster.quorum_all().await;
+    let mut cluster = Plan::new(6).flags(&LONG_TIMEOUTS).flags(&["--bootstrap-expect", "3"]).start_with_quorum().await;
     let probe = Probe::start(&cluster);
     for (name, endpoint) in [("n1", "n6"), ("n2", "n5"), ("n3", "n4")] {
         assert!(keeps_quorum(&cluster, endpoint, "--leave", name).await, "{name} may leave");
@@ -49,10 +48,7 @@ async fn q6_old_machines_leave_before_new_ones_join() {
         let seeds: Vec<String> = new.iter().map(|agent| agent.spec().peers[0].1.clone()).collect();
         new.push(cluster.add(name, |spec| spec.seeds.extend(seeds)));
         let joined = new.last().unwrap();
-        wait_until("the new machine to be in the view", async || {
-            joined.view().await.is_ok_and(|response| response.view.is_some_and(|view| view.members.len() == 3))
-        })
-        .await;
+        joined.wait_for_view("the new machine to be in the view", |view| view.members.len() == 3).await;
     }
     for agent in &new {
         let has_quorum = async || agent.client().quorum().await.is_ok_and(|response| response.quorum.unwrap().granted);

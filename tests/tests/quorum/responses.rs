@@ -51,11 +51,7 @@ async fn a_majority_is_lost_and_comes_back() {
     cluster.agent_mut("n2").restart();
     let epoch_after = cluster.quorum_of(&["n1", "n2"]).await;
     assert!(epoch_after > before, "Q2: {epoch_after} after {before}");
-    wait_for("a yes to the command, too", MAX_WAIT, async || {
-        let output = cluster.cli(&["n1"]).run(&["quorum", "-o", "json"]).await;
-        if output.code == 0 { Ok(()) } else { Err(format!("{output:?}")) }
-    })
-    .await;
+    cluster.cli(&["n1"]).wait_for_success(&["quorum", "-o", "json"]).await;
     println!("{}", probe.check());
 }
 
@@ -66,12 +62,8 @@ async fn q2_epochs_rise_after_all_agents_are_killed() {
     let mut last = cluster.quorum_all().await;
     let uid = cluster.quorum("n1").await.cluster_uid;
     for _ in 0..3 {
-        for name in ["n1", "n2", "n3"] {
-            cluster.agent_mut(name).sigkill();
-        }
-        for name in ["n3", "n1", "n2"] {
-            cluster.agent_mut(name).restart();
-        }
+        cluster.kill(&["n1", "n2", "n3"]);
+        cluster.restart(&["n3", "n1", "n2"]);
         let epoch = cluster.quorum_all().await;
         assert!(epoch > last, "Q2: {epoch} after {last}");
         assert_eq!(cluster.quorum("n2").await.cluster_uid, uid, "it is the same cluster");
@@ -106,8 +98,7 @@ async fn a_leader_that_leaves_hands_over_first() {
     let before = cluster.quorum_all().await;
     let leader = cluster.primary().await;
     probe.check();
-    cluster.agent(&leader).sigterm();
-    assert!(cluster.agent_mut(&leader).exit().await.success());
+    cluster.stop(&[&leader]).await;
     let epoch = cluster.quorum_of(&cluster.others(&leader)).await;
     assert!(epoch > before, "Q2");
     println!("SIGTERM {leader}: {}", probe.check());
@@ -169,8 +160,7 @@ async fn voters_change_without_loss_of_quorum() {
 
 #[tokio::test]
 async fn a_voter_that_does_not_come_back_is_replaced() {
-    let mut cluster = Plan::new(4).flags(&["--bootstrap-expect", "3", "--voter-grace", "1s"]).start();
-    cluster.quorum_all().await;
+    let mut cluster = Plan::new(4).flags(&["--bootstrap-expect", "3", "--voter-grace", "1s"]).start_with_quorum().await;
     let lost_voter = cluster.wait_for_voters("n1", 3).await.into_iter().find(|name| name != "n1").unwrap();
     cluster.agent_mut(&lost_voter).sigkill();
     wait_until("another to vote in its place", async || {

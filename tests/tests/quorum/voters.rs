@@ -51,9 +51,7 @@ async fn two_machines_and_witness_survive_any_kill() {
         assert!(epoch > epoch_without, "Q2");
     }
     // The witness starts first, and still does not lead.
-    for name in ["n1", "n2", "n3"] {
-        cluster.agent_mut(name).sigkill();
-    }
+    cluster.kill(&["n1", "n2", "n3"]);
     cluster.agent_mut("n3").restart();
     cluster.agree(&["n3"]).await;
     assert_eq!(cluster.wait_for_minority("n3").await, ["n1", "n2"]);
@@ -187,8 +185,7 @@ async fn d1_a_voter_is_replaced_under_load() {
     }
     probe.check();
     for name in &last {
-        cluster.agent(name).sigterm();
-        assert!(cluster.agent_mut(name).exit().await.success());
+        cluster.stop(&[name]).await;
         let stored = policies(&cluster.agent(name).database().await);
         println!("{name} has {} writes", stored.len());
         let others = stored.iter().filter(|most| **most == 5).count();

@@ -34,13 +34,10 @@ async fn services_keep_running_while_all_agents_restart() {
     begin_maintenance(&cluster).await;
 
     // Stop all agents, which also ends quorum.
-    ALL.iter().for_each(|name| cluster.agent(name).sigterm());
-    for name in ALL {
-        assert!(cluster.agent_mut(name).exit().await.success());
-    }
+    cluster.stop(&ALL).await;
     let shells = || ALL.iter().map(|name| fixture.processes_on(name)).sum::<usize>();
     wait_until("db and web alone to run on", async || shells() == 2).await;
-    ALL.iter().for_each(|name| cluster.agent_mut(name).restart());
+    cluster.restart(&ALL);
     cluster.quorum_all().await;
     cluster.recovered(&ALL, ready_count(5)).await;
     assert_eq!(fixture.lines(), before, "nothing was started, ended or told");
@@ -92,7 +89,7 @@ async fn service_of_lost_node_in_maintenance_awaits_confirmation() {
 #[tokio::test]
 async fn the_status_includes_each_confirmed_decision() {
     let cluster = plan(1).form_quorate().await;
-    let mut stub = recovery_client(cluster.agent("n1")).await;
+    let mut stub = recovery_client(cluster.agent("n1"));
     let actions = [Action::Maintain(v1::Maintenance::default()), Action::EndMaintenance(v1::Maintenance::default())];
     for action in actions.into_iter().cycle().take(200) {
         let request = v1::ControlServiceRequest { action: Some(action) };

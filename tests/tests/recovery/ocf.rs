@@ -149,8 +149,7 @@ async fn u4_restarted_agent_reports_failed_stop_of_earlier_run() {
     apply(cluster.agent("n2"), vec![everywhere]).await.unwrap();
     cluster.recovered(&["n1", "n2"], ready_count(2)).await;
     fs::write(folder.join("busy"), "").unwrap();
-    cluster.agent_mut("n1").sigkill();
-    cluster.agent_mut("n1").restart();
+    cluster.kill_and_restart(&["n1"]);
     let expected = "an earlier run of it has not ended: it cannot be stopped: device busy; if you are sure that it has ended, create ";
     wait_until("the reason is told", async || {
         let status = recovery(cluster.agent("n2")).await.unwrap_or_default();

@@ -156,8 +156,7 @@ async fn a_node_that_leaves_hands_its_services_over_first() {
     let before = start_chain(&fixture, &cluster).await;
     let host = ready(&before)["db"][0].clone();
     fixture.clear_log();
-    cluster.agent(&host).sigterm();
-    assert!(cluster.agent_mut(&host).exit().await.success());
+    cluster.stop(&[&host]).await;
     cluster.recovered(&cluster.others(&host), ready_count(5)).await;
     let lines = fixture.lines();
     assert_order(&lines, &["end web", "end db", "start db"]);

@@ -4,8 +4,8 @@ use quorate::v1::{
     self, ParticipateRequest, ParticipateResponse, Phase, participate_request::Message as RequestMessage,
     participate_response::Message as ResponseMessage,
 };
-use quorate_tests::{Agent, MAX_WAIT, services::*, wait_for};
-use tokio::{sync::mpsc, time::timeout};
+use quorate_tests::{Agent, MAX_WAIT, next_message, services::*, wait_for};
+use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Streaming;
 
@@ -22,20 +22,14 @@ impl Participant {
         let participant =
             v1::Participant { name: name.to_owned(), level, deadline: millis(deadline), ..<_>::default() };
         requests.send(ParticipateRequest { message: Some(RequestMessage::Participant(participant)) }).await.unwrap();
-        let responses =
-            recovery_client(agent).await.participate(ReceiverStream::new(receiver)).await.unwrap().into_inner();
+        let responses = recovery_client(agent).participate(ReceiverStream::new(receiver)).await.unwrap().into_inner();
         Self { requests, responses }
     }
 
     /// Returns the participant's next message, skipping bookmarks.
     async fn next(&mut self) -> ResponseMessage {
         loop {
-            let response = timeout(MAX_WAIT, self.responses.message())
-                .await
-                .expect("in time")
-                .unwrap()
-                .expect("the stream goes on");
-            match response.message.unwrap() {
+            match next_message(&mut self.responses).await.message.unwrap() {
                 ResponseMessage::Bookmark(_) => {}
                 other => return other,
             }
@@ -114,9 +108,5 @@ async fn a15_status_names_the_participant_that_recovery_waits_for() {
     }
     cluster.agent_mut("n3").sigkill();
     slow.expect_order(Phase::Prepare).await;
-    wait_for("status to name it", MAX_WAIT, async || {
-        let status = cluster.cli(&["n2"]).run(&["status"]).await.stdout;
-        if status.contains("recovery waits for the participant slow") { Ok(()) } else { Err(status) }
-    })
-    .await;
+    cluster.cli(&["n2"]).wait_for_output(&["status"], "recovery waits for the participant slow").await;
 }

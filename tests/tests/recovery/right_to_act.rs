@@ -199,7 +199,7 @@ async fn without_quorum_services_end_freeze_or_carry_on() {
     cluster.recovered(&["n1", "n2", "n3"], ready_count(9)).await;
     let last = cluster.primary().await;
     let others: Vec<_> = cluster.others(&last).into_iter().map(str::to_owned).collect();
-    others.iter().for_each(|name| cluster.agent_mut(name).sigkill());
+    cluster.kill(&others);
     cluster.wait_for_minority(&last).await;
     let bytes = |name: &str| fs::metadata(fixture.file(&format!("{name}.{last}"))).map_or(0, |data| data.len());
     let grows = async |name: &str, by: u64| {
@@ -213,7 +213,7 @@ async fn without_quorum_services_end_freeze_or_carry_on() {
     })
     .await;
     wait_until("one is left as it was, one is frozen", async || fixture.processes_on(&last) == 2).await;
-    others.iter().for_each(|name| cluster.agent_mut(name).restart());
+    cluster.restart(&others);
     cluster.quorum_all().await;
     cluster.recovered(&["n1", "n2", "n3"], ready_count(9)).await;
     for name in ["ends", "freezes", "goes-on"] {

@@ -23,7 +23,7 @@ use quorate_tests::{
     wait_for, wait_until,
 };
 
-use crate::support::{THREE_SITES, force_new_cluster, wait_for_copy, wait_for_output};
+use crate::support::{THREE_SITES, force_new_cluster, wait_for_copy};
 
 /// Holds a lock of the cluster of clusters, and checks whether it still does.
 struct LockHolder {
@@ -282,12 +282,9 @@ async fn operator_moves_ticket_after_loss_of_one_of_two_sites() {
 
     sites.site_mut(&voter).agent_mut("n1").sigkill();
     force_new_cluster(&sites, other, &above).await;
-    wait_for_output(
-        &above,
-        &["--at", LEVEL, "service", "why", "shop"],
-        "quorate --at eu free _quorate/services/shop/0",
-    )
-    .await;
+    above
+        .wait_for_output(&["--at", LEVEL, "service", "why", "shop"], "quorate --at eu free _quorate/services/shop/0")
+        .await;
     // The state of the lost site is lost, too.
     let reserved = above.run(&["--at", LEVEL, "free", "--yes", "_quorate/services/shop/0"]).await;
     assert!(reserved.stderr.contains("--all-reserved"), "{reserved:?}");
@@ -307,15 +304,13 @@ async fn departed_site_stays_out_until_rejoin() {
     let mut sites = Sites::form(&THREE_SITES).await;
     let rome = sites.site("rome").cli(&["n1"]);
     rome.stdout(&["--at", LEVEL, "leave", "--yes"]).await;
-    wait_for_output(&rome, &["status"], "change above.rejoin").await;
+    rome.wait_for_output(&["status"], "change above.rejoin").await;
     assert!(!sites.site("rome").agent("n1").log().contains("panicked"));
-    sites.site_mut("rome").agent_mut("n1").sigkill();
-    sites.site_mut("rome").agent_mut("n1").restart();
-    wait_for_output(&rome, &["status"], "change above.rejoin").await;
+    sites.site_mut("rome").kill_and_restart(&["n1"]);
+    rome.wait_for_output(&["status"], "change above.rejoin").await;
     let view = sites.client("berlin").view().await.unwrap().view.unwrap();
     assert_eq!(Vec::from_iter(view.members.into_iter().map(|member| member.node_name)), ["berlin", "paris"]);
     sites.rejoin("rome");
-    sites.site_mut("rome").agent_mut("n1").sigkill();
-    sites.site_mut("rome").agent_mut("n1").restart();
+    sites.site_mut("rome").kill_and_restart(&["n1"]);
     sites.quorum().await;
 }

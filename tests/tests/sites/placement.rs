@@ -8,7 +8,7 @@ use quorate_tests::{
     wait_until,
 };
 
-use crate::support::{THREE_SITES, TICKET, cli, open_shop, wait_for_output, wait_until_healthy};
+use crate::support::{THREE_SITES, TICKET, cli, open_shop};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn h3_token_of_a_service_rises_across_sites() {
@@ -40,10 +40,10 @@ async fn h10_ticket_leaves_failing_site_and_degrades_when_all_fail() {
     shop.wait_for_run_in("berlin").await;
     fs::write(shop.file("berlin"), "").unwrap();
     shop.wait_for_run_in("paris").await;
-    wait_for_output(&rome, &["status"], "berlin: db keeps failing").await;
+    rome.wait_for_output(&["status"], "berlin: db keeps failing").await;
 
     fs::write(shop.file("paris"), "").unwrap();
-    wait_for_output(&rome, &["status"], "shop: degraded").await;
+    rome.wait_for_output(&["status"], "shop: degraded").await;
     assert_ne!(rome.run(&["status", "--check"]).await.code, 0);
     assert_eq!(shop.sites(), ["berlin", "paris"]);
 }
@@ -61,9 +61,9 @@ async fn h10_move_and_failback_skip_site_with_unmet_need() {
     shop.define_ticket(&rome, &format!("{TICKET}needs = ['copy']\nfailback = true\n")).await;
     let process = shop.wait_for_run_in("paris").await;
 
-    let status =
-        wait_for_output(&rome, &["status"], "no other site can take the ticket shop over: berlin: copy is not ready")
-            .await;
+    let status = rome
+        .wait_for_output(&["status"], "no other site can take the ticket shop over: berlin: copy is not ready")
+        .await;
     assert!(status.contains("next: quorate --at eu recovery what-if --drain paris"), "{status}");
     let moved = rome.run(&["--at", LEVEL, "service", "move", "shop", "berlin"]).await;
     assert!(moved.code != 0 && moved.stderr.contains("copy is not ready"), "{moved:?}");
@@ -96,11 +96,11 @@ async fn disabled_or_drained_site_is_no_standby() {
         (&["drain", "n1", "--reason=test"], &["undrain", "n1"], "db can run on no node"),
     ] {
         paris.stdout(change).await;
-        let status = wait_for_output(&berlin, &["status"], expected).await;
+        let status = berlin.wait_for_output(&["status"], expected).await;
         assert!(status.contains("no other site can take the ticket shop over"), "{status}");
         assert_ne!(berlin.run(&["--at", LEVEL, "service", "move", "shop", "paris"]).await.code, 0);
         paris.stdout(undo).await;
-        wait_until_healthy(&berlin).await;
+        berlin.wait_until_healthy().await;
     }
 }
 
@@ -119,15 +119,15 @@ async fn disabled_site_gets_no_ticket_and_last_site_warns_on_leave() {
     let sites = Sites::form(&THREE_SITES).await;
     let (_shop, berlin, paris) = (open_shop(&sites, "").await, cli(&sites, "berlin"), cli(&sites, "paris"));
     paris.stdout(&["service", "disable", "db", "--reason=test"]).await;
-    wait_for_output(&berlin, &["status"], "disabled there").await;
+    berlin.wait_for_output(&["status"], "disabled there").await;
     let output = berlin.run(&["--at", LEVEL, "leave", "--yes"]).await;
     assert!(output.stderr.contains("the ticket shop will run nowhere"), "{output:?}");
-    wait_for_output(
-        &paris,
-        &["--at", LEVEL, "service", "why", "shop"],
-        "paris: its services are stopped or disabled there",
-    )
-    .await;
+    paris
+        .wait_for_output(
+            &["--at", LEVEL, "service", "why", "shop"],
+            "paris: its services are stopped or disabled there",
+        )
+        .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -154,11 +154,11 @@ async fn d4_restore_gives_ticket_new_epoch_and_is_refused_in_maintenance() {
 async fn manual_ticket_neither_moves_in_a_shutdown_nor_prevents_it() {
     let mut sites = Sites::form(&THREE_SITES).await;
     let (shop, berlin) = (open_shop(&sites, "failover = 'manual'\n").await, cli(&sites, "berlin"));
-    wait_until_healthy(&berlin).await;
+    berlin.wait_until_healthy().await;
     let output = berlin.run(&["shutdown", "--yes"]).await;
-    assert!(output.code == 0 && output.stderr.contains("the ticket shop is manual"), "{output:?}");
+    output.assert_exit(0, "the ticket shop is manual");
     sites.site_mut("berlin").agent_mut("n1").exit().await;
-    wait_for_output(&cli(&sites, "paris"), &["--at", LEVEL, "service", "why", "shop"], " free ").await;
+    cli(&sites, "paris").wait_for_output(&["--at", LEVEL, "service", "why", "shop"], " free ").await;
     assert_eq!(shop.sites(), ["berlin"]);
 }
 
@@ -167,12 +167,12 @@ async fn d4_restores_without_a_voter_leave_room_for_tokens_on_both_levels() {
     let (mut sites, shop) = (Sites::form(&[("berlin", 3), ("paris", 1), ("rome", 1)]).await, TicketService::default());
     shop.define_in_all(&sites, &["berlin"]).await;
     let (berlin, backup) = (cli(&sites, "berlin"), shop.file("backup"));
-    wait_until_healthy(&berlin).await;
+    berlin.wait_until_healthy().await;
     let leader = sites.site("berlin").primary().await;
     let other = sites.site("berlin").others(&leader)[0].to_owned();
     sites.site_mut("berlin").agent_mut(&other).sigkill();
     sites.site_mut("rome").agent_mut("n1").sigkill();
-    wait_for_output(&berlin, &["status"], "missing sites: rome").await;
+    berlin.wait_for_output(&["status"], "missing sites: rome").await;
     for level in [&["--at", LEVEL][..], &[]] {
         berlin.stdout(&[level, &["backup", backup.to_str().unwrap()]].concat()).await;
         for _ in 0..5 {

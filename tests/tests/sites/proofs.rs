@@ -9,7 +9,7 @@ use quorate_tests::{
     wait_until,
 };
 
-use crate::support::{THREE_SITES, TICKET, cli, wait_for_output, wait_until_healthy};
+use crate::support::{THREE_SITES, TICKET, cli};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn h10_ticket_waits_for_the_process_of_a_removed_service() {
@@ -23,7 +23,7 @@ async fn h10_ticket_waits_for_the_process_of_a_removed_service() {
     let berlin = cli(&sites, "berlin");
     shop.define_ticket(&berlin, TICKET).await;
     shop.wait_for_run_in("berlin").await;
-    wait_until_healthy(&berlin).await;
+    berlin.wait_until_healthy().await;
 
     let renamed = shop.file("renamed.toml");
     fs::write(&renamed, "services.new = { command = ['sleep', '600'], ticket = 'shop' }").unwrap();
@@ -53,7 +53,7 @@ async fn open_with_failing_stop(sites: &mut Sites, shop: &TicketService) -> Path
     let paris = cli(sites, "paris");
     shop.define_ticket(&paris, TICKET).await;
     shop.wait_for_run_in("berlin").await;
-    wait_until_healthy(&paris).await;
+    paris.wait_until_healthy().await;
     file.with_extension("on")
 }
 
@@ -63,10 +63,10 @@ async fn h10_failed_stop_in_a_restart_holds_the_ticket_after_the_loss_of_its_sit
     open_with_failing_stop(&mut sites, &shop).await;
     let paris = cli(&sites, "paris");
     cli(&sites, "berlin").stdout(&["service", "restart", "disk"]).await;
-    wait_for_output(&paris, &["status"], "shop: degraded").await;
-    wait_for_output(&paris, &["--at", LEVEL, "fence", "list"], "shop/0").await;
+    paris.wait_for_output(&["status"], "shop: degraded").await;
+    paris.wait_for_output(&["--at", LEVEL, "fence", "list"], "shop/0").await;
     sites.site_mut("berlin").agent_mut("n1").sigkill();
-    wait_for_output(&paris, &["--at", LEVEL, "service", "why", "shop"], "confirm-stopped").await;
+    paris.wait_for_output(&["--at", LEVEL, "service", "why", "shop"], "confirm-stopped").await;
     assert_eq!(shop.sites(), ["berlin"]);
 }
 
@@ -76,12 +76,11 @@ async fn h10_failed_stop_holds_the_ticket_through_a_restart_of_the_only_agent() 
     let resource = open_with_failing_stop(&mut sites, &shop).await;
     let paris = cli(&sites, "paris");
     shop.define_ticket(&paris, &TICKET.replace("'berlin', ", "")).await;
-    wait_for_output(&paris, &["--at", LEVEL, "fence", "list"], "shop/0").await;
+    paris.wait_for_output(&["--at", LEVEL, "fence", "list"], "shop/0").await;
     sites.site_mut("berlin").agent_mut("n1").sigkill();
-    wait_for_output(&paris, &["--at", LEVEL, "service", "why", "shop"], "confirm-stopped").await;
+    paris.wait_for_output(&["--at", LEVEL, "service", "why", "shop"], "confirm-stopped").await;
     sites.site_mut("berlin").agent_mut("n1").restart();
-    wait_for_output(&paris, &["--at", LEVEL, "service", "why", "shop"], "in berlin, where disk has failed to stop")
-        .await;
+    paris.wait_for_output(&["--at", LEVEL, "service", "why", "shop"], "in berlin, where disk has failed to stop").await;
     assert_eq!(shop.sites(), ["berlin"]);
     fs::remove_file(resource).unwrap();
     shop.wait_for_run_in("paris").await;
@@ -93,9 +92,9 @@ async fn h3_ticket_with_required_fencing_leaves_a_lost_site_only_after_a_proof()
     let rome = open_with_fencing(&sites, &shop, "rome").await;
     rome.stdout(&["--at", LEVEL, "service", "move", "shop", "paris", "--wait"]).await;
     shop.wait_for_run_in("paris").await;
-    wait_until_healthy(&rome).await;
+    rome.wait_until_healthy().await;
     sites.site_mut("paris").agent_mut("n1").sigkill();
-    wait_for_output(&rome, &["--at", LEVEL, "service", "why", "shop"], "no device can fence a site").await;
+    rome.wait_for_output(&["--at", LEVEL, "service", "why", "shop"], "no device can fence a site").await;
     assert_eq!(shop.sites(), ["berlin", "paris"]);
     rome.stdout(&["--at", LEVEL, "fence", "confirm", "paris", "--yes"]).await;
     shop.wait_for_run_in("berlin").await;
@@ -119,13 +118,13 @@ async fn h10_failed_stop_is_reported_and_holds_ticket_after_site_loss() {
     let resource = open_with_failing_stop(&mut sites, &shop).await;
     let paris = cli(&sites, "paris");
     paris.stdout(&["--at", LEVEL, "service", "move", "shop", "paris"]).await;
-    wait_for_output(&paris, &["status"], "site berlin: service disk has failed to stop").await;
-    wait_for_output(&paris, &["status"], "next: quorate --at eu fence list").await;
+    paris.wait_for_output(&["status"], "site berlin: service disk has failed to stop").await;
+    paris.wait_for_output(&["status"], "next: quorate --at eu fence list").await;
     // The primary records the failed stop within a heartbeat.
-    wait_for_output(&paris, &["--at", LEVEL, "recovery", "what-if", "--fail", "berlin"], "may still run there").await;
+    paris.wait_for_output(&["--at", LEVEL, "recovery", "what-if", "--fail", "berlin"], "may still run there").await;
     sites.site_mut("berlin").agent_mut("n1").sigkill();
     sites.quorum().await;
-    wait_for_output(&paris, &["--at", LEVEL, "service", "why", "shop"], "confirm-stopped").await;
+    paris.wait_for_output(&["--at", LEVEL, "service", "why", "shop"], "confirm-stopped").await;
     assert_eq!(shop.sites(), ["berlin"]);
     fs::remove_file(resource).unwrap();
     paris.stdout(&["--at", LEVEL, "maintenance", "confirm-stopped", "berlin", "--yes"]).await;
@@ -147,7 +146,7 @@ async fn open_with_fencing(sites: &Sites, shop: &TicketService, through: &str) -
 async fn lose_site_with_fencing(sites: &mut Sites, shop: &TicketService) -> Cli {
     let paris = open_with_fencing(sites, shop, "paris").await;
     sites.site_mut("berlin").agent_mut("n1").sigkill();
-    wait_for_output(&paris, &["--at", LEVEL, "fence", "list"], "berlin may still run shop/0").await;
+    paris.wait_for_output(&["--at", LEVEL, "fence", "list"], "berlin may still run shop/0").await;
     paris
 }
 
@@ -159,7 +158,8 @@ async fn h3_rebuilt_site_gives_no_proof() {
     // The runner of the service may still write into the folder.
     fs::rename(&agent.spec().data, agent.spec().data.with_extension("lost")).unwrap();
     agent.restart();
-    wait_for_output(&paris, &["--at", LEVEL, "service", "why", "shop"], "in berlin, which has joined as a new member")
+    paris
+        .wait_for_output(&["--at", LEVEL, "service", "why", "shop"], "in berlin, which has joined as a new member")
         .await;
     assert_eq!(shop.sites(), ["berlin"]);
     paris.stdout(&["--at", LEVEL, "fence", "confirm", "berlin", "--yes"]).await;
@@ -177,7 +177,7 @@ async fn h3_renamed_ticket_waits_for_the_proof_of_its_earlier_name() {
     fs::write(&file, format!("[tickets.new]\n{TICKET}")).unwrap();
     paris.stdout(&[&["--at", LEVEL], &apply[..]].concat()).await;
     let expected = "shop may still run in berlin, which is lost (see `quorate --at eu fence confirm berlin`)";
-    wait_for_output(&paris, &["--at", LEVEL, "service", "why", "new"], expected).await;
+    paris.wait_for_output(&["--at", LEVEL, "service", "why", "new"], expected).await;
     assert_eq!(shop.sites(), ["berlin"]);
     paris.stdout(&["--at", LEVEL, "fence", "confirm", "berlin", "--yes"]).await;
     shop.wait_for_run_in("paris").await;
@@ -193,13 +193,12 @@ async fn h10_new_ticket_of_a_service_waits_for_its_failed_stop() {
         fs::write(&file, format!("[services.disk]\nticket = 'new'\n{kind}")).unwrap();
         cli(&sites, site).stdout(&apply).await;
     }
-    wait_for_output(&paris, &["status"], "disk has failed to stop").await;
+    paris.wait_for_output(&["status"], "disk has failed to stop").await;
     fs::write(&file, "[tickets.new]\nsites = ['paris']").unwrap();
     paris.stdout(&[&["--at", LEVEL], &apply[..]].concat()).await;
-    wait_for_output(&paris, &["--at", LEVEL, "service", "why", "new"], "in berlin, where disk has failed to stop")
-        .await;
+    paris.wait_for_output(&["--at", LEVEL, "service", "why", "new"], "in berlin, where disk has failed to stop").await;
     fs::remove_file(resource).unwrap();
-    wait_for_output(&paris, &["service", "why", "disk"], "disk runs: 1 of 1").await;
+    paris.wait_for_output(&["service", "why", "disk"], "disk runs: 1 of 1").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -229,11 +228,11 @@ async fn h10_ticket_waits_for_a_later_member_of_its_group() {
     fs::write(&file, late).unwrap();
     let plan = berlin.stdout(&["service", "apply", "--yes", "--wait", file.to_str().unwrap()]).await;
     assert!(plan.contains("give it ticket = \"shop\" too"), "{plan}");
-    wait_for_output(&berlin, &["--at", LEVEL, "fence", "list"], "shop/0").await;
+    berlin.wait_for_output(&["--at", LEVEL, "fence", "list"], "shop/0").await;
     berlin.stdout(&["--at", LEVEL, "service", "move", "shop", "paris"]).await;
-    wait_for_output(&cli(&sites, "paris"), &["status"], "service late has failed to stop").await;
+    cli(&sites, "paris").wait_for_output(&["status"], "service late has failed to stop").await;
     fs::remove_file(resource).unwrap();
-    wait_for_output(&berlin, &["--at", LEVEL, "service", "why", "shop"], "late has failed to stop").await;
+    berlin.wait_for_output(&["--at", LEVEL, "service", "why", "shop"], "late has failed to stop").await;
     assert_eq!(shop.sites(), ["berlin"]);
     fs::remove_file(flag.with_extension("on")).unwrap();
     shop.wait_for_run_in("paris").await;
@@ -243,9 +242,9 @@ async fn h10_ticket_waits_for_a_later_member_of_its_group() {
 async fn shutdown_of_a_site_is_a_proof() {
     let (sites, shop) = (Sites::form(&[("berlin", 3), ("paris", 1), ("rome", 1)]).await, TicketService::default());
     let berlin = open_with_fencing(&sites, &shop, "berlin").await;
-    wait_until_healthy(&berlin).await;
+    berlin.wait_until_healthy().await;
     let output = berlin.run(&["shutdown", "--yes"]).await;
-    assert!(output.code == 0 && output.stderr.contains("the ticket shop will move"), "{output:?}");
+    output.assert_exit(0, "the ticket shop will move");
     shop.wait_for_run_in("paris").await;
     assert_eq!(shop.sites(), ["berlin", "paris"]);
 }

@@ -10,7 +10,7 @@ use quorate_tests::{
     wait_until,
 };
 
-use crate::support::{THREE_SITES, TICKET, cli, force_new_cluster, wait_for_copy, wait_for_output, wait_until_healthy};
+use crate::support::{THREE_SITES, TICKET, cli, force_new_cluster, wait_for_copy};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn h3_former_voter_steps_down_on_meeting_its_successor() {
@@ -28,13 +28,13 @@ async fn h3_former_voter_steps_down_on_meeting_its_successor() {
 
     sites.site_mut("berlin").agent_mut("n1").sigkill();
     force_new_cluster(&sites, "paris", &paris).await;
-    wait_for_output(&paris, &["--at", LEVEL, "service", "why", "shop"], " free ").await;
+    paris.wait_for_output(&["--at", LEVEL, "service", "why", "shop"], " free ").await;
     paris.stdout(&["--at", LEVEL, "free", "--all-reserved", "--yes"]).await;
     shop.wait_for_run_in("paris").await;
 
     sites.site_mut("berlin").agent_mut("n1").restart();
-    wait_for_output(&cli(&sites, "berlin"), &["status"], "rejoin").await;
-    wait_for_output(&paris, &["status"], "change above.rejoin on the agents of berlin").await;
+    cli(&sites, "berlin").wait_for_output(&["status"], "rejoin").await;
+    paris.wait_for_output(&["status"], "change above.rejoin on the agents of berlin").await;
     shop.wait_for_run_in("paris").await;
     assert_eq!(shop.sites(), ["berlin", "paris"]);
 }
@@ -62,23 +62,19 @@ async fn standby_with_bad_certificate_files_is_reported_and_does_not_get_the_sea
     let authority = Certificates::new("sites");
     let mut sites = Sites::form_with_tls(&[("berlin", 3), ("paris", 1), ("rome", 1)], &authority).await;
     let berlin = cli(&sites, "berlin");
-    wait_until_healthy(&berlin).await;
+    berlin.wait_until_healthy().await;
     let leader = sites.site("berlin").primary().await;
     let bad = sites.site("berlin").others(&leader)[0].to_owned();
     let file = sites.site("berlin").agent(&bad).spec().data.with_extension("toml");
     fs::write(&file, fs::read_to_string(&file).unwrap().replace("berlin.pem", "missing.pem")).unwrap();
     let plan = berlin.run(&["upgrade", "--run", "--all", "--yes", &bad]).await;
-    assert!(plan.code == 5 && plan.stderr.contains("missing.pem"), "{plan:?}");
+    plan.assert_exit(5, "missing.pem");
 
-    sites.site_mut("berlin").agent_mut(&bad).sigkill();
-    sites.site_mut("berlin").agent_mut(&bad).restart();
+    sites.site_mut("berlin").kill_and_restart(&[&bad]);
     sites.site("berlin").quorum_all().await;
-    wait_for_output(
-        &Cli::new([sites.site("berlin").agent(&leader).socket()]),
-        &["status"],
-        &format!("{bad} cannot represent"),
-    )
-    .await;
+    Cli::new([sites.site("berlin").agent(&leader).socket()])
+        .wait_for_output(&["status"], &format!("{bad} cannot represent"))
+        .await;
     sites.site_mut("berlin").agent_mut(&leader).sigkill();
     sites.site("berlin").wait_for_new_primary(&bad, &leader).await;
     wait_until("the third agent to lead", async || sites.site("berlin").quorum(&bad).await.holder != bad).await;
@@ -97,8 +93,7 @@ async fn h2_ticket_keeps_running_when_only_voting_site_changes_seat() {
     let (process, epoch) = (shop.wait_for_run_in("paris").await, quorum(&sites).await.epoch);
 
     let leader = sites.site("berlin").primary().await;
-    sites.site("berlin").agent(&leader).sigterm();
-    sites.site_mut("berlin").agent_mut(&leader).exit().await;
+    sites.site_mut("berlin").agent_mut(&leader).terminate().await;
     wait_until("the grant of the next seat", async || quorum(&sites).await.epoch > epoch).await;
     assert_eq!(shop.wait_for_run_in("paris").await, process);
 }
@@ -116,5 +111,5 @@ async fn standby_with_files_of_another_ca_reports_mismatch() {
     fs::write(&file, fs::read_to_string(&file).unwrap().replace(&ours, &theirs)).unwrap();
     agent.sigkill();
     agent.restart();
-    wait_for_output(&Cli::new([agent.socket()]), &["status"], "[above.tls] of this agent does not fit").await;
+    Cli::new([agent.socket()]).wait_for_output(&["status"], "[above.tls] of this agent does not fit").await;
 }

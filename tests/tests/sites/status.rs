@@ -9,7 +9,7 @@ use quorate_tests::{
     wait_until,
 };
 
-use crate::support::{THREE_SITES, TICKET, cli, open_shop, wait_for_output, wait_until_healthy};
+use crate::support::{THREE_SITES, TICKET, cli, open_shop};
 
 /// Runs the first command that a text suggests after this label, as it is printed.
 async fn follow_hint(cli: &Cli, text: &str, label: &str, extra_args: &[&str]) {
@@ -21,13 +21,13 @@ async fn follow_hint(cli: &Cli, text: &str, label: &str, extra_args: &[&str]) {
 async fn isolated_site_reports_no_quorum_and_lists_no_ticket() {
     let mut sites = Sites::form(&THREE_SITES).await;
     let (_shop, berlin) = (open_shop(&sites, "").await, cli(&sites, "berlin"));
-    wait_until_healthy(&berlin).await;
+    berlin.wait_until_healthy().await;
     let ticket = &berlin.json(&["status"]).await["above"][0]["tickets"][0];
     assert_eq!((&ticket["site_name"], &ticket["standby"]), (&"berlin".into(), &"paris".into()), "{ticket}");
-    wait_for_output(&berlin, &["sites"], "shop").await;
+    berlin.wait_for_output(&["sites"], "shop").await;
 
     ["paris", "rome"].into_iter().for_each(|site| sites.site_mut(site).agent_mut("n1").sigkill());
-    wait_for_output(&berlin, &["status"], "eu: no quorum, so tickets stop here unless they are in maintenance").await;
+    berlin.wait_for_output(&["status"], "eu: no quorum, so tickets stop here unless they are in maintenance").await;
     assert_ne!(berlin.run(&["status", "--check"]).await.code, 0);
     let listed = berlin.stdout(&["sites"]).await;
     assert!(!listed.contains("shop"), "{listed}");
@@ -38,7 +38,7 @@ async fn hints_for_a_manual_ticket_work_as_printed() {
     let mut sites = Sites::form(&THREE_SITES).await;
     let (shop, paris) = (open_shop(&sites, "failover = 'manual'\n").await, cli(&sites, "paris"));
     sites.site_mut("berlin").agent_mut("n1").sigkill();
-    let explanation = wait_for_output(&paris, &["--at", LEVEL, "service", "why", "shop"], " free ").await;
+    let explanation = paris.wait_for_output(&["--at", LEVEL, "service", "why", "shop"], " free ").await;
     follow_hint(&paris, &paris.stdout(&["status"]).await, "next:", &[]).await;
     follow_hint(&paris, &explanation, "What helps:", &["--yes"]).await;
     shop.wait_for_run_in("paris").await;
@@ -48,7 +48,7 @@ async fn hints_for_a_manual_ticket_work_as_printed() {
 async fn upgrade_plan_of_single_agent_site_lists_stopped_services() {
     let sites = Sites::form(&THREE_SITES).await;
     let (_shop, berlin) = (open_shop(&sites, "").await, cli(&sites, "berlin"));
-    wait_until_healthy(&berlin).await;
+    berlin.wait_until_healthy().await;
     let step = &berlin.json(&["upgrade", "--all", "--end-quorum"]).await["nodes"][0];
     assert_eq!((&step["stopped_services"][0], step["moved_services"].get(0)), (&"db".into(), None), "{step}");
 }
@@ -77,12 +77,12 @@ async fn ticket_output_uses_its_keys_and_keeps_its_description() {
 async fn status_reports_missing_site_after_others_restart() {
     let mut sites = Sites::form(&THREE_SITES).await;
     let (_shop, berlin) = (open_shop(&sites, "").await, cli(&sites, "berlin"));
-    wait_until_healthy(&berlin).await;
+    berlin.wait_until_healthy().await;
     ["rome", "berlin", "paris"].into_iter().for_each(|site| sites.site_mut(site).agent_mut("n1").sigkill());
     for site in ["berlin", "paris"] {
         sites.site_mut(site).agent_mut("n1").restart();
     }
-    wait_for_output(&berlin, &["status"], "missing sites: rome").await;
+    berlin.wait_for_output(&["status"], "missing sites: rome").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -90,16 +90,15 @@ async fn output_at_own_site_level_is_not_about_tickets() {
     let sites = Sites::form(&THREE_SITES).await;
     let berlin = cli(&sites, "berlin");
     let own = sites.site("berlin").agent("n1").client().levels().await.unwrap().remove(0);
-    wait_for_output(&berlin, &["--at", &own, "fence", "list"], "no fence devices are defined").await;
-    wait_for_output(&berlin, &["--at", LEVEL, "fence", "list"], "no ticket needs a proof").await;
+    berlin.wait_for_output(&["--at", &own, "fence", "list"], "no fence devices are defined").await;
+    berlin.wait_for_output(&["--at", LEVEL, "fence", "list"], "no ticket needs a proof").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn restarted_site_never_lists_empty_tickets() {
     let mut sites = Sites::form(&THREE_SITES).await;
     let (_shop, paris) = (open_shop(&sites, "").await, cli(&sites, "paris"));
-    sites.site_mut("paris").agent_mut("n1").sigkill();
-    sites.site_mut("paris").agent_mut("n1").restart();
+    sites.site_mut("paris").kill_and_restart(&["n1"]);
     wait_until("the list of tickets", async || {
         let output = paris.run(&["--at", LEVEL, "service", "list"]).await;
         assert!(output.code != 0 || output.stdout.contains("shop"), "{output:?}");
@@ -123,7 +122,7 @@ async fn plan_warns_of_late_fencing_and_of_a_service_that_leaves_its_ticket() {
         ("paris", "", "another site still runs it under the ticket shop"),
     ] {
         fs::write(&file, format!("[services.db]\ncommand = ['sleep', '600']\n{keys}")).unwrap();
-        wait_for_output(&cli(&sites, site), &["service", "apply", "--dry-run", file.to_str().unwrap()], expected).await;
+        cli(&sites, site).wait_for_output(&["service", "apply", "--dry-run", file.to_str().unwrap()], expected).await;
     }
 }
 
@@ -137,9 +136,9 @@ async fn move_interrupted_by_maintenance_reports_stopped_ticket() {
     shop.define_in_all(&sites, &["paris"]).await;
     let berlin = cli(&sites, "berlin");
     shop.define_ticket(&berlin, TICKET).await;
-    wait_until_healthy(&berlin).await;
+    berlin.wait_until_healthy().await;
     let interrupt = async {
-        wait_for_output(&berlin, &["service", "list"], "stopping").await;
+        berlin.wait_for_output(&["service", "list"], "stopping").await;
         let release = async {
             wait_until("the maintenance", async || {
                 sites.client("berlin").services().await.is_ok_and(|response| !response.maintenance.is_empty())
@@ -159,18 +158,18 @@ async fn move_interrupted_by_maintenance_reports_stopped_ticket() {
 async fn upgrade_refuses_program_without_feature_used_above() {
     let sites = Sites::form(&THREE_SITES).await;
     let paris = cli(&sites, "paris");
-    wait_until_healthy(&paris).await;
+    paris.wait_until_healthy().await;
     paris.stdout(&["--at", LEVEL, "value", "put", "key", "value"]).await;
     let file = sites.site("paris").agent("n1").spec().data.with_extension("toml");
     fs::write(&file, format!("disabled_features = ['value-history']\n{}", fs::read_to_string(&file).unwrap())).unwrap();
-    wait_for_output(&paris, &["upgrade", "--all", "--end-quorum"], "the cluster of clusters uses value-history").await;
+    paris.wait_for_output(&["upgrade", "--all", "--end-quorum"], "the cluster of clusters uses value-history").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn shutdown_warns_of_a_maintenance_and_of_the_loss_of_quorum_above() {
     let mut sites = Sites::form(&THREE_SITES).await;
     let (_shop, berlin) = (open_shop(&sites, "").await, cli(&sites, "berlin"));
-    wait_until_healthy(&berlin).await;
+    berlin.wait_until_healthy().await;
     berlin.stdout(&["--at", LEVEL, "maintenance", "on", "--service", "shop", "--reason=test"]).await;
     // Without --yes the command ends after its warnings.
     let wait_for_warning = async |expected: &str| {
@@ -185,7 +184,7 @@ async fn shutdown_warns_of_a_maintenance_and_of_the_loss_of_quorum_above() {
 async fn check_never_passes_without_the_tickets() {
     let mut sites = Sites::form(&THREE_SITES).await;
     let (_shop, rome) = (open_shop(&sites, "").await, cli(&sites, "rome"));
-    wait_until_healthy(&rome).await;
+    rome.wait_until_healthy().await;
     sites.site_mut("berlin").agent_mut("n1").sigkill();
     wait_until("a failed check", async || {
         let output = rome.run(&["--timeout=1s", "status", "--check"]).await;
@@ -204,5 +203,5 @@ async fn check_fails_while_a_ticket_has_not_started() {
     }
     let rome = cli(&sites, "rome");
     shop.define_ticket(&rome, TICKET).await;
-    wait_for_output(&rome, &["status"], "next: quorate --at eu service why shop").await;
+    rome.wait_for_output(&["status"], "next: quorate --at eu service why shop").await;
 }

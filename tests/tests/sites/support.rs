@@ -41,20 +41,3 @@ pub async fn force_new_cluster(sites: &Sites, site: &str, cli: &Cli) {
     .await;
     cli.stdout(&["--at", LEVEL, "force-new-cluster", "--cluster-uid", &uid]).await;
 }
-
-/// Waits until a command prints this text. Returns its output.
-pub async fn wait_for_output(cli: &Cli, args: &[&str], expected: &str) -> String {
-    wait_for(format!("{args:?} to say {expected:?}"), MAX_WAIT, async || {
-        let output = cli.run(args).await;
-        if output.stdout.contains(expected) { Ok(output.stdout) } else { Err(format!("{output:?}")) }
-    })
-    .await
-}
-
-pub async fn wait_until_healthy(cli: &Cli) {
-    wait_for("a status without problems", MAX_WAIT, async || {
-        let output = cli.run(&["status", "--check"]).await;
-        if output.code == 0 { Ok(()) } else { Err(output.stdout) }
-    })
-    .await;
-}

@@ -5,7 +5,7 @@ use quorate_tests::{
     ticket_service::TicketService,
 };
 
-use crate::support::{THREE_SITES, wait_for_output};
+use crate::support::THREE_SITES;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_ticket_needs_its_copy_and_is_explained_moved_held_and_freed() {
@@ -24,7 +24,7 @@ async fn a_ticket_needs_its_copy_and_is_explained_moved_held_and_freed() {
     shop.wait_for_run_in("paris").await;
     let refused = cli.run(&["--at", LEVEL, "service", "move", "shop", "berlin"]).await;
     assert!(refused.stderr.contains("copy is not ready"), "{refused:?}");
-    wait_for_output(&cli, &["--at", LEVEL, "recovery", "what-if", "--fail", "paris"], "rome").await;
+    cli.wait_for_output(&["--at", LEVEL, "recovery", "what-if", "--fail", "paris"], "rome").await;
     run_above(&["service", "move", "--wait", "shop", "rome"]).await;
     shop.wait_for_run_in("rome").await;
 
@@ -33,7 +33,7 @@ async fn a_ticket_needs_its_copy_and_is_explained_moved_held_and_freed() {
     sites.site_mut("rome").agent_mut("n1").sigkill();
     sites.quorum().await;
     run_above(&["maintenance", "off", "--service", "shop"]).await;
-    wait_for_output(&cli, &["--at", LEVEL, "service", "why", "shop"], "confirm-stopped").await;
+    cli.wait_for_output(&["--at", LEVEL, "service", "why", "shop"], "confirm-stopped").await;
     assert_eq!(shop.sites(), ["paris", "rome"]);
     run_above(&["maintenance", "confirm-stopped", "--yes", "rome"]).await;
     shop.wait_for_run_in("paris").await;

@@ -16,7 +16,7 @@ use quorate_proto::{
     store::v1::{AdmissionRefusal, admission_request::Kind as AdmissionKind},
     v1::EvictNodeRequest,
 };
-use quorate_tests::{Cluster, Output, wait_until, wrong_clock};
+use quorate_tests::{Cluster, wait_until, wrong_clock};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tonic::{Code, transport::Endpoint};
@@ -28,22 +28,13 @@ use crate::support::{
 
 const DAY: i64 = 24 * 3600;
 
-#[track_caller]
-fn assert_fails(output: &Output, code: i32, expected: &str) {
-    assert!(output.code == code && output.stderr.contains(expected), "{output:?}");
-}
-
 fn now() -> i64 {
     UNIX_EPOCH.elapsed().unwrap().as_secs().try_into().unwrap()
 }
 
 /// Kills all agents, and starts the agents in `clocks`, each with its clock ahead by the given seconds.
 fn power_cycle(cluster: &mut Cluster, clocks: &[(&str, i64)]) {
-    for name in ["n1", "n2", "n3", "n4"] {
-        if cluster.agent(name).is_running() {
-            cluster.agent_mut(name).sigkill();
-        }
-    }
+    cluster.kill_all();
     for &(name, seconds) in clocks {
         wrong_clock(cluster.agent_mut(name).spec_mut(), seconds);
         cluster.agent_mut(name).restart();
@@ -59,31 +50,29 @@ async fn a9_an_invitation_admits_one_key_under_one_name() {
     let (mut renamed, mut foreign) = (invitation::decode(&text).unwrap(), invitation::decode(&text).unwrap());
     renamed.node = "n3".into();
     foreign.authority_hash[0] ^= 1;
-    assert_fails(&join(&text[..60], &folder("cut"), &[]).await, 2, "incomplete");
-    assert_fails(&join(&invitation::encode(&renamed), &folder("renamed"), &[]).await, 5, "invitation is unknown");
-    assert_fails(
-        &join(&invitation::encode(&foreign), &folder("foreign"), &["--timeout=1s"]).await,
-        1,
-        "no member admitted",
-    );
+    join(&text[..60], &folder("cut"), &[]).await.assert_exit(2, "incomplete");
+    join(&invitation::encode(&renamed), &folder("renamed"), &[]).await.assert_exit(5, "invitation is unknown");
+    join(&invitation::encode(&foreign), &folder("foreign"), &["--timeout=1s"])
+        .await
+        .assert_exit(1, "no member admitted");
 
     let [a, b] = ["a", "b"].map(folder);
     let (first, second) = tokio::join!(join(&text, &a, &[]), join(&text, &b, &[]));
     let (winner, loser) = if first.code == 0 { (a, second) } else { (b, first) };
-    assert_fails(&loser, 5, "already admitted another key");
+    loser.assert_exit(5, "already admitted another key");
     assert_eq!(join(&text, &winner, &[]).await.code, 0, "the admitted key may ask again");
     cluster.agent_mut("n2").spec_mut().data = winner;
     cluster.agent_mut("n2").restart();
     cluster.quorum_all().await;
-    assert_fails(&cli.run(&["node", "invite", "n2"]).await, 5, "a member has this name");
+    cli.run(&["node", "invite", "n2"]).await.assert_exit(5, "a member has this name");
 
     let cancelled = invite(cluster.agent("n2"), "n3", HOUR).await;
     assert_eq!(cli.json(&["node", "uninvite", "n3"]).await["cancelled"], true);
-    assert_fails(&join(&cancelled, &folder("late"), &[]).await, 5, "invitation is unknown");
+    join(&cancelled, &folder("late"), &[]).await.assert_exit(5, "invitation is unknown");
     let short = invite(cluster.agent("n2"), "n3", Duration::from_secs(1)).await;
     let client = cluster.agent("n1").client();
     wait_until("its expiry", async || client.admission().await.is_ok_and(|all| all.invitations.is_empty())).await;
-    assert_fails(&join(&short, &folder("late"), &[]).await, 5, "has expired");
+    join(&short, &folder("late"), &[]).await.assert_exit(5, "has expired");
     assert_eq!(cli.json(&["node", "keys"]).await["keys"].as_array().unwrap().len(), 2);
     let history = cli.stdout(&["history"]).await;
     for expected in ["node n2 invited", "node n2 admitted by invitation", "node:n2", "invitation of node n3 cancelled"]
@@ -166,7 +155,7 @@ async fn a11_eviction_revokes_and_rotates_the_ca_if_the_node_had_its_key() {
     client.evict("n4", "test").await.unwrap();
     cluster.agent_mut("n4").sigkill();
     wait_until("the revocation", async || client.admission().await.is_ok_and(|all| all.keys.len() == 3)).await;
-    assert_fails(&cluster.cli(&["n2"]).run(&["node", "invite", "n4"]).await, 5, "readmit it first");
+    cluster.cli(&["n2"]).run(&["node", "invite", "n4"]).await.assert_exit(5, "readmit it first");
     client.readmit("n4").await.unwrap();
     invite(cluster.agent("n2"), "n4", HOUR).await;
     fs::remove_file(&cluster.agent("n4").spec().log).unwrap();
@@ -190,9 +179,7 @@ async fn a11_eviction_revokes_and_rotates_the_ca_if_the_node_had_its_key() {
 #[tokio::test]
 async fn a11_node_without_quorum_refuses_node_that_it_evicted() {
     let mut cluster = start_three_voters().await;
-    for name in ["n1", "n3"] {
-        cluster.agent_mut(name).sigkill();
-    }
+    cluster.kill(&["n1", "n3"]);
     cluster.wait_for_minority("n2").await;
     let eviction = EvictNodeRequest { node_name: "n3".into(), reason: "test".into(), end_quorum: true };
     cluster.agent("n2").client().evict_with(eviction).await.unwrap();

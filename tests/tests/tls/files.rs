@@ -23,14 +23,6 @@ fn path_str(path: &Path) -> &str {
     path.to_str().unwrap()
 }
 
-async fn wait_for_status(agent: &Agent, expected: &str) {
-    wait_for(format!("status to say {expected:?}"), MAX_WAIT, async || {
-        let status = Cli::new([agent.socket()]).run(&["status"]).await.stdout;
-        if status.contains(expected) { Ok(()) } else { Err(status) }
-    })
-    .await;
-}
-
 /// Enforces [`ACCOUNTS`]. Returns a key of `monitor`.
 async fn enforce(agent: &Agent) -> String {
     let (cli, file) = (Cli::new([agent.socket()]), agent.spec().log.with_extension("rules"));
@@ -73,8 +65,7 @@ async fn config_check_accepts_usable_files_and_explains_others() {
         let output = check(&pair).await;
         assert!((output.code == 0) == cause.is_empty() && output.stderr.contains(cause), "{cause}: {output:?}");
     }
-    let output = check(&certificates.node("other")).await;
-    assert!(output.code == 2 && output.stderr.contains("this node is n1"), "{output:?}");
+    check(&certificates.node("other")).await.assert_exit(2, "this node is n1");
 }
 
 #[tokio::test]
@@ -98,7 +89,7 @@ async fn a16_member_with_a_certificate_of_a_removed_ca_is_reported() {
     [&old, &new].into_iter().for_each(|authority| fs::write(authority.ca(), format!("{old_ca}{new_ca}")).unwrap());
     let cluster = plan.form().await;
     fs::write(new.ca(), new_ca).unwrap();
-    wait_for_status(cluster.agent("n1"), "a new connection to n2 fails").await;
+    Cli::new([cluster.agent("n1").socket()]).wait_for_output(&["status"], "a new connection to n2 fails").await;
 }
 
 #[tokio::test]
@@ -106,8 +97,7 @@ async fn one_port_serves_keys_and_certificates() {
     let (certificates, plan) = (Certificates::new("ours"), Plan::new(1).quorate());
     let mut plan = plan.flags(&LONG_TIMEOUTS).flags(&["--api-tls-require-certificate=off"]);
     certificates.secure(plan.specs());
-    let cluster = plan.start();
-    cluster.quorum_all().await;
+    let cluster = plan.start_with_quorum().await;
     let n1 = cluster.agent("n1");
     let (key, anonymous) = (enforce(n1).await, options(n1, TlsOptions::new(certificates.ca())));
     assert!(is_served(anonymous.clone().key(&key)).await);
@@ -118,8 +108,7 @@ async fn one_port_serves_keys_and_certificates() {
 #[tokio::test]
 async fn a16_own_ca_serves_api_and_manages_client_certificates() {
     let plan = Plan::new(1).quorate().flags(&LONG_TIMEOUTS).flags(&[OWN_AUTHORITY, "--api-tls-authority=cluster"]);
-    let cluster = plan.start();
-    cluster.quorum_all().await;
+    let cluster = plan.start_with_quorum().await;
     let n1 = cluster.agent("n1");
     let (key, root) = (enforce(n1).await, Cli::new([n1.socket()]));
     let [ca, pem] = ["ca", "pem"].map(|extension| n1.spec().log.with_extension(extension));

@@ -10,13 +10,12 @@ use crate::support::{OWN_AUTHORITY, wait_for_expiry};
 async fn migrate(modes: &[&str], configure: impl Fn(&mut Spec)) -> Cluster {
     let mut cluster = Plan::new(3).flags(&LONG_TIMEOUTS).form_quorate().await;
     let refusal = cluster.cli(&["n1"]).run(&["node", "invite", "n4"]).await;
-    assert!(refusal.code == 5 && refusal.stderr.contains("no CA of its own"), "{refusal:?}");
+    refusal.assert_exit(5, "no CA of its own");
     for mode in modes {
         for name in ["n1", "n2", "n3"] {
             let probe = Probe::with_streams(Duration::from_millis(100), &cluster);
             let agent = cluster.agent_mut(name);
-            agent.sigterm();
-            agent.exit().await;
+            agent.terminate().await;
             agent.spec_mut().flags.retain(|flag| !flag.starts_with("--peer-tls"));
             agent.spec_mut().flags.push(format!("--peer-tls-mode={mode}"));
             configure(agent.spec_mut());

@@ -8,7 +8,7 @@ use std::{
 };
 
 use quorate_tests::{
-    Agent, Cluster, Plan, Spec, StabilityCheck, causes_of, names_of,
+    Agent, Cluster, Plan, Spec, StabilityCheck, causes_of,
     services::LONG_TIMEOUTS,
     slow_disk,
     tls::{Certificates, expired, node},
@@ -32,15 +32,6 @@ async fn has_channel_failure(agent: &Agent, peer: &str, text: &str) -> bool {
     let Ok(response) = agent.client().node(peer).await else { return false };
     let link = response.node.and_then(|node| node.link);
     link.is_some_and(|link| link.channels.iter().any(|channel| channel.last_failure.contains(text)))
-}
-
-/// Waits until the agent is in a view of exactly these members.
-async fn wait_for_members(agent: &Agent, members: &[&str]) {
-    wait_until(format!("a view of {members:?}"), async || {
-        let view = agent.view().await.ok().and_then(|response| response.view);
-        view.is_some_and(|view| names_of(&view) == members)
-    })
-    .await;
 }
 
 #[tokio::test]
@@ -74,12 +65,12 @@ async fn foreign_node_is_refused_and_both_ends_log_reason() {
         .agent("n1")
         .wait_for_log(&["WARN", "peer turned away", "127.0.0.1", "it refused this side's certificate"])
         .await;
-    wait_for_members(&other_ca, &["other-ca"]).await;
+    other_ca.wait_for_members(&["other-ca"]).await;
 
     let plain = cluster.add("plain", |spec| spec.flags.clear());
     plain.wait_for_log(&["WARN", "connection to a peer given up", "it speaks TLS, this side speaks plain text"]).await;
     cluster.agent("n1").wait_for_log(&["WARN", "peer turned away", "it speaks plain text, this side speaks TLS"]).await;
-    wait_for_members(&plain, &["plain"]).await;
+    plain.wait_for_members(&["plain"]).await;
     baseline.verify(&cluster).await;
 }
 
@@ -91,7 +82,7 @@ async fn an_agent_in_tls_is_refused_by_a_cluster_in_plain_text() {
     let secure = cluster.add("secure", |spec| certificates.secure_peers(spec));
     secure.wait_for_log(&["WARN", "connection to a peer given up", "it speaks plain text, this side speaks TLS"]).await;
     cluster.agent("n1").wait_for_log(&["WARN", "peer turned away", "it speaks TLS, this side speaks plain text"]).await;
-    wait_for_members(&secure, &["secure"]).await;
+    secure.wait_for_members(&["secure"]).await;
     baseline.verify(&cluster).await;
 }
 
@@ -129,16 +120,16 @@ async fn an_expired_certificate_is_refused_until_it_is_renewed() {
     let late = cluster.add("late", |spec| {
         spec.flags = certificates.peer_flags(&certificates.issue(&Subject { until, ..node("late") })).to_vec();
     });
-    wait_for_members(&late, &["late"]).await;
+    late.wait_for_members(&["late"]).await;
     wait_until("the certificate to expire", async || SystemTime::now() > until + Duration::from_secs(1)).await;
     cluster.agent_mut("n1").restart();
     cluster.agent("n1").wait_for_log(&["WARN", "peer turned away", "its certificate is expired"]).await;
     late.wait_for_log(&["WARN", "it refused this side's certificate: it is expired, or not valid yet"]).await;
-    wait_for_members(&late, &["late"]).await;
+    late.wait_for_members(&["late"]).await;
 
     let _ = certificates.node("late");
     late.wait_for_log(&["INFO", "certificate files have changed: new connections use them"]).await;
-    wait_for_members(&late, &["late", "n1"]).await;
+    late.wait_for_members(&["late", "n1"]).await;
 }
 
 /// All certificates expire at once, as when they were made on one day and forgotten. Frozen and restarted nodes are

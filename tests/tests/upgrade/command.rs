@@ -46,7 +46,7 @@ async fn bad_config_bad_program_or_missing_voter_blocks_upgrade() {
     let (cli, client) = (cli(&cluster), client(&cluster));
     let assert_refused = async |expected: &str| {
         let output = cli.run(&[&UPGRADE_ARGS[..], &["--all"]].concat()).await;
-        assert!(output.code == 5 && output.stderr.contains(expected), "{output:?}");
+        output.assert_exit(5, expected);
     };
     let before = client.programs(None).await.unwrap().programs;
 
@@ -91,7 +91,7 @@ async fn upgrade_stops_at_failed_node_and_rerun_completes_it() {
     let before = others().await;
 
     let output = cli.run(&[&UPGRADE_ARGS[..], &["--all", "--wait=10s"]].concat()).await;
-    assert!(output.code == 11 && output.stderr.contains(&format!("stopped at {first}")), "{output:?}");
+    output.assert_exit(11, &format!("stopped at {first}"));
     assert!(output.stderr.contains(&format!("{first} is still in maintenance")), "{output:?}");
     assert_eq!((others().await, cluster.agent_mut(&first).exit().await.code()), (before, Some(1)));
 

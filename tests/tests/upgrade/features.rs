@@ -47,8 +47,7 @@ async fn g2_g3_feature_waits_for_all_members_then_refuses_old_releases() {
     cluster.agent_mut("n5").sigkill();
     // A voter and a non-voter do not start on their data, which stays usable.
     for node in ["n2", "n4"] {
-        cluster.agent(node).sigterm();
-        cluster.agent_mut(node).exit().await;
+        cluster.agent_mut(node).terminate().await;
         cluster.agent_mut(node).spec_mut().flags.push(DISABLE_FEATURES.into());
         cluster.agent_mut(node).restart();
         assert_eq!(cluster.agent_mut(node).exit().await.code(), Some(2));

@@ -9,7 +9,6 @@ use quorate_tests::{
     sites::Sites,
     ticket_service::TicketService,
     tls::Certificates,
-    wait_until,
 };
 
 use crate::{load::Load, support::*};
@@ -34,7 +33,7 @@ async fn crash(cluster: &mut Cluster, probe: &Probe) {
     cluster.quorum_all().await;
     cluster.agent_mut(victim).restart();
     cluster.quorum_all().await;
-    wait_until("the cluster is healthy", async || cli(cluster).run(&["status", "--check"]).await.code == 0).await;
+    cli(cluster).wait_until_healthy().await;
     probe.assert_no_gap(&cluster.others(victim));
 }
 
@@ -153,7 +152,7 @@ async fn full_restart_upgrade_keeps_data() {
         assert!(cluster.agent_mut(node).exit().await.success());
         cluster.agent_mut(node).spec_mut().install(agent_program());
     }
-    NODES[..3].iter().for_each(|node| cluster.agent_mut(node).restart());
+    cluster.restart(&NODES[..3]);
 
     assert!(cluster.quorum_all().await > epoch);
     assert_eq!(cluster.quorum("n1").await.cluster_uid, uid);

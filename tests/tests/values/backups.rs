@@ -7,7 +7,7 @@ use crate::support::*;
 
 #[tokio::test]
 async fn d3_truncated_backup_is_refused_and_empty_backup_clears_values() {
-    let cluster = start(plan(1)).await;
+    let cluster = plan(1).start_with_quorum().await;
     let client = client(&cluster);
     let empty = client.backup().await.unwrap();
     put_all(&client, ["a", "b"], &vec![1; MIB / 2]).await;
@@ -25,7 +25,7 @@ async fn d3_truncated_backup_is_refused_and_empty_backup_clears_values() {
 
 #[tokio::test]
 async fn d4_revisions_rise_when_one_backup_is_restored_into_two_new_clusters() {
-    let mut cluster = start(plan(1)).await;
+    let mut cluster = plan(1).start_with_quorum().await;
     let (client, uid) = (client(&cluster), cluster.quorum("n1").await.cluster_uid);
     put_all(&client, ["stock"], b"100").await;
     let backup = client.backup().await.unwrap();
@@ -40,7 +40,7 @@ async fn d4_revisions_rise_when_one_backup_is_restored_into_two_new_clusters() {
 
 #[tokio::test]
 async fn d4_revision_from_before_a_restore_matches_no_other_content() {
-    let mut cluster = start(plan(1)).await;
+    let mut cluster = plan(1).start_with_quorum().await;
     let (client, uid) = (client(&cluster), cluster.quorum("n1").await.cluster_uid);
     let revision = put_all(&client, ["changed", "deleted", "other"], b"precious").await;
     let backup = client.backup().await.unwrap();
@@ -56,14 +56,14 @@ async fn d4_revision_from_before_a_restore_matches_no_other_content() {
 
 #[tokio::test]
 async fn d3_d4_isolated_voter_marks_backup_stale_and_force_skips_revisions() {
-    let mut cluster = start(plan(3)).await;
+    let mut cluster = plan(3).start_with_quorum().await;
     let uid = cluster.quorum("n3").await.cluster_uid;
     put_all(&client(&cluster), ["a"], b"1").await;
     let early = cluster.agent("n3").client().backup().await.unwrap();
     cluster.agent_mut("n3").sigkill();
     cluster.quorum_all().await;
     let lost = put_all(&client(&cluster), ["a"], b"2").await;
-    ["n1", "n2"].iter().for_each(|name| cluster.agent_mut(name).sigkill());
+    cluster.kill(&["n1", "n2"]);
     cluster.agent_mut("n3").restart();
     cluster.wait_for_minority("n3").await;
 
@@ -92,14 +92,14 @@ async fn d3_d4_isolated_voter_marks_backup_stale_and_force_skips_revisions() {
     cluster.agent_mut("n1").restart();
     assert_eq!(cluster.agent_mut("n1").exit().await.code(), Some(2));
     std::fs::remove_file(cluster.agent("n1").spec().data.join("superseded")).unwrap();
-    ["n1", "n2"].iter().for_each(|name| cluster.agent_mut(name).restart());
+    cluster.restart(&["n1", "n2"]);
     assert_eq!(read_all(&client(&cluster)).await["a"], b"2");
 }
 
 #[tokio::test]
 #[ignore = "slow"]
 async fn forced_minority_does_not_stop_agents_that_are_older_than_a_minute() {
-    let cluster = start(plan(3)).await;
+    let cluster = plan(3).start_with_quorum().await;
     let uid = cluster.quorum("n3").await.cluster_uid;
     put_all(&client(&cluster), ["a"], b"1").await;
     // This sleep ages the agents, which is what the test is about.
@@ -119,7 +119,7 @@ async fn forced_minority_does_not_stop_agents_that_are_older_than_a_minute() {
 
 #[tokio::test]
 async fn backup_and_forced_cluster_keep_the_changes_of_every_remaining_voter() {
-    let mut cluster = start(plan(5)).await;
+    let mut cluster = plan(5).start_with_quorum().await;
     let uid = cluster.quorum("n4").await.cluster_uid;
     wait_until("five voters", async || cluster.voters("n4").await.len() == 5).await;
     cluster.agent_mut("n4").sigkill();
@@ -130,8 +130,8 @@ async fn backup_and_forced_cluster_keep_the_changes_of_every_remaining_voter() {
         cluster.agent("n5").client().backup().await.unwrap();
     }
     // After its restart, n5 is no leader that could update n4.
-    ["n1", "n2", "n3", "n5"].iter().for_each(|name| cluster.agent_mut(name).sigkill());
-    ["n4", "n5"].iter().for_each(|name| cluster.agent_mut(name).restart());
+    cluster.kill(&["n1", "n2", "n3", "n5"]);
+    cluster.restart(&["n4", "n5"]);
     let force = async |name, dry_run| cluster.agent(name).client().force_new_cluster(&uid, dry_run).await;
     for dry_run in [true, false] {
         let is_refused =
@@ -150,8 +150,8 @@ async fn backup_and_forced_cluster_keep_the_changes_of_every_remaining_voter() {
 
 #[tokio::test]
 async fn backup_and_values_are_current_while_sessions_wait_for_voter() {
-    let mut cluster = start(plan(3).flags(&["--voter-grace=1h"])).await;
-    ["n1", "n2"].iter().for_each(|name| cluster.agent_mut(name).sigkill());
+    let mut cluster = plan(3).flags(&["--voter-grace=1h"]).start_with_quorum().await;
+    cluster.kill(&["n1", "n2"]);
     cluster.agent_mut("n2").restart();
     let client = cluster.agent("n3").client();
     let is_current = |file: Vec<u8>| !quorate_backup::verify(file.as_slice()).unwrap().stale;
@@ -168,10 +168,10 @@ async fn backup_and_values_are_current_while_sessions_wait_for_voter() {
 
 #[tokio::test]
 async fn q1_two_forces_at_once_give_one_cluster() {
-    let mut cluster = start(plan(5)).await;
+    let mut cluster = plan(5).start_with_quorum().await;
     let old = cluster.quorum("n4").await.cluster_uid;
     wait_until("five voters", async || cluster.voters("n4").await.len() == 5).await;
-    ["n1", "n2", "n3"].iter().for_each(|name| cluster.agent_mut(name).sigkill());
+    cluster.kill(&["n1", "n2", "n3"]);
     cluster.agree(&["n4", "n5"]).await;
     wait_until("one new cluster", async || {
         let forces = ["n4", "n5"].map(|name| cluster.agent(name).client().force_new_cluster(&old, false));
@@ -187,7 +187,7 @@ async fn q1_two_forces_at_once_give_one_cluster() {
 async fn backup_skips_non_voter_endpoint() {
     let mut plan = Plan::new(2).flags(&["--bootstrap-expect=1"]).flags(&LONG_TIMEOUTS);
     plan.specs()[1].flags.push("--vote=never".into());
-    let cluster = start(plan).await;
+    let cluster = plan.start_with_quorum().await;
     put_all(&client(&cluster), ["a"], b"1").await;
     let both = Client::new(ClientOptions::new(["n2", "n1"].map(|name| cluster.agent(name).api()))).unwrap();
     assert_eq!(quorate_backup::verify(both.backup().await.unwrap().as_slice()).unwrap().value_count, Some(1));
@@ -195,7 +195,7 @@ async fn backup_skips_non_voter_endpoint() {
 
 #[tokio::test]
 async fn failed_job_stays_due_when_a_restore_renumbers_its_claim() {
-    let mut cluster = start(plan(1)).await;
+    let mut cluster = plan(1).start_with_quorum().await;
     let (client, uid) = (client(&cluster), cluster.quorum("n1").await.cluster_uid);
     let job = ["once", "job", "--every=100years", "--retry", "--", "sh", "-c", "exit 7"];
     assert_eq!(cluster.cli(&["n1"]).run(&job).await.code, 7);
@@ -210,9 +210,9 @@ async fn failed_job_stays_due_when_a_restore_renumbers_its_claim() {
 async fn delayed_forced_cluster_takes_no_data_from_returned_voters() {
     let mut plan = plan(3);
     let disk = quorate_tests::BrokenDisk::attach(&mut plan.specs()[2]);
-    let mut cluster = start(plan).await;
+    let mut cluster = plan.start_with_quorum().await;
     let uid = cluster.quorum("n3").await.cluster_uid;
-    ["n1", "n2"].iter().for_each(|name| cluster.agent_mut(name).sigkill());
+    cluster.kill(&["n1", "n2"]);
     cluster.wait_for_minority("n3").await;
     wait_until("a dry run", async || cluster.agent("n3").client().force_new_cluster("", true).await.is_ok()).await;
     disk.fail_syncs();
@@ -221,7 +221,7 @@ async fn delayed_forced_cluster_takes_no_data_from_returned_voters() {
         quorum.force_new_cluster(v1::ForceNewClusterRequest { cluster_uid: uid.clone(), dry_run: false }).await;
     // A write of the log may find the disk broken first. The call is then refused.
     let is_pending = !forced.as_ref().is_err_and(|error| error.code() == tonic::Code::FailedPrecondition);
-    ["n1", "n2"].iter().for_each(|name| cluster.agent_mut(name).restart());
+    cluster.restart(&["n1", "n2"]);
     let returned = cluster.agent("n1").client();
     wait_until("a write", async || returned.put_value("later", "1").await.is_ok()).await;
     disk.repair();
@@ -238,11 +238,11 @@ async fn delayed_forced_cluster_takes_no_data_from_returned_voters() {
 
 #[tokio::test]
 async fn d4_epoch_stays_near_clock_after_restores_and_force() {
-    let mut cluster = start(plan(3)).await;
+    let mut cluster = plan(3).start_with_quorum().await;
     let (client, uid) = (cluster.agent("n1").client().clone(), cluster.quorum("n1").await.cluster_uid);
     let backup = client.backup().await.unwrap();
     client.restore(&backup, None, false).await.unwrap();
-    ["n2", "n3"].iter().for_each(|name| cluster.agent_mut(name).sigkill());
+    cluster.kill(&["n2", "n3"]);
     wait_until("a forced cluster", async || client.force_new_cluster(&uid, false).await.is_ok()).await;
     cluster.quorum_of(&["n1"]).await;
     client.restore(&backup, Some(&uid), false).await.unwrap();
@@ -252,9 +252,9 @@ async fn d4_epoch_stays_near_clock_after_restores_and_force() {
 
 #[tokio::test]
 async fn status_is_clean_only_when_a_forced_cluster_has_copied_its_data() {
-    let mut cluster = start(plan(3)).await;
+    let mut cluster = plan(3).start_with_quorum().await;
     let uid = cluster.quorum("n3").await.cluster_uid;
-    ["n1", "n2"].iter().for_each(|name| cluster.agent_mut(name).sigkill());
+    cluster.kill(&["n1", "n2"]);
     let survivor = cluster.agent("n3").client().clone();
     wait_until("a forced cluster", async || survivor.force_new_cluster(&uid, false).await.is_ok()).await;
     put_all(&survivor, ["a"], b"1").await;
@@ -266,7 +266,7 @@ async fn status_is_clean_only_when_a_forced_cluster_has_copied_its_data() {
     }
     cluster.quorum_all().await;
     let cli = cluster.cli(&["n1", "n2", "n3"]);
-    wait_until("a clean status", async || cli.run(&["status", "--check"]).await.code == 0).await;
+    cli.wait_until_healthy().await;
     cluster.agent_mut("n3").sigkill();
     cluster.quorum_all().await;
     assert_eq!(read_all(&client(&cluster)).await["a"], b"1");
@@ -274,7 +274,7 @@ async fn status_is_clean_only_when_a_forced_cluster_has_copied_its_data() {
 
 #[tokio::test]
 async fn c2_retry_after_a_restore_into_a_new_cluster_changes_nothing() {
-    let mut cluster = start(plan(1)).await;
+    let mut cluster = plan(1).start_with_quorum().await;
     let (client, uid) = (client(&cluster), cluster.quorum("n1").await.cluster_uid);
     let first = v1::PutValueRequest { request_id: "first".to_owned(), ..put("a", "old") };
     stub(&cluster, "n1").put_value(first.clone()).await.unwrap();
@@ -288,7 +288,7 @@ async fn c2_retry_after_a_restore_into_a_new_cluster_changes_nothing() {
 
 #[tokio::test]
 async fn d3_restore_that_would_change_the_voters_warns() {
-    let (cluster, folder) = (start(plan(1)).await, tempfile::tempdir().unwrap());
+    let (cluster, folder) = (plan(1).start_with_quorum().await, tempfile::tempdir().unwrap());
     let (cli, file) = (cluster.cli(&["n1"]), folder.path().join("backup").display().to_string());
     cli.stdout(&["backup", &file]).await;
     let warns = async || cli.run(&["restore", &file, "--dry-run"]).await.stderr.contains("chooses voters differently");

@@ -5,22 +5,17 @@ use std::time::Duration;
 
 use futures_util::{StreamExt, future::join_all};
 use quorate::{
-    Client, ClientOptions, Error, Reason, SessionOptions, ValueWatchOptions,
+    Client, Error, Reason, SessionOptions, ValueWatchOptions,
     v1::{
         ChangeValuesRequest, LockClaim, SnapshotReason, ValueCondition, ValueEdit, value_condition::Condition,
         value_edit::Edit, watch_values_response::Message,
     },
 };
-use quorate_tests::{Cluster, MAX_WAIT, wait_for, wait_until};
+use quorate_tests::{MAX_WAIT, wait_for, wait_until};
 
-use crate::support::{MIB, plan, start};
+use crate::support::{MIB, plan};
 
 const ALL: [&str; 3] = ["n1", "n2", "n3"];
-
-/// Returns a client whose timeout lets busy disks write large values.
-async fn client(cluster: &Cluster, first: &str) -> Client {
-    Client::new(ClientOptions::new(cluster.endpoints(first)).call_timeout(MAX_WAIT)).unwrap()
-}
 
 fn unchanged(path: &str, revision: u64) -> ValueCondition {
     ValueCondition { path: path.into(), condition: Some(Condition::ModifiedRevision(revision)) }
@@ -40,18 +35,17 @@ fn reason<T>(result: Result<T, Error>) -> Option<Reason> {
 
 #[tokio::test]
 async fn values_survive_crash_of_all_agents() {
-    let mut cluster = start(plan(3)).await;
-    let n1 = client(&cluster, "n1").await;
+    let mut cluster = plan(3).start_with_quorum().await;
+    let n1 = cluster.client("n1");
     let large = vec![7; MIB];
     let first = n1.put_value("a/large", large.clone()).await.unwrap().modified_revision;
     n1.put_value("a/small", "1").await.unwrap();
     let second = n1.put_value("a/small", "2").await.unwrap().modified_revision;
     assert_eq!(second, first + 2);
     assert_eq!(reason(n1.put_value("a/huge", vec![7; MIB + 1]).await), Some(Reason::BadRequest));
-    ALL.iter().for_each(|name| cluster.agent_mut(name).sigkill());
-    ALL.iter().for_each(|name| cluster.agent_mut(name).restart());
+    cluster.kill_and_restart(&ALL);
     cluster.quorum_all().await;
-    let n2 = client(&cluster, "n2").await;
+    let n2 = cluster.client("n2");
     assert_eq!(read(&n2, "a/large").await, Some(large));
     let small = n2.value("a/small").await.unwrap().unwrap();
     assert_eq!(
@@ -66,8 +60,8 @@ async fn values_survive_crash_of_all_agents() {
 
 #[tokio::test]
 async fn several_values_change_together_or_not_at_all() {
-    let cluster = start(plan(3)).await;
-    let client = client(&cluster, "n3").await;
+    let cluster = plan(3).start_with_quorum().await;
+    let client = cluster.client("n3");
     let change = async |conditions, edits| {
         client.change_values(ChangeValuesRequest { conditions, edits, ..<_>::default() }).await
     };
@@ -85,7 +79,7 @@ async fn several_values_change_together_or_not_at_all() {
 
 #[tokio::test]
 async fn s1_paused_writer_that_lost_its_lock_changes_nothing() {
-    let cluster = start(plan(3)).await;
+    let cluster = plan(3).start_with_quorum().await;
     let cli = cluster.cli(&ALL);
     // The writer is a separate process, which is suspended while it holds the lock.
     let mut writer = cli.follow(&["lock", "job", "--ttl", "5s"]);
@@ -93,22 +87,22 @@ async fn s1_paused_writer_that_lost_its_lock_changes_nothing() {
     let held = format!("job={}.{}", token["epoch"], token["counter"]);
     cli.stdout(&["value", "put", "result", "first", "--held", &held]).await;
     writer.pause();
-    let next = client(&cluster, "n2").await.open_session(SessionOptions::new()).await.unwrap();
+    let next = cluster.client("n2").open_session(SessionOptions::new()).await.unwrap();
     let lock = next.lock(LockClaim { path: "job".into(), ..<_>::default() }).await.unwrap();
-    let client = client(&cluster, "n3").await;
+    let client = cluster.client("n3");
     client.put_value_if("result", "second", vec![lock.condition()]).await.unwrap();
     let late = cli.run(&["value", "put", "result", "late", "--held", &held]).await;
-    assert!(late.code == 5 && late.stderr.contains("NAME_NOT_HELD"), "{late:?}");
+    late.assert_exit(5, "NAME_NOT_HELD");
     assert_eq!(read(&client, "result").await.unwrap(), b"second");
 }
 
 #[tokio::test]
 async fn e1_value_watch_resumes_at_another_agent_without_gap() {
-    let mut cluster = start(plan(3)).await;
-    let writer = client(&cluster, "n1").await;
+    let mut cluster = plan(3).start_with_quorum().await;
+    let writer = cluster.client("n1");
     writer.put_value("w/0", "0").await.unwrap();
     writer.put_value("other", "0").await.unwrap();
-    let mut watch = client(&cluster, "n3").await.watch_values(ValueWatchOptions::new("w/")).unwrap();
+    let mut watch = cluster.client("n3").watch_values(ValueWatchOptions::new("w/")).unwrap();
     let (mut received, mut numbers) = (vec![], 1..=60_u32);
     while received.len() <= 60 {
         if let Some(number) = numbers.next() {
@@ -134,8 +128,8 @@ async fn e1_value_watch_resumes_at_another_agent_without_gap() {
 /// The log no longer reaches back far enough, so the node gets a copy of the values themselves.
 #[tokio::test]
 async fn a_node_with_an_empty_disk_gets_all_values() {
-    let mut cluster = start(plan(3)).await;
-    let n1 = client(&cluster, "n1").await;
+    let mut cluster = plan(3).start_with_quorum().await;
+    let n1 = cluster.client("n1");
     for number in 0..100_u8 {
         n1.put_value(&format!("large/{number}"), vec![number; MIB]).await.unwrap();
     }
@@ -155,7 +149,7 @@ async fn a_node_with_an_empty_disk_gets_all_values() {
     .await;
     // Without n1, the new n3 is needed for quorum, and must have all values.
     cluster.agent_mut("n1").sigkill();
-    let n3 = client(&cluster, "n3").await;
+    let n3 = cluster.client("n3");
     wait_until("the two go on", async || n3.put_value("after", "1").await.is_ok()).await;
     for number in [0, 50, 99_u8] {
         assert_eq!(read(&n3, &format!("large/{number}")).await, Some(vec![number; MIB]));
@@ -164,7 +158,7 @@ async fn a_node_with_an_empty_disk_gets_all_values() {
 
 #[tokio::test]
 async fn once_job_runs_once_per_period() {
-    let cluster = start(plan(3)).await;
+    let cluster = plan(3).start_with_quorum().await;
     let cli = cluster.cli(&ALL);
     let folder = tempfile::tempdir().unwrap();
     let log = folder.path().join("log");
@@ -183,15 +177,15 @@ async fn once_job_runs_once_per_period() {
     let failing = ["once", "failing", "--every", "1h", "--retry", "--", "sh", "-c", "exit 3"];
     assert_eq!(cli.run(&failing).await.code, 3);
     assert_eq!(cli.run(&failing).await.code, 3, "the next one may run it");
-    let client = client(&cluster, "n1").await;
+    let client = cluster.client("n1");
     assert!(client.first_in_period("p", Duration::from_secs(3600), "a").await.unwrap());
     assert!(!client.first_in_period("p", Duration::from_secs(3600), "b").await.unwrap());
 }
 
 #[tokio::test]
 async fn backup_contains_and_restores_all_values() {
-    let cluster = start(plan(3)).await;
-    let n1 = client(&cluster, "n1").await;
+    let cluster = plan(3).start_with_quorum().await;
+    let n1 = cluster.client("n1");
     for number in 0..5_u8 {
         n1.put_value(&format!("v/{number}"), vec![number; MIB / 2]).await.unwrap();
     }
@@ -220,22 +214,22 @@ async fn backup_contains_and_restores_all_values() {
     damaged[middle] ^= 1;
     std::fs::write(file, &damaged).unwrap();
     let refused = cli.run(&["restore", file, "--yes"]).await;
-    assert!(refused.code == 2 && refused.stderr.contains("BAD_BACKUP"), "{refused:?}");
+    refused.assert_exit(2, "BAD_BACKUP");
     assert_eq!(n1.values("").await.unwrap().values.len(), 5);
 }
 
 /// A value of empty lines resembles very many fields of a protobuf message.
 #[tokio::test]
 async fn values_that_resemble_protobuf_do_not_break_links() {
-    let cluster = start(plan(3)).await;
-    let (lines, n2) = (vec![b'\n'; MIB], client(&cluster, "n2").await);
+    let cluster = plan(3).start_with_quorum().await;
+    let (lines, n2) = (vec![b'\n'; MIB], cluster.client("n2"));
     n2.put_value("lines", lines.clone()).await.unwrap();
     let session = n2.open_session(SessionOptions::new()).await.unwrap();
     let bind = |number: usize| session.bind(Box::leak(format!("lines/{number}").into_boxed_str()), vec![b'\n'; 65_536]);
     let bound = join_all((0..12).map(bind)).await;
     assert!(bound.into_iter().all(|bound| bound.is_ok()));
     for name in ALL {
-        let client = client(&cluster, name).await;
+        let client = cluster.client(name);
         assert_eq!(read(&client, "lines").await.as_ref(), Some(&lines));
         assert_eq!(client.name("lines/11").await.unwrap().bindings[0].value.len(), 65_536);
     }

@@ -33,7 +33,7 @@ fn change_bits(file: &Path, needle: &[u8], rng: &mut fastrand::Rng) {
 
 /// Damages the files of a node one after the other, and compares each of its responses with the state at that revision.
 async fn damage_each(damage: Damage) {
-    let (mut cluster, (_, mut rng)) = (start(plan(3)).await, seeded("damage"));
+    let (mut cluster, (_, mut rng)) = (plan(3).start_with_quorum().await, seeded("damage"));
     let (mut state, mut states) = (BTreeMap::new(), BTreeMap::from([(0, BTreeMap::new())]));
     for (round, name) in FILES.into_iter().enumerate() {
         let node = ["n1", "n2", "n3"][round % 3];
@@ -45,7 +45,7 @@ async fn damage_each(damage: Damage) {
         wait_for_catch_up(&cluster, node, &states).await;
         // An orderly stop moves everything from the journal to the other files.
         if name.ends_with("redb") {
-            stop(&mut cluster, node).await;
+            cluster.agent_mut(node).terminate().await;
         } else {
             cluster.agent_mut(node).sigkill();
         }
@@ -106,7 +106,7 @@ async fn d2_old_files_are_reported_and_repaired() {
 
 #[tokio::test]
 async fn d2_damage_under_a_running_agent_is_repaired_without_an_operator() {
-    let cluster = start(plan(3).flags(&["--cache-mib=1"])).await;
+    let cluster = plan(3).flags(&["--cache-mib=1"]).start_with_quorum().await;
     let (client, value) = (client(&cluster), [content(0), vec![0; MIB / 2]].concat());
     put_each(&client, 0..6, &value).await;
     let expected = read_all(&client).await;
@@ -128,12 +128,12 @@ async fn d2_damage_under_a_running_agent_is_repaired_without_an_operator() {
 
 #[tokio::test]
 async fn d2_only_voter_whose_log_is_behind_its_values_confirms_no_write() {
-    let mut cluster = start(plan(1)).await;
+    let mut cluster = plan(1).start_with_quorum().await;
     put_all(&client(&cluster), ["a"], b"1").await;
     let files = FILES[1..4].iter().map(|name| cluster.agent("n1").spec().data.join(name));
     let old: Vec<_> = files.rev().map(|file| (fs::read(&file).unwrap(), file)).collect();
     put_all(&client(&cluster), ["a"], b"2").await;
-    stop(&mut cluster, "n1").await;
+    cluster.agent_mut("n1").terminate().await;
     old.into_iter().for_each(|(bytes, file)| fs::write(file, bytes).unwrap());
     cluster.agent_mut("n1").restart();
     cluster.agent("n1").wait_for_log(&["database.redb is damaged", "which this node has applied"]).await;
@@ -142,7 +142,7 @@ async fn d2_only_voter_whose_log_is_behind_its_values_confirms_no_write() {
 
 #[tokio::test]
 async fn d2_deleted_or_replaced_file_is_reported_and_backup_works() {
-    let cluster = start(plan(1)).await;
+    let cluster = plan(1).start_with_quorum().await;
     put_all(&client(&cluster), ["a"], b"1").await;
     fs::remove_file(cluster.agent("n1").spec().data.join("values.redb")).unwrap();
     let [journal, copy] = ["database.journal", "copy"].map(|name| cluster.agent("n1").spec().data.join(name));
@@ -156,7 +156,7 @@ async fn d2_deleted_or_replaced_file_is_reported_and_backup_works() {
 
 #[tokio::test]
 async fn d2_unverifiable_journal_is_reported() {
-    let mut cluster = start(plan(1)).await;
+    let mut cluster = plan(1).start_with_quorum().await;
     put_all(&client(&cluster), ["a"], b"1").await;
     cluster.agent_mut("n1").sigkill();
     fs::remove_file(cluster.agent("n1").spec().data.join("database.watermark")).unwrap();
@@ -167,9 +167,9 @@ async fn d2_unverifiable_journal_is_reported() {
 
 #[tokio::test]
 async fn d2_old_file_under_a_running_agent_is_repaired_without_an_operator() {
-    let mut cluster = start(plan(3).flags(&["--cache-mib=1"])).await;
+    let mut cluster = plan(3).flags(&["--cache-mib=1"]).start_with_quorum().await;
     let (client, file) = (client(&cluster), cluster.agent("n2").spec().data.join(FILES[0]));
-    stop(&mut cluster, "n2").await;
+    cluster.agent_mut("n2").terminate().await;
     let old = fs::read(&file).unwrap();
     cluster.agent_mut("n2").restart();
     cluster.quorum_all().await;
@@ -182,21 +182,20 @@ async fn d2_old_file_under_a_running_agent_is_repaired_without_an_operator() {
 
 #[tokio::test]
 async fn d2_only_voter_reports_its_damage_again_after_a_restart() {
-    let mut cluster = start(plan(1)).await;
+    let mut cluster = plan(1).start_with_quorum().await;
     put_all(&client(&cluster), ["a"], b"1").await;
     cluster.agent_mut("n1").sigkill();
     fs::write(cluster.agent("n1").spec().data.join("values.redb"), "").unwrap();
     for _ in 0..2 {
         cluster.agent_mut("n1").restart();
-        let is_reported = async || cluster.cli(&["n1"]).run(&["status"]).await.stdout.contains("set-aside-");
-        wait_until("a report", is_reported).await;
+        cluster.cli(&["n1"]).wait_for_output(&["status"], "set-aside-").await;
         cluster.agent_mut("n1").sigkill();
     }
 }
 
 #[tokio::test]
 async fn d2_truncated_values_are_reported_without_a_read() {
-    let cluster = start(plan(3)).await;
+    let cluster = plan(3).start_with_quorum().await;
     put_all(&client(&cluster), ["a"], &vec![7; MIB]).await;
     let file = fs::File::options().write(true).open(cluster.agent("n3").spec().data.join("values.redb")).unwrap();
     file.set_len(5000).unwrap();
@@ -205,7 +204,7 @@ async fn d2_truncated_values_are_reported_without_a_read() {
 
 #[tokio::test]
 async fn d2_missing_identity_is_reported() {
-    let mut cluster = start(plan(1)).await;
+    let mut cluster = plan(1).start_with_quorum().await;
     cluster.agent_mut("n1").sigkill();
     fs::remove_file(cluster.agent("n1").spec().data.join("identity.quorate")).unwrap();
     cluster.agent_mut("n1").restart();
@@ -221,17 +220,17 @@ fn set_aside_folder(data: &Path) -> Option<std::path::PathBuf> {
 #[tokio::test]
 async fn d2_values_without_other_cluster_files_are_preserved() {
     for has_new_cluster in [false, true] {
-        let mut cluster = start(plan(1)).await;
+        let mut cluster = plan(1).start_with_quorum().await;
         put_all(&client(&cluster), ["a"], b"precious").await;
         let (data, uid) = (cluster.agent("n1").spec().data.clone(), cluster.quorum("n1").await.cluster_uid);
-        stop(&mut cluster, "n1").await;
+        cluster.agent_mut("n1").terminate().await;
         let values = fs::read(data.join("values.redb")).unwrap();
         fs::remove_dir_all(&data).unwrap();
         fs::create_dir(&data).unwrap();
         if has_new_cluster {
             cluster.agent_mut("n1").restart();
             cluster.quorum_all().await;
-            stop(&mut cluster, "n1").await;
+            cluster.agent_mut("n1").terminate().await;
         }
         fs::write(data.join("values.redb"), values).unwrap();
         cluster.agent_mut("n1").restart();
@@ -245,7 +244,7 @@ async fn d2_values_without_other_cluster_files_are_preserved() {
 
 #[tokio::test]
 async fn d2_repaired_damage_is_reported_until_the_old_files_are_deleted() {
-    let mut cluster = start(plan(3)).await;
+    let mut cluster = plan(3).start_with_quorum().await;
     cluster.agent_mut("n3").sigkill();
     let data = cluster.agent("n3").spec().data.clone();
     fs::write(data.join("database.redb"), "damage").unwrap();
@@ -259,14 +258,14 @@ async fn d2_repaired_damage_is_reported_until_the_old_files_are_deleted() {
 /// Damages n2 while only n1 and n2 have a write. n2 and n3 must not go on without it. `damage` gets the data folder and a copy of it from
 /// before the last start, and n2 must log `report`.
 async fn check_majority_write_survives(report: &str, damage: impl FnOnce(&Path, &Path)) {
-    let mut cluster = start(plan(3)).await;
+    let mut cluster = plan(3).start_with_quorum().await;
     put_all(&client(&cluster), ["a"], b"old").await;
     let (data, old) = (cluster.agent("n2").spec().data.clone(), tempfile::tempdir().unwrap());
     cluster.agent_mut("n2").sigkill();
     copy_files(&FILES, &data, old.path());
     cluster.agent_mut("n2").restart();
     cluster.quorum_all().await;
-    stop(&mut cluster, "n3").await;
+    cluster.agent_mut("n3").terminate().await;
     cluster.quorum_of(&["n1", "n2"]).await;
     put_all(cluster.agent("n1").client(), ["a"], b"new").await;
     cluster.agent_mut("n1").sigkill();
@@ -304,13 +303,12 @@ async fn d2_old_folder_is_refused_by_a_peer_that_has_restarted() {
 
 #[tokio::test]
 async fn d2_journal_cut_under_a_running_agent_is_reported_and_loses_no_write() {
-    let mut cluster = start(plan(1)).await;
+    let mut cluster = plan(1).start_with_quorum().await;
     put_all(&client(&cluster), ["a"], b"1").await;
     fs::write(cluster.agent("n1").spec().data.join("database.journal"), "").unwrap();
     cluster.agent("n1").wait_for_log(&["database.journal was cut short"]).await;
     put_all(&client(&cluster), ["b"], b"2").await;
-    cluster.agent_mut("n1").sigkill();
-    cluster.agent_mut("n1").restart();
+    cluster.kill_and_restart(&["n1"]);
     cluster.quorum_all().await;
     assert_eq!(read_all(&client(&cluster)).await.len(), 2);
 }

@@ -14,7 +14,7 @@ async fn d7_list_and_watch_survive_bulk_deletion_at_any_node() {
     let mut plan = Plan::new(2).flags(&LONG_TIMEOUTS);
     plan.specs()[0].flags.push("--bootstrap-expect=1".into());
     plan.specs()[1].flags.push("--vote=never".into());
-    let cluster = start(plan).await;
+    let cluster = plan.start_with_quorum().await;
     for node in ["n1", "n2"] {
         let (mut stub, mut revision) = (stub(&cluster, node), 0);
         for block in 0..12 {
@@ -44,7 +44,7 @@ async fn d7_list_and_watch_survive_bulk_deletion_at_any_node() {
 
 #[tokio::test]
 async fn d7_list_does_not_continue_in_a_new_cluster_of_the_same_name() {
-    let mut cluster = start(plan(1)).await;
+    let mut cluster = plan(1).start_with_quorum().await;
     put_all(&client(&cluster), ["a", "b"], b"old").await;
     let list = v1::ListValuesRequest { page_size: 1, ..<_>::default() };
     let page_token = stub(&cluster, "n1").list_values(list.clone()).await.unwrap().into_inner().next_page_token;
@@ -56,7 +56,7 @@ async fn d7_list_does_not_continue_in_a_new_cluster_of_the_same_name() {
 
 #[tokio::test]
 async fn c4_filtered_watch_resumes_with_previous_values_after_all_agents_restart() {
-    let mut cluster = start(plan(3)).await;
+    let mut cluster = plan(3).start_with_quorum().await;
     let after_revision = put_all(&client(&cluster), ["a"], b"1").await;
     let request = v1::WatchValuesRequest { exact: true, with_previous: true, after_revision, ..watch("a") };
     put_all(&client(&cluster), ["a", "ab", "z"], b"2").await;
@@ -75,10 +75,10 @@ async fn c4_filtered_watch_resumes_with_previous_values_after_all_agents_restart
 
 #[tokio::test]
 async fn c4_agent_with_new_disk_refuses_watches_and_local_reads() {
-    let mut cluster = start(plan(3)).await;
+    let mut cluster = plan(3).start_with_quorum().await;
     let mut stream = stub(&cluster, "n1").watch_values(watch("")).await.unwrap().into_inner();
     let cursor = next_batch(&mut stream).await.pop().unwrap().cursor;
-    ["n1", "n2", "n3"].into_iter().for_each(|name| cluster.agent_mut(name).sigkill());
+    cluster.kill(&["n1", "n2", "n3"]);
     std::fs::remove_dir_all(&cluster.agent("n3").spec().data).unwrap();
     cluster.agent_mut("n3").restart();
     let is_unformed = async || {

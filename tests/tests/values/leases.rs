@@ -9,7 +9,7 @@ use crate::support::*;
 
 #[tokio::test]
 async fn d6_leases_survive_a_restart_and_a_restore_and_never_end_early() {
-    let mut cluster = start(plan(3)).await;
+    let mut cluster = plan(3).start_with_quorum().await;
     let grant = v1::GrantLeaseRequest { ttl: seconds(3660), ..<_>::default() };
     let lease_id = stub(&cluster, "n1").grant_lease(grant).await.unwrap().into_inner().lease.unwrap().id;
     stub(&cluster, "n2").put_value(v1::PutValueRequest { lease_id, ..put("long", "1") }).await.unwrap();
@@ -31,7 +31,7 @@ async fn d6_leases_survive_a_restart_and_a_restore_and_never_end_early() {
 
 #[tokio::test]
 async fn d6_leader_pause_does_not_use_up_lease() {
-    let cluster = start(plan(1)).await;
+    let cluster = plan(1).start_with_quorum().await;
     let (mut stub, agent, pause) = (stub(&cluster, "n1"), cluster.agent("n1"), Duration::from_secs(3));
     let (grant, started) = (v1::GrantLeaseRequest { ttl: seconds(3600), ..<_>::default() }, Instant::now());
     let lease_id = stub.grant_lease(grant).await.unwrap().into_inner().lease.unwrap().id;

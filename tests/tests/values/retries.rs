@@ -8,7 +8,7 @@ use crate::support::*;
 #[tokio::test]
 async fn c2_retry_after_lock_release_gets_first_response_in_both_formats() {
     for flags in [&[][..], &["--disable-feature=value-history"]] {
-        let cluster = start(plan(3).flags(flags)).await;
+        let cluster = plan(3).flags(flags).start_with_quorum().await;
         let session = client(&cluster).open_session(SessionOptions::new().ttl(MAX_WAIT)).await.unwrap();
         let token = session.acquire(v1::LockClaim { path: "lock".into(), ..<_>::default() }).await.unwrap().token;
         let condition = token.map(v1::value_condition::Condition::HeldUnder);
@@ -28,7 +28,7 @@ async fn c2_retry_after_lock_release_gets_first_response_in_both_formats() {
 
 #[tokio::test]
 async fn c1_duplicate_of_a_failed_request_fails_after_a_restart_too() {
-    let mut cluster = start(plan(1)).await;
+    let mut cluster = plan(1).start_with_quorum().await;
     let condition = Some(v1::value_condition::Condition::ModifiedRevision(1));
     let conditions = vec![v1::ValueCondition { path: "a".into(), condition }];
     let request = v1::PutValueRequest { conditions, request_id: "one".into(), ..put("a", "late") };
@@ -40,13 +40,13 @@ async fn c1_duplicate_of_a_failed_request_fails_after_a_restart_too() {
 
 #[tokio::test]
 async fn c1_first_read_after_majority_loss_shows_write_outcome() {
-    let mut cluster = start(quorate_tests::Plan::new(3).quorate()).await;
+    let mut cluster = quorate_tests::Plan::new(3).quorate().start_with_quorum().await;
     put_all(&client(&cluster), ["other"], b"1").await;
     let leader = cluster.primary().await;
     let others: Vec<_> = cluster.others(&leader).into_iter().map(str::to_owned).collect();
     others.iter().for_each(|name| cluster.agent(name).sigstop());
     let result = cluster.agent(&leader).client().put_value("paid", "1").await;
-    others.iter().for_each(|name| cluster.agent_mut(name).sigkill());
+    cluster.kill(&others);
     cluster.agent_mut(&others[0]).restart();
     let client = cluster.agent(&leader).client();
     let was_applied = read_all(client).await.contains_key("paid");

@@ -14,8 +14,7 @@ fn disk_mib(agent: &Agent) -> u64 {
 
 /// Returns the memory that the kernel cannot take back.
 fn memory_mib(agent: &Agent) -> u64 {
-    let status = fs::read_to_string(format!("/proc/{}/status", agent.pid())).unwrap();
-    status.split("RssAnon:").nth(1).unwrap().split_whitespace().next().unwrap().parse::<u64>().unwrap() / 1024
+    agent.memory("RssAnon") >> 20
 }
 
 fn delete_prefix(prefix: &str) -> v1::DeleteValuesRequest {
@@ -27,7 +26,7 @@ async fn d5_values_fit_their_bounds_and_their_space_returns() {
     // The settings that a memory limit of 64 MiB gives.
     let mut plan = plan(1).flags(&["--cache-mib=4"]);
     plan.specs()[0].launcher = vec!["env".into(), "MIMALLOC_PURGE_DELAY=0".into()];
-    let cluster = start(plan).await;
+    let cluster = plan.start_with_quorum().await;
     let (client, agent) = (client(&cluster), cluster.agent("n1"));
     for number in 0..200 {
         put_all(&client, [format!("big/{number}")], &vec![7; MIB / 2]).await;
@@ -48,7 +47,7 @@ async fn d5_values_fit_their_bounds_and_their_space_returns() {
 #[ignore = "slow"]
 async fn d5_space_of_a_restore_returns_after_its_agent_has_died() {
     use futures_util::{StreamExt, stream};
-    let mut cluster = start(plan(1)).await;
+    let mut cluster = plan(1).start_with_quorum().await;
     put_each(&client(&cluster), 0..70, &vec![7; MIB]).await;
     let (backup, uid) = (client(&cluster).backup().await.unwrap(), cluster.quorum("n1").await.cluster_uid);
     restart_all(&mut cluster, false).await;
@@ -75,7 +74,7 @@ mod as_root {
     async fn start_with_disk(size: usize, capacity: &str) -> (SmallDisk, Cluster) {
         let mut plan = plan(size);
         let disk = SmallDisk::attach(&mut plan.specs()[size - 1], capacity);
-        (disk, start(plan).await)
+        (disk, plan.start_with_quorum().await)
     }
 
     #[tokio::test]
@@ -119,7 +118,7 @@ mod as_root {
     async fn d2_start_on_full_disk_waits_and_moves_no_file_aside() {
         let (disk, mut cluster) = start_with_disk(1, "100m").await;
         put_each(&client(&cluster), ["a", "b", "c"], &vec![7; MIB]).await;
-        stop(&mut cluster, "n1").await;
+        cluster.agent_mut("n1").terminate().await;
         // The log has all values. The disk has room to open the files, but not to apply the log.
         for name in ["values.redb", "reserve"] {
             fs::remove_file(disk.folder().join(name)).unwrap();
@@ -144,8 +143,7 @@ mod as_root {
             let refusal = client.restore(&backup, None, dry_run).await.unwrap_err();
             assert!(refusal.to_string().contains("free disk space"), "{refusal}");
         }
-        let is_healthy = async || cluster.cli(&["n3"]).run(&["status", "--check"]).await.code == 0;
-        wait_until("the space to return", is_healthy).await;
+        cluster.cli(&["n3"]).wait_until_healthy().await;
     }
 
     #[tokio::test]
@@ -181,7 +179,7 @@ mod as_root {
 
     #[tokio::test]
     async fn d5_log_stays_small_while_a_voter_is_away() {
-        let mut cluster = start(plan(3)).await;
+        let mut cluster = plan(3).start_with_quorum().await;
         cluster.agent_mut("n3").sigkill();
         cluster.quorum_all().await;
         put_each(&client(&cluster), ["a"; 50], &vec![7; MIB]).await;
@@ -216,14 +214,13 @@ mod as_root {
         }
         stub(&cluster, "n1").delete_values(delete_prefix("big/")).await.unwrap();
         wait_for("a write", MAX_WAIT, async || client.put_value("a", "1").await).await;
-        let is_healthy = async || cluster.cli(&["n3"]).run(&["status", "--check"]).await.code == 0;
-        wait_until("the space to return", is_healthy).await;
+        cluster.cli(&["n3"]).wait_until_healthy().await;
     }
 
     #[tokio::test]
     async fn d5_last_voter_on_a_full_disk_forces_no_cluster() {
         let (disk, mut cluster) = start_with_disk(3, "100m").await;
-        ["n1", "n2"].iter().for_each(|name| cluster.agent_mut(name).sigkill());
+        cluster.kill(&["n1", "n2"]);
         cluster.wait_for_minority("n3").await;
         let _ = fs::remove_file(disk.folder().join("reserve"));
         let dry_run = async || cluster.agent("n3").client().force_new_cluster("", true).await;
@@ -238,7 +235,7 @@ mod as_root {
         let mut plan = plan(3);
         let disks: Vec<_> =
             plan.specs().iter_mut().map(|spec| (spec.name.clone(), SmallDisk::attach(spec, "100m"))).collect();
-        let cluster = start(plan).await;
+        let cluster = plan.start_with_quorum().await;
         let (client, leader) = (client(&cluster), cluster.primary().await);
         disks.iter().filter(|(name, _)| *name != leader).for_each(|(_, disk)| disk.fill());
         let is_refused =

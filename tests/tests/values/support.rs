@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use quorate::{
-    Client, ClientOptions,
+    Client,
     v1::{self, value_service_client::ValueServiceClient},
 };
 use quorate_tests::{Cluster, MAX_WAIT, Plan, services::LONG_TIMEOUTS, wait_for, wait_until};
@@ -15,15 +15,9 @@ pub fn plan(size: usize) -> Plan {
     Plan::new(size).quorate().flags(&LONG_TIMEOUTS)
 }
 
-pub async fn start(plan: Plan) -> Cluster {
-    let cluster = plan.start();
-    cluster.quorum_all().await;
-    cluster
-}
-
 /// Returns a client whose timeout lets busy disks write large values.
 pub fn client(cluster: &Cluster) -> Client {
-    Client::new(ClientOptions::new(cluster.endpoints("n1")).call_timeout(MAX_WAIT)).unwrap()
+    cluster.client("n1")
 }
 
 pub fn stub(cluster: &Cluster, node: &str) -> ValueServiceClient<Channel> {
@@ -70,23 +64,9 @@ pub fn assert_reason<T>(result: Result<T, Status>, reason: &str) {
     assert!(String::from_utf8_lossy(status.details()).contains(reason), "{status:?} instead of {reason}");
 }
 
-/// Stops an agent with SIGTERM, and waits until it has exited.
-pub async fn stop(cluster: &mut Cluster, name: &str) {
-    cluster.agent(name).sigterm();
-    cluster.agent_mut(name).exit().await;
-}
-
-/// Kills all agents, and starts them again: with their data, or as a new cluster.
+/// Kills all agents, and starts them again: with their data, or as a new cluster. Waits until values are served.
 pub async fn restart_all(cluster: &mut Cluster, keeps_data: bool) {
-    let names: Vec<_> = cluster.agents().iter().map(|agent| agent.name().to_owned()).collect();
-    names.iter().for_each(|name| cluster.agent_mut(name).sigkill());
-    for name in &names {
-        if !keeps_data {
-            std::fs::remove_dir_all(&cluster.agent(name).spec().data).unwrap();
-        }
-        cluster.agent_mut(name).restart();
-    }
-    cluster.quorum_all().await;
+    cluster.restart_all(keeps_data).await;
     read_all(&client(cluster)).await;
 }
 

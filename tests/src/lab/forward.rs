@@ -3,20 +3,15 @@
 //! A socket belongs to the namespace of the thread that made it. The listener is made on the host's side; then the
 //! forwarder's own thread enters the namespace for good and makes the onward connections there.
 
-use std::{
-    fs::File,
-    net::TcpListener,
-    os::fd::AsFd,
-    path::Path,
-    thread::{self, JoinHandle},
-};
+use std::{net::TcpListener, thread::JoinHandle};
 
-use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 use tokio::{
     io::copy_bidirectional,
     net::TcpStream,
     sync::oneshot::{Sender, channel},
 };
+
+use super::namespaces::spawn_in;
 
 /// A running forwarder; ends when it is dropped.
 #[derive(Debug)]
@@ -65,12 +60,8 @@ pub(crate) struct NamespaceTask {
 
 impl NamespaceTask {
     pub(crate) fn spawn(namespace: &str, task: impl Future<Output = ()> + Send + 'static) -> Self {
-        let path = Path::new("/var/run/netns").join(namespace);
-        let file = File::open(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
         let (stop, stopped) = channel::<()>();
-        let thread = thread::spawn(move || {
-            let network = Some(LinkNameSpaceType::Network);
-            move_into_link_name_space(file.as_fd(), network).expect("root can enter a namespace");
+        let thread = spawn_in(namespace, move || {
             let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
             runtime.spawn(task);
             let _ = runtime.block_on(stopped);
