@@ -21,8 +21,7 @@ mod starts;
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use quorate_agent_access::{admission, certificates::CertificateMonitor};
-use quorate_agent_api as api;
-use quorate_agent_api::{AllowedHosts, ApiLayers, LevelRouterLayer, RequestLimitLayer, http};
+use quorate_agent_api::{self as api, AllowedHosts, ApiLayers, LevelRouterLayer, RequestLimitLayer, http};
 use quorate_agent_config::{Config, LimitsConfig};
 use quorate_agent_definition as definition;
 use quorate_agent_host::{dns::Dns, own_program::OWN_PROGRAM, problems::Problems, store};
@@ -31,11 +30,12 @@ use quorate_agent_runtime::{
     driver::{DriverExit, Handle, NodeStorage},
     metrics::Metrics,
 };
-use quorate_agent_services as services;
-use quorate_agent_services::{Supervisor, SupervisorChannels, ended::Reporter, keys::ServiceKeys};
+use quorate_agent_services::{
+    self as services, Supervisor, SupervisorChannels, end_report::Reporter, keys::ServiceKeys,
+};
 use quorate_agent_sites::{ClusterAbove, ClusterBelow, SeatTls, http_address};
 use quorate_agent_tls::{ApiTls, KnownCertificates, PeerTls};
-use quorate_agent_transport::{ConnectionLimits, Connector, EndedHolder, ListenSockets};
+use quorate_agent_transport::{ConnectionLimits, Connector, EndedHolder, ListenSockets, PeerCalls};
 use quorate_core::{
     Node,
     coordination::{Reply, WaitUntil},
@@ -61,8 +61,6 @@ use crate::error::AgentError;
 
 /// A second signal within this time counts as a duplicate of the first. Some supervisors send a signal twice.
 const DUPLICATE_SIGNAL_WINDOW: Duration = Duration::from_secs(1);
-/// Maximum bytes of a peer's connection up to its first frame, which identifies the peer.
-const MAX_FIRST_FRAME_BYTES: usize = 64 * 1024;
 /// Maximum bytes of a client's connection up to the head of its first request. The whole request may arrive with the
 /// head.
 const MAX_FIRST_REQUEST_BYTES: usize = 4 * 1024 * 1024;
@@ -161,34 +159,17 @@ impl Agent {
             client_runtime: serving,
             carriers,
             listeners: listeners.peers,
-            connection_limits: peer_limits(&config.limits, budget, &metrics),
+            max_peer_connections: budget.peers,
             connector: connector.clone(),
             metrics: metrics.clone(),
             problems: problems.clone(),
         };
-        let level = Level::start(inputs, &cancel, &stopping);
-        let Level {
-            handle,
-            driver,
-            context,
-            traffic,
-            ended_holders: ended,
-            tunnels,
-            admissions,
-            discovery_sink: discovered,
-            restart,
-        } = level;
-        if let Some((admission, calls)) = admission.zip(admissions) {
-            admission.start(
-                admission::Context {
-                    handle: context.handle.clone(),
-                    problems: context.problems.clone(),
-                    metrics: context.metrics().clone(),
-                },
-                calls,
-                serving,
-                &cancel,
-            );
+        let Level { handle, driver, context, traffic, peer_calls, discovery_sink, restart } =
+            Level::start(inputs, &cancel, &stopping);
+        let PeerCalls { holder_ends, tunnels, admissions } = peer_calls;
+        if let Some(admission) = admission {
+            let (handle, problems, metrics) = (handle.clone(), problems.clone(), metrics.clone());
+            admission.start(admission::Context { handle, problems, metrics }, admissions, serving, &cancel);
         }
         let above = config.above.as_deref().zip(seat_tls).map(|(above, seat_tls)| {
             let (serving, consensus) = (serving.clone(), runtimes.consensus.clone());
@@ -205,8 +186,8 @@ impl Agent {
             };
             ClusterAbove::start(above.clone(), seat_tls, below, tunnels, &cancel)
         });
-        let at_layer = LevelRouterLayer::new(&config.cluster, above.map(|above| (above.names(), above.calls())));
-        serving.spawn(end_holders(ended, context.clone()));
+        let level_router = LevelRouterLayer::new(&config.cluster, above.map(|above| (above.names(), above.calls())));
+        serving.spawn(end_holders(holder_ends, context.clone()));
         let free_space = free_space::watch(handle.clone(), (&config.data_dir).into(), problems.clone());
         serving.spawn(cancel.clone().run_until_cancelled_owned(free_space));
         let values = handle.local_values().map(|values| values.store().clone());
@@ -215,18 +196,14 @@ impl Agent {
         runtimes.services.spawn(supervisor.run());
         let (folder, name) = (config.data_dir.clone(), config.node_name.clone());
         tokio::spawn(starts::record(Arc::downgrade(&store), handle.clone()));
-        tokio::spawn(cancel.clone().run_until_cancelled_owned(peer_addresses::run(
-            folder,
-            name,
-            handle.clone(),
-            discovered,
-        )));
+        let peer_addresses = peer_addresses::run(folder, name, handle.clone(), discovery_sink);
+        tokio::spawn(cancel.clone().run_until_cancelled_owned(peer_addresses));
 
         let limits = &config.limits;
         let clients = client_limits(limits, budget, &metrics);
-        let intake = RequestLimitLayer::new(&metrics, clients.probation_timeout);
+        let request_limit = RequestLimitLayer::new(&metrics, clients.probation_timeout);
         let allowed_hosts = AllowedHosts::new(config, tls.api.clone(), &metrics);
-        let page = config.http_page.then(|| api::page_service(&context, intake.clone(), at_layer.clone()));
+        let page = config.http_page.then(|| api::page_service(&context, request_limit.clone(), level_router.clone()));
         let (unix, socket) = {
             let _runtime_guard = serving.enter();
             socket::listen(config, &problems).unzip()
@@ -234,7 +211,7 @@ impl Agent {
         let api = serving.spawn(api::serve(
             ListenSockets { tcp: listeners.api, unix },
             context,
-            ApiLayers { allowed_hosts: allowed_hosts.clone(), request_limit: intake, level_router: at_layer },
+            ApiLayers { allowed_hosts: allowed_hosts.clone(), request_limit, level_router },
             clients,
             tls.api,
             limits.keepalive,
@@ -304,7 +281,7 @@ impl Agent {
 
     async fn leave(&mut self) -> Result<DriverExit, tokio::task::JoinError> {
         let handle = self.handle.clone();
-        let handover = handle.inspect(|access| access.handover_time()).await.unwrap_or_default();
+        let handover = handle.inspect(|node| node.handover_time()).await.unwrap_or_default();
         tokio::spawn(async move { handle.leave().await });
         if let Ok(ended) = timeout(self.leave_timeout + handover, &mut self.driver).await {
             return ended;
@@ -447,9 +424,8 @@ async fn new_supervisor(
 }
 
 /// Frees the locks and ends the duties of services that ended after their agents were killed.
-async fn end_holders(ended: Option<mpsc::Receiver<EndedHolder>>, context: Arc<api::Context>) {
-    let Some(mut ended) = ended else { return };
-    while let Some(EndedHolder { request, node, reply }) = ended.recv().await {
+async fn end_holders(mut reports: mpsc::Receiver<EndedHolder>, context: Arc<api::Context>) {
+    while let Some(EndedHolder { request, node, reply }) = reports.recv().await {
         let context = context.clone();
         tokio::spawn(async move {
             let act = request.act.clone();
@@ -463,16 +439,6 @@ async fn end_holders(ended: Option<mpsc::Receiver<EndedHolder>>, context: Arc<ap
                 let _ = reply.send(outcome.map(drop));
             }
         });
-    }
-}
-
-fn peer_limits(limits: &LimitsConfig, budget: ConnectionBudget, metrics: &Metrics) -> ConnectionLimits {
-    ConnectionLimits {
-        max_connections: budget.peers,
-        spare_connections: 0,
-        probation_timeout: limits.handshake_timeout,
-        probation_bytes: MAX_FIRST_FRAME_BYTES,
-        refused: metrics.turned_away("peers"),
     }
 }
 

@@ -4,10 +4,8 @@ use std::{io::Write, os::unix::process::CommandExt, path::Path, process::ExitCod
 
 use clap::{ArgMatches, parser::ValueSource};
 use quorate_agent::{
-    agent,
-    agent::Runtimes,
-    cli,
-    cli::{Command, ConfigCommand, RunArgs},
+    agent::{self, Runtimes},
+    cli::{self, Command, ConfigCommand, RunArgs},
     dev,
     error::AgentError,
     init, join, parent,
@@ -15,8 +13,12 @@ use quorate_agent::{
 use quorate_agent_config::{Config, memory::memory_limit};
 use quorate_agent_definition::{UNIT_COMMAND, UNMOUNT};
 use quorate_agent_host::{logging, own_program::OWN_PROGRAM, scheduling};
-use quorate_agent_level::upgrade::{installed, installed::Description};
-use quorate_agent_services::{CALL_GUARD_COMMAND, FEEDER_COMMAND, ended, ended::ENDED_COMMAND, unmount};
+use quorate_agent_level::upgrade::installed::{self, Description};
+use quorate_agent_services::{
+    CALL_GUARD_COMMAND, FEEDER_COMMAND,
+    end_report::{self, ENDED_COMMAND},
+    unmount,
+};
 use quorate_processes::UNAVAILABLE;
 use quorate_tls::FileError;
 use rustix::process::{getpriority_process, setpriority_process};
@@ -44,7 +46,7 @@ fn main() -> ExitCode {
         Some(subcommand) if subcommand == UNMOUNT => return unmount::main(),
         Some(subcommand) if subcommand == FEEDER_COMMAND => return quorate_processes::watchdog::main(),
         Some(subcommand) if subcommand == CALL_GUARD_COMMAND => return quorate_processes::call_guard::main(),
-        Some(subcommand) if subcommand == ENDED_COMMAND => return ended::main(),
+        Some(subcommand) if subcommand == ENDED_COMMAND => return end_report::main(),
         _ => {}
     }
     let (cli, matches) = cli::parse();

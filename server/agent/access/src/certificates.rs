@@ -1,11 +1,11 @@
-//! Monitors certificate files while the agent runs: reloads new files soon after they appear, and warns weeks before a
-//! certificate expires.
+//! Monitors the certificate files of peers and of the API: reloads new files soon after they appear, and warns weeks before a
+//! certificate expires. `admission` renews the certificates of the cluster's own CA.
 
 use std::{path::PathBuf, time::Duration};
 
 use quorate_agent_host::{
-    expiry::warning,
     problems::{Problems, Subject},
+    renewal::warning,
 };
 use quorate_agent_runtime::metrics::Metrics;
 use quorate_agent_tls::{ApiTls, ChainExpiry, Expiry, KnownCertificates, PeerTls};
@@ -63,10 +63,7 @@ impl CertificateMonitor {
     fn report(&self, own: &ChainExpiry, fault: Option<FileError>, end: &str, consequence: &str) {
         let set = |part: &str, text: Option<String>| {
             let problem_key = format!("{end} {} {part}", own.certificate.file.display());
-            match text {
-                Some(text) => self.problems.begin(Subject::Certificate, &problem_key, text),
-                None => self.problems.end(Subject::Certificate, &problem_key),
-            }
+            self.problems.set(Subject::Certificate, &problem_key, text);
         };
         let renewal_text =
             |error| format!("a renewed certificate cannot be used, and the one before it is still in use: {error}");

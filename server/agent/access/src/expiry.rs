@@ -8,9 +8,9 @@ use std::{
 
 use quorate_agent_host::{
     clock::wall,
-    expiry::{renewal_time, warning},
     lock,
     problems::Subject,
+    renewal::{renewal_time, warning},
 };
 use quorate_agent_services::keys::DEFAULT_LIFETIME;
 use quorate_core::{

@@ -49,17 +49,9 @@ impl VerifiedCredentials {
     #[must_use]
     pub fn decode(header: &[u8]) -> Option<Self> {
         let message = pb::Credentials::decode(BASE64_STANDARD.decode(header).ok()?.as_slice()).ok()?;
-        let pb::Credentials { shows, address, owner, socket, proven, weak, strict } = message;
+        let pb::Credentials { shows, address, owner: is_owner, socket: is_unix_socket, proven, weak, strict } = message;
         let (shows, address) = (shows.into_iter().map(Arc::from).collect(), address.into());
-        Some(Self(Arc::new(Credentials {
-            shows,
-            address,
-            is_owner: owner,
-            is_unix_socket: socket,
-            proven,
-            weak,
-            strict,
-        })))
+        Some(Self(Arc::new(Credentials { shows, address, is_owner, is_unix_socket, proven, weak, strict })))
     }
 }
 
@@ -79,11 +71,8 @@ pub(super) struct Authentication {
 
 pub(super) async fn authenticate(gate: &Gate, headers: &HeaderMap, extensions: &Extensions) -> Authentication {
     let without_faults = |credentials| Authentication { credentials, ..Authentication::default() };
-    let (credentials, is_local, is_tls) = match (
-        extensions.get::<VerifiedCredentials>(),
-        extensions.get::<SocketInfo>(),
-        extensions.get::<BrowserCaller>(),
-    ) {
+    let (verified, socket) = (extensions.get::<VerifiedCredentials>(), extensions.get::<SocketInfo>());
+    let (credentials, is_local, is_tls) = match (verified, socket, extensions.get::<BrowserCaller>()) {
         (Some(VerifiedCredentials(credentials)), ..) => return without_faults(credentials.clone()),
         (_, Some(socket), _) => (cached_credentials(gate, socket), socket.is_local(), socket.is_tls),
         (_, _, Some(BrowserCaller { address, is_change })) => {
@@ -94,7 +83,6 @@ pub(super) async fn authenticate(gate: &Gate, headers: &HeaderMap, extensions: &
         _ => (Arc::default(), false, false),
     };
     let (mut auth, mut key, mut is_service) = (without_faults(credentials), None, false);
-    let socket = extensions.get::<SocketInfo>();
     match bearer_token(headers) {
         None => {}
         // Only the agent on a service's node knows the service's key. Other agents use the caller's remaining

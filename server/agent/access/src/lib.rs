@@ -7,7 +7,8 @@
 //!   cluster database, leader, file --> AccessPolicy -+
 //! ```
 //!
-//! Each level of an agent has one [`Gate`], which holds these parts.
+//! Each level of an agent has one [`Gate`], which holds these parts. The crate also admits nodes ([`admission`]) and monitors
+//! certificate files ([`certificates`]). It serves no gRPC: `quorate-agent-api` asks it for a [`Permit`] for each call.
 
 pub mod admission;
 mod audit;

@@ -24,8 +24,7 @@ use tokio_util::sync::CancellationToken;
 use super::{
     error::AccessError,
     gate::Gate,
-    identity,
-    identity::{Authentication, VerifiedCredentials},
+    identity::{self, Authentication, VerifiedCredentials},
     limits::WatchGuard,
     methods::Method,
 };
@@ -70,7 +69,7 @@ impl Permit {
         let is_stale = bypasses_logs && !gate.rules.refresh().await && is_enforced;
         // The key may be in rules that have not arrived yet.
         let has_rules = !is_stale && gate.rules.current(0).await.is_ok();
-        let Authentication { credentials, bad_key, has_other_token: other_token, lacks_tls, key_is_certificate } =
+        let Authentication { credentials, bad_key, has_other_token, lacks_tls, key_is_certificate } =
             identity::authenticate(&gate, headers, extensions).await;
         if lacks_tls {
             return Err(KeyError::NotService.into());
@@ -85,7 +84,6 @@ impl Permit {
         let (needs, socket) = (Vec::new(), extensions.get::<SocketInfo>());
         let reconnect = socket.filter(|_| key_is_certificate).map(|socket| socket.cancel.clone());
         let is_counted = socket.is_some_and(|socket| socket.account_slot.get().is_some());
-        let previous_reconnect = reconnect.clone().filter(|_| is_counted);
         let mut call = CallState {
             gate,
             method,
@@ -95,7 +93,7 @@ impl Permit {
             needs,
             path_filter: None,
             decision,
-            reconnect: previous_reconnect,
+            reconnect: reconnect.clone().filter(|_| is_counted),
         };
         call.identify()?;
         if let Some(error) = bad_key {
@@ -106,7 +104,7 @@ impl Permit {
             let counted = call.gate.count_connection(socket, &call.subject, call.mode());
             counted.inspect_err(|_| call.decision = Decision::Limited)?;
         }
-        if other_token {
+        if has_other_token {
             call.require(Need::Key)?;
         }
         if let Some(need) = method.need() {

@@ -1,13 +1,14 @@
-//! Access to the machine on which an agent runs: clocks, DNS, the log, thread priorities and the data folder.
+//! Access to the machine on which an agent runs: clocks, DNS, the log, current problems, thread priorities and the
+//! data folder.
 //!
-//! This crate knows nothing of peers, clients or the driver.
+//! This crate knows nothing of connections, clients or the driver.
 
 pub mod clock;
 pub mod dns;
-pub mod expiry;
 pub mod logging;
 pub mod own_program;
 pub mod problems;
+pub mod renewal;
 pub mod scheduling;
 pub mod store;
 

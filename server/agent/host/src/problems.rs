@@ -114,6 +114,14 @@ impl Problems {
         }
     }
 
+    /// Reports a problem if there is a text, and otherwise ends it.
+    pub fn set(&self, subject: Subject, id: &str, text: Option<String>) {
+        match text {
+            Some(text) => self.begin(subject, id, text),
+            None => self.end(subject, id),
+        }
+    }
+
     /// Ends all problems of a subject whose `id` begins with `prefix`.
     pub fn end_all(&self, subject: Subject, prefix: &str) {
         let entries = self.lock();

@@ -30,7 +30,7 @@ static IS_ENABLED: AtomicBool = AtomicBool::new(false);
 static ACTIVE_CALLS: AtomicUsize = AtomicUsize::new(0);
 
 thread_local! {
-    static PACE: Cell<ThreadLoad> = Cell::new(ThreadLoad::new(Instant::now(), false));
+    static LOAD: Cell<ThreadLoad> = Cell::new(ThreadLoad::new(Instant::now(), false));
 }
 
 /// A guard that counts a client call as under way, until it is dropped.
@@ -68,9 +68,9 @@ pub fn may_poll() -> bool {
 /// Makes the threads of a runtime adapt their policy to the load.
 pub fn follow_load(builder: &mut Builder) -> &mut Builder {
     builder.on_thread_start(reset).on_thread_unpark(|| {
-        let previous = PACE.get();
-        PACE.set(previous.after_waking(Instant::now(), ACTIVE_CALLS.load(Ordering::Relaxed)));
-        if PACE.get().is_batch != previous.is_batch {
+        let previous = LOAD.get();
+        LOAD.set(previous.after_waking(Instant::now(), ACTIVE_CALLS.load(Ordering::Relaxed)));
+        if LOAD.get().is_batch != previous.is_batch {
             set_policy(!previous.is_batch);
         }
     })

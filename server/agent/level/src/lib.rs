@@ -1,6 +1,7 @@
 //! Starts the parts that an agent has on every level: a node with its driver, connections to peers, discovery, and the
 //! context of the API. The first level is the agent's own cluster. On each further level, the agent may have the seat
-//! of the cluster below.
+//! of the cluster below. This crate does not know where a node stores its state, or how levels are connected:
+//! `quorate-agent-sites` and `quorated` do.
 
 pub mod upgrade;
 
@@ -21,8 +22,8 @@ use quorate_agent_runtime::{
 };
 use quorate_agent_services::{SupervisorChannels, keys::ServiceKeys, record_failures};
 use quorate_agent_transport::{
-    AdmissionCall, ConnectionLimits, Connector, EndedHolder, Traffic, Transport, TunnelCall, check_trust, discovery,
-    discovery::Sink,
+    ConnectionLimits, Connector, PeerCalls, Traffic, Transport, check_trust,
+    discovery::{self, Sink},
 };
 use quorate_core::{
     Node,
@@ -43,6 +44,9 @@ use tracing::{Instrument, Span};
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");
 /// Maximum number of discovery results queued for the driver.
 const MAX_QUEUED_DISCOVERIES: usize = 64;
+
+/// Maximum bytes of a peer's connection up to its first frame, which identifies the peer.
+const MAX_FIRST_FRAME_BYTES: usize = 64 * 1024;
 
 /// The inputs for the start of a level.
 #[derive(Debug)]
@@ -69,8 +73,8 @@ pub struct LevelInputs<'a> {
     pub carriers: watch::Receiver<std::collections::BTreeSet<Network>>,
     /// The listeners for peers.
     pub listeners: Vec<(Network, TcpListener)>,
-    /// The requirements for incoming connections of peers.
-    pub connection_limits: ConnectionLimits,
+    /// Maximum number of connections at each of these listeners.
+    pub max_peer_connections: usize,
     /// Opens connections to peers.
     pub connector: Connector,
     /// The metrics of the level.
@@ -90,12 +94,8 @@ pub struct Level {
     pub context: Arc<Context>,
     /// The counters of frames.
     pub traffic: Arc<Traffic>,
-    /// Reports of ended services whose agents were killed.
-    pub ended_holders: Option<mpsc::Receiver<EndedHolder>>,
-    /// Requests for a tunnel to the seat of this cluster.
-    pub tunnels: Option<mpsc::Receiver<TunnelCall>>,
-    /// Requests about admission at the peer listeners.
-    pub admissions: Option<mpsc::Receiver<AdmissionCall>>,
+    /// The calls of peers that are not for the driver.
+    pub peer_calls: PeerCalls,
     /// Accepts more addresses of peers.
     pub discovery_sink: Sink,
     /// Cancelled when an operator requests a restart of the agent.
@@ -107,16 +107,20 @@ impl Level {
     /// `stopping`.
     #[must_use]
     pub fn start(inputs: LevelInputs<'_>, cancel: &CancellationToken, stopping: &CancellationToken) -> Self {
-        let LevelInputs { config, node, identity, problems, metrics, .. } = inputs;
+        let LevelInputs { config, node, identity, problems, metrics, connector, client_runtime, .. } = inputs;
         let open_timeout = config.settings(identity.clone()).open_timeout();
-        let mut transport =
-            Transport::start(inputs.listeners, open_timeout, &inputs.connection_limits, inputs.connector.clone());
-        let (ended_holders, tunnels, traffic) = (transport.ended(), transport.tunnels(), transport.traffic());
-        let admissions = transport.admissions();
+        let limits = ConnectionLimits {
+            max_connections: inputs.max_peer_connections,
+            spare_connections: 0,
+            probation_timeout: config.limits.handshake_timeout,
+            probation_bytes: MAX_FIRST_FRAME_BYTES,
+            refused: metrics.turned_away("peers"),
+        };
+        let (transport, peer_calls) = Transport::start(inputs.listeners, open_timeout, &limits, connector.clone());
+        let traffic = transport.traffic();
         let (discovery_sink, discovered) = mpsc::channel(MAX_QUEUED_DISCOVERIES);
         let (mut driver, handle) = Driver::new(DriverParts {
             node,
-            identity: identity.clone(),
             transport,
             storage: inputs.storage,
             consensus: inputs.consensus,
@@ -143,12 +147,9 @@ impl Level {
             problems: problems.clone(),
         };
         let gate = Gate::new(handle.clone(), options, metrics.clone());
-        inputs
-            .client_runtime
-            .spawn(cancel.clone().run_until_cancelled_owned(gate.clone().run(driver.access_requests())));
+        client_runtime.spawn(cancel.clone().run_until_cancelled_owned(gate.clone().run(driver.access_requests())));
         let (node, failures, recorder) = (config.node_name.clone(), driver.failures(), gate.clone());
-        inputs
-            .client_runtime
+        client_runtime
             .spawn(async move { record_failures(node.as_str(), failures, |line| recorder.audit.note(line)).await });
         let program_requests = driver.program_requests();
         let span = match config.level {
@@ -159,34 +160,21 @@ impl Level {
         let me = discovery::Announcement {
             cluster: config.cluster.clone(),
             name: config.node_name.clone(),
-            endpoints: config
-                .networks
-                .iter()
-                .map(|network| (network.name.clone(), network.advertise.clone()))
-                .collect(),
+            endpoints: advertised(config).collect(),
         };
         // The discovery tasks end with `cancel`, or when the driver no longer accepts their results.
         discovery::spawn(&config.discovery, me, discovery_sink.clone(), cancel.clone(), &problems);
         let (cluster, own_name) = (handle.clone(), config.node_name.clone());
-        let trust = check_trust(
-            inputs.connector,
-            move || member_addresses(cluster.clone(), own_name.clone()),
-            problems.clone(),
-        );
-        inputs.client_runtime.spawn(cancel.clone().run_until_cancelled_owned(trust));
-        let about = about(config, identity, inputs.starts);
-        let context = Context::new(handle.clone(), gate, about, metrics, config.limits.max_watchers, stopping.clone());
+        let members = move || member_addresses(cluster.clone(), own_name.clone());
+        let trust = check_trust(connector, members, problems.clone());
+        client_runtime.spawn(cancel.clone().run_until_cancelled_owned(trust));
+        let info = agent_info(config, identity, inputs.starts);
+        let context = Context::new(handle.clone(), gate, info, metrics, config.limits.max_watchers, stopping.clone());
         let context = Arc::new(context.with_problems(problems));
         let restart = CancellationToken::new();
         let seat = config.above.as_deref().map(Config::seat_prefix);
-        inputs.client_runtime.spawn(upgrade::serve(
-            context.clone(),
-            config.into(),
-            seat,
-            program_requests,
-            restart.clone(),
-        ));
-        Self { handle, driver, context, traffic, ended_holders, tunnels, admissions, discovery_sink, restart }
+        client_runtime.spawn(upgrade::serve(context.clone(), config.into(), seat, program_requests, restart.clone()));
+        Self { handle, driver, context, traffic, peer_calls, discovery_sink, restart }
     }
 }
 
@@ -197,7 +185,12 @@ async fn member_addresses(handle: Handle, me: NodeName) -> Vec<(NodeName, Addres
     others.filter_map(|node| Some((node.name, node.endpoints.into_iter().next()?.1))).collect()
 }
 
-fn about(config: &Config, identity: Identity, starts: u64) -> AgentInfo {
+/// Returns the address at which peers reach this node, for each network.
+fn advertised(config: &Config) -> impl Iterator<Item = (Network, Address)> {
+    config.networks.iter().map(|network| (network.name.clone(), network.advertise.clone()))
+}
+
+fn agent_info(config: &Config, identity: Identity, starts: u64) -> AgentInfo {
     let listens =
         config.networks.iter().map(|network| (network.name.clone(), Address::new(&network.listen.to_string())));
     AgentInfo {
@@ -211,11 +204,7 @@ fn about(config: &Config, identity: Identity, starts: u64) -> AgentInfo {
         api_address: config.api_advertise.clone().unwrap_or_else(|| config.api_listen.to_string()),
         http_address: config.http_listen,
         listen_addresses: listens.collect(),
-        advertise_addresses: config
-            .networks
-            .iter()
-            .map(|network| (network.name.clone(), network.advertise.clone()))
-            .collect(),
+        advertise_addresses: advertised(config).collect(),
         config_toml: config.to_toml(),
         start_time: wall(),
         start_instant: Instant::now(),

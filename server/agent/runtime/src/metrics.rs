@@ -26,6 +26,7 @@ use prometheus_client::{
 };
 use quorate_agent_host::{
     lock,
+    logging::DROPPED_LINES,
     problems::{Problem, Subject},
 };
 use quorate_agent_transport::{RefusalCounters, Traffic};
@@ -75,43 +76,80 @@ struct Inner {
     prefix: String,
     /// The metrics of the seat in the cluster above, while this agent has the seat.
     above: Mutex<Weak<Inner>>,
-    incarnation: Gauge,
-    members: Gauge,
-    view_state: Family<Labels, Gauge>,
-    transitions: Counter,
-    transition_seconds: Seconds,
     transition_start: Mutex<Option<Instant>>,
-    links: Family<Labels, Gauge>,
-    round_trip: Family<Labels<String, 2>, Ratio>,
-    loss: Family<Labels<String, 2>, Ratio>,
-    link_failures: Family<Labels<String>, Counter>,
-    retransmissions: Family<Labels<String>, Counter>,
-    frames_sent: Counter,
-    frames_received: Counter,
-    watchers: Gauge,
+    node: NodeMetrics,
     access: AccessMetrics,
-    persist_seconds: Seconds,
-    distrust: Gauge,
-    refused: Family<Labels<String, 2>, Counter>,
-    turned_away: Family<Labels<&'static str, 2>, Counter>,
-    requests_refused: Family<Labels, Counter>,
-    persist_failures: Counter,
-    quorum: Gauge,
-    epoch: Gauge,
-    voters: Gauge,
-    quorum_losses: Counter,
-    missing_voters: Gauge,
-    problems: Family<Labels, Gauge>,
-    limits: Family<Labels, Ratio>,
-    instances: Family<Labels, Gauge>,
-    missing_instances: Gauge,
-    unfenced_nodes: Gauge,
-    fencing_problems: Gauge,
-    failed_stops: Gauge,
-    not_ready: Family<Labels<String>, Gauge>,
-    database_writes: Counter,
-    database_seconds: Counter<f64, AtomicU64>,
-    expiry: Family<Labels<String>, Gauge>,
+    agent: AgentMetrics,
+}
+
+/// Defines a struct of metrics from a table: `name: Type = "help"`. A metric in a wrapper is listed as `name.0`.
+macro_rules! metric_set {
+    ($(#[$doc:meta])* $vis:vis struct $set:ident { $($name:ident $(.$inner:tt)?: $kind:ty = $help:literal,)* }) => {
+        $(#[$doc])*
+        #[derive(Debug, Default)]
+        $vis struct $set {
+            $($name: $kind,)*
+        }
+
+        impl $set {
+            pub(super) fn register(&self, registry: &mut Registry) {
+                $(registry.register(stringify!($name), $help, self.$name$(.$inner)?.clone());)*
+            }
+        }
+    };
+}
+use metric_set;
+
+metric_set! {
+    /// The metrics of membership, quorum, services and the database.
+    struct NodeMetrics {
+        view_incarnation: Gauge = "Incarnation of the latest view",
+        view_members: Gauge = "Members of the latest view",
+        view_state: Family<Labels, Gauge> = "1 for the current state of the view",
+        transitions: Counter = "Views installed since the start",
+        transition_seconds.0: Seconds = "Time from leaving a view to installing the next one",
+        links: Family<Labels, Gauge> = "Links by state",
+        round_trip_seconds: Family<Labels<String, 2>, Ratio> = "Smoothed round-trip time of a channel",
+        channel_loss: Family<Labels<String, 2>, Ratio> = "Share of recent heartbeats without an answer, 0 to 1",
+        link_failures: Family<Labels<String>, Counter> = "Failures of the link since the start",
+        retransmissions: Family<Labels<String>, Counter> = "Messages sent again over the link",
+        frames_sent: Counter = "Frames sent to peers",
+        frames_received: Counter = "Frames received from peers",
+        quorum: Gauge = "1 while the node has quorum",
+        epoch: Gauge = "Epoch in which the node last had quorum",
+        quorum_losses: Counter = "How often the node lost quorum since the start",
+        voters: Gauge = "Voters that the node knows",
+        voters_missing: Gauge = "Voters that are not in the view",
+        problems: Family<Labels, Gauge> = "Current problems of the agent, by subject",
+        limit_used: Family<Labels, Ratio> = "Share of a limit that is used, 0 to 1",
+        service_instances: Family<Labels, Gauge> = "Instances of services on this node, by state",
+        service_instances_missing: Gauge =
+            "Instances in the cluster that should run and are not ready, reported by the recovery leader; 0 on all other nodes",
+        service_not_ready: Family<Labels<String>, Gauge> =
+            "Instances of each service that should run and are not ready, reported by the recovery leader",
+        unfenced_nodes: Gauge = "Nodes that wait for a proof of fencing, reported by the recovery leader",
+        fencing_problems: Gauge = "Problems of fence devices and watchdogs, reported by the recovery leader",
+        failed_stops: Gauge = "Instances on this node that fail to stop",
+        database_writes: Counter = "Writes to the cluster database",
+        database_write_seconds: Counter<f64, AtomicU64> = "Time that these writes took",
+        certificate_expiry_seconds: Family<Labels<String>, Gauge> =
+            "When a certificate of this agent expires, in seconds of Unix time",
+    }
+}
+
+metric_set! {
+    /// The metrics of the agent's listeners, disk and timers.
+    struct AgentMetrics {
+        watchers: Gauge = "Open watch streams",
+        persist_seconds.0: Seconds = "Time to make state durable",
+        self_distrust: Gauge = "How far the node distrusts its own timers, 0 to 8",
+        persist_failures: Counter = "Failed tries to make state durable",
+        refused_handshakes: Family<Labels<String, 2>, Counter> = "Handshakes refused, by whom and why",
+        connections_turned_away: Family<Labels<&'static str, 2>, Counter> =
+            "Connections refused because of a limit, a late or too long first request, or missing trust",
+        requests_refused: Family<Labels, Counter> =
+            "Requests refused before they were read: too many connections, too large, too slow, no room, host not allowed",
+    }
 }
 
 /// A histogram of times from 0.1 ms to about 26 s.
@@ -140,11 +178,7 @@ impl Metrics {
     pub fn new(version: &str, cluster: &str, node: &str) -> Self {
         let metrics = Self::with_prefix("quorate".to_owned(), version, cluster, node);
         let help = "Lines of the log that were dropped because its reader did not take them";
-        lock(&metrics.0.registry).register(
-            "quorate_log_lines_dropped",
-            help,
-            quorate_agent_host::logging::DROPPED_LINES.clone(),
-        );
+        lock(&metrics.0.registry).register("quorate_log_lines_dropped", help, DROPPED_LINES.clone());
         metrics
     }
 
@@ -180,10 +214,10 @@ impl Metrics {
 
     /// Records a change of the view.
     pub fn record_view(&self, status: &ViewStatus) {
-        let Inner { incarnation, members, view_state, .. } = &*self.0;
+        let NodeMetrics { view_incarnation, view_members, view_state, .. } = &self.0.node;
         if let Some(view) = &status.view {
-            incarnation.set(i64::try_from(view.id.incarnation.0).unwrap_or(i64::MAX));
-            members.set(to_gauge(view.members.len()));
+            view_incarnation.set(i64::try_from(view.id.incarnation.0).unwrap_or(i64::MAX));
+            view_members.set(to_gauge(view.members.len()));
         }
         for (variant, state) in VIEW_STATES {
             view_state.get_or_create(&[("state", state)]).set(i64::from(variant == status.state));
@@ -198,17 +232,17 @@ impl Metrics {
                 start.get_or_insert_with(Instant::now);
             }
             Publication::View { installed: true, .. } => {
-                self.0.transitions.inc();
+                self.0.node.transitions.inc();
                 if let Some(start) = start.take() {
-                    self.0.transition_seconds.0.observe(start.elapsed().as_secs_f64());
+                    self.0.node.transition_seconds.0.observe(start.elapsed().as_secs_f64());
                 }
             }
             Publication::Quorum { granted: Some((epoch, _)), .. } => {
-                self.0.quorum.set(1);
-                self.0.epoch.set(i64::try_from(epoch.0).unwrap_or(i64::MAX));
+                self.0.node.quorum.set(1);
+                self.0.node.epoch.set(i64::try_from(epoch.0).unwrap_or(i64::MAX));
             }
             Publication::Quorum { granted: None, .. } => {
-                self.0.quorum_losses.inc_by(u64::from(self.0.quorum.set(0) == 1));
+                self.0.node.quorum_losses.inc_by(u64::from(self.0.node.quorum.set(0) == 1));
             }
             _ => {}
         }
@@ -221,23 +255,25 @@ impl Metrics {
             LogEvent::RefusedBy { reason, .. } => ("peer", reason),
             _ => return,
         };
-        self.0.refused.get_or_create(&[("by", by.to_owned()), ("reason", format!("{reason:?}"))]).inc();
+        let labels = [("by", by.to_owned()), ("reason", format!("{reason:?}"))];
+        self.0.agent.refused_handshakes.get_or_create(&labels).inc();
     }
 
     /// Records the duration of a durable write.
     pub fn record_persist(&self, duration: Duration) {
-        self.0.persist_seconds.0.observe(duration.as_secs_f64());
+        self.0.agent.persist_seconds.0.observe(duration.as_secs_f64());
     }
 
     /// Counts a failed durable write. The write is retried.
     pub fn persist_failed(&self) {
-        self.0.persist_failures.inc();
+        self.0.agent.persist_failures.inc();
     }
 
     /// The counters of the connections that this listener turns away.
     #[must_use]
     pub fn turned_away(&self, listener: &'static str) -> RefusalCounters {
-        let counter = |reason| self.0.turned_away.get_or_create_owned(&[("listener", listener), ("reason", reason)]);
+        let family = &self.0.agent.connections_turned_away;
+        let counter = |reason| family.get_or_create_owned(&[("listener", listener), ("reason", reason)]);
         RefusalCounters {
             full: counter("full"),
             slow: counter("slow"),
@@ -248,7 +284,7 @@ impl Metrics {
 
     /// Counts a request that was refused before it was fully read.
     pub fn request_refused(&self, reason: &'static str) {
-        self.0.requests_refused.get_or_create(&[("reason", reason)]).inc();
+        self.0.agent.requests_refused.get_or_create(&[("reason", reason)]).inc();
     }
 
     /// Returns the metrics of access control.
@@ -259,35 +295,35 @@ impl Metrics {
 
     /// Sets the number of open watch streams.
     pub fn set_watchers(&self, open: usize) {
-        self.0.watchers.set(to_gauge(open));
+        self.0.agent.watchers.set(to_gauge(open));
     }
 
     /// Records a sample of the state that has no events of its own.
     pub fn record_sample(&self, nodes: &[NodeStatus], quorum: &QuorumStatus, distrust: u32, traffic: &Traffic) {
         let _guard = lock(&self.0.registry);
-        let inner = &*self.0;
-        inner.voters.set(to_gauge(quorum.voters.len()));
+        let node = &self.0.node;
+        node.voters.set(to_gauge(quorum.voters.len()));
         let is_member =
             |name: &NodeName| nodes.iter().any(|node| node.name == *name && node.membership == MembershipState::Member);
-        inner.missing_voters.set(to_gauge(quorum.voters.iter().filter(|voter| !is_member(&voter.name)).count()));
+        node.voters_missing.set(to_gauge(quorum.voters.iter().filter(|voter| !is_member(&voter.name)).count()));
         let (sent, received) = traffic.counts();
-        inner.frames_sent.inner().store(sent, Ordering::Relaxed);
-        inner.frames_received.inner().store(received, Ordering::Relaxed);
-        inner.distrust.set(i64::from(distrust));
-        inner.round_trip.clear();
-        inner.loss.clear();
-        inner.link_failures.clear();
-        inner.retransmissions.clear();
+        node.frames_sent.inner().store(sent, Ordering::Relaxed);
+        node.frames_received.inner().store(received, Ordering::Relaxed);
+        self.0.agent.self_distrust.set(i64::from(distrust));
+        node.round_trip_seconds.clear();
+        node.channel_loss.clear();
+        node.link_failures.clear();
+        node.retransmissions.clear();
         let mut states = [0; LINK_STATES.len()];
-        for node in nodes {
-            let Some(link) = &node.link else { continue };
+        for peer in nodes {
+            let Some(link) = &peer.link else { continue };
             for (n, (state, _)) in states.iter_mut().zip(LINK_STATES) {
                 *n += i64::from(link.state == state);
             }
-            inner.sample_link(node.name.as_str(), link);
+            node.sample_link(peer.name.as_str(), link);
         }
         for (n, (_, state)) in states.into_iter().zip(LINK_STATES) {
-            inner.links.get_or_create(&[("state", state)]).set(n);
+            node.links.get_or_create(&[("state", state)]).set(n);
         }
     }
 
@@ -295,39 +331,39 @@ impl Metrics {
     pub fn set_problems(&self, problems: &[Problem]) {
         for subject in Subject::ALL {
             let current = problems.iter().filter(|problem| problem.subject == subject).count();
-            self.0.problems.get_or_create(&[("subject", subject.name())]).set(to_gauge(current));
+            self.0.node.problems.get_or_create(&[("subject", subject.name())]).set(to_gauge(current));
         }
     }
 
     /// Sets the expiry of a certificate, in seconds of Unix time.
     pub fn set_certificate_expiry(&self, file: &std::path::Path, at: i64) {
-        self.0.expiry.get_or_create(&[("file", file.display().to_string())]).set(at);
+        self.0.node.certificate_expiry_seconds.get_or_create(&[("file", file.display().to_string())]).set(at);
     }
 
     /// Records the load, and how near it is to the limits.
     pub fn record_load(&self, load: &Load) {
         let _guard = lock(&self.0.registry);
-        let inner = &*self.0;
+        let node = &self.0.node;
         for (limit, used) in &load.limits {
-            inner.limits.get_or_create(&[("limit", *limit)]).set(*used);
+            node.limit_used.get_or_create(&[("limit", *limit)]).set(*used);
         }
         for (state, instances) in &load.instances {
-            inner.instances.get_or_create(&[("state", *state)]).set(to_gauge(*instances));
+            node.service_instances.get_or_create(&[("state", *state)]).set(to_gauge(*instances));
         }
-        inner.missing_instances.set(to_gauge(load.not_ready.values().sum()));
-        inner.unfenced_nodes.set(to_gauge(load.unfenced_nodes));
-        inner.fencing_problems.set(to_gauge(load.fencing_problems));
-        inner.failed_stops.set(to_gauge(load.failed_stops));
-        inner.not_ready.clear();
+        node.service_instances_missing.set(to_gauge(load.not_ready.values().sum()));
+        node.unfenced_nodes.set(to_gauge(load.unfenced_nodes));
+        node.fencing_problems.set(to_gauge(load.fencing_problems));
+        node.failed_stops.set(to_gauge(load.failed_stops));
+        node.service_not_ready.clear();
         for (service, instances) in &load.not_ready {
-            inner.not_ready.get_or_create(&[("service", service.clone())]).set(to_gauge(*instances));
+            node.service_not_ready.get_or_create(&[("service", service.clone())]).set(to_gauge(*instances));
         }
-        inner.database_writes.inner().store(load.database.writes, Ordering::Relaxed);
-        inner.database_seconds.inner().store(load.database.total_time.as_secs_f64().to_bits(), Ordering::Relaxed);
+        node.database_writes.inner().store(load.database.writes, Ordering::Relaxed);
+        node.database_write_seconds.inner().store(load.database.total_time.as_secs_f64().to_bits(), Ordering::Relaxed);
     }
 }
 
-impl Inner {
+impl NodeMetrics {
     fn sample_link(&self, peer: &str, link: &quorate_core::status::LinkStatus) {
         let label = [("peer", peer.to_owned())];
         self.link_failures.get_or_create(&label).inc_by(link.failures);
@@ -340,89 +376,22 @@ impl Inner {
             };
             let label = [("peer", peer.to_owned()), ("path", path)];
             if let Some(rtt) = channel.rtt {
-                self.round_trip.get_or_create(&label).set(rtt.as_secs_f64());
+                self.round_trip_seconds.get_or_create(&label).set(rtt.as_secs_f64());
             }
-            self.loss.get_or_create(&label).set(channel.loss);
+            self.channel_loss.get_or_create(&label).set(channel.loss);
         }
     }
+}
 
+impl Inner {
     fn register(&self, build: &[(&str, &str)]) {
         let mut root = lock(&self.registry);
         let build: Vec<_> = build.iter().map(|(k, v)| ((*k).to_owned(), (*v).to_owned())).collect();
         let registry = root.sub_registry_with_prefix(&self.prefix);
         registry.register("build", "Version of the agent, and its node and cluster", Info::new(build));
-        registry.register("view_incarnation", "Incarnation of the latest view", self.incarnation.clone());
-        registry.register("view_members", "Members of the latest view", self.members.clone());
-        registry.register("view_state", "1 for the current state of the view", self.view_state.clone());
-        registry.register("transitions", "Views installed since the start", self.transitions.clone());
-        registry.register(
-            "transition_seconds",
-            "Time from leaving a view to installing the next one",
-            self.transition_seconds.0.clone(),
-        );
-        registry.register("links", "Links by state", self.links.clone());
-        registry.register("round_trip_seconds", "Smoothed round-trip time of a channel", self.round_trip.clone());
-        registry.register("channel_loss", "Share of recent heartbeats without an answer, 0 to 1", self.loss.clone());
-        registry.register("link_failures", "Failures of the link since the start", self.link_failures.clone());
-        registry.register("retransmissions", "Messages sent again over the link", self.retransmissions.clone());
-        registry.register("frames_sent", "Frames sent to peers", self.frames_sent.clone());
-        registry.register("frames_received", "Frames received from peers", self.frames_received.clone());
-        registry.register("quorum", "1 while the node has quorum", self.quorum.clone());
-        registry.register("epoch", "Epoch in which the node last had quorum", self.epoch.clone());
-        registry.register(
-            "quorum_losses",
-            "How often the node lost quorum since the start",
-            self.quorum_losses.clone(),
-        );
-        registry.register("voters", "Voters that the node knows", self.voters.clone());
-        registry.register("voters_missing", "Voters that are not in the view", self.missing_voters.clone());
-        registry.register("problems", "Current problems of the agent, by subject", self.problems.clone());
-        registry.register("limit_used", "Share of a limit that is used, 0 to 1", self.limits.clone());
-        registry.register("service_instances", "Instances of services on this node, by state", self.instances.clone());
-        registry.register(
-            "service_instances_missing",
-            "Instances in the cluster that should run and are not ready, reported by the recovery leader; 0 on all other nodes",
-            self.missing_instances.clone(),
-        );
-        registry.register(
-            "service_not_ready",
-            "Instances of each service that should run and are not ready, reported by the recovery leader",
-            self.not_ready.clone(),
-        );
-        registry.register(
-            "unfenced_nodes",
-            "Nodes that wait for a proof of fencing, reported by the recovery leader",
-            self.unfenced_nodes.clone(),
-        );
-        registry.register(
-            "fencing_problems",
-            "Problems of fence devices and watchdogs, reported by the recovery leader",
-            self.fencing_problems.clone(),
-        );
-        registry.register("failed_stops", "Instances on this node that fail to stop", self.failed_stops.clone());
-        registry.register("database_writes", "Writes to the cluster database", self.database_writes.clone());
-        registry.register("database_write_seconds", "Time that these writes took", self.database_seconds.clone());
-        registry.register(
-            "certificate_expiry_seconds",
-            "When a certificate of this agent expires, in seconds of Unix time",
-            self.expiry.clone(),
-        );
+        self.node.register(registry);
         self.access.register(registry);
-        registry.register("watchers", "Open watch streams", self.watchers.clone());
-        registry.register("persist_seconds", "Time to make state durable", self.persist_seconds.0.clone());
-        registry.register("self_distrust", "How far the node distrusts its own timers, 0 to 8", self.distrust.clone());
-        registry.register("persist_failures", "Failed tries to make state durable", self.persist_failures.clone());
-        registry.register("refused_handshakes", "Handshakes refused, by whom and why", self.refused.clone());
-        registry.register(
-            "connections_turned_away",
-            "Connections refused because of a limit, a late or too long first request, or missing trust",
-            self.turned_away.clone(),
-        );
-        registry.register(
-            "requests_refused",
-            "Requests refused before they were read: too many connections, too large, too slow, no room, host not allowed",
-            self.requests_refused.clone(),
-        );
+        self.agent.register(registry);
     }
 }
 

@@ -1,5 +1,4 @@
-//! Periodic sampling of the metrics that have no events of their own: links, voters, and how near the agent is to its
-//! limits.
+//! Samples the metrics of a node that have no events of their own: links, voters, services, and how near it is to its limits.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -72,11 +71,9 @@ fn load(reader: &NodeReader<'_>) -> Load {
     let instances = UNIT_STATES.map(|(state, name)| (name, units.iter().filter(|unit| unit.state == state).count()));
     let not_ready = reader.recovery().not_ready().into_iter().map(|(service, count)| (service.to_string(), count));
     let fencing = reader.recovery().fence_status();
+    let unfenced = fencing.iter().filter(|node| matches!(node.stage, FenceStage::Pending | FenceStage::Blocked));
     Load {
-        unfenced_nodes: fencing
-            .iter()
-            .filter(|node| matches!(node.stage, FenceStage::Pending | FenceStage::Blocked))
-            .count(),
+        unfenced_nodes: unfenced.count(),
         fencing_problems: fencing.iter().map(|node| node.problems.len()).sum(),
         failed_stops: units.iter().filter(|unit| unit.safety.is_stuck).count(),
         limits,

@@ -2,8 +2,7 @@
 
 use std::time::Duration;
 
-use quorate_agent_definition as definition;
-use quorate_agent_definition::program;
+use quorate_agent_definition::{self as definition, program};
 use quorate_core::{recovery::ProcessEventKind, types::service::Service};
 use quorate_processes::{Program, call};
 use quorate_proto::v1::service::Kind as ServiceKind;

@@ -1,4 +1,5 @@
-//! Generates and hashes access keys: `qk.ID.SECRET` for accounts, and `qs.SECRET` for running services.
+//! Generates and hashes access keys: `qk.ID.SECRET` for accounts, and `qs.SECRET` for running services. Keeps the keys of
+//! this node's services, which `quorate-agent-access` looks up.
 
 use std::{
     collections::HashMap,
@@ -7,7 +8,7 @@ use std::{
 };
 
 use quorate_agent_host::lock;
-use ring::digest::{SHA256, digest};
+use quorate_agent_tls::x509::sha256;
 use uuid::Uuid;
 
 /// Prefix of an account's key.
@@ -21,9 +22,7 @@ pub const DEFAULT_LIFETIME: Duration = Duration::from_secs(90 * 24 * 3600);
 /// Returns the hash of a key. Keys have 244 random bits, so a fast hash without salt is enough.
 #[must_use]
 pub fn hash(text: &str) -> [u8; 32] {
-    let mut hash = [0; 32];
-    hash.copy_from_slice(digest(&SHA256, text.as_bytes()).as_ref());
-    hash
+    sha256(text.as_bytes()).try_into().expect("SHA-256 has 32 bytes")
 }
 
 fn new_secret() -> String {

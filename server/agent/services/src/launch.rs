@@ -2,8 +2,7 @@
 
 use std::{ffi::OsString, sync::Arc};
 
-use quorate_agent_definition as definition;
-use quorate_agent_definition::{context::InstanceContext, ocf, program, secrets};
+use quorate_agent_definition::{self as definition, context::InstanceContext, ocf, program, secrets};
 use quorate_core::{
     recovery::ProcessEventKind,
     types::{Epoch, service::Service},

@@ -5,11 +5,12 @@
 //!   core  <--ProcessEvent----------              <--                                  <--
 //! ```
 //!
-//! This module decides nothing. The core decides which instance runs, and for how long without quorum. The runner makes
-//! sure that no process is left behind.
+//! Also runs probes and fence agents, feeds the watchdog, and makes access keys. This crate decides nothing, and knows neither
+//! the driver nor the API. The core decides which instance runs, and for how long without quorum. The runner makes sure that no
+//! process is left behind.
 
 mod block_device;
-pub mod ended;
+pub mod end_report;
 mod failures;
 pub mod fence_agent;
 mod fencing;

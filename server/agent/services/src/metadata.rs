@@ -50,12 +50,8 @@ pub fn installed() -> Vec<String> {
             let file = fs::metadata(format!("{folder}/{provider}/{kind}"));
             file.is_ok_and(|file| file.is_file() && file.permissions().mode() & 0o111 != 0)
         };
-        names.extend(
-            entries(&format!("{folder}/{provider}"))
-                .iter()
-                .filter(|kind| is_executable(kind))
-                .map(|kind| format!("{provider}:{kind}")),
-        );
+        let kinds = entries(&format!("{folder}/{provider}")).into_iter().filter(is_executable);
+        names.extend(kinds.map(|kind| format!("{provider}:{kind}")));
     }
     names.sort();
     names
@@ -70,24 +66,17 @@ pub fn parameter_errors(agent: &OcfAgent, metadata: &ServiceAgent) -> Vec<String
     let mut given: Vec<&String> = agent.parameters.keys().collect();
     given.sort();
     let unknown = given.into_iter().filter(|name| !is_known(name)).map(|name| {
-        let closest = metadata
-            .parameters
-            .iter()
-            .map(|parameter| (strsim::damerau_levenshtein(name, &parameter.name), &parameter.name));
-        let closest = closest
-            .min()
-            .filter(|(distance, _)| *distance <= 2)
-            .map(|(_, closest)| format!(": did you mean {closest}?"));
+        let names = metadata.parameters.iter().map(|parameter| &parameter.name);
+        let closest = names.map(|known| (strsim::damerau_levenshtein(name, known), known)).min();
+        let closest =
+            closest.filter(|(distance, _)| *distance <= 2).map(|(_, known)| format!(": did you mean {known}?"));
         format!("{} has no parameter {name:?}{}", agent.agent, closest.unwrap_or_default())
     });
     let is_missing = |parameter: &&AgentParameter| {
         parameter.required && parameter.default_value.is_empty() && !agent.parameters.contains_key(&parameter.name)
     };
-    let missing = metadata
-        .parameters
-        .iter()
-        .filter(is_missing)
-        .map(|parameter| format!("{} needs the parameter {:?}", agent.agent, parameter.name));
+    let missing = metadata.parameters.iter().filter(is_missing);
+    let missing = missing.map(|parameter| format!("{} needs the parameter {:?}", agent.agent, parameter.name));
     unknown.chain(missing).collect()
 }
 

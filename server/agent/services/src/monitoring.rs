@@ -6,10 +6,9 @@ use std::{
     time::Duration,
 };
 
-use quorate_agent_definition as definition;
 use quorate_agent_definition::{
-    ocf, program,
-    program::{ReadyCondition, ServiceChecks},
+    self as definition, ocf,
+    program::{self, ReadyCondition, ServiceChecks},
 };
 use quorate_core::{recovery::ProcessEventKind, types::service::Service};
 use quorate_processes::{
@@ -94,9 +93,9 @@ impl Unit {
         state.schedule();
         if let (false, ReadyCondition::Reported, Some(Kind::Program(program))) =
             (ready, &state.checks.readiness, &message.kind)
-            && let Some(why) = traversal_error(&self.folder, &program.user).filter(|_| !program.user.is_empty())
+            && let Some(reason) = traversal_error(&self.folder, &program.user).filter(|_| !program.user.is_empty())
         {
-            self.report(ProcessEventKind::Unready(why)).await;
+            self.report(ProcessEventKind::Unready(reason)).await;
         }
         // Reading the metadata of a resource agent takes time, and renewals must not wait for that.
         let mut new_monitor = None;
@@ -213,8 +212,8 @@ impl Unit {
                 self.report(ProcessEventKind::TimeoutExtended(extension)).await
             }
             event => {
-                if let Some(why) = stop_failure(&event, &self.service, &self.folder) {
-                    self.report(ProcessEventKind::Stuck(why)).await;
+                if let Some(reason) = stop_failure(&event, &self.service, &self.folder) {
+                    self.report(ProcessEventKind::Stuck(reason)).await;
                 }
             }
         }

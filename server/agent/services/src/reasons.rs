@@ -2,8 +2,7 @@
 
 use std::path::Path;
 
-use quorate_agent_definition as definition;
-use quorate_agent_definition::ocf;
+use quorate_agent_definition::{self as definition, ocf};
 use quorate_core::{
     recovery::{MAX_REASON_BYTES, ProcessEventKind},
     types::service::Service,

@@ -8,8 +8,7 @@ use std::{
     time::Duration,
 };
 
-use quorate_agent_definition as definition;
-use quorate_agent_definition::{context::InstanceContext, program, secrets};
+use quorate_agent_definition::{self as definition, context::InstanceContext, program, secrets};
 use quorate_core::{
     recovery::{ProbeResult, ProcessEventKind},
     types::service::Service,
@@ -104,12 +103,12 @@ async fn run_probe(
         (Some(code), _) if NOT_INSTALLED.contains(&code) => Ok(ProbeResult::NotInstalled),
         // The secret of a later member may be on the storage of its group.
         (Some(STOPPED_CODE), _) if !service.is_storage() => Ok(absence),
-        (_, Some(why)) if is_strict => Err(why),
+        (_, Some(reason)) if is_strict => Err(reason),
         (Some(code), _) if ABSENT_CODES.contains(&code) => Ok(absence),
         (Some(code), _) if is_unit && code != i32::from(quorate_systemd::TEMPORARY_FAILURE) => Ok(ProbeResult::Absent),
         _ => {
             let end = code.map_or("no exit code".into(), |code| format!("exit code {code}"));
-            let why = exit_reason(&stderr).map_or(end.clone(), |why| format!("{end}: {why}"));
+            let why = exit_reason(&stderr).map_or(end.clone(), |reason| format!("{end}: {reason}"));
             if is_strict && (is_unit || !matches!(code, None | Some(1))) {
                 return Err(why);
             }

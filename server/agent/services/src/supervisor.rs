@@ -9,8 +9,7 @@ use std::{
     time::Duration,
 };
 
-use quorate_agent_definition as definition;
-use quorate_agent_definition::{context::InstanceContext, program};
+use quorate_agent_definition::{self as definition, context::InstanceContext, program};
 use quorate_core::{
     recovery::{FenceEvent, ProcessEvent, ProcessEventKind, ProcessOrder},
     types::{Epoch, Slot, Token, service::Service},
@@ -22,14 +21,15 @@ use tokio::sync::{Semaphore, mpsc, watch};
 use tokio_util::task::AbortOnDropHandle;
 
 use super::{
+    end_report::Reporter,
     fencing::{FenceExecutor, TimedWork},
     fencing_file, key_file,
+    keys::{self, ServiceKeys},
     launch::StartInputs,
     record::{Record, folder_name},
     strays,
     unit::{Unit, UnitCommand, UnitInputs},
 };
-use crate::{ended::Reporter, keys, keys::ServiceKeys};
 
 /// Maximum number of events queued for the core.
 const MAX_QUEUED_EVENTS: usize = 1024;
@@ -234,7 +234,6 @@ impl Supervisor {
         tokio::spawn(executor.run_watchdog());
         let channels =
             SupervisorChannels { env: env.clone(), orders: work, rights, epoch, events, fence_work, fence_events };
-        let probes = Arc::new(Semaphore::new(MAX_PROBES));
         let mut supervisor = Self {
             env,
             orders: work_rx,
@@ -243,7 +242,7 @@ impl Supervisor {
             events: events_tx,
             units,
             start_slots,
-            probe_slots: probes,
+            probe_slots: Arc::new(Semaphore::new(MAX_PROBES)),
             secret_checks: HashMap::new(),
         };
         for instance in inherited {
@@ -292,9 +291,9 @@ impl Supervisor {
     ) -> (Unit, UnitInputs) {
         let (orders, orders_rx) = mpsc::channel(MAX_UNIT_ORDERS);
         let (right_tx, right) = watch::channel(right);
-        let (folder, facts) = (self.folder(&slot), self.events.clone());
+        let (folder, events) = (self.folder(&slot), self.events.clone());
         let key = key.map(|key| self.env.keys.add(key, slot.service.as_str()));
-        let unit = Unit { slot: slot.clone(), run, folder, service, events: facts, _key: key };
+        let unit = Unit { slot: slot.clone(), run, folder, service, events, _key: key };
         self.units.insert(slot, UnitHandle { run, orders, right: right_tx });
         (unit, UnitInputs { orders: orders_rx, right })
     }
@@ -323,11 +322,11 @@ impl Supervisor {
         for (slot, run, right) in self.rights.borrow_and_update().iter() {
             let Some(handle) = self.units.get(slot).filter(|handle| handle.run == *run) else { continue };
             handle.right.send_if_modified(|before| {
-                let is_worth = is_significant(*before, *right);
-                if is_worth {
+                let is_due = is_significant(*before, *right);
+                if is_due {
                     *before = *right;
                 }
-                is_worth
+                is_due
             });
         }
     }
@@ -341,7 +340,7 @@ impl Supervisor {
                 let record = Record::new(&slot, run, service.version, generation, level, &service.body);
                 let hook =
                     end_request.zip(self.env.reporter.as_ref()).and_then(|(request, reporter)| reporter.hook(&request));
-                let context = InstanceContext { requires_fencing, ..self.circumstances(&slot, epoch, token) };
+                let context = self.context(&slot, epoch, token, requires_fencing);
                 let start = StartInputs { hook, ..self.new_start(context, record) };
                 let (unit, inputs) = self.register_unit(slot, run, service, right, Some(&start.key));
                 tokio::spawn(unit.start(start, inputs));
@@ -358,7 +357,7 @@ impl Supervisor {
                     fencing_file::create(&self.folder(&slot));
                 }
                 let record = Record::new(&slot, run, service.version, 0, 0, &service.body);
-                let context = InstanceContext { requires_fencing, ..self.circumstances(&slot, Epoch(0), None) };
+                let context = self.context(&slot, Epoch(0), None, requires_fencing);
                 let start = self.new_start(context, record);
                 tokio::spawn(self.register_unit(slot, run, service, right, None).0.stop_stray(start));
             }
@@ -368,7 +367,7 @@ impl Supervisor {
             ProcessOrder::StopTimeout { slot, run, timeout } => {
                 self.send_order(&slot, run, UnitCommand::StopTimeout(timeout))
             }
-            ProcessOrder::Stop { slot, run, timeout: within } => self.send_order(&slot, run, UnitCommand::Stop(within)),
+            ProcessOrder::Stop { slot, run, timeout } => self.send_order(&slot, run, UnitCommand::Stop(timeout)),
             ProcessOrder::Freeze { slot, run } => self.send_order(&slot, run, UnitCommand::Freeze),
             ProcessOrder::Thaw { slot, run } => self.send_order(&slot, run, UnitCommand::Thaw),
             ProcessOrder::Keep { slot, run, keep: true } => self.send_order(&slot, run, UnitCommand::Maintenance(true)),
@@ -383,17 +382,10 @@ impl Supervisor {
         }
     }
 
-    fn circumstances(&self, slot: &Slot, epoch: Epoch, token: Option<Token>) -> InstanceContext {
+    fn context(&self, slot: &Slot, epoch: Epoch, token: Option<Token>, requires_fencing: bool) -> InstanceContext {
         let ServiceEnv { node, endpoint, bus, .. } = self.env.clone();
-        InstanceContext {
-            slot: slot.clone(),
-            node,
-            epoch: epoch.0,
-            token: token.map(|token| token.to_string()),
-            endpoint,
-            bus,
-            requires_fencing: false,
-        }
+        let token = token.map(|token| token.to_string());
+        InstanceContext { slot: slot.clone(), node, epoch: epoch.0, token, endpoint, bus, requires_fencing }
     }
 
     fn new_start(&self, context: InstanceContext, record: Record) -> StartInputs {
@@ -414,10 +406,8 @@ impl Supervisor {
     fn watch_secrets(&mut self, slot: Slot, service: Arc<Service>) {
         self.secret_checks.remove(&slot);
         if service.is_storage() && !definition::message(&service).secrets.is_empty() {
-            let (events, event) = (
-                self.events.clone(),
-                ProcessEvent { slot: slot.clone(), run: 0, kind: ProcessEventKind::ProbeOutdated },
-            );
+            let events = self.events.clone();
+            let event = ProcessEvent { slot: slot.clone(), run: 0, kind: ProcessEventKind::ProbeOutdated };
             let check = async move {
                 loop {
                     strays::await_loss_of_secret(&service).await;
@@ -431,7 +421,7 @@ impl Supervisor {
     fn probe(&mut self, service: Arc<Service>, is_retry: bool, requires_fencing: bool) {
         let slot = Slot { service: service.name.clone(), index: 0 };
         self.watch_secrets(slot.clone(), service.clone());
-        let context = InstanceContext { requires_fencing, ..self.circumstances(&slot, Epoch(0), None) };
+        let context = self.context(&slot, Epoch(0), None, requires_fencing);
         let (probes, users, events) = (self.probe_slots.clone(), self.env.users.clone(), self.events.clone());
         let root = self.env.root.clone();
         tokio::spawn(async move {

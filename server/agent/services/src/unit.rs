@@ -2,8 +2,7 @@
 
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
-use quorate_agent_definition as definition;
-use quorate_agent_definition::secrets;
+use quorate_agent_definition::{self as definition, secrets};
 use quorate_core::{
     recovery::{ProcessEvent, ProcessEventKind},
     types::{Slot, service::Service},

@@ -7,7 +7,7 @@ use hyper_util::{
     rt::{TokioExecutor, TokioIo},
     service::TowerToHyperService,
 };
-use quorate_agent_access as access;
+use quorate_agent_access::VerifiedCredentials;
 use quorate_agent_api::{ApiError, ApiService, ForwardedClient, client_of};
 use tokio::{
     io::{AsyncRead, AsyncWrite},
@@ -46,8 +46,7 @@ impl ClusterAbove {
         let client = HeaderValue::from_str(&client_of(request.extensions()));
         request.headers_mut().insert(CLIENT_HEADER, client.unwrap_or_else(|_| HeaderValue::from_static("unknown")));
         // This replaces a header of the same name that the client has sent.
-        let credentials =
-            request.extensions().get::<access::VerifiedCredentials>().cloned().unwrap_or_default().encode();
+        let credentials = request.extensions().get::<VerifiedCredentials>().cloned().unwrap_or_default().encode();
         request.headers_mut().insert(CREDENTIALS_HEADER, credentials.parse().unwrap_or(HeaderValue::from_static("")));
         let sending = async { self.connect_to_seat().await?.send_request(request).await.map_err(io::Error::other) };
         match sending.await {
@@ -82,10 +81,8 @@ pub(super) async fn serve(
         let client = request.headers_mut().remove(CLIENT_HEADER);
         let client = client.and_then(|client| Some(client.to_str().ok()?.into()));
         request.extensions_mut().insert(ForwardedClient(client.unwrap_or_else(|| "unknown".into())));
-        let credentials = request
-            .headers_mut()
-            .remove(CREDENTIALS_HEADER)
-            .and_then(|header| access::VerifiedCredentials::decode(header.as_bytes()));
+        let header = request.headers_mut().remove(CREDENTIALS_HEADER);
+        let credentials = header.and_then(|header| VerifiedCredentials::decode(header.as_bytes()));
         request.extensions_mut().insert(credentials.unwrap_or_default());
         request.map(Body::new)
     });

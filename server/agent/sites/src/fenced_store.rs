@@ -15,8 +15,7 @@ use std::{
 use quorate_agent_runtime::{
     consensus::Values,
     driver::Leadership,
-    requests,
-    requests::{Response, ValuesRequest, ValuesResponse},
+    requests::{self, Response, ValuesRequest, ValuesResponse},
 };
 use quorate_core::{
     types::Path,

@@ -26,8 +26,8 @@ pub(super) async fn listen(above: ClusterAbove, network: NetworkConfig) {
     let listener = loop {
         match TcpListener::bind(network.listen).await {
             Ok(listener) => break listener,
-            Err(why) => {
-                let text = format!("cannot listen for other clusters on {}: {why}", network.listen);
+            Err(error) => {
+                let text = format!("cannot listen for other clusters on {}: {error}", network.listen);
                 problems.begin(Subject::Listener, &problem_key, text);
                 sleep(RETRY_INTERVAL).await;
             }

@@ -6,7 +6,8 @@
 //! ```
 //!
 //! When another agent becomes the leader of the cluster, that agent continues the seat. The seat's peers notice only a
-//! new connection.
+//! new connection. This crate knows the cluster below only through [`ClusterBelow`], and stores nothing of a seat in the
+//! data folder.
 
 mod calls;
 mod fenced_store;
@@ -96,7 +97,7 @@ impl ClusterAbove {
         config: Config,
         tls: SeatTls,
         below: ClusterBelow,
-        tunnels: Option<mpsc::Receiver<TunnelCall>>,
+        tunnels: mpsc::Receiver<TunnelCall>,
         cancel: &CancellationToken,
     ) -> Self {
         let (seat, connection) = (watch::Sender::new(None), calls::SeatConnection::default());
@@ -106,9 +107,7 @@ impl ClusterAbove {
             let gateway = gateway::listen(above.clone(), network.clone());
             tokio::spawn(cancel.clone().run_until_cancelled_owned(gateway));
         }
-        if let Some(tunnels) = tunnels {
-            tokio::spawn(gateway::accept_tunnels(above.clone(), tunnels));
-        }
+        tokio::spawn(gateway::accept_tunnels(above.clone(), tunnels));
         let (runner, stop) = (above.clone(), cancel.clone());
         tokio::spawn(async move { runner.run_seats(stop).await });
         above

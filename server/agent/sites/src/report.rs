@@ -34,7 +34,7 @@ const MAX_PROBLEM_CHARS: usize = 160;
 pub(super) async fn run(below: ClusterBelow, above: Handle, site: NodeName, secret: Secret) {
     let Ok(path) = Path::new(&format!("{SITE_REPORTS_PREFIX}{site}")) else { return };
     let previous =
-        above.inspect(move |access| find_previous(access.state()?, secret).map(|session| (session.id, session.ttl)));
+        above.inspect(move |node| find_previous(node.state()?, secret).map(|session| (session.id, session.ttl)));
     let (previous, ttl) = previous.await.ok().flatten().unzip();
     let opening = Opening {
         ttl: ttl.unwrap_or(report_ttl(1)),
@@ -73,11 +73,11 @@ pub(super) async fn run(below: ClusterBelow, above: Handle, site: NodeName, secr
 async fn build_report(below: &ClusterBelow) -> Option<SiteReport> {
     let quorum = below.handle.quorum().await.ok()?;
     let view = below.handle.view().view?;
-    let query = below.handle.inspect(|access| {
-        let names = access.state().into_iter().flat_map(|state| state.names_from(TICKETS_PREFIX));
+    let query = below.handle.inspect(|node| {
+        let names = node.state().into_iter().flat_map(|state| state.names_from(TICKETS_PREFIX));
         let tickets = names.map_while(|(path, _)| path.as_str().strip_prefix(TICKETS_PREFIX).map(str::to_owned));
-        let (recovery, tickets) = (access.recovery(), Vec::from_iter(tickets.take(MAX_TICKETS)));
-        (recovery.not_ready(), recovery.failed_stops(), tickets, access.member_seats())
+        let (recovery, tickets) = (node.recovery(), Vec::from_iter(tickets.take(MAX_TICKETS)));
+        (recovery.not_ready(), recovery.failed_stops(), tickets, node.member_seats())
     });
     let (services, failed_stops, tickets, seats) = query.await.ok()?;
     let is_present = |id| view.members.iter().any(|member| member.identity.id == id);

@@ -21,7 +21,7 @@ use quorate_agent_runtime::{
     consensus::ConsensusHandle,
     driver::{DriverExit, Handle, HandleError, Leadership, NodeStorage, SeatStorage},
 };
-use quorate_agent_transport::{ConnectionLimits, Connector};
+use quorate_agent_transport::Connector;
 use quorate_core::{
     Node,
     seat::{OutputGate, SeatChange},
@@ -44,8 +44,6 @@ use super::{
 
 /// Error text for a site that has left and no longer takes part.
 const LEFT_ERROR: &str = "it has left, or a forced cluster has replaced its cluster; to have it join again, change above.rejoin on all its agents";
-/// Maximum bytes of a connection up to its first frame.
-const MAX_FIRST_FRAME_BYTES: usize = 64 * 1024;
 /// Maximum number of changes in one write.
 const MAX_BATCH_CHANGES: usize = 64;
 
@@ -106,7 +104,7 @@ pub(super) async fn run(
 
     let mut settings = quorate_core::Settings { seat: Some(number), secret, ..config.settings(identity.clone()) };
     Arc::make_mut(&mut settings.profile).features = features;
-    let output_gate = OutputGate::new(&state);
+    let gate = OutputGate::new(&state);
     let seed = Uuid::new_v4().as_u64_pair().0;
     let mut node = Node::resume(settings, state, seed).map_err(|error| error.to_string())?;
     let (changes, receiver) = mpsc::unbounded_channel();
@@ -123,25 +121,14 @@ pub(super) async fn run(
         node,
         identity,
         starts: 1,
-        storage: NodeStorage::Seat(Box::new(SeatStorage {
-            gate: output_gate,
-            changes,
-            stored,
-            leadership: leadership.clone(),
-        })),
+        storage: NodeStorage::Seat(Box::new(SeatStorage { gate, changes, stored, leadership: leadership.clone() })),
         consensus,
         services,
         service_keys: <_>::default(),
         client_runtime: &below.serving,
         carriers: watch::channel(Default::default()).1,
         listeners,
-        connection_limits: ConnectionLimits {
-            max_connections: config.limits.max_connections,
-            spare_connections: 0,
-            probation_timeout: config.limits.handshake_timeout,
-            probation_bytes: MAX_FIRST_FRAME_BYTES,
-            refused: metrics.turned_away("peers"),
-        },
+        max_peer_connections: config.limits.max_connections,
         connector: connector.clone(),
         metrics: metrics.clone(),
         problems: problems.clone(),
@@ -150,18 +137,14 @@ pub(super) async fn run(
     let tickets = AbortOnDropHandle::new(tokio::spawn(tickets.run(level.handle.clone(), leadership)));
     let report = report::run(below.clone(), level.handle.clone(), config.node_name.clone(), secret);
     let report = AbortOnDropHandle::new(tokio::spawn(report));
-    let (sampled_handle, traffic) = (level.handle.clone(), level.traffic.clone());
-    let sampled_metrics = metrics.clone();
-    let sampling =
-        AbortOnDropHandle::new(tokio::spawn(
-            async move { sampled_metrics.run_sampler(&sampled_handle, &traffic).await },
-        ));
+    let (sampler, handle, traffic) = (metrics.clone(), level.handle.clone(), level.traffic.clone());
+    let sampling = AbortOnDropHandle::new(tokio::spawn(async move { sampler.run_sampler(&handle, &traffic).await }));
     below.problems.end(Subject::Above, &config.cluster);
     tracing::info!(cluster = config.cluster, site = %config.node_name, "this agent represents its cluster");
     let next = config.above.as_deref().map(|next| {
         let (name, handle) = (config.node_name.clone(), level.handle.clone());
         let this_level = ClusterBelow { name, handle, connector, metrics, problems, ..below.clone() };
-        ClusterAbove::start(next.clone(), SeatTls::new(next), this_level, level.tunnels, &ended)
+        ClusterAbove::start(next.clone(), SeatTls::new(next), this_level, level.peer_calls.tunnels, &ended)
     });
     let calls = level_service(&level.context, next.as_ref().map(|next| (next.names(), next.calls())));
     above.0.seat.send_replace(Some(Arc::new(SeatEndpoints { calls, addresses })));
@@ -187,7 +170,7 @@ pub(super) async fn run(
 
 /// Returns the features that all agents of the site support, since any of them may hold the next seat.
 async fn shared_features(site: &Handle, own: Features) -> Result<Features, HandleError> {
-    let members = site.inspect(|access| access.member_features()).await?;
+    let members = site.inspect(|node| node.member_features()).await?;
     Ok(members.into_iter().map(|(_, features)| features).fold(own, Features::intersection))
 }
 

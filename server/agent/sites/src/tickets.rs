@@ -58,7 +58,7 @@ impl TicketTask {
         let (facts, reports) = mpsc::channel(QUEUE_CAPACITY);
         // The names of the site are unknown until its coordination state is served.
         let _ = site.watch_committed().wait_for(|now| now.is_serving).await;
-        let (id, names) = site.inspect(move |access| bound_names(&access, secret)).await.ok().flatten().unzip();
+        let (id, names) = site.inspect(move |node| bound_names(&node, secret)).await.ok().flatten().unzip();
         let (label, group, client) = (format!("tickets of {cluster}").into(), "".into(), "seat".into());
         let opening = Opening { ttl: SESSION_TTL, secret, label, group, client, node: me, member: None };
         let mut tickets = Self {
@@ -83,16 +83,7 @@ impl TicketTask {
         tickets.survey_site().await;
         tickets.state = tickets.holder.site_state(now());
         tickets.send_facts();
-        (
-            tickets,
-            SupervisorChannels {
-                orders: work,
-                rights,
-                epoch: watch::Sender::default(),
-                events: reports,
-                ..SupervisorChannels::closed()
-            },
-        )
+        (tickets, SupervisorChannels { orders: work, rights, events: reports, ..SupervisorChannels::closed() })
     }
 
     /// Returns the state of the site for the first report of the seat.
@@ -130,7 +121,7 @@ impl TicketTask {
             if let Some(SupervisorOrder { order, right, .. }) = work {
                 self.holder.on_order(now(), order, expiry_of(right));
             }
-            if is_tick && let Ok(members) = seat.inspect(|access| access.member_features()).await {
+            if is_tick && let Ok(members) = seat.inspect(|node| node.member_features()).await {
                 let outdated = members.into_iter().find(|(_, features)| !features.contains(Features::FENCING));
                 self.outdated_site = outdated.map(|(name, _)| name);
             }
@@ -146,7 +137,7 @@ impl TicketTask {
 
     /// Gives the holder a new survey. Returns whether the site had one.
     async fn survey_site(&mut self) -> bool {
-        self.survey = self.site.inspect(|access| access.ticket_survey()).await.ok().flatten();
+        self.survey = self.site.inspect(|node| node.ticket_survey()).await.ok().flatten();
         if let Some(survey) = self.survey.clone() {
             self.holder.on_survey(now(), survey);
         }
@@ -170,7 +161,7 @@ impl TicketTask {
         let mut desired: Vec<_> = self.holder.names().into_iter().filter_map(encode_name).collect();
         desired.extend(outdated.and_then(|site| Some((Path::new(OUTDATED_SITE).ok()?, site))));
         let secret = self.secret;
-        let Ok(current) = self.site.inspect(move |access| bound_names(&access, secret)).await else { return };
+        let Ok(current) = self.site.inspect(move |node| bound_names(&node, secret)).await else { return };
         let (id, mut bound) = current.map_or((None, Names::new()), |(id, names)| (Some(id), names));
         if id.is_some() || is_idle {
             self.session.set_id(id);
@@ -208,8 +199,8 @@ fn expiry_of(right: RightToRun) -> Option<Instant> {
 }
 
 /// Returns the session of the seat in its site, and its names.
-fn bound_names(access: &NodeReader<'_>, secret: Secret) -> Option<(SessionId, Names)> {
-    let state = access.state()?;
+fn bound_names(node: &NodeReader<'_>, secret: Secret) -> Option<(SessionId, Names)> {
+    let state = node.state()?;
     let session = session::find_previous(state, secret)?;
     let value = |path: &Path| Some((path.clone(), state.name(path.as_str())?.binding(path, session.id)?.value));
     Some((session.id, session.names.iter().filter_map(value).collect()))

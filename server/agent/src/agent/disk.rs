@@ -38,14 +38,9 @@ impl DiskMonitor {
             *lock(&disk.write_start) = Some(Instant::now());
             let result = store.write(durable);
             *lock(&disk.write_start) = None;
-            match &result {
-                Ok(()) => disk.problems.end(Subject::DataFolder, "refused"),
-                Err(error) => {
-                    disk.metrics.persist_failed();
-                    let text = format!("{error}; until the disk works, this node joins no new view");
-                    disk.problems.begin(Subject::DataFolder, "refused", text);
-                }
-            }
+            let error = result.as_ref().err().inspect(|_| disk.metrics.persist_failed());
+            let text = error.map(|error| format!("{error}; until the disk works, this node joins no new view"));
+            disk.problems.set(Subject::DataFolder, "refused", text);
             result
         };
         Writer::start(write, move |elapsed| metrics.record_persist(elapsed))
@@ -63,13 +58,9 @@ impl DiskMonitor {
             ),
         ];
         for (since, subject, description) in slow {
-            if since.is_some_and(|since| since.elapsed() >= SLOW_WRITE) {
-                let text =
-                    format!("the disk has taken more than {} s for a write to {description}", SLOW_WRITE.as_secs());
-                self.problems.begin(subject, "slow", text);
-            } else {
-                self.problems.end(subject, "slow");
-            }
+            let text =
+                || format!("the disk has taken more than {} s for a write to {description}", SLOW_WRITE.as_secs());
+            self.problems.set(subject, "slow", since.is_some_and(|since| since.elapsed() >= SLOW_WRITE).then(text));
         }
     }
 }

@@ -9,8 +9,7 @@ use std::{
 use quorate_agent_config::Config;
 use quorate_agent_host::{
     problems::{Problems, Subject},
-    store,
-    store::{Store, error::StoreError},
+    store::{self, Store, error::StoreError},
 };
 use quorate_agent_runtime::consensus::ConsensusHandle;
 use quorate_consensus::OpenError;
@@ -51,16 +50,9 @@ pub(super) struct Damage {
 impl Damage {
     /// Reports the damage of a repaired node until an operator has deleted the old files.
     pub(super) fn report(&self, problems: &Problems) {
-        if self.old_data.exists() {
-            let text = format!(
-                "{}. The node has joined again: check its disk, and delete {}",
-                self.reason,
-                self.old_data.display()
-            );
-            problems.begin(Subject::DataFolder, "repaired", text);
-        } else {
-            problems.end(Subject::DataFolder, "repaired");
-        }
+        let Self { reason, old_data } = self;
+        let text = || format!("{reason}. The node has joined again: check its disk, and delete {}", old_data.display());
+        problems.set(Subject::DataFolder, "repaired", old_data.exists().then(text));
     }
 }
 

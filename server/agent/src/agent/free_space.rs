@@ -30,11 +30,7 @@ pub(super) async fn watch(handle: Handle, files: Files, problems: Problems) {
         }
         read_blocking(values.store(), Store::ensure_reserve).await;
         let is_full = read_blocking(values.store(), Store::available_bytes).await == 0;
-        if is_full {
-            problems.begin(Subject::DataFolder, PROBLEM_KEY, PROBLEM_TEXT.to_owned());
-        } else {
-            problems.end(Subject::DataFolder, PROBLEM_KEY);
-        }
+        problems.set(Subject::DataFolder, PROBLEM_KEY, is_full.then(|| PROBLEM_TEXT.to_owned()));
         // A voter that lags gets no deletions, so a refusal would not help it.
         let is_current = handle.readiness().stale.is_none();
         values.set_at_capacity(is_full && is_current && is_filled_by_values(values.store(), files.clone()).await);

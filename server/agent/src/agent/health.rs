@@ -5,8 +5,7 @@ use std::{
     time::Duration,
 };
 
-use quorate_agent_api as api;
-use quorate_agent_api::{AllowedHosts, ApiService, http};
+use quorate_agent_api::{self as api, AllowedHosts, ApiService, http};
 use quorate_agent_host::{
     lock,
     problems::{Problems, Subject},
@@ -76,7 +75,7 @@ impl HealthMonitor {
         let (mut current_at, mut set_aside) = (Instant::now(), self.set_aside.clone());
         for tick in 0_u64.. {
             ticks.tick().await;
-            let database = self.handle.inspect(|access| access.database()).await?;
+            let database = self.handle.inspect(|node| node.database()).await?;
             self.last_response.update();
             self.disk.check_slow_writes(database);
             self.check_copy(&mut current_at);

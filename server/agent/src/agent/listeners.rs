@@ -68,10 +68,7 @@ impl Listeners {
     /// [`AgentError::Listen`] for the first address that cannot be bound.
     pub async fn bind(config: &Config, serving: &Runtime, problems: &Problems) -> Result<Self, AgentError> {
         let listen_on_serving = async |purpose: &str, address| {
-            serving
-                .spawn(listen(purpose.into(), address))
-                .await
-                .map_err(|error| AgentError::Runtime(error.to_string()))?
+            serving.spawn(listen(purpose.into(), address)).await.map_err(AgentError::runtime)?
         };
         let api = listen_on_serving("the API (api.listen)", config.api_listen).await?;
         let http = match config.http_listen {

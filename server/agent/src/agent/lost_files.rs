@@ -33,19 +33,15 @@ pub(super) async fn watch(folder: PathBuf, values: Option<Store>, problems: Prob
         sleep(CHECK_INTERVAL).await;
         for (name, id) in &mut files {
             let (path, previous) = (folder.join(*name), *id);
-            match spawn_blocking(move || check(&path, previous)).await.unwrap_or(Ok(previous)) {
-                Ok(current) => {
-                    *id = current;
-                    problems.end(Subject::DataFolder, name);
-                }
-                Err(loss) => {
-                    let text = format!(
-                        "{} was {loss}, and this node may lose its data when the agent ends: take a backup, then restart the agent",
-                        folder.join(*name).display()
-                    );
-                    problems.begin(Subject::DataFolder, name, text);
-                }
-            }
+            let result = spawn_blocking(move || check(&path, previous)).await.unwrap_or(Ok(previous));
+            *id = result.unwrap_or(previous);
+            let text = result.err().map(|loss| {
+                format!(
+                    "{} was {loss}, and this node may lose its data when the agent ends: take a backup, then restart the agent",
+                    folder.join(*name).display()
+                )
+            });
+            problems.set(Subject::DataFolder, name, text);
         }
     }
 }

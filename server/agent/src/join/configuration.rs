@@ -9,11 +9,10 @@ use quorate_agent_config::Config;
 use quorate_proto::store::v1::Invitation;
 use toml::Value;
 
-use crate::cli::JoinArgs;
 use crate::{
+    cli::JoinArgs,
     error::AgentError,
-    init,
-    init::{API_PORT, OWN_AUTHORITY_SECTIONS, PEER_PORT},
+    init::{self, API_PORT, OWN_AUTHORITY_SECTIONS, PEER_PORT},
 };
 
 /// A configuration that fits the invitation.

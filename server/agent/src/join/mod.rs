@@ -6,14 +6,17 @@ mod request;
 use std::io;
 
 use quorate_agent_access::admission::invitation;
-use quorate_agent_host::{dns::Dns, store, store::peers};
+use quorate_agent_host::{
+    dns::Dns,
+    store::{self, peers},
+};
 use quorate_agent_tls::{
     credentials::{FILE, certified_key},
-    file, x509,
-    x509::sha256,
+    file,
+    x509::{self, sha256},
 };
 use quorate_core::types::Address;
-use quorate_proto::store::v1::{self as pb};
+use quorate_proto::store::v1 as pb;
 
 use self::configuration::JoinConfig;
 use crate::{

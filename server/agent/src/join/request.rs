@@ -10,8 +10,7 @@ use quorate_agent_transport::request_admission;
 use quorate_proto::store::v1::{AdmissionAnswer, Invitation, JoinRequest, admission_request::Kind};
 use tokio::time::{sleep, timeout};
 
-use crate::error::AgentError;
-use crate::error::JoinError;
+use crate::error::{AgentError, JoinError};
 
 /// Pause after all members were tried.
 const RETRY_PAUSE: Duration = Duration::from_millis(250);

@@ -185,7 +185,6 @@ impl Host {
             ConsensusHandle::new(&identity, (consensus.clone(), events), runtime.handle(), Problems::default());
         let (driver, handle) = Driver::new(DriverParts {
             node: Node::new(settings, durable, seed.next()).unwrap(),
-            identity,
             transport: SimTransport { outbox: outbox_tx, inbox, open: BTreeSet::new() },
             storage: NodeStorage::Folder(self.writer(seed)),
             consensus: consensus_handle,

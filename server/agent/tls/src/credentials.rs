@@ -1,4 +1,4 @@
-//! Stores this node's key and certificate, its copy of the registry, and the known evictions.
+//! A node's credentials under the cluster's own CA: its key and certificates, its copy of the registry, and the known evictions.
 
 use std::{
     collections::BTreeSet,
@@ -50,9 +50,9 @@ impl Credentials {
     /// [`StoreError`] when the file cannot be used.
     pub fn load(folder: &Path) -> Result<Self, StoreError> {
         let stored = file::read(folder, FILE).map_err(|error| match error {
-            StoreError::Damaged { path, what } => {
-                let what = format!("{what}; remove the file, and run `quorated join` with a new invitation");
-                StoreError::Damaged { path, what }
+            StoreError::Damaged { path, detail } => {
+                let detail = format!("{detail}; remove the file, and run `quorated join` with a new invitation");
+                StoreError::Damaged { path, detail }
             }
             error => error,
         })?;

@@ -1,5 +1,5 @@
-//! Reads and writes a protobuf message as a checksummed file in the data folder. Only the owner can read the file. All
-//! calls block.
+//! Files with private keys in the data folder: a protobuf message with a checksum, which only the owner can read. All calls
+//! block.
 
 use std::{fs, io, path::Path};
 
@@ -21,7 +21,7 @@ pub fn read<M: Message + Default>(folder: &Path, name: &str) -> Result<M, StoreE
         FORMAT.unpack(&bytes).and_then(|body| M::decode(body).map_err(|error| FrameError::Damaged(error.to_string())));
     message.map_err(|fault| match fault {
         FrameError::Newer { found, supported: known } => StoreError::Newer { path, found, known },
-        fault => StoreError::Damaged { path, what: fault.to_string() },
+        fault => StoreError::Damaged { path, detail: fault.to_string() },
     })
 }
 

@@ -1,4 +1,4 @@
-//! Configurations of the TLS library for certificates of the cluster's own CA. `admission` decides whom they trust.
+//! Configurations of the TLS library for certificates of the cluster's own CA. `trust` decides whom they accept.
 
 use std::{fmt, sync::Arc};
 

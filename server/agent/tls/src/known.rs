@@ -9,12 +9,17 @@ use std::{
     collections::BTreeMap,
     fs,
     path::Path,
-    sync::{Arc, Mutex, PoisonError},
+    sync::{Arc, Mutex},
 };
 
-use quorate_agent_host::store::{error::StoreError, replace};
+use quorate_agent_host::{
+    lock,
+    store::{error::StoreError, replace},
+};
 use quorate_tls::dns_names;
-use rustls::{crypto::ring::cipher_suite::TLS13_AES_128_GCM_SHA256, pki_types::CertificateDer};
+use rustls::pki_types::CertificateDer;
+
+use crate::x509::{hex, sha256};
 
 /// The file.
 const FILE: &str = "known-certificates.txt";
@@ -51,22 +56,21 @@ impl KnownCertificates {
     /// # Errors
     /// [`StoreError`]. The next call tries again.
     pub fn save(&self, folder: &Path) -> Result<(), StoreError> {
-        let lock = || self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let text = {
-            let mut inner = lock();
+            let mut inner = lock(&self.0);
             // A certificate that is recorded during the write sets the flag again.
             if !std::mem::replace(&mut inner.is_dirty, false) {
                 return Ok(());
             }
             inner.fingerprints.iter().fold(HEADER.to_owned(), |text, (names, hash)| text + hash + " " + names + "\n")
         };
-        replace(folder, FILE, text.as_bytes()).inspect_err(|_| lock().is_dirty = true)
+        replace(folder, FILE, text.as_bytes()).inspect_err(|_| lock(&self.0).is_dirty = true)
     }
 
     /// Records a valid certificate that a node has presented.
     pub(super) fn record(&self, certificate: &CertificateDer<'_>) {
-        let (names, hash) = (dns_names(certificate).join(" "), fingerprint(certificate));
-        let mut inner = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let (names, hash) = (dns_names(certificate).join(" "), hex(&sha256(certificate)));
+        let mut inner = lock(&self.0);
         let has_room = inner.fingerprints.len() < MAX_FINGERPRINTS || inner.fingerprints.contains_key(&names);
         if has_room && inner.fingerprints.get(&names) != Some(&hash) {
             inner.fingerprints.insert(names, hash);
@@ -77,14 +81,6 @@ impl KnownCertificates {
     /// Whether this is the last certificate with these names that was valid when it was shown.
     pub(super) fn contains(&self, certificate: &CertificateDer<'_>) -> bool {
         let names = dns_names(certificate).join(" ");
-        let inner = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        inner.fingerprints.get(&names) == Some(&fingerprint(certificate))
+        lock(&self.0).fingerprints.get(&names) == Some(&hex(&sha256(certificate)))
     }
-}
-
-/// SHA-256, by the library that TLS uses anyway.
-fn fingerprint(certificate: &CertificateDer<'_>) -> String {
-    let suite = TLS13_AES_128_GCM_SHA256.tls13().expect("a suite of TLS 1.3");
-    let hash = suite.common.hash_provider.hash(certificate);
-    hash.as_ref().iter().map(|byte| format!("{byte:02x}")).collect()
 }

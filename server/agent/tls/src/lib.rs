@@ -1,8 +1,12 @@
-//! TLS configuration: which nodes this agent trusts at the peer listeners, and which clients at the API.
+//! TLS for an agent: which nodes it trusts at the peer listeners, and which clients at the API.
 //!
-//! Makes configurations of the TLS library from files, and again when the files change. A node's certificate names the node
-//! (a DNS name among its subject alternative names) and is valid for both ends of a connection. `transport` compares this name
-//! with the name in the handshake. Sessions are never resumed, so each connection is checked in full.
+//! Makes configurations of the TLS library, either from files, again when they change, or from the credentials that the
+//! cluster's own CA has issued. Also owns the formats of that CA: its certificates, and its registry of node keys. This crate
+//! opens no connection and knows nothing of the log: `quorate-agent-access` runs the CA.
+//!
+//! A node's certificate names the node (a DNS name among its subject alternative names) and is valid for both ends of a
+//! connection. `quorate-agent-transport` compares this name with the name in the handshake. Sessions are never resumed, so each
+//! connection is checked in full.
 
 mod api;
 pub mod credentials;

@@ -1,4 +1,5 @@
-//! The registry as a state machine: node keys, invitations and the certificates of the CA. Reads no clock and no file.
+//! The registry of the cluster's own CA as a state machine: node keys, invitations and the certificates of the CA. Reads no
+//! clock and no file. `quorate-agent-runtime` applies its changes from the log.
 
 use quorate_proto::store::v1::{
     AdmissionRefusal as Refusal, NewAuthority, OpenInvitation, RecordedKey, Registry, registry_change::Kind,

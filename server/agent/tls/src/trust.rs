@@ -1,4 +1,4 @@
-//! Decides whether a certificate belongs to a node of this cluster. Reads no clock (A10).
+//! Decides whether a certificate of the cluster's own CA belongs to a node of this cluster. Reads no clock (A10).
 
 use std::collections::BTreeSet;
 

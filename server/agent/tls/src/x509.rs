@@ -1,4 +1,5 @@
-//! Makes and reads keys, signing requests and certificates. All keys are ECDSA P-256, and all bytes are DER.
+//! Makes and reads the keys, signing requests and certificates of the cluster's own CA. All keys are ECDSA P-256, and all
+//! bytes are DER.
 
 use std::{
     collections::BTreeSet,

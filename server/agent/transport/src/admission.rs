@@ -56,10 +56,9 @@ pub async fn request_admission(
     let call = async {
         let dialled = connect_once(dns, Target::new(address, &cancel), Some(tls)).await?;
         let response = match dialled.client {
-            Client::Grpc(mut client) => client
-                .admit(AdmitRequest { request })
-                .await
-                .map(|response_message| response_message.into_inner().answer),
+            Client::Grpc(mut client) => {
+                client.admit(AdmitRequest { request }).await.map(|response| response.into_inner().answer)
+            }
             Client::Legacy(client) => client.admit(request).await,
         };
         let answer = response.ok().and_then(|bytes| AdmissionAnswer::decode(bytes.as_slice()).ok());

@@ -111,7 +111,7 @@ impl Shared {
         control.cancel.run_until_cancelled(timeout(CLOSE_TIMEOUT, closed)).await;
     }
 
-    /// Passes frames on until the channel ends. `far` must be the node that introduces itself.
+    /// Passes frames on until the channel ends. `remote` must be the node that introduces itself.
     async fn forward_frames(
         &self,
         conn: ConnId,

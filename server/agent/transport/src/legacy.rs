@@ -91,9 +91,8 @@ pub(super) async fn serve(service: PeerServer, stream: ByteStream) {
     let response = match first.map_err(Status::invalid_argument).and_then(allowed) {
         Ok(Kind::Open(_)) => {
             if writer.send(encode(Kind::Opened(ChannelOpened {}))).await.is_ok() {
-                info.cancel
-                    .run_until_cancelled(write_frames(writer, service.accept_channel(read_frames(reader))))
-                    .await;
+                let outbound = service.accept_channel(read_frames(reader));
+                info.cancel.run_until_cancelled(write_frames(writer, outbound)).await;
             }
             return;
         }

@@ -1,4 +1,4 @@
-//! Connections to peers: `PeerService` over gRPC, at both ends.
+//! Connections to peers: `PeerService` over gRPC at both ends, discovery, and the accept loop that the API shares.
 //!
 //! Owns sockets and queues, and turns `Dial`, `Send` and `Close` into IO and IO into the core's events. It does not
 //! interpret frames, with one exception: with TLS, the name in an introduction must be in the certificate. It remembers no
@@ -107,10 +107,18 @@ pub struct Transport {
     channels: HashMap<ConnId, ChannelHandle>,
     inbox: mpsc::Receiver<InboxMessage>,
     overflowed: VecDeque<ConnId>,
-    ended: Option<mpsc::Receiver<EndedHolder>>,
-    tunnels: Option<mpsc::Receiver<TunnelCall>>,
-    admissions: Option<mpsc::Receiver<AdmissionCall>>,
     shared: Arc<Shared>,
+}
+
+/// The calls of peers that are not for the driver. A call fails when its receiver is dropped.
+#[derive(Debug)]
+pub struct PeerCalls {
+    /// Reports of ended services whose agents were killed.
+    pub holder_ends: mpsc::Receiver<EndedHolder>,
+    /// Requests for a tunnel to the seat of this cluster.
+    pub tunnels: mpsc::Receiver<TunnelCall>,
+    /// Requests about admission.
+    pub admissions: mpsc::Receiver<AdmissionCall>,
 }
 
 impl Transport {
@@ -122,7 +130,7 @@ impl Transport {
         open_timeout: Duration,
         limits: &ConnectionLimits,
         connector: Connector,
-    ) -> Self {
+    ) -> (Self, PeerCalls) {
         let (inbox_tx, inbox) = mpsc::channel(INBOX_CAPACITY);
         let (ended, holder_ends) = mpsc::channel(MAX_QUEUED_HOLDER_ENDS);
         let (tunnel, tunnels) = mpsc::channel(MAX_QUEUED_TUNNELS);
@@ -145,31 +153,8 @@ impl Transport {
         for (network, listener) in listeners {
             tokio::spawn(listener::serve(Arc::clone(&shared), network, listener, limits.clone()));
         }
-        let (channels, overflowed) = (HashMap::new(), VecDeque::new());
-        Self {
-            channels,
-            inbox,
-            overflowed,
-            ended: Some(holder_ends),
-            tunnels: Some(tunnels),
-            admissions: Some(admissions),
-            shared,
-        }
-    }
-
-    /// Takes the receiver for reports of ended services whose agents were killed. Only the first call gets it.
-    pub fn ended(&mut self) -> Option<mpsc::Receiver<EndedHolder>> {
-        self.ended.take()
-    }
-
-    /// Takes the receiver for requests for a tunnel to the seat. Only the first call gets it.
-    pub fn tunnels(&mut self) -> Option<mpsc::Receiver<TunnelCall>> {
-        self.tunnels.take()
-    }
-
-    /// Takes the receiver for admission requests. Only the first call gets it.
-    pub fn admissions(&mut self) -> Option<mpsc::Receiver<AdmissionCall>> {
-        self.admissions.take()
+        let transport = Self { channels: HashMap::new(), inbox, overflowed: VecDeque::new(), shared };
+        (transport, PeerCalls { holder_ends, tunnels, admissions })
     }
 
     /// The counters of frames.

@@ -7,7 +7,7 @@
 use std::{
     io,
     sync::{
-        Mutex, PoisonError,
+        Mutex,
         atomic::{AtomicBool, Ordering::SeqCst},
     },
     task::Waker,
@@ -15,6 +15,7 @@ use std::{
 };
 
 use futures_util::task::AtomicWaker;
+use quorate_agent_host::lock;
 use tokio::sync::Notify;
 
 /// A PING frame, with eight bytes that h2 does not use for its own.
@@ -47,10 +48,7 @@ impl Pinger {
 
     /// Returns whether nothing has come from the client lately. A call that ends now was then not ended by the client.
     pub fn is_silent(&self) -> bool {
-        self.last_received
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .is_some_and(|at| at.elapsed() >= SILENCE_THRESHOLD)
+        lock(&self.last_received).is_some_and(|at| at.elapsed() >= SILENCE_THRESHOLD)
     }
 
     /// Handles the result of a read.
@@ -70,7 +68,7 @@ impl Pinger {
     }
 
     fn record_activity(&self) {
-        *self.last_received.lock().unwrap_or_else(PoisonError::into_inner) = Some(Instant::now());
+        *lock(&self.last_received) = Some(Instant::now());
     }
 
     /// Detects HTTP/2 by the first bytes of the connection.

@@ -17,7 +17,7 @@ pub struct Refusals {
 }
 
 impl Refusals {
-    /// Creates an empty record. `caller_kind` is the kind of caller ("peer", "client"). `turned_away` counts the refused
+    /// Creates an empty record. `caller_kind` is the kind of caller ("peer", "client"). `counter` counts the refused
     /// connections.
     #[must_use]
     pub fn new(caller_kind: &'static str, counter: Counter) -> Self {
@@ -29,7 +29,7 @@ impl Refusals {
     pub(super) fn turned_away(&self, remote: IpAddr, fault: &Fault) {
         self.turned_away.inc();
         let caller_kind = self.caller_kind;
-        let cause = if let Fault::Refused(why) = fault { why } else { fault.kind() };
+        let cause = if let Fault::Refused(reason) = fault { reason } else { fault.kind() };
         let is_new = self.throttle.should_log_each(&remote.to_string(), cause);
         warn_if!(is_new, %remote, kind = fault.kind(), why = %fault, "{caller_kind} turned away: not trusted");
     }

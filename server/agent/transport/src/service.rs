@@ -51,11 +51,8 @@ impl PeerServer {
         // Numbers of accepted connections are odd.
         let conn = ConnId(shared.next_accepted_id.fetch_add(2, Ordering::Relaxed));
         self.shared.tasks.spawn(async move {
-            if shared
-                .report(conn, ConnectionEvent::Accepted { network, remote: info.remote.to_string(), channel })
-                .await
-                .is_ok()
-            {
+            let accepted = ConnectionEvent::Accepted { network, remote: info.remote.to_string(), channel };
+            if shared.report(conn, accepted).await.is_ok() {
                 shared.run_channel(ActiveChannel { conn, inbound, last, control, remote: remote_end }).await;
             }
         });

@@ -48,11 +48,11 @@ async fn listening_with(limits: &ConnectionLimits) -> (Transport, SocketAddr) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
     let network = Network::new("default").unwrap();
-    (Transport::start(vec![(network, listener)], Duration::from_secs(5), limits, Connector::default()), address)
+    (Transport::start(vec![(network, listener)], Duration::from_secs(5), limits, Connector::default()).0, address)
 }
 
 fn dialling(open_timeout: Duration) -> Transport {
-    Transport::start(Vec::new(), open_timeout, &ConnectionLimits::for_tests(1), Connector::default())
+    Transport::start(Vec::new(), open_timeout, &ConnectionLimits::for_tests(1), Connector::default()).0
 }
 
 fn address(socket: SocketAddr) -> Address {

@@ -67,13 +67,13 @@ async fn listening(tls: Option<PeerTls>) -> (Transport, Address) {
     let at = listener.local_addr().unwrap();
     let listeners = vec![(Network::new("default").unwrap(), listener)];
     (
-        Transport::start(listeners, TIMEOUT, &ConnectionLimits::for_tests(8), connector(tls)),
+        Transport::start(listeners, TIMEOUT, &ConnectionLimits::for_tests(8), connector(tls)).0,
         Address::new(&at.to_string()),
     )
 }
 
 fn dialling(tls: Option<PeerTls>) -> Transport {
-    Transport::start(Vec::new(), TIMEOUT, &ConnectionLimits::for_tests(1), connector(tls))
+    Transport::start(Vec::new(), TIMEOUT, &ConnectionLimits::for_tests(1), connector(tls)).0
 }
 
 fn hello(node: &str) -> Hello {

@@ -1,4 +1,4 @@
-//! Converts access rules and authors to and from protobuf.
+//! Converts access rules, their stored state and the authors of changes to and from protobuf.
 
 use std::time::Duration;
 

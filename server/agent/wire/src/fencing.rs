@@ -8,19 +8,16 @@ use quorate_core::{
         fencing::{Duty, DutyKind, FenceChange, FenceState, Proof, ProofRecord},
     },
     types::{
-        DeviceName, Epoch, NodeName, ServiceName, Slot, Token, WallTime,
+        DeviceName, NodeName, ServiceName, Slot, WallTime,
         fencing::{FenceConfig, Level},
         resource::{Fingerprint, Storage},
     },
 };
-use quorate_proto::{
-    peer::v1 as peer,
-    store::v1::{self as pb, fence_change::Kind},
-};
+use quorate_proto::store::v1::{self as pb, fence_change::Kind};
 
 use super::{
     bounds::{WireError, name, required},
-    primitives::{enum_conversions, identity, identity_out, nanos, service_name, slot, slot_out},
+    primitives::{enum_conversions, identity, identity_out, nanos, service_name, slot, slot_out, token, token_out},
     safety::{device, device_out, term, term_out},
 };
 
@@ -193,7 +190,7 @@ fn duty_out(slot: &Slot, duty: &Duty) -> pb::Duty {
     pb::Duty {
         id: Some(duty_id_out(slot, duty.serial)),
         holder: Some(identity_out(&duty.holder)),
-        token: duty.token.map(|Token { epoch, counter }| peer::Token { epoch: epoch.0, counter }),
+        token: duty.token.map(token_out),
         kind: duty_kind_out(duty.kind),
         loss_nanos: nanos(duty.loss_time),
         watchdog: duty.watchdog.map(term_out),
@@ -206,7 +203,7 @@ fn duty_out(slot: &Slot, duty: &Duty) -> pb::Duty {
 fn duty(from: pb::Duty) -> Result<(Slot, Duty), WireError> {
     let kind = duty_kind(from.kind)?;
     let ((slot, serial), holder) = (duty_id(required("duty.id", from.id)?)?, identity("duty.holder", from.holder)?);
-    let token = from.token.map(|peer::Token { epoch, counter }| Token { epoch: Epoch(epoch), counter });
+    let token = from.token.map(token);
     let (loss_time, watchdog) = (Duration::from_nanos(from.loss_nanos), from.watchdog.map(term));
     let usage = Usage {
         members: read_all(from.members, |entry| {

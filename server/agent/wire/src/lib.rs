@@ -1,6 +1,6 @@
-//! Converts the core's messages to and from protobuf, one to one.
+//! Converts the core's types to and from protobuf, one to one: the frames between nodes, and the records of the database.
 //!
-//! This module has only the mapping and its bounds: it knows neither connections nor what a frame means. All input from
+//! This crate has only the mapping and its bounds: it knows no connections, no files, and not what a frame means. All input from
 //! outside is checked here once, so the core only ever sees well-formed values. Malformed input gives a [`WireError`].
 //! For each type, `x_out` converts to protobuf, and `x` reads and checks the protobuf form.
 //!
@@ -12,7 +12,8 @@
 pub mod access;
 mod bounds;
 mod coordination;
-pub mod fencing;
+pub mod database;
+mod fencing;
 mod frame;
 mod payload;
 mod primitives;
@@ -26,15 +27,14 @@ pub mod values;
 
 pub use bounds::WireError;
 
-/// The conversions that the records of the database share with the messages between nodes.
+/// The conversions that other crates need for messages of their own.
 pub mod parts {
     pub use super::{
-        bounds::{name, names},
+        bounds::name,
         coordination::{entry, entry_out, record, record_out},
         payload::{evictions, evictions_out},
-        primitives::{identity, identity_out, service_name, view, view_id, view_id_out, view_out},
-        quorum::{grant, grant_out, maybe_uid, maybe_uid_out},
-        recovery::{service, service_out},
+        primitives::{token, token_out, view, view_id, view_id_out, view_out},
+        quorum::{maybe_uid, maybe_uid_out},
     };
 }
 

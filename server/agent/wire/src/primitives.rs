@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use quorate_core::{
     types::{
-        Address, Boot, Cause, CauseKind, Duration, Identity, Incarnation, Loss, Member, Members, Network, NodeId,
-        ServiceName, Sighting, Slot, ViewId, ViewRecord, WallTime,
+        Address, Boot, Cause, CauseKind, Duration, Epoch, Identity, Incarnation, Loss, Member, Members, Network,
+        NodeId, ServiceName, Sighting, Slot, Token, ViewId, ViewRecord, WallTime,
     },
     wire::{Goodbye, Refusal, RejectReason},
 };
@@ -129,21 +129,30 @@ pub(super) fn members(from: Vec<pb::Member>) -> Result<Members, WireError> {
     Ok(members.into())
 }
 
-pub(super) fn loss_out(network: Option<&Network>, loss: Loss) -> pb::LossNote {
-    let (kind, silent) = match loss {
-        Loss::Silent(duration) => (pb::LossKind::Silent, duration),
-        Loss::Reset => (pb::LossKind::Reset, Duration::ZERO),
-        Loss::Refused => (pb::LossKind::Refused, Duration::ZERO),
-        Loss::Unreachable => (pb::LossKind::Unreachable, Duration::ZERO),
-        Loss::Restarted => (pb::LossKind::Restarted, Duration::ZERO),
-        Loss::PeerSilent => (pb::LossKind::PeerSilent, Duration::ZERO),
-        Loss::Damped => (pb::LossKind::Damped, Duration::ZERO),
-        Loss::Rejected => (pb::LossKind::Rejected, Duration::ZERO),
-        Loss::Overflow => (pb::LossKind::Overflow, Duration::ZERO),
-        Loss::Left => (pb::LossKind::Left, Duration::ZERO),
-        Loss::Closed => (pb::LossKind::Closed, Duration::ZERO),
-        Loss::Truncated => (pb::LossKind::Truncated, Duration::ZERO),
+/// Defines the conversions of the kind of a loss. Lists the kinds without a duration.
+macro_rules! loss_conversions {
+    ($($kind:ident),*) => {
+        fn loss_kind_out(loss: Loss) -> (pb::LossKind, Duration) {
+            match loss {
+                Loss::Silent(duration) => (pb::LossKind::Silent, duration),
+                $(Loss::$kind => (pb::LossKind::$kind, Duration::ZERO),)*
+            }
+        }
+
+        fn loss_kind(from: &pb::LossNote) -> Result<Loss, WireError> {
+            match pb::LossKind::try_from(from.kind) {
+                Ok(pb::LossKind::Silent) => Ok(Loss::Silent(Duration::from_millis(from.silent_millis))),
+                $(Ok(pb::LossKind::$kind) => Ok(Loss::$kind),)*
+                _ => Err(WireError::Unknown { field: "loss.kind", value: i64::from(from.kind) }),
+            }
+        }
     };
+}
+
+loss_conversions! { Reset, Refused, Unreachable, Restarted, PeerSilent, Damped, Rejected, Overflow, Left, Closed, Truncated }
+
+pub(super) fn loss_out(network: Option<&Network>, loss: Loss) -> pb::LossNote {
+    let (kind, silent) = loss_kind_out(loss);
     pb::LossNote {
         network: network.map(Network::to_string).unwrap_or_default(),
         kind: kind.into(),
@@ -152,23 +161,7 @@ pub(super) fn loss_out(network: Option<&Network>, loss: Loss) -> pb::LossNote {
 }
 
 pub(super) fn loss(from: &pb::LossNote) -> Result<(Option<Network>, Loss), WireError> {
-    let loss = match pb::LossKind::try_from(from.kind) {
-        Ok(pb::LossKind::Silent) => Loss::Silent(Duration::from_millis(from.silent_millis)),
-        Ok(pb::LossKind::Reset) => Loss::Reset,
-        Ok(pb::LossKind::Refused) => Loss::Refused,
-        Ok(pb::LossKind::Unreachable) => Loss::Unreachable,
-        Ok(pb::LossKind::Restarted) => Loss::Restarted,
-        Ok(pb::LossKind::PeerSilent) => Loss::PeerSilent,
-        Ok(pb::LossKind::Damped) => Loss::Damped,
-        Ok(pb::LossKind::Rejected) => Loss::Rejected,
-        Ok(pb::LossKind::Overflow) => Loss::Overflow,
-        Ok(pb::LossKind::Left) => Loss::Left,
-        Ok(pb::LossKind::Closed) => Loss::Closed,
-        Ok(pb::LossKind::Truncated) => Loss::Truncated,
-        Ok(pb::LossKind::Unspecified) | Err(_) => {
-            return Err(WireError::Unknown { field: "loss.kind", value: i64::from(from.kind) });
-        }
-    };
+    let loss = loss_kind(from)?;
     Ok((network("loss.network", &from.network)?, loss))
 }
 
@@ -242,4 +235,14 @@ pub(super) fn slot_out(slot: &Slot) -> pb::Slot {
 
 pub(super) fn slot(from: pb::Slot) -> Result<Slot, WireError> {
     Ok(Slot { service: service_name("slot.service", &from.service)?, index: from.index })
+}
+
+/// Converts a fencing token to protobuf.
+pub fn token_out(token: Token) -> pb::Token {
+    pb::Token { epoch: token.epoch.0, counter: token.counter }
+}
+
+/// Reads a fencing token.
+pub fn token(from: pb::Token) -> Token {
+    Token { epoch: Epoch(from.epoch), counter: from.counter }
 }

@@ -11,8 +11,8 @@ use quorate_agent_runtime::{
     requests::admission::{AdmissionHandler, AdmissionResult, to_result},
 };
 use quorate_agent_tls::{
-    Credentials, registry, trust, x509,
-    x509::{Claims, PublicKey, sha256},
+    Credentials, registry, trust,
+    x509::{self, Claims, PublicKey, sha256},
 };
 use quorate_consensus::{Consensus, ProposeError, WeakConsensus};
 use quorate_core::types::NodeName;

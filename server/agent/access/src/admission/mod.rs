@@ -7,7 +7,8 @@
 //!   key_distribution (on each voter) --peer port, TLS at both ends--> port of a holder: the key of the CA
 //! ```
 //!
-//! `registry` and `trust` are pure. The registry has no secret: the key of the CA never enters the log.
+//! The pure parts, `registry` and `trust`, are in `quorate-agent-tls`. The registry has no secret: the key of the CA never enters
+//! the log.
 
 mod api_certificate;
 mod ask;

@@ -45,11 +45,8 @@ pub(super) async fn run(issuer: &Issuer, context: &Context, api_hosts: Option<&[
         };
         let is_saved = save(issuer, context).await;
         failing_since = result.is_err().then(|| failing_since.unwrap_or_else(Instant::now));
-        report(
-            issuer,
-            context,
-            result.err().filter(|_| failing_since.is_some_and(|since| since.elapsed() >= PROBLEM_DELAY)),
-        );
+        let is_lasting = failing_since.is_some_and(|since| since.elapsed() >= PROBLEM_DELAY);
+        report(issuer, context, result.err().filter(|_| is_lasting));
         let pause;
         (pause, retry) = match result {
             Ok(due) if is_saved => (due.min(MAX_INTERVAL), RETRY_PAUSES.0),
@@ -93,21 +90,16 @@ async fn renew(issuer: &Issuer, context: &Context) -> Result<Duration, Refusal> 
 
 async fn save(issuer: &Issuer, context: &Context) -> bool {
     let credentials = issuer.credentials.clone();
-    if let Ok(Err(error)) = spawn_blocking(move || credentials.save()).await {
-        context.problems.begin(Subject::Certificate, SAVE_PROBLEM, format!("the certificate cannot be saved: {error}"));
-        return false;
-    }
-    context.problems.end(Subject::Certificate, SAVE_PROBLEM);
-    true
+    let error = spawn_blocking(move || credentials.save()).await.ok().and_then(Result::err);
+    let text = error.as_ref().map(|error| format!("the certificate cannot be saved: {error}"));
+    context.problems.set(Subject::Certificate, SAVE_PROBLEM, text);
+    error.is_none()
 }
 
 /// Sets the metric, and the problem if an operator has to act.
 fn report(issuer: &Issuer, context: &Context, failure: Option<Refusal>) {
-    let until = issuer
-        .credentials
-        .certificate()
-        .and_then(|certificate| Claims::parse(&certificate))
-        .map(|claims| claims.not_after);
+    let certificate = issuer.credentials.certificate();
+    let until = certificate.and_then(|certificate| Claims::parse(&certificate)).map(|claims| claims.not_after);
     let api_validity = issuer.credentials.api_certified().and_then(|certificate| validity(certificate.cert.first()?));
     let until = until.map(|until| api_validity.map_or(until, |valid| until.min(valid.end().cast_unsigned())));
     if let Some(until) = until {

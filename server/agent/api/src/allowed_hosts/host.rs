@@ -1,4 +1,4 @@
-//! Parses the host names in a request: in `Host`, in `:authority`, and in `TicketOrigin`.
+//! Parses the host names in a request: in `Host`, in `:authority`, and in `Origin`.
 
 use std::net::{IpAddr, Ipv6Addr};
 
@@ -38,7 +38,7 @@ fn is_port(text: &str) -> bool {
     text.bytes().all(|byte| byte.is_ascii_digit())
 }
 
-/// Returns the hosts in an `TicketOrigin`, which may be a list. Yields none for an origin without a host, such as `null`.
+/// Returns the hosts in an `Origin`, which may be a list. Yields none for an origin without a host, such as `null`.
 pub(super) fn origins(text: &str) -> impl Iterator<Item = Option<Host>> {
     // An empty text is no origin either.
     let entries = text.split(' ');

@@ -2,7 +2,7 @@
 //!
 //! The owner of a web page can make the page's host name resolve to an address of this agent (DNS rebinding). The browser
 //! then takes the agent for the server of that page, and the page may call the agent and read its responses. But the browser
-//! names the page's host in `Host` (in HTTP/2 `:authority`) and in `TicketOrigin`, and a page can change neither. So a request is
+//! names the page's host in `Host` (in HTTP/2 `:authority`) and in `Origin`, and a page can change neither. So a request is
 //! refused unless each of them is an IP address, which needs no DNS, `localhost`, or a name that belongs to this node.
 //!
 //! Native gRPC is exempt, see [`is_native_grpc`].
@@ -121,7 +121,7 @@ impl AllowedHosts {
 ///
 /// - Native gRPC needs HTTP/2. Browsers speak HTTP/2 only over TLS, and there the certificate of this agent is not for the
 ///   host name of a foreign page.
-/// - Browsers add `TicketOrigin` to every POST request, and a page cannot remove it. It also stays when a proxy turns the request
+/// - Browsers add `Origin` to every POST request, and a page cannot remove it. It also stays when a proxy turns the request
 ///   into HTTP/2 in plain text.
 ///
 /// `te: trailers` is not checked: Firefox sends it, too, and some proxies remove it.

@@ -99,7 +99,7 @@ impl Caller {
     /// Handles the loss of the caller's place in a queue. Fails if new access rules are the cause.
     ///
     /// # Errors
-    /// [`ApiError::NodeReader`], [`ApiError::Stopping`].
+    /// [`ApiError::Access`], [`ApiError::Stopping`].
     pub async fn recheck_after_dequeue(&self) -> Result<(), ApiError> {
         let revision = self.handle.inspect(|access| access.state().map_or(0, |state| state.rules_revision())).await?;
         Ok(self.permit.recheck(revision).await?)

@@ -45,7 +45,7 @@ impl Context {
     /// Returns the changes after a revision, and waits about `max_wait` if there are none.
     ///
     /// # Errors
-    /// Those of [`Caller::request_leader`].
+    /// Those of `Caller::request_leader`.
     pub async fn values_after(self: &Arc<Self>, revision: u64, max_wait: Duration) -> Result<ChangesSince, ApiError> {
         if let Some(store) = self.handle.store().await? {
             let since = self.stopping.run_until_cancelled(changes_after(&store, revision, max_wait)).await;

@@ -32,8 +32,8 @@ pub fn replace(dir: &Path, name: &str, bytes: &[u8]) -> Result<(), StoreError> {
     sync_folder(dir)
 }
 
-/// Like `replace`, for a file that must be writable on a full disk too. The old content stays in a spare file, whose
-/// space the next write reuses.
+/// Replaces a file that must be writable on a full disk too. The old content stays in a spare file, whose space the next
+/// write reuses.
 pub(super) fn exchange(dir: &Path, name: &str, bytes: &[u8]) -> Result<(), StoreError> {
     let spare = dir.join(format!("{name}.tmp"));
     let target = dir.join(name);

@@ -34,15 +34,12 @@ pub enum StoreError {
         path: PathBuf,
     },
     /// The file is damaged.
-    #[error(
-        "{} is damaged ({what})",
-        path.display()
-    )]
+    #[error("{} is damaged ({detail})", path.display())]
     Damaged {
         /// The file.
         path: PathBuf,
         /// A description of the damage.
-        what: String,
+        detail: String,
     },
     /// The file was written by a newer version.
     #[error("{} has format {found}, this agent knows up to {known}: run a newer quorated", path.display())]

@@ -18,7 +18,7 @@ use std::{
     collections::BTreeSet,
     fs,
     path::{Path, PathBuf},
-    sync::{Mutex, MutexGuard, PoisonError},
+    sync::{Mutex, MutexGuard},
 };
 
 use quorate_atomic_file::frame::{FileFormat, FrameError};
@@ -118,7 +118,7 @@ impl Store {
     }
 
     fn body(&self) -> MutexGuard<'_, IdentityFile> {
-        self.body.lock().unwrap_or_else(PoisonError::into_inner)
+        crate::lock(&self.body)
     }
 
     fn save(&self, body: &IdentityFile) -> Result<(), StoreError> {
@@ -184,7 +184,7 @@ fn invalid_file(error: FrameError, path: &Path) -> StoreError {
     match error {
         FrameError::Foreign => StoreError::Foreign { path },
         FrameError::Newer { found, supported: known } => StoreError::Newer { path, found, known },
-        FrameError::Damaged(detail) => StoreError::Damaged { path, what: detail },
+        FrameError::Damaged(detail) => StoreError::Damaged { path, detail },
     }
 }
 
@@ -197,7 +197,7 @@ fn load(dir: &Path, cluster: &str, name: &NodeName) -> Result<Option<IdentityFil
         Err(source) => return Err(StoreError::Io { action: "read", path, source }),
     };
     let body = FORMAT.unpack(&bytes).map_err(|error| invalid_file(error, &path))?;
-    let body = IdentityFile::decode(body).map_err(|detail| StoreError::Damaged { path: path.clone(), what: detail })?;
+    let body = IdentityFile::decode(body).map_err(|detail| StoreError::Damaged { path: path.clone(), detail })?;
     if body.cluster != cluster {
         return Err(StoreError::OtherCluster { path, found: body.cluster, wanted: cluster.into() });
     }

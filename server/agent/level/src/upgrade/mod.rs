@@ -9,6 +9,7 @@ use std::{sync::Arc, time::Duration};
 pub use children::reap_inherited;
 use prost::Message;
 use quorate_agent_api::Context;
+use quorate_agent_config::Config;
 use quorate_agent_host::problems::Subject;
 use quorate_agent_runtime::{
     driver::RequestReceiver,
@@ -71,17 +72,17 @@ pub async fn serve(
 }
 
 async fn describe_program(context: &Context, setup: &Setup, seat: Option<&str>) -> NodeProgram {
-    let about = &context.info;
+    let info = &context.info;
     let running = NodeProgram {
-        boot_id: Uuid::from_bytes(about.identity.boot.id).to_string(),
-        version: about.version.to_owned(),
+        boot_id: Uuid::from_bytes(info.identity.boot.id).to_string(),
+        version: info.version.to_owned(),
         ..NodeProgram::default()
     };
-    if about.level > 0 {
+    if info.level > 0 {
         return NodeProgram { problem: "it is a site: upgrade its agents, without --at".to_owned(), ..running };
     }
     let path = installed::path();
-    let used = context.handle.inspect(|access| access.features_used()).await.unwrap_or_default();
+    let used = context.handle.inspect(|node| node.features_used()).await.unwrap_or_default();
     let (installed_version, problem) = match installed::describe(path).await {
         Ok(description) => {
             let upper_features = upper_cluster_features(context, seat).await.unwrap_or_default();
@@ -99,7 +100,8 @@ async fn describe_program(context: &Context, setup: &Setup, seat: Option<&str>) 
 
 /// Returns the features that the cluster of clusters uses. Only a voter has them, and only a voter can represent the site.
 async fn upper_cluster_features(context: &Context, seat: Option<&str>) -> Option<Features> {
-    let (path, values) = (Path::new(&format!("{}/promises", seat?)).ok()?, context.handle.local_values()?);
+    let path = Path::new(&format!("{}/{}", seat?, Config::PROMISES_SEGMENT)).ok()?;
+    let values = context.handle.local_values()?;
     let stored = read_blocking(values.store(), move |store| store.view().ok()?.get(&path).ok()?).await?;
     Some(Features(SeatPromises::decode(&*stored.value).ok()?.features_used))
 }

@@ -9,7 +9,11 @@ use quorate_proto::store::v1 as pb;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
 use super::{machine::StateMachine, records};
-use crate::requests::{Obstacle, Reply, RequestError, Response, admission, admission::AdmissionHandler, log_error};
+use crate::requests::{
+    Obstacle, Reply, RequestError, Response,
+    admission::{self, AdmissionHandler},
+    log_error,
+};
 
 /// Maximum number of concurrent requests. Further requests are refused.
 const MAX_CONCURRENT_REQUESTS: usize = 256;

@@ -3,8 +3,7 @@
 use std::{io, sync::Arc};
 
 use prost::Message;
-use quorate_agent_wire as wire;
-use quorate_agent_wire::access;
+use quorate_agent_wire::{self as wire, access};
 use quorate_consensus::Machine;
 use quorate_core::{
     database::{Applied, Database, EPOCHS_SKIPPED, RecordKind, Rules},
@@ -19,8 +18,8 @@ use tokio::{
     task::block_in_place,
 };
 
-use super::{backup, records};
-use crate::{consensus::registry::RegistryReplica, values};
+use super::{backup, records, registry::RegistryReplica};
+use crate::values;
 
 /// State machine of the log: holds the database, the values and the registry.
 #[derive(Clone, Debug, Default)]

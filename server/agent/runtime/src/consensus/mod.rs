@@ -12,8 +12,7 @@
 pub mod backup;
 mod leader;
 mod machine;
-mod records;
-pub mod registry;
+mod registry;
 mod request;
 
 use std::{io, sync::Arc, time::Duration};
@@ -23,6 +22,7 @@ use quorate_agent_host::{
     clock::wall,
     problems::{Problems, Subject},
 };
+use quorate_agent_wire::database as records;
 use quorate_consensus::{
     Consensus, DiskStats, Error, Event, NodeId, OpenError, Options, Position, State, Voter as Member,
 };
@@ -44,7 +44,7 @@ use tokio_util::task::AbortOnDropHandle;
 use self::leader::LeaderHandler;
 pub use self::{
     machine::StateMachine,
-    records::{RecordError, edit, edit_out},
+    records::{edit, edit_out},
     request::{Proposal, fetch},
 };
 use crate::{
@@ -248,7 +248,7 @@ impl ConsensusHandle {
         self.leader.clone()
     }
 
-    /// Computes the reply to another node, which comes as [`ConsensusOutput::Served`].
+    /// Computes the reply to another node, which comes as [`ConsensusOutput::Response`].
     pub fn reply_to_peer(&self, to: NodeName, number: u64, reply: BoxFuture<'static, Reply>) {
         let sender = self.responses.0.clone();
         self.runtime

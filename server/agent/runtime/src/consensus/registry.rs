@@ -1,4 +1,4 @@
-//! The registry as part of the state machine of the log.
+//! The registry of the cluster's own CA as part of the state machine of the log. `quorate-agent-tls` has its rules.
 
 use std::sync::Arc;
 

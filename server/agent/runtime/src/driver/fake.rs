@@ -187,10 +187,7 @@ async fn serve(state: Arc<Mutex<State>>, mut requests: mpsc::Receiver<Request>, 
     while let Some(request) = requests.recv().await {
         let mut state = state.lock().unwrap();
         match request {
-            Request::Quorum { .. }
-            | Request::Explain { .. }
-            | Request::Database { .. }
-            | Request::MayRefound { .. }
+            Request::Database { .. }
             | Request::Refound { .. }
             | Request::Coordinate { .. }
             | Request::Register { .. }

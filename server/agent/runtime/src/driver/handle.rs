@@ -81,16 +81,10 @@ pub(super) enum Request {
     Nodes { names: Option<Vec<NodeName>>, reply: oneshot::Sender<Vec<NodeStatus>> },
     /// Get the level of the node's distrust of its own timers.
     Distrust { reply: oneshot::Sender<u32> },
-    /// Get the status of quorum and of the local database.
-    Quorum { reply: oneshot::Sender<QuorumStatus> },
-    /// Predict the effect on quorum if the `failing` nodes failed and the `leaving` nodes left.
-    Explain { failing: BTreeSet<NodeName>, leaving: BTreeSet<NodeName>, reply: oneshot::Sender<Explanation> },
     /// Send a request to a node, or to the leader.
     SendRequest { to: Option<NodeName>, request: requests::Request, reply: oneshot::Sender<Reply> },
     /// Get the database, if this node keeps its copy up to date. With `allows_stale`, any copy will do.
     Database { allows_stale: bool, reply: oneshot::Sender<Option<Database>> },
-    /// Check whether the cluster could be formed anew.
-    MayRefound { reply: oneshot::Sender<Result<(), NotRefounded>> },
     /// Form the cluster anew.
     Refound { reply: oneshot::Sender<Result<Outcome, HandleError>> },
     /// Get the history of views after a cursor.
@@ -339,7 +333,7 @@ impl Handle {
     /// # Errors
     /// [`HandleError::Stopping`].
     pub async fn quorum(&self) -> Result<QuorumStatus, HandleError> {
-        self.call(|reply| Request::Quorum { reply }).await
+        self.inspect(|node| node.quorum_status(node.now())).await
     }
 
     /// Predicts the effect on quorum if the `failing` nodes failed and the `leaving` nodes left.
@@ -351,7 +345,7 @@ impl Handle {
         failing: BTreeSet<NodeName>,
         leaving: BTreeSet<NodeName>,
     ) -> Result<Explanation, HandleError> {
-        self.call(|reply| Request::Explain { failing, leaving, reply }).await
+        self.inspect(move |node| node.explain_quorum(node.now(), &failing, &leaving)).await
     }
 
     /// Returns this node's copy of the cluster database, if it keeps that up to date.
@@ -399,7 +393,7 @@ impl Handle {
     /// # Errors
     /// [`HandleError`].
     pub async fn may_refound(&self) -> Result<Result<(), NotRefounded>, HandleError> {
-        self.call(|reply| Request::MayRefound { reply }).await
+        self.inspect(|node| node.may_refound(node.now())).await
     }
 
     /// Watches the id of the cluster that this node has joined.

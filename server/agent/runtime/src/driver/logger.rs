@@ -105,12 +105,12 @@ impl EventLogger {
             }
             LogEvent::MapChanged { members } => info!(?members, "the reachable nodes differ from the view"),
             LogEvent::TransitionGivenUp { id, why } => warn!(%id, why, "transition given up"),
-            LogEvent::InvalidMessage { conn, description: what } => {
-                debug!(conn = conn.0, what, "a peer sent an invalid message")
+            LogEvent::InvalidMessage { conn, description } => {
+                debug!(conn = conn.0, what = description, "a peer sent an invalid message")
             }
             LogEvent::Delivered { peer, session, seq } => trace!(peer = %peer.name, session, seq, "message delivered"),
-            LogEvent::LimitReached { name: what, limit } => {
-                warn!(what, limit, "limit reached: the excess was dropped")
+            LogEvent::LimitReached { name, limit } => {
+                warn!(what = name, limit, "limit reached: the excess was dropped")
             }
         }
     }

@@ -52,7 +52,7 @@ use quorate_core::{
     coordination::Update,
     recovery::MAX_PARTICIPANTS,
     status::{ChannelState, NodeStatus, ViewStatus},
-    types::{Address, ClusterUid, Features, Identity, Network},
+    types::{Address, ClusterUid, Features, Network},
 };
 use quorate_processes::Moment;
 use quorate_proto::store::v1::{AccessRequest, ProgramRequest};
@@ -67,7 +67,7 @@ use self::{
     events::EventLog,
     handle::Request,
     polling::Polling,
-    recovery::PendingRequests,
+    recovery::RecoveryState,
     requests::{RequestSender, Requester},
     storage::{DeferredInput, StorageEvent},
     timers::Timers,
@@ -89,8 +89,6 @@ const MAX_PENDING_COMMANDS: usize = 1024;
 pub struct DriverParts<T> {
     /// The core.
     pub node: Node,
-    /// The identity of the node.
-    pub identity: Identity,
     /// The connections.
     pub transport: T,
     /// Storage for the durable state of the node.
@@ -163,7 +161,7 @@ pub struct Driver<T> {
     commands: HashMap<u64, oneshot::Sender<Result<Outcome, HandleError>>>,
     /// Pending requests to other nodes, by ticket.
     sent_requests: HashMap<u64, oneshot::Sender<Reply>>,
-    recovery: PendingRequests,
+    recovery: RecoveryState,
     /// Requests about sessions, names and barriers.
     coordination_calls: HashMap<u64, ReplySender>,
     cancellations: mpsc::UnboundedReceiver<u64>,
@@ -215,7 +213,7 @@ impl<T: Connections> Driver<T> {
             voters_index: 0,
             commands: HashMap::new(),
             sent_requests: HashMap::new(),
-            recovery: PendingRequests::new(parts.services),
+            recovery: RecoveryState::new(parts.services),
             coordination_calls: HashMap::new(),
             cancellations,
             subscribers: Subscribers::new(parts.event_buffer, <_>::default()),
@@ -497,10 +495,6 @@ impl<T: Connections> Driver<T> {
                 nodes.iter_mut().for_each(|node| self.add_refusal_reasons(node));
                 let _ = reply.send(nodes);
             }
-            Request::Quorum { reply } => drop(reply.send(self.node.quorum_status(self.clock.now()))),
-            Request::Explain { failing, leaving, reply } => {
-                let _ = reply.send(self.node.explain_quorum(self.clock.now(), &failing, &leaving));
-            }
             Request::SendRequest { to, request, reply } => self.send_request(to, request, reply),
             Request::Database { allows_stale, reply }
                 if self.node.has_current_database() || allows_stale && self.node.has_copy() =>
@@ -508,7 +502,6 @@ impl<T: Connections> Driver<T> {
                 self.consensus.copy_database(reply)
             }
             Request::Database { reply, .. } => drop(reply.send(None)),
-            Request::MayRefound { reply } => drop(reply.send(self.node.may_refound(self.clock.now()))),
             Request::Refound { reply } => self.start_command(reply, |ticket| Command::Refound { ticket }),
             Request::Distrust { reply } => drop(reply.send(self.node.distrust())),
             Request::History { cursor, reply } => drop(reply.send(self.event_log.list(cursor, self.node.history()))),
@@ -521,13 +514,8 @@ impl<T: Connections> Driver<T> {
             }
             Request::Inspect(read) => {
                 let (database, values) = (self.consensus.disk_stats(), self.consensus.values_usage());
-                read(NodeReader {
-                    node: &self.node,
-                    now: self.clock.now(),
-                    subscribers: &self.subscribers,
-                    database,
-                    values,
-                });
+                let (node, now, subscribers) = (&self.node, self.clock.now(), &self.subscribers);
+                read(NodeReader { node, now, subscribers, database, values });
             }
             Request::Register { spec, calls, reply } => {
                 if let Some(id) = self.recovery.register(calls) {

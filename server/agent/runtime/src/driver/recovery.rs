@@ -25,8 +25,8 @@ use tokio::{
 
 use super::{Driver, requests::Requester, send_if_changed};
 use crate::{
-    recovery_status, requests,
-    requests::{Obstacle, RequestError, Response},
+    recovery_status,
+    requests::{self, Obstacle, RequestError, Response},
 };
 
 /// Timeout of a status request that waits for a change.
@@ -44,7 +44,7 @@ const MAX_CONCURRENT_READS: usize = 4;
 
 /// The driver's state for recovery: participants, waiting callers and pending directives.
 #[derive(Debug)]
-pub(super) struct PendingRequests {
+pub(super) struct RecoveryState {
     services: SupervisorChannels,
     /// The participants, by id.
     participants: HashMap<u64, mpsc::Sender<ParticipantCall>>,
@@ -62,7 +62,7 @@ pub(super) struct PendingRequests {
     pub revision: watch::Sender<Option<(Epoch, u64)>>,
 }
 
-impl PendingRequests {
+impl RecoveryState {
     pub fn new(services: SupervisorChannels) -> Self {
         let (participants, directives) = (HashMap::new(), HashMap::new());
         let read_permits = Arc::new(Semaphore::new(MAX_CONCURRENT_READS));
@@ -159,21 +159,15 @@ impl<T: Connections> Driver<T> {
     /// Sends the services the time for which they may continue.
     pub(super) fn renew_rights(&mut self) {
         let (from, now) = (Moment::now(), self.clock.now().at);
-        let rights: Vec<_> = self
-            .node
-            .recovery_layer()
-            .rights()
-            .map(|(slot, run, until)| (slot.clone(), run, right_for(from, until.map(|until| until.since(now)))))
-            .collect();
-        if !rights.is_empty() || !self.recovery.services.rights.borrow().is_empty() {
-            self.recovery.services.rights.send_replace(rights);
+        let right = |until: Option<Instant>| right_for(from, until.map(|until| until.since(now)));
+        let (layer, services) = (self.node.recovery_layer(), &self.recovery.services);
+        let rights: Vec<_> = layer.rights().map(|(slot, run, until)| (slot.clone(), run, right(until))).collect();
+        if !rights.is_empty() || !services.rights.borrow().is_empty() {
+            services.rights.send_replace(rights);
         }
-        let timed = TimedWork { work: self.node.recovery_layer().fence_work(now), clocks: Some((from, now)) };
+        let timed = TimedWork { work: layer.fence_work(now), clocks: Some((from, now)) };
         let is_busy = |timed: &TimedWork| !timed.work.jobs.is_empty() || timed.work.watchdog.is_some();
-        self.recovery
-            .services
-            .fence_work
-            .send_if_modified(|current| is_busy(&std::mem::replace(current, timed)) || is_busy(current));
+        services.fence_work.send_if_modified(|current| is_busy(&std::mem::replace(current, timed)) || is_busy(current));
     }
 
     /// Passes the tickets of the seat on this node to the core. The clocks are read in this order so that a pause
@@ -200,11 +194,8 @@ impl<T: Connections> Driver<T> {
         let slot = |service: &str, index: u32| ServiceName::new(service).ok().map(|service| Slot { service, index });
         match request {
             Request::StatusAfter(after) => {
-                let current = self
-                    .node
-                    .recovery_layer()
-                    .revision()
-                    .map(|(epoch, revision)| recovery_status::revision(epoch, revision));
+                let current = self.node.recovery_layer().revision();
+                let current = current.map(|(epoch, revision)| recovery_status::revision(epoch, revision));
                 let must_wait = current == Some(after) || after != 0 && now < self.recovery.next_status_at;
                 if must_wait && self.recovery.status_waiters.len() < MAX_STATUS_WAITERS {
                     self.recovery.status_waiters.push((requester, after, now + STATUS_WAIT_TIMEOUT));
@@ -221,10 +212,8 @@ impl<T: Connections> Driver<T> {
             }
             Request::RestartInstance(from) => {
                 let node = NodeName::new(&from.node).ok();
-                self.start_directive(
-                    slot(&from.service, from.index).map(|slot| Directive::RestartInstance(slot, node)),
-                    requester,
-                );
+                let directive = slot(&from.service, from.index).map(|slot| Directive::RestartInstance(slot, node));
+                self.start_directive(directive, requester);
             }
             Request::CheckDevices(_) => self.start_directive(Some(Directive::CheckDevices), requester),
             Request::ShutDown(_) => self.start_directive(Some(Directive::ShutDown), requester),

@@ -6,10 +6,11 @@
 
 use std::{
     fmt::Display,
-    sync::{Arc, Mutex, PoisonError},
+    sync::{Arc, Mutex},
     time::Duration,
 };
 
+use quorate_agent_host::lock;
 use quorate_core::DurableState;
 use tokio::{
     sync::watch,
@@ -45,7 +46,7 @@ impl Writer {
         let write = Arc::new(Mutex::new(write));
         let write_blocking = move |durable| {
             let write = Arc::clone(&write);
-            spawn_blocking(move || write.lock().unwrap_or_else(PoisonError::into_inner)(&durable))
+            spawn_blocking(move || lock(&write)(&durable))
         };
         Self::start_async(write_blocking, on_written)
     }

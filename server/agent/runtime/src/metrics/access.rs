@@ -6,7 +6,7 @@ use prometheus_client::{
 };
 use quorate_core::{access::AccessMode, types::WallTime};
 
-use super::Labels;
+use super::{Labels, metric_set};
 
 /// The access decision about a call. A later variant takes precedence over an earlier one.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -21,29 +21,18 @@ pub enum Decision {
     Refused,
 }
 
-/// The metrics of access control.
-#[derive(Debug, Default)]
-pub struct AccessMetrics {
-    decisions: Family<Labels<&'static str, 2>, Counter>,
-    mode: Family<Labels<String>, Gauge>,
-    expiry: Family<Labels<String, 2>, Gauge>,
+metric_set! {
+    /// The metrics of access control.
+    pub struct AccessMetrics {
+        access_decisions: Family<Labels<&'static str, 2>, Counter> =
+            "Ended calls, by their right and the decision about them",
+        access_mode: Family<Labels<String>, Gauge> = "1 for the access mode of this agent",
+        access_key_expiry_seconds: Family<Labels<String, 2>, Gauge> =
+            "Unix time at which an access key expires that is due for renewal",
+    }
 }
 
 impl AccessMetrics {
-    pub(super) fn register(&self, registry: &mut Registry) {
-        registry.register(
-            "access_decisions",
-            "Ended calls, by their right and the decision about them",
-            self.decisions.clone(),
-        );
-        registry.register("access_mode", "1 for the access mode of this agent", self.mode.clone());
-        registry.register(
-            "access_key_expiry_seconds",
-            "Unix time at which an access key expires that is due for renewal",
-            self.expiry.clone(),
-        );
-    }
-
     /// Counts a call.
     pub fn count_decision(&self, right: &'static str, decision: Decision) {
         let result = match decision {
@@ -52,22 +41,22 @@ impl AccessMetrics {
             Decision::Limited => "limited",
             Decision::Refused => "refused",
         };
-        self.decisions.get_or_create(&[("right", right), ("result", result)]).inc();
+        self.access_decisions.get_or_create(&[("right", right), ("result", result)]).inc();
     }
 
     /// Replaces the expiry metrics with these keys, each with its id, its account and its expiry time.
     pub fn expiry<'a>(&self, keys: impl Iterator<Item = (&'a str, &'a str, WallTime)>) {
-        self.expiry.clear();
+        self.access_key_expiry_seconds.clear();
         for (id, account, end) in keys {
             let labels = [("account", account.to_owned()), ("key", id.to_owned())];
-            self.expiry.get_or_create(&labels).set((end.0 / 1000).cast_signed());
+            self.access_key_expiry_seconds.get_or_create(&labels).set((end.0 / 1000).cast_signed());
         }
     }
 
     /// Sets the metric of the access mode.
     pub fn mode(&self, current: AccessMode) {
         for mode in [AccessMode::Open, AccessMode::Guarded, AccessMode::Enforced] {
-            self.mode.get_or_create(&[("mode", mode.to_string())]).set(i64::from(mode == current));
+            self.access_mode.get_or_create(&[("mode", mode.to_string())]).set(i64::from(mode == current));
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Requests between agents: to the leader, or to one member.
 //!
 //! ```text
-//!   Context::ask_leader --> Handle::request --> Driver::route --> database, values, recovery, admission, access, program
+//!   the API's caller    --> Handle::request --> Driver::route --> database, values, recovery, admission, access, program
 //!   (the retry loop)        (one attempt)   |         ^
 //!                                           +- wire --+   only on the way to another node
 //! ```

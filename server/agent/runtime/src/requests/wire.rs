@@ -3,16 +3,16 @@
 use std::time::Duration;
 
 use prost::Message;
-use quorate_agent_wire::{WireError, values};
+use quorate_agent_wire::{
+    WireError,
+    parts::{token, token_out},
+    values,
+};
 use quorate_core::{
     quorum::DeliveryError,
-    types::{Epoch, Token},
     values::{LeaseTimes, Limit, MAX_TOTAL_BYTES, MAX_VALUES, Outcome, RevisionUnavailable},
 };
-use quorate_proto::{
-    peer::v1 as peer,
-    store::v1::{self as pb, leader_answer, leader_request, values_answer, values_request},
-};
+use quorate_proto::store::v1::{self as pb, leader_answer, leader_request, values_answer, values_request};
 
 use super::{
     Change, ChangesAfter, HasSpace, LogEnd, Obstacle, Reply, Request, RequestError, Response, ValuesRequest,
@@ -131,19 +131,16 @@ fn encode_values_request(request: ValuesRequest, author: Option<pb::Author>) -> 
         ValuesRequest::HasSpace(HasSpace) => (Kind::HasSpace(true), Vec::new()),
         ValuesRequest::LogEnd(LogEnd) => (Kind::LogEnd(true), Vec::new()),
     };
-    let held = held.into_iter().map(|(path, Token { epoch, counter })| pb::HeldName {
-        path: path.to_string(),
-        token: Some(peer::Token { epoch: epoch.0, counter }),
-    });
+    let held =
+        held.into_iter().map(|(path, token)| pb::HeldName { path: path.to_string(), token: Some(token_out(token)) });
     pb::ValuesRequest { held: held.collect(), kind: Some(kind), author }
 }
 
 fn decode_values_request(kind: values_request::Kind, held: Vec<pb::HeldName>) -> Result<ValuesRequest, WireError> {
     use values_request::Kind;
-    let held = held.into_iter().map(|pb::HeldName { path, token }| {
-        let peer::Token { epoch, counter } = token.unwrap_or_default();
-        values::parse_path(&path).map(|path| (path, Token { epoch: Epoch(epoch), counter }))
-    });
+    let held = held
+        .into_iter()
+        .map(|held| values::parse_path(&held.path).map(|path| (path, token(held.token.unwrap_or_default()))));
     Ok(match kind {
         Kind::Change(change) => {
             ValuesRequest::Change(Change { change: values::change(change)?, held: held.collect::<Result<_, _>>()? })

@@ -1,9 +1,9 @@
 //! Durable values in the agent: connects their store to the log and to requests.
 //!
 //! ```text
-//!   any agent --> the leader's driver, for fenced writes --> Local::serve --> the log
-//!                                                                               |
-//!   any voter <-- reads and watches its own store <-- Keeper applies the log <--+
+//!   any agent --> the leader's driver, for fenced writes --> LocalValues::serve --> the log
+//!                                                                                     |
+//!   any voter <-- reads and watches its own store <-- StateMachine applies the log <--+
 //! ```
 
 mod bulk;

@@ -27,7 +27,7 @@ impl WriteQueue {
 
 impl QueueGuard {
     pub async fn wait(&self) {
-        // The pass keeps the sender alive.
+        // The guard keeps the sender alive.
         let _ = self.queue.0.subscribe().wait_for(|writes| writes.can_proceed(&self.position)).await;
     }
 }

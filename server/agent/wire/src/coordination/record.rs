@@ -14,12 +14,12 @@ use quorate_proto::peer::v1::{self as pb, clock_record::Clock as PbClock, record
 
 use super::{
     common::{begin, begin_out, delay_out, overdue_out, path, session, session_out},
-    request::{kind, kind_out, mode, mode_out, opening, opening_out, plan, plan_out, secret, token, token_out},
+    request::{kind, kind_out, mode, mode_out, opening, opening_out, plan, plan_out, secret},
     response::{abort_reason, abort_reason_out, done, done_out},
 };
 use crate::{
     bounds::{WireError, list, name, names, required, text},
-    primitives::nanos,
+    primitives::{nanos, token, token_out},
 };
 
 /// Converts a record of the coordination state to protobuf.

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use quorate_core::{
-    types::{Duration, Epoch, Revision, Secret, Token},
+    types::{Duration, Revision, Secret},
     wire::{Act, Claim, Departure, Mode, NameKind, Opening, Parties, Permission, Plan, Request},
 };
 use quorate_proto::peer::v1::{self as pb, client_request::Act as Kind, plan::Parties as PbParties};
@@ -11,7 +11,7 @@ use quorate_proto::peer::v1::{self as pb, client_request::Act as Kind, plan::Par
 use super::common::{self, path, session, session_out};
 use crate::{
     bounds::{WireError, id, name, required, text},
-    primitives::{enum_conversions, identity, identity_out, nanos},
+    primitives::{enum_conversions, identity, identity_out, nanos, token, token_out},
     quorum::{labels, labels_out},
 };
 
@@ -186,14 +186,6 @@ pub(super) fn mode(from: Option<pb::Mode>) -> Mode {
         Some(pb::Mode { shared: true, .. }) => Mode::Shared,
         _ => Mode::Exclusive,
     }
-}
-
-pub(super) fn token_out(token: Token) -> pb::Token {
-    pb::Token { epoch: token.epoch.0, counter: token.counter }
-}
-
-pub(super) fn token(from: pb::Token) -> Token {
-    Token { epoch: Epoch(from.epoch), counter: from.counter }
 }
 
 pub(super) fn plan_out(plan: &Plan) -> pb::Plan {

@@ -9,11 +9,11 @@ use quorate_proto::peer::v1::{self as pb, abortion::Why as PbAbortReason, denial
 
 use super::{
     common::{session, session_out},
-    request::{kind, kind_out, mode, mode_out, secret, token, token_out},
+    request::{kind, kind_out, mode, mode_out, secret},
 };
 use crate::{
     bounds::{WireError, name, required, text},
-    primitives::{enum_conversions, nanos},
+    primitives::{enum_conversions, nanos, token, token_out},
 };
 
 enum_conversions!(range_out, range, RangeKind, pb::RangeKind, "denial.out_of_range", {
@@ -25,36 +25,38 @@ enum_conversions!(limit_out, limit, LimitKind, pb::LimitKind, "denial.limit", {
     AccountSessions, AccountNames
 });
 
-pub(super) fn denial_out(denial: &Denial) -> pb::Denial {
-    use pb::PlainDenial as Plain;
-    let plain = |plain: Plain| Why::Plain(plain as i32);
-    let why = match denial {
-        Denial::NoSession => plain(Plain::NoSession),
-        Denial::UnknownSession => plain(Plain::UnknownSession),
-        Denial::SessionEnded => plain(Plain::SessionEnded),
-        Denial::SessionLost => plain(Plain::SessionLost),
-        Denial::WrongSecret => plain(Plain::WrongSecret),
-        Denial::Delayed => plain(Plain::Delayed),
-        Denial::NotHeld => plain(Plain::NotHeld),
-        Denial::OtherPlan => plain(Plain::OtherPlan),
-        Denial::NotThere => plain(Plain::NotThere),
-        Denial::OtherGroup => plain(Plain::OtherGroup),
-        Denial::Forgotten => plain(Plain::Forgotten),
-        Denial::Uncertain => plain(Plain::Uncertain),
-        Denial::OtherRequest => plain(Plain::OtherRequest),
-        Denial::OfAgent => plain(Plain::OfAgent),
-        Denial::Outdated(revision) => Why::Outdated(*revision),
-        Denial::Held { by } => Why::HeldBy(session_out(*by)),
-        Denial::Changed { modified } => Why::ChangedRevision(modified.0),
-        Denial::OtherKind { kind } => Why::OtherKind(kind_out(*kind)),
-        Denial::OtherMode { mode } => Why::OtherMode(mode_out(*mode)),
-        Denial::OutOfRange(kind) => Why::OutOfRange(range_out(*kind)),
-        Denial::Broken { generation, reason: why } => {
-            Why::Broken(pb::Broken { generation: *generation, why: Some(abort_reason_out(why)) })
+/// Defines `denial_out` and `plain`. Lists the denials without data, which have the same name in `PlainDenial`.
+macro_rules! denial_conversions {
+    ($($plain:ident),*) => {
+        pub(super) fn denial_out(denial: &Denial) -> pb::Denial {
+            let kind = match denial {
+                $(Denial::$plain => Why::Plain(pb::PlainDenial::$plain as i32),)*
+                Denial::Outdated(revision) => Why::Outdated(*revision),
+                Denial::Held { by } => Why::HeldBy(session_out(*by)),
+                Denial::Changed { modified } => Why::ChangedRevision(modified.0),
+                Denial::OtherKind { kind } => Why::OtherKind(kind_out(*kind)),
+                Denial::OtherMode { mode } => Why::OtherMode(mode_out(*mode)),
+                Denial::OutOfRange(kind) => Why::OutOfRange(range_out(*kind)),
+                Denial::Broken { generation, reason } => {
+                    Why::Broken(pb::Broken { generation: *generation, why: Some(abort_reason_out(reason)) })
+                }
+                Denial::Limit { what, limit } => Why::Limit(pb::LimitReached { kind: limit_out(*what), limit: *limit }),
+            };
+            pb::Denial { why: Some(kind) }
         }
-        Denial::Limit { what, limit } => Why::Limit(pb::LimitReached { kind: limit_out(*what), limit: *limit }),
+
+        fn plain(value: i32) -> Result<Denial, WireError> {
+            match pb::PlainDenial::try_from(value) {
+                $(Ok(pb::PlainDenial::$plain) => Ok(Denial::$plain),)*
+                _ => Err(WireError::Unknown { field: "denial.plain", value: i64::from(value) }),
+            }
+        }
     };
-    pb::Denial { why: Some(why) }
+}
+
+denial_conversions! {
+    NoSession, UnknownSession, SessionEnded, SessionLost, WrongSecret, Delayed, NotHeld, OtherPlan, NotThere, OtherGroup,
+    Forgotten, Uncertain, OtherRequest, OfAgent
 }
 
 pub(super) fn denial(from: pb::Denial) -> Result<Denial, WireError> {
@@ -73,36 +75,14 @@ pub(super) fn denial(from: pb::Denial) -> Result<Denial, WireError> {
     })
 }
 
-fn plain(value: i32) -> Result<Denial, WireError> {
-    use pb::PlainDenial as Plain;
-    let unknown = WireError::Unknown { field: "denial.plain", value: i64::from(value) };
-    Ok(match Plain::try_from(value).map_err(|_| unknown.clone())? {
-        Plain::Unspecified => return Err(unknown),
-        Plain::NoSession => Denial::NoSession,
-        Plain::UnknownSession => Denial::UnknownSession,
-        Plain::SessionEnded => Denial::SessionEnded,
-        Plain::SessionLost => Denial::SessionLost,
-        Plain::WrongSecret => Denial::WrongSecret,
-        Plain::Delayed => Denial::Delayed,
-        Plain::NotHeld => Denial::NotHeld,
-        Plain::OtherPlan => Denial::OtherPlan,
-        Plain::NotThere => Denial::NotThere,
-        Plain::OtherGroup => Denial::OtherGroup,
-        Plain::Forgotten => Denial::Forgotten,
-        Plain::Uncertain => Denial::Uncertain,
-        Plain::OtherRequest => Denial::OtherRequest,
-        Plain::OfAgent => Denial::OfAgent,
-    })
-}
-
-pub(super) fn abort_reason_out(why: &AbortReason) -> pb::Abortion {
-    let why = match why {
+pub(super) fn abort_reason_out(reason: &AbortReason) -> pb::Abortion {
+    let kind = match reason {
         AbortReason::Requested(reason) => PbAbortReason::Asked(reason.to_string()),
         AbortReason::Overdue => PbAbortReason::Overdue(pb::Plain {}),
         AbortReason::Departed(session) => PbAbortReason::Departed(session_out(*session)),
         AbortReason::MemberDeparted(node) => PbAbortReason::Member(node.to_string()),
     };
-    pb::Abortion { why: Some(why) }
+    pb::Abortion { why: Some(kind) }
 }
 
 pub(super) fn abort_reason(from: pb::Abortion) -> Result<AbortReason, WireError> {

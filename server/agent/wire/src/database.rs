@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use prost::Message;
 use quorate_agent_definition as definition;
-use quorate_agent_wire::{WireError, access, fencing, parts, values, values::millis};
 use quorate_core::{
     database::{
         Applied, Change, ChangeKind, Database, History, Record, RecordKind, Rules,
@@ -15,8 +14,18 @@ use quorate_core::{
     values::Outcome,
 };
 use quorate_proto::store::v1::{
-    self as pb, applied::Kind as AppliedKind, catalog_edit::Kind as EditKind, change::Kind,
-    record::Kind as StoredRecordKind,
+    self as pb, applied::Kind as AppliedKind, catalog_edit::Kind as EditKind, change::Kind, record::Kind as StoredKind,
+};
+
+use super::{
+    access,
+    bounds::{self, WireError, names},
+    fencing,
+    payload::{evictions, evictions_out},
+    primitives::{identity, identity_out, service_name, view, view_id, view_id_out, view_out},
+    quorum::{grant, grant_out},
+    recovery::{self, service_out},
+    values::{self, millis},
 };
 
 /// Error of reading a record.
@@ -41,18 +50,14 @@ pub enum RecordError {
 pub fn change_out(change: &Change) -> Vec<u8> {
     let kind = match &change.kind {
         ChangeKind::Grant { view, primary, views } => {
-            let views = views.iter().map(|view| parts::view_out(view)).collect();
-            Kind::Grant(pb::Grant {
-                view: Some(parts::view_id_out(view)),
-                holder: Some(parts::identity_out(primary)),
-                views,
-            })
+            let views = views.iter().map(|view| view_out(view)).collect();
+            Kind::Grant(pb::Grant { view: Some(view_id_out(view)), holder: Some(identity_out(primary)), views })
         }
         ChangeKind::Access(state) => Kind::Access(access::state_out(state)),
         ChangeKind::Features(features) => Kind::Features(features.0),
         ChangeKind::Policy(policy) => Kind::Policy(policy_out(policy)),
         ChangeKind::VoterGrace(grace) => Kind::VoterGrace(grace_out(*grace)),
-        ChangeKind::Evictions(entries) => Kind::Evictions(parts::evictions_out(entries.iter())),
+        ChangeKind::Evictions(entries) => Kind::Evictions(evictions_out(entries.iter())),
         ChangeKind::Catalog { edits, expected } => Kind::Catalog(pb::CatalogChange {
             expected_revision: *expected,
             edits: edits.iter().map(edit_out).collect(),
@@ -79,14 +84,14 @@ pub fn change_out(change: &Change) -> Vec<u8> {
 pub fn change(message: pb::Change) -> Result<Change, RecordError> {
     let kind = match message.kind.ok_or(RecordError::Kind)? {
         Kind::Grant(from) => ChangeKind::Grant {
-            view: parts::view_id("grant.view", from.view)?,
-            primary: parts::identity("grant.holder", from.holder)?,
-            views: from.views.into_iter().map(parts::view).collect::<Result<_, _>>()?,
+            view: view_id("grant.view", from.view)?,
+            primary: identity("grant.holder", from.holder)?,
+            views: from.views.into_iter().map(view).collect::<Result<_, _>>()?,
         },
         Kind::Features(bits) => ChangeKind::Features(Features(bits)),
         Kind::Policy(from) => ChangeKind::Policy(policy(from)?),
         Kind::VoterGrace(from) => ChangeKind::VoterGrace(grace(from)),
-        Kind::Evictions(from) => ChangeKind::Evictions(parts::evictions(from)?),
+        Kind::Evictions(from) => ChangeKind::Evictions(evictions(from)?),
         Kind::Catalog(from) => {
             let edits = from.edits.into_iter().map(edit).collect::<Result<_, _>>()?;
             ChangeKind::Catalog { edits, expected: from.expected_revision }
@@ -159,10 +164,10 @@ pub fn database_out(database: &Database) -> pb::Database {
     let Rules { policy, voter_grace, evictions, least_epoch, longest_ttl, catalog, access, features } = rules;
     pb::Database {
         epoch: epoch.0,
-        regime: grant.as_ref().map(parts::grant_out),
+        regime: grant.as_ref().map(grant_out),
         policy: Some(policy_out(policy)),
         voter_grace: Some(grace_out(*voter_grace)),
-        evictions: Some(parts::evictions_out(evictions.iter())),
+        evictions: Some(evictions_out(evictions.iter())),
         history: history.iter().map(record_out).collect(),
         refusals: refusals.iter().map(record_out).collect(),
         access: (access.revision > 0).then(|| access::state_out(access)),
@@ -188,7 +193,7 @@ pub fn database(from: pb::Database) -> Result<Database, RecordError> {
     let rules = Rules {
         policy: from.policy.map(policy).transpose()?.unwrap_or_default(),
         voter_grace: from.voter_grace.and_then(grace),
-        evictions: Evictions::new(parts::evictions(from.evictions.unwrap_or_default())?),
+        evictions: Evictions::new(evictions(from.evictions.unwrap_or_default())?),
         access: Arc::new(from.access.map(access::state).transpose().map_err(RecordError::Access)?.unwrap_or_default()),
         features: Features(from.features),
         least_epoch: Epoch(from.least_epoch),
@@ -196,7 +201,7 @@ pub fn database(from: pb::Database) -> Result<Database, RecordError> {
         catalog: Arc::new(catalog(from.catalog.unwrap_or_default())?),
     };
     Ok(Database {
-        grant: from.regime.map(parts::grant).transpose()?,
+        grant: from.regime.map(grant).transpose()?,
         epoch: Epoch(from.epoch),
         rules,
         history: History::restore(from.next_record, records),
@@ -207,32 +212,29 @@ pub fn database(from: pb::Database) -> Result<Database, RecordError> {
 
 fn record_out(record: &Record) -> pb::Record {
     let kind = match &record.kind {
-        RecordKind::View { id, members, came, went, causes } => StoredRecordKind::View(pb::ViewSummary {
-            id: Some(parts::view_id_out(id)),
+        RecordKind::View { id, members, came, went, causes } => StoredKind::View(pb::ViewSummary {
+            id: Some(view_id_out(id)),
             members: *members,
             came: came.iter().map(NodeName::to_string).collect(),
             went: went.iter().map(NodeName::to_string).collect(),
             causes: causes.clone(),
         }),
-        RecordKind::Granted { view, primary } => StoredRecordKind::Granted(pb::GrantSummary {
-            view: Some(parts::view_id_out(view)),
-            holder: primary.to_string(),
-        }),
-        RecordKind::Policy(policy) => StoredRecordKind::Policy(policy_out(policy)),
-        RecordKind::VoterGrace(grace) => StoredRecordKind::VoterGrace(grace_out(*grace)),
+        RecordKind::Granted { view, primary } => {
+            StoredKind::Granted(pb::GrantSummary { view: Some(view_id_out(view)), holder: primary.to_string() })
+        }
+        RecordKind::Policy(policy) => StoredKind::Policy(policy_out(policy)),
+        RecordKind::VoterGrace(grace) => StoredKind::VoterGrace(grace_out(*grace)),
         RecordKind::Evicted { name, reason } => {
-            StoredRecordKind::Evicted(pb::EvictedNode { name: name.to_string(), reason: reason.clone() })
+            StoredKind::Evicted(pb::EvictedNode { name: name.to_string(), reason: reason.clone() })
         }
-        RecordKind::Readmitted { name } => StoredRecordKind::Readmitted(name.to_string()),
-        RecordKind::Catalog(changes) => StoredRecordKind::Catalog(pb::CatalogSummary { changes: changes.clone() }),
+        RecordKind::Readmitted { name } => StoredKind::Readmitted(name.to_string()),
+        RecordKind::Catalog(changes) => StoredKind::Catalog(pb::CatalogSummary { changes: changes.clone() }),
         RecordKind::Restored { made, epoch } => {
-            StoredRecordKind::Restored(pb::RestoredBackup { made_unix_millis: made.0, epoch: epoch.0 })
+            StoredKind::Restored(pb::RestoredBackup { made_unix_millis: made.0, epoch: epoch.0 })
         }
-        RecordKind::Action(text) => StoredRecordKind::Audit(pb::AuditText { text: text.clone(), refused: 0 }),
-        RecordKind::Refused { text, count } => {
-            StoredRecordKind::Audit(pb::AuditText { text: text.clone(), refused: *count })
-        }
-        RecordKind::Forced { by } => StoredRecordKind::Forced(by.to_string()),
+        RecordKind::Action(text) => StoredKind::Audit(pb::AuditText { text: text.clone(), refused: 0 }),
+        RecordKind::Refused { text, count } => StoredKind::Audit(pb::AuditText { text: text.clone(), refused: *count }),
+        RecordKind::Forced { by } => StoredKind::Forced(by.to_string()),
     };
     pb::Record {
         number: record.number,
@@ -245,29 +247,29 @@ fn record_out(record: &Record) -> pb::Record {
 
 fn record(from: pb::Record) -> Result<Record, RecordError> {
     let kind = match from.kind.ok_or(RecordError::Kind)? {
-        StoredRecordKind::View(from) => RecordKind::View {
-            id: parts::view_id("record.view.id", from.id)?,
+        StoredKind::View(from) => RecordKind::View {
+            id: view_id("record.view.id", from.id)?,
             members: from.members,
-            came: parts::names("record.view.came", from.came)?,
-            went: parts::names("record.view.went", from.went)?,
+            came: names("record.view.came", from.came)?,
+            went: names("record.view.went", from.went)?,
             causes: from.causes,
         },
-        StoredRecordKind::Granted(from) => RecordKind::Granted {
-            view: parts::view_id("record.granted.view", from.view)?,
-            primary: parts::name("record.granted.holder", &from.holder)?,
+        StoredKind::Granted(from) => RecordKind::Granted {
+            view: view_id("record.granted.view", from.view)?,
+            primary: bounds::name("record.granted.holder", &from.holder)?,
         },
-        StoredRecordKind::Policy(from) => RecordKind::Policy(policy(from)?),
-        StoredRecordKind::VoterGrace(from) => RecordKind::VoterGrace(grace(from)),
-        StoredRecordKind::Evicted(from) => {
-            RecordKind::Evicted { name: parts::name("record.evicted", &from.name)?, reason: from.reason }
+        StoredKind::Policy(from) => RecordKind::Policy(policy(from)?),
+        StoredKind::VoterGrace(from) => RecordKind::VoterGrace(grace(from)),
+        StoredKind::Evicted(from) => {
+            RecordKind::Evicted { name: bounds::name("record.evicted", &from.name)?, reason: from.reason }
         }
-        StoredRecordKind::Readmitted(name) => RecordKind::Readmitted { name: parts::name("record.readmitted", &name)? },
-        StoredRecordKind::Catalog(from) => RecordKind::Catalog(from.changes),
-        StoredRecordKind::Restored(from) => {
+        StoredKind::Readmitted(name) => RecordKind::Readmitted { name: bounds::name("record.readmitted", &name)? },
+        StoredKind::Catalog(from) => RecordKind::Catalog(from.changes),
+        StoredKind::Restored(from) => {
             RecordKind::Restored { made: WallTime(from.made_unix_millis), epoch: Epoch(from.epoch) }
         }
-        StoredRecordKind::Audit(from) => access::audit_record(from),
-        StoredRecordKind::Forced(by) => RecordKind::Forced { by: parts::name("record.forced", &by)? },
+        StoredKind::Audit(from) => access::audit_record(from),
+        StoredKind::Forced(by) => RecordKind::Forced { by: bounds::name("record.forced", &by)? },
     };
     Ok(Record {
         number: from.number,
@@ -299,7 +301,7 @@ fn policy(from: pb::Policy) -> Result<VoterPolicy, WireError> {
     if from.auto_most > 0 {
         return Ok(VoterPolicy::Auto { most: from.auto_most });
     }
-    Ok(VoterPolicy::Pinned { names: parts::names("policy.pinned", from.pinned)?.into_iter().collect() })
+    Ok(VoterPolicy::Pinned { names: names("policy.pinned", from.pinned)?.into_iter().collect() })
 }
 
 /// Converts a change of the catalog to protobuf.
@@ -308,8 +310,8 @@ pub fn edit_out(edit: &Edit) -> pb::CatalogEdit {
     let kind = match edit {
         Edit::Put(service) => EditKind::Put(service.body.to_vec()),
         Edit::UpdateInPlace(service) => EditKind::Refine(service.body.to_vec()),
-        Edit::KeepPrevious(service) => EditKind::Retain(parts::service_out(service)),
-        Edit::Revert(service) => EditKind::Revert(parts::service_out(service)),
+        Edit::KeepPrevious(service) => EditKind::Retain(service_out(service)),
+        Edit::Revert(service) => EditKind::Revert(service_out(service)),
         Edit::Fencing(config) => EditKind::Fencing(fencing::config_out(config)),
         Edit::Remove(name) => EditKind::Remove(name.to_string()),
         Edit::SetIntent(name, intent) => EditKind::Intend(intent_out(name, intent.as_ref())),
@@ -330,19 +332,19 @@ pub fn edit(from: pb::CatalogEdit) -> Result<Edit, RecordError> {
     Ok(match from.kind.ok_or(RecordError::Kind)? {
         EditKind::Put(bytes) => Edit::Put(edited_service(&bytes)?),
         EditKind::Refine(bytes) => Edit::UpdateInPlace(edited_service(&bytes)?),
-        EditKind::Retain(from) => Edit::KeepPrevious(parts::service(from)?),
-        EditKind::Revert(from) => Edit::Revert(parts::service(from)?),
+        EditKind::Retain(from) => Edit::KeepPrevious(recovery::service(from)?),
+        EditKind::Revert(from) => Edit::Revert(recovery::service(from)?),
         EditKind::Fencing(from) => Edit::Fencing(fencing::config(from)?),
-        EditKind::Remove(name) => Edit::Remove(parts::service_name("edit.remove", &name)?),
+        EditKind::Remove(name) => Edit::Remove(service_name("edit.remove", &name)?),
         EditKind::Intend(from) => {
             let (name, intent) = intent(from)?;
             Edit::SetIntent(name, intent)
         }
-        EditKind::Drain(from) => Edit::Drain(parts::name("edit.drain", &from.name)?, Some(from.reason)),
-        EditKind::Undrain(name) => Edit::Drain(parts::name("edit.undrain", &name)?, None),
+        EditKind::Drain(from) => Edit::Drain(bounds::name("edit.drain", &from.name)?, Some(from.reason)),
+        EditKind::Undrain(name) => Edit::Drain(bounds::name("edit.undrain", &name)?, None),
         EditKind::Maintain(from) => Edit::Maintain(scope(&from)?, Some(from.reason)),
         EditKind::EndMaintenance(from) => Edit::Maintain(scope(&from)?, None),
-        EditKind::Confirm(name) => Edit::ConfirmStopped(parts::name("edit.confirm", &name)?),
+        EditKind::Confirm(name) => Edit::ConfirmStopped(bounds::name("edit.confirm", &name)?),
     })
 }
 
@@ -356,8 +358,8 @@ fn finished_out((slot, node): &FinishedInstance, version: u64) -> pb::FinishedTa
 }
 
 fn finished(from: pb::FinishedTask) -> Result<(FinishedInstance, u64), WireError> {
-    let slot = Slot { service: parts::service_name("finished.service", &from.service)?, index: from.index };
-    let node = if from.node.is_empty() { None } else { Some(parts::name("finished.node", &from.node)?) };
+    let slot = Slot { service: service_name("finished.service", &from.service)?, index: from.index };
+    let node = if from.node.is_empty() { None } else { Some(bounds::name("finished.node", &from.node)?) };
     Ok(((slot, node), from.version))
 }
 
@@ -368,8 +370,8 @@ fn kept_out((slot, node): &(Slot, NodeName), kept: bool, origin: Option<&TicketO
 }
 
 fn kept_unit(from: &pb::KeptInstance) -> Result<(Slot, NodeName), WireError> {
-    let slot = Slot { service: parts::service_name("kept.service", &from.service)?, index: from.index };
-    Ok((slot, parts::name("kept.node", &from.node)?))
+    let slot = Slot { service: service_name("kept.service", &from.service)?, index: from.index };
+    Ok((slot, bounds::name("kept.node", &from.node)?))
 }
 
 fn origin(from: &pb::KeptInstance) -> Option<TicketOrigin> {
@@ -388,8 +390,8 @@ fn maintenance_out(scope: &Scope, reason: &str) -> pb::Maintenance {
 fn scope(from: &pb::Maintenance) -> Result<Scope, WireError> {
     Ok(match (from.node.as_str(), from.service.as_str()) {
         ("", "") => Scope::Cluster,
-        ("", service) => Scope::Service(parts::service_name("maintenance.service", service)?),
-        (node, _) => Scope::Node(parts::name("maintenance.node", node)?),
+        ("", service) => Scope::Service(service_name("maintenance.service", service)?),
+        (node, _) => Scope::Node(bounds::name("maintenance.node", node)?),
     })
 }
 
@@ -403,7 +405,7 @@ fn intent_out(name: &ServiceName, intent: Option<&Intent>) -> pb::ServiceIntent 
 }
 
 fn intent(from: pb::ServiceIntent) -> Result<(ServiceName, Option<Intent>), WireError> {
-    let name = parts::service_name("intent.service", &from.service)?;
+    let name = service_name("intent.service", &from.service)?;
     let intent = match (from.stopped, from.disabled) {
         (_, true) => Some(Intent::Disabled(from.reason)),
         (true, false) => Some(Intent::Stopped),
@@ -415,27 +417,22 @@ fn intent(from: pb::ServiceIntent) -> Result<(ServiceName, Option<Intent>), Wire
 fn catalog_out(catalog: &Catalog) -> pb::Catalog {
     pb::Catalog {
         revision: catalog.revision,
-        services: catalog.services.values().map(|service| parts::service_out(service)).collect(),
+        services: catalog.services.values().map(|service| service_out(service)).collect(),
         intents: catalog.intents.iter().map(|(name, intent)| intent_out(name, Some(intent))).collect(),
         drained: catalog.drained.iter().map(|(node, reason)| drained_out(node, reason)).collect(),
         finished: catalog.finished.iter().map(|(finished, version)| finished_out(finished, *version)).collect(),
         maintained: catalog.maintained.iter().map(|(scope, reason)| maintenance_out(scope, reason)).collect(),
         kept: catalog.unsupervised.iter().map(|unit| kept_out(unit, true, catalog.origins.get(unit))).collect(),
-        previous: catalog.previous.values().map(|service| parts::service_out(service)).collect(),
+        previous: catalog.previous.values().map(|service| service_out(service)).collect(),
         fencing: (catalog.fencing != <_>::default()).then(|| fencing::state_out(&catalog.fencing)),
     }
 }
 
 fn catalog(from: pb::Catalog) -> Result<Catalog, WireError> {
     let mut catalog = Catalog { revision: from.revision, ..Catalog::default() };
-    for service in from.services {
-        let service = parts::service(service)?;
-        catalog.services.insert(service.name.clone(), service);
-    }
-    for service in from.previous {
-        let service = parts::service(service)?;
-        catalog.previous.insert(service.name.clone(), service);
-    }
+    let by_name = |from| recovery::service(from).map(|service| (service.name.clone(), service));
+    catalog.services = from.services.into_iter().map(by_name).collect::<Result<_, _>>()?;
+    catalog.previous = from.previous.into_iter().map(by_name).collect::<Result<_, _>>()?;
     catalog.fencing = fencing::state(from.fencing.unwrap_or_default())?;
     catalog.index_groups();
     for stored_intent in from.intents {
@@ -443,7 +440,7 @@ fn catalog(from: pb::Catalog) -> Result<Catalog, WireError> {
         catalog.intents.extend(intent.map(|intent| (name, intent)));
     }
     for node in from.drained {
-        catalog.drained.insert(parts::name("catalog.drained", &node.name)?, node.reason);
+        catalog.drained.insert(bounds::name("catalog.drained", &node.name)?, node.reason);
     }
     catalog.finished = from.finished.into_iter().map(finished).collect::<Result<_, _>>()?;
     for entry in from.maintained {

@@ -1,4 +1,4 @@
-//! Decides when to warn that a credential expires (A16).
+//! Decides when a credential is due for renewal, and words the warning (A16).
 
 use crate::clock::wall;
 
