@@ -1,5 +1,6 @@
-//! The seat of a site: the node that represents a cluster in a cluster of clusters.
+//! The seat of a site: the node that represents a cluster (*site*) in a cluster of clusters.
 //!
+//! Each *grant* of quorum in a cluster has an epoch, and names a *primary*, which leads that cluster.
 //! A seat is a [`Node`] that the primary of the site runs. When the primary changes, the next primary continues the
 //! same seat, and its peers notice only a new connection. For that, the site stores every commitment that the seat has
 //! made to others ([`SeatState`]). All other state is lost with the old node, and comes back from the peers.
@@ -36,7 +37,7 @@ pub fn keeps_seat(before: Epoch, now: Epoch) -> bool {
 }
 
 /// Returns the time between two equal reports of one site: 10 s for every ten `sites`. Every seat stores every report,
-/// so its load does not grow with the number of sites (H7).
+/// so the period grows with the number of sites to keep the load of a seat constant (H7).
 #[must_use]
 pub fn report_period(sites: usize) -> Duration {
     Duration::from_secs(10) * sites.div_ceil(10).clamp(1, 100) as u32
@@ -118,15 +119,15 @@ pub enum GateAction {
 /// Holds back a seat's outgoing messages until its site has stored the state that they depend on.
 #[derive(Clone, Debug, Default)]
 pub struct OutputGate {
-    /// The state that is stored, or about to be.
+    /// The halted epoch, the view and the log position that are stored, or about to be.
     halted: Epoch,
     view: ViewMark,
     log: Option<LogMark>,
-    /// How far the log is stored, and how far it will be with each write under way.
+    /// The stored log position, and the number and log position of each write under way. None means no log.
     stored_log: Option<LogMark>,
     pending_logs: VecDeque<(u64, Option<LogMark>)>,
     peers: BTreeMap<NodeName, Vec<Address>>,
-    /// The last update about other nodes whose addresses were checked.
+    /// The [`Node::reports_version`] at which the addresses of the peers were last compared.
     checked_update: u64,
     /// The numbers of the last write, of the last write on which messages depend, and of the last stored write.
     last_write: u64,
@@ -134,7 +135,7 @@ pub struct OutputGate {
     stored_write: u64,
     /// Writes that the node itself waits for, each with its number in the gate and in the node.
     awaited_writes: VecDeque<(u64, u64)>,
-    /// Effects that wait for a write.
+    /// Effects that are held back, each with the number of the write that it waits for.
     held_effects: VecDeque<(u64, Effect)>,
 }
 

@@ -58,7 +58,7 @@ pub struct NodeStatus {
     pub since: Option<Incarnation>,
     /// The view that the node last reported as installed.
     pub view: Option<ViewId>,
-    /// Whether the node distrusts its own timers.
+    /// Whether the timers of the node have run late, so that it extends its timeouts.
     pub distrust: bool,
     /// Profile of the node.
     pub profile: Arc<Profile>,
@@ -92,7 +92,7 @@ pub struct LinkStatus {
     pub state: LinkState,
     /// How long the link has been in that state.
     pub age: Duration,
-    /// Whether the peer counts as reached.
+    /// Whether the link has been stable for long enough that the peer counts as reached.
     pub trusted: bool,
     /// Messages sent and not yet acknowledged.
     pub unacknowledged: usize,
@@ -126,7 +126,7 @@ pub struct ChannelStatus {
     pub network: Option<Network>,
     /// Address of the peer; none for a relayed channel.
     pub remote: Option<Address>,
-    /// The neighbour that relays.
+    /// The neighbour that relays; none for a direct channel.
     pub relay: Option<NodeName>,
     /// Its state.
     pub state: ChannelState,
@@ -136,7 +136,7 @@ pub struct ChannelStatus {
     pub loss: f64,
     /// Whether the channel carries the link's messages now.
     pub active: bool,
-    /// Whether the channel counts as working.
+    /// Whether the channel has been stable for long enough to count as working.
     pub trusted: bool,
     /// How long the channel must still stay healthy before it counts.
     pub remaining_damping: Duration,

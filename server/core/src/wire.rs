@@ -2,6 +2,9 @@
 //!
 //! All layers define their messages here, so a lower layer can carry messages of an upper layer without importing it.
 //! `channel` reads the first variants of [`Frame`], `link` reads the link variants, and neither decodes a [`Payload`].
+//!
+//! A *view* is the agreed member list. A *grant* gives quorum to one view, under a new epoch. A *seat* is the node that
+//! represents a cluster (*site*) in a cluster of clusters.
 
 mod coordination;
 mod entry;
@@ -49,7 +52,7 @@ pub enum Frame {
         reason: Refusal,
         /// The reason as text, with the values of both sides.
         text: String,
-        /// With [`Refusal::StaleBoot`], from a node that has quorum: the newest known start of the refused node.
+        /// With [`Refusal::StaleBoot`], from a node that has quorum: the highest known boot count of the refused node.
         newest: Option<u64>,
     },
     /// Heartbeat.
@@ -153,11 +156,11 @@ pub struct Beat {
     pub seq: u64,
     /// Number of the other end's heartbeat received last; 0 before the first.
     pub echo: u64,
-    /// Time since that heartbeat was received.
+    /// Time since that heartbeat was received. The other end subtracts it from the round-trip time.
     pub held: Duration,
     /// Whether the sender needs the link.
     pub wanted: bool,
-    /// Whether the sender distrusts its own timers.
+    /// Whether the timers of the sender have run late, so that it extends its timeouts.
     pub distrust: bool,
     /// Whether the sender must notice soon if the receiver falls silent. Both then send heartbeats at the full rate.
     pub prompt: bool,
@@ -331,7 +334,7 @@ pub enum QuorumMessage {
         outside: Duration,
         /// How long members of the view may act on leases and votes of the sender.
         within: Duration,
-        /// Time since nodes outside the view could last act on them.
+        /// Time since the last of the leases and votes outside the view expired.
         over: Duration,
     },
     /// No member acts under earlier grants any more, so the receiver may vote for this one.

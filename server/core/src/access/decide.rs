@@ -1,4 +1,5 @@
-//! Access decisions: finds the account of a caller, and the rights that the caller lacks.
+//! Access decisions: finds the account of a caller, and the permissions (*needs*) that the caller lacks.
+//! A *space* is a path prefix with an owner and permissions.
 
 use alloc::{collections::BTreeSet, format, sync::Arc, vec::Vec};
 use core::hash::Hasher;
@@ -19,7 +20,7 @@ const RANDOM_BYTES: usize = 12;
 /// Credentials that a caller has proved to an agent.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Credentials {
-    /// The credentials. The first credential that has an account counts.
+    /// The credentials that the caller presented, such as `os:alice`. The first one that has an account counts.
     pub shows: Vec<Arc<str>>,
     /// Address of the caller.
     pub address: Arc<str>,
@@ -27,11 +28,11 @@ pub struct Credentials {
     pub is_owner: bool,
     /// Whether the caller used a Unix socket.
     pub is_unix_socket: bool,
-    /// Whether the caller showed a certificate or an access key.
+    /// Whether the caller presented a certificate or an access key.
     pub proven: bool,
-    /// Whether the caller's site identified it only by the user of a TCP connection.
+    /// Whether the caller's site (its own cluster) identified it only by the user of a TCP connection.
     pub weak: bool,
-    /// Whether the rules decide in every mode.
+    /// Whether the rules are enforced for this caller, whatever the access mode.
     pub strict: bool,
 }
 
@@ -107,7 +108,7 @@ impl AccessState {
     /// Finds the account of a caller.
     ///
     /// # Errors
-    /// [`KeyError`] when the caller shows a key that was revoked or has expired.
+    /// [`KeyError`] when the caller presents a key that was revoked or has expired.
     pub fn identify(&self, credentials: &Credentials, now: WallTime) -> Result<Subject, KeyError> {
         let superuser = credentials.is_superuser();
         for credential in &credentials.shows {
@@ -136,9 +137,9 @@ impl AccessState {
     /// Returns whether an agent in this mode refuses a call that lacks `unmet`.
     #[must_use]
     pub fn refuses(&self, mode: AccessMode, credentials: &Credentials, subject: &Subject, unmet: &Need) -> bool {
-        // Once there are accounts, the removal of one must not make its certificate stronger.
+        // Any certificate is trusted only while there are no accounts. Otherwise removing an account would add rights.
         let is_trusted = credentials.is_owner || credentials.proven && self.rules.accounts().is_empty();
-        // The token of a proxy does not count as a wrong key until the rules are enforced.
+        // An unknown token may be meant for a proxy, so it is refused only if the whole cluster enforces the rules.
         let mode = if *unmet == Need::Key { mode } else { subject.mode(mode, credentials) };
         credentials.strict
             || match mode {
@@ -154,7 +155,7 @@ impl AccessState {
     pub fn unmet_need(&self, subject: &Subject, need: &Need) -> Option<Need> {
         let is_met = match need {
             Need::Key => false,
-            // A session keeps working if its client got an account after opening it.
+            // A client may get an account after it opened its session, so a session of `anonymous` matches, too.
             Need::Session(secret) => {
                 [&*subject.account, ANONYMOUS].iter().any(|name| bind_secret(*secret, name) == *secret)
             }

@@ -6,6 +6,7 @@
 //!                  method, paths --> Need
 //! ```
 //!
+//! A *space* is a path prefix with an owner and permissions. A *need* is a permission that a call requires.
 //! The state is part of the cluster database. This module checks no secrets: the agent does, and passes the results.
 
 mod decide;

@@ -1,4 +1,4 @@
-//! Rights of accounts, and the permissions that calls require.
+//! Rights of accounts, and the permissions that calls require. A *space* is a path prefix with its own permissions.
 
 use alloc::{format, string::String};
 use core::{fmt, str::FromStr};
@@ -99,7 +99,7 @@ pub enum Need {
     Service(String),
     /// Ownership of the session with this secret.
     Session(Secret),
-    /// An access key instead of the token that the caller showed. Nobody has this.
+    /// A valid access key instead of the token that the caller presented. This need is never met.
     Key,
 }
 
@@ -107,7 +107,7 @@ pub enum Need {
 const RIGHT_PREFIX: &str = "the right ";
 
 impl Need {
-    /// Returns the access to its path that an action requires. A renewal or release requires none (A7).
+    /// Returns the path access that an action requires; none if it needs none, as a renewal or a release does (A7).
     #[must_use]
     pub fn for_act(act: &Act) -> Option<Self> {
         let path = match act {

@@ -14,7 +14,7 @@ use crate::types::Path;
 /// The paths that a caller may see; by default all. Two values are equal exactly when they show the same paths.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct PathFilter {
-    /// Whether a space is visible, where that differs from the paths around it.
+    /// The path prefixes (*spaces*) whose visibility differs from that of the enclosing path. True means visible.
     boundaries: Arc<BTreeMap<Path, bool>>,
 }
 

@@ -30,11 +30,11 @@ const NAME_HINT: &str = "use 1 to 64 letters, digits, '.', '_', '-' or '@'";
 /// A person or a program.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
 pub struct Account {
-    /// The credentials that identify it.
+    /// The credentials that identify the account, such as `os:alice`. `shows` is their key in the rules file.
     pub shows: BTreeSet<String>,
     /// Its groups.
     pub groups: BTreeSet<String>,
-    /// Its rights.
+    /// The rights of the account. `may` is their key in the rules file.
     pub may: BTreeSet<Right>,
     /// Its limits.
     pub limits: AccountLimits,

@@ -23,7 +23,7 @@ pub enum AccessMode {
 pub struct Trial {
     /// The mode to revert to.
     pub previous: AccessMode,
-    /// The end, by the clock of the agent that started the trial.
+    /// The time at which the mode reverts, by the clock of the agent that started the trial.
     pub end: WallTime,
     /// The length. It bounds the trial when clocks differ.
     pub length: Duration,
@@ -96,14 +96,14 @@ impl AccessState {
             self.rules.spaces.entry(path.clone()).or_insert(space);
         }
         if !same_cluster {
-            // Everybody has the rights of `anonymous`.
+            // Everybody has the rights of `anonymous`, so a cluster that enforces its rules does not import them.
             let is_wanted = |name: &str| name != ANONYMOUS || previous.mode != AccessMode::Enforced;
             for (name, account) in backup.rules.accounts().iter().filter(|(name, _)| is_wanted(name)) {
                 let mut account = account.clone();
                 account.shows.retain(|credential| self.rules.account_of(credential).is_none());
                 self.rules.add(name, account);
             }
-            // A local account of the same name is another account (A13).
+            // A local account of the same name is another account, so it gets no keys from the backup (A13).
             for (id, key) in backup.keys.iter().filter(|(_, key)| !previous.rules.accounts().contains_key(&key.account))
             {
                 self.keys.entry(id.clone()).or_insert_with(|| key.clone());
@@ -113,7 +113,7 @@ impl AccessState {
         self.revision += u64::from(*self != previous);
     }
 
-    /// The differences to a later state, as text.
+    /// Describes the differences to a later state, for the history.
     #[must_use]
     pub fn changes_to(&self, next: &Self) -> Vec<String> {
         let mut changes = Vec::new();

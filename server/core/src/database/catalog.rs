@@ -1,5 +1,8 @@
-//! The catalog: all service definitions, and the operators' decisions about them. It is part of the cluster database,
-//! and is checked as a whole.
+//! The catalog in the cluster database: all service definitions, and the operators' decisions about them.
+//!
+//! A *duty* records that an instance may run on a node, and a *proof* shows that it has ended. A *suspect* is a node
+//! that may have a resource without a duty, until a *probe* (a status check there) clears it. In a cluster of clusters
+//! each node is a whole cluster (*site*), and each service is a *ticket*: the right of one site to run some services.
 
 mod groups;
 mod usage;
@@ -30,10 +33,10 @@ pub const MAX_DRAINED: usize = 1000;
 /// Maximum total size of all definitions, in bytes (L1).
 pub const MAX_CATALOG_BYTES: usize = 8 * 1024 * 1024;
 
-/// The site and the time at which the record of a ticket began.
+/// The site and the catalog revision with which a ticket was entered in [`Catalog::unsupervised`].
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct TicketOrigin {
-    /// The id of the site.
+    /// The id of the site. It changes when the site is formed anew.
     pub site_id: NodeId,
     /// The revision of the catalog.
     pub revision: u64,
@@ -44,26 +47,26 @@ pub struct TicketOrigin {
 pub struct Catalog {
     /// Rises with each change.
     pub revision: u64,
-    /// The service definitions, by name.
+    /// The service definitions.
     pub services: BTreeMap<ServiceName, Arc<Service>>,
-    /// Services that must not run. All others run.
+    /// The services that an operator has stopped or disabled. All others are to run.
     pub intents: BTreeMap<ServiceName, Intent>,
     /// Nodes on which no service is to run, and why.
     pub drained: BTreeMap<NodeName, String>,
-    /// Finished tasks, each with the version of the definition that it ran.
+    /// Finished tasks (services that run once), each with the version of the definition that it ran.
     pub finished: BTreeMap<FinishedInstance, u64>,
     /// The scopes in maintenance, each with the reason. Their instances are not started, stopped or checked.
     pub maintained: BTreeMap<Scope, String>,
     /// Instances that keep running in maintenance, even without their agents. No other node starts such an instance
     /// until it is known to have ended, or an agent checks it again.
     pub unsupervised: Units,
-    /// The origins of the entries of `unsupervised` that are tickets.
+    /// In a cluster of clusters, `unsupervised` lists the tickets that no timeout frees. This map has their origins.
     pub origins: BTreeMap<(Slot, NodeName), TicketOrigin>,
     /// The definition of each service before its last change. Version 0 means that no instance can have it.
     pub previous: BTreeMap<ServiceName, Arc<Service>>,
-    /// Fence devices, duties and proofs.
+    /// Fence devices, duties, suspects and proofs.
     pub fencing: FenceState,
-    /// The groups that require fencing. This is derived, and not stored.
+    /// The groups (services joined by `with`) that require fencing. This is derived, and not stored.
     pub groups: GroupIndex,
 }
 
@@ -95,11 +98,10 @@ pub enum Intent {
 pub enum Edit {
     /// Add a service, or replace its definition.
     Put(Arc<Service>),
-    /// Replace a definition while its instances keep running. Both [`Service::can_update_in_place`] and the way the service is
-    /// run allow that.
+    /// Replace a definition while its instances keep running. The caller has checked that
+    /// [`Service::can_update_in_place`] and the command of the service allow that.
     UpdateInPlace(Arc<Service>),
-    /// Return a service to an earlier definition and its version, so instances that still have this version keep
-    /// running.
+    /// Return a service to an earlier definition and its version, so instances with this version keep running.
     Revert(Arc<Service>),
     /// Keep this definition as the previous one, since instances still have it.
     KeepPrevious(Arc<Service>),
@@ -111,14 +113,14 @@ pub enum Edit {
     SetIntent(ServiceName, Option<Intent>),
     /// Drain a node for this reason; with none, let it run services again.
     Drain(NodeName, Option<String>),
-    /// Begin maintenance for this reason, or end it.
+    /// Begin maintenance for this reason; with none, end it.
     Maintain(Scope, Option<String>),
     /// An operator confirms that no unsupervised instance on this node runs any more.
     ConfirmStopped(NodeName),
 }
 
 impl Scope {
-    /// The node and the service of the scope, for messages; empty if there is none.
+    /// Returns the node name and the service name, for messages. Each is empty if the scope names none.
     #[must_use]
     pub fn names(&self) -> (String, String) {
         match self {
@@ -166,7 +168,7 @@ impl Catalog {
     /// version, since versions may have been used twice.
     pub fn restore(&mut self, backup: &Self) {
         let Self { revision, mut services, finished, unsupervised, origins, mut fencing, .. } = core::mem::take(self);
-        // The fence devices describe the current cabling. The devices of a backup may switch the wrong machines.
+        // The devices of a backup may describe old cabling and switch the wrong machines, so current devices are kept.
         if fencing.config.devices.is_empty() {
             fencing.configure(backup.fencing.config.clone());
             fencing.distrusted.clone_from(&backup.fencing.distrusted);
@@ -236,7 +238,7 @@ impl Catalog {
         let mut unprobed = core::mem::take(&mut self.fencing.unprobed);
         unprobed.retain(|name| self.needs_all_probes(name));
         self.fencing.unprobed = unprobed;
-        // A stopped task runs again when it is started.
+        // A task that was stopped or redefined must run again, so its entry in `finished` is dropped.
         let is_valid = |((slot, _), version): &(FinishedInstance, u64)| self.can_finish(&slot.service, *version);
         self.finished = finished.into_iter().filter(is_valid).collect();
     }
@@ -246,7 +248,7 @@ impl Catalog {
             self.fencing.unprobed.insert(service.name.clone());
         }
         let old_fingerprint = self.services.get(&service.name).map(|old| old.resource.fingerprint);
-        // Without a duty or a suspect, no leftover instance can hold the resource that this service takes over.
+        // Without a duty or a suspect, no old instance can hold the new resource, so only storage records the revision.
         let may_take_over =
             !self.fencing.duties.is_empty() || !self.fencing.suspects.is_empty() || service.is_storage();
         if old_fingerprint != Some(service.resource.fingerprint) && may_take_over {
@@ -267,7 +269,8 @@ impl Catalog {
         self.previous.get(name).filter(|old| old.version == version && present.version != version).or(Some(present))
     }
 
-    /// Returns whether a service waits for the probes of absent nodes. The takeover by a site must not depend on them.
+    /// Returns whether absent nodes, too, must probe for the resource of a service before it starts. This never holds
+    /// for a service that needs a ticket, since a site must be able to take over while some of its nodes are down.
     #[must_use]
     pub fn needs_all_probes(&self, name: &ServiceName) -> bool {
         let Some(service) = self.services.get(name) else { return false };
@@ -275,14 +278,15 @@ impl Catalog {
         service.safeguards.probe && service.ticket.is_none() && (replaces_fencing || self.requires_fencing(service))
     }
 
-    /// Returns whether an operator may move the resource of a service by hand now.
+    /// Returns whether an operator may move the resource of a service by hand: the cluster or the service (checked
+    /// with the dummy node `NodeName::lowest()`), or a node with a duty for it, is in maintenance.
     #[must_use]
     pub fn is_unmanaged(&self, name: &ServiceName) -> bool {
         self.is_maintained(name, &NodeName::lowest())
             || self.fencing.holders(name).any(|node| self.is_maintained(name, node))
     }
 
-    /// Returns the storage that is in maintenance, with each of these nodes to which an operator may move it.
+    /// Returns each storage service in maintenance, paired with each of `nodes` to which an operator may move it.
     #[must_use]
     pub fn suspects_in_maintenance(&self, nodes: &[NodeName]) -> Vec<(ServiceName, NodeName)> {
         let mut suspects = Vec::new();
@@ -293,7 +297,7 @@ impl Catalog {
         suspects
     }
 
-    /// Returns the nodes in maintenance on which an operator may have started storage while a service was stopped.
+    /// Returns the storage that an operator may have started on `nodes` in maintenance while `name` was stopped.
     #[must_use]
     pub fn suspects_at_start(&self, name: &ServiceName, nodes: &[NodeName]) -> Vec<(ServiceName, NodeName)> {
         let nodes = nodes
@@ -347,15 +351,15 @@ impl Catalog {
         }
     }
 
-    /// Returns whether the member with this id knows the remaining state of an entry of `unsupervised`. A site that was formed
-    /// anew does not.
+    /// Returns whether the site with this id is the one for which a ticket was entered in `unsupervised`. A site that
+    /// was formed anew has another id, and cannot know what is still running.
     #[must_use]
     pub fn is_origin_site(&self, unit: &(Slot, NodeName), id: NodeId) -> bool {
         self.origins.get(unit).is_none_or(|origin| origin.site_id == id)
     }
 
-    /// Returns whether the maintenance of a service covers `other`. It covers the earlier members of its group, and
-    /// with fencing all members.
+    /// Returns whether the maintenance of service `name` covers service `other`. It covers the earlier services of its
+    /// group, and with fencing the whole group.
     #[must_use]
     pub fn maintenance_covers(&self, name: &ServiceName, other: &ServiceName) -> bool {
         self.services.get(name).zip(self.services.get(other)).is_some_and(|(member, own)| {
@@ -367,7 +371,7 @@ impl Catalog {
     #[must_use]
     pub fn is_maintained(&self, service: &ServiceName, node: &NodeName) -> bool {
         let has = |scope: Scope| self.maintained.contains_key(&scope);
-        // A service must stop without its ticket, even in maintenance.
+        // A service must stop when its site loses its ticket, so it never counts as in maintenance.
         let needs_ticket = || self.services.get(service).is_some_and(|service| service.ticket.is_some());
         let covers = |scope: &Scope| matches!(scope, Scope::Service(name) if self.maintenance_covers(name, service));
         !self.maintained.is_empty()
@@ -399,8 +403,7 @@ impl Catalog {
         self.services.contains_key(name) && !self.intents.contains_key(name)
     }
 
-    /// Returns the level of each service: at least its own, and above all its dependencies. The dependencies must have
-    /// no cycle.
+    /// Returns the start level of each service: at least its own, and above its dependencies, which must have no cycle.
     #[must_use]
     pub fn levels(&self) -> BTreeMap<ServiceName, u32> {
         let mut levels = BTreeMap::new();

@@ -15,7 +15,7 @@ use crate::{
 /// A change of the database.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Change {
-    /// Clock time of the proposer, for display only.
+    /// Wall-clock time of the proposer.
     pub wall: WallTime,
     /// The change itself.
     pub kind: ChangeKind,
@@ -50,7 +50,7 @@ pub enum ChangeKind {
     Access(Arc<AccessState>),
     /// The cluster uses these features from now on.
     Features(Features),
-    /// A task has finished.
+    /// A task (a service that runs once) has finished.
     Finished {
         /// The instance, and its node if the task runs on every node.
         finished: FinishedInstance,
@@ -63,14 +63,14 @@ pub enum ChangeKind {
         unit: (Slot, NodeName),
         /// Whether the instance runs unsupervised.
         unsupervised: bool,
-        /// The origin of the record, if the instance is a ticket.
+        /// Set only in a cluster of clusters, where the node is a site and the instance is a ticket that it holds.
         origin: Option<super::catalog::TicketOrigin>,
     },
-    /// Changes duties and proofs.
+    /// Change the records of where instances may run (*duties*), and of the evidence that they have ended (*proofs*).
     Fencing {
         /// The grant under which the changes were decided. They have no effect under another grant.
         epoch: Epoch,
-        /// The changes.
+        /// The changes, in order.
         changes: Vec<FenceChange>,
     },
     /// Set the longest time that a session lasts after its last keep-alive.

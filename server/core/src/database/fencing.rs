@@ -1,4 +1,6 @@
 //! The durable state of fencing. A *duty* records that an instance may run on a node, and outlasts all agents (F6).
+//! A *proof* is evidence that the instance has ended. A *probe* checks whether a resource is active on a node, and a
+//! *suspect* is a node that may have a resource without a duty. A *level* is a set of devices that switch a node off.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
@@ -30,14 +32,14 @@ pub struct FenceState {
     pub config: Arc<FenceConfig>,
     /// The duties, by instance. An instance with a duty starts on no other node.
     pub duties: BTreeMap<Slot, Duty>,
-    /// The catalog revision at which each service got its present resource.
+    /// The catalog revision at which each service got its present resource, which an older duty may still cover.
     pub acquisitions: BTreeMap<ServiceName, u64>,
-    /// New resources with fencing, until their first duty or suspect. All voters must probe them.
+    /// New services with fencing, until their first duty or suspect. All voters must probe for their resources.
     pub unprobed: BTreeSet<ServiceName>,
     /// Nodes of a lost cluster. The last duties of that cluster are unknown, so each node may run any instance until it
     /// joins or an operator confirms it.
     pub former_nodes: BTreeSet<NodeName>,
-    /// Resources with fencing that may be on a node without a duty: a probe has found them, or is still due.
+    /// Services whose resource may be on a node without a duty: a probe has found it there, or is still due.
     pub suspects: BTreeSet<(ServiceName, NodeName)>,
     /// The last proof for each node.
     pub proofs: BTreeMap<NodeName, ProofRecord>,
@@ -54,29 +56,29 @@ pub struct FenceState {
 /// The record that an instance may run on a node.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Duty {
-    /// The start of the agent that runs the instance.
+    /// The agent that runs the instance, with its boot.
     pub holder: Identity,
     /// The number under which that agent requested the duty. The agent never reuses a number that it has given up.
     pub serial: u64,
-    /// The token of the instance.
+    /// The fencing token of the instance.
     pub token: Option<Token>,
     /// The reason for the duty.
     pub kind: DutyKind,
-    /// Time within which the instance should end after its right to act, its dependents included.
+    /// Time within which the instance and its dependents should end after the lease of their node has expired.
     pub loss_time: Duration,
     /// The watchdog that guards the instance.
     pub watchdog: Option<WatchdogTerm>,
     /// The resources that the instance may have open.
     pub usage: Usage,
-    /// The first catalog revision in which one of these resources has lost its service. The catalog keeps this up to
-    /// date.
+    /// The first catalog revision in which one of these resources has lost its service; none while each has its
+    /// service. The catalog keeps this up to date.
     pub removal: Option<u64>,
 }
 
 /// The reason for a duty. The holder's node and an operator can end a duty of any kind.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum DutyKind {
-    /// The instance may run for longer than its name is reserved. A timeout ends the duty.
+    /// The instance may run for longer than its exclusive lock is reserved. A timeout ends the duty.
     Timed,
     /// The service has manual failover.
     Manual,
@@ -102,7 +104,7 @@ pub enum Proof {
 /// The last proof for a node.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct ProofRecord {
-    /// The start of the agent that the proof is about.
+    /// The agent that the proof is about, with its boot.
     pub holder: Identity,
     /// The evidence.
     pub proof: Proof,
@@ -140,7 +142,7 @@ pub enum FenceChange {
     EndPowerOn(NodeName),
     /// Ends the wait for a node of a lost cluster.
     ClearFormerNode(NodeName),
-    /// Sets whether a resource may be on a node without a duty.
+    /// Adds a suspect (true), or clears it (false).
     Suspect((ServiceName, NodeName), bool),
     /// Adds a line to the history.
     Note(String),
@@ -195,7 +197,7 @@ impl FenceState {
         self.former_nodes.iter().chain(self.suspect_nodes(service))
     }
 
-    /// Returns the nodes on which a probe has found a resource, or must still probe for it.
+    /// Returns the nodes on which a probe has found the resource of a service, or is still due.
     pub fn suspect_nodes<'a>(&'a self, service: &'a ServiceName) -> impl Iterator<Item = &'a NodeName> {
         let suspects = self.suspects.range((service.clone(), NodeName::lowest())..);
         suspects.take_while(move |(name, _)| name == service).map(|(_, node)| node)
@@ -267,9 +269,8 @@ impl FenceState {
         holders.into_iter().map(release).collect()
     }
 
-    /// Applies a change, and returns its line for the history. A proof also holds for instances in maintenance (`maintained_units`).
-    ///
-    /// The report of a node in maintenance does not hold for them, since its operator may start them again.
+    /// Applies a change, and returns its line for the history, if it has one. A proof also removes the instances from
+    /// `unsupervised`. The own report of a node in maintenance does not, since its operator may start them again.
     pub fn apply(
         &mut self,
         now: WallTime,
@@ -320,7 +321,7 @@ impl FenceState {
                 self.power_offs.remove(&(device, node));
                 None
             }
-            // Two tests at once could not show which device has switched off which node.
+            // Two tests at once could not show which device has switched off which node, so the second is ignored.
             FenceChange::BeginTest(..) if !self.tests.is_empty() => None,
             FenceChange::BeginTest(target, level) => {
                 self.test_level = level;
@@ -361,7 +362,8 @@ impl FenceState {
         if slots.is_empty() && !is_test {
             return None;
         }
-        // A watchdog guards only instances with a duty, and an agent that has not probed knows only its own instances.
+        // A power-off clears all suspects of the node, and a watchdog only those of the services that it guarded.
+        // Other proofs clear none: an agent that has not probed knows only its own instances.
         let is_guarded =
             |service: &ServiceName| proof == Proof::Watchdog && slots.iter().any(|(slot, _)| slot.service == *service);
         self.suspects.retain(|(service, other)| other != node || !is_off && !is_guarded(service));

@@ -1,5 +1,6 @@
 //! The cluster database: the state that results from the replicated log. It is equal on all voters. This module neither
-//! stores nor sends anything.
+//! stores nor sends anything. A *grant* gives quorum to one view, under a new *epoch*. A *forced cluster* is one that
+//! an operator creates from a minority after a disaster.
 
 pub mod catalog;
 mod change;
@@ -58,9 +59,9 @@ pub fn skip_numbers(known: u64, now: WallTime, per_second: u64) -> u64 {
     let clock = now.0.saturating_mul(per_second) / 1000;
     match (now.0 >= MIN_CLOCK_MILLIS, known.checked_sub(clock)) {
         (true, None) => clock,
-        // A forced cluster can find a very recent restore in the unapplied part of its log.
+        // The unapplied log of a forced cluster may contain a very recent restore, so a short step passes it.
         (true, Some(ahead)) if ahead / per_second < RECENT_SECONDS => known + RECENT_SECONDS * per_second,
-        // The clock must overtake the number soon, or the next disaster would lower it.
+        // Clock skew. The step is limited: unless the clock overtakes the number soon, the next restore would lower it.
         (true, Some(ahead)) if ahead / per_second < CLOCK_SKEW_SECONDS => known + CLOCK_SKEW_SECONDS * per_second,
         _ => known.saturating_add(EPOCHS_SKIPPED),
     }
@@ -165,7 +166,7 @@ impl Database {
             ChangeKind::Unsupervised { unit, unsupervised: kept, origin } => {
                 Arc::make_mut(&mut self.rules.catalog).set_unsupervised(unit, kept, origin)
             }
-            // The node of a proof may have returned with a later grant (F3).
+            // A fenced node may have returned under a later grant, so changes from an earlier epoch are dropped (F3).
             ChangeKind::Fencing { epoch, .. } if epoch != self.epoch => {
                 return Applied::Stale { revision: self.rules.catalog.revision };
             }
@@ -218,8 +219,8 @@ impl Database {
         history.push_by(wall, self.epoch, kind, author);
     }
 
-    /// Restores a backup, and keeps the history. With a backup of this cluster (`own`) the current history continues
-    /// that of the backup. Otherwise the history of the backup comes first, then the current history.
+    /// Restores a backup, and keeps the history. With a backup of this cluster (`is_own`) the current history continues
+    /// that of the backup. Otherwise the history of the backup comes first. `made` is the time of the backup.
     pub fn restore(&mut self, wall: WallTime, backup: Self, made: WallTime, is_own: bool) {
         let former_nodes = (!is_own && backup.uses_proofs()).then(|| backup.known_nodes());
         let Self { epoch, rules, history, .. } = backup;
@@ -230,7 +231,7 @@ impl Database {
             self.history.append(recent);
         }
         match (self.rules.features.contains(Features::VALUE_HISTORY), is_own) {
-            // Earlier releases ignore the clock, and all voters must reach the same epoch.
+            // All voters must reach the same epoch, and earlier releases ignore the clock. So time 0 is passed.
             (false, _) => self.skip_epochs(epoch, WallTime(0)),
             (true, false) => self.continue_at(self.epoch.next().max(Epoch(skip_numbers(epoch.0, wall, 1)))),
             // This log has granted all epochs since the backup, so they need not run ahead of the clock.
@@ -242,7 +243,7 @@ impl Database {
         let current = Arc::make_mut(&mut self.rules.catalog);
         let maintained = current.maintained.clone();
         current.restore(&catalog);
-        // Earlier releases end the maintenance, and all voters must reach the same state.
+        // The current maintenance is kept only with this feature: earlier releases end it, and all voters must agree.
         if self.rules.features.contains(Features::FENCING) {
             let room = catalog::MAX_DRAINED.saturating_sub(maintained.len());
             current.maintained =

@@ -1,4 +1,5 @@
 //! Fencing in the successor of a lost cluster: a forced cluster, or a new cluster that restores its backup (F1).
+//! The successor may lack the last records of where instances run, so it waits for all nodes of the lost cluster.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
@@ -12,7 +13,7 @@ use crate::types::{Features, NodeName, WallTime};
 const MAX_ABSENCE_MILLIS: u64 = 7 * 24 * 3600 * 1000;
 
 impl Database {
-    /// Returns whether a successor of this cluster must wait for its nodes.
+    /// Returns whether any failover needs proof that an instance has ended, so a successor must wait for the nodes.
     #[must_use]
     pub fn uses_proofs(&self) -> bool {
         let catalog = &self.rules.catalog;
@@ -22,6 +23,7 @@ impl Database {
 
     /// Returns the nodes that the history shows as members in its last week.
     pub fn recent_members(&self) -> impl Iterator<Item = &NodeName> {
+        // The time at which each node left; none while it is a member.
         let mut departures: BTreeMap<&NodeName, Option<WallTime>> = BTreeMap::new();
         for record in self.history.iter() {
             if let RecordKind::View { came, went, .. } = &record.kind {

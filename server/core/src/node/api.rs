@@ -1,4 +1,5 @@
 //! The interface of the core: the events that a node handles, and the effects that it returns.
+//! A *grant* gives quorum to one view. A *seat* is a node that represents a cluster (*site*) in a cluster of clusters.
 
 use alloc::{collections::BTreeSet, string::String, sync::Arc, vec::Vec};
 
@@ -136,7 +137,7 @@ pub enum Command {
     },
     /// The caller has stopped waiting.
     Cancel {
-        /// Ticket of the request.
+        /// Id of the request.
         ticket: u64,
     },
     /// A participant joins recovery. It receives orders by [`Effect::Call`].
@@ -167,9 +168,9 @@ pub enum Command {
         /// The directive.
         directive: Directive,
     },
-    /// The seat on this node has these rights from the cluster above, and no others.
+    /// This site holds these tickets, and no others. A ticket is the right to run a group of services in one site.
     Tickets(TicketRights),
-    /// The site of this seat has this state.
+    /// For a seat: the state of the services in its site.
     Site(crate::wire::SiteState),
     /// A result of fencing work.
     Fencing(FenceEvent),
@@ -223,7 +224,7 @@ pub enum Timer {
     Transition(u64),
     /// A leaving node has waited long enough.
     Leave,
-    /// Time to check leases and claims.
+    /// Time to check the deadlines of quorum, such as leases.
     Quorum,
     /// Time to send updates to non-voters.
     Round,
@@ -272,7 +273,7 @@ pub enum Effect {
     Log(LogEvent),
     /// A command is done.
     Reply {
-        /// The command's ticket.
+        /// Id of the command.
         ticket: u64,
         /// The result.
         outcome: Outcome,
@@ -290,18 +291,18 @@ pub enum Effect {
     },
     /// The leader has answered a request, or will not answer it.
     Response {
-        /// Ticket of the request.
+        /// Id of the request.
         ticket: u64,
         /// The answer.
         result: Result<Vec<u8>, DeliveryError>,
     },
     /// A reply to a request about sessions, names or barriers.
     CoordinationReply {
-        /// Ticket of the request.
+        /// Id of the request.
         ticket: u64,
         /// The reply.
         reply: Reply,
-        /// Whether this is the last reply. If so, the request need not be forgotten.
+        /// Whether this is the last reply. If so, no [`Command::Cancel`] is needed.
         last: bool,
     },
     /// Execute an order about an instance's processes.
@@ -315,7 +316,7 @@ pub enum Effect {
     },
     /// The result of a directive.
     DirectiveResult {
-        /// Ticket of the directive.
+        /// Id of the directive.
         ticket: u64,
         /// Whether the directive was accepted.
         outcome: Result<(), DirectiveError>,
@@ -324,10 +325,10 @@ pub enum Effect {
     Unsupported(Features),
     /// A forced cluster has replaced the cluster of this node. The agent must stop, and not serve its data again (D4).
     Superseded,
-    /// The data folder is older than the start of this node that a cluster with quorum knows. The agent must stop, and
+    /// The data folder is an old copy: a cluster with quorum knows a later boot of this node. The agent must stop, and
     /// start with a new folder.
     Outdated {
-        /// The newest start that is known.
+        /// The highest boot count that the cluster knows.
         newest: u64,
     },
     /// The node has left: stop. No further event is needed.

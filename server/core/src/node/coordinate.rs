@@ -1,4 +1,5 @@
-//! Connects coordination to quorum below it, and to clients and watchers.
+//! Connects coordination (sessions, locks, barriers) to quorum below it, and to clients and watchers.
+//! A *grant* gives quorum to one view, and names the *primary*, which leads coordination and recovery.
 
 use alloc::{sync::Arc, vec::Vec};
 
@@ -103,7 +104,7 @@ impl Node {
         self.coordination.remaining_ttl(now.at, session)
     }
 
-    /// Returns how long a name is reserved, or all names if none is given, since a former holder may still rely on it.
+    /// Returns how long a name stays reserved for a former holder. Without a path, returns the time for all names.
     #[must_use]
     pub fn reserved_for(&self, now: Now, path: Option<&Path>) -> Option<Duration> {
         self.coordination.remaining_reservation(now.at, path)

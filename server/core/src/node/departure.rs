@@ -1,5 +1,5 @@
-//! The departure of this node: other nodes take over its tasks first, so it leaves without disturbing them. Also
-//! decides whether the planned departure of a member would end quorum (Q7).
+//! The departure of this node: other nodes first take over its services, its vote and its lead. Also decides whether
+//! the planned departure of a member would end quorum (Q7).
 
 use alloc::{collections::BTreeSet, vec::Vec};
 
@@ -16,7 +16,7 @@ const VOTE_HANDOVER_TIMEOUT: Duration = Duration::from_secs(10);
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Departure {
     Staying,
-    /// Other nodes take over this node's tasks. While services stop, `until` is extended, up to `limit`.
+    /// Other nodes take over the services and the vote. While services stop, `deadline` moves up to `max_deadline`.
     HandingOver {
         until: Instant,
         limit: Instant,
@@ -40,7 +40,7 @@ pub enum DepartureVerdict {
     Harmless,
     /// This node has no quorum, so it cannot know the effect on nodes that have quorum.
     Unknown,
-    /// The view or the voters are changing.
+    /// The view or the voters are changing, so the effect is not known yet.
     Undecided,
     /// The remaining nodes keep quorum, unless another node goes at the same time.
     KeepsQuorum(Explanation),
@@ -49,7 +49,7 @@ pub enum DepartureVerdict {
 }
 
 impl Node {
-    /// Returns the effect on quorum if this node went now. `unfit` are members that cannot vote, although they are in the view.
+    /// Returns the effect on quorum if the member `name` went now. `unfit` are members of the view that cannot vote.
     #[must_use]
     pub fn departure_verdict(
         &self,
@@ -58,13 +58,13 @@ impl Node {
         kind: DepartureKind,
         unfit: &BTreeSet<NodeName>,
     ) -> DepartureVerdict {
-        // An eviction spreads to the other side of a partition later.
+        // An eviction later reaches the other side of a partition, so only a node with quorum can judge it.
         let expects_quorum = self.quorum.cluster().is_some() || self.settings.profile.bootstrap_expect > 0;
         if kind == DepartureKind::Eviction && expects_quorum {
             if self.quorum.granted(now).is_none() {
                 return DepartureVerdict::Unknown;
             }
-            // The grant outlasts its view for a moment, also at a node that the others have just evicted.
+            // Quorum outlasts its view for a moment, even at a node that was just evicted. So the view must be stable.
             if !self.is_settled() {
                 return DepartureVerdict::Undecided;
             }
@@ -88,7 +88,7 @@ impl Node {
         }
     }
 
-    /// Returns for how long a departure may wait for the stops of services and for a successor.
+    /// Returns the longest wait of a departure: the time to stop services, plus the time to hand over vote and lead.
     #[must_use]
     pub fn handover_time(&self) -> Duration {
         self.recovery.leave_timeout().unwrap_or_default() + self.quorum.handover_timeout()
@@ -113,16 +113,18 @@ impl Node {
             *until = (now.at + self.quorum.handover_timeout()).min(*limit);
         }
         let report_of = |name: &NodeName| self.integration.report(name).cloned();
-        // Without quorum no other node can take over the vote. Quorum may return soon.
+        // Without quorum no node can take over the vote, so this node does not wait. A short loss does not count.
         let is_available = !self.is_unavailable(now);
-        // In a shutdown of the cluster, nobody stays to take anything over.
+        // In a shutdown of the cluster no node remains to take over, so this node may leave at once.
         let is_free =
             || self.recovery.shutdown_time().is_some() || self.quorum.can_leave(now, &report_of, is_available);
         let is_needed = |until: Instant| {
             is_available && self.quorum.is_vote_needed(now, &report_of) && now.at < until + VOTE_HANDOVER_TIMEOUT
         };
+        let is_handed_over = || self.recovery.leave_timeout().is_none() && is_free();
+        let has_timed_out = |until: Instant| until <= now.at && !is_needed(until);
         if let Departure::HandingOver { until, .. } = self.departure
-            && (self.recovery.leave_timeout().is_none() && is_free() || until <= now.at && !is_needed(until))
+            && (is_handed_over() || has_timed_out(until))
         {
             self.departure = Departure::Leaving;
             self.channels.gate.leaving = true;

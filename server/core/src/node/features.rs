@@ -10,8 +10,8 @@ use super::{Effect, Node};
 use crate::types::{Features, NodeName, Profile, SeatAbility};
 
 impl Node {
-    /// Handles the features in use. A member that lacks one stops by itself. Such a member joined while the feature
-    /// started.
+    /// Handles the features in use, and stops this node if it lacks one. That happens if it joined just as the cluster
+    /// began to use the feature.
     pub(super) fn on_features_used(&mut self, used: Features, out: &mut Vec<Effect>) {
         self.channels.gate.features_used = used;
         let missing = used.without(self.settings.profile.features);
@@ -32,7 +32,7 @@ impl Node {
         self.map_profiles(|profile| profile.features)
     }
 
-    /// Returns the members of the view, each with its ability to hold the seat of the site.
+    /// Returns the members of the view, each with its ability to represent this cluster in a cluster of clusters.
     #[must_use]
     pub fn member_seats(&self) -> Vec<(NodeName, SeatAbility)> {
         self.map_profiles(|profile| profile.seat)

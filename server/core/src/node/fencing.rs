@@ -1,4 +1,5 @@
-//! Gives recovery the quorum status that fencing and ordered stops need, and records its duties.
+//! Gives recovery the quorum status that fencing and ordered stops need, and stores its *duties*: the records that an
+//! instance may run on a node. A *seat*, which represents a cluster in a cluster of clusters, has no duties.
 
 use alloc::{collections::BTreeSet, vec::Vec};
 
@@ -56,6 +57,7 @@ impl Node {
             return Conditions { duties, ..Conditions::default() };
         };
         let has_quorum_without = |failing: &BTreeSet<NodeName>| self.explain_quorum(now, failing, &leaving).has_quorum;
+        // The fencing targets that can all be switched off without a loss of quorum.
         let mut expendable = BTreeSet::new();
         for target in targets {
             expendable.insert(target);
@@ -92,7 +94,7 @@ impl Node {
         } else if !self.quorum.is_primary() || self.recovery.catalog().services.is_empty() {
             return DutySupport::None;
         }
-        // An absent voter with an earlier release could not return.
+        // An absent voter may run an earlier release and could not return, so the feature waits for all voters.
         let is_possible = self.absent_voters(now).is_empty()
             && self.member_features().iter().all(|(_, features)| features.contains(Features::FENCING));
         if is_possible { DutySupport::OnDemand } else { DutySupport::None }

@@ -1,4 +1,5 @@
-//! Connects quorum to the other layers and to watchers.
+//! Connects quorum to the other layers and to watchers. A *grant* gives quorum to one view, under a new epoch, and
+//! names the *primary*. Each member may act on the grant only while its lease lasts.
 
 use alloc::vec::Vec;
 
@@ -28,8 +29,8 @@ impl Node {
         self.pending.extend(effects.into_iter().map(LayerEffect::Quorum));
     }
 
-    /// Has the cluster database record the data of other layers: evictions, the longest session time, finished tasks,
-    /// and instances in maintenance.
+    /// Has the cluster database record the data of other layers: evictions, the longest session time, finished
+    /// run-once services, and instances in maintenance.
     pub(super) fn record_in_database(&mut self, now: Now) {
         let mut effects = Vec::new();
         if let Some(ttl) = self.coordination.requested_longest_ttl() {
@@ -101,7 +102,7 @@ impl Node {
     fn should_run_timers(&self) -> bool {
         let is_responsive = |name: &NodeName| {
             let is_me = *name == self.settings.identity.name;
-            // A seat that has moved is not the primary any more, though its grant is still in force.
+            // In a cluster of clusters, a node that moved to another machine is named in the grant, but does not lead.
             if is_me { self.quorum.is_primary() } else { self.links.get(name).is_some_and(|link| link.is_fresh()) }
         };
         self.granted.is_some() && self.quorum.grant().is_some_and(|grant| is_responsive(&grant.primary.name))
@@ -122,7 +123,7 @@ impl Node {
         if self.granted != granted {
             let lack = if granted.is_none() { self.quorum.status(now).lack } else { None };
             if lack == Some(NoQuorumReason::Renewing) {
-                // Publish nothing yet: the right either continues under the next epoch before it would have ended, or
+                // Publish nothing yet: the lease either continues under the next epoch before it would have ended, or
                 // is lost at that time.
                 return;
             }
@@ -130,7 +131,7 @@ impl Node {
             self.update_session_timers(now);
             out.push(Effect::Publish(Publication::Quorum { granted, lack }));
             if self.granted.is_none() {
-                // The primary of an expired grant must not continue when its timers fire.
+                // Notify the upper layers now, so that the primary of an expired grant does not act on its timers.
                 self.propagate_grant(now, out);
             }
             self.sync_lease(now);

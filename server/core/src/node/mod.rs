@@ -1,5 +1,6 @@
 //! The node, which joins the layers of the core: an effect of one layer becomes an event of the next. Only this module
-//! knows all layers.
+//! knows all layers. *Integration* agrees on the members (the *view*), and a *grant* gives quorum to one view. A *seat*
+//! is a node that represents a whole cluster in a cluster of clusters.
 //!
 //! ```text
 //!   Event --> Channels --> Links --> Integration --> Quorum --> Coordination --> Recovery --> Publication
@@ -60,7 +61,7 @@ const RETARGET_INTERVAL: Duration = Duration::from_secs(1);
 /// may be in use.
 const SUPERSEDED_WITHIN: Duration = Duration::from_secs(60);
 
-/// One node: all pure layers of an agent. One task owns it.
+/// One node: all pure layers of an agent. It has a single owner, and no locks.
 #[derive(Clone, Debug)]
 pub struct Node {
     settings: Settings,
@@ -81,22 +82,21 @@ pub struct Node {
     readiness_state: ReadinessState,
     pending: VecDeque<LayerEffect>,
     changed: BTreeSet<NodeName>,
+    /// Commands that wait for a durable write: the request id, and the number of the write.
     pending_replies: Vec<(u64, u64)>,
-    /// The latest grant up to whose start recovery knows the changes of names.
+    /// Recovery knows all changes of locks and other names up to the start of this epoch.
     names_epoch: Epoch,
-    /// The observed state of this node's networks.
     network_monitor: NetworkMonitor,
-    /// The last published quorum.
+    /// The epoch and the view of the last published grant; none without quorum.
     granted: Option<(Epoch, ViewId)>,
-    /// Start time of the node.
     started_at: Instant,
-    /// Time of the last event.
     last_event_at: Instant,
-    /// Whether the session timers run here.
     session_timers_run: bool,
     /// Time since which this node has lacked quorum or working coordination.
     unavailable_since: Option<Instant>,
+    /// Number of the last write that is durable.
     durable_write: u64,
+    /// Time at which the heartbeat last recomputed the addresses to dial.
     retargeted_at: Instant,
     /// The stored state from which this seat resumes.
     saved: Option<SavedSeat>,
@@ -166,8 +166,8 @@ impl Node {
 
     /// Handles an event, and returns the effects. Never blocks.
     pub fn handle(&mut self, now: Now, event: Event, out: &mut Vec<Effect>) {
-        // After a pause longer than a lease, waiting messages must not be handled under an expired lease. After a
-        // shorter pause, waiting votes may extend the lease.
+        // After a pause longer than a lease, the loss of quorum is published before any queued message is handled.
+        // After a shorter pause the messages come first, since queued votes may extend the lease.
         if now.at.since(core::mem::replace(&mut self.last_event_at, now.at)) > self.settings.lease {
             self.publish_quorum(now, out);
         }
@@ -224,7 +224,8 @@ impl Node {
                 self.channel(|channels, out| channels.on_timer(now.at, out));
                 self.link(|links, out| links.on_timer(now.at, out));
                 self.integration(|integration, out| integration.on_timer(now, out));
-                // A grant for a minority can get into the log while the majority continues with its state (S2).
+                // A grant for a minority can get into the log while the majority continues with its state (S2). So
+                // only a stable view with a valid lease counts as settled.
                 let settled = self.is_settled() && self.quorum.granted(now).is_some();
                 self.coordination(|coordination, out| coordination.on_timer(now.at, settled, out));
                 self.sync_lease(now);
@@ -395,11 +396,11 @@ impl Node {
             channel::Effect::RefusedBy { remote, reason, text } => {
                 out.push(Effect::Log(LogEvent::RefusedBy { remote, reason, text }));
             }
-            // A node with quorum is up to date, and so are the members that share its quorum.
+            // A node with quorum is up to date, so only a node without quorum accepts that it is outdated.
             channel::Effect::Outdated { newest } if self.quorum.granted(now).is_none() => {
                 out.push(Effect::Outdated { newest });
             }
-            // Two clusters of clusters would both grant each ticket (H3).
+            // A seat yields at any time: two clusters of clusters would each let a site run the same services (H3).
             channel::Effect::Superseded
                 if self.settings.seat.is_some() || now.at.since(self.started_at) < SUPERSEDED_WITHIN =>
             {
@@ -567,7 +568,7 @@ impl Node {
         self.update_targets(now);
     }
 
-    /// Returns the boot and the number of a node's newest known report. All members eventually have the same reports.
+    /// Returns the boot count and the number of a node's newest known report. All members converge on the same reports.
     #[must_use]
     pub fn newest_report(&self, name: &NodeName) -> Option<(u64, u64)> {
         self.integration.report(name).map(|report| (report.origin.boot.count, report.number))

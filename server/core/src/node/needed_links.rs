@@ -19,7 +19,7 @@ impl Node {
         self.discovery.set_former_owners(owners);
     }
 
-    /// Sets the starts of members that this node saw before it started. Call it before the first event.
+    /// Sets the boots of members that this node saw before it started. Call it before the first event.
     pub fn set_known_starts(&mut self, starts: impl IntoIterator<Item = crate::types::Identity>) {
         self.channels.gate.stored_starts = starts.into_iter().map(|start| (start.id, start.boot)).collect();
     }
@@ -82,12 +82,12 @@ impl Node {
     }
 
     /// Updates the addresses to dial: those of needed links, and addresses from discovery at which no known node
-    /// answers, a few at a time. Nodes of this view that have reported are known. Their watchers dial them, so they
-    /// need no help.
+    /// answers, a few at a time. Known nodes are left out, since the members that watch them dial them. Each target has
+    /// the name of the node that is expected there; none if that is unknown.
     pub(super) fn update_targets(&mut self, now: Instant) {
         let (view, _) = self.integration.view();
         let reported = |name: &NodeName| view.is_some() && self.integration.report(name).is_some();
-        // A seat that has moved knows the members of its view only after they have reported.
+        // In a cluster of clusters a node may resume with a stored view, so it knows a member only after its report.
         let is_identified = |name: &NodeName| self.settings.seat.is_none() || reported(name);
         let in_view = |name: &NodeName| view.is_some_and(|view| view.member(name).is_some()) && is_identified(name);
         let known = |name: &NodeName| in_view(name) || reported(name) || self.integration.is_connected(name);
@@ -106,7 +106,7 @@ impl Node {
         for (name, link) in &self.needed_links {
             targets.extend(link.endpoints.iter().map(|(_, address)| (address.clone(), Some(name.clone()))));
         }
-        // Without a cluster uid, nothing distinguishes the former members from strangers.
+        // Without a cluster uid, the handshake cannot recognise former members, so remembered addresses count as seeds.
         let is_configured = |address: &&Address| self.discovery.is_configured(address, self.quorum.cluster().is_none());
         let member_at = |address: &Address| {
             let wanted =

@@ -8,8 +8,8 @@ use alloc::{
 use super::{Effect, Node};
 use crate::types::{Duration, Instant, Network, Networks, Now, Reach};
 
-/// Time for which a network may reach no peer while other networks do, before it counts as cut off. After both ends of
-/// a link have started, the channels come up one after the other.
+/// Time for which a network may reach no peer while other networks do, before it counts as cut off. The delay is needed
+/// because the channels of a new link come up one after the other.
 const ISOLATION_DELAY: Duration = Duration::from_millis(500);
 
 /// The observed state of this node's networks.
@@ -22,8 +22,8 @@ pub(super) struct NetworkMonitor {
 }
 
 impl NetworkMonitor {
-    /// Returns the state of each of these networks. `reaches` says whether a peer is reached over one network, or over
-    /// any.
+    /// Returns the state of each of these networks. `reaches` says whether a peer is reached over a network; for
+    /// `None`, over any network.
     fn update<'a>(
         &mut self,
         now: Instant,

@@ -1,5 +1,5 @@
 //! Readiness of a node: whether its data is current (C3), and whether the cluster can rely on it again after its start
-//! (C5).
+//! (C5). A *grant* gives quorum to one view. *Seeds* are the configured addresses of peers.
 
 use super::{Departure, Node};
 use crate::{
@@ -13,8 +13,8 @@ use crate::{
 const STALE_GRACE: Duration = Duration::from_millis(500);
 /// Age at which a voter's copy of the database is no longer current.
 const MAX_LAG: Duration = Duration::from_secs(2);
-/// Time that a node waits for silent seeds, or for direct links to the voters. It cannot distinguish a late network
-/// from machines that do not exist yet, or from a path that was broken before.
+/// Time that a node waits for silent seeds, or for direct links to the voters. The wait is limited, since
+/// a slow network looks the same as machines that do not exist yet, or as a path that was broken before.
 const SEARCH_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The reason why the data of a node may be out of date.
@@ -130,7 +130,7 @@ impl ReplicationLag {
 }
 
 impl ReadinessState {
-    /// Returns the current lag, unless the data was current a moment ago.
+    /// Returns the reason why the data is stale; none if the data is current, or was within [`STALE_GRACE`].
     fn stale(&mut self, now: Instant, lag: Option<StaleReason>) -> Option<StaleReason> {
         if lag.is_none() {
             self.current_at = Some(now);

@@ -1,4 +1,6 @@
 //! Connects recovery to quorum and coordination below it, to the processes of this node, and to clients and watchers.
+//! A *seat* is the node that represents a cluster (*site*) in a cluster of clusters. A *ticket* is the right of one
+//! site to run a group of services. A *grant* gives quorum to one view, and names the *primary*, which leads recovery.
 
 use alloc::{collections::BTreeSet, vec::Vec};
 
@@ -14,7 +16,7 @@ use crate::{
     wire::{Payload, Phase, SiteState},
 };
 
-/// Tickets of this node's own requests to coordination.
+/// Marks the ids of the requests that recovery makes to coordination, so that their replies return to recovery.
 pub(super) const OWN_TICKET_BIT: u64 = 1 << 63;
 
 impl Node {
@@ -26,7 +28,7 @@ impl Node {
         out: &mut Vec<Effect>,
         action: impl FnOnce(&mut Recovery, &mut Vec<recovery::Effect>),
     ) {
-        // A grant may have ended in this very step.
+        // The grant may have ended during this event, so recovery gets the current epoch before each action.
         let primary_epoch = self.quorum.grant().filter(|_| self.quorum.is_primary()).map(|grant| grant.epoch);
         self.recovery.set_primary_epoch(primary_epoch);
         let mut effects = Vec::new();
@@ -74,7 +76,7 @@ impl Node {
         }
     }
 
-    /// Passes the names of its session to recovery. An earlier seat may have requested more names than this seat.
+    /// Passes the locks of this node's session to recovery, since an earlier seat of the site may have acquired some.
     pub(super) fn sync_holdings(&mut self) {
         let state = self.coordination.state();
         if let Some(holdings) = state.and_then(|(state, _)| state.holdings(&self.settings.identity)) {
@@ -107,7 +109,7 @@ impl Node {
             state.names_from(&prefix).next().is_some_and(|(path, _)| path.as_str().starts_with(&prefix))
         };
         let mut survey = self.recovery.survey(now.at, has_name)?;
-        // Recovery learns of a name only with the next step.
+        // Recovery learns of a ticket's lock only with the next event, so the locks are also read directly.
         let tickets =
             state.names_from(TICKETS_PREFIX).map_while(|(path, _)| path.as_str().strip_prefix(TICKETS_PREFIX));
         survey.in_use.extend(tickets.filter_map(|name| ServiceName::new(name).ok()));

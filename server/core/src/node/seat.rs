@@ -1,4 +1,5 @@
-//! Saves and restores the state of a node that is the seat of a site. The site stores this state.
+//! Saves and restores the state of a *seat*: the node that represents a cluster (*site*) in a cluster of clusters. The
+//! site stores this state, so that the seat can continue on another of its machines.
 
 use alloc::{collections::BTreeMap, vec::Vec};
 
@@ -47,7 +48,7 @@ impl Node {
         self.update_targets(now.at);
     }
 
-    /// Returns the latest grant under which this node never acts again, and the node's view.
+    /// Returns what the site must store before peers hear of it: the last epoch that this node gave up, and its view.
     #[must_use]
     pub fn commitment(&self) -> (Epoch, ViewMark) {
         (self.quorum.halted_epoch(), self.integration.view_mark())

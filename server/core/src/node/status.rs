@@ -105,7 +105,7 @@ impl Node {
         Some((epoch, remaining))
     }
 
-    /// Whether the newest grant that this node knows names it as the primary, whether or not it may act now.
+    /// Whether this node is the primary of the newest epoch that it knows, whether or not it may act now.
     #[must_use]
     pub fn is_last_primary(&self) -> bool {
         self.quorum.last_primary() == Some(&self.settings.identity)
@@ -149,7 +149,7 @@ impl Node {
         self.quorum.may_refound(now).map(drop)
     }
 
-    /// Returns how long services may keep running here after a loss.
+    /// Returns how long services may keep running here after a loss of quorum.
     #[must_use]
     pub fn loss_times(&self) -> LossTimes {
         self.settings.loss_times()
@@ -185,7 +185,7 @@ impl Node {
         quorum::explain(&status, &candidates, &failing.iter().chain(cut_off).cloned().collect(), leaving)
     }
 
-    /// The voters, as far as known, and the index of the log entry that made them voters.
+    /// Returns the index of the log entry that last set the voters, and these voters, as far as known.
     #[must_use]
     pub fn voters(&self) -> (u64, &[Voter]) {
         self.quorum.voters()

@@ -1,4 +1,5 @@
-//! Decides whether this node needs its peers urgently, because the cluster does not work without them.
+//! Decides whether this node needs its peers urgently, because the cluster does not work without them. It then
+//! readmits unstable peers sooner.
 
 use super::Node;
 use crate::{
@@ -19,7 +20,7 @@ impl Node {
         let is_available = self.quorum.granted(now).is_some() && self.coordination.is_served();
         self.unavailable_since =
             if expects_quorum && !is_available { self.unavailable_since.or(Some(now.at)) } else { None };
-        // A view without a majority has no quorum to wait for.
+        // A view without a majority cannot regain quorum by waiting, so it is urgent at once.
         let is_minority = || matches!(self.quorum.status(now).lack, Some(NoQuorumReason::Minority { .. }));
         let urgent = self.is_unavailable(now) || self.unavailable_since.is_some() && is_minority();
         self.channel(|channels, out| channels.set_urgent(now.at, urgent, out));

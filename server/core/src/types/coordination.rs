@@ -44,8 +44,8 @@ pub struct Token {
 }
 
 impl Token {
-    /// Returns the token of an instance that runs under this ticket token. The result rises with the ticket's token,
-    /// and under one ticket with the instance's `own` token in its site (D4).
+    /// Combines this token of a *ticket*, the right of one cluster to run some services, with the `own` token of an
+    /// instance in that cluster. The result rises with the ticket's token, and under one ticket with `own` (D4).
     #[must_use]
     pub fn nest(self, own: Option<Self>) -> Self {
         Self { epoch: Epoch(self.as_number()), counter: own.map_or(0, Self::as_number) }

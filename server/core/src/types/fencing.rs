@@ -1,4 +1,5 @@
-//! Fence devices, as far as recovery needs them. Only the agent decodes how a device is called.
+//! Fence devices, as far as recovery needs them. They give *proof* that a lost node runs nothing any more, by switching
+//! it off or resetting it. Only the node agent decodes how a device is called.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
@@ -17,7 +18,7 @@ const MAX_LEVELS: usize = 8;
 /// Devices that must all be off for a node to be off.
 pub type Level = Vec<DeviceName>;
 
-/// A fence agent with its parameters, or a watchdog.
+/// A fence agent (a program that switches power) with its parameters, or a watchdog.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Device {
     /// The name.
@@ -116,7 +117,8 @@ pub struct WatchdogTerm {
 }
 
 impl WatchdogTerm {
-    /// Returns the time until the reset is certain. The feeder may pause for a whole timeout between its check and its write.
+    /// Returns the time until the reset is certain: two timeouts, since the process that feeds the watchdog may pause
+    /// for a whole timeout between its check and its write.
     #[must_use]
     pub fn reset_time(self) -> Duration {
         self.timeout.saturating_mul(2)

@@ -104,7 +104,7 @@ name! {
     DeviceName
 }
 
-/// Identifies one instance of a service. With a fixed number of instances, each has its own index, wherever it runs.
+/// Identifies one instance of a service, but not its node. With a fixed number of instances, each has its own index.
 /// For a service that runs on every member, all instances have index 0.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Slot {

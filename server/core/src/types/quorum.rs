@@ -1,4 +1,5 @@
 //! Types of quorum: epochs, grants, voters, and the profile of a node.
+//! A *grant* gives quorum to one view. A *seat* is a node that represents a cluster (*site*) in a cluster of clusters.
 
 use alloc::{collections::BTreeSet, string::String, vec::Vec};
 use core::fmt;
@@ -127,7 +128,7 @@ pub enum Suffrage {
     /// The node does not vote.
     #[default]
     NonVoter,
-    /// The node votes and has no other task. It leads only if no other node can.
+    /// The node votes and runs no services. It leads only if no other node can.
     Witness,
 }
 
@@ -139,7 +140,7 @@ pub enum Candidacy {
     Auto,
     /// Never.
     Never,
-    /// In preference to all other nodes, and without any other task.
+    /// In preference to all other nodes. The node runs no services.
     Witness,
 }
 
@@ -190,7 +191,7 @@ pub enum SeatAbility {
     Unconfigured,
     /// The node is configured, but could not use its files when it started.
     Broken,
-    /// The node can hold the seat. Nodes with the same number would be the same member of the cluster above.
+    /// The node can hold the seat. The number identifies the member that it would be in the cluster of clusters.
     Able(u64),
 }
 

@@ -13,12 +13,12 @@ pub struct Resource {
     pub fingerprint: Fingerprint,
     /// The storage that the resource opens, as far as the definition shows.
     pub storage: Vec<Storage>,
-    /// Identity of the probe's target, such as a mount point, if another service may have the same target on another
-    /// node.
+    /// Identity of the object that a status check (*probe*) of the resource inspects, such as a mount point. Set if
+    /// another service may have the same object on another node.
     pub probe_target: Option<Fingerprint>,
 }
 
-/// A hash that identifies a resource. Duties store it, so its computation never changes. The default stands for an unknown resource.
+/// A hash that identifies a resource; 0 if that is unknown. The database stores it, so its computation never changes.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
 pub struct Fingerprint(pub u64);
 

@@ -1,5 +1,8 @@
-//! Service definitions, as far as recovery needs them. The core does not decode how a program is run: only the agent
-//! does.
+//! Service definitions, as far as recovery needs them. Only the agent decodes how a program is run.
+//!
+//! An instance holds an exclusive *name* (a lock), and has the *right* to run while its node has quorum. A *duty* is a
+//! stored record that it may run on a node, and a *proof* is evidence that it has ended. In a cluster of clusters each
+//! node is the *seat* of a whole cluster (*site*), and each service is a *ticket*: a site's permit to run services.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
@@ -30,7 +33,7 @@ pub const DEFAULT_GRACE: Duration = Duration::from_millis(500);
 /// Reservation time of a name that only an operator may free: longer than any clock counts.
 pub const UNTIL_FREED: Duration = Duration::from_nanos(u64::MAX);
 
-/// Instances, each with the node on which it runs.
+/// A set of *units*: instances, each with the node on which it runs.
 pub type Units = BTreeSet<(Slot, NodeName)>;
 
 /// Times that limit how long an instance keeps running after its right has expired. In a cluster of clusters an
@@ -79,9 +82,9 @@ pub struct Service {
     pub after: Vec<ServiceName>,
     /// Runs only while these services are ready.
     pub requires: Vec<ServiceName>,
-    /// The lowest allowed level.
+    /// The lowest allowed level. Lower levels start first.
     pub level: u32,
-    /// Runs only while this cluster has this ticket in the cluster above.
+    /// Runs only while this site holds this ticket. The name is that of a service in the cluster of clusters.
     pub ticket: Option<ServiceName>,
     /// For a ticket: the services that must be ready in a site before the site gets the ticket.
     pub site_needs: Vec<String>,
@@ -120,7 +123,7 @@ pub struct Safeguards {
     pub fence_on_stop_failure: bool,
     /// Whether the service controls something that exists outside its processes: an OCF resource or a systemd unit.
     pub is_resource: bool,
-    /// Whether all members probe for the resource before it starts.
+    /// Whether all members check that the resource is not active on them before it starts.
     pub probe: bool,
 }
 
@@ -255,7 +258,7 @@ impl Service {
         self.placement.count == Count::Exactly(1)
     }
 
-    /// The key under which the catalog records that an instance has finished.
+    /// The key under which the catalog records a finished instance. It has the node only if every node runs one.
     #[must_use]
     pub fn finished_key(&self, slot: &Slot, node: &NodeName) -> (Slot, Option<NodeName>) {
         (slot.clone(), (!self.is_exclusive()).then(|| node.clone()))

@@ -56,7 +56,7 @@ impl fmt::Debug for Instant {
     }
 }
 
-/// Wall-clock time in milliseconds since 1970. For display only: no decision depends on it.
+/// Wall-clock time in milliseconds since 1970. It can jump, so no lease depends on it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Debug)]
 pub struct WallTime(pub u64);
 

@@ -120,7 +120,7 @@ pub struct ViewRecord {
     pub causes: Vec<Cause>,
     /// Wall clock of the controller at the commit.
     pub committed: WallTime,
-    /// Time from the first sign of change until the controller's map was steady.
+    /// Time from the first sign of change until the controller's proposal for the members was steady.
     pub settle: Duration,
     /// Time from the start of the first phase until every member had left its old view.
     pub prepare: Duration,

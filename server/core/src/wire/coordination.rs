@@ -1,4 +1,5 @@
-//! Messages between the coordination layers of two nodes.
+//! Messages that replicate the coordination log (sessions, locks, barriers). A *grant* gives quorum to one view under
+//! a new epoch, and names the *primary*, which leads the log.
 
 use alloc::{sync::Arc, vec::Vec};
 
@@ -42,7 +43,7 @@ pub enum CoordinationMessage {
         /// The last entry that the sender has.
         revision: Revision,
     },
-    /// A piece of the whole state, in order. Entries continue after the last piece.
+    /// A chunk of the whole state, in order. Entries continue after the last chunk.
     Snapshot(Piece),
     /// Requests on their way to the primary.
     Ask {
@@ -53,7 +54,7 @@ pub enum CoordinationMessage {
         /// The requests, each with its number at the sender.
         requests: Vec<(u64, Request)>,
     },
-    /// Requests that changed nothing. The others are answered by their log entries.
+    /// The requests that the primary refused. The others are answered by their log entries.
     Answers {
         /// The grant.
         epoch: Epoch,
@@ -65,8 +66,8 @@ pub enum CoordinationMessage {
 /// State of a member's replica of the log.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Memory {
-    /// The highest incarnation that earlier starts of the member's agent had promised. These starts were in no later
-    /// view.
+    /// The highest incarnation (view number) that the member had promised when its agent started. So it cannot have
+    /// lost entries of a later view in a restart.
     pub started: Incarnation,
     /// The position of the replica; none if the member has had no replica since its start.
     pub head: Option<Head>,
@@ -85,7 +86,7 @@ pub struct Head {
     pub committed: Revision,
     /// Last revision that is applied.
     pub applied: Revision,
-    /// The first entry of `epoch`.
+    /// The first entry of `epoch`, if the replica has it.
     pub begin: Option<Begin>,
 }
 
@@ -105,16 +106,16 @@ pub struct Batch {
     pub pair: bool,
 }
 
-/// A piece of a snapshot of the whole state.
+/// A chunk of a snapshot of the whole state.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Piece {
     /// The grant.
     pub epoch: Epoch,
-    /// Number of the piece, from 0.
+    /// Number of the chunk, from 0.
     pub number: u32,
-    /// Whether this is the last piece.
+    /// Whether this is the last chunk.
     pub last: bool,
-    /// The records of the piece.
+    /// The records of the chunk.
     pub records: Arc<[Record]>,
     /// Last revision that a majority holds.
     pub committed: Revision,

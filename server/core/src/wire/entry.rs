@@ -1,4 +1,4 @@
-//! Entries of the coordination log.
+//! Entries of the coordination log. A *grant* gives quorum to one view. A *name* is a lock, an election or a binding.
 
 use alloc::{string::String, sync::Arc, vec::Vec};
 
@@ -31,11 +31,11 @@ pub enum EntryKind {
     },
     /// A session was not renewed within its TTL.
     Expire(SessionId),
-    /// The reservation of a name after an unclean end has expired.
+    /// A name is free again. It was reserved because the session of its holder ended without releasing it.
     DelayOver {
         /// The name.
         path: Path,
-        /// The revision of that end.
+        /// The revision at which the reservation began.
         since: Revision,
     },
     /// A barrier was not passed in time.
@@ -45,7 +45,7 @@ pub enum EntryKind {
         /// The generation.
         generation: u64,
     },
-    /// The sessions of a lost state have expired, so names are granted again.
+    /// After a loss of the state, no name could be acquired. All lost sessions have expired now, so that wait ends.
     HoldOffOver,
     /// The access rules have this revision now.
     Rules(u64),

@@ -1,4 +1,6 @@
-//! Messages between the recovery layers of two nodes.
+//! Messages between the *primary*, which places services under one *grant* of quorum, and the members, which run them.
+//! A *unit* is an instance on a node. A *level* is a step of the start order. A *ticket* is the right of this cluster
+//! to run a group of services, which it gets from a cluster of clusters.
 
 use alloc::{boxed::Box, string::String, sync::Arc, vec::Vec};
 
@@ -30,7 +32,7 @@ pub enum RecoveryMessage {
     TicketRequest {
         /// The grant.
         epoch: Epoch,
-        /// The time of the member.
+        /// The time of the request, by the member's clock.
         sent_at: Instant,
     },
     /// The answer of the primary.
@@ -109,9 +111,9 @@ pub struct UnitReport {
 /// The state of an instance.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum UnitState {
-    /// It waits for orders, or for its right to run.
+    /// It waits for orders, or for quorum or its ticket.
     Waiting,
-    /// It waits for its exclusive name, which ensures that no other copy runs.
+    /// It waits for its exclusive lock, which ensures that no other copy runs.
     Claiming,
     /// It was started and is not ready.
     Starting,
@@ -177,7 +179,7 @@ pub struct Orders {
     pub units: Vec<UnitOrder>,
     /// Instances whose failures do not count any more.
     pub forget: Vec<Slot>,
-    /// The phase of each participant.
+    /// The id of each participant, and its phase.
     pub participants: Vec<(u64, Phase)>,
     /// Tickets that the cluster has lost, with no time for an orderly stop. An instance that needs such a ticket ends
     /// within its `loss_timeout`.
@@ -201,7 +203,7 @@ pub struct UnitOrder {
     pub generation: u64,
     /// Whether the instance may start. Otherwise it only continues if it runs, since a dependency is not ready.
     pub start: bool,
-    /// Whether it runs in maintenance: it is not checked, and needs neither the right to run nor its agent.
+    /// Whether it runs in maintenance: it is not checked, and needs neither quorum nor its agent.
     pub keep: bool,
     /// Whether the instance has left a working node for this one. It then gets one attempt to become ready (U9).
     pub failback: bool,

@@ -1,4 +1,5 @@
-//! Requests of clients about sessions, names and barriers, and the answers.
+//! Requests of clients about sessions, names and barriers, and the answers. A *name* is a path that a session holds as
+//! a lock, an election or a binding. If the session expires, the name stays *reserved* for a while.
 
 use alloc::{string::String, sync::Arc, vec::Vec};
 
@@ -147,8 +148,8 @@ pub struct Opening {
     pub client: Arc<str>,
     /// The node that opened it.
     pub node: NodeName,
-    /// Set for a member's own session. Such a session needs no keep-alives. It ends when a grant begins whose view does
-    /// not contain this start of the member, since the member has no right to act by then (Q3).
+    /// Set for a member's own session. Such a session needs no keep-alives. It ends when quorum passes to a view
+    /// without this boot of the member, since the member's lease has expired by then (Q3).
     pub member: Option<Identity>,
 }
 
@@ -330,7 +331,7 @@ pub enum Denial {
     UnknownSession,
     /// The session was closed or has expired.
     SessionEnded,
-    /// The session was lost: a majority of the voters lost its memory.
+    /// The session was lost: a majority of the voters restarted, and the state is only in memory.
     SessionLost,
     /// The secret does not belong to the session.
     WrongSecret,
@@ -393,7 +394,7 @@ pub enum Denial {
 }
 
 impl Denial {
-    /// Whether there is no such session any more.
+    /// Whether the denial means that the session does not exist.
     #[must_use]
     pub fn ends_session(&self) -> bool {
         matches!(self, Self::SessionEnded | Self::SessionLost | Self::UnknownSession | Self::NoSession)

@@ -1,4 +1,6 @@
 //! The parts of reports and orders that serve fencing, probes and ordered stops. Earlier releases send the defaults.
+//! A *unit* is an instance on a node. A *duty* is the stored record that it may run there. A *probe* checks whether the
+//! resource of a service is active on a node. A *stray* is an instance that runs although this agent did not start it.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
@@ -28,7 +30,7 @@ pub struct UnitSafety {
     pub is_from_probe: bool,
     /// Whether its definition has `fence_on_stop_failure`.
     pub asks_for_fencing: bool,
-    /// Whether a later member of its group has failed to stop.
+    /// Whether a later service of its group has failed to stop.
     pub precedes_failed_stop: bool,
     /// Whether the instance became ready too recently for a rolling change to continue.
     pub is_recent: bool,
@@ -70,20 +72,20 @@ pub struct NodeSafety {
     pub not_installed: Vec<ServiceName>,
     /// Whether its agent has yet to finish its first probes. Its machine may have mounted anything while it booted.
     pub is_new: bool,
-    /// The results of its jobs, by id.
+    /// The results of its fence jobs, by id.
     pub results: BTreeMap<u64, FenceResult>,
-    /// The state of its watchdog, once that is known.
+    /// Its armed watchdog, or the reason why that failed; none while neither is known.
     pub watchdog: Option<Result<Watchdog, String>>,
     /// Whether it takes part in a shutdown of the cluster that is still under way.
     pub shuts_down: bool,
     /// The [`NodeOrders::maintenance_revision`] of its last orders.
     pub maintenance_revision: u64,
-    /// The state of its site, if it is a seat.
+    /// In a cluster of clusters: the state of the cluster that the member represents.
     pub site: Option<Arc<SiteState>>,
 }
 
 impl NodeSafety {
-    /// Returns whether the member knows what this start of an agent has left running.
+    /// Returns whether the member has the data folder of `holder`, and so knows what that agent has left running.
     #[must_use]
     pub fn succeeds(&self, holder: &Identity) -> bool {
         self.identity.name == holder.name && (self.identity.id == holder.id || self.former_ids.contains(&holder.id))
@@ -127,10 +129,10 @@ pub struct NodeOrders {
     pub in_maintenance: bool,
 }
 
-/// One call of a fence agent.
+/// One call of a fence agent, the program that operates a fence device.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct FenceJob {
-    /// Unique within a grant.
+    /// Unique within an epoch.
     pub id: u64,
     /// The device.
     pub device: Arc<Device>,

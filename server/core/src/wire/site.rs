@@ -1,4 +1,6 @@
 //! The state of a site, by which the primary of a cluster of clusters places tickets (U9, H10).
+//! A *site* is a member cluster, and its *seat* is the node that represents it. A *ticket* is the right of one site to
+//! run a group of services. The cluster of clusters defines it as a service, so a `ServiceName` names it.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
@@ -26,7 +28,7 @@ pub struct SiteState {
 pub struct SiteTicket {
     /// The service with the longest `loss_timeout`, and that time.
     pub slowest: (ServiceName, Duration),
-    /// The reason to prefer another site, with its text.
+    /// The reason to prefer another site, with its text; none if the services are healthy.
     pub trouble: Option<(Trouble, String)>,
     /// Whether a service has `fencing = "required"`.
     pub requires_fencing: bool,
@@ -46,7 +48,7 @@ pub enum Trouble {
 }
 
 impl SiteState {
-    /// Returns the reason why the site must not get a ticket.
+    /// Returns the reason why the site must not get a ticket; none if it may.
     #[must_use]
     pub fn obstacle(&self, ticket: &Service) -> Option<String> {
         let Some(SiteTicket { slowest: (service, needed), is_disabled, .. }) = self.tickets.get(&ticket.name) else {
@@ -55,7 +57,7 @@ impl SiteState {
         if *is_disabled {
             return Some(String::from("its services are stopped or disabled there"));
         }
-        // The next site waits only as long as the ticket specifies.
+        // The next site waits only as long as the ticket specifies, so a site that stops more slowly is refused.
         let allowed = ticket.loss_timeout;
         if *needed > allowed {
             return Some(format!(

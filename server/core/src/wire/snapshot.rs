@@ -1,5 +1,5 @@
 //! Snapshots of the coordination state, for members that have no replica. A snapshot is a sequence of small records,
-//! from which the state is rebuilt.
+//! from which the state is rebuilt. A *name* is a lock, an election or a binding. A *grant* gives quorum to one view.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet, VecDeque},
@@ -30,7 +30,7 @@ pub enum Record {
         revision: Revision,
         /// The highest generation of all forgotten barriers.
         generations: u64,
-        /// Whether names are not granted yet.
+        /// Whether no name can be acquired yet, because sessions of a lost state may still hold it.
         held_off: bool,
         /// The revision of the access rules.
         rules_revision: u64,
@@ -43,7 +43,7 @@ pub enum Record {
         path: Path,
         /// The use of the name.
         kind: NameKind,
-        /// The reservation after an unclean end.
+        /// Set while the name is reserved for a holder whose session has expired.
         delayed: Option<Reservation>,
     },
     /// A holder of a name.
@@ -162,7 +162,7 @@ impl core::fmt::Display for RequestKey {
 pub struct Remembered {
     /// Its id.
     pub id: RequestKey,
-    /// The kind of request, and its name.
+    /// A code for the kind of request, and its path if it has one. A retry with the same id must match both.
     pub action: (u8, Option<Path>),
     /// The result.
     pub done: Done,
@@ -272,10 +272,10 @@ pub struct PastGeneration {
 pub enum Clock {
     /// The session expires after this time, unless it is renewed.
     Session(SessionId, Duration),
-    /// The reservation of the name ends after this time.
+    /// The reservation of the name, which began at this revision, ends after this time.
     Delay(Path, Revision, Duration),
     /// The generation of the barrier ends after this time.
     Barrier(Path, u64, Duration),
-    /// Names are granted after this time.
+    /// The wait for the sessions of a lost state ends after this time.
     HoldOff(Duration),
 }

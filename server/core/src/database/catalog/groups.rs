@@ -1,4 +1,5 @@
-//! Service groups: chains of services joined by `with`, and the fencing that their members share.
+//! Service groups: chains of services joined by `with`, and the fencing that they share. A *member* is a service here,
+//! and `with` names an *earlier* one. A *ticket* is the right of one cluster (*site*) to run a group.
 
 use alloc::collections::BTreeSet;
 
@@ -50,7 +51,8 @@ impl Catalog {
         first.is_some_and(|first| self.group_chain(other).any(|member| member.name == first.name))
     }
 
-    /// Returns whether the failover of a service needs proof. A group shares that need, since any member may be its storage or use it.
+    /// Returns whether the failover of a service needs proof that the old instance has ended. The whole group shares
+    /// that need, since any member may be its storage or use it.
     #[must_use]
     pub fn requires_fencing(&self, service: &Service) -> bool {
         self.group_chain(service).any(|member| self.has_own_fencing(member) || self.groups.0.contains(&member.name))
@@ -62,7 +64,7 @@ impl Catalog {
         self.group_chain(service).find_map(|member| member.ticket.as_ref())
     }
 
-    /// Returns the tickets that leave a lost site only after a proof: a member of a group with the ticket has `fencing = "required"`.
+    /// Returns the tickets of groups with `fencing = "required"`. A timeout does not move them away from a lost site.
     #[must_use]
     pub fn fenced_tickets(&self) -> BTreeSet<&ServiceName> {
         let required = self.services.values().filter(|service| service.safeguards.fencing == Fencing::Required);

@@ -1,5 +1,5 @@
-//! Tracks the resources that an instance may have open. Its duty records them, since the definitions can change before
-//! the instance has ended (F8).
+//! Tracks the resources that an instance may have open. Its *duty*, the record that it may run on a node, lists them,
+//! since the definitions can change before the instance has ended (F8). A *member* is a service of the same group.
 
 use alloc::{collections::BTreeSet, vec::Vec};
 
@@ -42,7 +42,7 @@ impl Catalog {
         })
     }
 
-    /// Notes in each duty since which revision one of its resources is free for other services.
+    /// Sets `removal` in each duty: the first catalog revision in which one of its resources lost its service.
     pub(in crate::database) fn update_removals(&mut self) {
         let removal = |slot: &Slot, usage: &Usage, known: Option<u64>| {
             let removed = Some(&slot.service).filter(|name| !self.services.contains_key(*name));

@@ -74,7 +74,7 @@ impl Catalog {
         self.errors_within(MAX_LOSS_TIME)
     }
 
-    /// Returns all errors of the catalog, where services may run for `max_loss` after their right to act has ended.
+    /// Returns all errors of the catalog, where services may run for `max_loss` after their node's lease has ended.
     #[must_use]
     pub fn errors_within(&self, max_loss: Duration) -> Vec<CatalogError> {
         let mut errors: Vec<CatalogError> =
@@ -193,7 +193,7 @@ fn definition_errors(service: &Service, max_loss: Duration) -> Vec<String> {
     reject_if(placement.selector.len() > MAX_LIST_LEN, "the selector is too long: 64 labels are allowed");
     reject_if(is_bad_timeout(service.start_timeout), "start_timeout: 100 ms to 1 h are allowed");
     reject_if(is_bad_timeout(service.stop_timeout), "stop_timeout: 100 ms to 1 h are allowed");
-    // Another site does not see the duties of this site.
+    // Another site, which may get the ticket, cannot see what still runs here. So the short limit applies.
     let max_loss = if service.ticket.is_some() { max_loss.min(LossTimes::LOCAL.max) } else { max_loss };
     let max_secs = max_loss.as_secs();
     reject_if(
