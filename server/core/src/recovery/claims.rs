@@ -8,9 +8,9 @@
 //!
 //! The session belongs to this start of the agent, and ends when a grant begins whose view does not contain it.
 //!
-//! All seats of a site count as one start of one node. So the next seat continues with the session and the names of the
-//! previous seat, which it reads from the log that the site has stored. These names are valid under the grant that this
-//! log follows. Under a later grant, the primary must confirm them first.
+//! A site's *seat*, its node in the cluster above, can move between machines. All seats count as one start of one node,
+//! so the next seat resumes the session and the names of the previous one from the site's stored log. These names are
+//! valid under the quorum grant that this log follows. Under a later grant, the primary must confirm them first.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
@@ -53,8 +53,8 @@ pub struct Claims {
     claimed: BTreeSet<Slot>,
     /// Released names that may not be free yet.
     releasing: BTreeSet<Slot>,
-    /// Names inherited from an earlier seat, with the tokens of the names that it held. Each stays until an instance
-    /// needs it.
+    /// Names inherited from an earlier seat, each with its token; none if that seat was only waiting for the name. Each
+    /// entry stays until an instance needs it.
     inherited: BTreeMap<Slot, Option<Token>>,
     /// Names of instances that an earlier seat has started, until the primary confirms them.
     unconfirmed: BTreeSet<Slot>,

@@ -1,4 +1,6 @@
-//! Effects of recovery, and reports of processes and participants.
+//! Effects of recovery, and reports of processes and participants. A *runner* is the parent process of an instance. A
+//! *probe* checks whether a resource, such as a mount, is already active on this node; a copy that it finds is a
+//! *stray*.
 
 use alloc::{string::String, sync::Arc, vec::Vec};
 
@@ -95,7 +97,7 @@ pub enum ProcessOrder {
         /// The new `stop_timeout`.
         timeout: Duration,
     },
-    /// Tell the runner which instances end first if the agent is killed (U7).
+    /// Send the runner the list of instances that end first if the agent is killed (U7).
     Dependents {
         /// The instance.
         slot: Slot,
@@ -219,9 +221,9 @@ pub enum ProcessEventKind {
         /// The level of the service at that start.
         level: u32,
     },
-    /// The instance has been running since before the agent started. A seat receives this event directly after its
-    /// start. The instance then keeps the name and the right that it had under the earlier seat, until this seat has
-    /// its own.
+    /// The instance has been running since before the agent started. A seat (a site's node in the cluster above)
+    /// receives this event directly after its start. The instance then keeps the name and the right that it had under
+    /// the earlier seat, until this seat has its own.
     Adopted {
         /// The service as it was started.
         service: Arc<Service>,

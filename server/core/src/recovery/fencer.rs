@@ -1,4 +1,6 @@
-//! Drives the fence devices for the primary of one grant: attempts to switch nodes off and on, and periodic checks.
+//! Drives the fence devices for the primary of one grant: attempts to switch nodes off and on, and periodic checks. A
+//! fence *level* is a set of devices that together switch a node off, and its *executor* is the member that calls them.
+//! Their confirmation that the node is off is the *proof* that lets its instances start elsewhere.
 //!
 //! ```text
 //!   level: off, each device --> status, each device --all off--> proof --recorded--> on, each device
@@ -33,7 +35,6 @@ const JOB_TIMEOUT_MARGIN: Duration = Duration::from_secs(5);
 /// Maximum number of changes that wait for the cluster database (L1).
 const MAX_CHANGES: usize = 256;
 
-/// The state of all attempts and checks.
 #[derive(Clone, Hash, Debug, Default)]
 pub struct Fencer {
     jobs: Jobs,
@@ -45,7 +46,6 @@ pub struct Fencer {
     pub changes: Vec<FenceChange>,
 }
 
-/// The input of one step.
 pub struct Input<'a> {
     pub now: Instant,
     pub state: &'a FenceState,
@@ -234,7 +234,7 @@ impl Fencer {
             && !input.state.power_offs.contains(&(device.clone(), node.clone()))
         {
             self.record(FenceChange::PowerOff(device.clone(), node.clone(), true));
-            // A test may switch this primary off. The next primary must know of the call.
+            // A test may switch this primary off, so the job waits until the call is recorded for the next primary.
             if input.state.has_test(node) {
                 return;
             }
@@ -256,7 +256,7 @@ impl Fencer {
                     level.iter().for_each(|device| self.checks.add_suspect(input, device, node));
                 }
                 attempt.is_done = attempt.steps.is_empty();
-                // The failure of a test stays visible after its outlet is on again.
+                // The failure of a test stays visible after its device has switched the node on again.
                 if attempt.is_done && (!attempt.switches_on || attempt.failures + attempt.rounds > 0) {
                     self.failures.remove(node);
                 }
@@ -284,7 +284,7 @@ fn device_left_off(Input { state, members, .. }: &Input<'_>, node: &NodeName) ->
     (members.contains(&node) && !state.has_test(node)).then(|| device.clone())
 }
 
-/// Returns the nodes that are to be switched on, with the devices that do it.
+/// Returns the nodes to switch on, each with its `switches_on` (always true) and its level, if that may be used.
 fn power_on_goals(input @ Input { state, .. }: &Input<'_>) -> BTreeMap<NodeName, (bool, Vec<Level>)> {
     let outlets =
         state.power_offs.iter().filter_map(|(_, node)| Some((node, Level::from([device_left_off(input, node)?]))));

@@ -1,8 +1,10 @@
 //! Recovery at each member: it executes the orders of the primary, and reports the status of its instances.
 //!
-//! A member starts instances only on orders of the current grant. A transition cancels all orders, and nothing starts
-//! until the orders of the next grant arrive (R1). An instance that needs quorum stops or is paused when the right to
-//! act and the grace period of the service are over.
+//! A member starts instances only on orders of the current grant of quorum. A transition cancels all orders, and
+//! nothing starts until the orders of the next grant arrive (R1). An instance that needs quorum stops or is paused when
+//! the *right to act* (this node's quorum lease) and the grace period of the service are over. A *unit* is an instance
+//! on this node, and a *runner* is its parent process. A *name* is the cluster-wide lock of a single instance. In a
+//! cluster of clusters, the member is a site's *seat*, and its instances are *tickets*: rights to run services there.
 
 mod fencing;
 mod instances;
@@ -57,7 +59,7 @@ pub(super) const AWAITS_OPERATOR: &str = "its node was lost, and an operator mus
 /// Recovery state of a member.
 #[derive(Clone, Hash, Debug)]
 pub struct Member {
-    /// Details for the primary.
+    /// Node-wide part of the status report: identity, probe results, fence job results and watchdog state.
     safety: NodeSafety,
     /// The last orders for the node as a whole.
     orders: NodeOrders,
@@ -65,7 +67,7 @@ pub struct Member {
     probing: BTreeMap<ServiceName, Arc<Service>>,
     /// The time of the last result of each probe.
     probe_times: BTreeMap<ServiceName, Instant>,
-    /// The last serial number of an instance.
+    /// The last serial number under which an instance has requested its duty (see `fencing`).
     last_serial: u64,
     /// In a shutdown of the cluster: the last time at which services were still stopping.
     shutdown: Option<Instant>,
@@ -99,7 +101,6 @@ pub struct Member {
     is_seat: bool,
     /// This node is about to leave.
     leaving: bool,
-    /// The state of this node's networks.
     networks: Networks,
     /// Instances with unpublished changes.
     dirty: BTreeSet<Slot>,
@@ -169,7 +170,6 @@ impl Member {
         self.primary.as_ref().map(|(epoch, _)| (*epoch, self.stage))
     }
 
-    /// The status of the instances on this node.
     pub fn units(&self) -> Vec<UnitReport> {
         let mut reports: Vec<_> =
             self.units.iter().map(|(slot, unit)| unit.report(slot, self.claims.token(slot))).collect();
@@ -181,8 +181,8 @@ impl Member {
         reports
     }
 
-    /// Returns until when each run may continue without an extension. Leaves out paused instances, instances that stop
-    /// because they lost their name, and instances that still use the right from an earlier seat.
+    /// Returns the slot, number and deadline of each run; none means no deadline. Leaves out paused instances,
+    /// instances that stop because they lost their name, and instances that still use the right from an earlier seat.
     pub fn rights(&self) -> impl Iterator<Item = (&Slot, u64, Option<Instant>)> {
         let is_stopping = |slot: &Slot, unit: &Unit| {
             let has_name = !unit.service.is_exclusive() || self.claims.token(slot).is_some();
@@ -216,7 +216,6 @@ impl Member {
         }
     }
 
-    /// Handles a new view of this node.
     pub fn on_view(&mut self, view: &ViewId) {
         self.view = Some(view.clone());
     }
@@ -227,8 +226,8 @@ impl Member {
         self.suspend_orders(now, out);
     }
 
-    /// Cancels all orders, and tells participants to stop using shared resources. Called when the old view was left, or
-    /// a new grant began.
+    /// Cancels all orders, and orders participants to stop using shared resources. Called when the old view was left,
+    /// or a new grant began.
     fn suspend_orders(&mut self, now: Instant, out: Out<'_>) {
         self.void_orders();
         self.participants.prepare(now, self.void_epoch, out);
@@ -284,9 +283,9 @@ impl Member {
                     || unit.safety.is_stuck
                     || unit.is_degraded();
             }
-            // Run numbers restart with this node's agent, but never within one grant.
+            // Run numbers restart with the agent, so each grant gets its own range, which keeps them unique.
             self.last_run = self.last_run.max(self.first_run + (epoch.0 << 20));
-            // The new primary must not rely on instances that their runners have already ended.
+            // Runners may have ended instances whose right expired, so update them before the first report.
             self.check_rights(now, out);
         }
         self.needs_report = true;
@@ -330,7 +329,7 @@ impl Member {
         }
         self.on_node_orders(now, *node, out);
         self.extend_stops(out);
-        // The primary sends a definition again with the next orders that need it.
+        // Drop unused definitions: the primary sends one again with the next orders that need it.
         let needed: BTreeSet<&ServiceName> =
             ordered.iter().map(|slot| &slot.service).chain(&self.orders.probes).collect();
         self.definitions.retain(|name, _| needed.contains(name));
@@ -342,7 +341,7 @@ impl Member {
                     ""
                 });
             }
-            // The primary decides about a stray instance only when it knows of it.
+            // A stray (a copy found running) that the primary does not know yet has no order, but must not stop.
             let is_unknown = unit.state == State::Stray && !self.orders.strays.contains(slot);
             if is_unknown {
                 unit.desired = DesiredState::Hold;
@@ -362,7 +361,7 @@ impl Member {
     fn on_node_orders(&mut self, now: Instant, orders: NodeOrders, out: Out<'_>) {
         let is_new =
             |name: &ServiceName| orders.fenced_resources.contains(name) && !self.orders.fenced_resources.contains(name);
-        // A probe without fencing has treated an uncertain result as "not there".
+        // A probe without fencing treats an uncertain result as "not there", so repeat it once fencing is required.
         self.safety.probes.retain(|name, _| !is_new(name));
         for (slot, _) in self.units.iter().filter(|(slot, unit)| unit.is_live() && is_new(&slot.service)) {
             out.push(Effect::Order(ProcessOrder::RequireFencing { slot: slot.clone() }));
@@ -436,7 +435,7 @@ impl Member {
                     return;
                 }
                 if current.is_some_and(|(current, _)| current != version) {
-                    // The name was claimed with the time for which the earlier version may keep running.
+                    // The name was claimed with the reservation time of the earlier version, so claim it anew.
                     self.claims.release(&slot, out);
                 }
                 let mut unit = Unit::new(service, generation, level);
@@ -544,7 +543,7 @@ impl Member {
         self.needs_report |= self.primary.as_ref().is_some_and(|(_, primary)| primary == peer);
     }
 
-    /// Adds a participant.
+    /// Adds a participant. Returns whether there was room.
     pub fn join(&mut self, now: Instant, id: u64, spec: super::ParticipantSpec, out: Out<'_>) -> bool {
         self.needs_report = true;
         let epoch = self.epoch();
@@ -582,7 +581,6 @@ impl Member {
         (self.safety.machine, self.safety.former_ids) = (machine, former_ids);
     }
 
-    /// This node's name.
     pub fn name(&self) -> &NodeName {
         &self.safety.identity.name
     }

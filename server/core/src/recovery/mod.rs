@@ -5,15 +5,16 @@
 //!   orders, names, right to act, processes  -->  Member: starts, stops, reports  -->  processes, participants
 //! ```
 //!
-//! This layer relies on quorum, whose grants delimit its work, and on coordination, whose names ensure single
-//! instances. The primary leads (`primary`), and every member executes its orders (`member`). The service definitions are
-//! in the cluster database (`database::catalog`). Only the agent knows how to run a program.
+//! The primary gives orders (`primary`) for the time of one *grant* of quorum to a view, and every member executes them
+//! (`member`). The service definitions are in `database::catalog`. Only the agent knows how to run a program. A *slot*
+//! is a service name and an index; a *unit* is a slot's instance on one node. A node's *right to act* is its quorum
+//! lease. `tickets` explains seats and tickets, and `primary::duties` explains duties and proofs.
 //!
 //! **Single instances.** An exclusive name protects each single instance. The session that holds the name ends when a
 //! grant begins without its node. The name is free again only after the service's `grace` and `loss_timeout`, and the
-//! node stops the instance within this time, counted from the end of its right to act. The agent's runner does so even
-//! if the agent is frozen. So two copies never run at once. The program receives the token of the name, and can fence
-//! its writes with it.
+//! node stops the instance within this time, counted from the end of its right to act. Its parent process, the
+//! *runner*, does so even if the agent is frozen. So two copies never run at once. The program receives the token of
+//! the name, and can fence its writes with it.
 
 mod claims;
 mod directive;
@@ -78,12 +79,13 @@ pub struct Recovery {
     primary: Option<Primary>,
     /// The primary's state from an earlier grant, kept until this node leads again.
     former_primary: Option<Primary>,
-    /// The support for duties at the last heartbeat.
+    /// Whether duties could be recorded at the last heartbeat. A new primary starts with this value.
     duties: DutySupport,
     catalog: Arc<Catalog>,
     grant: Option<Grant>,
     /// Messages that wait for the next event, because there were too many at once.
     backlog: VecDeque<(NodeName, RecoveryMessage)>,
+    /// Whether this node represents a site in a cluster of clusters.
     is_seat: bool,
     /// The first epoch after the last restore.
     least_epoch: Epoch,
@@ -234,7 +236,7 @@ impl Recovery {
     }
 
     /// Returns the state of the site's tickets; none unless this node is the primary, and all members have reported.
-    /// `has_name` tells whether the name of an instance of a service is held or reserved.
+    /// `has_name` returns whether the name of an instance of a service is held or reserved.
     #[must_use]
     pub fn survey(&self, now: Instant, has_name: impl Fn(&ServiceName) -> bool) -> Option<SiteSurvey> {
         self.primary.as_ref()?.survey(now, has_name)
@@ -454,8 +456,8 @@ impl Recovery {
         self.backlog = queue;
     }
 
-    /// Returns until when each run may continue without a renewal; none means no limit. Leaves out runs that are
-    /// frozen, or that end because they lost their name.
+    /// Returns the slot, number and deadline of each run; none means no deadline. Leaves out runs that are frozen, or
+    /// that end because they lost their name.
     pub fn rights(&self) -> impl Iterator<Item = (&Slot, u64, Option<Instant>)> {
         self.member.rights()
     }
@@ -497,7 +499,7 @@ impl Recovery {
         self.primary.as_ref().map(Primary::not_ready).unwrap_or_default()
     }
 
-    /// Returns the services that have failed to stop; none if this node is not the primary.
+    /// Returns the services that have failed to stop; empty if this node is not the primary.
     #[must_use]
     pub fn failed_stops(&self) -> BTreeSet<ServiceName> {
         self.primary.as_ref().map(Primary::failed_stops).unwrap_or_default()
@@ -516,13 +518,13 @@ impl Recovery {
         self.primary.as_ref().map(|primary| (primary.epoch, primary.revision))
     }
 
-    /// The placement under other conditions; none if this node is not the primary.
+    /// Returns the moves, stops and restarts that a scenario would cause; none if this node is not the primary.
     #[must_use]
     pub fn forecast(&self, question: &ForecastInput) -> Option<Vec<Shift>> {
         self.primary.as_ref().map(|primary| primary.forecast(question))
     }
 
-    /// Returns the instances that would stop if the loss of the nodes in a question ended quorum; none unless this node leads.
+    /// Returns the instances that would stop if the scenario ended quorum; none if this node is not the primary.
     #[must_use]
     pub fn without_quorum(&self, question: &ForecastInput, reason: &str) -> Option<Vec<Shift>> {
         self.primary.as_ref().map(|primary| primary.without_quorum(&question.gone, reason))

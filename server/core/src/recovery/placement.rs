@@ -1,4 +1,6 @@
-//! Placement: where instances run, as a pure function of the catalog, the members and the running instances.
+//! Placement: where instances run, as a pure function of the catalog, the members and the running instances. A *slot*
+//! is a service name and an index, and a *unit* is a slot on a node. A *group* is a chain of services placed `with`
+//! each other. In a cluster of clusters, each host is a site, and each service is a *ticket* that one site holds.
 
 mod cost;
 mod obstacle;
@@ -53,8 +55,8 @@ pub struct PlacementFacts {
     pub hosts: Vec<PlacementHost>,
     /// Where instances run now. They stay if they may.
     pub running: Units,
-    /// The nodes on which services have failed too often. Each entry says whether the service failed again after that,
-    /// and has a number that is higher for later failures.
+    /// The nodes on which services have failed too often, each with (whether the service failed again after that, the
+    /// sequence number of the failure).
     pub failed: BTreeMap<(ServiceName, NodeName), (bool, u64)>,
     /// The entries of `failed` that are recent. A group does not move to such a node from a node with the same failure.
     pub recent_failures: BTreeSet<(ServiceName, NodeName)>,
@@ -70,7 +72,7 @@ pub struct PlacementFacts {
     pub site_obstacles: BTreeMap<(ServiceName, NodeName), String>,
     /// The sites in which the services of a ticket do not work, each with the reason.
     pub troubles: BTreeMap<(ServiceName, NodeName), (Trouble, String)>,
-    /// The entries of `Catalog::kept` that do not hold a ticket in its site.
+    /// The entries of `Catalog::unsupervised` that only record a ticket's site, and so do not pin it there.
     pub movable: Units,
     /// Instances that may still run on a lost node.
     pub unfenced: BTreeMap<Slot, NodeName>,
@@ -91,7 +93,7 @@ pub struct Goal {
     pub unplaced: BTreeMap<Slot, Arc<[(NodeName, Obstacle)]>>,
 }
 
-/// Decides where all instances run. Equal facts lead to equal goals.
+/// Decides where all instances run. Equal facts lead to equal results.
 ///
 /// Services are placed in order of their levels, then of their names, so a service that is to be `with` another is
 /// placed after it. A service whose requirement runs nowhere stays unplaced, and takes no place from others (U1). Each
@@ -126,7 +128,6 @@ pub fn place(catalog: &Catalog, levels: &BTreeMap<ServiceName, u32>, facts: &Pla
     placer.goal
 }
 
-/// One criterion for whether a node suits an instance.
 type Criterion<'a> = &'a dyn Fn(&Slot, &NodeName) -> bool;
 
 struct Placer<'a> {

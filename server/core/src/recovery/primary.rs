@@ -16,6 +16,8 @@
 //!
 //! The primary keeps no plan: after each change it evaluates everything that it knows, and orders what must run *now*.
 //! So failures, moves, new definitions and new members are one case, and a new primary needs only the members' reports.
+//! It leads for one *grant* of quorum. A *unit* is an instance on a node. Modules define the other terms: `duties`
+//! (duty, proof), `probes` (probe, stray, suspect), and `tickets` (seat, ticket).
 
 mod admission;
 mod conflicts;
@@ -72,7 +74,6 @@ use crate::{
 /// Maximum number of placement rounds before the members receive orders. Two or three are usually enough.
 const MAX_PLACEMENT_ROUNDS: usize = 8;
 
-/// Recovery state of the primary.
 #[derive(Clone, Hash, Debug)]
 pub struct Primary {
     pub(super) epoch: Epoch,
@@ -83,23 +84,25 @@ pub struct Primary {
     /// All services, each after its dependencies.
     order: Arc<[Arc<Service>]>,
     pub(super) members: BTreeMap<NodeName, MemberRecord>,
+    /// For each service, the number of restarts that operators have requested.
     pub(super) generations: BTreeMap<ServiceName, u64>,
     pub(super) moves: BTreeMap<Slot, NodeName>,
     /// The tickets that this cluster holds, if known.
     tickets: Option<Tickets>,
     /// The tickets that the cluster gave up while an order to start was in flight, each with the time.
     unconfirmed_starts: BTreeMap<ServiceName, Instant>,
+    /// The target placement: where each instance is to run.
     pub(super) goal: Goal,
     /// The instances that return to a preferred node, and are not ready there yet.
     failbacks: Units,
-    /// The facts from which the goal was computed, with the present catalog.
+    /// The input of the last placement; none before the first one with the present catalog.
     goal_facts: Option<PlacementFacts>,
     /// The last failure of each service on each node.
     failures: BTreeMap<(ServiceName, NodeName), Failure>,
     /// Whether all participants have stopped using shared resources in this grant.
     is_prepared: bool,
-    /// Services that may start with their current definition, because all their predecessors have finished in this
-    /// grant.
+    /// Services that may start, because all their predecessors have finished in this grant. Each has the (version,
+    /// generation) for which this holds.
     admitted: BTreeMap<ServiceName, (u64, u64)>,
     /// Services that cannot run, each with a required service that does not run.
     pub(super) blocked: BTreeMap<ServiceName, ServiceName>,
@@ -108,8 +111,8 @@ pub struct Primary {
     pub(super) recovered_at: Option<Instant>,
     /// Rises with each published change.
     pub(super) revision: u64,
-    /// Whether this node is a seat. A seat may continue as the primary of its grant before it has read the whole
-    /// catalog again.
+    /// Whether this node represents a site in a cluster of clusters. Such a seat may continue as the primary before it
+    /// has read the whole catalog again, so it gives no orders while a member runs a newer version.
     is_seat: bool,
     /// The first epoch under which instances may start.
     pub(super) least_epoch: Epoch,
@@ -126,8 +129,8 @@ pub struct Primary {
     earlier_losses: BTreeSet<(Identity, u64)>,
     /// The holders and serial numbers of the duties that runners have ended in this grant.
     runner_releases: BTreeSet<(Identity, u64)>,
-    /// The members that have not reported since a member was due to be switched off. If they are gone, quorum may need
-    /// that member (F4).
+    /// The members that have not reported since a member was due to be switched off; none if no member is due. If they
+    /// are gone, quorum may need that member, so it stays on until they have reported (F4).
     unconfirmed_members: Option<BTreeSet<NodeName>>,
     outages: Outages,
     probes: Probes,
@@ -166,7 +169,6 @@ pub struct MemberRecord {
     known_revisions: BTreeMap<ServiceName, u64>,
 }
 
-/// Messages to members.
 pub type Outbox = Vec<(NodeName, RecoveryMessage)>;
 
 /// Returns all services, each after its dependencies.
@@ -177,7 +179,6 @@ fn dependency_order(catalog: &Catalog, levels: &BTreeMap<ServiceName, u32>) -> A
 }
 
 impl Primary {
-    /// Returns the state of a new primary.
     pub fn new(now: Instant, grant: &Grant, catalog: Arc<Catalog>, hosts: Vec<PlacementHost>, is_seat: bool) -> Self {
         let new_member = |host: PlacementHost| {
             let (units, known_revisions, stop_delays, participants, safety) = <_>::default();
@@ -255,7 +256,6 @@ impl Primary {
         self.request_status()
     }
 
-    /// Handles a change of the catalog.
     pub fn on_catalog(&mut self, now: Instant, catalog: Arc<Catalog>) -> Outbox {
         self.track_runner_releases(&catalog);
         self.set_catalog(catalog);
@@ -274,7 +274,6 @@ impl Primary {
         self.goal_facts = None;
     }
 
-    /// Handles the status report of a member.
     pub fn on_status_report(&mut self, now: Instant, from: &NodeName, report: StatusReport) -> Outbox {
         let Some(member) = self.members.get_mut(from).filter(|_| report.epoch == self.epoch) else {
             return Outbox::new();
@@ -395,7 +394,7 @@ impl Primary {
         }
     }
 
-    /// Removes services from the goal if a service that they require runs nowhere.
+    /// Removes services from the target placement if a service that they require runs nowhere.
     fn remove_blocked(&mut self) {
         let placed: BTreeSet<&ServiceName> = self.goal.units.iter().map(|(slot, _)| &slot.service).collect();
         let mut blocked: BTreeMap<ServiceName, ServiceName> = BTreeMap::new();
@@ -433,7 +432,7 @@ impl Primary {
         self.members.get(node)?.safety.as_deref()
     }
 
-    /// Whether an instance is ready with its current definition, or is a finished task.
+    /// Whether an instance is ready with its current definition, or is a finished task (a run-once service).
     pub(super) fn is_finished(&self, slot: &Slot, node: &NodeName) -> bool {
         self.is_ready(slot, node) || self.catalog.is_finished(slot, node)
     }
@@ -443,8 +442,8 @@ impl Primary {
             && !self.restarts.contains(&(slot.clone(), node.clone()))
     }
 
-    /// Whether the required service `dependency` is ready for a dependent on `node`, and stays ready. If `dependency` is placed on that
-    /// node, only the instance there counts; otherwise any instance counts.
+    /// Whether the required service `dependency` is ready for a dependent on `node`, and stays ready. If `dependency`
+    /// is placed on that node, only the instance there counts; otherwise any instance counts.
     fn is_available(&self, dependency: &ServiceName, node: &NodeName, ending: &Units) -> bool {
         let ready = |(slot, at): &(Slot, NodeName)| {
             self.catalog.is_finished(slot, at)

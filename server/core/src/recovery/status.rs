@@ -45,7 +45,7 @@ pub struct RecoveryStatus {
     /// Instances that can run nowhere, with the reason for each node. With very many instances or nodes, some reasons
     /// are left out.
     pub unplaced: Vec<(Slot, Vec<(NodeName, Obstacle)>)>,
-    /// Services whose ticket the cluster does not have: another site runs them.
+    /// Services whose ticket (the right of one site to run them) the cluster lacks: another site runs them.
     pub standby: BTreeSet<ServiceName>,
     /// Services that cannot run, each with a required service that does not run.
     pub blocked: Vec<(ServiceName, ServiceName)>,
@@ -94,7 +94,7 @@ pub struct Wait {
     pub level: Option<u32>,
     /// The node.
     pub node: NodeName,
-    /// The instance or participant; neither if the node itself has not answered.
+    /// The instance or participant; empty if the node itself has not answered.
     pub subject: String,
     /// The current action, as text.
     pub reason: String,
@@ -107,16 +107,17 @@ pub struct ForecastInput {
     pub gone: BTreeSet<NodeName>,
     /// Nodes that are assumed to be drained.
     pub drained: BTreeSet<NodeName>,
-    /// The catalog that is assumed.
+    /// The catalog that is assumed; none for the current one.
     pub catalog: Option<Catalog>,
 }
 
-/// An instance that would run elsewhere, or restart on its node.
+/// A start, stop, move or restart of an instance that a forecast expects.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Shift {
     /// The instance.
     pub slot: Slot,
-    /// The node on which the instance is placed now.
+    /// The node that the instance would leave. None if no stop is expected: the instance has no node now, or `reason`
+    /// says that it may still run on a lost node or runs on in a halted change.
     pub from: Option<NodeName>,
     /// The node on which the instance would run; none if it would run nowhere.
     pub to: Option<NodeName>,
@@ -125,7 +126,6 @@ pub struct Shift {
 }
 
 impl Primary {
-    /// The status of all services.
     pub(super) fn status(&self, now: Instant) -> RecoveryStatus {
         let node_status = |(name, node_status): (&NodeName, &super::primary::MemberRecord)| NodeRecoveryStatus {
             name: name.clone(),
@@ -240,7 +240,7 @@ impl Primary {
         UnitReport { reason, ..report.clone() }
     }
 
-    /// The status of a finished task, whether or not its processes have ended.
+    /// The status of a finished task (a run-once service), whether or not its processes have ended.
     fn finished_report(&self, slot: &Slot) -> UnitReport {
         UnitReport {
             slot: slot.clone(),
@@ -371,7 +371,7 @@ impl Primary {
             Some([(_, Obstacle::Maintenance)]) => return Err(DirectiveError::Obstacle(Obstacle::Maintenance)),
             _ => {}
         }
-        // The instance would stop, and then wait for a proof (U9).
+        // Refuse if the instance would stop, and then wait for an absent node to be fenced or confirmed (U9).
         let mut doubtful =
             self.catalog.fencing.unaccounted_nodes(&slot.service).filter(|node| !self.members.contains_key(*node));
         if let Some(lost) = doubtful.next().filter(|_| self.catalog.proof_slots().any(|other_slot| other_slot == *slot))
@@ -383,7 +383,7 @@ impl Primary {
             _ => DirectiveError::WouldReturn,
         };
         if !goal.units.contains(&at) {
-            // The obstacles on that node, if there were no other choice.
+            // Place again with all other nodes excluded, to learn the obstacle on that node.
             facts.hosts.iter_mut().filter(|site| site.name != *node).for_each(|site| site.leaving = true);
             let goal = place(&self.catalog, &self.levels, &facts);
             let mut obstacles = goal.unplaced.get(slot).into_iter().flat_map(|obstacles| obstacles.iter());

@@ -1,8 +1,10 @@
-//! Tickets: services of the cluster above, whose process is a group of services in one site (H3, H10).
+//! Tickets (H3, H10). In a cluster of clusters, each site is one member of the *cluster above*, and its *seat* is the
+//! node that represents it there. A *ticket* is the right to run a set of services in one site. The cluster above
+//! models it as a service with one instance, whose "process" is that set of services.
 //!
 //! ```text
 //!   seat --orders, rights--> TicketHolder --names, rights--> primary of the site --orders, leases--> members
-//!   seat <--facts, SiteState--            <--Survey---------
+//!   seat <--events, SiteState--           <--SiteSurvey-----
 //! ```
 
 mod holder;
@@ -17,7 +19,7 @@ pub use survey::{SiteSurvey, TicketSurvey};
 pub const TICKETS_PREFIX: &str = "_quorate/tickets/";
 /// Prefix of the names of the tickets that a site returns once their services have stopped.
 pub const ENDING_TICKETS_PREFIX: &str = "_quorate/ending-tickets/";
-/// Name that a site has while another site lacks fencing, and would not wait for a proof. Its value is the name of that site.
+/// Name that a site has while another site lacks fencing, and would not wait for it. Its value is that site.
 pub const OUTDATED_SITE: &str = "_quorate/outdated-site";
 /// Prefix of the names that keep the token of each ticket for the next seat.
 pub const TICKET_TOKENS_PREFIX: &str = "_quorate/ticket-tokens/";

@@ -1,4 +1,6 @@
-//! State machine of one service instance on this node.
+//! State machine of one service instance on this node. Its *name* is the lock that keeps it single, its *runner* is its
+//! parent process, and its *right* to run ends with quorum. On a *seat*, a site's node in the cluster above, the
+//! instance is a *ticket*: it stands for a set of services in that site.
 //!
 //! ```text
 //!   Waiting --name needed--> Claiming --held--> Starting --ready--> Ready
@@ -27,21 +29,19 @@ const MAX_RETRY_PAUSE: Duration = Duration::from_secs(30);
 /// failure.
 const ROLLOUT_READY_TIME: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(30));
 
-/// The state of a ticket whose services do not work.
+/// The state of a ticket whose services do not work: not ready, but with a start timeout that never expires.
 const DEGRADED: State = State::Starting(Instant::from_nanos(u64::MAX));
 
 /// One instance at this node.
 #[derive(Clone, Hash, Debug)]
 pub struct Unit {
-    /// The service, when it is known.
+    /// The definition with which the instance runs. Version 0 means that the definition is lost.
     pub service: Arc<Service>,
     /// Counter of the restarts that operators have requested.
     pub generation: u64,
     /// The level, as ordered.
     pub level: u32,
-    /// The order for the instance.
     pub desired: DesiredState,
-    /// The state of the instance.
     pub state: State,
     /// Number of the current run. It rises with each start.
     pub run: u64,
@@ -54,7 +54,7 @@ pub struct Unit {
     pub tries: u32,
     /// When the instance was first ready after its last failure. It may have been stopped and started again since.
     pub ready_since: Option<Instant>,
-    /// Whether the instance has failed, or did not end in time, and has not been ready since.
+    /// Whether the instance has failed, or did not end in time, and has not been ready since. Nothing waits for it.
     pub late: bool,
     /// Whether the instance is ordered to keep running in maintenance.
     pub keep: bool,
@@ -70,9 +70,9 @@ pub struct Unit {
     /// Whether an earlier seat of this site has started the instance, which still has the right to run from that seat.
     /// Only its runner knows how long that right lasts.
     pub is_inherited: bool,
-    /// The conditions of the last order.
+    /// The conditions of the last order: required duty, watchdog and stop delay.
     pub guard: Guard,
-    /// Details for the primary.
+    /// Part of the status report: the serial number of the duty, and flags for strays and failed stops.
     pub safety: UnitSafety,
     /// The time at which the instance no longer counts as recently ready.
     pub recent_until: Instant,
@@ -185,13 +185,13 @@ impl Unit {
         self.state == DEGRADED
     }
 
-    /// Returns whether the cluster database has the instance's duty.
+    /// Returns whether the cluster database has the instance's duty: the record that it may run on this node.
     pub fn has_duty(&self) -> bool {
         self.safety.serial != 0 && self.guard.duty == self.safety.serial
     }
 
-    /// Returns the time for which the instance may wait for its dependents. For a single instance, other nodes must
-    /// know that time.
+    /// Returns the time for which the instance may wait for its dependents. Other nodes learn that time from the duty,
+    /// so a single instance without one does not wait.
     pub fn stop_delay(&self) -> Duration {
         if self.has_duty() || !self.service.is_exclusive() { self.guard.stop_delay } else { Duration::ZERO }
     }

@@ -16,7 +16,7 @@ use crate::{
 const CHECK_INTERVAL: Duration = Duration::from_secs(60);
 /// A check starts only while fewer than this many jobs are open.
 const MAX_OPEN_JOBS: usize = 8;
-/// A report that comes this long after a device said "off" was sent by a running node.
+/// A status report that comes this long after a device said "off" shows that the node still runs.
 const MAX_REPORT_DELAY: Duration = Duration::from_secs(2);
 
 /// The check of one device for one node, by one member.
@@ -32,12 +32,11 @@ pub struct DeviceCheck {
     job: Option<u64>,
 }
 
-/// All checks.
 #[derive(Clone, Hash, Debug, Default)]
 pub(super) struct Checks {
     first_due: Instant,
     by_target: BTreeMap<NodeName, Vec<DeviceCheck>>,
-    /// Members that a device has reported as off, and when.
+    /// Members that a device has reported as off, and when. If such a member still reports, the device is distrusted.
     suspects: BTreeMap<(DeviceName, NodeName), Instant>,
     /// Members that a power-off test may have switched off by mistake, and when.
     unconfirmed: BTreeMap<NodeName, Instant>,
@@ -138,7 +137,7 @@ impl Fencer {
     }
 
     fn step_check(&mut self, input: &Input<'_>, target: &NodeName, check: &mut DeviceCheck) {
-        // Many devices allow only one session.
+        // Many devices allow only one session, so a check waits until its device has no other job.
         let is_free = || {
             self.jobs.open.len() < MAX_OPEN_JOBS
                 && self.jobs.open.values().all(|(_, job, _)| job.device.name != check.device)

@@ -1,4 +1,6 @@
-//! Fencing at a member: the serial numbers of duties, the jobs on fence devices, and the watchdog.
+//! Fencing at a member: the serial numbers of duties, the jobs on fence devices, and the watchdog. A *duty* is the
+//! durable record that an instance may run on a node. The member requests it by reporting a serial number, and gives it
+//! up by reporting 0.
 
 use alloc::{collections::BTreeSet, string::String, sync::Arc, vec::Vec};
 
@@ -47,7 +49,6 @@ impl Member {
         }
     }
 
-    /// Returns the fencing work that the agent must be doing now.
     pub fn fence_work(&self, now: Instant) -> FenceWork {
         let is_open = |job: &&FenceJob| self.right_end > now && !self.safety.results.contains_key(&job.id);
         let deadline = |(slot, unit): (&Slot, &Unit)| {

@@ -1,4 +1,6 @@
-//! Lifecycle of the instances on this node: a member starts, stops, freezes and monitors them, as ordered.
+//! Lifecycle of the instances on this node: a member starts, stops, freezes and monitors them, as ordered. A *unit* is
+//! one such instance, its *runner* is its parent process, and its *name* is the lock that keeps it single. The *right
+//! to act* is this node's quorum lease. On a site's *seat* in the cluster above, each instance is a *ticket*.
 
 use alloc::vec::Vec;
 
@@ -91,7 +93,7 @@ impl Member {
         if matches!(kind, ProcessEventKind::Exited(_) | ProcessEventKind::RightExpired) {
             (unit.unattended, unit.is_inherited, unit.safety.is_stuck) = (false, false, false);
             (unit.deferred_stop, unit.stop_deadline, unit.retry_end, unit.extra_reason_count) = (None, None, None, 0);
-            // An adoption can end before its runner starts. The resource is then still there.
+            // The adoption of a stray can end before its runner starts. The resource is then still there, so stop it.
             if unit.safety.is_stray && unit.is_adoption {
                 unit.state = State::Stray;
                 return self.stop(now, &slot, Duration::ZERO, false, out);
@@ -139,7 +141,7 @@ impl Member {
             ProcessEventKind::Stuck(reason) => {
                 let previous = unit.reason.clone();
                 unit.set_reason(&reason);
-                // The first reason may only be a timeout, while a later reason names the cause.
+                // The first reason may only be a timeout, so publish later ones too: they may name the cause.
                 if unit.safety.is_stuck && unit.reason != previous && unit.extra_reason_count < MAX_LATER_REASONS {
                     unit.extra_reason_count += 1;
                     out.push(Effect::Publish(RecoveryUpdate::Failure(FailureKind::Stop, unit.report(&slot, None))));
@@ -148,7 +150,7 @@ impl Member {
                     .retry_end
                     .or(unit.stop_deadline.filter(|_| self.leaving).map(|end| end.min(now + MAX_RETRY_TIME)));
                 unit.late |= unit.retry_end.is_none();
-                // A runner also stops the instance by itself: after a failed start, or when its right has expired.
+                // A runner may have begun the stop by itself, with no deadline here, so mark the stop as overdue now.
                 unit.stop_deadline = Some(now);
             }
             ProcessEventKind::Killed => {
@@ -174,7 +176,7 @@ impl Member {
                 }
                 // The runner noticed first that the right had expired. This is not a failure.
                 State::Starting(_) | State::Ready | State::Frozen if is_expired => unit.state = State::Waiting,
-                // A retry on this node is useless.
+                // A retry on this node is useless, so the instance fails over at once.
                 _ if is_unfit => unit.fail_after(0, now, &reason),
                 _ => unit.fail(now, &reason),
             },
@@ -234,10 +236,10 @@ impl Member {
     pub(super) fn advance(&mut self, now: Instant, slot: &Slot, out: Out<'_>) {
         self.update_serial(slot);
         let Some(unit) = self.units.get(slot) else { return };
-        // Starting and paused instances must be ready first.
-        if unit.keep_sent && !unit.keep
-            || unit.keep && !unit.keep_sent && (unit.state == State::Ready || unit.is_degraded())
-        {
+        // An instance leaves maintenance at once, but enters it only when it is ready or degraded.
+        let enters_maintenance = unit.keep && !unit.keep_sent && (unit.state == State::Ready || unit.is_degraded());
+        let leaves_maintenance = unit.keep_sent && !unit.keep;
+        if enters_maintenance || leaves_maintenance {
             self.toggle_maintenance(slot, out);
         }
         let Some(unit) = self.units.get(slot).filter(|unit| !unit.keep_sent) else { return };
@@ -321,7 +323,7 @@ impl Member {
         unit.is_adoption = unit.state == State::Stray;
         unit.dependents.clear();
         if self.is_seat {
-            // For a starting ticket, a reason would mean that its services do not work.
+            // For a starting ticket, a reason would mean that its services do not work, so clear the old one.
             unit.set_reason("");
         }
         (unit.is_inherited, unit.awaits_health) = (false, false);

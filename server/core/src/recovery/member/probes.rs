@@ -1,5 +1,5 @@
-//! Probes and stray instances at a member: resources that a probe finds, and instances left by an earlier start of the
-//! agent.
+//! Probes and strays at a member. A *probe* checks whether a resource, such as a mount, is already active on this node.
+//! A *stray* is a copy that a probe finds, or that an earlier start of the agent has left.
 
 use alloc::{collections::BTreeSet, string::String, sync::Arc, vec::Vec};
 
@@ -123,9 +123,9 @@ impl Member {
 
     pub(super) fn on_leftover(&mut self, now: Instant, slot: Slot, mut unit: Unit) {
         self.last_run = self.last_run.max(unit.run);
-        // The duty of the instance may name the watchdog.
+        // The record of the earlier run (its duty) may promise a watchdog, so keep the instance guarded.
         unit.guard.watchdog = unit.service.safeguards.fencing != Fencing::None;
-        // An instance without a definition may be in maintenance, so the primary decides when it ends.
+        // Version 0 means that the definition is lost. The instance may be in maintenance, so the primary decides.
         if unit.service.version == 0 {
             (unit.state, unit.may_start) = (State::Stray, false);
             return self.add_stray(slot, unit, "its files in the data folder are lost or damaged, so it must restart");

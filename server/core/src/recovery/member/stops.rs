@@ -1,4 +1,6 @@
-//! Stops instances on this node. Dependents stop first, even without orders of the primary (U7).
+//! Stops instances on this node. Dependents stop first, even without orders of the primary (U7). A *group* is a chain
+//! of services placed `with` each other. A *runner* is an instance's parent process, a *name* is the lock of a single
+//! instance, and a *duty* is the durable record that the instance may run on this node.
 
 use alloc::{collections::BTreeMap, sync::Arc, vec::Vec};
 use core::iter::successors;
@@ -74,7 +76,7 @@ impl Member {
         let Some(unit) = self.units.get_mut(slot).filter(|unit| !unit.keep_sent) else { return };
         self.dirty.insert(slot.clone());
         if unit.is_live() {
-            // A runner names the cause of a failed stop only once.
+            // A runner names the cause of a failed stop only once, so do not overwrite it.
             if !unit.safety.is_stuck {
                 unit.set_reason(reason);
             }
@@ -176,7 +178,7 @@ impl Member {
     pub(super) fn extend_stops(&mut self, out: Out<'_>) {
         for (slot, unit) in self.units.iter_mut().filter(|(_, unit)| unit.is_live()) {
             let Some(&timeout) = self.orders.stop_timeouts.get(&slot.service) else { continue };
-            // A resource agent without the `stop_timeout` key may have less time than its definition states.
+            // A resource agent without the `stop_timeout` key may have less time than stated, so send any other value.
             if timeout != unit.service.stop_timeout {
                 out.push(Effect::Order(ProcessOrder::StopTimeout { slot: slot.clone(), run: unit.run, timeout }));
             }
@@ -197,7 +199,7 @@ impl Member {
         }
     }
 
-    /// Tells each runner which instances must end before its own instance if the agent is gone.
+    /// Sends each runner the instances that must end before its own instance if the agent is gone.
     pub(super) fn send_dependents(&mut self, out: Out<'_>) {
         let mut by_service: BTreeMap<ServiceName, Vec<Slot>> = BTreeMap::new();
         for (slot, unit) in self.units.iter().filter(|(_, unit)| unit.holds_dependencies() && unit.needs_right()) {
@@ -214,7 +216,7 @@ impl Member {
         }
     }
 
-    /// Notes failed stops and the progress of a shutdown, and tells runners their dependents. Runs once a heartbeat.
+    /// Notes failed stops and the progress of a shutdown, and sends runners their dependents. Runs once a heartbeat.
     pub(super) fn check_stops(&mut self, now: Instant, out: Out<'_>) {
         let deferred =
             self.units.iter().filter(|(slot, unit)| unit.deferred_stop.is_some() && self.is_pinned(now, slot));
@@ -269,7 +271,7 @@ impl Member {
     /// Returns how long a departure may have to wait for services; none if it need not wait.
     pub fn leave_timeout(&self) -> Option<Duration> {
         let for_others = Some(self.orders.stop_time).filter(|time| !time.is_zero());
-        // A failed stop must reach the cluster database first.
+        // The margin lets a failed stop reach the cluster database before the node leaves.
         self.own_stop_time().max(for_others).map(|time| time + STOP_MARGIN * 2)
     }
 

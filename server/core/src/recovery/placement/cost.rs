@@ -1,4 +1,6 @@
-//! Placement costs, which decide among the nodes on which an instance can run.
+//! Placement costs, which decide among the nodes on which an instance can run. A *rival* of a service must run `apart`
+//! from it. The *later members* of its group are the services placed `with` it, directly or in a chain. In a cluster of
+//! clusters, each node is a site, and each service is a *ticket* that one site holds.
 
 use alloc::vec::Vec;
 use core::{cmp::Reverse, hash::Hasher};
@@ -11,7 +13,7 @@ use crate::{
     wire::Trouble,
 };
 
-/// A failure as in [`PlacementFacts::failed`]. The default means no failure, and an earlier failure ranks lower.
+/// Whether a failure was repeated, and its sequence number. Lower is better, and the default means no failure.
 type FailureRank = (bool, u64);
 
 /// The cost of a node for an instance. The first field that differs decides, and the lower value wins.
@@ -19,7 +21,7 @@ type FailureRank = (bool, u64);
 struct Cost {
     /// Whether no operator wants the instance on this node.
     is_unwanted: bool,
-    /// The highest rank among the services that the instance would displace (U1).
+    /// The highest rank among the rivals that would have to leave; none if there are none (U1). Higher is placed first.
     displaced_rank: Option<usize>,
     /// Whether a direct or indirect requirement is down on this node (U2).
     misses_requirement: bool,
@@ -126,7 +128,6 @@ impl Placer<'_> {
         }
     }
 
-    /// Returns the rivals of a service that are on a node now.
     fn running_rivals<'b>(
         &'b self,
         service: &'b Service,
@@ -144,7 +145,7 @@ impl Placer<'_> {
     /// Returns the highest rank among the services that would have to leave a node for this service. If this service
     /// already `runs` there, only services without another place count.
     fn displaced_rank(&self, service: &Service, site: &PlacementHost, runs: bool) -> Option<usize> {
-        // A rival that fails to stop makes no room.
+        // A rival that fails to stop makes no room, so this node gets the highest cost.
         let mut failed_stops =
             self.anti_affinities(service).flat_map(|other| of_service(&self.facts.failed_stops, other));
         if failed_stops.any(|(_, node)| *node == site.name) {
@@ -187,7 +188,7 @@ impl Placer<'_> {
     /// this node.
     fn is_displaced(&self, member: &Service, site: &PlacementHost) -> bool {
         let rank = |name: &ServiceName| self.pending.get(name).map_or(usize::MAX, |(rank, _)| *rank);
-        // A rival in the same group would move along with it.
+        // A rival in the same group would move along with it, so it does not count.
         let first = |service: &Service| self.catalog.group_chain(service).last().map(|first| first.name.clone());
         let is_in_other_group =
             |name: &ServiceName| self.catalog.services.get(name).is_some_and(|rival| first(rival) != first(member));

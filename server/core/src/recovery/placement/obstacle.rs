@@ -22,7 +22,7 @@ pub enum Obstacle {
     Maintenance,
     /// The instance may still run on the node: it was in maintenance when the node left, and has not been seen since.
     Unconfirmed,
-    /// The instance may still run on the node: the node is lost, and there is no proof yet.
+    /// The instance may still run on the node: the node is lost, and is not fenced or confirmed as stopped yet.
     Unfenced,
     /// Quorum is about to end.
     QuorumEnds,
@@ -42,9 +42,9 @@ pub enum Obstacle {
     Apart(ServiceName),
     /// This required service runs nowhere.
     MissingRequirement(ServiceName),
-    /// The instance starts after this service, which waits for a proof.
+    /// The instance starts after this service, which waits for the fencing of a lost node.
     After(ServiceName),
-    /// This cluster does not have this ticket.
+    /// This cluster lacks this ticket: the right, given by the cluster above, to run the service.
     Ticket(ServiceName),
     /// The service runs only on the nodes that its definition lists.
     Unlisted,
@@ -100,7 +100,7 @@ impl Placer<'_> {
             return Some(Obstacle::Leaving);
         }
         let is_finished = |slot: &Slot| self.catalog.is_finished(slot, &site.name);
-        // A long grace may outlast the restart of an agent, and still leaves the time for an orderly stop.
+        // Only a short grace forces an early stop: a long one may outlast a restart, and allows an orderly stop.
         let needs_quorum = service.without_quorum == WithoutQuorum::Stop && service.grace < service.stop_timeout;
         if self.facts.quorum_ends && needs_quorum && !slots.iter().any(is_finished) {
             return Some(Obstacle::QuorumEnds);
@@ -147,7 +147,7 @@ impl Placer<'_> {
             && self.catalog.group_chain(service).skip(1).any(is_pinned)
     }
 
-    /// Returns the obstacle of a service that does not run, and starts after a service that waits for a proof.
+    /// Returns the obstacle of a service that does not run, and starts `after` a service that waits for fencing.
     fn awaited_proof(&self, service: &Service) -> Option<Obstacle> {
         let awaits_proof = |dependency: &&ServiceName| {
             let obstacles = self.goal.unplaced.get(&Slot { service: (*dependency).clone(), index: 0 });

@@ -34,7 +34,7 @@ impl Primary {
         self.admitted.extend(new);
     }
 
-    /// Returns the name of a service, with its current version and its number of requested restarts.
+    /// Returns the name of a service, with (its current version, its number of requested restarts).
     pub(super) fn admission_key(&self, service: &Service) -> (ServiceName, (u64, u64)) {
         let generation = self.generations.get(&service.name).copied().unwrap_or_default();
         (service.name.clone(), (service.version, generation))
@@ -45,7 +45,7 @@ impl Primary {
     pub(in crate::recovery) fn settled_services(&self) -> BTreeSet<&ServiceName> {
         let mut settled = BTreeSet::new();
         for service in self.order.iter() {
-            // A ready instance may have to stop because a dependency is not ready.
+            // Even a ready instance may have to stop for a dependency, so its dependencies must settle first.
             if !service.dependencies().all(|dependency| settled.contains(dependency)) {
                 continue;
             }
@@ -65,7 +65,7 @@ impl Primary {
         settled
     }
 
-    /// Whether a requirement is not ready on a node, although nothing waits for it.
+    /// Whether a requirement is not ready on a node, and is not expected to be: it has settled or is undefined.
     fn lacks_requirement(&self, requires: &[ServiceName], node: &NodeName, settled: &BTreeSet<&ServiceName>) -> bool {
         let is_given_up =
             |dependency: &ServiceName| settled.contains(dependency) || !self.catalog.services.contains_key(dependency);

@@ -1,4 +1,5 @@
-//! Conflicts between a start and the duties of *other* instances, which may have the same storage open (F8).
+//! Conflicts between a start and the duties of *other* instances, which may have the same storage open (F8). A *duty*
+//! is the durable record that an instance may run on a node, with the resources that it uses.
 //!
 //! A definition names its storage only for some resource agents. So three rules apply: a group is on one node, named
 //! storage is on one node, and a new resource waits for all resources that lost their service before it was defined.
@@ -21,7 +22,7 @@ use crate::{
 /// An instance with its node.
 type Unit = (Slot, NodeName);
 
-/// Index of the duties by the resources that they use.
+/// Index of the duties by the resources that they use: the services of their group, and named storage.
 #[derive(Clone, Hash, Debug, Default)]
 pub(super) struct UsageIndex {
     members: BTreeMap<ServiceName, Vec<Unit>>,
@@ -30,7 +31,6 @@ pub(super) struct UsageIndex {
     removals: Vec<Slot>,
 }
 
-/// An instance that must end before a service starts.
 pub(super) struct Conflict<'a> {
     pub slot: &'a Slot,
     pub duty: &'a Duty,
@@ -41,7 +41,7 @@ impl UsageIndex {
         let mut index = Self::default();
         for (slot, duty) in &catalog.fencing.duties {
             let (mut usage, unit) = (duty.usage.clone(), (slot.clone(), duty.holder.name.clone()));
-            // A new earlier member may describe storage that the instance has used all along.
+            // A service added earlier in the group may describe storage that the instance has used all along.
             if let Some(service) =
                 catalog.services.get(&slot.service).filter(|definition| catalog.requires_fencing(definition))
             {
@@ -91,7 +91,7 @@ impl Primary {
             service.is_storage() || service.failover == Failover::Manual || catalog.requires_fencing(service);
         let is_later = catalog.fencing.acquisitions.get(&service.name).is_some_and(|revision| *revision >= removal);
         let is_same = || catalog.former_members(&duty.usage).any(|(_, old)| *old == service.resource.fingerprint);
-        // Two rolling changes would wait for each other.
+        // An instance that waits for its turn in a rolling change is no conflict, or two changes would deadlock.
         let awaits_turn = || self.rollouts.queued.contains(&((*slot).clone(), duty.holder.name.clone()));
         is_guarded && duty.kind != DutyKind::Timed && (is_later || is_same()) && !awaits_turn()
             || is_removed && self.may_be_new_name(service, duty, removal)
@@ -101,7 +101,7 @@ impl Primary {
     fn may_be_new_name(&self, service: &Service, duty: &Duty, removal: u64) -> bool {
         let previous = self.catalog.previous.get(&service.name).map(|old| old.version).filter(|version| *version != 0);
         let first_version = previous.map_or(service.version, |version| version.min(service.version));
-        // A member repeats a failed stop, which would also stop the new resource.
+        // A node repeats a failed stop, which would also stop the new resource, so that duty blocks the start too.
         let is_open = self.reporting_member(duty).is_none() || duty.kind != DutyKind::Timed;
         let may_be_same = service.safeguards.is_resource || removal == first_version;
         removal <= first_version && (self.required_duty(service).is_some() || may_be_same && is_open)
@@ -119,7 +119,7 @@ impl Primary {
         }
     }
 
-    /// Drops the new duties of instances that have not started, if their storage is taken. Of two such duties, each would block the other.
+    /// Drops the new duties of unstarted instances whose storage is taken. Two such duties would block each other.
     pub(super) fn drop_conflicting_duties(&self, wanted: &mut BTreeMap<&Slot, Duty>) {
         let mut taken: Vec<(&Storage, NodeName)> = Vec::new();
         wanted.retain(|slot, duty| {

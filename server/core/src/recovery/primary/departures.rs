@@ -1,4 +1,6 @@
-//! Departures of members. A leaving member keeps its vote until the stops that need quorum are over (U7).
+//! Departures of members. A leaving member keeps its vote until the stops that need quorum are over (U7). It also waits
+//! for the end of its *duties*, the durable records that an instance may run on it. A site that shuts down waits until
+//! its *tickets*, its rights to run services, have moved to other sites.
 
 use alloc::collections::BTreeSet;
 
@@ -78,7 +80,7 @@ impl Primary {
     pub(super) fn busy_members(&self, ending: &Units) -> BTreeSet<NodeName> {
         let stops =
             ending.iter().filter(|(slot, node)| self.unit(slot, node).is_some_and(|unit| !unit.safety.is_stuck));
-        // Maintenance does not revoke an order to stop.
+        // Maintenance does not revoke an order to stop, so stops outside `ending` count too.
         let is_stopping = |unit: &UnitReport| unit.state == UnitState::Stopping && !unit.safety.is_stuck && !unit.late;
         let others = self.members.iter().filter(|(_, member)| member.units.values().any(is_stopping));
         let busy = stops.chain(self.pending_takeovers()).map(|(_, node)| node);
@@ -88,7 +90,7 @@ impl Primary {
     /// Allows leaving members to go when nothing waits for them. Returns whether this has changed for any member.
     pub(super) fn approve_departures(&mut self) -> bool {
         let ends_quorum = self.conditions.quorum_ends || self.shuts_down;
-        // A node that left with the duty of an ended instance would be fenced (F5).
+        // A node that left with the duty of an ended instance would be fenced, so record all changes first (F5).
         let may_leave = |node: &NodeName| {
             self.duty_changes.is_empty()
                 && if ends_quorum { self.stopping_members.is_empty() } else { !self.stopping_members.contains(node) }

@@ -1,5 +1,7 @@
-//! Duties (records that an instance may run on a node) at the primary: which instances need a duty, and when a member's
-//! own report ends it.
+//! Duties at the primary: which instances need one, and when a member's own report ends it. A *duty* is the durable
+//! record that an instance may run on a node (its *holder*); until it ends, the instance starts nowhere else. A *proof*
+//! is evidence from a fence device, a watchdog, the node or an operator that the instance has ended there. A *runner*
+//! is an instance's parent process, and outlives the agent. A *seat* represents a site, and records no duties.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
@@ -24,7 +26,8 @@ use crate::{
 /// Time between the kill of a dependent and the stop of the service below it.
 const KILL_MARGIN: Duration = Duration::from_millis(50);
 
-/// Returns for how long each service waits for its dependents after its `grace`. The services share a node, and dependents come first.
+/// Returns for how long each service waits for its dependents after its `grace`. The services share a node, and
+/// dependents come first.
 pub fn stop_delays<'a>(services: impl Iterator<Item = &'a Service>) -> BTreeMap<ServiceName, Duration> {
     let (mut ends, mut delays) = (BTreeMap::<&ServiceName, Duration>::new(), BTreeMap::new());
     for service in services.filter(|service| service.without_quorum != WithoutQuorum::CarryOn && !service.task) {
@@ -67,7 +70,8 @@ impl Primary {
         self.members.get(&duty.holder.name).filter(is_heir)
     }
 
-    /// Notes the duties that a runner ends while its killed agent is still a member. The last report of that agent must not renew them (F5).
+    /// Notes the duties that a runner ends while its killed agent is still a member. The last report of that agent must
+    /// not renew them (F5).
     pub(super) fn track_runner_releases(&mut self, next: &Catalog) {
         let duties = &self.catalog.fencing.duties;
         for (slot, duty) in duties.iter().filter(|(slot, _)| !next.fencing.duties.contains_key(*slot)) {
@@ -79,7 +83,6 @@ impl Primary {
         }
     }
 
-    /// Returns the duties of lost nodes.
     pub(super) fn lost_duties(&self) -> impl Iterator<Item = (&Slot, &Duty)> {
         self.catalog.fencing.duties.iter().filter(|(_, duty)| self.reporting_member(duty).is_none())
     }
@@ -110,7 +113,7 @@ impl Primary {
         self.catalog.proof_slots().filter(move |slot| !live.contains(slot))
     }
 
-    /// Returns the kind of duty that a service needs before it starts.
+    /// Returns the kind of duty that a service needs before it starts; none if it needs no duty.
     pub(super) fn required_duty(&self, service: &Service) -> Option<DutyKind> {
         if self.is_seat || !service.is_exclusive() {
             None
@@ -141,7 +144,7 @@ impl Primary {
                 let live = member.units.values().filter(|unit| unit.state.is_live());
                 let mut services: Vec<_> =
                     live.filter_map(|unit| self.catalog.definition(&unit.slot.service, unit.version)).collect();
-                // The duty of storage must cover a dependent from its first moment.
+                // The duty of storage must cover a dependent from its first moment, so planned instances count too.
                 let goal = self.goal.units.iter().filter(|(slot, node)| {
                     *node == member.host.name && member.units.get(slot).is_none_or(|unit| !unit.state.is_live())
                 });
@@ -221,7 +224,7 @@ impl Primary {
             kind => kind,
         };
         let kind = match required {
-            // No device switches off a node that has left cleanly (F5).
+            // No device switches off a node that has left cleanly, so only that node or an operator ends the duty (F5).
             Some(DutyKind::Fencing)
                 if member.host.leaving
                     && (unit.in_maintenance || is_unmanaged(&self.catalog, unit, &member.host.name)) =>
@@ -239,7 +242,7 @@ impl Primary {
             serial: unit.safety.serial,
             token: unit.token,
             kind,
-            // The runner may still use the longer time.
+            // The runner may still use an earlier, longer time, so the recorded time never shrinks.
             loss_time: (unit.safety.loss_time + delay).max(recorded.map_or(Duration::ZERO, |duty| duty.loss_time)),
             watchdog: unit.safety.watchdog.filter(|_| kind == DutyKind::Fencing && !unit.in_maintenance),
             usage: if kind == DutyKind::Timed { Usage::default() } else { self.usage_of(unit, retained) },

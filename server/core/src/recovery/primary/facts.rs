@@ -12,8 +12,8 @@ use crate::{
     wire::{UnitReport, UnitState},
 };
 
-/// Initial and maximum pause before a group returns to a node where a later member has failed. It doubles with each
-/// failure there.
+/// Initial and maximum pause before a group (services placed `with` each other) returns to a node where one of its
+/// later services has failed. It doubles with each failure there.
 const RETURN_BACKOFF: (Duration, Duration) = (Duration::from_secs(60), Duration::from_secs(600));
 
 /// The last failure of a service on a node.

@@ -1,4 +1,6 @@
-//! The status of fencing, for the API.
+//! The status of fencing, for the API. A *duty* is the durable record that an instance may run on a node. After the
+//! loss of the node, it ends with a *proof*: evidence from a device, a watchdog, the node or an operator that nothing
+//! runs there. On a *seat*, in a cluster of clusters, the nodes are sites and the instances are their *tickets*.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
@@ -159,7 +161,7 @@ impl Primary {
             stage => stage,
         };
         // An earlier proof, or the proof of another instance, could be mistaken for the proof that the node still
-        // lacks.
+        // lacks, so it is not shown.
         let is_misleading = |record: &ProofRecord| {
             let mut lost = duties.iter().filter(|(_, duty)| self.reporting_member(duty).is_none());
             lost.any(|(_, duty)| record.proof == Proof::Node || duty.holder != record.holder)

@@ -1,4 +1,7 @@
-//! Fencing at the primary: which nodes are switched off, and which proofs end the duties of lost nodes.
+//! Fencing at the primary: which nodes are switched off, and which proofs end the duties of lost nodes. A *duty* is the
+//! durable record that an instance may run on a node (its *holder*). A *proof* is evidence from a fence device or a
+//! watchdog that the instance has ended there. An *executor* is a member that calls a device. A *test* is an operator's
+//! request to switch a running node off, to check its devices.
 
 use alloc::{collections::BTreeSet, vec::Vec};
 
@@ -39,7 +42,7 @@ pub enum DutySupport {
 pub struct Conditions {
     /// Whether the primary has the right to act under its grant (F2).
     pub has_quorum: bool,
-    /// The voters that are not members. They are determined only while a new resource waits for its probes.
+    /// The voters that are not members; none unless a new resource waits for all voters to check whether it runs.
     pub absent_voters: Option<BTreeSet<NodeName>>,
     /// Whether duties can be recorded.
     pub duties: DutySupport,
@@ -94,7 +97,7 @@ impl Primary {
     /// Returns whether an instance with `fence_on_stop_failure`, or a later member of its group, has failed to stop on a member.
     fn asks_for_fencing(&self, member: &MemberRecord) -> bool {
         member.units.values().any(|unit| {
-            // A wrong parameter makes the probe fail on all nodes, which would switch them off one after the other.
+            // Copies that a probe found do not count: a wrong parameter would switch off one node after the other.
             unit.safety.is_stuck
                 && !unit.safety.is_from_probe
                 && self.catalog.fencing.duties.get(&unit.slot).is_some_and(|duty| duty.holder.name == member.host.name)
@@ -111,7 +114,7 @@ impl Primary {
             && !self.asks_for_fencing(member)
     }
 
-    /// Returns the instances with fencing that must be ready elsewhere before a test calls the device of a member.
+    /// Returns the instances with fencing that must be ready elsewhere before a test; none for one without a report.
     fn starts_before_test(&self, member: &MemberRecord) -> impl Iterator<Item = Option<&UnitReport>> {
         let waits = !self.catalog.fencing.has_power_off(&member.host.name) && !self.asks_for_fencing(member);
         let is_awaited = move |(slot, node): &&(Slot, NodeName)| {
@@ -127,7 +130,7 @@ impl Primary {
         let state = &self.catalog.fencing;
         let awaits_test =
             state.has_test(node) && self.members.contains_key(node) && !state.config.levels_of(node).is_empty();
-        // A node of a cluster that was abandoned by mistake may still be working.
+        // A node of a cluster that was abandoned by mistake may still be working, so it is never switched off.
         !state.former_nodes.contains(node)
             && !self.is_in_maintenance(node)
             && (awaits_test || !state.usable_levels(node).is_empty())
@@ -144,10 +147,10 @@ impl Primary {
 
     /// Returns whether maintenance exempts a node from fencing by devices, as a member or as a lost node.
     pub(super) fn is_exempt_by_maintenance(&self, node: &NodeName, is_member: bool) -> bool {
-        // A base service with several instances is in maintenance everywhere, although the operator works on one node.
+        // A service with several instances is in maintenance everywhere, so it counts only if it was named itself.
         let is_relevant = |name: &ServiceName| {
             let service = self.catalog.services.get(name);
-            // The maintenance of a minor service must not delay the failover of storage.
+            // On a lost node only services with fencing count, so that no other delays the failover of storage.
             (is_member || service.is_some_and(|definition| self.catalog.requires_fencing(definition)))
                 && (self.catalog.maintained.contains_key(&Scope::Service(name.clone()))
                     || service.is_some_and(|service| service.is_single()))
@@ -195,7 +198,7 @@ impl Primary {
             && state.duties.iter().any(|(slot, duty)| duty.holder.name == *node && fences_on_failure(slot))
     }
 
-    /// Returns the time after which a duty ends by itself or by its watchdog (F7).
+    /// Returns the time after which a duty ends by itself or by its watchdog; none if time does not end it (F7).
     pub(super) fn expiry(&self, slot: &Slot, duty: &Duty) -> Option<Duration> {
         let node = &duty.holder.name;
         let reset_time = match duty.kind {
@@ -232,7 +235,7 @@ impl Primary {
         }
         let lost = self.lost_duties().filter(|(_, duty)| duty.kind == DutyKind::Fencing);
         let lost: BTreeSet<_> = lost.map(|(_, duty)| (&duty.holder.name, self.absence_time(now, duty))).collect();
-        // The device may have been unreachable for as long as the node.
+        // The device may have been unreachable for as long as the node, so a reconnected node gets time to join.
         let has_just_returned = |node: &NodeName| {
             self.conditions.rejoining.contains(node)
                 && self.connected_since.get(node).is_some_and(|since| now.since(*since) < RETURN_TIME)
@@ -335,7 +338,7 @@ impl Primary {
         }));
         for target in state.tests.iter().filter(|target| self.has_test_failed(target)) {
             changes.push(FenceChange::AbandonTest(target.clone()));
-            // The test was interrupted after its call, so the device may have switched any machine, or none.
+            // A test interrupted after its call may have switched any machine, or none, so distrust the device.
             let calls =
                 state.power_offs.iter().filter(|(_, node)| *node == target.name && !self.fencer.has_failed(node));
             changes.extend(calls.cloned().map(|(device, node)| FenceChange::Trust(device, node, false)));

@@ -1,4 +1,6 @@
-//! Forecasts of a failure, a drain or a change of definitions. They use the same decisions as recovery itself (U9).
+//! Forecasts of a failure, a drain or a change of definitions. They use the same decisions as recovery itself (U9). A
+//! *duty* is the durable record that an instance may run on a node. If that node is lost, the instance starts elsewhere
+//! only after a timeout, or a *proof* that it has ended: fencing, or a confirmation by an operator.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
@@ -27,8 +29,8 @@ use crate::{
 /// Maximum number of nodes that an explanation names when it says why an instance does not run on them.
 const MAX_LISTED_NODES: usize = 16;
 
-/// Returns the longest time from the first grant without a lost node to the start of each single instance elsewhere, if
-/// only a timeout decides that start.
+/// Returns the worst-case failover time of each single-instance service, counted from when the cluster has quorum
+/// without the lost node. Leaves out services that wait for fencing or an operator, and their dependents.
 #[must_use]
 pub fn failover_times(catalog: &Catalog) -> BTreeMap<ServiceName, Duration> {
     let order = dependency_order(catalog, &catalog.levels());
@@ -56,7 +58,7 @@ pub fn failover_times(catalog: &Catalog) -> BTreeMap<ServiceName, Duration> {
     times
 }
 
-/// Returns the longest time that each service with fencing and its dependents have to stop on a lost node. No device acts before that.
+/// Returns, for each service with fencing, the time in which a lost node may stop it before a device fences the node.
 #[must_use]
 pub fn fence_waits(catalog: &Catalog) -> BTreeMap<ServiceName, Duration> {
     let order = dependency_order(catalog, &catalog.levels());
@@ -102,10 +104,10 @@ impl Primary {
             let name = &shift.slot.service;
             let current_obstacle = || self.group_obstacle(name).filter(|_| question.catalog.is_none());
             if let Some(reason) = future.group_obstacle(name).or_else(current_obstacle) {
-                let stays =
+                let is_unmoved =
                     shift.from.clone().is_some_and(|node| future.goal.units.contains(&(shift.slot.clone(), node)));
                 shift.reason =
-                    format!("it starts nowhere while {reason}{}", if stays { ", so its group stays" } else { "" });
+                    format!("it starts nowhere while {reason}{}", if is_unmoved { ", so its group stays" } else { "" });
                 shift.to.take_if(|_| question.catalog.is_none());
             } else if let Some(node) = shift.to.as_ref().filter(|node| self.lacks_programs(name, node)) {
                 let separator = if shift.reason.is_empty() { "" } else { "; " };
@@ -116,7 +118,7 @@ impl Primary {
             self.drop_troubled_sites(&mut shifts);
         }
         for shift in shifts.iter_mut().filter(|shift| shift.to.is_none()) {
-            // A move may be under way.
+            // A move may be under way, so name the node on which the instance really runs.
             let is_live = |node: &&NodeName| self.is_live_on(&shift.slot, node);
             if !self.is_rolling(&shift.slot.service) && shift.from.as_ref().is_some_and(|node| !is_live(&node)) {
                 shift.from = self.members.keys().find(is_live).or(shift.from.as_ref()).cloned();
@@ -129,7 +131,7 @@ impl Primary {
             }
         }
         let rollouts = if question.catalog.is_some() { future.find_rollouts() } else { self.rollouts.clone() };
-        // A version that fails soon after each start halts its rolling change only between its starts.
+        // A version that fails soon after each start is in `halted` only while it is down, so check `failures` too.
         let is_halted = |name: &ServiceName| rollouts.halted.contains_key(name) || rollouts.failures.contains_key(name);
         for shift in shifts.iter_mut().filter(|entry| is_halted(&entry.slot.service)) {
             let stays = |node: &NodeName| {
@@ -147,7 +149,7 @@ impl Primary {
         shifts
     }
 
-    /// Returns the goal after the stops of the instances that lose their places. Their groups may move only then.
+    /// Returns the placement after the unplaced instances have stopped. Their groups may move only then.
     fn final_goal(&self) -> Goal {
         let mut facts = PlacementFacts { immobile: BTreeMap::new(), ..self.facts() };
         loop {
@@ -164,8 +166,7 @@ impl Primary {
         self.catalog.services.get(name).is_some_and(|service| service.has_rolling_changes())
     }
 
-    /// Returns a text that names the instance whose end a start would wait for, unless an orderly stop ends that
-    /// instance.
+    /// Returns the sentence that says which instance a start would wait for; none if an orderly stop ends the wait.
     fn start_condition(&self, slot: &Slot, node: &NodeName) -> Option<String> {
         let service = self.service_of(slot)?;
         let is_in_group = |other: &Slot| {
@@ -186,7 +187,7 @@ impl Primary {
         })
     }
 
-    /// Returns a goal in which the instances that have yet to leave these nodes, or to reach them, have not moved.
+    /// Undoes the planned moves from or to these nodes that have not happened yet, so that the forecast lists them.
     fn before_moves(&self, mut goal: Goal, nodes: &BTreeSet<NodeName>) -> Goal {
         for (unit, node) in self.reported_units().filter(|(unit, _)| unit.state.is_live()) {
             let is_awaited = |(slot, at): &(Slot, NodeName)| {
@@ -201,7 +202,7 @@ impl Primary {
         goal
     }
 
-    /// Returns the proof that an instance needs after the loss of its node; empty if it needs none.
+    /// Returns the sentence that says what the failover from a lost node waits for; empty if only for a timeout.
     fn failover_condition(&self, slot: &Slot, node: &NodeName) -> String {
         let mut group = self.service_of(slot).into_iter().flat_map(|definition| self.catalog.group_chain(definition));
         let level = self.service_of(slot).map_or(0, |service| service.level);
@@ -218,13 +219,13 @@ impl Primary {
             duty.kind != DutyKind::Timed && (*other == slot || duty.holder.name == *node && is_in_group)
         };
         let duties = &self.catalog.fencing.duties;
+        let ends_by_fencing = |slot: &Slot, duty: &Duty| {
+            duty.kind == DutyKind::Fencing && (self.would_fence(node) || self.expiry(slot, duty).is_some())
+        };
         let awaited = duties.iter().filter(is_awaited);
+        // A duty that only an operator can end decides first, and then the instance's own duty.
         match awaited.max_by_key(|(other, duty)| (duty.kind != DutyKind::Fencing, *other == slot)) {
-            Some((slot, duty))
-                if duty.kind == DutyKind::Fencing && (self.would_fence(node) || self.expiry(slot, duty).is_some()) =>
-            {
-                format!("after {node} is fenced")
-            }
+            Some((slot, duty)) if ends_by_fencing(slot, duty) => format!("after {node} is fenced"),
             None if !is_manual => {
                 let waits = |dependency: &&ServiceName| {
                     let duty = duties.get(&Slot { service: (*dependency).clone(), index: 0 });
@@ -237,7 +238,7 @@ impl Primary {
         }
     }
 
-    /// Returns the instances that restart on their nodes although their definitions stay, or whose restart must wait or cannot succeed.
+    /// Returns the instances that restart in place with an unchanged definition, or whose restart must wait or fails.
     fn forecast_restarts(mut self, has_transition: bool) -> Vec<Shift> {
         let services = self
             .catalog
@@ -285,7 +286,7 @@ impl Primary {
     }
 }
 
-/// Returns the differences between two goals.
+/// Returns the moves, starts and stops that lead from one placement to another.
 fn goal_diff(current: &Goal, future: &Goal, catalog: &Catalog) -> Vec<Shift> {
     let mut shifts = Vec::new();
     let mut added: BTreeSet<&(Slot, NodeName)> = future.units.difference(&current.units).collect();
@@ -325,7 +326,7 @@ fn goal_diff(current: &Goal, future: &Goal, catalog: &Catalog) -> Vec<Shift> {
 }
 
 pub(super) fn obstacles_text(obstacles: &[(NodeName, Obstacle)]) -> String {
-    // A missing ticket is the same obstacle on every node.
+    // A missing ticket (the right of this site to run the service) affects every node, so name it once.
     if let [(_, ticket @ Obstacle::Ticket(_)), others @ ..] = obstacles
         && others.iter().all(|(_, other)| other == ticket)
     {

@@ -1,4 +1,6 @@
 //! Finds running services that could not start again until an operator acts. They are never stopped for a move (U9).
+//! The cause is a possible second copy: a *probe*, the check whether a resource is active on a node, fails there or has
+//! found a copy that does not stop, or the node is an absent *suspect* on which the resource may be active.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
@@ -33,7 +35,7 @@ impl Primary {
         reasons
     }
 
-    /// Returns a member on which an instance of a service is ready.
+    /// Returns a node on which an instance of a service is ready.
     pub(super) fn ready_node(&self, name: &ServiceName) -> Option<&NodeName> {
         let slot = |index| Slot { service: name.clone(), index };
         self.members.iter().find_map(|(node, member)| {
@@ -48,7 +50,7 @@ impl Primary {
             .find_map(|(other, reason)| self.catalog.is_same_or_later_member(other, name).then_some(reason))
     }
 
-    /// Returns the reason why a service would stay down after these stops: it, or a service that it needs, could not start again.
+    /// Returns the reason why a service would stay down after these stops: it or a requirement could not start again.
     pub(super) fn obstacle_after_stops(&self, name: &ServiceName, stops: &Units) -> Option<String> {
         let mut reasons = self.blocked_resources();
         reasons.retain(|other, _| of_service(stops, other).next().is_some());
@@ -69,7 +71,6 @@ impl Primary {
         self.restart_obstacle(self.first_in_group(name)?)
     }
 
-    /// Returns the first member of the group of a service.
     pub(super) fn first_in_group(&self, name: &ServiceName) -> Option<&ServiceName> {
         Some(&self.catalog.first_member(self.catalog.services.get(name)?)?.name)
     }

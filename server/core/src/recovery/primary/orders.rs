@@ -1,4 +1,6 @@
-//! Computes the orders of the primary: which instances each member must run, start and stop now.
+//! Computes the orders of the primary: which instances each member must run, start and stop now. A *unit* is an
+//! instance on a node. A *group* is a chain of services placed `with` each other. A *stray* is a copy that was found
+//! running, for example by a *probe*. A *ticket* is the right of this site to run a service.
 
 use alloc::{
     boxed::Box,
@@ -64,21 +66,21 @@ impl Primary {
                         && service.and_then(|definition| definition.placement.with.as_ref()).is_none_or(runs_here)
                 }
             };
-            // A stray group is adopted as a whole, so all probes come first.
+            // A stray group is adopted as a whole, so a stray keeps running until all probes are done.
             let is_stray = unit.safety.is_stray && unit.state == UnitState::Starting;
-            // Finished tasks are not needed any more.
+            let awaits_adoption = is_stray && (self.probes.is_under_way(node) || self.may_adopt(&unit.slot.service));
+            let is_satisfied = |dependency: &ServiceName| {
+                self.is_available(dependency, node, &ending)
+                    || of_service(&self.catalog.unsupervised, dependency).any(|kept| !ending.contains(kept))
+                    || is_stray && runs_here(dependency)
+                    || service.is_some_and(|service| self.is_available_remotely(dependency, service, node, &ending))
+            };
             let stays = self.catalog.is_maintained(&unit.slot.service, node)
-                || is_stray && (self.probes.is_under_way(node) || self.may_adopt(&unit.slot.service))
+                || awaits_adoption
                 || is_wanted
                     && !self.restarts.contains(&unit_at)
                     && !self.catalog.is_finished(&unit.slot, node)
-                    && required.all(|dependency| {
-                        self.is_available(dependency, node, &ending)
-                            || of_service(&self.catalog.unsupervised, dependency).any(|kept| !ending.contains(kept))
-                            || is_stray && runs_here(dependency)
-                            || service
-                                .is_some_and(|service| self.is_available_remotely(dependency, service, node, &ending))
-                    });
+                    && required.all(is_satisfied);
             if !stays {
                 ending.insert(unit_at);
             }
@@ -133,11 +135,11 @@ impl Primary {
                 Some(service) => {
                     let level = own_levels.entry(&service.name).or_default();
                     *level = unit.level.max(*level);
-                    // While another stop has failed, the instance itself may wait for ever.
+                    // While another stop has failed, this instance may wait for ever, so it is no barrier then.
                     if service.level > 0 && pins.is_empty() {
                         barrier = barrier.max(Some(unit.level));
                     }
-                    // An old instance may have dependencies that its new definition lacks.
+                    // An old instance may have dependencies that its new definition lacks, so use its own version.
                     for dependency in service.dependencies() {
                         dependent_levels
                             .entry(dependency)
@@ -161,7 +163,7 @@ impl Primary {
         StopPlan { units, dependent_levels, pins, max_level, barrier }
     }
 
-    /// Returns the earlier members of the group of an instance according to its duty, whatever the definitions say now.
+    /// Returns the services before an instance in its group, as recorded at its start, whatever the catalog says now.
     fn recorded_members<'a>(
         &'a self,
         slot: &'a Slot,
@@ -196,10 +198,10 @@ impl Primary {
                     .into_iter()
                     .flat_map(|service| self.catalog.group_chain(service))
                     .map(|definition| &definition.name);
-                // Another site waits only as long as the ticket specifies.
-                let stays = |name: &&ServiceName| **name != unit.slot.service && !self.lacks_ticket(name);
+                // Another site waits only as long as the ticket specifies, so a service without it must stop.
+                let must_stay = |name: &&ServiceName| **name != unit.slot.service && !self.lacks_ticket(name);
                 pins.extend(
-                    members.chain(self.recorded_members(&unit.slot, node)).filter(stays).map(|name| (name, node)),
+                    members.chain(self.recorded_members(&unit.slot, node)).filter(must_stay).map(|name| (name, node)),
                 );
             }
         }
@@ -227,7 +229,6 @@ impl Primary {
             && self.epoch >= self.least_epoch
     }
 
-    /// Returns the current orders for a member.
     pub(super) fn orders_for(&self, node: &NodeName, plan: &StopPlan<'_>, stop_time: Duration) -> Orders {
         let member = &self.members[node];
         let mut units = Vec::new();
@@ -270,7 +271,7 @@ impl Primary {
             let Some(service) = service.filter(|_| !live && !is_over) else { continue };
             // Instances with an old definition stop first.
             let waits = plan.dependent_levels.contains_key(&slot.service);
-            // Failures are remembered while the instance waits.
+            // A failed instance gets an order even if it may not start, so that its member keeps the failure count.
             let has_failures = member.units.get(slot).is_some_and(|unit| unit.tries > 0 && self.is_current(unit));
             let is_maintained = self.catalog.is_maintained(&slot.service, node);
             let start =
@@ -353,7 +354,7 @@ impl Primary {
     /// Returns the messages that send orders to a member, unless the same orders were already sent.
     pub(super) fn send(&mut self, node: &NodeName, orders: Orders) -> Outbox {
         let Some(member) = self.members.get_mut(node) else { return Outbox::new() };
-        // Orders name a probe without its version.
+        // Orders name a probe without its version, so equal orders are sent again if that definition has changed.
         let is_known = |name: &ServiceName| {
             self.catalog
                 .services

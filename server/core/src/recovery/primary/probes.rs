@@ -1,5 +1,6 @@
-//! Probes at the primary: a resource starts only when all members have checked whether it already runs, and no stray
-//! copy is left.
+//! Probes at the primary. A *probe* checks whether a resource, such as a mount, is already active on a node, and a copy
+//! that it finds is a *stray*. A resource starts only when all members have probed it, and no stray is left. A
+//! *suspect* is a durable (resource, node) entry which says that the resource may be active there.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
@@ -22,14 +23,13 @@ use crate::{
     wire::{UnitReport, UnitState},
 };
 
-/// The probes of all members.
 #[derive(Clone, Hash, Debug, Default)]
 pub(super) struct Probes {
     /// The services that each member probes.
     pub orders: BTreeMap<NodeName, Vec<ServiceName>>,
     /// For each service that is not probed everywhere, a member whose result is missing.
     missing: BTreeMap<ServiceName, NodeName>,
-    /// For the first member of a group with fencing, a member of that group whose probe is under way.
+    /// For the first service of a group with fencing, a service of that group whose probe is under way.
     groups: BTreeMap<ServiceName, ServiceName>,
     /// The members whose probes are not all done.
     busy: BTreeSet<NodeName>,
@@ -65,7 +65,6 @@ impl Primary {
         self.probes.strays = strays.map(|(unit, node)| (unit.slot.clone(), node.clone())).collect();
     }
 
-    /// Determines the probes.
     pub(super) fn update_probes(&mut self) {
         self.rechecks.extend(self.catalog.fencing.unprobed.iter().cloned());
         self.probes = Probes { strays: core::mem::take(&mut self.probes.strays), ..self.find_probes() };
@@ -158,7 +157,7 @@ impl Primary {
             let is_new = member.safety.as_ref().is_some_and(|safety| safety.is_new);
             let services = if is_new { &self.services_to_probe(true) } else { &services };
             let Some(safety) = member.safety.as_ref().filter(|_| !services.is_empty()) else { continue };
-            // Agents on one machine would find each other's resources.
+            // Agents on one machine would find each other's resources, so they do not probe. Machine 0 is unknown.
             if safety.machine != 0 && machines[&safety.machine] > 1 {
                 probes.clean.extend(self.catalog.fencing.suspects.iter().filter(|(_, at)| at == node).cloned());
             } else {
@@ -184,7 +183,7 @@ impl Primary {
         let outdated: Vec<_> = member.units.values().filter(|unit| self.has_lost_resource(unit)).collect();
         for service in services.iter().filter(|service| !self.is_exempt(&service.name, node)) {
             let (name, pair) = (&service.name, (service.name.clone(), node.clone()));
-            // The probe would mistake the resource of another service for its own, and stop it.
+            // Skip a probe that would mistake the resource of another service for its own, and stop it.
             if service.resource.probe_target.and_then(|target| owners.get(&target)).is_some_and(|owner| *owner != name)
             {
                 probes.clean.insert(pair);
@@ -229,7 +228,7 @@ impl Primary {
             || self.conflicts(service, &slot, node).any(|old| old.duty.holder.name == *node)
     }
 
-    /// Returns the first member of the group of a service with fencing, which represents the group.
+    /// Returns the first service of the group, which represents it; none unless `name` requires fencing.
     fn first_fenced_member(&self, name: &ServiceName) -> Option<&ServiceName> {
         let service = self.catalog.services.get(name).filter(|service| self.catalog.requires_fencing(service))?;
         Some(&self.catalog.first_member(service)?.name)
@@ -246,8 +245,8 @@ impl Primary {
         self.safety_of(node).is_some_and(|safety| safety.not_installed.contains(name))
     }
 
-    /// Returns whether a stray resource may yet be adopted with its group. It is ready nowhere, and the place of the group is still
-    /// open: not all members have probed it, or its record of maintenance names the former node.
+    /// Returns whether a stray may yet be adopted with its group. It is ready nowhere, and the place of the group is
+    /// still open: not all members have probed it, or its record of maintenance names the former node.
     pub(super) fn may_adopt(&self, name: &ServiceName) -> bool {
         self.first_in_group(name).is_some_and(|first| {
             self.probes.groups.contains_key(first)
@@ -255,7 +254,7 @@ impl Primary {
         }) && self.ready_node(name).is_none()
     }
 
-    /// Makes a stray resource stay on its node, unless the instance runs elsewhere already. With fencing, its group follows.
+    /// Keeps a stray on its node, unless the instance runs elsewhere already. With fencing, its group follows.
     pub(super) fn prefer_strays(&self, facts: &mut PlacementFacts) {
         let slots: BTreeSet<&Slot> = self.probes.strays.iter().map(|(slot, _)| slot).collect();
         for slot in slots {

@@ -1,5 +1,5 @@
-//! Derives records for the cluster database from the members' reports: finished tasks, instances that run in
-//! maintenance, and tickets that need a proof.
+//! Derives records for the cluster database from the members' reports: finished tasks (run-once services), instances
+//! that run in maintenance, and tickets that no timeout frees (see `ticket_records`).
 
 use super::{MemberRecord, Primary};
 use crate::{
@@ -24,7 +24,7 @@ impl Primary {
             .or_else(maintenance)
     }
 
-    /// Returns an instance that runs in maintenance without a record, or a record without such an instance.
+    /// Returns an instance in maintenance that lacks its record (true), or a record without such an instance (false).
     fn maintenance_record_change(&self) -> Option<((Slot, NodeName), bool)> {
         if self.catalog.maintained.is_empty() && self.catalog.unsupervised.is_empty() {
             return None;
@@ -39,8 +39,8 @@ impl Primary {
         let mut running =
             units.filter(|(slot, node)| runs_on(slot, node)).map(|(slot, node)| (slot.clone(), node.clone()));
         let unrecorded = running.find(|unit| !self.catalog.unsupervised.contains(unit));
-        // An earlier report may have crossed the order to keep running. The member would then outlast its right and its
-        // watchdog (F7).
+        // An earlier report may have crossed the order to keep running, and the instance would outlast quorum and its
+        // watchdog. So only a report for the current catalog ends a record (F7).
         let knows_catalog = |member: &MemberRecord| {
             member.has_reported
                 && member.safety.as_ref().is_none_or(|safety| safety.maintenance_revision == self.catalog.revision)
@@ -50,7 +50,7 @@ impl Primary {
             self.catalog.is_maintained(&slot.service, node)
                 && matches!(state, Some(UnitState::Starting | UnitState::Frozen))
         };
-        // The operator of a node in maintenance may mount its storage again by hand (F1).
+        // The operator of a node in maintenance may mount its storage again by hand, so its record stays (F1).
         let is_reserved = |slot: &Slot, node: &NodeName| {
             let service = self.service_of(slot).filter(|definition| definition.is_single());
             self.catalog.maintained.contains_key(&Scope::Node(node.clone()))

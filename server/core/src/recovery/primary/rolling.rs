@@ -1,4 +1,5 @@
-//! Rolling changes (U8). New definitions, restarts, drains and failbacks take one ready instance of a service at a time.
+//! Rolling changes (U8). New definitions, restarts, drains and failbacks take one ready instance of a service at a
+//! time. That instance has its *turn*, and the others are *queued*. A change *halts* when a changed instance fails.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
@@ -15,7 +16,6 @@ use crate::{
     wire::{UnitReport, UnitState},
 };
 
-/// The state of all rolling changes.
 #[derive(Clone, Hash, Debug, Default)]
 pub struct Rollouts {
     /// Ready instances that keep running until their turn.
@@ -29,12 +29,12 @@ pub struct Rollouts {
     turns: Units,
 }
 
-/// Instances that a queued dependent requires, by service and node, with the instance at which the dependent's change
-/// has halted.
+/// Instances that must not take their turn, because a queued dependent requires them, by service and node. The value is
+/// the instance at which the dependent's change has halted; none while that change goes on.
 type Holds<'a> = BTreeMap<(&'a ServiceName, NodeName), Option<Slot>>;
 
 impl Rollouts {
-    /// Returns whether an instance of the goal waits for a queued instance.
+    /// Returns whether a planned instance waits for a queued instance.
     pub fn delays(&self, service: &Service, slot: &Slot, node: &NodeName) -> bool {
         match service.is_exclusive() {
             true => {
@@ -62,13 +62,13 @@ impl Primary {
         let rolling = self.order.iter().filter(|definition| definition.has_rolling_changes());
         let mut order: Vec<_> =
             rolling.filter_map(|definition| Some((definition, reports.get(&definition.name)?))).collect();
-        // Old instances may have requirements that their new definition lacks.
+        // Old instances may have requirements that their new definition lacks, so sort by the higher level.
         order.sort_by_cached_key(|(definition, units)| {
             let old = units.iter().filter(|(unit, _)| !self.is_current(unit));
             old.map(|(unit, _)| unit.level).fold(self.level_of(&definition.name), u32::max)
         });
         for (service, units) in order.into_iter().rev() {
-            // A new version must not get ahead of the new version of an earlier member.
+            // A new version must not get ahead of the new version of an earlier service in its group.
             let is_on_probation = |earlier: &Service| {
                 let earlier_units = reports.get(&earlier.name).into_iter().flatten();
                 let mut ready =
@@ -119,7 +119,7 @@ impl Primary {
         for (unit, node) in units {
             let at = (unit.slot.clone(), (*node).clone());
             let failure = rollouts.halted.get(&service.name).cloned();
-            // An instance that moves may need its requirement to move first.
+            // An instance that moves may need its requirement to move first, so it blocks that only after a failure.
             let has_failure = || {
                 units.iter().any(|(other, at)| {
                     other.state != UnitState::Ready

@@ -1,4 +1,4 @@
-//! The order of starts after the admission of a service: in moves, in drains, and after a proof (R1, U6).
+//! The order of starts after the admission of a service: in moves, in drains, and after fencing (R1, U6).
 
 use alloc::{format, string::String};
 
@@ -31,7 +31,7 @@ impl Primary {
         self.catalog.storage_of(service).any(|storage| !self.is_available(storage, node, ending))
     }
 
-    /// Returns the instances that must leave their nodes, and the instances on lost nodes that need a proof.
+    /// Returns the instances that must leave their nodes, and the instances on lost nodes not known to have ended.
     pub(super) fn find_misplaced(&self) -> Units {
         let live = self.reported_units().filter(|(unit, _)| unit.state.is_live());
         let live = live.map(|(unit, node)| (unit.slot.clone(), node.clone()));
@@ -55,7 +55,7 @@ impl Primary {
                     self.catalog.share_a_node(service, other) && self.catalog.requires_fencing(other)
                 })
         };
-        // An instance that started while its service was `every_member` holds no name.
+        // An instance that started while its service was `every_member` holds no lock, so it must stop first.
         let is_nameless = |(slot, at): &&(Slot, NodeName)| {
             let is_old =
                 |unit: &UnitReport| unit.token.is_none() && !unit.safety.is_stray && unit.version != service.version;

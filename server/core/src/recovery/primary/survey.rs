@@ -1,4 +1,5 @@
-//! The survey of a site: which tickets its processes use, and whether the services of each ticket work (H10).
+//! The survey of a site: which tickets its processes use, and whether the services of each ticket work (H10). A
+//! *ticket* is the right, given by the cluster above, to run a set of services in this site.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
@@ -74,14 +75,14 @@ impl Primary {
 
     /// Notes the tickets under which a process may run.
     fn find_processes(&self, now: Instant, has_name: impl Fn(&ServiceName) -> bool, survey: &mut SiteSurvey) {
-        // A node that was lost before this grant may have run any service, also one that is not defined any more.
+        // A node lost before this primary began may have run any service, so no ticket is free for the first moments.
         let is_recent = |time: Instant| now.since(time) < LossTimes::LOCAL.ttl;
         survey.has_unknown_process = is_recent(self.started_at);
         let starts = self.unconfirmed_starts.iter().filter(|(_, time)| is_recent(**time));
         survey.in_use.extend(starts.map(|(ticket, _)| ticket.clone()));
         for member in self.members.values() {
             for unit in member.units.values().filter(|unit| unit.state != UnitState::Failed) {
-                // The current definitions may give the instance another ticket, or the ticket of its group.
+                // The current definitions may give the instance another ticket, or that of its group, so both count.
                 let defined = self.defined_ticket(&unit.slot);
                 for ticket in self.reported_ticket(unit).into_iter().chain(defined.filter(|_| unit.state.is_live())) {
                     survey.in_use.insert(ticket.clone());

@@ -1,8 +1,10 @@
 //! Records of the tickets that no timeout frees: tickets with a failed stop, with required fencing, or with manual
 //! failover (H3, H10).
 //!
-//! A cluster of clusters has no duties, and keeps these records in `Catalog::kept`. While a ticket has a record, it
-//! starts in no other site. A report of the site or a confirmation by an operator ends the record.
+//! In a cluster of clusters each member is a site, represented by its *seat*, and each service is a *ticket*: the right
+//! to run a set of services in one site. A *record* is a (ticket, site) entry in `Catalog::unsupervised`, and says that
+//! the services may still run there. While a ticket has a record, it starts in no other site. A report of the site or a
+//! confirmation by an operator ends the record.
 
 use alloc::{format, string::String};
 
@@ -22,7 +24,7 @@ impl Primary {
         self.safety_of(site)?.site.as_deref()
     }
 
-    /// Returns the origin of a record that begins now.
+    /// Returns the site id and catalog revision for a record that begins now; none outside a cluster of clusters.
     pub(super) fn origin(&self, site: &NodeName) -> Option<TicketOrigin> {
         let safety = self.safety_of(site).filter(|_| self.is_seat)?;
         Some(TicketOrigin { site_id: safety.identity.id, revision: self.catalog.revision })
@@ -79,7 +81,7 @@ impl Primary {
         })
     }
 
-    /// Returns whether the record of a ticket stays. A site that has restarted must first have found what is left running.
+    /// Returns whether a ticket's record stays. A site that has restarted must first have found what is left running.
     pub(super) fn keeps_record(&self, slot: &Slot, site: &NodeName) -> bool {
         let is_ready = self.unit(slot, site).is_some_and(|unit| unit.state == UnitState::Ready);
         let is_in_doubt =
@@ -89,14 +91,14 @@ impl Primary {
             || self.site_state(site).is_some_and(|state| !self.has_placement() || is_in_doubt(state))
     }
 
-    /// Returns whether an entry of `Catalog::kept` is only the record of a ticket, and stands for no maintenance.
+    /// Returns whether an entry of `Catalog::unsupervised` only records a ticket, and stands for no maintenance.
     pub(super) fn is_ticket_record(&self, (slot, site): &(Slot, NodeName)) -> bool {
         self.is_seat
             && !self.catalog.is_maintained(&slot.service, site)
             && self.unit(slot, site).is_none_or(|unit| !unit.in_maintenance)
     }
 
-    /// Adds the records that leave placement a choice. A manual ticket prefers the site of its record, which has the latest data.
+    /// Adds the records that do not pin their ticket. A manual ticket prefers that site, which has the latest data.
     pub(super) fn add_record_facts(&self, facts: &mut PlacementFacts) {
         for record @ (slot, site) in self.catalog.unsupervised.iter().filter(|record| self.is_ticket_record(record)) {
             let (is_member, is_manual) = (self.members.contains_key(site), self.is_manual(slot));

@@ -1,5 +1,5 @@
-//! Tickets at the primary. The primary of a site acts on the tickets that the site holds; the primary of the cluster
-//! above places them.
+//! Tickets at the primary. A *ticket* is the right to run a set of services in one site. The site's primary acts on the
+//! tickets that it holds. The cluster above, in which a *seat* represents each site, places them like services.
 
 use alloc::{collections::BTreeSet, format};
 
@@ -82,7 +82,7 @@ impl Primary {
                 let key = (name.clone(), node.clone());
                 let unit =
                     member.units.get(&Slot { service: name.clone(), index: 0 }).filter(|unit| unit.state.is_live());
-                // A ticket that has to restart is placed anew, and its plan must say so.
+                // Only a ticket that keeps running ignores obstacles: one that has to restart is placed anew.
                 let (is_there, runs_on) = (unit.is_some(), unit.is_some_and(|unit| self.is_current(unit)));
                 facts
                     .site_obstacles
@@ -94,7 +94,7 @@ impl Primary {
         }
     }
 
-    /// Removes the target from each forecast move of a ticket to a site where its services would not work.
+    /// Turns each forecast move of a ticket into a stop, if its services would not work in the target site.
     pub(super) fn drop_troubled_sites(&self, shifts: &mut [Shift]) {
         for shift in shifts {
             let trouble = |site: &NodeName| {

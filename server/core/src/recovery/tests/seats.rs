@@ -1,4 +1,4 @@
-//! Tests of seats that move from one machine of their site to another.
+//! Tests in which a site's seat, its node in the cluster above, moves from one machine to another.
 
 use super::*;
 use crate::coordination::Holdings;

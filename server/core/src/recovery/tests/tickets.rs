@@ -1,4 +1,4 @@
-//! Tests of services that need a ticket of the cluster above.
+//! Tests of services that need a ticket: the right, given by the cluster above, to run them in this site.
 
 use super::*;
 use crate::{

@@ -1,5 +1,6 @@
-//! The tickets of one seat. The holder turns the orders of the cluster above into names and rights in its site, and the
-//! state of the site's services into facts for the seat.
+//! The tickets of one seat. A *ticket* is the right to run a set of services in one site. The *seat*, the site's node
+//! in the cluster above, runs each ticket like a process. The holder turns its orders into *names* (entries in the
+//! site's coordination layer) and *rights* (deadlines), and the *survey* of the site's services into process events.
 
 use alloc::{collections::BTreeMap, format, string::String, sync::Arc, vec::Vec};
 
@@ -53,7 +54,6 @@ pub enum TicketName<'a> {
 #[derive(Clone, Debug, Default)]
 pub struct TicketHolder {
     tickets: BTreeMap<Slot, Ticket>,
-    /// The last survey.
     survey: Option<SiteSurvey>,
     /// The tickets that have left this site after a failure, and have not been ready here since.
     failures: BTreeMap<ServiceName, Failure>,
@@ -68,7 +68,7 @@ struct Ticket {
     until: Option<Instant>,
     /// Whether that end is a guess, because an earlier seat has started the run.
     is_inherited: bool,
-    /// The last health fact that was sent to the seat.
+    /// The last event that was sent to the seat, so that it is not repeated.
     health: Option<ProcessEventKind>,
     /// The time since which one of the ticket's services has had no node.
     unplaced_since: Option<Instant>,
@@ -111,7 +111,7 @@ impl Ticket {
     }
 }
 
-/// Returns the trouble of all tickets in a site that shuts down. They move while the site can still report their end.
+/// Returns the problem of all tickets in a site that shuts down. They move while the site can still report their end.
 fn shutdown_trouble(survey: &SiteSurvey) -> Option<(Trouble, String)> {
     survey.shuts_down.then(|| (Trouble::NoNode, String::from("the site shuts down")))
 }
@@ -186,7 +186,8 @@ impl TicketHolder {
         }
     }
 
-    /// Begins the tickets whose right lasts, and ends the others. Returns the tickets that have lapsed.
+    /// Activates the waiting tickets whose right lasts, and ends those whose right expires. Returns the tickets that
+    /// have lapsed.
     pub fn check_rights(&mut self, now: Instant) -> Vec<ServiceName> {
         let mut lapsed = Vec::new();
         for (slot, ticket) in &mut self.tickets {
@@ -218,7 +219,7 @@ impl TicketHolder {
                 (Stage::Lapsed, _) if is_free => Some(ProcessEventKind::RightExpired),
                 (Stage::Ending | Stage::Lapsed, _) if failed_stop.is_some() => failed_stop.map(ProcessEventKind::Stuck),
                 (Stage::Held, _) if failed_stop.is_some() => failed_stop.map(ProcessEventKind::Degraded),
-                // The next primary of the cluster above may not know that the ticket ends.
+                // The next primary of the cluster above may not know that the ticket ends, so it must not look ready.
                 (Stage::Ending, _) => {
                     Some(ProcessEventKind::Degraded(String::from("its services have not stopped yet")))
                 }
@@ -238,7 +239,7 @@ impl TicketHolder {
                 ticket.health = Some(kind.clone());
                 self.facts.push(ProcessEvent { slot: slot.clone(), run: ticket.run.run, kind });
             }
-            // A service without a readiness check is ready for a moment at each start.
+            // A service without a readiness check is ready for a moment at each start, so failures clear after a delay.
             let is_ready = ticket.stage == Stage::Held && services.is_some_and(|services| services.is_ready);
             ticket.ready_since = ticket.ready_since.or(Some(now)).filter(|_| is_ready);
             if ticket.ready_since.is_some_and(|since| now.since(since) >= FAILURE_RESET_TIME) {
@@ -251,7 +252,7 @@ impl TicketHolder {
         self.survey = Some(survey);
     }
 
-    /// Returns the facts for the seat since the last call.
+    /// Returns the events for the seat since the last call.
     pub fn take_facts(&mut self) -> Vec<ProcessEvent> {
         core::mem::take(&mut self.facts)
     }

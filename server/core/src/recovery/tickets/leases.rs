@@ -1,4 +1,7 @@
-//! The lease of a ticket, from the seat down to each member (H3).
+//! The lease of a ticket, from the seat down to each member (H3). A *ticket* is the right to run a set of services in
+//! one site. The cluster above models it as a service, so it has a `ServiceName`. The *seat* is the site's node in that
+//! cluster, the *primary* leads the site, and a *runner* is an instance's parent process. A *right* is a deadline on
+//! the local clock; a *lease* is the same as time left, so that it can be sent to another node.
 //!
 //! ```text
 //!   cluster above --right--> seat --rights--> primary <---request with the member's time-- member --deadline--> runner
@@ -32,8 +35,7 @@ pub struct TicketRight {
 /// The ticket rights that a node knows.
 pub type TicketRights = BTreeMap<ServiceName, TicketRight>;
 
-/// Returns the valid rights as leases for a member. Each is 1/32 shorter, for clocks that differ by 1 % in each
-/// direction.
+/// Converts the unexpired rights to leases. Each is 1/32 shorter, for clocks that differ by 1 % in each direction.
 pub fn leases(rights: &TicketRights, now: Instant) -> Vec<TicketLease> {
     let shortened = |span: Duration| span.saturating_sub(span / 32);
     let lease = |(ticket, right): (&ServiceName, &TicketRight)| TicketLease {
@@ -45,13 +47,12 @@ pub fn leases(rights: &TicketRights, now: Instant) -> Vec<TicketLease> {
     rights.iter().filter(|(_, right)| right.until > now).map(lease).collect()
 }
 
-/// The leases of a member.
+/// The leases that a member has received, converted to rights on its own clock.
 #[derive(Clone, Hash, Debug, Default)]
 pub struct Leases {
     rights: TicketRights,
     /// Time of the last request to the primary.
     last_request: Instant,
-    /// Whether a request is due now.
     is_due: bool,
 }
 
@@ -72,7 +73,7 @@ impl Leases {
         core::mem::take(&mut self.is_due)
     }
 
-    /// Handles the response to the request that was sent at `asked`.
+    /// Handles the response to the request that was sent at `sent_at`.
     pub fn on_response(&mut self, sent_at: Instant, leases: Vec<TicketLease>) {
         let from = sent_at.min(self.last_request);
         for TicketLease { ticket, left, stop_within, token } in leases {
@@ -80,12 +81,12 @@ impl Leases {
         }
     }
 
-    /// Returns the latest start time of a service, if it needs a ticket.
+    /// Returns the latest time at which a service may start; none if it needs no ticket.
     pub fn latest_start(&self, service: &Service) -> Option<Instant> {
         Some(self.right(service.ticket.as_ref()?).until.min(self.deadline(service)?))
     }
 
-    /// Returns when a service must begin to stop, if it needs a ticket.
+    /// Returns when a service must begin to stop, unless its lease is renewed; none if it needs no ticket.
     pub fn deadline(&self, service: &Service) -> Option<Instant> {
         let TicketRight { until, stop_within, .. } = self.right(service.ticket.as_ref()?);
         Some(until + stop_within - service.loss_timeout)
@@ -103,6 +104,7 @@ impl Leases {
         ticket.map(|ticket| ticket.nest(own)).or(own)
     }
 
+    /// Returns the right for a ticket. A missing right counts as expired long ago.
     fn right(&self, ticket: &ServiceName) -> TicketRight {
         self.rights.get(ticket).copied().unwrap_or_default()
     }

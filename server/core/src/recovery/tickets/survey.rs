@@ -1,4 +1,4 @@
-//! The state of a site's tickets, as the primary of the site sees it.
+//! The state of a site's tickets (its rights to run sets of services), as the primary of the site sees it.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
