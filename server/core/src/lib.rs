@@ -18,6 +18,8 @@
 //! The core never waits, opens, spawns or reads a clock. The crate is `no_std`, and the checks build it for a target
 //! without sockets and without a clock. [`Node::handle`] takes the time and an event, and returns effects. The same
 //! code runs in the agent and in the simulator.
+//!
+//! Codes such as Q7 in comments and test names are the invariants of `docs/internals/invariants.md`.
 
 #![no_std]
 

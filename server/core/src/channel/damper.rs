@@ -72,8 +72,8 @@ impl Damper {
         OUTAGE_CAP.max(self.min)
     }
 
-    /// Records the failure of a channel that was up since `up`. Of several channels on one network, only the last
-    /// counts. Returns the hold that would apply if the channel came back now.
+    /// Records the failure of a channel that was up since `up_since`. Of several channels on one network, only the
+    /// last counts. Returns the hold that would apply if the channel came back now.
     pub fn on_down(
         &mut self,
         now: Instant,

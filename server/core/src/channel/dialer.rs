@@ -116,7 +116,7 @@ impl Dialer {
         Some(target)
     }
 
-    /// Makes the addresses of `owner` due at once, because this peer was just heard of.
+    /// Makes the addresses of `peer` due at once, because it was just heard of.
     pub fn reset_backoff(&mut self, now: Instant, peer: &NodeName) {
         for target in self.targets.values_mut().filter(|target| target.peer.as_ref() == Some(peer)) {
             target.attempts = 0;

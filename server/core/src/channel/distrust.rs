@@ -1,13 +1,13 @@
 //! Self-distrust: a node whose own timers run late extends its timeouts before it reports peers as failed.
 //!
 //! After Lifeguard's local health multiplier (Dadgar, Phillips, Currey: "Lifeguard: SWIM-ing with situational
-//! awareness", 2017): a score from 0 to 8, and every limit is multiplied by one more than the score.
+//! awareness", 2017): the *level* of distrust is 0 to 8, and every timeout is multiplied by the level plus one.
 
 use crate::types::Duration;
 
-/// Highest score.
+/// Highest level of distrust.
 const MAX_LEVEL: u32 = 8;
-/// Number of punctual timers that lower the score by one.
+/// Number of punctual timers that lower the level by one.
 const PUNCTUAL_PER_LEVEL: u32 = 10;
 
 /// How far a node distrusts its own timers.
@@ -18,7 +18,7 @@ pub struct Distrust {
 }
 
 impl Distrust {
-    /// Records that a timer of the given period fired `late`. Returns whether the score rose.
+    /// Records that a timer of the given period fired `late`. Returns whether the level rose.
     pub fn on_timer(&mut self, late: Duration, period: Duration) -> bool {
         if late < period {
             self.punctual += 1;
@@ -35,12 +35,12 @@ impl Distrust {
         self.level > previous
     }
 
-    /// The score, 0 to 8.
+    /// The level of distrust, 0 to 8.
     pub fn level(self) -> u32 {
         self.level
     }
 
-    /// Returns a timeout, extended according to the score.
+    /// Returns a timeout, extended according to the level.
     pub fn extend(self, timeout: Duration) -> Duration {
         timeout * (self.level + 1)
     }

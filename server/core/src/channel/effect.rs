@@ -1,4 +1,4 @@
-//! Effects of channels.
+//! Effects of channels. A channel is *trusted* once it has stayed good for its *hold*, the delay of flap damping.
 
 use alloc::{string::String, sync::Arc, vec::Vec};
 
@@ -66,7 +66,7 @@ pub enum Effect {
         hello: Arc<Hello>,
         /// Its network; none when relayed.
         network: Option<Network>,
-        /// When the channel will be trusted if it stays good; never when relayed.
+        /// When the channel will be trusted if it stays good; none when relayed, since such a channel is never trusted.
         trusted_from: Option<Instant>,
     },
     /// A channel that was up is down.
@@ -154,7 +154,7 @@ pub enum Effect {
     Superseded,
     /// A peer that has quorum knows of a newer start of this node.
     Outdated {
-        /// The number of that start.
+        /// The boot count of that start.
         newest: u64,
     },
     /// A heartbeat that carries a lease or a lease vote was sent.
@@ -166,7 +166,7 @@ pub enum Effect {
         /// When the vote in the heartbeat ends.
         vote: Option<Instant>,
     },
-    /// A heartbeat brought a lease or a lease vote, each with its grant and the time until which it is certainly valid.
+    /// A heartbeat brought a lease or a lease vote, each with its epoch and the time until which it is certainly valid.
     LeaseReceived {
         /// The peer.
         peer: Identity,
@@ -184,7 +184,7 @@ pub enum Effect {
     Distrust {
         /// The delay.
         late: Duration,
-        /// The score now.
+        /// The new level of distrust, 0 to 8.
         level: u32,
     },
     /// A peer sent a frame that is invalid in the present state.

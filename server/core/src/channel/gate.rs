@@ -1,4 +1,7 @@
 //! The checks of the handshake, the same at both ends.
+//!
+//! A *start* is one run of an agent, numbered by its boot count. A *seat* is the node that represents a site in a
+//! cluster of sites. When it moves to another machine, it keeps its identity and gets a higher epoch.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
@@ -32,8 +35,8 @@ pub struct Gate {
     pub leaving: bool,
     /// Whether this node has quorum.
     pub has_quorum: bool,
-    /// The dialled addresses that come from the configuration. Any node may answer there, unless the address is that of a lost member,
-    /// whose name is given.
+    /// The dialled addresses that come from the configuration, each with the lost member that had it. Only that name is
+    /// accepted there; with `None`, any node is.
     pub seeds: BTreeMap<Address, Option<NodeName>>,
     /// The nodes to which links are needed.
     pub wanted: BTreeSet<NodeId>,
@@ -55,7 +58,7 @@ struct KnownStart {
 }
 
 impl Gate {
-    /// The gate of a node.
+    /// Creates the gate of a node that has no view yet.
     pub fn new(cluster: Arc<str>, me: Identity) -> Self {
         let (evicted, start, seats) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
         let (features_used, seeds, wanted, stored_starts) = <_>::default();
@@ -103,8 +106,8 @@ impl Gate {
         self.last_starts.get(name).copied().or_else(stored)
     }
 
-    /// Whether the node that answers at a dialled address is a stranger. Addresses of lost members are given to other machines,
-    /// and such a machine never asked to join. A node that is to join finds the cluster through its own seeds.
+    /// Whether the node that answers at a dialled address is unknown, so that the channel must be dropped. Another
+    /// machine may get the address of a lost member without wanting to join. A joining node dials its own seeds.
     pub fn is_unknown_node(&self, hello: &Hello, address: &Address) -> bool {
         let peer = &hello.identity;
         let was_member = self.last_starts.get(&peer.name).is_some_and(|start| start.id == peer.id);
@@ -193,8 +196,8 @@ impl Gate {
     }
 }
 
-/// Refuses a node that returns in an earlier state: its data folder is an old copy, or was created with a slow clock. A
-/// seat that has `has_moved` has the state of its site.
+/// Refuses a node that returns in an earlier state: its data folder is an old copy, or was created with a slow clock.
+/// `has_moved` is true for a seat that continues on another machine, whose promise is checked as after a restart.
 fn check_start(hello: &Hello, known: KnownStart, has_moved: bool) -> Result<(), (Refusal, String)> {
     let peer = &hello.identity;
     let (name, old, new) = (&peer.name, peer.boot.count, known.boot.count);
@@ -202,8 +205,8 @@ fn check_start(hello: &Hello, known: KnownStart, has_moved: bool) -> Result<(), 
         let text = format!("the data folder of {name} is an old copy: it was made before start {new} of that node");
         return Err((Refusal::StaleBoot, text));
     }
-    // A copy of the folder that was made since the last start passes the check above. The same start is exempt here: it
-    // may have promised more since it sent this hello, because networks are slow.
+    // A copy of the folder that was made since the last start passes the check above, so check its promise too. The
+    // same start is exempt: its hello may be delayed, and older than its last promise.
     let is_later = peer.id == known.id && (peer.boot != known.boot || has_moved);
     if is_later && Incarnation::default() < hello.promised && hello.promised < known.view {
         let (promised, view) = (hello.promised.0, known.view.0);

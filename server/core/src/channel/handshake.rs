@@ -92,7 +92,7 @@ impl Channels {
             (Refusal::Myself, Some(address)) => out.push(Effect::OwnAddress { address }),
             _ => out.push(Effect::RefusedBy { remote, reason, text }),
         }
-        // Only the answer from a known address counts. A forced copy of a machine may dial from anywhere.
+        // Believe only a dialled peer: a clone on which an operator forced a new cluster may dial in from anywhere.
         if reason == Refusal::Superseded && channel.dialled {
             out.push(Effect::Superseded);
         }

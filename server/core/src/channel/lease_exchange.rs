@@ -19,7 +19,7 @@ use crate::{
     wire::{Beat, Validity, Vote},
 };
 
-/// A peer receives leases only if its last heartbeat is at most this many periods old, so a silent peer's leases expire soon.
+/// Maximum age of a peer's last heartbeat, in periods. A more silent peer gets no leases, so its leases expire soon.
 const MAX_SILENT_HEARTBEATS: u32 = 3;
 
 impl Channels {
@@ -63,7 +63,7 @@ impl Channels {
         }
     }
 
-    /// The lease and the vote for the next heartbeat on a channel.
+    /// Returns the lease and the vote for the next heartbeat on a channel, and records them as sent.
     pub(super) fn leases_for(
         &mut self,
         now: Instant,

@@ -1,4 +1,5 @@
-//! Leases and lease votes: expiring promises that heartbeats carry for the quorum layer.
+//! Leases and lease votes: expiring promises that heartbeats carry for the quorum layer. Each belongs to a *grant*,
+//! which gives quorum to one view and is identified by its epoch.
 
 use alloc::{collections::BTreeSet, sync::Arc};
 
@@ -13,7 +14,7 @@ pub struct Leases {
     pub vote: Option<LeaseVote>,
 }
 
-/// A right to act that may be shared.
+/// The right to report quorum until a deadline. A node shares it with other members.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Lease {
     /// The grant.

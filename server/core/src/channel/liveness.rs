@@ -19,11 +19,12 @@ pub struct Liveness {
     last_received: u64,
     received_at: Instant,
     rtt: Option<Duration>,
+    /// One bit for each of the last 64 checks: whether an answer was overdue.
     overdue_bits: u64,
     checks: u32,
     /// When the next heartbeat is due.
     due: Instant,
-    /// Heartbeat periods of this end and of the other end.
+    /// Heartbeat periods that are wanted by this end (`.0`) and by the other end (`.1`).
     periods: (Duration, Duration),
     /// Whether the other end must notice soon if this end falls silent.
     is_watched: bool,
@@ -81,7 +82,8 @@ impl Liveness {
         Beat { seq, echo, held, wanted, distrust, prompt, period, lease, vote, applied: 0 }
     }
 
-    /// Returns the latest time on this end's clock that certainly lies before the other end sent this heartbeat.
+    /// Returns the latest time on this end's clock that certainly lies before the other end sent this heartbeat; none
+    /// if it echoes no remembered heartbeat.
     pub fn earliest_send_time(&self, beat: &Beat) -> Option<Instant> {
         let known = beat.echo > 0 && beat.echo <= self.sent && self.sent - beat.echo < SEND_HISTORY;
         known.then(|| self.sent_at[(beat.echo % SEND_HISTORY) as usize] + shorten_for_drift(beat.held))

@@ -6,8 +6,8 @@
 //! ```
 //!
 //! A channel is one connection of the transport, or a path that a common neighbour relays. A channel is *greeted* when
-//! the handshake is complete, and *up* only while heartbeats are answered. Channels do not decode the other frames that
-//! they carry.
+//! the handshake is complete, *up* only while heartbeats are answered, and *fresh* while no answer is overdue. It is
+//! *trusted* once it has stayed good for its *hold*, the delay of flap damping. Other frames pass through undecoded.
 //!
 //! ```text
 //!   Dialling --connected--> Greeting --hello/welcome--> Greeted --first echo--> Greeted, up
@@ -77,6 +77,7 @@ pub struct Channels {
     dialer: Dialer,
     damper: Damper,
     distrust: Distrust,
+    /// The peers whose links are needed, each with whether its silence must be noticed soon.
     wanted: BTreeMap<NodeName, bool>,
     distrusting_peers: BTreeSet<NodeName>,
     next_beat: Option<Instant>,
@@ -283,6 +284,7 @@ impl Channels {
         let name = hello.identity.name.clone();
         let hold = match &network {
             Some(network) => self.damper.on_up(now, &name, network, restarted),
+            // A relayed channel is never trusted.
             None => Duration::MAX,
         };
         peer.up_since = Some(now);
@@ -353,7 +355,7 @@ impl Channels {
     fn fail(&mut self, now: Instant, id: &ChannelId, loss: Loss, out: Out<'_>) {
         self.was_unanswered |= loss == Loss::Unreachable;
         let Some(channel) = self.table.get(id) else { return };
-        // The handshake succeeded, but no heartbeat was answered. The first heartbeat is large.
+        // The first heartbeat is large. If only the handshake got through, report a path that loses long packets.
         let is_unanswered = channel.peer().is_some_and(|peer| peer.up_since.is_none())
             && matches!(loss, Loss::Silent(_) | Loss::PeerSilent);
         let greeted = channel.peer().is_some();

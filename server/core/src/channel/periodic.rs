@@ -1,4 +1,5 @@
-//! Periodic work of channels, once per heartbeat: timeouts, holds, answers, duplicate channels, dialling.
+//! Periodic work of channels, once per heartbeat: timeouts, flap damping, heartbeats, duplicate channels, dialling.
+//! A channel's *hold* is the time that it must stay good before it is trusted.
 
 use alloc::vec::Vec;
 
@@ -81,7 +82,7 @@ impl Channels {
     /// Checks the channels whose silence timeout expires between two heartbeats. So all nodes that lose a peer notice
     /// the loss at nearly the same time.
     pub fn on_silence(&mut self, now: Instant, out: Out<'_>) {
-        // If this node was paused, the pause must first be subtracted from the silence. The heartbeat timer does that.
+        // If this node was paused, the pause must first be subtracted from the silence, so leave it to `on_timer`.
         if self.next_beat.is_none_or(|beat| now >= beat) {
             return;
         }
@@ -132,7 +133,7 @@ impl Channels {
         let Some(peer) = self.table.get_mut(id).and_then(Channel::peer_mut).filter(|peer| !peer.disconnected) else {
             return;
         };
-        // A lease must outlast a round trip and the time until the next heartbeat.
+        // A lease must outlast a round trip and the time until the next heartbeat, so warn once if it does not.
         let rtt = peer.liveness.rtt().filter(|rtt| *rtt + self.heartbeat > self.lease);
         if let Some(rtt) = rtt.filter(|_| !core::mem::replace(&mut peer.latency_reported, true)) {
             out.push(Effect::HighLatency { peer: peer.hello.identity.name.clone(), rtt, lease: rtt + self.heartbeat });

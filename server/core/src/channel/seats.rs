@@ -1,6 +1,7 @@
-//! Channels to the seats of sites. A seat moves to another node when the primary of its site changes, and its peers
-//! must not treat that as a failure. So a lost connection to a seat is not a lost channel: only silence counts. The
-//! channel stays without a connection until another channel to the same seat is up, or the silence timeout expires.
+//! Channels to *seats*: nodes that each represent a site in a cluster of sites. A seat moves to another machine when
+//! the primary of its site changes, and its peers must not treat that as a failure. So a lost connection to a seat is
+//! not a lost channel: only silence counts. The channel stays without a connection until another channel to the same
+//! seat is up, or the silence timeout expires.
 
 use super::{
     Channels, close_connection,

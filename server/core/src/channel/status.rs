@@ -9,7 +9,7 @@ use crate::{
 };
 
 impl Channels {
-    /// Returns the score for this node's distrust of its timers.
+    /// Returns how far this node distrusts its timers, 0 to 8.
     pub fn distrust_level(&self) -> u32 {
         self.distrust.level()
     }

@@ -70,13 +70,13 @@ pub struct Peer {
     pub hello: Arc<Hello>,
     /// Heartbeats.
     pub liveness: Liveness,
-    /// Since when heartbeats have been answered.
+    /// Since when heartbeats have been answered; none until the first answer.
     pub up_since: Option<Instant>,
     /// Whether answers come in time.
     pub fresh: bool,
     /// How long the channel must stay good before it is trusted.
     pub hold: Duration,
-    /// Time from which the channel is trusted; never when relayed.
+    /// Time from which the channel is trusted; none while it is not up, and when relayed.
     pub trusted_from: Option<Instant>,
     /// Whether the channel is trusted.
     pub trusted: bool,
@@ -88,9 +88,9 @@ pub struct Peer {
     pub wants_link: bool,
     /// Whether a round-trip time that is too long for leases was already reported.
     pub latency_reported: bool,
-    /// The grant and the end of the last lease that this channel carried.
+    /// The epoch and the end of the last lease that this channel carried.
     pub sent_lease: (Epoch, Instant),
-    /// The grant, and the number of its voter sets, in the last lease vote that this channel carried.
+    /// The epoch, and the number of the voter sets, in the last lease vote that this channel carried.
     pub sent_vote: (Epoch, u64),
 }
 
@@ -250,7 +250,7 @@ impl ChannelTable {
         older.map(|(id, ..)| id.clone()).collect()
     }
 
-    /// The channels to earlier seats of a site.
+    /// The channels to earlier seats of the sender's site: machines that represented the site before it.
     pub fn older_seats(&self, hello: &Hello) -> Vec<ChannelId> {
         let is_older = |peer: &Peer| peer.hello.identity == hello.identity && peer.hello.seat < hello.seat;
         self.channels_to(&hello.identity.name).filter(|(.., peer)| is_older(peer)).map(|(id, ..)| id.clone()).collect()
@@ -302,8 +302,8 @@ impl ChannelTable {
         self.channels.keys().filter(|id| id.relay() == Some(neighbour)).cloned().collect()
     }
 
-    /// Whether a channel already uses this address, so dialling is useless: a channel to the owner, or to any node if
-    /// the owner is unknown.
+    /// Whether a channel already uses this address, so dialling is useless: a channel to the `expected` peer, or to any
+    /// node if none is expected.
     pub fn covers(&self, address: &Address, expected: Option<&NodeName>) -> bool {
         let uses_address = |(_, channel, peer): (&ChannelId, &Channel, &Peer)| {
             let dialled = channel.dialled && channel.remote.as_ref() == Some(address);

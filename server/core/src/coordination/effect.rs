@@ -20,7 +20,7 @@ pub enum Effect {
     },
     /// Reply to a caller: its request was answered, or it lost what the request acquired.
     Reply {
-        /// Ticket of the request.
+        /// The id under which the caller submitted the request.
         ticket: u64,
         /// The reply.
         reply: Reply,

@@ -1,4 +1,5 @@
 //! The follower side of log replication: a member receives entries from the primary, and applies the committed ones.
+//! The *primary* is the member that leads the log under the current grant of quorum, which `epoch` identifies.
 
 use alloc::vec::Vec;
 
@@ -21,7 +22,7 @@ pub struct IncomingSnapshot {
 }
 
 impl Coordination {
-    /// Handles the question of a new primary how far this node's replica goes.
+    /// Sends a new primary the state of this node's log, and promises to accept no entry of an earlier epoch.
     pub(super) fn on_recall(&mut self, from: &Identity, epoch: Epoch, out: Out<'_>) {
         if self.is_leader(from, epoch) {
             self.promised = epoch;
@@ -63,7 +64,8 @@ impl Coordination {
 
     pub(super) fn on_piece(&mut self, now: Instant, from: &Identity, piece: &Piece, out: Out<'_>) {
         let fetching = self.leader.as_ref().is_some_and(|leader| leader.is_fetching_from(from));
-        if !(fetching && piece.epoch == self.promised || self.leader.is_none() && self.is_leader(from, piece.epoch)) {
+        let is_from_primary = self.leader.is_none() && self.is_leader(from, piece.epoch);
+        if !(fetching && piece.epoch == self.promised || is_from_primary) {
             return;
         }
         self.promised = piece.epoch;
@@ -79,6 +81,7 @@ impl Coordination {
             let records = self.incoming.take().map(|incoming| incoming.records).unwrap_or_default();
             self.replace_replica(Replica::restore(now, records, piece.committed), out);
         }
+        // Chunks before the last one are acknowledged with revision 0.
         let revision =
             self.replica.as_ref().map(|replica| replica.log.end().0).filter(|_| piece.last).unwrap_or_default();
         out.push(send_to(&from.name, CoordinationMessage::Held { epoch: piece.epoch, revision }));
@@ -99,7 +102,7 @@ impl Coordination {
         self.publish_committed(now, out);
     }
 
-    /// Sends the primary the entries that it lacks, or the whole state.
+    /// Sends the primary the entries after `after`. A snapshot goes first if that is none, or no longer in the log.
     pub(super) fn on_fetch(
         &mut self,
         now: Instant,

@@ -1,6 +1,6 @@
 //! Looks up the names that the session of an agent holds for the instances on its node.
 //!
-//! The next seat of a site continues with the names of the previous seat.
+//! A site's *seat*, its node in a cluster of sites, uses this to continue with its names after it has moved.
 
 use alloc::vec::Vec;
 
@@ -12,7 +12,7 @@ use crate::types::{Epoch, Identity, Path, SessionId, Token};
 pub struct Holdings {
     /// The session.
     pub session: SessionId,
-    /// The names of the session. The session still waits for the names without a token.
+    /// The names of the session, each with its fencing token; none while the session still waits for the name.
     pub names: Vec<(Path, Option<Token>)>,
 }
 
@@ -28,11 +28,11 @@ impl State {
 }
 
 impl Coordination {
-    /// Returns the holdings of this agent according to the whole local log, and the grant that this log follows.
+    /// Returns the holdings of this agent according to the whole local log, and the epoch that this log follows.
     ///
     /// This node may not know yet that some entries are committed. But an entry that gave a name to a running instance
     /// is committed, since the instance started after the commit. And only this agent releases its names while the
-    /// grant lasts.
+    /// epoch lasts. So uncommitted entries are applied too.
     pub(crate) fn logged_holdings(&self) -> Option<(Epoch, Holdings)> {
         let replica = self.replica.as_ref()?;
         let mut state = replica.state.clone();

@@ -1,7 +1,8 @@
 //! The primary's side of log replication: it adopts the longest replica, decides requests, and updates all members.
+//! The *primary* is the member that the current *grant* of quorum names. Each grant has a higher epoch.
 //!
 //! ```text
-//!   Recalling --enough have answered--> Fetching --the longest replica is here--> Serving
+//!   Collecting --enough log states--> Fetching --the longest replica is here--> Serving
 //!       |  its own is the longest, or there is none                              ^
 //!       +------------------------------------------------------------------------+
 //! ```
@@ -26,7 +27,7 @@ use crate::{
     wire::{Answer, Batch, Begin, CoordinationMessage, Denial, EntryKind, Head, Memory, Participant, Piece, Request},
 };
 
-/// Maximum number of batches, or pieces of a state, in flight to one member. Further entries wait and are sent
+/// Maximum number of batches, or snapshot chunks, in flight to one member. Further entries wait and are sent
 /// together.
 const MAX_IN_FLIGHT: u32 = 2;
 /// Pause between two rounds of updates to the non-voters, for each non-voter. A round costs the primary about half of
@@ -34,7 +35,7 @@ const MAX_IN_FLIGHT: u32 = 2;
 const ROUND_INTERVAL_PER_NODE: Duration = Duration::from_micros(200);
 /// Longest pause between two rounds of updates to the non-voters.
 const MAX_ROUND_INTERVAL: Duration = Duration::from_millis(50);
-/// Approximate maximum size of a piece of a state, in bytes.
+/// Approximate maximum size of a snapshot chunk, in bytes.
 const MAX_PIECE_BYTES: usize = 256 * 1024;
 
 /// The state of this node as the primary.
@@ -43,7 +44,7 @@ pub struct Leader {
     grant: Grant,
     config: LeaderConfig,
     since: Instant,
-    /// The members' responses about their replicas.
+    /// The log states that members have reported.
     memories: BTreeMap<Identity, Memory>,
     stage: Stage,
     pub ttl_tracker: TtlTracker,
@@ -51,7 +52,7 @@ pub struct Leader {
 
 #[derive(Clone, Hash, Debug)]
 enum Stage {
-    /// The members are asked how far their replicas go.
+    /// The members are asked for the state of their logs.
     Recalling,
     /// The longest replica is being fetched from this member, up to this revision.
     Fetching(Identity, Revision),
@@ -63,7 +64,7 @@ enum Stage {
 struct Serving {
     /// The first entry of the grant. Earlier entries are committed only together with it.
     begin: Revision,
-    /// The end of the adopted replica.
+    /// The revision and the epoch of the last entry of the adopted replica.
     adopted: (Revision, Epoch),
     followers: BTreeMap<NodeName, Follower>,
     /// Numbers of each member's requests that are in the log, and that the member may still send again.
@@ -87,16 +88,16 @@ struct Follower {
     identity: Identity,
     /// Whether the member has reported how far its replica goes.
     has_reported: bool,
-    /// The last revision sent to the member, and the last revision that the member holds.
+    /// The last revision sent to the member, and the last revision that it has acknowledged.
     sent: Revision,
     held: Revision,
     /// The last revision that the member knows to be committed, from a message or by itself.
     known_committed: Revision,
     /// The last entry that a client of this member requested.
     last_requested: Revision,
-    /// Batches and pieces that the member has not acknowledged.
+    /// Batches and snapshot chunks that the member has not acknowledged.
     in_flight: u32,
-    /// Pieces of a state that are still to be sent.
+    /// Snapshot chunks that are still to be sent.
     pieces: VecDeque<Piece>,
 }
 
@@ -115,7 +116,7 @@ impl Follower {
         }
     }
 
-    /// Sends the log up to the limit in `wire`, and the committed revision.
+    /// Sends the log up to the limit in `params`, and the committed revision.
     fn send_log(&mut self, replica: &Replica, params: SendParams<'_>, out: Out<'_>) {
         let SendParams { name, epoch, pair, last, window } = params;
         let batch = |after, entries| {
@@ -145,7 +146,7 @@ impl Follower {
 struct SendParams<'a> {
     name: &'a NodeName,
     epoch: Epoch,
-    /// Whether the primary and the member are a majority by themselves.
+    /// Whether the primary and the member are a majority by themselves, so that the member commits what it receives.
     pair: bool,
     /// The last revision to send.
     last: Revision,
@@ -153,7 +154,7 @@ struct SendParams<'a> {
     window: u32,
 }
 
-/// Splits the records of a replica into pieces for transfer.
+/// Splits the records of a replica into the chunks of a snapshot.
 pub fn pieces(epoch: Epoch, replica: &Replica, records: Vec<Record>) -> impl Iterator<Item = Piece> {
     let (mut pieces, mut records) = (Vec::new(), records.into_iter().peekable());
     while records.peek().is_some() {
@@ -185,7 +186,7 @@ impl Leader {
         matches!(&self.stage, Stage::Fetching(source, _) if source == from)
     }
 
-    /// Whether majorities of these voters hold the log up to `committed`.
+    /// Whether majorities of these voters have acknowledged the log up to `committed`.
     pub fn is_held_by(&self, configs: &Configs, committed: Revision) -> bool {
         let Stage::Serving(serving) = &self.stage else { return false };
         let held: BTreeSet<NodeId> = serving
@@ -197,7 +198,7 @@ impl Leader {
         committed >= serving.begin && has_majority(configs, |id| *id == self.grant.primary.id || held.contains(id))
     }
 
-    /// Returns the last revision that majorities of the voters hold, given that this node's log ends at `end`.
+    /// Returns the last revision that majorities of the voters have, given that this node's log ends at `end`.
     fn majority_revision(&self, serving: &Serving, end: Revision) -> Revision {
         let held = |id: &NodeId| {
             if *id == self.grant.primary.id {
@@ -219,7 +220,7 @@ impl Coordination {
         self.choose_replica(now, false, out);
     }
 
-    /// Asks the members that have not answered how far their replicas go.
+    /// Requests the log state from the members that have not reported it.
     fn recall_all(&self, out: Out<'_>) {
         let Some(leader) = &self.leader else { return };
         let epoch = leader.grant.epoch;
@@ -234,7 +235,7 @@ impl Coordination {
         out.extend(unanswered.map(|identity| send_to(&identity.name, CoordinationMessage::Recall { epoch })));
     }
 
-    /// Asks a member for its replica again when its link comes up, since earlier messages may be lost.
+    /// Requests a member's log state again when its link comes up, since earlier messages may be lost.
     pub(super) fn recall_member(&mut self, peer: &Identity, out: Out<'_>) {
         let Some(leader) = self.leader.as_mut() else { return };
         if !leader.config.members.iter().any(|member| member.identity == *peer) {
@@ -258,14 +259,14 @@ impl Coordination {
         }
         leader.memories.insert(from.clone(), memory);
         if leader.is_fetching_from(from) {
-            // The request for entries may be lost with the link.
+            // The request for entries may be lost with the link, so choose and fetch again.
             leader.stage = Stage::Recalling;
         }
         self.choose_replica(now, false, out);
     }
 
-    /// Continues when enough members have answered. After a time limit fewer answers are enough, unless the view is
-    /// about to change.
+    /// Adopts or fetches the longest replica once enough members have reported. Starts with an empty state if no
+    /// replica is certainly complete, or if the grace period ends while the view is not about to change.
     fn choose_replica(&mut self, now: Instant, settled: bool, out: Out<'_>) {
         let Some(leader) = self.leader.as_mut().filter(|leader| matches!(leader.stage, Stage::Recalling)) else {
             return;
@@ -387,7 +388,7 @@ impl Coordination {
         }
     }
 
-    /// Handles a member's acknowledgement of entries, or of a piece of the state.
+    /// Handles a member's acknowledgement of entries, or of a snapshot chunk.
     pub(super) fn on_held(&mut self, now: Instant, from: &Identity, epoch: Epoch, revision: Revision, out: Out<'_>) {
         let Some(leader) = self.leader.as_mut().filter(|leader| leader.grant.epoch == epoch) else { return };
         let Stage::Serving(serving) = &mut leader.stage else { return };
@@ -444,7 +445,6 @@ impl Coordination {
             if !follower.pieces.is_empty() {
                 continue;
             }
-            // Whether this node and that member are a majority by themselves.
             let pair = has_majority(configs, |id| *id == me || *id == follower.identity.id);
             if configs.iter().any(|set| set.contains(&follower.identity.id)) {
                 follower.send_log(
@@ -522,7 +522,7 @@ impl Coordination {
         }
     }
 
-    /// Tries a request. A denial is valid once the state on which it depends is committed.
+    /// Tries a request. Returns its denial, if any, with the revision that must be committed before it is delivered.
     fn execute(&mut self, now: Instant, from: &NodeName, number: u64, request: Request) -> Option<(Revision, Denial)> {
         let (Some(leader), Some(replica)) = (&mut self.leader, &mut self.replica) else { return None };
         let Stage::Serving(serving) = &mut leader.stage else { return None };
@@ -554,7 +554,7 @@ impl Coordination {
         }
     }
 
-    /// Periodic work: appends entries for expired timers, and repeats unanswered questions.
+    /// Periodic work: appends entries for expired timers, and repeats requests for log states.
     pub(super) fn tick(&mut self, now: Instant, settled: bool, out: Out<'_>) {
         let Some(leader) = &self.leader else { return };
         let epoch = leader.grant.epoch;

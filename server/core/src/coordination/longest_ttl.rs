@@ -94,7 +94,7 @@ impl Coordination {
     /// while.
     pub(super) fn check_longest_ttl(&mut self, now: Instant) {
         let (Some(leader), Some(replica)) = (&mut self.leader, &self.replica) else { return };
-        // The end of a session that is not committed yet may be undone by a new primary.
+        // A new primary may undo the uncommitted end of a session, so look only at a fully committed state.
         if replica.is_committed() && !replica.state.is_held_off() {
             let ttls = || replica.state.sessions().map(|session| session.ttl).max();
             leader.ttl_tracker.lower_if_due(now, self.longest_ttl, ttls);

@@ -5,12 +5,13 @@
 //!                                                     -->               messages
 //! ```
 //!
-//! The primary leads (`leader`). It decides each request by its own state, appends changes to the log, and sends them to
-//! all members (`follower`). An entry is committed when a majority of the voters holds it in memory. Only then is the
-//! request answered, and the other members apply the entry and notify their watchers (S2). No disk is involved.
+//! A *grant* gives quorum to one view under a new epoch, and names a member as *primary*. The primary leads (`leader`).
+//! It decides each request by its own state, appends changes to the log, and sends them to all members (`follower`).
+//! An entry is committed when a majority of the voters has it in memory. Only then is the request answered, and the
+//! other members apply the entry and notify their watchers (S2). No disk is involved.
 //!
-//! The primary of a new grant first asks the members of its view how far their replicas go (`recall`), and takes the
-//! longest one. From then on the members accept no entry of an earlier grant, so two primaries never write to one log.
+//! The primary of a new grant first collects the log states of the members, and takes the longest replica (`recall`).
+//! From then on the members accept no entry of an earlier grant, so two primaries never write to one log.
 //! A member without a replica, or with a diverged one, receives the whole state.
 //!
 //! Clients may send requests to any member (`requests`). Requests wait there while there is no primary, and take effect
@@ -60,7 +61,7 @@ pub struct Coordination {
     limits: Limits,
     /// How long a new primary waits for replicas of missing voters.
     grace: Duration,
-    /// The highest incarnation that earlier starts had promised.
+    /// The highest view incarnation that this agent had promised before it started.
     promised_at_start: Incarnation,
     /// Longest time that a session lasts after its last keep-alive, according to the cluster database.
     longest_ttl: Duration,
@@ -81,7 +82,7 @@ pub struct Coordination {
     incoming: Option<IncomingSnapshot>,
     leader: Option<Leader>,
     requests: PendingRequests,
-    /// Whether this node and the others are the seats of sites.
+    /// Whether this node is a seat: it represents a site in a cluster of sites, and may move to another machine.
     is_seat: bool,
 }
 
@@ -90,6 +91,7 @@ pub struct Coordination {
 struct UnpublishedResult {
     revision: Revision,
     epoch: Epoch,
+    /// The number and the outcome of the entry's request, if it was made at this node.
     own_outcome: Option<(u64, Result<Done, Denial>)>,
     changes: Vec<StateChange>,
 }
@@ -249,7 +251,7 @@ impl Coordination {
         self.replica.as_ref()?.timers.remaining(now, &timers::TimerKey::Session(session))
     }
 
-    /// How long a name, or every name, is reserved for former holders, as known here.
+    /// How long a name is reserved for former holders, as known here. Without `path`: how long all names are.
     #[must_use]
     pub fn remaining_reservation(&self, now: Instant, path: Option<&Path>) -> Option<Duration> {
         let Replica { state, timers, .. } = self.replica.as_ref()?;
@@ -258,11 +260,12 @@ impl Coordination {
             Some(path) => timers::TimerKey::Delay(path.clone(), state.name(path.as_str())?.delayed?.since),
             None => return None,
         };
-        // The expiry of a timer takes a moment to reach the log.
+        // The expiry of a timer takes a moment to reach the log, so a missing timer counts as zero.
         Some(timers.remaining(now, &key).unwrap_or_default())
     }
 
-    /// Checks that these names are held under these tokens. Returns none unless this node serves as the primary.
+    /// Checks that these names are held under these tokens. Returns the epoch, or the first name that is not held; none
+    /// unless this node serves as the primary.
     #[must_use]
     pub fn check_held(&self, names: &[(Path, Token)]) -> Option<Result<Epoch, Path>> {
         let epoch = self.leader.as_ref()?.serving_epoch()?;
@@ -282,7 +285,7 @@ impl Coordination {
         self.grant.as_ref().is_some_and(|grant| follows == Some(grant.epoch))
     }
 
-    /// Whether a majority of each of these voter sets is known to hold every answered entry.
+    /// Whether a majority of each of these voter sets has acknowledged every answered entry.
     #[must_use]
     pub fn is_held_by(&self, configs: &Configs) -> bool {
         self.leader.as_ref().is_some_and(|leader| leader.is_held_by(configs, self.committed()))
@@ -305,7 +308,7 @@ impl Coordination {
         self.replica.as_ref().map(|replica| replica.committed).unwrap_or_default()
     }
 
-    /// Returns this node's summary of its replica, for a new primary.
+    /// Returns the state of this node's log, for a new primary.
     fn memory(&self) -> Memory {
         Memory { started: self.promised_at_start, head: self.replica.as_ref().map(Replica::head) }
     }

@@ -1,12 +1,13 @@
-//! Selects the replica with which a new grant begins: the longest of those that certainly contain every answered change
-//! (S2).
+//! Selects the replica with which a new primary begins: the longest of those that certainly contain every answered
+//! change (S2). A *grant* gives quorum to one view under one epoch, and names the primary.
 //!
-//! A majority of the voters held each answered change, and all of them were members of the view of the answering grant.
-//! Among the replicas of the members of the new view, take those of the latest grant, and of these the longest. It
-//! contains every change that was answered up to this grant, if too few members of the grant are missing to have been a
-//! majority without the others. No later grant can have answered anything if too few voters remain that may have
-//! supported one without any present member knowing about it. (Viewstamped Replication and Raft ask for replicas of a
-//! majority, which is one way to ensure both.)
+//! Each answered change was on a majority of the voters, all in the view of the grant that answered it. Take the
+//! replicas of the latest grant that any member reports, and of these the longest. It is complete on two conditions:
+//!
+//! - The members of that grant that have not reported are a minority, so they committed nothing by themselves.
+//! - The voters that may have supported a later grant without reporting it are a minority, so none answered anything.
+//!
+//! Viewstamped Replication and Raft ask for the replicas of a majority, which is one way to ensure both.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 
@@ -27,7 +28,7 @@ pub enum ReplicaChoice {
     Lost,
 }
 
-/// Chooses a replica from the members' answers to the primary `me`. The `replaced` voters never return.
+/// Chooses a replica from the log states that members sent to the primary `me`. The `replaced` voters never return.
 #[must_use]
 pub fn decide(
     configs: &Configs,
@@ -39,7 +40,7 @@ pub fn decide(
     let replicas = memories.iter().filter_map(|(identity, memory)| Some((identity, memory.head.as_ref()?)));
     let best = replicas.max_by_key(|(identity, head)| (head.epoch, head.end, *identity == me));
     let begin = best.and_then(|(_, head)| head.begin.as_ref());
-    // Members with a replica, and members that were in no view as late as that grant's, would know of a later grant.
+    // An informed member cannot have forgotten a later grant: it has a replica, or restarted before that grant's view.
     let is_informed =
         |memory: &Memory| memory.head.is_some() || begin.is_some_and(|begin| memory.started < begin.view.incarnation);
     let is_informed = |member: &&Participant| memories.get(&member.identity).is_some_and(is_informed);
@@ -100,7 +101,7 @@ mod tests {
         vec![(1..=count).map(|number| NodeId([number; 16])).collect()]
     }
 
-    /// The decision for these answers; members may be missing.
+    /// The decision for these answers: `None` is no answer yet, and `Some(None)` an answer without a replica.
     fn choose(configs: &Configs, answers: &[(Participant, Option<Option<Head>>)]) -> ReplicaChoice {
         choose_without(&[], configs, answers)
     }

@@ -15,12 +15,12 @@ use crate::{
     wire::{Begin, Entry, EntryKind, Head},
 };
 
-/// A replica.
+/// One node's copy of the log, and the state that results from it.
 #[derive(Clone, Hash, Debug)]
 pub struct Replica {
     pub state: State,
     pub log: Log,
-    /// The last revision that a majority is known to hold.
+    /// The last revision that a majority is known to have.
     pub committed: Revision,
     pub timers: Timers,
     pub history: History,
@@ -77,7 +77,7 @@ impl Replica {
         }
     }
 
-    /// Returns the first entry of the latest grant in the log.
+    /// Returns the first entry of the latest epoch in the log.
     fn latest_begin(&self) -> Option<Begin> {
         let (mut revision, applied) = (self.log.end().0, self.state.revision());
         while revision > applied {
@@ -89,7 +89,7 @@ impl Replica {
         self.state.begin().cloned()
     }
 
-    /// The epoch whose log this replica follows. The log contains the first entry of that grant.
+    /// The epoch whose log this replica follows. The log contains the first entry of that epoch.
     pub fn log_epoch(&self) -> Epoch {
         self.log.end().1
     }

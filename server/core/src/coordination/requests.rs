@@ -7,7 +7,7 @@
 //! ```
 //!
 //! A changing request is answered when this node applies the resulting log entry. When it applies the first entry of a
-//! new grant, no earlier request that is still open can take effect any more, so the node sends these requests again.
+//! new *grant* (quorum under a higher epoch), no earlier open request can take effect any more, so it sends them again.
 //! So each request takes effect only once, whichever node fails, and no other node needs to remember it.
 
 use alloc::{
@@ -41,7 +41,7 @@ pub struct PendingRequests {
     deferred: BTreeMap<(Epoch, Revision), Vec<(u64, Answer)>>,
     /// Answered requests that wait for a further event, by the object that they wait on.
     waits: BTreeMap<WaitKey, BTreeMap<u64, Wait>>,
-    /// Location of each open request and each wait, by ticket.
+    /// Location of each open request and each wait, by the id of its caller.
     tickets: BTreeMap<u64, Location>,
 }
 
@@ -76,8 +76,11 @@ struct Wait {
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 enum WaitEvent {
+    /// The session receives the name for which it is queued.
     Hold,
+    /// The session ends, or loses the name.
     Loss,
+    /// All participants have entered the barrier, or left it.
     Passage { generation: u64, is_leaving: bool },
 }
 
@@ -112,7 +115,7 @@ impl PendingRequests {
         }
     }
 
-    /// Returns the requests to send to the primary of `epoch` now, and marks them as sent.
+    /// Returns the requests to send to the primary of `epoch` now, with their numbers, and marks them as sent.
     pub fn take_unsent(&mut self, epoch: Epoch, is_limited: bool) -> Vec<(u64, Request)> {
         let in_flight = self.unanswered.len() - self.unsent.len();
         let capacity = match is_limited {
@@ -145,7 +148,7 @@ impl PendingRequests {
         self.unsent.extend(lost.map(|(number, _)| *number));
     }
 
-    /// Handles the start of the next seat of the same primary. Anything that the previous seat had not shared is lost.
+    /// Sends all requests again after the primary, a site's seat, has moved to another machine and lost unsaved state.
     pub fn on_next_seat(&mut self) {
         self.deferred.clear();
         self.resend();
@@ -273,7 +276,7 @@ impl PendingRequests {
         }
     }
 
-    /// Ends each wait on an object for which `end` returns a reply.
+    /// Ends each wait on an object for which `reply_for` returns a reply.
     fn resolve_waits(&mut self, key: &WaitKey, out: Out<'_>, reply_for: impl Fn(&Wait) -> Option<Reply>) {
         let Some(waits) = self.waits.get(key) else { return };
         let resolved: Vec<(u64, Wait, Reply)> =
@@ -292,8 +295,8 @@ impl PendingRequests {
     }
 }
 
-/// Returns the event that the caller still waits for after an answer, and where: a name, a barrier, or the session
-/// itself.
+/// Returns the event that the caller still waits for after an answer, and the path of the name or the barrier; no path
+/// if it waits for the end of the session.
 fn next_event(done: &Done, act: &Act, until: WaitUntil) -> Option<(WaitEvent, Option<Path>)> {
     match (done, act, until) {
         (_, _, WaitUntil::Answer) => None,

@@ -27,6 +27,7 @@ impl Coordination {
         if logged > revision {
             return;
         }
+        // No caller waits for the request number 0.
         let from = (self.me.name.clone(), 0);
         let releases = forbidden_waits(&replica.state, &self.rules).into_iter();
         let releases = releases.map(|request| EntryKind::Request { from: from.clone(), request });

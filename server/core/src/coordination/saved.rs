@@ -1,5 +1,5 @@
-//! Stores the coordination log of a seat in its site, so that the next seat has everything that this seat has
-//! confirmed.
+//! Saves the coordination log of a *seat*, the node that represents a site in a cluster of sites. The site stores the
+//! log, so a seat that moves to another machine still has every entry that it has acknowledged.
 
 use alloc::{sync::Arc, vec::Vec};
 
@@ -9,8 +9,8 @@ use crate::{
     wire::Entry,
 };
 
-/// Minimum number of entries that are appended before the whole log is written again. A log with more records allows one entry for each
-/// record.
+/// Minimum number of entries that are appended before the whole log is written again. A log with more records allows
+/// one entry for each record.
 const MIN_APPENDS: usize = 1024;
 
 /// The log of a seat.
@@ -31,7 +31,7 @@ pub struct LogMark {
     pub origin: Epoch,
     /// The last entry.
     pub end: Revision,
-    /// The grant that made this entry.
+    /// The epoch of that entry.
     pub epoch: Epoch,
     /// How many more entries may be stored one by one.
     pub appends_left: usize,

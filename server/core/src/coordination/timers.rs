@@ -1,5 +1,5 @@
-//! Timers of sessions, delays and barriers. Every replica runs them by its own clock, and the primary appends an entry
-//! when one expires. So a new primary keeps the remaining times.
+//! Timers of sessions, reservations and barriers. Every replica runs them by its own clock, and the primary appends an
+//! entry when one expires. So a new primary keeps the remaining times.
 //!
 //! A member hears of a change later than the primary, so its timers expire later, never earlier. Time without a primary
 //! does not count, since no client can be heard then. Time by which this node itself was late does not count either.
@@ -17,11 +17,11 @@ use crate::types::{Duration, Instant, Path, Revision, SessionId};
 pub enum TimerKey {
     /// A session expires.
     Session(SessionId),
-    /// A name is free again.
+    /// The reservation of a name, made at this revision, ends.
     Delay(Path, Revision),
-    /// A generation of a barrier is over.
+    /// This generation of a barrier times out.
     Barrier(Path, u64),
-    /// Names are granted again.
+    /// The reservation of all names after a loss of the state ends.
     HoldOff,
 }
 

@@ -5,7 +5,7 @@ use alloc::{format, string::String, vec::Vec};
 use super::Integration;
 use crate::types::{Cause, CauseKind, Identity, NodeName, Sighting};
 
-/// Maximum number of sightings listed for one node.
+/// Maximum number of sightings (reports of a loss) listed for one node.
 const MAX_SIGHTINGS: usize = 8;
 /// Maximum number of causes spelled out in a summary.
 const MAX_SUMMARY_CAUSES: usize = 4;

@@ -69,7 +69,7 @@ pub enum Effect {
     Stable {
         /// The view.
         id: ViewId,
-        /// Time of the second phase.
+        /// Duration of the second phase, in which the members installed it; none for a restored view.
         install: Option<Duration>,
     },
     /// The status of a node changed.
@@ -96,7 +96,7 @@ pub enum Effect {
     },
     /// Arm the timer of the transition.
     ArmTransition {
-        /// Only the token armed last counts.
+        /// Number of the timer. Only the timer armed last counts.
         token: u64,
         /// The time.
         at: Instant,

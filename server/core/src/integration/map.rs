@@ -19,6 +19,9 @@
 //!
 //! A node's map is the group that contains it. The remaining nodes are sorted in the same way, with the view of the
 //! best-ranked of them as the base view, until none is left.
+//!
+//! A watcher has a *verdict* once a report says that it reaches a node, or that it does not. A *block* is a set of
+//! nodes that share another view. A node is *damped* while it answers but is not trusted yet. Nodes are roster numbers.
 
 use alloc::{collections::BTreeMap, sync::Arc, vec, vec::Vec};
 use core::cmp::Reverse;
@@ -84,7 +87,7 @@ struct PathCounts {
     all: usize,
     /// Good in both directions.
     good: usize,
-    /// Not good yet, but no node permanently denies them.
+    /// Not good yet, but damped or without a verdict.
     pending: usize,
     /// Neither good nor pending, but a common neighbour can relay.
     relayed: usize,
@@ -337,8 +340,8 @@ impl<'a> Topology<'a> {
         }
     }
 
-    /// Whether a member stays: at least a third of its watchers reach it. A member that answers but is still on hold
-    /// stays, since a new member may have watchers that remember an outage.
+    /// Whether a member stays: at least a third of its watchers reach it. Watchers that only damp it do not count,
+    /// since a new member may have watchers that remember an outage.
     fn keeps_member(&self, number: usize, overlay: &Overlay, remaining: &NodeSet) -> bool {
         let is_not_held = |watcher: &usize| !self.is_held(*watcher, number);
         let (reached, decided) = self.count_verdicts(number, overlay.watchers(number).filter(is_not_held), remaining);
@@ -401,7 +404,7 @@ impl<'a> Topology<'a> {
     /// Removes newcomers that do not fit the resulting group, since the next map would split it again. Of a newcomer's
     /// future watchers with a verdict, two thirds must reach it, or one third if it joins with its block. No member may
     /// fall below its third because of newcomers that do not reach it. The node that fits worst stays out, with its
-    /// block if it is merely on hold, and the others are checked again.
+    /// block if it is merely damped, and the others are checked again.
     fn drop_unfit_newcomers(
         &self,
         group: &mut NodeSet,
@@ -445,7 +448,7 @@ impl<'a> Topology<'a> {
         }
     }
 
-    /// Whether two nodes do not reach each other only because of a damping hold.
+    /// Whether two nodes do not reach each other only because of flap damping.
     fn is_held(&self, a: usize, b: usize) -> bool {
         self.reports.is_denied(a, b) && self.reports.is_pending(a, b)
     }

@@ -98,7 +98,7 @@ type MapInputs = (u64, u64, u64, Option<ViewId>);
 pub struct Integration {
     me: Identity,
     settings: Arc<Settings>,
-    /// The part of this node's reports that comes from the layer above.
+    /// This and the next three fields come from the quorum layer, and go into this node's reports.
     cluster: Option<ClusterUid>,
     founding: Option<ClusterUid>,
     suffrage: Suffrage,
@@ -109,6 +109,7 @@ pub struct Integration {
     peers: BTreeMap<NodeName, Peer>,
     reports: Reports,
     reach_states: BTreeMap<NodeName, ReachState>,
+    /// Nodes to which no path of reported links leads, and since when.
     unconnected: BTreeMap<NodeName, Instant>,
     evictions: Evictions,
     /// Nodes that did not answer a transition, and since when. Includes this node if its disk did not answer.
@@ -127,7 +128,7 @@ pub struct Integration {
     in_view: bool,
     stable: bool,
     promised: Incarnation,
-    /// Deadline up to which a seat that has moved waits for the reports of all members.
+    /// Deadline for the reports of all members, if this node represents a site and has just moved to this machine.
     resume_deadline: Option<Instant>,
     /// All reports of this node have higher numbers than this.
     last_report: u64,
@@ -139,8 +140,10 @@ pub struct Integration {
     /// The inputs of the last map.
     last_map_inputs: Option<MapInputs>,
     map: Map,
+    /// The members of the map, best-ranked first.
     ranking: Vec<NodeName>,
     stage: Stage,
+    /// Nodes that did not lead a transition in time, and are passed over as controllers.
     skipped: BTreeSet<NodeName>,
     timer_token: u64,
     /// The numbers of the newest write, and of the newest durable write.
@@ -220,7 +223,7 @@ impl Integration {
         let identity = hello.identity.clone();
         let name = identity.name.clone();
         let gets_all = self.needs_all_updates(&identity);
-        // A seat that has moved counted as reached throughout the move.
+        // A site's node that has moved to another machine counted as reached throughout, so it stays trusted.
         let trusted =
             self.peers.get(&name).is_some_and(|previous| previous.trusted && previous.identity == hello.identity);
         let peer = Peer { gets_all, trusted, ..Peer::new(identity, true) };
@@ -364,8 +367,8 @@ impl Integration {
         }
     }
 
-    /// Notes a report of newly silent nodes, after which more may follow. When nodes fall silent together, all their
-    /// watchers notice this within one heartbeat.
+    /// Delays the next transition after a report of newly silent nodes, so that one transition covers all of them. When
+    /// nodes fall silent together, all their watchers notice this within one heartbeat.
     fn record_silences(&mut self, now: Now, previous: Option<&Report>, name: &NodeName) {
         let Some(report) = self.reports.get(name) else { return };
         let missed_before = |missed: &NodeName| {
@@ -436,7 +439,7 @@ impl Integration {
         self.trusted_at.retain(|_, at| now.at.since(*at) < self.settings.settle_time);
         let excluded = self.unresponsive.len();
         let is_writing = |name: &NodeName| *name == self.me.name && self.durable_write < self.last_write;
-        // If the other nodes are enough, they regain quorum before this time is over, and the node stays excluded.
+        // Without quorum the exclusion is short. If the others suffice, they regain quorum first, and it is long again.
         let exclusion =
             if self.urgent { (self.settings.phase_timeout * 2).min(EXCLUSION_TIME) } else { EXCLUSION_TIME };
         self.unresponsive.retain(|name, since| now.at.since(*since) < exclusion || is_writing(name));

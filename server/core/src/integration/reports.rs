@@ -34,7 +34,7 @@ pub struct Reports {
     count: usize,
     /// The reports to forward, each with the neighbours that sent it.
     unforwarded: BTreeMap<NodeName, Vec<NodeName>>,
-    /// The last stamps of forgotten nodes, so that none of their older reports counts as new.
+    /// Boot and number of each forgotten node's last report, so that no older one counts as new, and the time.
     forgotten: BTreeMap<NodeName, (Boot, u64, Instant)>,
     limit: usize,
     version: u64,
@@ -46,7 +46,7 @@ struct ReportEntry {
     report: Option<Arc<Report>>,
     reached: Vec<u32>,
     unreached: Vec<u32>,
-    /// Unreached nodes that will be trusted again soon.
+    /// Unreached nodes that answer, and will be trusted soon when flap damping ends.
     held: Vec<u32>,
     /// Unreached nodes that a common neighbour can reach.
     relayed: Vec<u32>,
@@ -75,7 +75,7 @@ impl Reports {
         let stamp = (report.origin.boot, report.number);
         let previous = self.get(name);
         let known = previous.map(|known| (known.origin.boot, known.number));
-        // A forgotten node may return with its last report still being the newest.
+        // A forgotten node may return with its last report still being the newest, so only older ones are outdated.
         let outdated = self.forgotten.get(name).is_some_and(|(boot, number, _)| stamp < (*boot, *number));
         if known.is_some_and(|known| stamp <= known) || previous.is_none() && outdated {
             if let (true, Some(from)) = (known == Some(stamp), from)

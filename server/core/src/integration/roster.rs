@@ -46,7 +46,7 @@ impl AdjacencyLists {
         &self.items[start as usize..end as usize]
     }
 
-    /// Builds the lists from `(of, item)` pairs. The items of each list keep the given order.
+    /// Builds the lists from `(owner, item)` pairs. The items of each list keep the given order.
     pub fn collect(size: usize, pairs: &[(u32, u32)]) -> Self {
         let mut ends = vec![0; size];
         for &(owner, _) in pairs {

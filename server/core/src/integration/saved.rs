@@ -1,4 +1,5 @@
-//! Saves and restores the views of a seat, which its site stores. The next seat of the site continues in the same view.
+//! Saves and restores the views of a *seat*, the node that represents a site in a cluster of sites. The site stores
+//! them, so when the seat moves to another machine, the next seat continues in the same view.
 //!
 //! The next seat has the view, but no reports. It proposes nothing until it has reports of all members, or it would
 //! treat them as lost.
@@ -65,7 +66,7 @@ impl Integration {
         let mut members = members.filter(|identity| **identity != self.me);
         let lacks_report =
             |member: &Identity| self.reports.get(&member.name).is_none_or(|report| report.origin != *member);
-        // The others may have moved on to a later view without this node.
+        // If the others have moved on to a later view without this node, do not wait for them.
         let view = self.view_mark().view;
         let is_current = self.reports.iter().all(|report| report.view <= view);
         let waits = now.at < deadline && is_current && members.any(lacks_report);

@@ -1,4 +1,5 @@
 //! Decides which peers this node watches and reports on, and which links it needs for that.
+//! An *outsider* is a node outside this node's view. A *hold* is the time that flap damping delays trust in a peer.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},

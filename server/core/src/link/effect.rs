@@ -41,9 +41,9 @@ pub enum Effect {
     Down {
         /// The peer.
         peer: Identity,
-        /// The causes, for each network.
+        /// The cause for each network. `None` stands for a relayed channel, or for the link itself.
         losses: Vec<(Option<Network>, Loss)>,
-        /// Whether the peer still counts as reached: it is the seat of a site, and continues on another node.
+        /// Whether the peer still counts as reached: it represents a site, and has only moved to another machine.
         moved: bool,
     },
     /// The peer started or stopped counting as reached.

@@ -10,9 +10,9 @@
 //! channel. So a failover between networks neither loses, duplicates nor reorders messages, and no other layer notices
 //! it. A link fails only when all its channels have failed.
 //!
-//! The seat of a site may continue on another node, which starts a new session with a higher number. The link is then
-//! down for messages, and the layers above repeat them as after any failure. But the peer counts as reached all the while,
-//! unless its channels fall silent.
+//! A *seat*, the node that represents a site in a cluster of sites, may move to another machine, and starts a new
+//! session there. The link is then down for messages, and the layers above repeat them as after any failure. But the
+//! peer counts as reached (*trusted*) all the while, unless its channels fall silent.
 
 mod effect;
 mod peer_link;
@@ -42,6 +42,7 @@ const FORGET_TIMEOUT: Duration = Duration::from_secs(60);
 #[derive(Clone, Debug)]
 pub struct Links {
     links: BTreeMap<NodeName, Link>,
+    /// The needed peers, each with the neighbours that may relay to it.
     wanted: BTreeMap<NodeName, Vec<NodeName>>,
     networks: Vec<Network>,
     next_session: u64,

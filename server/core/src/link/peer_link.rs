@@ -1,4 +1,5 @@
 //! The link to one peer: its channels, its session and its state. [`LinkState`] shows the transitions.
+//! A peer that is a *seat* represents a site, and may move to another machine without counting as lost.
 
 use alloc::{collections::BTreeMap, sync::Arc, vec::Vec};
 
@@ -26,6 +27,7 @@ pub struct Link {
     peer_session: u64,
     outbox: Outbox,
     inbox: Inbox,
+    /// The latest failure on each network. `None` stands for a relayed channel, or for the link itself.
     losses: BTreeMap<Option<Network>, Loss>,
     failures: u64,
     last_relay_attempt: Instant,
@@ -135,7 +137,7 @@ impl Link {
         losses.into_iter().collect()
     }
 
-    /// Records that a channel could not be opened.
+    /// Records that a channel could not be opened, unless a more specific cause is known.
     pub fn record_loss(&mut self, network: Option<Network>, loss: Loss) {
         let is_specific = |loss| matches!(loss, Loss::Silent(_) | Loss::Reset | Loss::Left | Loss::Restarted);
         let known = self.losses.get(&network).copied();
@@ -316,6 +318,7 @@ impl Link {
         }
     }
 
+    /// Whether a frame belongs to the open session. `session` has the peer's number first, then that of this end.
     fn in_session(&self, session: (u64, u64)) -> bool {
         session == (self.peer_session, self.own_session) && self.state != LinkState::Down
     }

@@ -16,7 +16,7 @@ pub const MAX_UNACKED: usize = 4096;
 /// Maximum number of messages that are buffered while an earlier message is missing. The peer retransmits later
 /// messages (L1).
 pub const MAX_OUT_OF_ORDER: usize = 1024;
-/// Maximum number of messages that are retransmitted at once. The first attempt sends one message as a probe. The
+/// Maximum number of messages that are retransmitted at once. The first attempt sends only one message. The
 /// number doubles whenever exactly these messages were missing (as in the slow start of TCP, RFC 5681), so a busy
 /// stream does not become busier.
 const MAX_BURST: usize = 256;

@@ -1,4 +1,4 @@
-//! Bootstraps a cluster for the first time, and lets an operator create a new cluster after a disaster.
+//! Bootstraps a cluster for the first time, and lets an operator create a new cluster after a disaster (*refound*).
 //!
 //! Only nodes that never belonged to a cluster form one, and only when the expected number of them is in one view. So
 //! agents may start at any time and in any order, and a few early nodes do not form a cluster of their own. A node that
@@ -44,7 +44,7 @@ pub struct ClusterMove {
     to: ClusterUid,
     /// Whether this node forms the new cluster. If not, its own log must be deleted first.
     founder: bool,
-    /// The members at the time of the command. Only these follow: a slow disk delays the move, and lost voters may return meanwhile.
+    /// The members at the time of the command. Only these follow, not lost voters that return during a slow move.
     followers: Vec<NodeId>,
 }
 
@@ -171,7 +171,7 @@ impl Quorum {
         let known = self.refounding.as_ref().filter(|next| !next.founder).map(|next| next.to).or(self.cluster);
         let wins =
             known.is_some_and(|known| known == from || known.supersedes(from) && !known.supersedes(to) && to < known);
-        // A cluster that has quorum again may have confirmed changes that the sender lacks.
+        // A cluster that has quorum again may have confirmed changes that the sender lacks, so its nodes do not follow.
         let has_recovered = self.cluster == Some(from) && self.granted(now).is_some();
         if wins && !has_recovered && self.is_member(sender) {
             self.refounding = Some(ClusterMove { from, to, founder: false, followers: Vec::new() });
@@ -180,7 +180,7 @@ impl Quorum {
         }
     }
 
-    /// Completes the move to the new cluster, once the state of the log shows that this node is ready.
+    /// Completes the move to the new cluster, once the founder has the new log, or a follower has deleted its log.
     pub(super) fn complete_move(&mut self, out: Out<'_>) {
         let Some(ClusterMove { from, to, founder, followers }) = self.refounding.clone() else { return };
         if self.state.cluster != founder.then_some(to) {

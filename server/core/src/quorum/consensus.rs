@@ -16,7 +16,7 @@ use crate::{
     types::{ClusterUid, NodeId, NodeName, Voter},
 };
 
-/// Orders for the library, in sequence.
+/// A command for the library, which executes commands in sequence.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Order {
     /// Start an empty log with these voters. No effect if a log exists, unless its founding has a higher uid and this
@@ -81,7 +81,7 @@ pub enum Order {
     },
 }
 
-/// Reports of the library.
+/// An event from the library.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Fact {
     /// The state of the library.

@@ -27,7 +27,7 @@ pub enum Effect {
     Leases(Leases),
     /// This node has joined a cluster. Persist this, and report it to all nodes.
     Adopt(ClusterUid),
-    /// This node helps to form a cluster that it has not joined yet. Report this to all nodes.
+    /// This node helps to form a cluster that it has not joined yet; none if it has stopped. Report this to all nodes.
     Bootstrapping(Option<ClusterUid>),
     /// Report to all nodes whether this node votes.
     Suffrage(Suffrage),
@@ -61,7 +61,7 @@ pub enum Effect {
     },
     /// A request was answered, or will not be.
     Response {
-        /// Ticket of the request.
+        /// The id under which the caller sent the request.
         ticket: u64,
         /// The answer.
         result: Result<Vec<u8>, DeliveryError>,

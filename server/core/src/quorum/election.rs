@@ -4,6 +4,9 @@
 //! The library never starts an election by itself. In a stable view with a majority of the voters and without a leader,
 //! the voters campaign in the order of their rank, at intervals. The last leader campaigns at once, because the others
 //! may not know that it has stepped down. A leader that does not rank first hands over the lead.
+//!
+//! The leader obtains *grants*: each gives quorum to one view. If the cluster is a site, the leader also runs its
+//! *seat*, the node that represents the site in a cluster of sites.
 
 use alloc::{collections::BTreeSet, vec::Vec};
 
@@ -33,7 +36,7 @@ const HANDOVER_TIMEOUT_BEATS: u32 = 5;
 pub struct Election {
     /// Time since which there has been no leader among the members.
     leaderless_since: Option<Instant>,
-    /// The chosen successor, and the deadline of the hand-over. Set at most once in each view.
+    /// The successor, and the deadline of the hand-over; this node if it keeps the lead. Set at most once in a view.
     handover: Option<(NodeName, Instant)>,
     /// Members that gave up the lead in this view.
     resigned: BTreeSet<NodeName>,
@@ -89,7 +92,7 @@ fn seat_of(member: &Identity, report_of: ReportOf<'_>) -> SeatAbility {
 impl Quorum {
     /// The voters of the view in the order in which they are to lead. In a site, those that can hold its seat come first.
     fn leader_order(&self, report_of: ReportOf<'_>) -> Vec<&Identity> {
-        // A former voter may not see this in its own log.
+        // A former voter's own log may still list it as a voter, so use the newest known voters.
         let votes = |identity: &&Identity| self.known_voters.contains(identity.id);
         let members = self.view.iter().flat_map(|view| &view.members).map(|member| &member.identity).filter(votes);
         let mut order: Vec<&Identity> = members.collect();
@@ -145,7 +148,7 @@ impl Quorum {
         }
     }
 
-    /// Hands the lead over to the first choice, at most once in a view.
+    /// Hands the lead over to `first`, at most once in a view. Without `first`, this node keeps the lead.
     fn hand_over(&mut self, now: Now, first: Option<Identity>, out: Out<'_>) {
         let Some(first) = first else {
             // The best-ranked leader continues at once.

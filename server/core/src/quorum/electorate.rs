@@ -1,4 +1,5 @@
-//! Chooses the voters, and changes the voter set step by step.
+//! Chooses the voters, and changes the voter set step by step. A voter *supports* the *grant*, which gives quorum to
+//! one view, by sending lease votes for it in its heartbeats. The *primary* is the member that the grant names.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
@@ -116,10 +117,10 @@ pub fn next_voters(
     choose_voters(current, candidates, max_voters, &retained)
 }
 
-/// Chooses an odd number of voters, at most `most`, among the candidates and the voters that `retained` although they are
-/// not candidates. Witnesses come first, then as few voters as possible in each zone, then current voters, then the
-/// given order. While some voters that stay are absent, current voters come before zones, since another change could
-/// cost quorum. If the number decreases, absent voters are removed first.
+/// Chooses an odd number of voters, at most `max_voters`, among the candidates and the `retained` voters, which are
+/// absent but keep their place. Witnesses come first, then as few voters as possible in each zone, then current voters,
+/// then the given order. While some are retained, current voters come before zones, since another change could cost
+/// quorum. If the number decreases, absent voters are removed first.
 #[must_use]
 pub fn choose_voters(
     current: &[Voter],
@@ -376,7 +377,7 @@ impl Quorum {
             return;
         }
         let new = || change.voters.iter().map(|voter| voter.id).filter(|id| !self.state.is_voter(id));
-        // In a large cluster, some new voters have no prompt link to this node before leases depend on them.
+        // In a large cluster, some new voters send heartbeats slowly until leases depend on them, so wait longer.
         let beats = if new().any(|id| is_silent(&id)) { SILENT_SUPPORT_BEATS } else { SUPPORT_BEATS };
         let supporters = new().filter(|id| !is_silent(id)).chain(change.supporters.iter().copied()).collect();
         let supported = change.supported_since.unwrap_or(now.at);
@@ -405,13 +406,14 @@ impl Quorum {
         let sets = self.electorate.configs(&self.state);
         let known = self.votes.voter_sets(epoch);
         if !sets.is_empty() && known.is_none_or(|known| known.sets != sets) {
+            // The next even number: the primary's changes are even, and those of other nodes odd.
             let number = known.map_or(2, |known| known.number / 2 * 2 + 2);
             self.votes.update_voter_sets(epoch, &Arc::new(VoterSets { number, index: self.state.voters_index, sets }));
         }
     }
 
-    /// Lets the only voter continue the grant of its earlier seat (H2). There is no other vote from which it could
-    /// learn the voter sets.
+    /// Lets the only voter continue its grant when it is a site's seat and has moved to another machine (H2). There is
+    /// no other vote from which it could learn the voter sets, so it takes them from its log.
     pub(super) fn resume_single_voter(&mut self) {
         let Some(epoch) = self.right.grant().filter(|grant| grant.primary == self.me).map(|grant| grant.epoch) else {
             return;

@@ -47,8 +47,8 @@ pub enum Advice {
     Zone(String),
 }
 
-/// Returns the effect on quorum when the `failing` nodes fail and the `leaving` nodes leave. `known` are all nodes of
-/// the view that may vote.
+/// Returns the effect on quorum when the `failing` nodes fail and the `leaving` nodes leave. `candidates` are all nodes
+/// of the view that may vote.
 #[must_use]
 pub fn explain(
     status: &QuorumStatus,

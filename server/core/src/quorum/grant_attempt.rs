@@ -1,6 +1,7 @@
-//! Obtains a new grant of quorum. The leader of the log has the grant recorded, checks that all members answer and that
-//! nobody outside the view can act under an earlier grant, and then lets all members switch (`switch`). Until then the
-//! members keep quorum under the earlier grant.
+//! Obtains a new *grant*: a log entry that gives quorum to one view under a higher epoch, and names its proposer as the
+//! *primary*. The leader of the log has the grant recorded, checks that all members answer and that nobody outside the
+//! view can act under an earlier grant, and then lets all members switch (`switch`). Until then the members keep quorum
+//! under the earlier grant.
 //!
 //! ```text
 //!   leads, view stable --propose--> Recording --granted: its epoch--> Polling --all answer, no outsider acts--> Switching
@@ -27,7 +28,7 @@ use crate::{
 const POLL_TIMEOUT_BEATS: u32 = 20;
 /// Timeout of a switch, in heartbeats. After it another grant is requested.
 const SWITCH_TIMEOUT_BEATS: u32 = 20;
-/// Time for the last members to return after an outage. A grant without them would end their sessions, and restart their services.
+/// Time for the last members to return after an outage. A grant without them would end their sessions and services.
 const REGROUP_TIMEOUT: Duration = Duration::from_millis(600);
 
 /// The grant whose primary this node is.
@@ -53,7 +54,7 @@ pub struct GrantAttempt {
 enum Stage {
     /// The attempt failed. The next attempt does not start before this time.
     Backoff(Instant),
-    /// The grant is being written to the log.
+    /// The proposal with this number is writing the grant to the log.
     Recording(u64),
     /// The members report how long nodes outside the view may act on their leases and votes.
     Polling(LeasePoll),
@@ -108,10 +109,11 @@ impl Quorum {
         }
     }
 
-    /// Records whether the current view is a minority or has the grant, before another view replaces it.
+    /// Prepares the wait for returning members, before another view replaces the current one: a minority view starts
+    /// the wait, and a view with the grant sets the number of members to wait for.
     pub(super) fn record_outage(&mut self, now: Now) {
         let Some(view) = &self.view else { return };
-        // A grant for a minority can get into the log, but never into force.
+        // A grant for a minority can get into the log, but never into force, so check for a minority first.
         if self.regrouping.0 > 0 && matches!(self.check_voter_majority(view), NoQuorumReason::Minority { .. }) {
             self.regrouping.1 = now.at + REGROUP_TIMEOUT;
         } else if self.right.grant().is_some_and(|grant| grant.view == view.id) {
@@ -213,7 +215,7 @@ impl Quorum {
             && known == view
             && poll.missing.remove(from)
         {
-            // The other node's clock may be the faster one.
+            // This node's clock may be faster than the other's, so add the maximum drift.
             poll.outside_until = poll.outside_until.max(now.at + remaining + remaining / 49);
             poll.last_response = now.at;
         }
@@ -241,7 +243,7 @@ impl Quorum {
     /// Starts this node's own grant.
     pub(super) fn begin_own_grant(&mut self, grant: Grant, exclusive_since: Instant) {
         self.bid = None;
-        // A seat may continue a grant from before a restore.
+        // A site's seat that has moved to another machine may continue a grant from before a restore: replace that.
         let is_outdated = grant.epoch < self.rules.least_epoch;
         self.own_grant = Some(OwnGrant { grant, in_force: false, is_outdated, exclusive_since });
     }
@@ -253,7 +255,7 @@ impl Quorum {
             return;
         }
         own.in_force = true;
-        // A primary gives its grant up before an outage changes the view.
+        // A primary gives its grant up before an outage changes the view, so note the number of members now.
         self.regrouping.0 = self.view.as_ref().map_or(0, |view| view.members.len());
         let grant = own.grant.clone();
         self.departed.clear();

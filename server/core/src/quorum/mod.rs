@@ -5,6 +5,8 @@
 //!   applied log entries, leader changes        -->          -->  orders to consensus, leases and votes for heartbeats
 //! ```
 //!
+//! A *grant* gives quorum to one view, and names one member as its *primary*.
+//!
 //! *The log*, kept by a library (`consensus`), numbers the grants: each grant is an entry, so epochs rise and are
 //! durable (Q2). *Leases* ensure that two views never have quorum at once (Q1), that the losing side knows first (Q3),
 //! and that members that stay together never lose quorum (Q4). Each voter votes for the current grant in every
@@ -13,7 +15,7 @@
 //! the library.
 //!
 //! A new grant takes three steps: its entry is committed, nobody outside the view can act under an earlier grant any
-//! more (`bid`), and all members switch at once (`switch`).
+//! more (`grant_attempt`), and all members switch at once (`switch`).
 
 mod bootstrap;
 pub mod connectivity;
@@ -116,7 +118,7 @@ pub struct Quorum {
     own_grant: Option<OwnGrant>,
     bid: Option<GrantAttempt>,
     recorded: RecordedGrants,
-    /// The number of members under the last grant, and until when a smaller view waits for them after an outage.
+    /// The number of members under the last grant (0: none yet), and until when a smaller view waits for them.
     regrouping: (usize, Instant),
     switch: Option<Switch>,
     /// Whether the future voters hold the coordination log.
@@ -184,7 +186,7 @@ impl Quorum {
         self.right.halted()
     }
 
-    /// Restores the promise of an earlier seat of this site not to act again under this grant or earlier grants.
+    /// Restores the promise not to act again under grants up to `halted`, for a site's seat that has moved here.
     pub fn resume(&mut self, halted: Epoch) {
         self.right.halt(halted);
     }
@@ -216,13 +218,13 @@ impl Quorum {
     pub fn on_stable(&mut self, now: Now, id: &ViewId, out: Out<'_>) {
         if self.view.as_ref().is_some_and(|view| view.id == *id) {
             self.stable_since = Some(now.at);
-            // Requests to nodes outside the view were dropped. The log would otherwise wait for their timeout (Q5).
+            // Requests to new members were dropped while they were outside. Fail them now, not at their timeout (Q5).
             let is_new = |peer: &&Identity| self.previous_view.as_ref().is_some_and(|earlier| !earlier.contains(peer));
             out.extend(
                 self.other_members().filter(is_new).map(|peer| Effect::Consensus(Order::Unreachable { peer: peer.id })),
             );
             if self.state.leading {
-                // New members may have missed a change.
+                // New members may have missed a change of voters, so send the voters again.
                 self.broadcast_voters(out);
             }
             self.announce_resignation(out);
@@ -377,13 +379,13 @@ impl Quorum {
         if let Some(cluster) = self.state.cluster.filter(|cluster| Some(*cluster) != self.cluster) {
             self.on_foreign_log(cluster, out);
         }
-        // The voters of an existing cluster replace those of a cluster that is forming.
+        // The voters of a cluster that is still forming get index 0, so that those of an existing cluster replace them.
         let index = if self.state.confirmed { self.state.voters_index } else { 0 };
         let is_newer = index > self.known_voters.index || self.known_voters.list.is_empty();
         if is_newer && !self.state.voters.is_empty() {
             self.known_voters = KnownVoters { index, list: self.state.all_voters() };
         }
-        // At the founding the voters are known before anybody leads.
+        // In a new cluster the voters are known before anybody leads, so a new leader sends them even if unchanged.
         if became_leader || is_newer && self.state.leading {
             self.broadcast_voters(out);
         }
@@ -460,7 +462,7 @@ impl Quorum {
         }
     }
 
-    /// Requests the links that must be as prompt as those of watchers: the links between voters, and to their leader.
+    /// Requests the links between voters, which need heartbeats at the full rate like the links of watchers.
     fn update_priority_links(&mut self, out: Out<'_>) {
         let is_peer = |member: &&Member| member.identity != self.me;
         let is_voter = |member: &&Member| self.known_voters.list.iter().any(|voter| voter.id == member.identity.id);

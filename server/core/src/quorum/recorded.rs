@@ -1,5 +1,5 @@
-//! Remembers the latest grants that this node proposed and the log recorded. A change of members can replace a grant
-//! before it comes into force here.
+//! Remembers the latest *grants* (log entries that give quorum to a view) that this node proposed. A change of members
+//! can replace a grant before it comes into force here, so the layers above would otherwise never learn its members.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},

@@ -46,7 +46,7 @@ impl Requests {
 }
 
 impl Quorum {
-    /// Sends a request to a node, or to the leader.
+    /// Sends a request to the node `to`, or without it to the leader.
     pub fn send_request(&mut self, caller_id: u64, to: Option<NodeName>, body: Vec<u8>, out: Out<'_>) {
         let peer = to.or_else(|| self.leader()).filter(|name| *name != self.me.name);
         match peer.filter(|_| self.requests.pending.len() < MAX_PENDING) {

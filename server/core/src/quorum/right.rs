@@ -1,5 +1,6 @@
 //! Tracks the right of this node to report quorum: its own lease, the members that share it, and how long others may
-//! act on this node's leases and votes.
+//! act on this node's leases and votes. The *right* is this node's lease under a *grant*, which gives quorum to one
+//! view under one epoch. To *act* is to report quorum.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
@@ -11,7 +12,7 @@ use crate::{
     types::{Duration, Epoch, Grant, Identity, Instant, NodeName, ViewRecord},
 };
 
-/// In clusters up to this size, all members have prompt links to each other.
+/// In clusters up to this size, all members exchange heartbeats with each other at the full rate.
 pub const MAX_FULL_MESH: usize = 9;
 
 /// How long this node remembers the end of the leases and votes that it gave.
@@ -55,7 +56,7 @@ pub struct IssuedLeases {
 }
 
 impl Right {
-    /// Handles the start of the node. Leases and votes of its earlier starts may be valid until `forgotten`.
+    /// Handles the start of the node. Leases and votes of its earlier starts may be valid until the given time.
     pub fn on_start(&mut self, previous_boot: Instant) {
         self.previous_boot_until = previous_boot;
     }
@@ -116,7 +117,7 @@ impl Right {
         &self.recipients
     }
 
-    /// Whether some members have no prompt links to each other.
+    /// Whether some members exchange no full-rate heartbeats, so that leases must be forwarded.
     pub fn is_large_cluster(&self) -> bool {
         self.members.len() > MAX_FULL_MESH
     }

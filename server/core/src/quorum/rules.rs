@@ -44,7 +44,7 @@ impl Quorum {
         if rules.voter_grace != self.rules.voter_grace {
             out.push(Effect::VoterGrace(grace));
         }
-        // A grant whose epoch may have been granted before a restore lasts only until a new grant replaces it.
+        // An epoch below `least_epoch` may have been used before a restore, so the primary must seek a new grant.
         if let Some(own) = &mut self.own_grant {
             own.is_outdated |= own.grant.epoch < rules.least_epoch;
         }

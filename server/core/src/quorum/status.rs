@@ -63,7 +63,8 @@ impl Quorum {
         if let Some((grant, until)) = self.right.current(now.at) {
             return Some((grant.epoch, &grant.view, until.since(now.at)));
         }
-        // A node that votes alone has quorum even after it was suspended, since no other node can have had it.
+        // A node that votes alone has quorum even after it was suspended, since no other node can have had it. Only
+        // its own vote never expires, so a majority without an end means that it votes alone.
         let grant = self.right.grant()?;
         let is_sole_voter =
             self.votes.majority_until(grant.epoch, self.own_voter_id()) == Instant::from_nanos(u64::MAX);
@@ -135,13 +136,14 @@ impl Quorum {
         }
         let (Some(view), Some(_)) = (&self.view, self.stable_since) else { return NoQuorumReason::Transition };
         match self.check_voter_majority(view) {
-            // A node with a new disk joins only a cluster that has quorum, but it knows the voters from reports.
+            // A node with a new disk has no cluster until there is quorum, so a permanent loss goes before `Unformed`.
             reason @ NoQuorumReason::Minority { for_good: true, .. } => reason,
             _ if self.cluster.is_none() => NoQuorumReason::Unformed { expected: self.profile.bootstrap_expect },
             reason => reason,
         }
     }
 
+    /// Returns `Minority` if the view lacks a majority of the known voters, and otherwise `Pending`.
     pub(super) fn check_voter_majority(&self, view: &ViewRecord) -> NoQuorumReason {
         let member_ids: BTreeSet<_> = view.members.iter().map(|member| member.identity.id).collect();
         // The voters in force: two sets during a change, as far as this node keeps the log. Voters reported by others

@@ -1,4 +1,5 @@
-//! The quorum state that the layers above need: the current grant, and the voters on which its primary depends.
+//! The quorum state that the layers above need: the current *grant*, which gives quorum to one view, and the voters on
+//! which the grant's leading member, the *primary*, depends.
 
 use alloc::collections::BTreeSet;
 
@@ -10,6 +11,7 @@ use crate::types::{Epoch, Grant, Instant, NodeId, Voter};
 pub struct QuorumSummary {
     epoch: Option<Epoch>,
     is_primary: bool,
+    /// At the primary: the log index of the voters, the number of their sets, and whether they are changing.
     voters: (u64, usize, bool),
 }
 

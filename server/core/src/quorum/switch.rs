@@ -1,4 +1,5 @@
 //! The switch from one grant to the next. No member ever acts under both, and there is hardly a moment without quorum.
+//! A *grant* gives quorum to one view under one epoch, and names its *primary*. To *act* is to report quorum.
 //!
 //! ```text
 //!   primary of the next grant --Next--> each member: stop acting under earlier grants, and confirm that to all
@@ -82,8 +83,8 @@ impl Quorum {
         voter_sets: Arc<VoterSets>,
         out: Out<'_>,
     ) {
-        // Other nodes may wait, by their own clocks, until the longest vote has expired. The votes for the next grant
-        // then come at once.
+        // Other nodes may wait, by their own clocks, until the longest vote has expired, and then vote for the next
+        // grant at once. So callers wait that long, plus one heartbeat.
         let timeout = with_max_drift(with_max_drift(self.max_vote_time)) + self.heartbeat;
         self.right.yield_to(now.at, grant.epoch, timeout);
         self.own_grant = self.own_grant.take().filter(|own| own.grant.epoch >= grant.epoch);

@@ -1,5 +1,6 @@
 //! Lease votes. In its heartbeats each voter says how long it supports the current grant, and each node counts the
 //! votes that it receives. So quorum lasts while a majority of the voters answers, whichever node is silent.
+//! A *grant* gives quorum to one view, and is identified by its epoch.
 //!
 //! The voter sets on which leases depend are numbered (`VoterSets`) and travel with each vote. A node always uses the
 //! highest number that it knows. When a majority of the old voters has voted with a new number for the longest validity
@@ -72,7 +73,7 @@ impl Votes {
         majority_value(&voter_sets.sets, |id| if knows(id) { self.until(id, epoch, None) } else { Instant::ZERO })
     }
 
-    /// Returns until when a voter supports this grant.
+    /// Returns until when a voter supports this grant: time zero if it does not, and the greatest time if it is `me`.
     pub fn until(&self, voter: &NodeId, epoch: Epoch, me: Option<NodeId>) -> Instant {
         if me == Some(*voter) {
             return Instant::from_nanos(u64::MAX);

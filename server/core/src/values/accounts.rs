@@ -12,6 +12,7 @@ use super::{
 
 const KEY: &[u8] = b"writers";
 
+/// The number of values and their bytes, by the name of the account.
 #[derive(Clone, Debug, Default)]
 pub struct Accounts(BTreeMap<Vec<u8>, [u64; 2]>);
 

@@ -27,8 +27,8 @@ pub const MAX_REQUESTS: u64 = 8_000_000;
 pub struct ValuesChange {
     /// Request id. It is the same for all attempts of one request, so the request is executed once.
     pub id: Option<Arc<str>>,
-    /// The grant under which the required names were held when the change was proposed. The change is void once there
-    /// is a later grant. None if no name has to be held.
+    /// The epoch of quorum in which the leader found that the caller holds the names (locks) that the change requires.
+    /// The change is void in a later epoch. None if no name has to be held.
     pub fence: Option<Epoch>,
     /// The conditions.
     pub conditions: Vec<Condition>,
@@ -44,7 +44,7 @@ pub struct ValuesChange {
     pub revoke: Option<u64>,
     /// Whether the leader found that a required name is not held.
     pub not_held: bool,
-    /// Whether this is a retry that may only repeat the first response.
+    /// Whether this retry comes after the retry window, so that it may only repeat the first response.
     pub is_late: bool,
     /// Whether an earlier attempt got no response, and so may still arrive.
     pub is_retry: bool,
@@ -134,7 +134,7 @@ pub enum Outcome {
         /// Revision of the value's last change; 0 if the value does not exist.
         modified: u64,
     },
-    /// The required names must be checked again.
+    /// The epoch has changed since the required names were checked, so they must be checked again.
     Fenced,
     /// The id was used for another change.
     OtherRequest,

@@ -1,7 +1,7 @@
 //! Export and import of the tables in pieces: for a peer that needs a copy, and for backups.
 //!
-//! A piece consists of rows. Each row has a tag, and then the key and the content, each with a length prefix. The head
-//! is the last row of the export.
+//! A *piece* is a batch of rows (a *chunk* is a part of one large value). Each row has a tag, and then the key and the
+//! content, each with a length prefix. The *head*, the row of counters, is the last row of the export.
 
 use alloc::vec::Vec;
 
@@ -39,7 +39,7 @@ const COUNTERS: [(u8, &[u8]); 2] = [(b'g', STAGE_KEY), (b'H', HISTORY_KEY)];
 #[derive(Debug)]
 pub struct Export {
     is_backup: bool,
-    /// Position in the list of tables.
+    /// Index in `TABLES`. At the end of the selected tables the head is next, and beyond it the export is complete.
     table: usize,
     cursor: Option<Cursor>,
 }
@@ -57,7 +57,7 @@ impl Export {
         Self { is_backup: true, ..Self::for_peer() }
     }
 
-    /// Returns the next piece, which is never empty.
+    /// Returns the next piece, which is never empty; none after the last.
     ///
     /// # Errors
     /// Storage errors of the tables.

@@ -37,7 +37,7 @@ pub enum FeedMessage {
 #[derive(Clone, Debug, Default)]
 pub struct Feed {
     prefix: String,
-    /// The only path, if any.
+    /// The only watched path; none if the whole prefix is watched.
     path: Option<Path>,
     /// The feed has all changes up to this revision.
     revision: u64,
@@ -124,8 +124,8 @@ impl Feed {
         }
     }
 
-    /// Handles the changes after `from`. No change up to `from` may concern the watch. With `is_bookmark_due`, a bookmark is
-    /// due.
+    /// Handles the changes after `from`. No change up to `from` may concern the watch. With `is_bookmark_due`, queues a
+    /// bookmark if there is no other message.
     pub fn on_changes(
         &mut self,
         from: u64,
@@ -148,7 +148,7 @@ impl Feed {
                 });
             }
         };
-        // The pages may show revisions that changed only the cluster's own values.
+        // A page's revision may have changed only internal values, and never arrive. So without changes, skip to it.
         let is_current = changes.is_empty();
         self.finish_revision(
             self.pages.iter().filter(|_| is_current).map(|(_, revision)| *revision).fold(from, u64::max),

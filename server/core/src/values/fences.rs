@@ -1,7 +1,7 @@
-//! Orders fenced writes and later requests for the same values, on the leader (S1).
+//! Orders *fenced* writes, which require that a name (a lock) is held, and later requests for the same values (S1).
 //!
-//! The leader checks that a name is held before the write enters the log. If the name gets a new holder in between, that holder must see
-//! the write, or the write must fail. So a later request for the same values waits for its outcome.
+//! The leader checks the name before the write enters the log. If the name gets a new holder in between, that holder
+//! must see the write, or the write must fail. So a later request for the same values waits for its outcome.
 
 use alloc::{collections::BTreeMap, string::String, vec::Vec};
 
@@ -16,7 +16,7 @@ pub struct Scope {
 }
 
 impl Scope {
-    /// Returns the scope of a change.
+    /// Returns the scope of a change. Revoking a lease may delete any value, so its scope is the empty prefix.
     #[must_use]
     pub fn of_change(change: &ValuesChange) -> Self {
         let paths =

@@ -11,7 +11,7 @@ const FORMAT_KEY: &[u8] = b"format";
 pub const HEAD_KEY: &[u8] = b"head";
 /// Key of the further counters of format 2.
 pub const HISTORY_KEY: &[u8] = b"history";
-/// Key of the progress of a restore: its id, the number of the next piece, and the count and bytes of its values.
+/// Key of the progress of a restore: its id, the number of the next batch of rows, and the count and bytes of values.
 pub const STAGE_KEY: &[u8] = b"stage";
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]

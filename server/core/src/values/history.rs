@@ -30,7 +30,7 @@ pub fn new_bytes(path: &[u8], previous: Option<&Record>) -> u64 {
     size(path, previous) - previous.map_or(0, |record| record.chunk_bytes)
 }
 
-/// Decodes a row of `Changes`.
+/// Decodes a row of `Changes`: the replaced version; none if the change created the value.
 pub fn decode(path: &[u8], row: &[u8]) -> Result<Option<Record>> {
     (!row.is_empty()).then(|| Record::decode(path, row)).transpose()
 }

@@ -23,7 +23,7 @@ pub struct Entry {
     pub index: u64,
     /// Clock time of the proposer.
     pub time: WallTime,
-    /// Epoch of the newest grant.
+    /// The newest epoch of quorum.
     pub epoch: Epoch,
     /// Whether the cluster uses the feature `value-history`.
     pub has_history: bool,
@@ -36,7 +36,7 @@ pub enum Command<'a> {
     Change(&'a ValuesChange),
     /// Removes expired history, stored responses and leases.
     Cleanup(&'a Cleanup),
-    /// Stores a piece of a backup beside the values.
+    /// Stores a piece (a batch of rows) of a backup beside the values.
     Stage {
         /// Id of the restore.
         id: u64,
@@ -84,7 +84,9 @@ pub struct Machine {
     /// The timers, while this node leads.
     pub(super) schedule: Option<Schedule>,
     pub(super) staged_bytes: u64,
+    /// The responses to recent requests, which expire.
     requests: Requests,
+    /// The responses to retries. They do not expire, since an earlier attempt may arrive at any time.
     retries: Requests,
 }
 
@@ -243,7 +245,7 @@ impl Machine {
         Ok(None)
     }
 
-    /// Returns the limit of the cluster that a change would exceed. In format 1, the leader asks this before it proposes the change.
+    /// Returns the limit of the cluster that a change would exceed. Without history, the leader checks this beforehand.
     pub fn exceeded_limit(&self, tables: &dyn Tables, change: &ValuesChange) -> Result<Option<Limit>> {
         Ok(
             match exceeds_limits(
@@ -304,7 +306,7 @@ impl Machine {
     }
 }
 
-/// Returns whether a change would raise the count and the bytes of an account, or of the cluster, above their limits.
+/// Returns whether a change would exceed the limits of `account`, or else of the cluster. Arrays are `[count, bytes]`.
 fn exceeds_limits(
     tables: &dyn Tables,
     change: &ValuesChange,

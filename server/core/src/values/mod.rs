@@ -2,11 +2,11 @@
 //!
 //! ```text
 //!   log entry --> Machine::apply --> TablesMut       Tables --> Reader: pages and changes, at any revision of the history
-//!   leader's clock --> Machine::poll --> Cleanup     Tables --> Export: pieces for a peer or a backup
+//!   leader's clock --> Machine::poll --> Cleanup     Tables --> Export: batches of rows for a peer or a backup
 //! ```
 //!
-//! Until a cluster uses the feature `value-history`, the machine decides and stores exactly as release 0.3.0 does. The first entry after
-//! that raises the format. No row is rewritten: rows of the earlier format stay valid.
+//! Until a cluster uses the feature `value-history`, the machine decides and stores exactly as release 0.3.0 does
+//! (*format 1*). The first entry after that raises the format to 2. No row is rewritten: earlier rows stay valid.
 
 mod accounts;
 mod change;

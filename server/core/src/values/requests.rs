@@ -40,7 +40,7 @@ pub struct Requests {
 struct Response<'a> {
     time: u64,
     digest: u64,
-    /// Kind, number, count and lease.
+    /// Kind, number, count and lease, as `outcome_fields` sets them. Success is kind 0 in format 1, and else kind 1.
     outcome: (u32, u64, u32, u64),
     account: &'a [u8],
     id: &'a [u8],
@@ -131,7 +131,7 @@ impl Requests {
     ) -> Result<Option<Outcome>> {
         let account = if by_account { change.account() } else { &[] };
         match self.find(tables, change, account)? {
-            // The first attempt may be older than the access rules, or than format 2.
+            // The first attempt may be older than the access rules or than format 2, so also search without an account.
             None if !account.is_empty() => {
                 Ok(self.find(tables, change, &[])?.filter(|first| *first != Outcome::OtherRequest))
             }
@@ -151,7 +151,7 @@ impl Requests {
             if response.digest == digest(change) {
                 return response.outcome(change).map(Some).ok_or_else(|| damaged("a request has an unknown outcome"));
             }
-            // Released programs may reuse the id of a failed request for the corrected request.
+            // Released programs may reuse the id of a failed request for the corrected one, so only successes count.
             if response.outcome.0 <= 1 && response.account == account {
                 return Ok(Some(Outcome::OtherRequest));
             }

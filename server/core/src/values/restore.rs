@@ -1,4 +1,5 @@
 //! Restores: a backup is staged beside the values, and then replaces them in one step (D3, D4).
+//! The backup arrives in numbered *pieces*, each a batch of rows.
 
 use super::{
     INTERNAL_PREFIX, Machine,

@@ -53,7 +53,7 @@ pub struct Leadership {
 pub enum Poll {
     /// Propose this entry, and poll again.
     Due(Cleanup),
-    /// Poll again after the next change, or at this time.
+    /// Poll again after the next change, or at this time if one is given.
     Wait(Option<Instant>),
 }
 
@@ -131,7 +131,7 @@ impl Schedule {
         }
     }
 
-    /// Returns the times of a lease. After its deadline there are none, since its expiry may be in the log already.
+    /// Reads or renews a lease. Returns none after its deadline, since its expiry may be in the log already.
     pub fn lease(&mut self, now: Instant, id: u64, ttl: Duration, renew: bool) -> Option<LeaseTimes> {
         self.advance(now);
         let deadline = self.deadlines.get(&id).copied().filter(|deadline| *deadline > self.lease_clock)?;

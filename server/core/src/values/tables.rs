@@ -13,7 +13,7 @@ pub type Row = (Vec<u8>, Vec<u8>);
 /// Maximum number of rows that a cursor reads ahead.
 const READ_AHEAD: usize = 256;
 
-/// A table. Numbers in keys have 8 bytes, and are big-endian.
+/// A table, described as "key: content". Numbers in keys have 8 bytes, and are big-endian.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Table {
     /// Name: counters and the format.

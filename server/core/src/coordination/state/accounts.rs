@@ -1,4 +1,4 @@
-//! Counts the sessions and names of each account, and checks them against its limits.
+//! Counts the sessions and *claims* (names and barriers) of each account, and checks its limits (0: unlimited).
 
 use alloc::{collections::BTreeMap, sync::Arc};
 

@@ -93,7 +93,7 @@ impl Barrier {
         self.arrived.len() + self.early.len()
     }
 
-    /// Starts a generation. The first arrival determines the participants that the barrier waits for.
+    /// Starts a generation at its first arrival, and fixes the participants that the barrier waits for.
     pub(super) fn begin(&mut self, members: &[Participant], group: usize) {
         match &self.plan.parties {
             Parties::Count(count) => self.wanted = *count,
@@ -159,7 +159,7 @@ impl Barrier {
         self.wanted = 0;
     }
 
-    /// Ends the generation. Participants that arrived early are the first of the next generation.
+    /// Ends the generation; without `aborted`, as passed. Participants that arrived early begin the next generation.
     pub(super) fn end(&mut self, aborted: Option<AbortReason>) {
         let released = self.phase == Phase::Inside || aborted.is_none();
         if self.past.len() == MAX_PAST_GENERATIONS {
@@ -183,7 +183,7 @@ impl Barrier {
                 _ => self.wanted = self.wanted.saturating_sub(1),
             }
         }
-        // A participant that ends after the barrier was passed has left it.
+        // A participant that ends after the barrier was passed counts as having left it, so it aborts nothing.
         self.plan.departure == Departure::Abort && self.phase == Phase::Gathering
     }
 

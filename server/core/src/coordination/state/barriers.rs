@@ -1,4 +1,5 @@
 //! Applies the log entries that affect barriers: arriving, leaving, aborting and closing.
+//! A *visitor* is a live session that has ever entered a barrier. The barrier is kept while it has one.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
@@ -78,7 +79,7 @@ impl Step<'_> {
         Ok(Done::Entered { generation })
     }
 
-    /// The result of a generation that has ended.
+    /// The result of a generation that has ended; none if the generation can still be entered.
     fn past_outcome(&self, path: &Path, generation: u64) -> Result<Option<Done>, Denial> {
         let barrier = self.state.barriers.get(path);
         let (current, last) = match barrier {
@@ -262,7 +263,7 @@ impl Step<'_> {
             let Some(barrier) = self.state.barriers.get_mut(&path) else { continue };
             let gone: Vec<NodeName> = barrier.nodes.iter().filter(|node| !present.contains(node)).cloned().collect();
             for node in gone {
-                // The client of such a session may still exist, and move to another node.
+                // A client that has arrived may outlive its node and move to another, so its place is kept.
                 let has_arrived = barrier.arrived.values().any(|arrival| arrival.node == node);
                 if !has_arrived && barrier.remove_departed(Some(&node)) {
                     self.abort_generation(&path, AbortReason::MemberDeparted(node));

@@ -6,6 +6,9 @@
 //!
 //! The state has no clock: the primary appends an entry when a session expires or a delay ends. A refused request
 //! changes nothing, so the primary tries each request on its own state and appends only accepted ones.
+//!
+//! A name stays *reserved* for a delay after an unclean end of its holder, who may still act on it. After a loss of
+//! the state, all names are reserved for a while: the *hold-off*. A *grant* gives quorum to one view under one epoch.
 
 mod accounts;
 mod barrier;
@@ -85,7 +88,7 @@ pub struct Applied {
     pub outcome: Result<Done, Denial>,
     /// Changes for watchers, in order.
     pub changes: Vec<StateChange>,
-    /// The timers that this entry starts.
+    /// The timers that this entry starts, each with its duration.
     pub clocks: Vec<Clock>,
 }
 

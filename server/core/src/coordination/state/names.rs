@@ -1,4 +1,5 @@
-//! Applies the log entries that affect names: claims, releases, queues and reservations.
+//! Applies the log entries that affect names: claims, releases, queues and reservations. A *reservation* keeps a name
+//! from others while its former holder may still act. The *hold-off* reserves all names after a loss of the state.
 
 use alloc::{sync::Arc, vec::Vec};
 
@@ -145,7 +146,7 @@ impl Step<'_> {
         if let Some(holder) = self.state.holder(session.id, path) {
             let time = match end {
                 _ if at_once => Duration::ZERO,
-                // The session time of the client has passed already.
+                // The TTL has passed already, so only the rest of the delay remains.
                 EndCause::Expired => holder.delay.saturating_sub(self.inactive_for),
                 _ => holder.delay.max(session.ttl),
             };
@@ -165,7 +166,7 @@ impl Step<'_> {
         Ok(Done::Released)
     }
 
-    /// Ends reservations on the order of an operator, who knows that the former holders have ended.
+    /// Ends reservations for an operator, who knows that the former holders have ended: of one name, or else of all.
     pub(super) fn end_reservation(&mut self, path: Option<&Path>) -> Result<Done, Denial> {
         if let Some(path) = path {
             if self.state.held_off {
@@ -285,8 +286,8 @@ impl Step<'_> {
         }
     }
 
-    /// A session loses a name. If its client may not know this yet, the name stays reserved for the delay, with the
-    /// session's secret.
+    /// Takes a name from a session. If its client may not know this yet, `reserved` gives the time for which the name
+    /// stays reserved, and the session's secret, with which the client can end that time.
     fn remove_holder(&mut self, session: SessionId, path: &Path, end: EndCause, reserved: Option<(Duration, Secret)>) {
         let Some(name) = self.state.names.get_mut(path) else { return };
         let Some(binding) = name.binding(path, session) else { return };

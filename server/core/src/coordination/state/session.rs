@@ -62,7 +62,7 @@ impl Session {
     }
 }
 
-/// Returns the kind and the path of a request. Two requests with one id must agree in both.
+/// Returns the kind of a request as a number, and its path. Two requests with one id must agree in both.
 pub(super) fn action_key(act: &Act) -> (u8, Option<Path>) {
     match act {
         Act::Open(_) => (0, None),

@@ -41,14 +41,14 @@ impl Step<'_> {
         Ok(Done::Opened { session: id, secret: opening.secret, ttl: opening.ttl })
     }
 
-    /// Restarts the timer of a session. Sessions of members have no timer.
+    /// Restarts the timer of a session. The session of an agent has none: it ends when the agent leaves the view.
     pub(super) fn restart_timer(&mut self, id: SessionId) {
         if let Some(session) = self.state.sessions.get(&id).filter(|session| session.member.is_none()) {
             self.clocks.push(Clock::Session(id, session.ttl));
         }
     }
 
-    /// Ends the sessions of members that are not in the view of a new grant.
+    /// Ends the sessions of agents that are not in the new view.
     pub(super) fn end_departed(&mut self, members: &[Participant]) {
         let is_gone = |member: &Identity| members.iter().all(|participant| participant.identity != *member);
         let gone = self.state.sessions.values().filter(|session| session.member.as_ref().is_some_and(is_gone));

@@ -18,7 +18,7 @@ impl Integration {
         proposal: Arc<Proposal>,
         out: Out<'_>,
     ) {
-        // The proposal came twice: the link was renewed, and the promise may have been lost with the old link.
+        // A proposal comes twice when the link was renewed. The promise may have been lost then, so send it again.
         match &self.stage {
             Stage::Promised(following) if following.proposal.id == proposal.id => {
                 return self.send_promise(&from.name, proposal.id.clone(), out);
@@ -93,7 +93,7 @@ impl Integration {
         out: Out<'_>,
     ) {
         if self.in_view && self.current.as_ref().is_some_and(|current| current.id == view.id) {
-            // The link was renewed: the answer may have been lost with the old link.
+            // The link was renewed, and the answer may have been lost with the old link, so send it again.
             return out.push(Effect::send(from, Payload::Installed { id: view.id.clone() }));
         }
         let Stage::Promised(following) = &mut self.stage else {

@@ -48,7 +48,7 @@ pub enum Stage {
     Idle,
     /// A transition is needed; the map is not steady yet, or another node is to lead.
     Settling(Settling),
-    /// A proposal was accepted; the promise is being made durable.
+    /// A proposal was accepted; the write with this number makes the promise durable.
     Promising(FollowerState, u64),
     /// The promise was given.
     Promised(FollowerState),
@@ -116,7 +116,7 @@ pub struct ControllerState {
     started: Instant,
     deadline: Instant,
     causes: Vec<crate::types::Cause>,
-    /// The view that each member had, according to its promise.
+    /// The view that each member had, according to its promise; none if it had no view.
     heads: BTreeMap<NodeName, Option<ViewId>>,
     learned: Vec<Arc<ViewRecord>>,
     phase: Phase,
@@ -125,7 +125,7 @@ pub struct ControllerState {
 /// The phase of a transition at its controller.
 #[derive(Clone, Hash, Debug)]
 enum Phase {
-    /// The controller's own promise is being made durable.
+    /// The write with this number makes the controller's own promise durable.
     Promising(u64),
     /// Waits for all promises.
     Preparing,
@@ -304,7 +304,7 @@ impl Integration {
         }
         let leads = self.candidate() == Some(&self.me.name);
         if leads && self.current.is_none() && now.at < self.first_view_time() {
-            // The awaited node may be gone before that.
+            // The awaited node may be gone before that, so check again in between.
             return self.arm(self.first_view_time().min(now.at + self.settings.settle_max), out);
         }
         if lead_deadline.is_none() {
